@@ -521,8 +521,9 @@ static bool take_rpc(struct bench *bench, struct connection *connection)
         if (is_error) die("hello", "refused");
         return true; /* the hello */
     }
-    step_answer(bench, connection->worker, id, is_error,
-                rk_slice_of(in.data + at, size - at));
+    struct rk_slice body = rk_slice_of(in.data + at, size - at);
+    if (bench->work == WORK_CACHE) note_position(bench, connection->worker, id, body);
+    step_answer(bench, connection->worker, id, is_error, body);
     return true;
 }
 
