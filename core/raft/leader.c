@@ -340,6 +340,9 @@ static void handle_heartbeat_resp(struct rk_raft *raft, struct rk_raft_peer *pee
     peer->is_flow_paused = false;
     if (peer->match < rk_raft_log_last(&raft->log) || peer->state == RK_RAFT_PROBE)
         (void)rk_raft_send_append(raft, peer->id, true);
+    /* The first one may be lost, or have come before the peer knew that it votes. */
+    if (peer->id == raft->transferee && peer->match == rk_raft_log_last(&raft->log))
+        send_timeout_now(raft, peer);
     rk_raft_reads_acked(raft, peer, message->context);
 }
 
