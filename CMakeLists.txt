@@ -31,6 +31,7 @@ set(RK_MUTANT "" CACHE STRING "Name of a planted bug for the mutation test; empt
 option(RK_MUTANTS "Build all planted bugs into the simulator, which is told the one to have" OFF)
 
 include(cmake/rukun.cmake)
+include(cmake/optimize.cmake)
 enable_testing()
 
 foreach(area core server clients bindings tests)

@@ -7,6 +7,7 @@ add_library(rukun_archive STATIC
     $<TARGET_OBJECTS:rukun_client_objects> $<TARGET_OBJECTS:rk_api> $<TARGET_OBJECTS:rk_pem>
     $<TARGET_OBJECTS:rk_base>)
 set_target_properties(rukun_archive PROPERTIES OUTPUT_NAME rukun LINKER_LANGUAGE C)
+rk_machine_code_only(rukun_archive)
 
 target_include_directories(rukun_shared INTERFACE $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
 install(TARGETS rukun_shared EXPORT rukunTargets

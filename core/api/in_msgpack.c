@@ -121,19 +121,24 @@ static uint64_t child_count(const struct rk_in *in)
     return in->type == RK_IN_MAP ? 2 * (uint64_t)in->count : 0;
 }
 
-/* The size of a number, nil or boolean that is all there; 0: look closer. */
+/* The size of a number, short text, nil or boolean that is all there; 0: look closer. */
 static inline size_t scalar_size(const uint8_t *at, size_t left)
 {
+    size_t size = 0;
     if (left == 0) return 0;
-    if (*at < 0x80 || *at >= 0xe0 || *at == 0xc0 || *at == 0xc2 || *at == 0xc3) return 1;
-    if (*at < 0xca || *at > 0xd3) return 0;
-    size_t size = 1 + ((size_t)1 << (*at & 3));
+    if ((*at & 0xe0) == 0xa0)
+        size = 1 + (size_t)(*at & 0x1f);
+    else if (*at < 0x80 || *at >= 0xe0 || *at == 0xc0 || *at == 0xc2 || *at == 0xc3)
+        size = 1;
+    else if (*at >= 0xca && *at <= 0xd3)
+        size = 1 + ((size_t)1 << (*at & 3));
     return size <= left ? size : 0;
 }
 
 static enum rk_status measure(struct rk_slice bytes, size_t *size, uint32_t *deepest)
 {
-    uint64_t pending[RK_DEPTH_MAX + RK_FRAME_DEPTH + 1] = {1};
+    uint64_t pending[RK_DEPTH_MAX + RK_FRAME_DEPTH + 1];
+    pending[0] = 1;
     uint32_t depth = 0;
     *deepest = 0;
     uint64_t owed = 1; /* objects still to come, each of at least one byte */

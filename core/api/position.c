@@ -11,8 +11,9 @@ static bool take_number(struct rk_slice *text, uint32_t base, uint64_t *out)
         if (c >= '0' && c <= '9') digit = c - '0';
         if (c >= 'a' && c <= 'f') digit = c - 'a' + 10u;
         if (digit >= base) break;
-        if (value > (UINT64_MAX - digit) / base) return false;
-        value = value * base + digit;
+        if (__builtin_mul_overflow(value, base, &value) ||
+            __builtin_add_overflow(value, digit, &value))
+            return false;
     }
     *text = rk_slice_of(text->data + used, text->size - used);
     *out = value;
@@ -64,7 +65,8 @@ enum rk_status rk_position_parse(struct rk_position *out, struct rk_slice text,
 }
 
 /* Nearly every answer has a position: printf would cost as much as the rest of it. */
-static void put_number(struct rk_buf *out, uint64_t value, uint32_t base, char behind)
+static inline void put_number(struct rk_buf *out, uint64_t value, uint32_t base,
+                              char behind)
 {
     char text[24];
     size_t at = sizeof(text);

@@ -44,7 +44,7 @@ static bool is_surely_unset(const struct rk_part *part, const void *base)
     return word == 0;
 }
 
-static bool is_set(const struct rk_part *part, const void *base)
+static inline bool is_set(const struct rk_part *part, const void *base)
 {
     const void *at = at_of(part, base);
     switch (part->kind) {
@@ -123,6 +123,9 @@ void rk_reply_encode(struct rk_buf *out, const struct rk_reply *reply)
 {
     const struct rk_shape *shape = &rk_shape_reply_log;
     uint64_t parts = 0;
+#ifndef __clang__
+#pragma GCC unroll 64 /* where the table is seen, a comparison for each part is left */
+#endif
     for (uint32_t i = 0; i < shape->count; i++)
         if (!is_surely_unset(&shape->parts[i], reply) && is_set(&shape->parts[i], reply))
             parts |= UINT64_C(1) << i;

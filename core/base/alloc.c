@@ -14,7 +14,7 @@ static _Thread_local int64_t live_bytes;
 static _Thread_local void *reserve;
 static _Thread_local size_t reserve_size;
 
-enum { WARM_SIZE = 1 << 20, WARM_MAX = 32, WARM_MS = 10000 };
+enum { SMALL_SIZE = 1024, WARM_SIZE = 1 << 20, WARM_MAX = 32, WARM_MS = 10000 };
 
 static _Thread_local struct {
     void *block;
@@ -102,14 +102,24 @@ void *rk_malloc(size_t size)
     return pointer;
 }
 
+/* The calloc of glibc 2.36 passes by the thread's cache of small blocks and locks the heap.
+ * Of malloc and memset a compiler would make calloc again. */
+static void *zeroed(size_t size)
+{
+    if (size > SMALL_SIZE) return calloc(1, size);
+    void *pointer = malloc(size);
+    if (pointer != NULL) explicit_bzero(pointer, size);
+    return pointer;
+}
+
 void *rk_calloc(size_t count, size_t size)
 {
     size_t total;
     if (must_fail() || __builtin_mul_overflow(count, size, &total)) return NULL;
     if (total == 0) total = 1;
-    void *pointer = calloc(1, total);
+    void *pointer = zeroed(total);
     while (pointer == NULL && reserve_use(total))
-        pointer = calloc(1, total);
+        pointer = zeroed(total);
     live_bytes += cost(pointer);
     return pointer;
 }

@@ -10,9 +10,7 @@ enum { ID_SLOTS_MIN = 64 };
 /* Linear hashing (Litwin 1980): buckets split one at a time, so no entry pays for all. */
 static size_t bucket_of(const struct rk_machine *machine, uint64_t id)
 {
-    size_t mask = ID_SLOTS_MIN - 1;
-    while (mask < machine->id_used - 1)
-        mask = mask * 2 + 1;
+    size_t mask = UINT64_MAX >> __builtin_clzll(machine->id_used - 1);
     size_t bucket = id & mask;
     return bucket < machine->id_used ? bucket : id & (mask >> 1);
 }
@@ -36,9 +34,7 @@ static enum rk_status reserve_buckets(struct rk_machine *machine)
 /* One more bucket; it takes its share of the bucket it splits from. */
 static void split_bucket(struct rk_machine *machine)
 {
-    size_t high = ID_SLOTS_MIN;
-    while (high * 2 <= machine->id_used)
-        high *= 2;
+    size_t high = (size_t)1 << (63 - __builtin_clzll(machine->id_used));
     struct rk_object *object = machine->ids[machine->id_used - high];
     struct rk_object **stays = &machine->ids[machine->id_used - high];
     struct rk_object **moves = &machine->ids[machine->id_used];

@@ -7,7 +7,7 @@
 
 #include <inttypes.h>
 
-enum { FILL_STEP_MIN = 256 << 10 };
+enum { FILL_STEP_MIN = 256 << 10, FILL_STEP_IDLE = 1 << 20 };
 
 static struct rk_wal_record record_of(const struct rk_wal_batch *batch,
                                       const struct rk_wal_item *item)
@@ -200,7 +200,7 @@ static enum rk_status tend(struct rk_wal *wal, bool is_idle, bool *out_more,
         return status;
     }
     if (!wants_fill(wal, is_idle)) return RK_OK;
-    uint64_t step = is_idle ? RK_WAL_ZEROS : 2 * wal->last_written;
+    uint64_t step = is_idle ? FILL_STEP_IDLE : 2 * wal->last_written;
     status = rk_wal_fill_step(wal, step < FILL_STEP_MIN ? FILL_STEP_MIN : step, error);
     *out_more = is_idle && status == RK_OK && wal->spare_count == 0;
     return status;

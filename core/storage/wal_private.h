@@ -54,7 +54,9 @@ struct rk_wal {
     struct rk_wal_stats stats;
 };
 
-enum { RK_WAL_ZEROS = 1 << 20 };
+/* Zeros are written in such pieces. Linux keeps what one write brought as one folio, and
+ * ext4 walks all blocks of a folio whenever one of them is written or synced. */
+enum { RK_WAL_ZEROS = 32 << 10 };
 
 static inline struct rk_wal_segment *rk_wal_segment_of(struct rk_list *link)
 {

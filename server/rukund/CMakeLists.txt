@@ -18,7 +18,7 @@ add_custom_command(OUTPUT ${ui_source}
 # A library beside the program, so that tests reach its parts.
 add_library(rk_rukund STATIC
     access.c access_calls.c access_first.c access_limits.c access_names.c access_notes.c access_own.c
-    address.c answers.c background.c backups.c body_text.c calls.c config.c config_file.c
+    address.c alarm.c answers.c background.c backups.c body_text.c calls.c config.c config_file.c
     config_pages.c
     config_print.c config_tls.c convert.c disk.c documents.c engine_embedded.c engine_redis.c etags.c events.c hide.c http.c
     http_answer.c http_backup.c http_cache.c
@@ -40,6 +40,8 @@ target_sources(rk_rukund PRIVATE search.c redis_events.c redis_metrics.c)
 add_executable(rukund main.c)
 target_link_libraries(rukund PRIVATE rk_flags rk_rukund)
 set_target_properties(rukund PROPERTIES ENABLE_EXPORTS ON)
+set_target_properties(rukund rk_rukund rk_host rk_storage rk_state rk_raft rk_ring rk_api rk_base
+    PROPERTIES RK_IS_OF_NODE TRUE)
 include(GNUInstallDirs)
 
 # What an installed node comes with, made from the table of settings.

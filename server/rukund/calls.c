@@ -180,6 +180,7 @@ static bool refuse_size(struct rk_worker *worker, struct rk_call *call,
     char item[32];
     for (uint32_t i = 0; size <= bound && i < request->message_count; i++) {
         size = request->messages[i].data.bytes.size;
+        if (size <= bound) continue;
         (void)snprintf(item, sizeof(item), request->is_bulk ? "messages[%u].data" : "data",
                        i);
         field = item;

@@ -280,8 +280,9 @@ void rk_disk_write(struct rk_disk *disk, struct rk_wal *wal, struct rk_wal_batch
     (void)pthread_mutex_lock(&disk->mutex);
     disk->wal = wal;
     disk->batch = batch;
-    (void)pthread_cond_signal(&disk->signal);
     (void)pthread_mutex_unlock(&disk->mutex);
+    /* Under the mutex the thread would wake up only to wait for that. */
+    (void)pthread_cond_signal(&disk->signal);
 }
 
 void rk_disk_space(const struct rk_disk *disk, struct rk_fs_space *out)

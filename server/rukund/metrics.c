@@ -24,11 +24,9 @@ static const char *const class_names[RK_METRICS_CLASSES] = {"session", "lock", "
 static int class_of(enum rk_op op)
 {
     const struct rk_op_info *info = rk_op_info(op);
-    for (int i = 0; info != NULL && i < RK_METRICS_CLASSES; i++) {
-        size_t size = strlen(class_names[i]);
-        if (strncmp(info->name, class_names[i], size) == 0 && info->name[size] == '.')
-            return i;
-    }
+    /* Two letters tell all areas apart. */
+    for (int i = 0; info != NULL && i < RK_METRICS_CLASSES; i++)
+        if (memcmp(info->name, class_names[i], 2) == 0) return i;
     return RK_METRICS_CLASSES - 1;
 }
 

@@ -509,6 +509,7 @@ void rk_peers_send(struct rk_peers *peers, const char *name, enum rk_host_link l
         metrics->peer_frames_lost++;
         return;
     }
-    rk_stream_touch(&out->stream);
+    /* The peer's disk can work while this node still answers its clients. */
+    rk_stream_touch_first(&out->stream);
     metrics->peer_frames_sent++;
 }

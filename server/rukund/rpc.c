@@ -385,7 +385,6 @@ static size_t take_message(struct rpc_connection *connection, struct rk_slice in
 {
     const struct rk_config *config = connection->rpc->worker->config;
     struct rk_rpc_message message;
-    size_t size = 0;
     uint64_t most = connection->is_greeted ? config->max_body_bytes : RK_RPC_HELLO_MAX;
     enum rk_status status = rk_msgpack_scan(&connection->scan, in, most);
     if (status == RK_EBUSY) return 0;
@@ -400,7 +399,9 @@ static size_t take_message(struct rpc_connection *connection, struct rk_slice in
     if (status == RK_OK && scan.seen > ITEMS_MAX && connection->is_greeted &&
         rk_rpc_read_aside(connection, rk_slice_of(in.data, scan.at)))
         return scan.at;
-    if (status == RK_OK) status = rk_msgpack_measure(in, &size); /* depth, and all else */
+    size_t size = scan.at;
+    /* Few items cannot be nested too deep. */
+    if (status == RK_OK && scan.seen > RK_DEPTH_MAX) status = rk_msgpack_measure(in, &size);
     if (status == RK_OK)
         status = rk_rpc_message_parse(&message, rk_slice_of(in.data, size));
     if (status != RK_OK) {

@@ -119,8 +119,8 @@ static void receive(struct rk_stream *stream)
         return;
     }
     uint8_t *to = stream->in.data + stream->in.size;
-    ssize_t size =
-        stream->tls == NULL ? read(stream->fd, to, chunk) : read_secure(stream, to, chunk);
+    ssize_t size = stream->tls == NULL ? recv(stream->fd, to, chunk, 0)
+                                       : read_secure(stream, to, chunk);
     stream->is_filled = size == (ssize_t)chunk;
     if (size > 0) {
         stream->in.size += (size_t)size;
@@ -359,6 +359,13 @@ void rk_stream_touch(struct rk_stream *stream)
 {
     if (!rk_stream_is_open(stream) || rk_list_is_linked(&stream->dirty)) return;
     rk_list_push_back(&stream->streams->dirty, &stream->dirty);
+}
+
+void rk_stream_touch_first(struct rk_stream *stream)
+{
+    if (!rk_stream_is_open(stream)) return;
+    rk_list_remove(&stream->dirty);
+    rk_list_push_front(&stream->streams->dirty, &stream->dirty);
 }
 
 void rk_stream_pause(struct rk_stream *stream)

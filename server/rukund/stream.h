@@ -97,6 +97,8 @@ static inline bool rk_stream_is_open(const struct rk_stream *stream)
 }
 /* After appending to out. */
 void rk_stream_touch(struct rk_stream *stream);
+/* The same for one that is to be written before the others. */
+void rk_stream_touch_first(struct rk_stream *stream);
 /* Appends what `bytes` has, which is left empty, and with other memory where a copy would
  * cost more. False without memory. */
 RK_MUST_CHECK bool rk_stream_give(struct rk_stream *stream, struct rk_buf *bytes);

@@ -189,10 +189,8 @@ static void on_disk_failed(void *context, enum rk_status status, const char *tex
 
 /* The loop's own events. */
 
-static void on_timer(evutil_socket_t fd, short what, void *context)
+static void on_alarm(void *context)
 {
-    (void)fd;
-    (void)what;
     rk_worker_listen_again(context);
     rk_worker_touch(context);
 }
@@ -246,8 +244,7 @@ static void arm_timer(struct rk_worker *worker)
     uint64_t slice_ms = slice_delay_ms(worker);
     if (delay > slice_ms) delay = slice_ms;
     if (delay == 0) worker->is_restless = true;
-    struct timeval time = {(time_t)(delay / 1000), (suseconds_t)(delay % 1000 * 1000)};
-    (void)event_add(worker->timer, &time);
+    rk_alarm_set(&worker->alarm, now + (delay > 0 ? delay : most));
 }
 
 static void end_turn(struct rk_worker *worker)
@@ -448,8 +445,6 @@ static enum rk_status open_loop(struct rk_worker *worker)
     /* Without name servers the hosts file is still of use. */
     if (worker->dns == NULL)
         worker->dns = evdns_base_new(worker->base, EVDNS_BASE_DISABLE_WHEN_INACTIVE);
-    worker->timer = event_new(worker->base, -1, 0, on_timer, worker);
-    if (worker->timer == NULL) return RK_ENOMEM;
     struct rk_disk_options disk = {.base = worker->base,
                                    .fs = rk_fs_posix(),
                                    .data = worker->config->data,
@@ -458,7 +453,8 @@ static enum rk_status open_loop(struct rk_worker *worker)
                                    .written = on_written,
                                    .reserve = on_reserve,
                                    .failed = on_disk_failed};
-    enum rk_status status = rk_disk_new(&worker->disk, &disk);
+    enum rk_status status = rk_alarm_open(&worker->alarm, worker->base, on_alarm, worker);
+    if (status == RK_OK) status = rk_disk_new(&worker->disk, &disk);
     for (int i = 0; status == RK_OK && i < RK_HOST_LANES; i++)
         status = rk_background_new(
             &worker->lanes[i],
@@ -533,7 +529,7 @@ static void close_all(struct rk_worker *worker)
     rk_peers_free(worker->peers);
     rk_secure_close(worker);
     if (worker->host != NULL) rk_host_close(worker->host);
-    if (worker->timer != NULL) event_free(worker->timer);
+    rk_alarm_close(&worker->alarm);
     for (int i = 0; i < 2; i++)
         if (worker->signals[i] != NULL) event_free(worker->signals[i]);
     if (worker->dns != NULL) evdns_base_free(worker->dns, 0);

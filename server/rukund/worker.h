@@ -11,6 +11,7 @@
 #include "base/arena.h"
 #include "base/random.h"
 #include "host/host.h"
+#include "rukund/alarm.h"
 #include "rukund/answers.h"
 #include "rukund/background.h"
 #include "rukund/callers.h"
@@ -71,7 +72,7 @@ struct rk_worker {
     struct rk_buf scratch;    /* of the document being made */
     struct rk_buf slots_text; /* part of a document, of this version of the slot map: */
     uint64_t slots_version;
-    struct event *timer;
+    struct rk_alarm alarm;
     struct event *signals[2];
     struct evconnlistener *listeners[RK_WORKER_LISTENERS];
     char http_address[RK_ADDRESS_MAX]; /* as told to others */

@@ -81,12 +81,13 @@ struct rk_call *rk_shard_call(const struct rk_shard *shard, uint64_t id)
     return call->state != 0 && rk_call_id(call) == id ? call : NULL;
 }
 
-static struct rk_lane *lane_take(struct rk_shard *shard)
+static struct rk_lane *lane_take(struct rk_group *group)
 {
+    struct rk_shard *shard = group->shard;
     struct rk_loop *loop = shard->loop;
-    struct rk_lane *lane = shard->free_lanes;
+    struct rk_lane *lane = group->free_lanes;
     if (lane != NULL) {
-        shard->free_lanes = lane->next_free;
+        group->free_lanes = lane->next_free;
         return lane;
     }
     if (shard->lane_count == shard->lane_capacity) {
@@ -154,7 +155,7 @@ enum rk_status rk_call_new(struct rk_call **out, struct rk_group *group,
             id_set(call, request->client, request->seq);
             call->first_unanswered = request->first_unanswered;
         } else {
-            call->lane = lane_take(shard);
+            call->lane = lane_take(group);
             if (call->lane == NULL) status = RK_ENOMEM;
         }
         if (call->lane != NULL) {
@@ -226,8 +227,8 @@ void rk_call_free(struct rk_call *call)
     rk_list_remove(&call->link);
     rk_list_remove(&call->origin_link);
     if (call->lane != NULL) {
-        call->lane->next_free = shard->free_lanes;
-        shard->free_lanes = call->lane;
+        call->lane->next_free = call->group->free_lanes;
+        call->group->free_lanes = call->lane;
     }
     shard->call_count--;
     pool_put(shard, call);

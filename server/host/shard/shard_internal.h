@@ -107,6 +107,8 @@ struct rk_group {
 
     struct rk_map topics;
     struct rk_list woken;
+    struct rk_lane
+        *free_lanes;     /* its own, so that it remembers no more clients than it needs */
     struct rk_map fills; /* of caches; at the leader */
     struct rk_heap fill_ends;
     struct rk_list fills_changed;
@@ -131,7 +133,6 @@ struct rk_shard {
     uint64_t stood_ms;    /* how long the process stood still, if it did just now, */
     uint64_t stood_at_ms; /* and when it went on */
     struct rk_heap timers;
-    struct rk_lane *free_lanes;
     struct rk_lane **lanes; /* all of them, owned */
     uint32_t lane_count, lane_capacity;
 

@@ -1,0 +1,27 @@
+# rukund is optimized once more as a whole when it is linked: a call passes through some hundred small
+# functions of other files. Objects have machine code as well, which tests and libraries link as it is.
+set(is_plain_gcc FALSE)
+if(RK_SERVER AND CMAKE_C_COMPILER_ID STREQUAL GNU AND CMAKE_BUILD_TYPE MATCHES "^(Rel|None)"
+   AND NOT RK_SANITIZE AND NOT RK_MUTANTS)
+    set(is_plain_gcc TRUE)
+endif()
+option(RK_LTO "Optimize rukund when it is linked (needs gcc)" ${is_plain_gcc})
+
+if(RK_LTO)
+    target_compile_options(rk_flags INTERFACE
+        "$<$<BOOL:$<TARGET_PROPERTY:RK_IS_OF_NODE>>:-flto;-ffat-lto-objects;-fno-plt>")
+    target_link_options(rk_flags INTERFACE
+        $<IF:$<BOOL:$<TARGET_PROPERTY:RK_IS_OF_NODE>>,-flto=auto,-fno-lto>)
+endif()
+# GCC clears requests and replies with `rep stos`, which takes longer to start than memset to finish.
+if(CMAKE_C_COMPILER_ID STREQUAL GNU AND CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
+    target_compile_options(rk_flags INTERFACE -mstringop-strategy=libcall)
+endif()
+
+# rk_machine_code_only(ARCHIVE): another compiler's linker would refuse what this one left for its own.
+function(rk_machine_code_only name)
+    if(RK_LTO)
+        add_custom_command(TARGET ${name} POST_BUILD
+            COMMAND ${CMAKE_OBJCOPY} -R .gnu.lto_* -R .gnu.debuglto_* $<TARGET_FILE:${name}> VERBATIM)
+    endif()
+endfunction()
