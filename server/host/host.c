@@ -283,6 +283,8 @@ uint64_t rk_host_next_tick(const struct rk_host *host)
     if (!loop->has_time || loop->has_more) return rk_loop_now(loop);
     uint64_t next = loop->is_running ? host->ticked_ms + loop->tick_ms : host->beat_ms;
     uint64_t due = rk_shard_due_ms(host->shard);
+    if (due < next) next = due;
+    due = rk_node_due_ms(host->node);
     return due < next ? due : next;
 }
 

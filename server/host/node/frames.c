@@ -36,17 +36,28 @@ static void link_send(struct rk_node *node, struct rk_member *member, int link)
     }
 }
 
-struct rk_buf *rk_node_section(struct rk_node *node, struct rk_member *member,
-                               enum rk_host_link link, enum rk_section kind)
+static struct rk_buf *section_begin(struct rk_node *node, struct rk_member *member,
+                                    enum rk_host_link link, enum rk_section kind,
+                                    enum rk_haste haste)
 {
     struct rk_member_link *at = &member->links[link];
     RK_ASSERT(!at->has_section && member != node->self);
-    if (at->out.size == 0) header_write(node, member, &at->out);
+    if (at->out.size == 0 || haste > at->haste) at->haste = haste;
+    if (at->out.size == 0) {
+        at->since_ms = rk_loop_now(node->loop);
+        header_write(node, member, &at->out);
+    }
     rk_buf_u16(&at->out, (uint16_t)kind);
     rk_buf_u32(&at->out, 0);
     at->section_at = at->out.size; /* of no meaning without memory */
     at->has_section = true;
     return &at->out;
+}
+
+struct rk_buf *rk_node_section(struct rk_node *node, struct rk_member *member,
+                               enum rk_host_link link, enum rk_section kind)
+{
+    return section_begin(node, member, link, kind, RK_HASTE_NOW);
 }
 
 void rk_node_section_end(struct rk_node *node, struct rk_member *member,
@@ -67,9 +78,24 @@ void rk_node_section_end(struct rk_node *node, struct rk_member *member,
 
 void rk_node_frames_send(struct rk_node *node)
 {
-    for (uint32_t i = 0; i < node->member_count; i++)
-        for (int link = 0; link < RK_LINK_COUNT; link++)
-            link_send(node, node->members[i], link);
+    node->pace.due_ms = 0;
+    for (uint32_t i = 0; i < node->member_count; i++) {
+        struct rk_member *member = node->members[i];
+        for (int link = 0; link < RK_LINK_COUNT; link++) {
+            if (member->links[link].out.size == 0) continue;
+            uint64_t due_ms = rk_node_pace_due_ms(node, member, &member->links[link]);
+            if (due_ms <= rk_loop_now(node->loop))
+                link_send(node, member, link);
+            else if (due_ms < rk_node_due_ms(node))
+                node->pace.due_ms = due_ms;
+        }
+    }
+    node->pace.has_new_batch = false;
+}
+
+uint64_t rk_node_due_ms(const struct rk_node *node)
+{
+    return node->pace.due_ms != 0 ? node->pace.due_ms : UINT64_MAX;
 }
 
 static enum rk_host_link link_of(const struct rk_raft_message *message)
@@ -91,7 +117,8 @@ void rk_node_send(struct rk_node *node, struct rk_group *group,
         return;
     }
     enum rk_host_link link = link_of(message);
-    struct rk_buf *out = rk_node_section(node, to, link, RK_SECTION_RAFT);
+    struct rk_buf *out = section_begin(node, to, link, RK_SECTION_RAFT,
+                                       rk_node_pace_message(node, to, message));
     rk_buf_varint(out, rk_group_id(group));
     rk_raft_message_encode(out, message);
     rk_node_section_end(node, to, link);
@@ -188,8 +215,11 @@ static void raft_section(struct rk_node *node, struct rk_member *from, struct rk
         loop->metrics.frames_dropped++;
         return;
     }
-    rk_group_receive(node->groups[id].of, from->number,
-                     rk_slice_of(in.at, rk_reader_left(&in)));
+    struct rk_group *group = node->groups[id].of;
+    uint64_t committed = rk_raft_committed(rk_group_raft(group));
+    rk_group_receive(group, from->number, rk_slice_of(in.at, rk_reader_left(&in)));
+    if (rk_group_is_leader(group) && rk_raft_committed(rk_group_raft(group)) > committed)
+        rk_node_pace_needed(node, from);
 }
 
 static void section(struct rk_node *node, struct rk_member *from, uint16_t kind,

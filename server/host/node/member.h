@@ -27,9 +27,18 @@ enum rk_section {
     RK_SECTION_TABLE = 19, /* the sender's member table */
 };
 
+/* When a section has to leave; see pace.c. */
+enum rk_haste {
+    RK_HASTE_LATER, /* no answer to a client depends on it */
+    RK_HASTE_BATCH, /* when this node's disk gets its next batch */
+    RK_HASTE_NOW,   /* at the end of this turn */
+};
+
 struct rk_member_link {
-    struct rk_buf out; /* the frame being made */
-    size_t section_at; /* of the open section */
+    struct rk_buf out;   /* the frame being made */
+    size_t section_at;   /* of the open section */
+    uint64_t since_ms;   /* boot time at which the frame was begun */
+    enum rk_haste haste; /* the highest of its sections */
     bool has_section;
     bool is_up;
 };
@@ -48,6 +57,8 @@ struct rk_member {
     uint64_t heard_ms;        /* boot time of the last good frame; 0: never */
     int64_t wall_lead_ms;     /* its wall clock minus ours, as of then */
     uint64_t down_ms;         /* boot time at which the bulk link fell; 0: up or never up */
+    uint64_t leads_until_ms;  /* boot time until which it counts as busy with own entries */
+    uint64_t reads_until_ms;  /* and as serving reads of groups that are led here */
     uint64_t probe_ms;        /* boot time of its last birth probe; 0: never */
     uint64_t probe_disk;
     uint64_t probe_backup; /* digest of the backup that it is to begin from; 0: none */

@@ -109,6 +109,7 @@ void rk_node_second(struct rk_node *node)
 
 void rk_node_writing(struct rk_node *node)
 {
+    rk_node_pace_batch(node);
     if (!node->is_adopting) return;
     node->is_adopting = false;
     node->is_adopt_writing = true;

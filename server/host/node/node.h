@@ -69,6 +69,8 @@ void rk_node_restored(struct rk_node *node, enum rk_status status, const char *w
 void rk_node_beat(struct rk_node *node);   /* with each heartbeat */
 void rk_node_second(struct rk_node *node); /* with each second, after that */
 void rk_node_frames_send(struct rk_node *node);
+/* Boot time at which frames that were held back are to leave; UINT64_MAX: none were. */
+uint64_t rk_node_due_ms(const struct rk_node *node);
 /* The batch goes to the disk; it is durable. True: it had the identity, and the groups are
  * to be opened. */
 void rk_node_writing(struct rk_node *node);

@@ -3,10 +3,10 @@
  *
  * node.c the node and its turn; identity.c who it is; birth.c how a cluster comes to be;
  * members.c who is known; reconcile.c what the groups make of the member table; frames.c
- * links and peer frames; incoming.c calls of clients; bulk.c those split over groups;
- * forward.c calls on their way to and from other nodes; relay.c those that a third one
- * passes on; balance.c leader placement; clocks.c whose clock is right; pressure.c bounds
- * of memory and disk; version.c the machine version. */
+ * links and peer frames; pace.c when they leave; incoming.c calls of clients; bulk.c those
+ * split over groups; forward.c calls on their way to and from other nodes; relay.c those
+ * that a third one passes on; balance.c leader placement; clocks.c whose clock is right;
+ * pressure.c bounds of memory and disk; version.c the machine version. */
 #ifndef RK_HOST_NODE_INTERNAL_H
 #define RK_HOST_NODE_INTERNAL_H
 
@@ -41,6 +41,14 @@ struct rk_node_group {
     uint64_t contact_ms;     /* boot time at which a majority was first heard; 0: never */
 };
 
+struct rk_pace {
+    uint64_t spare;          /* number of the follower whose entries can wait; 0: none */
+    uint64_t brisk_count;    /* batches in a row that came soon after the one before */
+    uint64_t brisk_until_ms; /* boot time until which the next one does */
+    uint64_t due_ms;    /* boot time at which a frame that is held leaves; 0: none is */
+    bool has_new_batch; /* the disk got one in this turn */
+};
+
 struct rk_node {
     struct rk_loop *loop;
     struct rk_shard *shard;
@@ -71,6 +79,7 @@ struct rk_node {
     struct rk_member *members[RK_HOST_PEERS_MAX]; /* owned, by name */
     uint32_t member_count;
     struct rk_member *self;
+    struct rk_pace pace;
 
     struct rk_node_group groups[RK_HOST_GROUPS_MAX + 1];
     struct rk_slot_map slots;
@@ -114,6 +123,17 @@ void rk_node_table_send(struct rk_node *node, struct rk_member *to);
 void rk_node_table_receive(struct rk_node *node, const struct rk_cluster_id *cluster,
                            struct rk_slice body);
 void rk_node_ghosts_check(struct rk_node *node);
+
+/* pace.c */
+void rk_node_pace_batch(struct rk_node *node); /* the disk gets one */
+/* Something was committed only when this other member had it. */
+void rk_node_pace_needed(struct rk_node *node, const struct rk_member *member);
+/* For each message that is sent: how soon it has to leave. */
+enum rk_haste rk_node_pace_message(const struct rk_node *node, struct rk_member *to,
+                                   const struct rk_raft_message *message);
+/* Boot time until which the link's frame can be held, as things stand. */
+uint64_t rk_node_pace_due_ms(const struct rk_node *node, const struct rk_member *to,
+                             const struct rk_member_link *link);
 
 /* reconcile.c */
 void rk_node_reconcile(struct rk_node *node); /* at each heartbeat */

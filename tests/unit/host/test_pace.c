@@ -1,0 +1,148 @@
+/* Frames that a busy node holds back: they are fewer, and nobody waits for them. */
+#include "cluster.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+enum { CALLS = 120, ROUND_MS = 3, HOLD_MS = 3 }; /* a round: there, a disk, and back */
+
+static struct cluster *cluster;
+static uint32_t leader;
+static uint64_t frames[3]; /* of the leader's bulk links, by receiver */
+
+static void count(struct cluster *of, struct packet *packet)
+{
+    (void)of;
+    if (packet->from == leader && packet->link == RK_LINK_BULK) frames[packet->to]++;
+}
+
+static int setup(void **state)
+{
+    (void)state;
+    cluster = cluster_new((struct cluster_options){.nodes = 3, .groups = 1});
+    cluster->disk_ms = 1;
+    cluster_settle(cluster, 3000);
+    cluster_run(cluster, 5000);
+    leader = (uint32_t)cluster_leader(cluster, 0);
+    cluster->spoil = count;
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    (void)state;
+    cluster_free(cluster);
+    return 0;
+}
+
+static uint64_t take(void)
+{
+    return cluster_call(cluster, leader, RK_OP_LOCK_ACQUIRE,
+                        "{\"resource\":\"r\",\"owner\":\"a\"}");
+}
+
+/* A call each millisecond. Returns how many took more than a round. */
+static uint32_t load(void)
+{
+    uint64_t calls[CALLS];
+    uint32_t late = 0;
+    memset(frames, 0, sizeof(frames));
+    for (uint32_t i = 0; i < CALLS; i++) {
+        calls[i] = take();
+        cluster_step(cluster);
+        if (i >= ROUND_MS) late += !cluster_has_answer(cluster, calls[i - ROUND_MS]);
+    }
+    return late;
+}
+
+static uint32_t spare(void)
+{
+    uint32_t a = (leader + 1) % 3, b = (leader + 2) % 3;
+    return frames[a] < frames[b] ? a : b;
+}
+
+static uint64_t applied(uint32_t node)
+{
+    return rk_machine_index(rk_host_machine(cluster->nodes[node].host, 0));
+}
+
+static void test_one_follower_gets_fewer_frames(void **state)
+{
+    (void)state;
+    assert_int_equal(load(), 0);
+    assert_in_range(frames[spare()], CALLS / (HOLD_MS + 1), CALLS / 2);
+    assert_int_equal(frames[3 - leader - spare()], CALLS);
+}
+
+static void test_what_is_held_leaves_by_itself(void **state)
+{
+    (void)state;
+    (void)load();
+    for (int i = 0; i < 30; i++) {
+        uint64_t sent = frames[spare()];
+        (void)take();
+        cluster_step(cluster);
+        if (frames[spare()] == sent)
+            assert_true(rk_host_next_tick(cluster->nodes[leader].host) <=
+                        cluster->now_ms + HOLD_MS);
+    }
+    cluster_run(cluster, ROUND_MS + HOLD_MS + 1);
+    cluster_check_equal(cluster);
+}
+
+static void test_the_spare_follower_steps_in(void **state)
+{
+    (void)state;
+    (void)load();
+    uint32_t other = 3 - leader - spare();
+    cluster->cut[leader][other] = true; /* and nobody is told */
+    assert_in_range(load(), 1, 2 * (HOLD_MS + ROUND_MS));
+    assert_int_equal(load(), 0);
+}
+
+static void test_a_follower_that_reads_is_not_behind(void **state)
+{
+    (void)state;
+    (void)load();
+    for (uint32_t i = 1; i < 3; i++)
+        (void)cluster_call(cluster, (leader + i) % 3, RK_OP_LOCK_INFO,
+                           "{\"resource\":\"r\"}");
+    (void)load();
+    assert_int_equal(load(), 0);
+    assert_int_equal(frames[spare()], CALLS);
+}
+
+static void test_with_a_slow_disk_nothing_is_held(void **state)
+{
+    (void)state;
+    cluster->disk_ms = 20;
+    (void)load();
+    assert_int_equal(frames[spare()], CALLS);
+}
+
+static void test_a_calm_node_holds_nothing(void **state)
+{
+    (void)state;
+    assert_true(cluster_answer(cluster, take(), 100)->granted);
+    cluster_step(cluster);
+    for (uint32_t node = 0; node < 3; node++)
+        assert_int_equal(applied(node), applied(leader));
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_one_follower_gets_fewer_frames),
+        TEST(test_what_is_held_leaves_by_itself),
+        TEST(test_the_spare_follower_steps_in),
+        TEST(test_a_follower_that_reads_is_not_behind),
+        TEST(test_with_a_slow_disk_nothing_is_held),
+        TEST(test_a_calm_node_holds_nothing),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
