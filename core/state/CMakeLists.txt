@@ -3,7 +3,7 @@ rk_library(rk_state
         changes.c command.c contents.c contents_fill.c dedup.c dedup_record.c dedup_table.c
         explain.c figures.c machine.c members.c object.c retire.c sessions.c snapshot.c timers.c
         audit.c tokens.c tokens_record.c
-        locks.c locks_grant.c locks_graph.c locks_query.c locks_record.c locks_table.c
+        locks.c locks_break.c locks_grant.c locks_graph.c locks_query.c locks_record.c locks_table.c
         fences.c floors.c jobs.c memories.c names.c parties.c
         queues.c queues_admin.c queues_dedup.c queues_deliver.c queues_gone.c queues_publish.c queues_read.c
         queues_topic.c

@@ -258,6 +258,25 @@ static bool is_under_fence(const struct rk_machine *machine, const struct rk_app
     return true;
 }
 
+/* How many of the locks the owner holds. What is void goes now: it asks as a newcomer. */
+static enum rk_status count_held(struct rk_machine *machine, struct rk_apply *apply,
+                                 const struct acquire *acquire, uint32_t *count)
+{
+    const struct rk_grant *good = NULL;
+    enum rk_status status = RK_OK;
+    for (uint32_t i = 0; status == RK_OK && i < acquire->want_count; i++) {
+        struct rk_hold *hold = rk_hold_of(machine, acquire->wants[i].lock, acquire->owner);
+        if (hold == NULL) continue;
+        if (hold->grant != good && rk_grant_is_void(hold->grant)) {
+            status = rk_grant_lose(machine, apply, hold->grant);
+        } else {
+            good = hold->grant;
+            (*count)++;
+        }
+    }
+    return status;
+}
+
 static enum rk_status apply_acquire(struct rk_machine *machine, struct rk_apply *apply)
 {
     struct acquire acquire = {0};
@@ -267,8 +286,8 @@ static enum rk_status apply_acquire(struct rk_machine *machine, struct rk_apply 
     if (acquire.owner == NULL) return rk_locks_settle(machine, apply); /* refused */
 
     uint32_t held_count = 0;
-    for (uint32_t i = 0; i < acquire.want_count; i++)
-        if (rk_hold_of(machine, acquire.wants[i].lock, acquire.owner) != NULL) held_count++;
+    status = count_held(machine, apply, &acquire, &held_count);
+    if (status != RK_OK) return status;
     if (!is_under_fence(machine, apply, &acquire))
         status = rk_refuse(apply->reply, RK_ENOTOWNER, "fence",
                            "not held by this owner under this fence");
@@ -299,7 +318,8 @@ static struct rk_hold *named_hold(struct rk_machine *machine, struct rk_apply *a
         lock != NULL ? rk_hold_first(machine, lock, request->owner) : NULL;
     for (; hold != NULL; hold = hold->next) {
         const struct rk_session *session = hold->grant->owner->session;
-        if (session != NULL && session->is_over) continue;
+        if ((session != NULL && session->is_over) || rk_grant_is_void(hold->grant))
+            continue;
         if (request->fence != 0 && hold->grant->fence != request->fence) continue;
         if (request->session.size != 0 &&
             (session == NULL ||
@@ -369,26 +389,6 @@ static enum rk_status apply_return(struct rk_machine *machine, struct rk_apply *
     return status == RK_OK ? rk_locks_settle(machine, apply) : status;
 }
 
-/* Its holders lose the lock, and with it all that they hold under the same fence. */
-static enum rk_status apply_break(struct rk_machine *machine, struct rk_apply *apply)
-{
-    struct rk_lock *lock = rk_lock_find(machine, apply->request->resource);
-    if (lock == NULL) return RK_OK;
-    uint64_t fence = apply->request->fence;
-    struct rk_list *link = lock->holds.next;
-    while (link != &lock->holds) {
-        struct rk_grant *grant = rk_hold_at(link)->grant;
-        link = link->next; /* another grant: one has each lock once */
-        if (fence != 0 && grant->fence != fence) continue;
-        enum rk_status status = rk_grant_lose(machine, apply, grant);
-        if (status != RK_OK) return status;
-        apply->reply->released = true;
-        apply->reply->count++;
-    }
-    if (apply->reply->released) apply->reply->fence = ++machine->fence;
-    return rk_locks_settle(machine, apply);
-}
-
 enum rk_status rk_wait_cancel(struct rk_machine *machine, struct rk_apply *apply,
                               struct rk_object *object)
 {
@@ -436,7 +436,7 @@ const struct rk_op_handler rk_lock_handlers[] = {
     {RK_OP_LOCK_RENEW, apply_renew, NULL},
     {RK_OP_LOCK_RELEASE, apply_release, NULL},
     {RK_OP_LOCK_RETURN, apply_return, NULL},
-    {RK_OP_LOCK_BREAK, apply_break, NULL},
+    {RK_OP_LOCK_BREAK, rk_lock_break, NULL},
     {RK_OP_LOCK_CHECK, NULL, rk_locks_query_check},
     {RK_OP_LOCK_INFO, NULL, rk_locks_query_info},
     {RK_OP_LOCK_LIST, NULL, rk_locks_query_list},

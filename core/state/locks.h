@@ -14,6 +14,7 @@
 enum {
     RK_LOCK_WAITERS_MAX = 100000, /* for one lock; more are refused (busy) */
     RK_LOCK_SHOWN_MAX = 16,       /* holders named in a refusal */
+    RK_LOCK_STEP = 256, /* grants and waits that one entry of the log gives or ends */
 };
 
 struct rk_lock {
@@ -28,11 +29,13 @@ struct rk_lock {
     uint64_t limit;            /* 0: a lock; else a semaphore of so many permits */
     uint64_t fence;            /* of the last grant */
     uint64_t closed_until;     /* group time; the timer decides */
+    uint64_t delay_ms;         /* while broken: how long it stays closed after that */
     uint64_t seen;             /* index of the last acquire that named it */
     uint32_t hold_count;
     uint32_t exclusive_holds;
     uint32_t place_count;
     bool is_closed;
+    bool is_broken; /* and closed: its holders are being removed */
     struct rk_rank by_waiters;
     uint8_t name[]; /* node.key.size bytes */
 };
@@ -184,6 +187,7 @@ struct rk_grant *rk_grant_enter(struct rk_machine *machine, struct rk_owner *own
 /* From now on. RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_grant_set_fence(struct rk_machine *machine,
                                                 struct rk_grant *grant, uint64_t fence);
+struct rk_grant *rk_grant_find(const struct rk_machine *machine, uint64_t fence);
 /* Touches, unlinks, marks its locks and frees. */
 RK_MUST_CHECK enum rk_status rk_grant_remove(struct rk_machine *machine,
                                              struct rk_grant *grant);
@@ -269,6 +273,18 @@ RK_MUST_CHECK enum rk_status rk_locks_show_holders(struct rk_apply *apply,
                                                    uint32_t lock_count,
                                                    const struct rk_owner *except,
                                                    struct rk_reply *reply);
+
+/* --- locks_break.c */
+
+/* Its holders lose the lock, and with it all that they hold under the same fence. */
+RK_MUST_CHECK enum rk_status rk_lock_break(struct rk_machine *machine,
+                                           struct rk_apply *apply);
+/* Removes some holders of a broken lock, which was touched. Settle after. */
+RK_MUST_CHECK enum rk_status rk_lock_break_step(struct rk_machine *machine,
+                                                struct rk_apply *apply,
+                                                struct rk_lock *lock);
+/* One of its locks is broken: it keeps others out until it is removed, and no more. */
+bool rk_grant_is_void(const struct rk_grant *grant);
 
 /* --- locks_graph.c: who waits for whom */
 

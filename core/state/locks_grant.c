@@ -4,11 +4,9 @@
 #include "base/mutant.h"
 #include "state/changes.h"
 
-enum { STEP = 256 }; /* grants and waits that one entry of the log gives or ends */
-
 static uint32_t step_of(const struct rk_machine *machine)
 {
-    return machine->version >= 4 ? STEP : UINT32_MAX;
+    return machine->version >= 4 ? RK_LOCK_STEP : UINT32_MAX;
 }
 
 /* Holders alone, not the queue. */
@@ -190,6 +188,10 @@ static enum rk_status close_lock(struct rk_machine *machine, struct rk_lock *loc
     if (lock->is_closed && lock->closed_until >= now + duration_ms) return RK_OK;
     enum rk_status status = rk_object_touch(machine, &lock->object);
     if (status != RK_OK) return status;
+    if (lock->is_broken) {
+        if (lock->delay_ms < duration_ms) lock->delay_ms = duration_ms;
+        return RK_OK;
+    }
     lock->is_closed = true;
     lock->closed_until = now + duration_ms;
     rk_timer_start(machine, &lock->object, now, duration_ms);
@@ -295,7 +297,7 @@ static struct rk_grant *grant_covering(const struct rk_machine *machine,
         if (grant != NULL && grant != hold->grant) return NULL;
         grant = hold->grant;
     }
-    return grant;
+    return grant != NULL && !rk_grant_is_void(grant) ? grant : NULL;
 }
 
 enum rk_status rk_waits_finish_covered(struct rk_machine *machine, struct rk_apply *apply,

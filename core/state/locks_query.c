@@ -6,6 +6,7 @@ static bool is_named(const struct rk_hold *hold, const struct rk_request *reques
 {
     const struct rk_session *session = hold->grant->owner->session;
     if (request->fence != 0 && hold->grant->fence != request->fence) return false;
+    if (rk_grant_is_void(hold->grant)) return false;
     if (request->session.size == 0) return true;
     return session != NULL && rk_slice_is_equal(rk_session_id(session), request->session);
 }

@@ -5,6 +5,7 @@
 #include "state/snapshot.h"
 
 enum { FLAG_REENTRANT = 1, FLAG_UPGRADE = 2, FLAG_BULK = 4, FLAG_FENCED = 8 };
+enum { LOCK_CLOSED = 1, LOCK_BROKEN = 2 };
 
 static void encode_lock(const struct rk_machine *machine, const struct rk_object *object,
                         struct rk_buf *out)
@@ -14,8 +15,10 @@ static void encode_lock(const struct rk_machine *machine, const struct rk_object
     rk_buf_blob(out, rk_lock_name(lock));
     rk_buf_varint(out, lock->limit);
     rk_buf_varint(out, lock->fence);
-    rk_buf_u8(out, lock->is_closed);
+    rk_buf_u8(out,
+              (lock->is_closed ? LOCK_CLOSED : 0) | (lock->is_broken ? LOCK_BROKEN : 0));
     if (lock->is_closed) rk_buf_varint(out, lock->closed_until);
+    if (lock->is_broken) rk_buf_varint(out, lock->delay_ms);
 }
 
 static enum rk_status restore_lock(struct rk_machine *machine, struct rk_reader *body,
@@ -24,10 +27,12 @@ static enum rk_status restore_lock(struct rk_machine *machine, struct rk_reader 
     struct rk_slice name = rk_read_blob(body);
     uint64_t limit = rk_read_varint(body);
     uint64_t fence = rk_read_varint(body);
-    bool is_closed = rk_record_flags(body, 1) != 0;
+    uint8_t flags = rk_record_flags(body, LOCK_CLOSED | LOCK_BROKEN);
+    bool is_closed = (flags & LOCK_CLOSED) != 0, is_broken = (flags & LOCK_BROKEN) != 0;
     uint64_t closed_until = is_closed ? rk_read_varint(body) : 0;
-    if (body->is_failed || name.size == 0 || name.size > RK_NAME_MAX ||
-        rk_lock_find(machine, name) != NULL)
+    uint64_t delay_ms = is_broken ? rk_read_varint(body) : 0;
+    if (body->is_failed || (is_broken && !is_closed) || name.size == 0 ||
+        name.size > RK_NAME_MAX || rk_lock_find(machine, name) != NULL)
         return RK_EPROTO;
     struct rk_lock *lock = rk_lock_enter(machine, name, id);
     if (lock == NULL) return RK_ENOMEM;
@@ -35,6 +40,8 @@ static enum rk_status restore_lock(struct rk_machine *machine, struct rk_reader 
     lock->fence = fence;
     lock->is_closed = is_closed;
     lock->closed_until = closed_until;
+    lock->is_broken = is_broken;
+    lock->delay_ms = delay_ms;
     *out = &lock->object;
     return RK_OK;
 }
@@ -43,9 +50,13 @@ static enum rk_status lock_due(struct rk_machine *machine, struct rk_apply *appl
                                struct rk_object *object)
 {
     struct rk_lock *lock = RK_CONTAINER(object, struct rk_lock, object);
-    lock->is_closed = false;
+    enum rk_status status = RK_OK;
+    if (lock->is_broken)
+        status = rk_lock_break_step(machine, apply, lock);
+    else
+        lock->is_closed = false;
     rk_lock_mark(machine, lock);
-    return rk_locks_settle(machine, apply);
+    return status == RK_OK ? rk_locks_settle(machine, apply) : status;
 }
 
 static void free_lock(struct rk_machine *machine, struct rk_object *object)

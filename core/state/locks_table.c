@@ -269,11 +269,19 @@ enum rk_status rk_grant_set_fence(struct rk_machine *machine, struct rk_grant *g
     return status == RK_ENOMEM ? status : RK_OK;
 }
 
-bool rk_machine_holds(const struct rk_machine *machine, uint64_t fence)
+struct rk_grant *rk_grant_find(const struct rk_machine *machine, uint64_t fence)
 {
     uint8_t key[8];
     rk_put_u64(key, fence);
-    return rk_map_find(&machine->locks->by_fence, rk_slice_of(key, sizeof(key))) != NULL;
+    struct rk_map_node *node =
+        rk_map_find(&machine->locks->by_fence, rk_slice_of(key, sizeof(key)));
+    return node != NULL ? RK_CONTAINER(node, struct rk_grant, by_fence) : NULL;
+}
+
+bool rk_machine_holds(const struct rk_machine *machine, uint64_t fence)
+{
+    const struct rk_grant *grant = rk_grant_find(machine, fence);
+    return grant != NULL && !rk_grant_is_void(grant);
 }
 
 enum rk_status rk_grant_remove(struct rk_machine *machine, struct rk_grant *grant)

@@ -163,6 +163,64 @@ static void test_locks_of_a_session_go_in_steps(void **state)
     world_close(world);
 }
 
+/* COUNT readers hold "r", the last with that lock delay; then it is broken. */
+static struct world *broken(uint32_t version, uint64_t delay_ms)
+{
+    struct world *world = opened(version);
+    char name[32];
+    for (int i = 0; i < COUNT; i++) {
+        struct rk_request request = ask_acquire("r", number_of(name, i), RK_MODE_SHARED, 0);
+        request.lock_delay_ms = i == COUNT - 1 ? delay_ms : 0;
+        RK_SET(&request, LOCK_DELAY_MS);
+        assert_true(world_call(world, "holder", &request)->granted);
+    }
+    struct rk_request request = ask(RK_OP_LOCK_BREAK);
+    request.resource = text("r");
+    RK_SET(&request, RESOURCE);
+    assert_int_equal(world_call(world, "operator", &request)->count, COUNT);
+    world->restore_each = world->hash_each = 1;
+    return world;
+}
+
+static void test_a_broken_lock_is_lost_at_once_and_cleared_in_steps(void **state)
+{
+    (void)state;
+    struct world *world = broken(5, 0);
+    assert_in_range(info(world, "r").holder_count, COUNT / 2, COUNT - 1);
+    assert_false(rk_machine_holds(world->machine, info(world, "r").fence));
+    struct rk_request request = ask_named(RK_OP_LOCK_CHECK, "r", "n999", 0);
+    assert_false(world_query(world, &request).held);
+    request = ask_named(RK_OP_LOCK_RENEW, "r", "n999", 0);
+    assert_int_equal(world_call(world, "holder", &request)->status, RK_ENOTOWNER);
+    uint64_t fence = info(world, "r").fence;
+    uint32_t since = world->ear.said_count;
+    request = ask_acquire("r", "n999", RK_MODE_SHARED, 1000);
+    assert_true(world_send(world, "again", 1, &request)->is_pending);
+    for (int i = 0; i < 10; i++)
+        (void)world_step(world, 1);
+    assert_true(world_said(world, "again", 1, since)->reply.fence > fence);
+    assert_int_equal(info(world, "r").holder_count, 1);
+    world_close(world);
+}
+
+static void test_a_broken_lock_keeps_its_delay(void **state)
+{
+    (void)state;
+    for (uint32_t version = 4; version <= 5; version++) {
+        struct world *world = broken(version, 5000);
+        struct rk_request request = ask_acquire("r", "next", RK_MODE_EXCLUSIVE, 0);
+        assert_int_equal(info(world, "r").held, version == 5);
+        for (int i = 0; i < 10; i++)
+            (void)world_step(world, 1);
+        assert_false(info(world, "r").held);
+        (void)world_pass(world, 4900);
+        assert_int_equal(world_call(world, "other", &request)->status, RK_EHELD);
+        (void)world_pass(world, 200);
+        assert_true(world_call(world, "other", &request)->granted);
+        world_close(world);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -170,6 +228,8 @@ int main(void)
         cmocka_unit_test(test_earlier_versions_serve_all_at_once),
         cmocka_unit_test(test_waits_of_a_session_end_in_steps),
         cmocka_unit_test(test_locks_of_a_session_go_in_steps),
+        cmocka_unit_test(test_a_broken_lock_is_lost_at_once_and_cleared_in_steps),
+        cmocka_unit_test(test_a_broken_lock_keeps_its_delay),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
