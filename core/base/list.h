@@ -54,6 +54,16 @@ static inline void rk_list_remove(struct rk_list *link)
     }
     link->next = link->prev = link;
 }
+/* Moves all of `from` before `at`: to the back of a list if that is its head. */
+static inline void rk_list_splice_back(struct rk_list *at, struct rk_list *from)
+{
+    if (rk_list_is_empty(from)) return;
+    from->next->prev = at->prev;
+    at->prev->next = from->next;
+    from->prev->next = at;
+    at->prev = from->prev;
+    rk_list_init(from);
+}
 static inline struct rk_list *rk_list_first(const struct rk_list *head)
 {
     return rk_list_is_empty(head) ? NULL : head->next;

@@ -38,6 +38,7 @@ static enum rk_status options_take(struct rk_loop *loop,
         return fail(error, RK_EINVAL,
                     "election-timeout-ms must be at least twice heartbeat-ms");
     loop->tick_ms = loop->heartbeat_ms < 4 ? 1 : loop->heartbeat_ms / 4;
+    loop->calls_step = options->calls_step != 0 ? options->calls_step : RK_HOST_CALLS_STEP;
     loop->fence_floor = options->fence_floor;
     loop->machine_version =
         options->machine_version != 0 ? options->machine_version : RK_MACHINE_VERSION;
@@ -367,6 +368,7 @@ void rk_host_flush(struct rk_host *host)
         host->was_sated = !host->was_sated && rk_loop_is_sated(loop);
         if (!host->was_sated) loop->flush_size = 0;
         rk_files_pace(host->files);
+        rk_node_review(host->node);
         for (int i = 0; i < PASSES && has_more && !rk_loop_is_sated(loop); i++)
             has_more = rk_shard_pass(host->shard);
         if (!loop->is_dead) rk_files_run(host->files);
@@ -375,8 +377,9 @@ void rk_host_flush(struct rk_host *host)
     if (loop->is_dead) return;
     batch_hand_over(host);
     rk_node_frames_send(host->node);
-    rk_shard_trim(host->shard);
-    loop->has_more = has_more || (loop->is_running && rk_files_have_more(host->files));
+    rk_shard_end_turn(host->shard);
+    loop->has_more = has_more || rk_node_has_review(host->node) ||
+                     (loop->is_running && rk_files_have_more(host->files));
     loop->metrics.calls_waiting = rk_shard_call_count(host->shard);
     rk_arena_reset(&loop->arena);
     rk_arena_reset(&loop->replies);

@@ -71,7 +71,8 @@ struct rk_host_options {
     uint32_t election_timeout_ms; /* default 1000 */
     uint32_t heartbeat_ms;        /* default 100 */
     uint64_t fence_floor;
-    uint64_t seed; /* of elections, cluster id, history, disk id */
+    uint64_t seed;       /* of elections, cluster id, history, disk id */
+    uint32_t calls_step; /* of very many calls, so many move in a turn; 0: default */
     uint64_t
         snapshot_bytes; /* log bytes of a group after which it is snapshotted; 0: default */
     uint64_t side_bytes;        /* kept aside for a snapshot under way, about; 0: default */
@@ -124,6 +125,8 @@ struct rk_host_io {
     void (*log)(void *context, enum rk_log_level level, const char *text);
     /* The node can not go on (log I/O failed, state lost step, foreign data): end it. */
     void (*fatal)(void *context, enum rk_status status, const char *text);
+    /* Optional. This flush has had its time: what else is committed is for the next one. */
+    bool (*is_spent)(void *context);
     /* With a store only, see store.h. One of the two is out at most; a new claim or batch
      * takes the place of one that was not answered. */
     void (*store_claim)(void *context, const struct rk_host_store_claim *claim);

@@ -24,6 +24,16 @@ bool rk_loop_is_sated(const struct rk_loop *loop)
     return loop->is_dead || loop->flush_size >= RK_HOST_APPLY_SIZE;
 }
 
+/* What bytes cost depends on the machine, and on whether their memory is new. */
+void rk_loop_applied(struct rk_loop *loop, uint64_t size)
+{
+    enum { ASK_EACH = 8 };
+    loop->flush_size += size;
+    if (++loop->metrics.applied % ASK_EACH == 0 && loop->io.is_spent != NULL &&
+        loop->io.is_spent(loop->io.context))
+        loop->flush_size += RK_HOST_APPLY_SIZE;
+}
+
 void rk_loop_log(const struct rk_loop *loop, enum rk_log_level level, const char *format,
                  ...)
 {

@@ -26,6 +26,7 @@ struct rk_loop {
     uint64_t number;      /* of this node; 0 before the birth of its cluster */
     uint32_t group_count; /* data groups */
     uint32_t tick_ms, election_timeout_ms, heartbeat_ms;
+    uint32_t calls_step;
     uint64_t fence_floor;
     uint32_t machine_version; /* newest that this node takes part in */
 
@@ -60,6 +61,8 @@ static inline uint64_t rk_loop_now(const struct rk_loop *loop)
 }
 /* This turn has done as much as one may: the rest is for the next one. */
 bool rk_loop_is_sated(const struct rk_loop *loop);
+/* An entry was applied, with work as of so many bytes. */
+void rk_loop_applied(struct rk_loop *loop, uint64_t size);
 /* Bytes of entries were copied, to or from a peer, a caller or the log. */
 static inline void rk_loop_carried(struct rk_loop *loop, uint64_t size)
 {

@@ -19,11 +19,10 @@
 enum {
     STOP_US = 5000000,  /* a graceful stop takes no longer */
     DRAIN_US = 1000000, /* of it, for calls that are still open after the hand-over */
-    TURN_US =
-        2000, /* of a turn, for calls and frames; what follows of them takes as long */
-    SLICE_US = 1000, /* of a turn, for the snapshot that is being taken */
-    SLICE_RESTS = 3, /* times as long as they took until the next ones, if not urgent */
-    WRITE_RESTS = 3, /* likewise for its blocks on the disk */
+    TURN_US = 1500,     /* of a turn, for calls and frames; and as long for what follows */
+    SLICE_US = 1000,    /* of a turn, for the snapshot that is being taken */
+    SLICE_RESTS = 3,    /* times as long as they took until the next ones, if not urgent */
+    WRITE_RESTS = 3,    /* likewise for its blocks on the disk */
     WRITE_REST_MAX_US = 200000,
     /* Of the bound of memory: what a snapshot may keep aside, values that only slow readers
      * still hold, and a group's proposals. */
@@ -129,6 +128,12 @@ static void on_work_done(void *context, void *work)
 static void io_reply(void *context, uint64_t call, const struct rk_reply *reply)
 {
     rk_calls_answer(context, call, reply);
+}
+
+static bool io_is_spent(void *context)
+{
+    const struct rk_worker *worker = context;
+    return rk_worker_us() - worker->flush_us >= TURN_US;
 }
 
 static void io_log(void *context, enum rk_log_level level, const char *text)
@@ -285,6 +290,7 @@ static void run_loop(struct rk_worker *worker)
         (void)rk_peers_sync(worker->peers);
         rk_http_backup_run(worker->http);
         run_slices(worker);
+        worker->flush_us = rk_worker_us();
         rk_host_flush(worker->host);
         if (rk_access_run(worker->access)) rk_host_flush(worker->host);
         rk_strangers_run(&worker->strangers);
@@ -421,6 +427,7 @@ static enum rk_status open_host(struct rk_worker *worker)
                             .reply = io_reply,
                             .log = io_log,
                             .fatal = io_fatal,
+                            .is_spent = io_is_spent,
                             .store_claim = io_store_claim,
                             .store_write = io_store_write};
     char error[256] = "";

@@ -84,6 +84,7 @@ struct rk_worker {
     bool is_turn_open;
     bool is_late;      /* this turn takes no further calls */
     uint64_t turn_us;  /* when it began */
+    uint64_t flush_us; /* and when the flush of the host did */
     uint64_t cpu_us;   /* processor time of this thread at the end of the last one */
     uint64_t slice_us; /* before which no slices are taken that are not urgent */
     bool is_full;      /* as told to the host */

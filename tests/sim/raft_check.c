@@ -5,6 +5,7 @@
 #include "host/host_internal.h"
 #include "host/node/node_internal.h"
 #include "host/shard/shard_internal.h"
+#include "raft/internal.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -273,15 +274,14 @@ static void committed_check(struct sim_node *node, uint32_t id,
 {
     struct sim *sim = node->sim;
     struct sim_history *history = &sim->histories[id];
-    const struct rk_entry_log *log = node->host->shard->groups[id]->log;
+    /* Raft's own: a turn may end before the host has been given what replaces entries. */
+    const struct rk_raft_log *log = &node->host->shard->groups[id]->raft->log;
     history_reserve(history, status->hard_state.commit);
     for (uint64_t i = node->views[id].commit + 1; i <= status->hard_state.commit; i++) {
         struct sim_committed *entry = &history->entries[i];
         uint64_t term;
-        /* A snapshot that raft has and the log not yet: what stands there is of no account.
-         */
-        if (i < status->first_index) continue;
-        if (rk_entry_log_term(log, &term, i) != RK_OK) continue; /* in a snapshot */
+        if (i < status->first_index || rk_raft_log_term(log, i, &term) != RK_OK)
+            continue; /* in a snapshot */
         if (entry->term != 0 && entry->term != term)
             sim_broken(sim, SIM_RULE_STATE,
                        "group %u: %s commits entry %" PRIu64 " of term %" PRIu64

@@ -325,6 +325,7 @@ static void options_fill(struct sim_node *node, struct rk_host_options *options,
         /* At times hardly anything fits beside a snapshot, and entries wait for it. */
         .side_bytes = sim->config.snapshot_bytes % 3 == 0 ? 64 : 0,
         .slice_bytes = sim->config.snapshot_bytes % 3 == 0 ? 1 : 0,
+        .calls_step = sim->seed % 5 < 2 ? 1 : 0, /* a few calls are a crowd */
         .segment_bytes = sim->config.segment_bytes,
         .uncommitted_bytes = sim->config.uncommitted_bytes,
         .has_lease_reads = sim->config.has_leases,
@@ -348,6 +349,12 @@ static bool fails_at_start(struct sim_node *node, enum rk_status status)
     return true;
 }
 
+static bool is_spent(void *context)
+{
+    const struct sim_node *node = context;
+    return node->sim->seed % 7 < 2;
+}
+
 void sim_node_start(struct sim_node *node)
 {
     struct sim *sim = node->sim;
@@ -357,7 +364,8 @@ void sim_node_start(struct sim_node *node)
                                   .work = on_work,
                                   .reply = on_reply,
                                   .log = on_log,
-                                  .fatal = on_fatal};
+                                  .fatal = on_fatal,
+                                  .is_spent = is_spent};
     struct rk_host_options options;
     struct rk_host_peer peers[SIM_NODES_MAX];
     char error[256] = "";

@@ -66,15 +66,6 @@ static struct forward_id forward_id_read(struct rk_reader *in)
     return (struct forward_id){call, rk_read_varint(in)};
 }
 
-static struct rk_call *taken_find(const struct rk_member *from, uint64_t id)
-{
-    rk_list_each (link, &from->taken) {
-        struct rk_call *call = RK_CONTAINER(link, struct rk_call, origin_link);
-        if (call->origin_id == id) return call;
-    }
-    return NULL;
-}
-
 static bool may_be_forwarded(const struct rk_group *group, const struct rk_request *request,
                              bool is_relay)
 {
@@ -160,6 +151,7 @@ void rk_node_forward_receive(struct rk_node *node, struct rk_member *from,
     call->has_wait = (flags & FLAG_HAS_WAIT) != 0;
     call->is_relayed = !is_leader;
     rk_list_push_back(&from->taken, &call->origin_link);
+    rk_call_taken(call);
     if (rk_crowd_join(call, &request, &reply) == RK_EBUSY) {
         rk_call_answer(call, &reply);
         return;
@@ -295,44 +287,18 @@ void rk_node_forget_receive(struct rk_node *node, struct rk_member *from,
         loop->metrics.frames_dropped++;
         return;
     }
-    struct rk_call *call = taken_find(from, id);
-    if (call == NULL || call->state == RK_CALL_PROPOSED) return;
+    struct rk_call *call = rk_shard_taken(node->shard, from->number, id);
+    if (call == NULL || call->origin != from || call->state == RK_CALL_PROPOSED) return;
     refuse(node, from, (struct forward_id){id, call->origin_send}, REFUSED);
     leave(node, call);
 }
 
-void rk_node_forward_again(struct rk_node *node, struct rk_member *member)
+void rk_node_orphan(struct rk_node *node, struct rk_call *call)
 {
-    struct rk_loop *loop = node->loop;
-    if (!member->links[RK_LINK_BULK].is_up) return;
-    rk_list_each_safe (link, &member->forwarded) {
-        struct rk_call *call = RK_CONTAINER(link, struct rk_call, link);
-        if (call->retry_ms <= rk_loop_now(loop) && !call->is_dropped) rk_call_route(call);
-    }
-}
-
-void rk_node_link_lost(struct rk_member *member)
-{
-    rk_list_each_safe (link, &member->forwarded) {
-        struct rk_call *call = RK_CONTAINER(link, struct rk_call, link);
-        rk_call_route(call);
-    }
-    rk_list_each_safe (origin_link, &member->taken) {
-        struct rk_call *call = RK_CONTAINER(origin_link, struct rk_call, origin_link);
-        if (call->state == RK_CALL_PARKED || call->state == RK_CALL_FILLING)
-            rk_call_free(call);
-    }
-}
-
-void rk_node_home_lost(struct rk_node *node, struct rk_member *member)
-{
-    rk_list_each_safe (origin_link, &member->taken) {
-        struct rk_call *call = RK_CONTAINER(origin_link, struct rk_call, origin_link);
-        if (call->op == RK_OP_QUEUE_CONSUME && call->state == RK_CALL_PROPOSED) {
-            adopt(node, call);
-            call->is_dropped = true;
-        } else {
-            leave(node, call); /* a wait without a call is cancelled */
-        }
+    if (call->op == RK_OP_QUEUE_CONSUME && call->state == RK_CALL_PROPOSED) {
+        adopt(node, call);
+        call->is_dropped = true;
+    } else {
+        leave(node, call); /* a wait without a call is cancelled */
     }
 }

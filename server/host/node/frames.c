@@ -44,6 +44,7 @@ static struct rk_buf *section_begin(struct rk_node *node, struct rk_member *memb
     RK_ASSERT(!at->has_section && member != node->self);
     if (at->out.size == 0 || haste > at->haste) at->haste = haste;
     if (at->out.size == 0) {
+        at->section_count = 0;
         at->since_ms = rk_loop_now(node->loop);
         header_write(node, member, &at->out);
     }
@@ -73,7 +74,9 @@ void rk_node_section_end(struct rk_node *node, struct rk_member *member,
                    (uint32_t)(at->out.size - at->section_at));
     }
     at->has_section = false;
-    if (at->out.size >= RK_HOST_FRAME_SEND) link_send(node, member, (int)link);
+    /* Its receiver takes a frame in one go. */
+    if (at->out.size >= RK_HOST_FRAME_SEND || ++at->section_count == RK_HOST_CALLS_STEP)
+        link_send(node, member, (int)link);
 }
 
 void rk_node_frames_send(struct rk_node *node)
@@ -168,7 +171,7 @@ void rk_node_link_down(struct rk_node *node, const char *name, enum rk_host_link
     }
     if (link == RK_LINK_BULK && was_up) {
         member->down_ms = rk_loop_now(loop);
-        rk_node_link_lost(member);
+        rk_node_link_lost(node, member);
     }
 }
 

@@ -39,8 +39,16 @@ struct rk_member_link {
     size_t section_at;   /* of the open section */
     uint64_t since_ms;   /* boot time at which the frame was begun */
     enum rk_haste haste; /* the highest of its sections */
+    uint32_t section_count;
     bool has_section;
     bool is_up;
+};
+
+/* Calls of a member that are still to be looked at; see review.c. */
+struct rk_review {
+    struct rk_list forwarded, taken;
+    bool is_stale[RK_HOST_GROUPS_MAX + 1]; /* by group: what was forwarded goes again */
+    bool is_home_lost;                     /* nobody waits for what was taken */
 };
 
 /* A node as this one knows it: of --peers, of the member table, or both. This node too. */
@@ -54,12 +62,13 @@ struct rk_member {
     bool was_reached;         /* control or bulk were up once */
     struct rk_list forwarded; /* struct rk_call: sent there and not answered */
     struct rk_list taken;     /* struct rk_call: come from there and not answered */
-    uint64_t heard_ms;        /* boot time of the last good frame; 0: never */
-    int64_t wall_lead_ms;     /* its wall clock minus ours, as of then */
-    uint64_t down_ms;         /* boot time at which the bulk link fell; 0: up or never up */
-    uint64_t leads_until_ms;  /* boot time until which it counts as busy with own entries */
-    uint64_t reads_until_ms;  /* and as serving reads of groups that are led here */
-    uint64_t probe_ms;        /* boot time of its last birth probe; 0: never */
+    struct rk_review review;
+    uint64_t heard_ms;       /* boot time of the last good frame; 0: never */
+    int64_t wall_lead_ms;    /* its wall clock minus ours, as of then */
+    uint64_t down_ms;        /* boot time at which the bulk link fell; 0: up or never up */
+    uint64_t leads_until_ms; /* boot time until which it counts as busy with own entries */
+    uint64_t reads_until_ms; /* and as serving reads of groups that are led here */
+    uint64_t probe_ms;       /* boot time of its last birth probe; 0: never */
     uint64_t probe_disk;
     uint64_t probe_backup; /* digest of the backup that it is to begin from; 0: none */
     char probe_cluster[RK_HOST_NAME_MAX + 1];

@@ -53,6 +53,7 @@ static void renumber(struct rk_node *node, struct rk_member *member, uint64_t nu
     struct rk_loop *loop = node->loop;
     if (member->number == number) return;
     if (loop->is_running) node->outside.snapshot_stop(node->outside.context, member);
+    rk_node_review_finish(node, member);
     member->number = number;
     rk_list_each (link, &member->taken)
         RK_CONTAINER(link, struct rk_call, origin_link)->home = number;
@@ -72,8 +73,9 @@ static bool evict(struct rk_node *node, struct rk_member *member)
     if (loop->is_running && node->outside.is_sender(node->outside.context, member))
         return false;
     renumber(node, member, 0);
-    rk_node_link_lost(member);
+    rk_node_link_lost(node, member);
     rk_node_home_lost(node, member);
+    rk_node_review_finish(node, member);
     while (node->members[at] != member)
         at++;
     node->member_count--;
@@ -126,6 +128,8 @@ static enum rk_status member_make(struct rk_member **out, struct rk_node *node,
     }
     rk_list_init(&member->forwarded);
     rk_list_init(&member->taken);
+    rk_list_init(&member->review.forwarded);
+    rk_list_init(&member->review.taken);
     for (int link = 0; link < RK_LINK_COUNT; link++)
         rk_buf_init(&member->links[link].out);
     member->at = free_place(node);

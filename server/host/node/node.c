@@ -1,7 +1,5 @@
 #include "host/node/node_internal.h"
 
-#include "base/mutant.h"
-
 #include <stdio.h>
 
 /* --- life ---------------------------------------------------------------------------- */
@@ -76,10 +74,9 @@ void rk_node_beat(struct rk_node *node)
     rk_node_disk_check(node);
     rk_node_reconcile(node);
     rk_shard_homes_check(node->shard);
-    for (uint32_t id = 0; id <= loop->group_count; id++) {
-        rk_node_relay_tick(&node->groups[id]);
+    rk_node_relay_tick(node);
+    for (uint32_t id = 0; id <= loop->group_count; id++)
         rk_node_moving_check(&node->groups[id]);
-    }
 }
 
 void rk_node_second(struct rk_node *node)
@@ -93,7 +90,7 @@ void rk_node_second(struct rk_node *node)
         /* It may not know this node even by name. */
         if (member->number != 0 && !rk_member_is_up(node, member))
             rk_node_table_send(node, member);
-        rk_node_forward_again(node, member);
+        rk_node_forward_again(member);
         /* One that started again may be heard before the link to it is up. */
         if (member->down_ms != 0 && now - member->down_ms >= RK_HOST_HOME_LOST_MS &&
             now - member->heard_ms >= RK_HOST_HOME_LOST_MS)
@@ -164,20 +161,6 @@ bool rk_node_has_contact(const struct rk_node *node, const struct rk_group *grou
 void rk_node_serves(struct rk_node *node, struct rk_group *group)
 {
     rk_node_birth_propose(rk_node_group(node, group));
-}
-
-/* What is on its way to who does not lead any more goes to who does. */
-void rk_node_leader_changed(struct rk_node *node, struct rk_group *group)
-{
-    uint64_t leader = rk_raft_leader(rk_group_raft(group));
-    for (uint32_t i = 0; i < node->member_count; i++) {
-        struct rk_member *member = node->members[i];
-        if (member->number == leader || RK_MUTANT(frozen_awaited)) continue;
-        rk_list_each_safe (link, &member->forwarded) {
-            struct rk_call *call = RK_CONTAINER(link, struct rk_call, link);
-            if (call->group == group) rk_call_route(call);
-        }
-    }
 }
 
 /* --- what others see ----------------------------------------------------------------- */

@@ -68,6 +68,9 @@ void rk_node_restored(struct rk_node *node, enum rk_status status, const char *w
 
 void rk_node_beat(struct rk_node *node);   /* with each heartbeat */
 void rk_node_second(struct rk_node *node); /* with each second, after that */
+/* Once a turn: looks at some of the calls that a change of links or leaders concerns. */
+void rk_node_review(struct rk_node *node);
+bool rk_node_has_review(const struct rk_node *node); /* more are left */
 void rk_node_frames_send(struct rk_node *node);
 /* Boot time at which frames that were held back are to leave; UINT64_MAX: none were. */
 uint64_t rk_node_due_ms(const struct rk_node *node);

@@ -70,6 +70,7 @@ struct rk_node {
     bool is_stopping;
     bool is_removed; /* the table has this node's number no more */
     bool is_clock_off;
+    bool is_giving_up; /* on more calls without a leader than one turn refuses */
     char refused[256];
     char differs[256]; /* how another node's backup differs; "": it does not */
 
@@ -185,11 +186,16 @@ void rk_node_reply_receive(struct rk_node *node, struct rk_member *from,
                            struct rk_slice body);
 void rk_node_forget_receive(struct rk_node *node, struct rk_member *from,
                             struct rk_slice body);
+void rk_node_orphan(struct rk_node *node, struct rk_call *call); /* its origin is gone */
+
+/* review.c */
 /* What was forwarded a while ago and is not answered goes again: a frame may be lost with
  * the link of one direction. The leader takes no notice where it has the call. */
-void rk_node_forward_again(struct rk_node *node, struct rk_member *member);
-void rk_node_link_lost(struct rk_member *member);
+void rk_node_forward_again(struct rk_member *member);
+void rk_node_link_lost(struct rk_node *node, struct rk_member *member);
 void rk_node_home_lost(struct rk_node *node, struct rk_member *member);
+/* All that is left of it, now. */
+void rk_node_review_finish(struct rk_node *node, struct rk_member *member);
 
 /* relay.c */
 /* A member that may reach the leader while this node does not; NULL: there is none, or it
@@ -197,5 +203,5 @@ void rk_node_home_lost(struct rk_node *node, struct rk_member *member);
 struct rk_member *rk_node_relay(const struct rk_node_group *group, uint32_t turn);
 /* This node can pass calls of the origin on to the leader. */
 bool rk_node_passes_on(const struct rk_node_group *group, const struct rk_member *origin);
-void rk_node_relay_tick(struct rk_node_group *group); /* each heartbeat */
+void rk_node_relay_tick(struct rk_node *node); /* each heartbeat */
 #endif

@@ -85,19 +85,22 @@ static void give_up(const struct rk_node_group *group, struct rk_call *call)
     rk_call_give_up(call, why);
 }
 
-void rk_node_relay_tick(struct rk_node_group *group)
+/* *left: how many calls may still be moved or refused. */
+static void group_tick(struct rk_node_group *group, uint32_t *left)
 {
     const struct rk_loop *loop = group->loop;
-    struct rk_list *routing = rk_group_routing(group->of);
     uint64_t span_ms = alone_ms(group);
     bool has_lost = is_lone(group);
     if (span_ms < loop->election_timeout_ms && !has_lost) return;
     bool has_relay = rk_node_relay(group, 0) != NULL;
+    struct rk_list *routing = rk_group_routing(group->of);
     rk_list_each_safe (link, routing) {
         struct rk_call *call = RK_CONTAINER(link, struct rk_call, link);
-        if (is_of_client(call) && is_hopeless(group, call, span_ms, has_lost) &&
-            (call->forwards > 0 || !has_relay))
-            give_up(group, call);
+        if (!is_of_client(call) || !is_hopeless(group, call, span_ms, has_lost) ||
+            (call->forwards == 0 && has_relay))
+            continue;
+        give_up(group, call);
+        if (--*left == 0) return;
     }
     rk_list_each_safe (link, rk_group_reads(group->of)) {
         struct rk_call *call = RK_CONTAINER(link, struct rk_call, link);
@@ -106,8 +109,18 @@ void rk_node_relay_tick(struct rk_node_group *group)
             rk_call_route(call);
         else if (is_hopeless(group, call, span_ms, has_lost))
             give_up(group, call);
+        else
+            continue;
+        if (--*left == 0) return;
     }
-    if (!rk_list_is_empty(routing)) rk_group_wake(group->of);
+}
+
+void rk_node_relay_tick(struct rk_node *node)
+{
+    uint32_t left = node->loop->calls_step;
+    for (uint32_t id = 0; id <= node->loop->group_count && left > 0; id++)
+        group_tick(&node->groups[id], &left);
+    node->is_giving_up = left == 0;
 }
 
 /* --- calls that are not led here ----------------------------------------------------- */

@@ -31,10 +31,11 @@ enum rk_call_state {
 struct rk_call {
     struct rk_map_node id_node; /* in group->calls: the first with this client and seq */
     struct rk_call *next_same;  /* others with the same client and seq */
-    struct rk_map_node number_node; /* in shard->numbers: calls of clients */
+    struct rk_map_node number_node; /* in shard->numbers, unless its key is empty */
     struct rk_heap_node timer;      /* in shard->timers, by wake_ms */
     struct rk_list link;            /* in the list of its state */
     struct rk_list origin_link;     /* in origin->taken */
+    struct rk_list parked_link;     /* in group->parked */
     struct rk_group *group;
     struct rk_member *origin; /* the node that forwarded it; NULL: came in here */
     struct rk_member *target; /* the node to which it was forwarded */
@@ -82,8 +83,8 @@ struct rk_call {
     bool was_relayed; /* by way of another node: it may reach a leader late */
     bool in_map;
     uint8_t key[RK_CLIENT_NAME_MAX + 8]; /* client, seq */
-    uint8_t number_key[8];
-    struct rk_buf request; /* rk_request_encode form */
+    uint8_t number_key[16];              /* number; or origin_id, home */
+    struct rk_buf request;               /* rk_request_encode form */
 };
 
 /* --- calls, as other rooms make and move them ---------------------------------------- */
@@ -95,6 +96,10 @@ enum rk_status rk_call_new(struct rk_call **out, struct rk_group *group,
 void rk_call_free(struct rk_call *call);
 /* The number by which its client's answer finds the way. */
 enum rk_status rk_call_number(struct rk_call *call, uint64_t number);
+/* One that another node forwarded is found by its home and origin_id from now on: the first
+ * with these, as far as memory lasts. NULL: none is. */
+void rk_call_taken(struct rk_call *call);
+struct rk_call *rk_shard_taken(const struct rk_shard *shard, uint64_t home, uint64_t id);
 /* A call that waits is new. RK_EBUSY: no more for this name now, and error says so. */
 enum rk_status rk_crowd_join(struct rk_call *call, const struct rk_request *request,
                              struct rk_reply *error);

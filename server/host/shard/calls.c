@@ -171,6 +171,7 @@ void rk_call_start(struct rk_call *call, const struct rk_request *request,
                    uint64_t deadline_ms)
 {
     uint64_t now = rk_loop_now(call->group->loop);
+    call->group->moves_left++; /* new ones are bounded where they come in */
     call->deadline_ms = deadline_ms;
     rk_call_wake_at(call, deadline_ms);
     if ((request->op == RK_OP_QUEUE_CONSUME || call->is_fill) && request->wait_ms > 0)
@@ -276,7 +277,7 @@ void rk_group_take(struct rk_group *group, uint64_t number,
 enum rk_status rk_call_number(struct rk_call *call, uint64_t number)
 {
     rk_put_u64(call->number_key, number);
-    call->number_node.key = rk_slice_of(call->number_key, sizeof(call->number_key));
+    call->number_node.key = rk_slice_of(call->number_key, sizeof(number));
     enum rk_status status = rk_map_insert(&call->group->shard->numbers, &call->number_node);
     RK_ASSERT(status != RK_EEXIST);
     if (status != RK_OK)
@@ -294,6 +295,28 @@ struct rk_call *rk_shard_leave(struct rk_shard *shard, uint64_t number)
     if (node == NULL) return NULL;
     struct rk_call *call = RK_CONTAINER(node, struct rk_call, number_node);
     rk_map_remove(&shard->numbers, node);
+    node->key = RK_SLICE_EMPTY;
     call->number = 0;
     return call;
+}
+
+static struct rk_slice taken_key(uint8_t key[static 16], uint64_t home, uint64_t id)
+{
+    rk_put_u64(key, id);
+    rk_put_u64(key + 8, home);
+    return rk_slice_of(key, 16);
+}
+
+void rk_call_taken(struct rk_call *call)
+{
+    call->number_node.key = taken_key(call->number_key, call->home, call->origin_id);
+    if (rk_map_insert(&call->group->shard->numbers, &call->number_node) != RK_OK)
+        call->number_node.key = RK_SLICE_EMPTY;
+}
+
+struct rk_call *rk_shard_taken(const struct rk_shard *shard, uint64_t home, uint64_t id)
+{
+    uint8_t key[16];
+    struct rk_map_node *node = rk_map_find(&shard->numbers, taken_key(key, home, id));
+    return node != NULL ? RK_CONTAINER(node, struct rk_call, number_node) : NULL;
 }

@@ -24,8 +24,7 @@ static void unknown(struct rk_call *call, const char *why)
     loop->metrics.calls_failed++;
     if (call->number != 0) {
         loop->io.reply(loop->io.context, call->number, &reply);
-        rk_map_remove(&shard->numbers, &call->number_node);
-        call->number = 0;
+        (void)rk_shard_leave(shard, call->number);
     }
     call->deadline_ms = rk_loop_now(loop) + RK_DEADLINE_MAX_MS;
     rk_call_wake_at(call, call->deadline_ms);
@@ -55,7 +54,7 @@ static void run_out(struct rk_call *call)
 void rk_shard_calls_wake(struct rk_shard *shard)
 {
     struct rk_loop *loop = shard->loop;
-    for (;;) {
+    for (uint32_t i = 0; i < loop->calls_step; i++) {
         struct rk_heap_node *top = rk_heap_top(&shard->timers);
         if (top == NULL) return;
         struct rk_call *call = RK_CONTAINER(top, struct rk_call, timer);

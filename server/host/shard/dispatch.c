@@ -140,29 +140,6 @@ static void send_refused(struct rk_call *call)
     rk_call_free(call);
 }
 
-void rk_group_dispatch(struct rk_group *group)
-{
-    struct rk_loop *loop = group->loop;
-    const struct rk_shard_outside *outside = &group->shard->outside;
-    if (!group->is_dirty) return;
-    group->is_dirty = false;
-    if (group->is_serving) rk_group_own_encode(group);
-    bool is_leader = rk_raft_leader(group->raft) == loop->number;
-    rk_list_each_safe (link, &group->routing) {
-        struct rk_call *call = RK_CONTAINER(link, struct rk_call, link);
-        if (call->is_dropped || call->retry_ms > rk_loop_now(loop)) continue;
-        if (rk_loop_is_sated(loop)) {
-            group->is_dirty = true;
-            break;
-        }
-        if (group->is_serving)
-            lead(call);
-        else if (!is_leader) /* else until its first entry is applied */
-            outside->pass_on(outside->context, call);
-    }
-    rk_group_propose(group);
-}
-
 /* Calls that this node took as the leader go back to where they came from. */
 static void send_back(struct rk_call *call)
 {
@@ -174,6 +151,62 @@ static void send_back(struct rk_call *call)
         return;
     }
     send_refused(call);
+}
+
+bool rk_group_may_move(struct rk_group *group)
+{
+    if (group->moves_left == 0) {
+        group->is_dirty = true;
+        return false;
+    }
+    group->moves_left--;
+    return true;
+}
+
+static void unled_send_back(struct rk_group *group)
+{
+    while (!rk_list_is_empty(&group->unled) && rk_group_may_move(group)) {
+        struct rk_call *call = RK_CONTAINER(group->unled.next, struct rk_call, link);
+        if (call->is_dropped && call->origin != NULL)
+            rk_call_free(call);
+        else
+            send_back(call);
+    }
+    while (!rk_list_is_empty(&group->unled_parked) && rk_group_may_move(group))
+        send_back(RK_CONTAINER(group->unled_parked.next, struct rk_call, parked_link));
+}
+
+void rk_group_retry(struct rk_group *group)
+{
+    rk_list_splice_back(group->routing.next, &group->tried);
+    group->is_dirty = true;
+}
+
+void rk_group_dispatch(struct rk_group *group)
+{
+    struct rk_loop *loop = group->loop;
+    const struct rk_shard_outside *outside = &group->shard->outside;
+    if (!group->is_dirty) return;
+    group->is_dirty = false;
+    unled_send_back(group);
+    if (group->is_serving) rk_group_own_encode(group);
+    bool is_leader = rk_raft_leader(group->raft) == loop->number;
+    while (!rk_list_is_empty(&group->routing) && !rk_loop_is_sated(loop) &&
+           rk_group_may_move(group)) {
+        struct rk_call *call = RK_CONTAINER(group->routing.next, struct rk_call, link);
+        rk_list_remove(&call->link);
+        rk_list_push_back(&group->tried, &call->link);
+        if (call->is_dropped || call->retry_ms > rk_loop_now(loop)) continue;
+        if (group->is_serving)
+            lead(call);
+        else if (!is_leader) /* else until its first entry is applied */
+            outside->pass_on(outside->context, call);
+    }
+    if (rk_list_is_empty(&group->routing))
+        rk_list_splice_back(&group->routing, &group->tried);
+    else
+        group->is_dirty = true;
+    rk_group_propose(group);
 }
 
 static void reads_send_back(struct rk_list *calls)
@@ -188,26 +221,10 @@ static void reads_send_back(struct rk_list *calls)
 
 void rk_group_calls_unlead(struct rk_group *group)
 {
-    struct rk_map_cursor cursor;
     rk_buf_reset(&group->own);
-    rk_list_each_safe (link, &group->proposed) {
-        struct rk_call *call = RK_CONTAINER(link, struct rk_call, link);
-        if (call->is_dropped && call->origin != NULL)
-            rk_call_free(call);
-        else
-            send_back(call);
-    }
-    for (;;) {
-        struct rk_call *parked = NULL;
-        rk_map_each (node, &group->topics, &cursor) {
-            struct rk_topic *topic = RK_CONTAINER(node, struct rk_topic, node);
-            if (rk_list_is_empty(&topic->parked)) continue;
-            parked = RK_CONTAINER(topic->parked.next, struct rk_call, link);
-            break;
-        }
-        if (parked == NULL) break;
-        send_back(parked);
-    }
+    rk_list_splice_back(&group->unled, &group->proposed);
+    rk_list_splice_back(&group->unled_parked, &group->parked);
+    unled_send_back(group);
     struct rk_list fills;
     rk_list_init(&fills);
     rk_group_fills_drop(group, &fills);

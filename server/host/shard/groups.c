@@ -69,6 +69,10 @@ static struct rk_group *group_new(struct rk_shard *shard, uint32_t id)
     rk_map_init(&group->topics);
     rk_list_init(&group->routing);
     rk_list_init(&group->proposed);
+    rk_list_init(&group->tried);
+    rk_list_init(&group->parked);
+    rk_list_init(&group->unled);
+    rk_list_init(&group->unled_parked);
     rk_list_init(&group->reads_new);
     rk_list_init(&group->reads_ready);
     rk_list_init(&group->woken);
@@ -262,6 +266,7 @@ uint64_t rk_group_applied_entries(const struct rk_group *group)
 
 struct rk_list *rk_group_routing(struct rk_group *group)
 {
+    rk_group_retry(group);
     return &group->routing;
 }
 
@@ -342,7 +347,7 @@ static void serve(struct rk_group *group)
 {
     const struct rk_shard_outside *outside = &group->shard->outside;
     group->is_serving = true;
-    group->is_dirty = true;
+    rk_group_retry(group);
     rk_group_clock_lead(group);
     if (!RK_MUTANT(leases_not_restarted))
         rk_machine_lead(group->machine, rk_group_time(group));
@@ -383,8 +388,7 @@ static bool apply_one(struct rk_group *group, const struct rk_raft_entry *entry)
     uint64_t size = rk_raft_entry_size(entry);
     group->applied_bytes += size;
     group->applied_entries++;
-    loop->flush_size += size + OBJECT_COST * rk_machine_work(group->machine);
-    loop->metrics.applied++;
+    rk_loop_applied(loop, size + OBJECT_COST * rk_machine_work(group->machine));
     return true;
 }
 
@@ -432,7 +436,7 @@ static void leader_check(struct rk_group *group)
     group->leader = leader;
     if (!has_changed) return;
     group->changed_ms = rk_loop_now(loop);
-    group->is_dirty = true;
+    rk_group_retry(group);
     if (was_leader) {
         group->is_serving = false;
         if (group->id == 0 && shard->keeper != NULL) rk_keeper_unlead(shard->keeper);

@@ -64,6 +64,7 @@ static void park(struct rk_call *call, struct rk_topic *topic)
     call->state = RK_CALL_PARKED;
     rk_list_remove(&call->link);
     rk_list_push_back(&topic->parked, &call->link);
+    rk_list_push_back(&call->group->parked, &call->parked_link);
     topic->parked_count++;
     rk_call_wake_at(call,
                     call->wait_ms < call->deadline_ms ? call->wait_ms : call->deadline_ms);
@@ -126,6 +127,7 @@ void rk_call_unpark(struct rk_call *call)
     call->state = RK_CALL_ROUTING;
     call->topic = NULL;
     rk_list_remove(&call->link);
+    rk_list_remove(&call->parked_link);
     topic->parked_count--;
     rk_call_wake_at(call, call->deadline_ms);
     topic_release(call->group, topic);
@@ -159,14 +161,17 @@ void rk_group_topics_wake(struct rk_group *group)
 {
     while (!rk_list_is_empty(&group->woken)) {
         struct rk_topic *topic = RK_CONTAINER(group->woken.next, struct rk_topic, woken);
-        rk_list_remove(&topic->woken);
-        while (group->is_serving && !rk_list_is_empty(&topic->parked) &&
-               ready_for(group, topic) > 0) {
-            struct rk_call *call = RK_CONTAINER(topic->parked.next, struct rk_call, link);
-            topic->parked_count--;
-            rk_call_wake_at(call, call->deadline_ms);
-            into_log(call, topic);
+        if (!group->is_serving || rk_list_is_empty(&topic->parked) ||
+            ready_for(group, topic) == 0) {
+            rk_list_remove(&topic->woken);
+            continue;
         }
+        if (!rk_group_may_move(group)) break;
+        struct rk_call *call = RK_CONTAINER(topic->parked.next, struct rk_call, link);
+        rk_list_remove(&call->parked_link);
+        topic->parked_count--;
+        rk_call_wake_at(call, call->deadline_ms);
+        into_log(call, topic);
     }
     if (group->batch_calls > 0) rk_group_propose(group);
 }

@@ -221,8 +221,7 @@ void rk_call_free(struct rk_call *call)
     rk_call_unpark(call);
     rk_crowd_leave(call);
     map_leave(call);
-    if (call->number != 0 && call->number_node.key.size != 0)
-        rk_map_remove(&shard->numbers, &call->number_node);
+    if (call->number_node.key.size != 0) rk_map_remove(&shard->numbers, &call->number_node);
     rk_heap_remove(&shard->timers, &call->timer);
     rk_list_remove(&call->link);
     rk_list_remove(&call->origin_link);

@@ -95,14 +95,6 @@ void rk_call_read_start(struct rk_call *call, const struct rk_request *request)
     rk_list_push_back(&group->reads_ready, &call->link);
 }
 
-static void move_all(struct rk_list *to, struct rk_list *from)
-{
-    rk_list_each_safe (link, from) {
-        rk_list_remove(link);
-        rk_list_push_back(to, link);
-    }
-}
-
 void rk_group_reads_start(struct rk_group *group)
 {
     struct rk_loop *loop = group->loop;
@@ -115,7 +107,7 @@ void rk_group_reads_start(struct rk_group *group)
         if (rk_raft_read_index(group->raft, request) != RK_OK) return; /* next tick */
         round->request = request;
         round->asked_ms = rk_loop_now(loop);
-        move_all(&round->calls, &group->reads_new);
+        rk_list_splice_back(&round->calls, &group->reads_new);
         loop->metrics.read_rounds++;
         return;
     }
@@ -188,7 +180,7 @@ static void released(struct rk_group *group, struct rk_read_round *round, uint64
     uint64_t applied = rk_machine_index(group->machine);
     struct rk_list calls;
     rk_list_init(&calls);
-    move_all(&calls, &round->calls);
+    rk_list_splice_back(&calls, &round->calls);
     while (!rk_list_is_empty(&calls)) {
         struct rk_call *call = RK_CONTAINER(calls.next, struct rk_call, link);
         rk_list_remove(&call->link);
@@ -218,7 +210,7 @@ void rk_group_reads_released(struct rk_group *group, const struct rk_raft_read_s
             if (round->request == 0 || round->request != reads[i].request) continue;
             round->request = 0;
             if (reads[i].is_lost)
-                move_all(&group->reads_new, &round->calls);
+                rk_list_splice_back(&group->reads_new, &round->calls);
             else
                 released(group, round, reads[i].index);
         }
@@ -231,7 +223,7 @@ void rk_group_reads_applied(struct rk_group *group)
     struct rk_list calls;
     if (rk_list_is_empty(&group->reads_ready) || is_unborn(group)) return;
     rk_list_init(&calls);
-    move_all(&calls, &group->reads_ready);
+    rk_list_splice_back(&calls, &group->reads_ready);
     while (!rk_list_is_empty(&calls)) {
         struct rk_call *call = RK_CONTAINER(calls.next, struct rk_call, link);
         rk_list_remove(&call->link);
@@ -252,6 +244,6 @@ void rk_group_reads_tick(struct rk_group *group)
             rk_loop_now(loop) - round->asked_ms < 3 * (uint64_t)loop->heartbeat_ms)
             continue;
         round->request = 0;
-        move_all(&group->reads_new, &round->calls);
+        rk_list_splice_back(&group->reads_new, &round->calls);
     }
 }

@@ -166,7 +166,7 @@ void rk_shard_wake(struct rk_shard *shard)
 {
     const struct rk_loop *loop = shard->loop;
     for (uint32_t id = 0; loop->is_running && id <= loop->group_count; id++)
-        shard->groups[id]->is_dirty = true;
+        rk_group_retry(shard->groups[id]);
 }
 
 /* --- the log ------------------------------------------------------------------------- */
@@ -188,11 +188,13 @@ void rk_shard_written(struct rk_shard *shard)
         rk_group_written(shard->groups[id]);
 }
 
-void rk_shard_trim(struct rk_shard *shard)
+void rk_shard_end_turn(struct rk_shard *shard)
 {
     const struct rk_loop *loop = shard->loop;
-    for (uint32_t id = 0; loop->is_running && id <= loop->group_count; id++)
+    for (uint32_t id = 0; loop->is_running && id <= loop->group_count; id++) {
         rk_entry_log_trim(shard->groups[id]->log);
+        shard->groups[id]->moves_left = loop->calls_step;
+    }
 }
 
 uint64_t rk_shard_bytes(const struct rk_shard *shard)

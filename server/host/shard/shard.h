@@ -16,6 +16,7 @@
 enum {
     RK_HOST_CALLS_MAX = 1 << 19, /* open calls of clients and other nodes together */
     RK_HOST_WAITS_MAX = RK_HOST_CALLS_MAX / 4 * 3, /* of them those that wait */
+    RK_HOST_CALLS_STEP = 128, /* where very many calls have to move, so many in a turn */
     RK_HOST_DEADLINE_MARGIN_MS = 10000,
     RK_HOST_STOOD_MS = RK_RETRY_MARGIN_MS / 2, /* the process stood still for so long */
     RK_HOST_HOME_LOST_MS = 2000,  /* a wait without its home is cancelled after */
@@ -112,7 +113,7 @@ void rk_shard_wake(struct rk_shard *shard); /* calls may have somewhere to go no
 /* The batch goes to the disk; it is durable; it is of no use any more. */
 void rk_shard_writing(struct rk_shard *shard);
 void rk_shard_written(struct rk_shard *shard);
-void rk_shard_trim(struct rk_shard *shard);
+void rk_shard_end_turn(struct rk_shard *shard);
 uint64_t rk_shard_bytes(const struct rk_shard *shard); /* of state */
 uint32_t rk_shard_call_count(const struct rk_shard *shard);
 /* At the leader every wait has a call: one without has lost its home, and ends. */
