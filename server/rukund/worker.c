@@ -20,6 +20,7 @@ enum {
     STOP_US = 5000000,  /* a graceful stop takes no longer */
     DRAIN_US = 1000000, /* of it, for calls that are still open after the hand-over */
     TURN_US = 1500,     /* of a turn, for calls and frames; and as long for what follows */
+    LOOKS_MAX = 4,      /* for input in one turn */
     SLICE_US = 1000,    /* of a turn, for the snapshot that is being taken */
     SLICE_RESTS = 3,    /* times as long as they took until the next ones, if not urgent */
     WRITE_RESTS = 3,    /* likewise for its blocks on the disk */
@@ -275,6 +276,18 @@ static void run_slices(struct rk_worker *worker)
     worker->slice_us = end_us + SLICE_RESTS * (end_us - start_us);
 }
 
+/* What came while the first calls were read shares their sync and their frames. */
+static void take_input(struct rk_worker *worker)
+{
+    int flags = worker->is_restless ? EVLOOP_NONBLOCK : 0;
+    for (int i = 0; i < LOOKS_MAX && !worker->is_late && !worker->is_over; i++) {
+        uint64_t calls = rk_host_metrics(worker->host)->calls;
+        (void)event_base_loop(worker->base, EVLOOP_ONCE | flags);
+        if (rk_host_metrics(worker->host)->calls == calls) break;
+        flags = EVLOOP_NONBLOCK;
+    }
+}
+
 static void run_loop(struct rk_worker *worker)
 {
     worker->cpu_us = clock_us(CLOCK_THREAD_CPUTIME_ID);
@@ -283,8 +296,7 @@ static void run_loop(struct rk_worker *worker)
                               rk_rpc_has_more(worker->rpc) ||
                               rk_http_has_more(worker->http);
         arm_timer(worker);
-        (void)event_base_loop(worker->base,
-                              EVLOOP_ONCE | (worker->is_restless ? EVLOOP_NONBLOCK : 0));
+        take_input(worker);
         rk_worker_touch(worker);
         rk_streams_look(&worker->streams, &worker->is_late);
         (void)rk_peers_sync(worker->peers);
