@@ -1,11 +1,12 @@
 /* floor.c - what the kernel alone takes for a replicated write.
  *
- *     bench_floor FOLDER [CALLERS [SECONDS]]
+ *     bench_floor FOLDER [CALLERS [SECONDS [DEPTH [READS]]]]
  *
  * Three processes pass bytes on as the nodes of a cluster do: a socket for each caller, a
- * frame a turn to each follower, one sync at a time on each disk, and an answer once two
- * disks have it. Nothing is read, decided or kept. What a node takes beyond this is its
- * own. */
+ * frame a turn to one follower and one in 3 ms to the other, one sync at a time on each
+ * disk, and an answer once two disks have it. Each caller has DEPTH calls under way; for
+ * each write READS calls are answered at once. Nothing is parsed, decided or kept. What a
+ * node takes beyond this is its own. */
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -35,10 +36,21 @@ enum {
     EVENTS = 256,
     SECTOR = 512,
     FILE_SIZE = 32 << 20,
-    BUFFER = 1 << 20,
+    BUFFER = 4 << 20,
+    ZEROS = 32 << 10,
+    SOCKETS_MAX = 2 * CALLERS_MAX + 64,
+    SPARE_MS = 3,
 };
 
 static uint8_t buffer[BUFFER];
+static int depth = 1, reads;
+
+static double now_s(clockid_t clock)
+{
+    struct timespec now;
+    clock_gettime(clock, &now);
+    return (double)now.tv_sec + (double)now.tv_nsec / 1e9;
+}
 
 static void die(const char *what)
 {
@@ -92,8 +104,8 @@ static void disk_open(struct disk *disk, const char *folder, int number)
     disk->file = open(path, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     if (disk->file < 0) die(path);
     (void)unlink(path);
-    for (off_t at = 0; at < FILE_SIZE; at += BUFFER)
-        if (pwrite(disk->file, buffer, BUFFER, at) != BUFFER) die(path);
+    for (off_t at = 0; at < FILE_SIZE; at += ZEROS)
+        if (pwrite(disk->file, buffer, ZEROS, at) != ZEROS) die(path);
     if (fdatasync(disk->file) != 0) die(path);
     disk->told = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     if (disk->told < 0 || pthread_create(&thread, NULL, disk_run, disk) != 0) die("thread");
@@ -128,6 +140,17 @@ static void put(int fd, const void *from, size_t size)
         at += sent;
         size -= (size_t)sent;
     }
+}
+
+/* Reads; how many messages of that size became whole. */
+static size_t take(int fd, size_t size)
+{
+    static size_t begun[SOCKETS_MAX];
+    ssize_t got = recv(fd, buffer, 65536, 0);
+    if (got <= 0) _exit(0);
+    size_t all = begun[fd] + (size_t)got;
+    begun[fd] = all % size;
+    return all / size;
 }
 
 static int watch(int epoll, int fd)
@@ -202,13 +225,25 @@ static uint64_t second_highest(uint64_t a, uint64_t b, uint64_t c)
     return c < low ? low : c > high ? high : c;
 }
 
+static void pass_on(int follower, uint64_t *sent, uint64_t last)
+{
+    size_t size = (size_t)(last - *sent) * ENTRY;
+    memcpy(buffer, &last, sizeof(last));
+    memcpy(buffer + sizeof(last), &size, sizeof(size));
+    put(follower, buffer, HEAD + size);
+    *sent = last;
+}
+
 static void lead(const int *callers, int caller_count, const int *followers,
                  struct disk *disk)
 {
-    static int asked[CALLERS_MAX]; /* by whom, in order; each has one call under way */
+    static int asked[CALLERS_MAX];   /* by whom, in order */
+    static size_t owed[SOCKETS_MAX]; /* answers, by socket */
     int epoll = epoll_create1(EPOLL_CLOEXEC);
     struct epoll_event events[EVENTS];
-    uint64_t last = 0, sent = 0, answered = 0, own = 0, theirs[FOLLOWERS] = {0};
+    uint64_t calls = 0, last = 0, answered = 0, own = 0;
+    uint64_t sent[FOLLOWERS] = {0}, theirs[FOLLOWERS] = {0};
+    double spare_s = 0;
     for (int i = 0; i < caller_count; i++)
         watch(epoll, callers[i]);
     for (int i = 0; i < FOLLOWERS; i++)
@@ -220,38 +255,34 @@ static void lead(const int *callers, int caller_count, const int *followers,
             int fd = events[i].data.fd;
             if (fd == disk->told) {
                 own = disk_take(disk);
-                continue;
+            } else if (fd == followers[0] || fd == followers[1]) {
+                memcpy(&theirs[fd == followers[1]], buffer + (take(fd, 8) - 1) * 8, 8);
+            } else {
+                for (size_t left = take(fd, REQUEST); left > 0; left--)
+                    if (calls++ % (uint64_t)(reads + 1) == 0)
+                        asked[last++ % CALLERS_MAX] = fd;
+                    else
+                        owed[fd]++;
             }
-            ssize_t size = read(fd, buffer, 65536);
-            if (size <= 0) _exit(0);
-            if (fd == followers[0] || fd == followers[1])
-                memcpy(&theirs[fd == followers[1]], buffer + size - 8, 8);
-            else
-                asked[last++ % CALLERS_MAX] = fd;
         }
-        if (last > sent) {
-            size_t size = (size_t)(last - sent) * ENTRY;
-            memcpy(buffer, &last, sizeof(last));
-            memcpy(buffer + sizeof(last), &size, sizeof(size));
-            for (int i = 0; i < FOLLOWERS; i++)
-                put(followers[i], buffer, HEAD + size);
+        if (last > sent[0]) {
+            pass_on(followers[0], &sent[0], last);
             disk_want(disk, last);
-            sent = last;
         }
-        uint64_t safe = second_highest(own, theirs[0], theirs[1]);
-        for (; answered < safe; answered++)
-            put(asked[answered % CALLERS_MAX], buffer, ANSWER);
+        if (last > sent[1] && now_s(CLOCK_MONOTONIC) >= spare_s) {
+            pass_on(followers[1], &sent[1], last);
+            spare_s = now_s(CLOCK_MONOTONIC) + SPARE_MS / 1e3;
+        }
+        for (; answered < second_highest(own, theirs[0], theirs[1]); answered++)
+            owed[asked[answered % CALLERS_MAX]]++;
+        for (int i = 0; i < caller_count; i++) {
+            put(callers[i], buffer, owed[callers[i]] * ANSWER);
+            owed[callers[i]] = 0;
+        }
     }
 }
 
 /* --- the load */
-
-static double now_s(clockid_t clock)
-{
-    struct timespec now;
-    clock_gettime(clock, &now);
-    return (double)now.tv_sec + (double)now.tv_nsec / 1e9;
-}
 
 static double spent(const pid_t *nodes)
 {
@@ -270,13 +301,13 @@ static void load(const int *callers, int count, double seconds, const pid_t *nod
     uint64_t calls = 0;
     double begun = 0, before = 0, start = now_s(CLOCK_MONOTONIC);
     for (int i = 0; i < count; i++)
-        put(watch(epoll, callers[i]), buffer, REQUEST);
+        put(watch(epoll, callers[i]), buffer, (size_t)depth * REQUEST);
     for (;;) {
         int ready = epoll_wait(epoll, events, EVENTS, -1);
         for (int i = 0; i < ready; i++) {
-            if (read(events[i].data.fd, buffer, 4096) != ANSWER) die("an answer");
-            calls++;
-            put(events[i].data.fd, buffer, REQUEST);
+            size_t answers = take(events[i].data.fd, ANSWER);
+            calls += answers;
+            put(events[i].data.fd, buffer, answers * REQUEST);
         }
         double now = now_s(CLOCK_MONOTONIC);
         if (begun == 0 && now - start > 0.5) { /* warm */
@@ -302,7 +333,9 @@ int main(int argc, char **argv)
     static int ours[CALLERS_MAX], theirs[CALLERS_MAX];
     int leaders[FOLLOWERS], followers[FOLLOWERS], ends[2];
     pid_t nodes[FOLLOWERS + 1];
-    if (count < 1 || count > CALLERS_MAX) return 2;
+    if (argc > 4) depth = (int)strtol(argv[4], NULL, 10);
+    if (argc > 5) reads = (int)strtol(argv[5], NULL, 10);
+    if (count < 1 || depth < 1 || reads < 0 || count > CALLERS_MAX / depth) return 2;
     for (int i = 0; i < count; i++) {
         pair(ends);
         ours[i] = ends[0];
