@@ -30,3 +30,8 @@ def test_near_counts_hits_and_changes() -> None:
     text = bench("near", "--clients", "2", "--changes", "3")
     assert re.search(r"^\| Rukun, near cache, C \| [1-9]", text, re.MULTILINE), text
     assert re.search(r"dropped its copy: median [0-9.]+ ms", text), text
+
+
+def test_growth_has_each_kind_at_each_size() -> None:
+    text = bench("growth", "--sizes", "100,1000", "--calls", "500")
+    assert len(re.findall(r"^\| \w+ \|( [0-9.]+ us \|){2}$", text, re.MULTILINE)) == 4, text
