@@ -21,6 +21,9 @@ enum {
     STACK_SIZE = 2 << 20,
     MMAP_SIZE = 1 << 20,
     TRIM_SIZE = 4 << 20,
+    SLACK_MIN = 16 << 20, /* goes back to the system if it is a quarter of all, too, */
+    SLACK_US = 2000000,   /* for so long */
+    SPACE_MIN = 48 << 20, /* of address space, for what is needed meanwhile */
     RESERVE_SHARE = 32,
     RESERVE_MIN = 4 << 20,
     RESERVE_MAX = 64 << 20,
@@ -111,6 +114,7 @@ void rk_memory_open(struct rk_memory *memory, uint64_t configured)
 
 void rk_memory_close(struct rk_memory *memory)
 {
+    rk_trim_end(&memory->trim);
     (void)rk_alloc_reserve(0);
     if (memory->statm >= 0) (void)close(memory->statm);
     memory->statm = -1;
@@ -133,6 +137,22 @@ static enum rk_host_level weigh(struct rk_memory *memory, enum rk_memory_kind ki
     return rk_host_level_of(memory->level, used, limit);
 }
 
+static void trim_look(struct rk_memory *memory, uint64_t now_us,
+                      const uint64_t held[RK_MEMORY_KINDS])
+{
+    bool has_space = held[RK_MEMORY_SPACE] + SPACE_MIN < memory->limits[RK_MEMORY_SPACE] &&
+                     held[RK_MEMORY_DATA] + SPACE_MIN < memory->limits[RK_MEMORY_DATA];
+    if (!has_space) rk_trim_end(&memory->trim);
+    if (memory->slack < memory->slack_least) memory->slack_least = memory->slack;
+    uint64_t gain = memory->slack - memory->slack_least;
+    if (!has_space || gain < SLACK_MIN || gain < held[RK_MEMORY_RESIDENT] / 4 ||
+        rk_trim_is_running(&memory->trim))
+        memory->lean_us = now_us;
+    if (now_us - memory->lean_us < SLACK_US) return;
+    memory->slack_least = memory->slack;
+    rk_trim_begin(&memory->trim, held[RK_MEMORY_DATA]);
+}
+
 bool rk_memory_look(struct rk_memory *memory, uint64_t now_us, int64_t live)
 {
     uint64_t held[RK_MEMORY_KINDS];
@@ -140,12 +160,14 @@ bool rk_memory_look(struct rk_memory *memory, uint64_t now_us, int64_t live)
     if (now_us - memory->looked_us < LOOK_US) return false;
     memory->looked_us = now_us;
     if (held_read(memory, held)) {
+        live -= (int64_t)memory->trim.size;
         memory->used = memory->bound = 0;
         for (int kind = 0; kind < RK_MEMORY_KINDS; kind++) {
             enum rk_host_level own = weigh(memory, (enum rk_memory_kind)kind, held[kind],
                                            live > 0 ? (uint64_t)live : 0);
             if (own > level) level = own;
         }
+        trim_look(memory, now_us, held);
     }
     if (!rk_alloc_has_reserve()) {
         (void)rk_alloc_reserve(memory->reserve_size);

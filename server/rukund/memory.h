@@ -8,6 +8,7 @@
 #define RK_RUKUND_MEMORY_H
 
 #include "host/host.h"
+#include "rukund/trim.h"
 
 enum rk_memory_kind {
     RK_MEMORY_RESIDENT,
@@ -20,7 +21,10 @@ struct rk_memory {
     uint64_t limits[RK_MEMORY_KINDS]; /* UINT64_MAX: none */
     uint64_t bases[RK_MEMORY_KINDS];  /* program, libraries, stacks */
     uint64_t used, bound;             /* of the one that is nearest to its end */
-    uint64_t slack; /* resident bytes that the allocator holds and nothing uses */
+    uint64_t slack;       /* resident bytes that the allocator holds and nothing uses */
+    uint64_t slack_least; /* since the heap was last trimmed */
+    uint64_t lean_us;     /* when there last was too little of it for that */
+    struct rk_trim trim;  /* its steps are the loop's to take */
     enum rk_host_level level;
     int statm; /* -1: the kernel does not say */
     uint64_t looked_us;

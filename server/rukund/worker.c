@@ -292,9 +292,9 @@ static void run_loop(struct rk_worker *worker)
 {
     worker->cpu_us = clock_us(CLOCK_THREAD_CPUTIME_ID);
     while (!worker->is_over) {
-        worker->is_restless = rk_streams_have_input(&worker->streams) ||
-                              rk_rpc_has_more(worker->rpc) ||
-                              rk_http_has_more(worker->http);
+        worker->is_restless =
+            rk_streams_have_input(&worker->streams) || rk_rpc_has_more(worker->rpc) ||
+            rk_http_has_more(worker->http) || rk_trim_is_running(&worker->memory.trim);
         arm_timer(worker);
         take_input(worker);
         rk_worker_touch(worker);
@@ -313,6 +313,7 @@ static void run_loop(struct rk_worker *worker)
         worker->is_turn_open = worker->is_late = false;
         rk_http_relays_run(worker->http);
         rk_streams_flush(&worker->streams);
+        rk_trim_step(&worker->memory.trim);
         end_turn(worker);
         if (worker->has_callers) rk_worker_listen_again(worker);
         if (worker->is_stopping) check_stop(worker);

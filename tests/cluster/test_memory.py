@@ -7,7 +7,7 @@ import threading
 import time
 
 import pytest
-from rukun_cluster import SLOW, Cluster
+from rukun_cluster import SLOW, Cluster, wait_until
 
 pytestmark = pytest.mark.skipif(not shutil.which("prlimit"), reason="no prlimit")
 
@@ -188,3 +188,21 @@ def test_caches_give_way_before_anybody_is_refused():
             assert time.monotonic() < end, answer
             time.sleep(0.05)
         assert answer.status == 200, answer
+
+
+def test_memory_goes_back_when_a_backlog_is_gone():
+    """Also from the middle of the heap: what came between the messages stays."""
+    with Cluster(size=1) as cluster:
+        cluster.wait_ready()
+        node = cluster["n1"]
+        with node.connect() as rpc:
+            for number in range(200):
+                rpc.call("queue.publish", topic="backlog", messages=[{"data": BODY}] * 1000)
+                rpc.call("cache.put", key=f"k{number}", value=str(number) * 2000)
+            full = node.metric("process_resident_memory_bytes")
+            assert full > 200e6
+            rpc.call("queue.purge", topic="backlog")
+            wait_until(lambda: node.metric("process_resident_memory_bytes") < full / 3, 30,
+                       "memory goes back")
+            for number in range(200):
+                assert rpc.call("cache.get", key=f"k{number}")["value"] == str(number) * 2000
