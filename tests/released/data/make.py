@@ -403,7 +403,9 @@ def with_redis(rukund, out):
         store = Store(cluster, is_redis=True)
         store.all()
         prove(store, store.kept)
-        store.metrics = metric_names(cluster)
+        # Those of locks are shown by whoever leads them.
+        store.metrics = [name for name in metric_names(cluster)
+                         if not name.startswith("rukun_lock")]
         store.ended_ms = int(time.time() * 1000)
         assert cluster.stop() == [0, 0, 0]
         (out / "redis.txt").write_text(dump(redis))
