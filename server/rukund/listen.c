@@ -1,4 +1,5 @@
-/* Listening sockets, and what to do when no more connections can be taken. */
+/* Listening sockets, their addresses, and what to do when no more connections can be taken.
+ */
 #include "rukund/worker.h"
 
 #include <errno.h>
@@ -120,4 +121,42 @@ int rk_worker_listen(struct rk_worker *worker, const char *what, const char *tex
     rk_log_event(&worker->log, RK_LOG_INFO, "listening", RK_LOG_TEXT("for", what),
                  RK_LOG_TEXT("address", shown));
     return fd;
+}
+
+/* What others are told: as wished, else as bound, with the host that peers use where
+ * every address is bound. */
+static bool advertise(struct rk_worker *worker, char out[RK_ADDRESS_MAX], const char *wish,
+                      const struct rk_address *bound, const char *setting)
+{
+    struct rk_address told = *bound, peer;
+    if (wish[0] != '\0') {
+        (void)snprintf(out, RK_ADDRESS_MAX, "%s", wish);
+        return true;
+    }
+    if (rk_address_is_any(bound)) {
+        if (worker->peer_address[0] == '\0' ||
+            rk_address_parse(&peer, worker->peer_address) != RK_OK) {
+            rk_log_event(&worker->log, RK_LOG_ERROR,
+                         "every address is bound: say which one others can reach",
+                         RK_LOG_TEXT("setting", setting));
+            return false;
+        }
+        memcpy(told.host, peer.host, sizeof(told.host));
+    }
+    rk_address_print(out, &told);
+    return true;
+}
+
+bool rk_worker_advertise(struct rk_worker *worker, const struct rk_address *http,
+                         const struct rk_address *rpc, const struct rk_address *peer)
+{
+    const struct rk_config *config = worker->config;
+    const char *wish = config->advertise_peer;
+    for (uint32_t i = 0; wish[0] == '\0' && i < config->node_count; i++)
+        if (strcmp(config->nodes[i].name, config->name) == 0) wish = config->nodes[i].peer;
+    return advertise(worker, worker->peer_address, wish, peer, "advertise-peer") &&
+           advertise(worker, worker->http_address, config->advertise_http, http,
+                     "advertise-http") &&
+           advertise(worker, worker->rpc_address, config->advertise_rpc, rpc,
+                     "advertise-rpc");
 }

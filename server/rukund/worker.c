@@ -320,46 +320,6 @@ static void run_loop(struct rk_worker *worker)
     }
 }
 
-/* Addresses. */
-
-/* What others are told: as wished, else as bound, with the host that peers use where
- * every address is bound. */
-static bool advertise(struct rk_worker *worker, char out[RK_ADDRESS_MAX], const char *wish,
-                      const struct rk_address *bound, const char *setting)
-{
-    struct rk_address told = *bound, peer;
-    if (wish[0] != '\0') {
-        (void)snprintf(out, RK_ADDRESS_MAX, "%s", wish);
-        return true;
-    }
-    if (rk_address_is_any(bound)) {
-        if (worker->peer_address[0] == '\0' ||
-            rk_address_parse(&peer, worker->peer_address) != RK_OK) {
-            rk_log_event(&worker->log, RK_LOG_ERROR,
-                         "every address is bound: say which one others can reach",
-                         RK_LOG_TEXT("setting", setting));
-            return false;
-        }
-        memcpy(told.host, peer.host, sizeof(told.host));
-    }
-    rk_address_print(out, &told);
-    return true;
-}
-
-static bool advertise_all(struct rk_worker *worker, const struct rk_address *http,
-                          const struct rk_address *rpc, const struct rk_address *peer)
-{
-    const struct rk_config *config = worker->config;
-    const char *wish = config->advertise_peer;
-    for (uint32_t i = 0; wish[0] == '\0' && i < config->node_count; i++)
-        if (strcmp(config->nodes[i].name, config->name) == 0) wish = config->nodes[i].peer;
-    return advertise(worker, worker->peer_address, wish, peer, "advertise-peer") &&
-           advertise(worker, worker->http_address, config->advertise_http, http,
-                     "advertise-http") &&
-           advertise(worker, worker->rpc_address, config->advertise_rpc, rpc,
-                     "advertise-rpc");
-}
-
 /* Opening. */
 
 /* A backup is of nodes that hold the state themselves: with another engine it would be a
@@ -586,7 +546,7 @@ int rk_worker_run(const struct rk_config *config)
     if (sockets[0] >= 0)
         sockets[1] = rk_worker_listen(&worker, "http", config->http, &http);
     if (sockets[1] >= 0) sockets[2] = rk_worker_listen(&worker, "rpc", config->rpc, &rpc);
-    bool is_open = sockets[2] >= 0 && advertise_all(&worker, &http, &rpc, &peer) &&
+    bool is_open = sockets[2] >= 0 && rk_worker_advertise(&worker, &http, &rpc, &peer) &&
                    open_host(&worker) == RK_OK && open_loop(&worker) == RK_OK &&
                    rk_secure_open(&worker) && open_engine(&worker) == RK_OK;
     if (is_open) {

@@ -128,4 +128,7 @@ bool rk_worker_is_crowded(const struct rk_worker *worker);
  * real port. -1 after logging why. */
 int rk_worker_listen(struct rk_worker *worker, const char *what, const char *text,
                      struct rk_address *address);
+/* Settles what others are told of the three bound addresses. False after logging why. */
+bool rk_worker_advertise(struct rk_worker *worker, const struct rk_address *http,
+                         const struct rk_address *rpc, const struct rk_address *peer);
 #endif
