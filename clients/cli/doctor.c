@@ -162,7 +162,7 @@ static void check_state(struct doctor *doctor, const json_t *node)
     if (json_is_true(json_object_get(node, "damaged")))
         find(doctor, true, name,
              "Replace it: rukun cluster replace NAME, then start it with an empty folder "
-             "(docs/operating.md, Damaged data).",
+             "(docs/members.md, Damaged data).",
              "node %s has damaged data; it neither votes nor leads", name);
     if (!is_up)
         find(doctor, true, name, "Start it, or see its log why it ended or is refused.",

@@ -62,6 +62,8 @@ static int refuse_unknown(const char *word, size_t size)
 {
     const char *near = NULL;
     uint32_t least = RK_NEAR_NONE;
+    /* Each letter is near any other. */
+    if (size == 2) return refuse(word, "is no option; a command or a value goes behind --");
     for (int id = 0; id < CLI_OPTIONS; id++) {
         uint32_t far = rk_near_distance(rk_slice_of(word, size),
                                         rk_slice_of_string(cli_options[id].name));

@@ -173,6 +173,22 @@ static int follow(const struct spawn *spawn, struct input *input, int fd, int *e
     }
 }
 
+/* Of a script the system says "no such file" when it means the interpreter. */
+static void say_not_started(const char *program, int error)
+{
+    char line[256] = "";
+    FILE *file =
+        error == ENOENT && strchr(program, '/') != NULL ? fopen(program, "re") : NULL;
+    bool is_script = file != NULL && fgets(line, sizeof(line), file) != NULL &&
+                     strncmp(line, "#!", 2) == 0;
+    if (file != NULL) (void)fclose(file);
+    const char *why =
+        is_script ? "the interpreter in its first line is not there" : strerror(error);
+    if (is_script && strchr(line, '\r') != NULL)
+        why = "its first line ends with CR, as on Windows; save it with LF";
+    fprintf(stderr, "rukun: %s: %s\n", program, why);
+}
+
 int spawn_run(const struct spawn *spawn, bool *is_started)
 {
     struct input input;
@@ -204,7 +220,7 @@ int spawn_run(const struct spawn *spawn, bool *is_started)
     while (getpid() == 1 && waitpid(-1, NULL, WNOHANG) > 0) {
     } /* what others left */
     *is_started = error == 0;
-    if (error != 0) fprintf(stderr, "rukun: %s: %s\n", spawn->command[0], strerror(error));
+    if (error != 0) say_not_started(spawn->command[0], error);
     return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
 }
 

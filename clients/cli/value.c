@@ -148,6 +148,9 @@ int cli_take(struct rk_buf *out, rukun_encoding *encoding, const struct cli *cli
     }
     if (err.code == RUKUN_EINVAL && !begins_as_json(text) && !is_json_name(cli->file))
         return take_text(out, text, place);
+    if (cli->is_lines && text.size == 1 && (text.data[0] == '[' || text.data[0] == '{'))
+        return refuse(place, "JSON over several lines is no JSON Lines; jq -c '.[]' makes "
+                             "a line of each item of a list");
     /* Of a line that is a message its own number is known already. */
     static const char first[] = "JSON, line 1, ";
     bool is_line = cli->is_lines && strncmp(err.message, first, sizeof(first) - 1) == 0;

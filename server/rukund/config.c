@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <strings.h>
 #include <unistd.h>
+#include <unistd.h>
 
 enum {
     NAME_MAX_SIZE = 64,
@@ -511,6 +512,15 @@ static enum rk_status check_all(struct loading *loading)
                     config->name);
     if (config->data[0] == '\0')
         return fail(loading, RK_EINVAL, "data: no folder is named");
+    /* Files, units and env files leave these as they are: an empty node would start. */
+    if ((config->data[0] == '~' || config->data[0] == '$' ||
+         strstr(config->data, "/$") != NULL) &&
+        access(config->data, F_OK) != 0)
+        return fail(
+            loading, RK_EINVAL,
+            "data: \"%.80s\": ~ and $ are not expanded; write the whole path, or make "
+            "the folder if that is its name",
+            config->data);
     const struct {
         const char *name, *text;
     } binds[] = {{"http", config->http}, {"rpc", config->rpc}, {"peer", config->peer}},

@@ -235,7 +235,8 @@ bool rk_http_operation(struct http_request *in)
         RK_OK) {
         rk_http_problem(
             in, RK_EMEDIA, "Content-Type",
-            "%.80s is not taken; send application/json or application/vnd.msgpack",
+            "%.80s is not taken; send application/json or application/vnd.msgpack. "
+            "Without a type JSON has to begin with {",
             type != NULL ? type : "a body without type");
         return true;
     }

@@ -227,6 +227,11 @@ def test_a_broken_line_of_a_file_stops_all(shell, tmp_path):
     assert take_all(shell, topic) == [str(n) for n in range(1000)]
 
 
+def test_a_list_over_several_lines_is_named(shell):
+    done = shell.run("rukun", "queue", "publish", shell.name(), "--lines", text="[\r\n 1\r\n]")
+    assert (done.returncode, done.stdout) == (64, "") and "no JSON Lines" in done.stderr
+
+
 def test_lines_are_read_in_pieces(shell, tmp_path):
     """None ends where a line does, or a character."""
     path, topic = tmp_path / "mail.jsonl", shell.name()

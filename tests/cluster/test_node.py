@@ -54,6 +54,16 @@ def test_wrong_settings(flags, text):
     assert text in done.stderr and done.stderr.count("\n") == 1
 
 
+@pytest.mark.parametrize("path", ["~/rukun", "$HOME/rukun", "lib/${NAME}"])
+def test_a_path_for_a_shell_starts_no_empty_node(tmp_path, path):
+    (tmp_path / "conf").write_text(f"data = {path}\n")
+    command = [RUKUND, "--config", "conf", "--check-config"]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True)
+    assert done.returncode == 2 and "not expanded" in done.stderr
+    (tmp_path / path).mkdir(parents=True)
+    subprocess.run(command, cwd=tmp_path, capture_output=True, check=True)
+
+
 def test_port_in_use(tmp_path):
     with socket.socket() as taken:
         taken.bind(("127.0.0.1", 0))
