@@ -1,4 +1,4 @@
-"""What docs/client-guide.md and README.md show, runs."""
+"""What the pages of the languages and README.md show, runs."""
 
 import os
 import re
@@ -9,12 +9,12 @@ import pytest
 from binding_paths import BUILD, ROOT
 from test_lua_layer import ENVIRONMENT as LUA_ENVIRONMENT
 
-GUIDE = "docs/client-guide.md"
+GUIDE = "docs/{language}.md"
 BOTH = pytest.mark.parametrize("document", [GUIDE, "README.md"])
 
 
 def pieces(language, document):
-    text = (ROOT / document).read_text()
+    text = (ROOT / document.format(language=language)).read_text()
     found = re.findall(rf"^```{language}\n(.*?)^```$", text, re.DOTALL | re.MULTILINE)
     assert found
     return found
