@@ -153,7 +153,8 @@ static void send_back(struct rk_call *call)
     send_refused(call);
 }
 
-bool rk_group_may_move(struct rk_group *group)
+/* Counts a call. False: it is for the next turn, which begins at once. */
+static bool may_move(struct rk_group *group)
 {
     if (group->moves_left == 0) {
         group->is_dirty = true;
@@ -165,14 +166,14 @@ bool rk_group_may_move(struct rk_group *group)
 
 static void unled_send_back(struct rk_group *group)
 {
-    while (!rk_list_is_empty(&group->unled) && rk_group_may_move(group)) {
+    while (!rk_list_is_empty(&group->unled) && may_move(group)) {
         struct rk_call *call = RK_CONTAINER(group->unled.next, struct rk_call, link);
         if (call->is_dropped && call->origin != NULL)
             rk_call_free(call);
         else
             send_back(call);
     }
-    while (!rk_list_is_empty(&group->unled_parked) && rk_group_may_move(group))
+    while (!rk_list_is_empty(&group->unled_parked) && may_move(group))
         send_back(RK_CONTAINER(group->unled_parked.next, struct rk_call, parked_link));
 }
 
@@ -192,7 +193,7 @@ void rk_group_dispatch(struct rk_group *group)
     if (group->is_serving) rk_group_own_encode(group);
     bool is_leader = rk_raft_leader(group->raft) == loop->number;
     while (!rk_list_is_empty(&group->routing) && !rk_loop_is_sated(loop) &&
-           rk_group_may_move(group)) {
+           may_move(group)) {
         struct rk_call *call = RK_CONTAINER(group->routing.next, struct rk_call, link);
         rk_list_remove(&call->link);
         rk_list_push_back(&group->tried, &call->link);

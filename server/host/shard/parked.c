@@ -166,7 +166,11 @@ void rk_group_topics_wake(struct rk_group *group)
             rk_list_remove(&topic->woken);
             continue;
         }
-        if (!rk_group_may_move(group)) break;
+        if (group->wakes_left == 0) {
+            group->is_dirty = true; /* the next turn begins at once */
+            break;
+        }
+        group->wakes_left--;
         struct rk_call *call = RK_CONTAINER(topic->parked.next, struct rk_call, link);
         rk_list_remove(&call->parked_link);
         topic->parked_count--;

@@ -99,6 +99,7 @@ struct rk_group {
     struct rk_list parked; /* those of all topics, by parked_link */
     struct rk_list unled, unled_parked; /* proposed and parked in a leadership that ended */
     uint32_t moves_left;                /* calls that may still be looked at in this turn */
+    uint32_t wakes_left;                /* and parked ones that may be proposed */
     uint32_t batch_calls;    /* at the end of proposed: encoded, not yet given to raft */
     struct rk_buf proposals; /* encoded commands */
     struct rk_buf own;       /* blobs: the leader's own requests, to be proposed first */
@@ -187,8 +188,6 @@ void rk_group_on_event(void *context, const struct rk_event *event);
 /* dispatch.c */
 /* Sends what is in routing on its way, as far as possible. */
 void rk_group_dispatch(struct rk_group *group);
-/* Counts a call that is looked at. False: it is for the next turn, which begins at once. */
-bool rk_group_may_move(struct rk_group *group);
 /* What was tried in vain may get through now, and is first again. */
 void rk_group_retry(struct rk_group *group);
 /* The leadership ended: calls go where they belong now. */

@@ -3,7 +3,7 @@
  */
 #include "cluster.h"
 
-#include "host/shard/shard.h"
+#include "host/host_internal.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -119,6 +119,25 @@ static void test_consumers_follow_the_leader_and_leave(void **state)
     assert_int_equal(metrics(next)->calls_waiting, 0);
 }
 
+/* As many as a turn looks at. */
+static void test_calls_that_are_stuck_keep_no_consumer_waiting(void **state)
+{
+    (void)state;
+    uint32_t home = (uint32_t)cluster_leader(cluster, 1);
+    struct rk_group *group = rk_shard_group(cluster->nodes[home].host->shard, 1);
+    consumers(home, 30000);
+    for (int i = 0; i < RK_HOST_CALLS_STEP; i++)
+        (void)cluster_call(cluster, home, RK_OP_CACHE_PUT, "{\"k\":\"k\",\"v\":1}");
+    rk_list_each (link, rk_group_routing(group))
+        RK_CONTAINER(link, struct rk_call, link)->retry_ms = UINT64_MAX;
+    (void)cluster_call(cluster, home, RK_OP_QUEUE_PUBLISH, "{\"topic\":\"t0\",\"data\":1}");
+    for (int i = 0; i < 10; i++) {
+        rk_group_wake(group);
+        cluster_step(cluster);
+    }
+    assert_int_equal(cluster_answer(cluster, calls[0], 100)->message_count, 1);
+}
+
 static void test_waits_run_out(void **state)
 {
     (void)state;
@@ -153,6 +172,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_waits_follow_the_leader),
         TEST(test_consumers_follow_the_leader_and_leave),
+        TEST(test_calls_that_are_stuck_keep_no_consumer_waiting),
         TEST(test_waits_run_out),
         TEST(test_the_home_of_waits_dies),
         TEST(test_the_majority_is_gone),
