@@ -57,16 +57,6 @@ bool rk_cache_is_vast(const struct rk_machine *machine, const struct rk_cache *c
     return machine->version >= 3 && cache->entries.count > RK_PURGE_SLICE;
 }
 
-static void list_move(struct rk_list *to, struct rk_list *from)
-{
-    if (rk_list_is_empty(from)) return;
-    from->next->prev = to->prev;
-    to->prev->next = from->next;
-    from->prev->next = to;
-    to->prev = from->prev;
-    rk_list_init(from);
-}
-
 void rk_cache_purge(struct rk_machine *machine, struct rk_cache *cache, uint64_t now)
 {
     rk_list_each_safe (link, &cache->samples)
@@ -75,7 +65,7 @@ void rk_cache_purge(struct rk_machine *machine, struct rk_cache *cache, uint64_t
     rk_list_remove(&cache->sampled_link);
     rk_map_fini(&cache->entries);
     for (int i = 0; i < 2; i++) {
-        list_move(&cache->purged[i], &cache->queues[i]);
+        rk_list_splice_back(&cache->purged[i], &cache->queues[i]);
         cache->queue_bytes[i] = 0;
     }
     cache->purged_order = cache->order;

@@ -13,7 +13,6 @@
 #include <stdlib.h>
 #include <strings.h>
 #include <unistd.h>
-#include <unistd.h>
 
 enum {
     NAME_MAX_SIZE = 64,
