@@ -5,10 +5,10 @@
 #include "base/hash.h"
 
 /* Chained buckets, always a power of two. When members reach the bucket count a table of
- * twice the size is put in front and each insert moves DRAIN_STEP old buckets over: the old
- * table is empty long before the next growth. Members whose old bucket is at drain_at or
- * beyond may be in either table, all others in the new one. Only inserts move members, so a
- * cursor survives removals. */
+ * twice the size is put in front and each insert splits DRAIN_STEP old buckets into it: the
+ * old table is empty long before the next growth. A new bucket is not used, nor even
+ * cleared, until its old one is split. So the new table's pages are first touched one after
+ * the other. Only inserts move members, so a cursor survives removals. */
 enum {
     SLOT_COUNT_MIN = 8,
     DRAIN_STEP = 4,
@@ -32,37 +32,32 @@ static size_t bucket_of(uint64_t hash, size_t count)
     return (hash >> 16) & (count - 1);
 }
 
+static bool is_split(const struct rk_map *map, size_t bucket)
+{
+    return map->old_slots == NULL || (bucket & (map->old_slot_count - 1)) < map->drain_at;
+}
+
 static struct rk_map_node **slot_of(const struct rk_map *map, uint64_t hash)
 {
-    return &map->slots[bucket_of(hash, map->slot_count)];
+    size_t bucket = bucket_of(hash, map->slot_count);
+    return is_split(map, bucket) ? &map->slots[bucket]
+                                 : &map->old_slots[bucket_of(hash, map->old_slot_count)];
 }
 
-/* The old bucket in which a member of that hash may still be, or NULL. */
-static struct rk_map_node **old_slot_of(const struct rk_map *map, uint64_t hash)
+/* An old bucket stands for the first of the two that it will be. */
+static struct rk_map_node *chain_at(const struct rk_map *map, size_t bucket)
 {
-    if (map->old_slots == NULL) return NULL;
-    size_t at = bucket_of(hash, map->old_slot_count);
-    return at >= map->drain_at ? &map->old_slots[at] : NULL;
-}
-
-static struct rk_map_node *find_in(struct rk_map_node *const *slot, uint64_t hash,
-                                   struct rk_slice key)
-{
-    for (struct rk_map_node *node = *slot; node != NULL; node = node->next)
-        if (node->hash == hash && rk_slice_is_equal(node->key, key)) return node;
-    return NULL;
+    if (is_split(map, bucket)) return map->slots[bucket];
+    return bucket < map->old_slot_count ? map->old_slots[bucket] : NULL;
 }
 
 static struct rk_map_node *find_hashed(const struct rk_map *map, uint64_t hash,
                                        struct rk_slice key)
 {
-    if (map->slot_count == 0) return NULL;
-    struct rk_map_node **old_slot = old_slot_of(map, hash);
-    if (old_slot != NULL) {
-        struct rk_map_node *node = find_in(old_slot, hash, key);
-        if (node != NULL) return node;
-    }
-    return find_in(slot_of(map, hash), hash, key);
+    if (map->count == 0) return NULL;
+    for (struct rk_map_node *node = *slot_of(map, hash); node != NULL; node = node->next)
+        if (node->hash == hash && rk_slice_is_equal(node->key, key)) return node;
+    return NULL;
 }
 
 struct rk_map_node *rk_map_find(const struct rk_map *map, struct rk_slice key)
@@ -79,13 +74,14 @@ static void push(struct rk_map_node **slot, struct rk_map_node *node)
 static void drain(struct rk_map *map)
 {
     for (int i = 0; i < DRAIN_STEP && map->old_slots != NULL; i++) {
-        struct rk_map_node *node = map->old_slots[map->drain_at];
+        size_t at = map->drain_at++;
+        struct rk_map_node *node = map->old_slots[at];
+        map->slots[at] = map->slots[at + map->old_slot_count] = NULL;
         while (node != NULL) {
             struct rk_map_node *next = node->next;
             push(slot_of(map, node->hash), node);
             node = next;
         }
-        map->old_slots[map->drain_at++] = NULL;
         if (map->drain_at == map->old_slot_count) {
             rk_free(map->old_slots);
             map->old_slots = NULL;
@@ -99,9 +95,12 @@ static enum rk_status grow(struct rk_map *map)
 {
     RK_ASSERT(map->old_slots == NULL);
     size_t slot_count = map->slot_count != 0 ? map->slot_count * 2 : SLOT_COUNT_MIN;
-    struct rk_map_node **slots = rk_calloc(slot_count, sizeof(struct rk_map_node *));
+    struct rk_map_node **slots =
+        rk_realloc_array(NULL, slot_count, sizeof(struct rk_map_node *));
     if (slots == NULL) return RK_ENOMEM;
-    if (map->slot_count != 0) {
+    if (map->slot_count == 0) {
+        memset(slots, 0, slot_count * sizeof(struct rk_map_node *));
+    } else {
         map->old_slots = map->slots;
         map->old_slot_count = map->slot_count;
         map->drain_at = 0;
@@ -126,24 +125,14 @@ enum rk_status rk_map_insert(struct rk_map *map, struct rk_map_node *node)
     return RK_OK;
 }
 
-static bool unlink_from(struct rk_map_node **slot, struct rk_map_node *node)
-{
-    for (struct rk_map_node **at = slot; *at != NULL; at = &(*at)->next) {
-        if (*at != node) continue;
-        *at = node->next;
-        node->next = NULL;
-        return true;
-    }
-    return false;
-}
-
 void rk_map_remove(struct rk_map *map, struct rk_map_node *node)
 {
     RK_ASSERT(map->count != 0);
-    struct rk_map_node **old_slot = old_slot_of(map, node->hash);
-    bool is_removed = (old_slot != NULL && unlink_from(old_slot, node)) ||
-                      unlink_from(slot_of(map, node->hash), node);
-    RK_ASSERT(is_removed);
+    struct rk_map_node **at = slot_of(map, node->hash);
+    for (; *at != node; at = &(*at)->next)
+        RK_ASSERT(*at != NULL);
+    *at = node->next;
+    node->next = NULL;
     map->count--;
 }
 
@@ -154,28 +143,15 @@ struct rk_map_node *rk_map_first(const struct rk_map *map, struct rk_map_cursor 
     return rk_map_next(map, cursor);
 }
 
-/* The cursor counts through the old buckets first, then through the new ones. */
 struct rk_map_node *rk_map_next(const struct rk_map *map, struct rk_map_cursor *cursor)
 {
     while (cursor->next == NULL) {
-        size_t slot = cursor->slot;
-        if (slot >= map->old_slot_count + map->slot_count) return NULL;
-        cursor->slot++;
-        cursor->next = slot < map->old_slot_count ? map->old_slots[slot]
-                                                  : map->slots[slot - map->old_slot_count];
+        if (cursor->slot >= map->slot_count) return NULL;
+        cursor->next = chain_at(map, cursor->slot++);
     }
     struct rk_map_node *node = cursor->next;
     cursor->next = node->next;
     return node;
-}
-
-static void scan_slot(struct rk_map_node *node,
-                      void (*visit)(void *context, struct rk_map_node *node), void *context)
-{
-    for (struct rk_map_node *next; node != NULL; node = next) {
-        next = node->next;
-        visit(context, node);
-    }
 }
 
 /* Growth moves members to the bucket of the same number or to a later one, so nobody gets
@@ -184,7 +160,9 @@ uint64_t rk_map_scan(const struct rk_map *map, uint64_t at,
                      void (*visit)(void *context, struct rk_map_node *node), void *context)
 {
     if (at >= map->slot_count) return 0;
-    if (at < map->old_slot_count) scan_slot(map->old_slots[at], visit, context);
-    scan_slot(map->slots[at], visit, context);
+    for (struct rk_map_node *next, *node = chain_at(map, at); node != NULL; node = next) {
+        next = node->next;
+        visit(context, node);
+    }
     return at + 1 < map->slot_count ? at + 1 : 0;
 }
