@@ -181,15 +181,17 @@ static void ack_seen(struct sim_node *node, uint32_t id,
 }
 
 /* Rule 12: who is to lead has all that its leader has; or it follows a later one, of whom
- * this one has not heard. */
-static void transfer_seen(struct sim_node *node, uint32_t id, uint64_t to)
+ * this one had not heard when it wrote the message. */
+static void transfer_seen(struct sim_node *node, uint32_t id,
+                          const struct rk_raft_message *message)
 {
     struct sim *sim = node->sim;
+    uint64_t to = message->to;
     const struct rk_entry_log *log = node->host->shard->groups[id]->log;
     uint64_t last = rk_entry_log_last(log), term = 0;
     if (rk_entry_log_term(log, &term, last) == RK_OK &&
         !sim_members_held(sim, to, id, last, term) &&
-        sim_members_term(sim, to, id) <= rk_raft_term(node->host->shard->groups[id]->raft))
+        sim_members_term(sim, to, id) <= message->term)
         sim_fail(sim,
                  "%s group %u hands over to number %" PRIu64 ", which lacks entry %" PRIu64,
                  node->name, id, to, last);
@@ -216,7 +218,7 @@ static void message_seen(struct sim_node *node, uint32_t id,
     case RK_RAFT_MSG_SNAP:
     case RK_RAFT_MSG_TIMEOUT_NOW:
         if (message->type == RK_RAFT_MSG_TIMEOUT_NOW) {
-            transfer_seen(node, id, message->to);
+            transfer_seen(node, id, message);
             sim_faults_handed_over(node);
         }
         leader_seen(sim, id, message->term, number);
