@@ -70,7 +70,8 @@ struct rk_node {
     bool is_stopping;
     bool is_removed; /* the table has this node's number no more */
     bool is_clock_off;
-    bool is_giving_up; /* on more calls without a leader than one turn refuses */
+    bool is_sweeping; /* over all calls, for those that have no leader in reach */
+    uint32_t sweep_slot;
     char refused[256];
     char differs[256]; /* how another node's backup differs; "": it does not */
 
@@ -204,4 +205,5 @@ struct rk_member *rk_node_relay(const struct rk_node_group *group, uint32_t turn
 /* This node can pass calls of the origin on to the leader. */
 bool rk_node_passes_on(const struct rk_node_group *group, const struct rk_member *origin);
 void rk_node_relay_tick(struct rk_node *node); /* each heartbeat */
+void rk_node_relay_step(struct rk_node *node); /* each turn */
 #endif

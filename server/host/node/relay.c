@@ -64,11 +64,11 @@ static bool is_lone(const struct rk_node_group *group)
 
 /* Callers wait long enough for an election, or for a short cut to heal. Those who go to
  * leaders by themselves may know another node. */
-static bool is_hopeless(const struct rk_node_group *group, const struct rk_call *call,
-                        uint64_t span_ms, bool has_lost)
+static bool is_hopeless(const struct rk_node_group *group, const struct rk_call *call)
 {
     uint64_t timeout_ms = group->loop->election_timeout_ms;
-    return span_ms >= REFUSE_TIMEOUTS * timeout_ms || (has_lost && !call->can_forward);
+    return alone_ms(group) >= REFUSE_TIMEOUTS * timeout_ms ||
+           (!call->can_forward && is_lone(group));
 }
 
 static bool is_of_client(const struct rk_call *call)
@@ -85,42 +85,39 @@ static void give_up(const struct rk_node_group *group, struct rk_call *call)
     rk_call_give_up(call, why);
 }
 
-/* *left: how many calls may still be moved or refused. */
-static void group_tick(struct rk_node_group *group, uint32_t *left)
+static bool is_cut_off(const struct rk_node_group *group)
 {
-    const struct rk_loop *loop = group->loop;
-    uint64_t span_ms = alone_ms(group);
-    bool has_lost = is_lone(group);
-    if (span_ms < loop->election_timeout_ms && !has_lost) return;
+    return alone_ms(group) >= group->loop->election_timeout_ms || is_lone(group);
+}
+
+static void look_at(struct rk_node *node, struct rk_call *call)
+{
+    bool is_read = call->state == RK_CALL_READING && call->min_index == UINT64_MAX &&
+                   rk_call_is_plain_read(call);
+    if ((call->state != RK_CALL_ROUTING && !is_read) || !is_of_client(call)) return;
+    const struct rk_node_group *group = rk_node_group(node, call->group);
     bool has_relay = rk_node_relay(group, 0) != NULL;
-    struct rk_list *routing = rk_group_routing(group->of);
-    rk_list_each_safe (link, routing) {
-        struct rk_call *call = RK_CONTAINER(link, struct rk_call, link);
-        if (!is_of_client(call) || !is_hopeless(group, call, span_ms, has_lost) ||
-            (call->forwards == 0 && has_relay))
-            continue;
+    if (has_relay && is_read && call->can_forward)
+        rk_call_route(call);
+    else if ((!has_relay || is_read || call->forwards > 0) && is_hopeless(group, call))
         give_up(group, call);
-        if (--*left == 0) return;
-    }
-    rk_list_each_safe (link, rk_group_reads(group->of)) {
-        struct rk_call *call = RK_CONTAINER(link, struct rk_call, link);
-        if (!rk_call_is_plain_read(call) || !is_of_client(call)) continue;
-        if (has_relay && call->can_forward)
-            rk_call_route(call);
-        else if (is_hopeless(group, call, span_ms, has_lost))
-            give_up(group, call);
-        else
-            continue;
-        if (--*left == 0) return;
+}
+
+void rk_node_relay_step(struct rk_node *node)
+{
+    for (uint32_t i = 0; i < node->loop->calls_step && node->is_sweeping; i++) {
+        struct rk_call *call = rk_shard_call_at(node->shard, node->sweep_slot++);
+        node->is_sweeping = call != NULL;
+        if (call != NULL) look_at(node, call);
     }
 }
 
 void rk_node_relay_tick(struct rk_node *node)
 {
-    uint32_t left = node->loop->calls_step;
-    for (uint32_t id = 0; id <= node->loop->group_count && left > 0; id++)
-        group_tick(&node->groups[id], &left);
-    node->is_giving_up = left == 0;
+    for (uint32_t id = 0; id <= node->loop->group_count && !node->is_sweeping; id++) {
+        node->is_sweeping = is_cut_off(&node->groups[id]);
+        node->sweep_slot = 0;
+    }
 }
 
 /* --- calls that are not led here ----------------------------------------------------- */

@@ -101,7 +101,7 @@ void rk_node_review(struct rk_node *node)
         review_forwarded(node, node->members[i], node->loop->calls_step);
         review_taken(node, node->members[i], node->loop->calls_step);
     }
-    if (node->is_giving_up) rk_node_relay_tick(node);
+    rk_node_relay_step(node);
 }
 
 bool rk_node_has_review(const struct rk_node *node)
@@ -111,5 +111,5 @@ bool rk_node_has_review(const struct rk_node *node)
         if (!rk_list_is_empty(&review->forwarded) || !rk_list_is_empty(&review->taken))
             return true;
     }
-    return node->is_giving_up;
+    return node->is_sweeping;
 }

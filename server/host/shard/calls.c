@@ -172,6 +172,7 @@ void rk_call_start(struct rk_call *call, const struct rk_request *request,
 {
     uint64_t now = rk_loop_now(call->group->loop);
     call->group->moves_left++; /* new ones are bounded where they come in */
+    call->group->reads_left++;
     call->deadline_ms = deadline_ms;
     rk_call_wake_at(call, deadline_ms);
     if ((request->op == RK_OP_QUEUE_CONSUME || call->is_fill) && request->wait_ms > 0)

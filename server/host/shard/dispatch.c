@@ -153,15 +153,19 @@ static void send_back(struct rk_call *call)
     send_refused(call);
 }
 
-/* Counts a call. False: it is for the next turn, which begins at once. */
-static bool may_move(struct rk_group *group)
+bool rk_group_may_step(struct rk_group *group, uint32_t *left)
 {
-    if (group->moves_left == 0) {
+    if (*left == 0) {
         group->is_dirty = true;
         return false;
     }
-    group->moves_left--;
+    --*left;
     return true;
+}
+
+static bool may_move(struct rk_group *group)
+{
+    return rk_group_may_step(group, &group->moves_left);
 }
 
 static void unled_send_back(struct rk_group *group)
@@ -175,6 +179,14 @@ static void unled_send_back(struct rk_group *group)
     }
     while (!rk_list_is_empty(&group->unled_parked) && may_move(group))
         send_back(RK_CONTAINER(group->unled_parked.next, struct rk_call, parked_link));
+    while (!rk_list_is_empty(&group->unled_reads) &&
+           rk_group_may_step(group, &group->reads_left)) {
+        struct rk_call *call = RK_CONTAINER(group->unled_reads.next, struct rk_call, link);
+        if (rk_call_is_plain_read(call))
+            rk_call_read_resume(call);
+        else
+            send_back(call);
+    }
 }
 
 void rk_group_retry(struct rk_group *group)
@@ -210,29 +222,16 @@ void rk_group_dispatch(struct rk_group *group)
     rk_group_propose(group);
 }
 
-static void reads_send_back(struct rk_list *calls)
-{
-    rk_list_each_safe (link, calls) {
-        struct rk_call *call = RK_CONTAINER(link, struct rk_call, link);
-        if (call->op == RK_OP_SESSION_KEEPALIVE || call->is_probe || call->is_fill ||
-            rk_keeper_owns(call->group, (enum rk_op)call->op))
-            send_back(call);
-    }
-}
-
 void rk_group_calls_unlead(struct rk_group *group)
 {
     rk_buf_reset(&group->own);
     rk_list_splice_back(&group->unled, &group->proposed);
     rk_list_splice_back(&group->unled_parked, &group->parked);
-    unled_send_back(group);
-    struct rk_list fills;
-    rk_list_init(&fills);
-    rk_group_fills_drop(group, &fills);
-    rk_list_each_safe (link, &fills)
-        send_back(RK_CONTAINER(link, struct rk_call, link));
-    reads_send_back(&group->reads_new);
-    reads_send_back(&group->reads_ready);
+    rk_list_splice_back(&group->unled_reads, &group->reads_ready);
+    rk_list_splice_back(&group->unled_reads, &group->reads_confirmed);
     for (int i = 0; i < RK_HOST_READ_ROUNDS; i++)
-        reads_send_back(&group->rounds[i].calls);
+        rk_list_splice_back(&group->unled_reads, &group->rounds[i].calls);
+    rk_list_splice_back(&group->unled_reads, &group->reads_new);
+    rk_group_fills_drop(group, &group->unled_reads);
+    unled_send_back(group);
 }

@@ -63,6 +63,7 @@ void rk_group_fills_init(struct rk_group *group)
     rk_map_init(&group->fills);
     rk_heap_init(&group->fill_ends, ends_before);
     rk_list_init(&group->fills_changed);
+    rk_list_init(&group->fills_over);
 }
 
 static void fill_free(struct rk_group *group, struct rk_fill *fill)
@@ -140,19 +141,20 @@ static void wait_in(struct rk_fill *fill, struct rk_call *call)
                     call->wait_ms < call->deadline_ms ? call->wait_ms : call->deadline_ms);
 }
 
-/* It is over: each who waited gets the value, or the next one fills and the others wait for
- * that one. */
+/* Each who waited gets the value, or the next one fills and the others wait for that one.
+ */
+static void go_on(struct rk_group *group)
+{
+    while (!rk_list_is_empty(&group->fills_over) &&
+           rk_group_may_step(group, &group->wakes_left))
+        rk_call_fill(RK_CONTAINER(group->fills_over.next, struct rk_call, link));
+}
+
 static void fill_end(struct rk_group *group, struct rk_fill *fill)
 {
-    struct rk_list calls;
-    rk_list_init(&calls);
-    rk_list_each_safe (link, &fill->waiting) {
-        rk_list_remove(link);
-        rk_list_push_back(&calls, link);
-    }
+    rk_list_splice_back(&group->fills_over, &fill->waiting);
     fill_free(group, fill);
-    while (!rk_list_is_empty(&calls))
-        rk_call_fill(RK_CONTAINER(calls.next, struct rk_call, link));
+    go_on(group);
 }
 
 /* Whoever was to fill the key says that he will not. */
@@ -241,8 +243,9 @@ static bool is_good(const struct rk_group *group, const struct rk_fill *fill)
 
 void rk_group_fills_run(struct rk_group *group)
 {
-    if (group->fills.count == 0) return;
-    while (!rk_list_is_empty(&group->fills_changed)) {
+    go_on(group);
+    while (!rk_list_is_empty(&group->fills_changed) &&
+           rk_group_may_step(group, &group->wakes_left)) {
         struct rk_fill *fill =
             RK_CONTAINER(group->fills_changed.next, struct rk_fill, changed);
         rk_list_remove(&fill->changed);
@@ -252,7 +255,8 @@ void rk_group_fills_run(struct rk_group *group)
         struct rk_heap_node *top = rk_heap_top(&group->fill_ends);
         if (top == NULL) return;
         struct rk_fill *fill = RK_CONTAINER(top, struct rk_fill, timer);
-        if (fill->until_ms > rk_loop_now(group->loop) || RK_MUTANT(dead_filler_awaited))
+        if (fill->until_ms > rk_loop_now(group->loop) || RK_MUTANT(dead_filler_awaited) ||
+            !rk_group_may_step(group, &group->wakes_left))
             return;
         fill_end(group, fill);
     }
@@ -261,12 +265,10 @@ void rk_group_fills_run(struct rk_group *group)
 void rk_group_fills_drop(struct rk_group *group, struct rk_list *calls)
 {
     struct rk_heap_node *node;
+    rk_list_splice_back(calls, &group->fills_over);
     while ((node = rk_heap_top(&group->fill_ends)) != NULL) {
         struct rk_fill *fill = RK_CONTAINER(node, struct rk_fill, timer);
-        rk_list_each_safe (link, &fill->waiting) {
-            rk_list_remove(link);
-            rk_list_push_back(calls, link);
-        }
+        rk_list_splice_back(calls, &fill->waiting);
         fill_free(group, fill);
     }
 }

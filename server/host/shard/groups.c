@@ -74,7 +74,9 @@ static struct rk_group *group_new(struct rk_shard *shard, uint32_t id)
     rk_list_init(&group->unled);
     rk_list_init(&group->unled_parked);
     rk_list_init(&group->reads_new);
+    rk_list_init(&group->reads_confirmed);
     rk_list_init(&group->reads_ready);
+    rk_list_init(&group->unled_reads);
     rk_list_init(&group->woken);
     rk_group_fills_init(group);
     for (int i = 0; i < RK_HOST_READ_ROUNDS; i++)
@@ -262,17 +264,6 @@ uint64_t rk_group_applied_bytes(const struct rk_group *group)
 uint64_t rk_group_applied_entries(const struct rk_group *group)
 {
     return group->applied_entries;
-}
-
-struct rk_list *rk_group_routing(struct rk_group *group)
-{
-    rk_group_retry(group);
-    return &group->routing;
-}
-
-struct rk_list *rk_group_reads(struct rk_group *group)
-{
-    return &group->reads_new;
 }
 
 void rk_group_watch(struct rk_group *group, bool is_watched)

@@ -105,10 +105,7 @@ void rk_keeper_unlead(struct rk_keeper *keeper)
     keeper->state = RK_KEEPER_OFF;
     rk_list_each_safe (link, &keeper->waiting)
         rk_call_route(RK_CONTAINER(link, struct rk_call, link));
-    rk_list_each_safe (link, &keeper->reads) {
-        rk_list_remove(link);
-        rk_list_push_back(&group->reads_ready, link);
-    }
+    rk_list_splice_back(&group->unled_reads, &keeper->reads);
 }
 
 void rk_keeper_put_off(struct rk_keeper *keeper, enum rk_status status, const char *text)

@@ -166,11 +166,7 @@ void rk_group_topics_wake(struct rk_group *group)
             rk_list_remove(&topic->woken);
             continue;
         }
-        if (group->wakes_left == 0) {
-            group->is_dirty = true; /* the next turn begins at once */
-            break;
-        }
-        group->wakes_left--;
+        if (!rk_group_may_step(group, &group->wakes_left)) break;
         struct rk_call *call = RK_CONTAINER(topic->parked.next, struct rk_call, link);
         rk_list_remove(&call->parked_link);
         topic->parked_count--;

@@ -81,6 +81,11 @@ struct rk_call *rk_shard_call(const struct rk_shard *shard, uint64_t id)
     return call->state != 0 && rk_call_id(call) == id ? call : NULL;
 }
 
+struct rk_call *rk_shard_call_at(const struct rk_shard *shard, uint32_t slot)
+{
+    return slot < shard->call_slot_count ? shard->call_slots[slot] : NULL;
+}
+
 static struct rk_lane *lane_take(struct rk_group *group)
 {
     struct rk_shard *shard = group->shard;

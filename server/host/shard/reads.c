@@ -81,6 +81,18 @@ bool rk_call_is_plain_read(const struct rk_call *call)
            !rk_keeper_owns(call->group, (enum rk_op)call->op);
 }
 
+void rk_call_read_resume(struct rk_call *call)
+{
+    struct rk_group *group = call->group;
+    rk_list_remove(&call->link);
+    if (call->min_index == UINT64_MAX)
+        rk_list_push_back(&group->reads_new, &call->link);
+    else if (call->min_index == 0)
+        rk_list_push_front(&group->reads_ready, &call->link);
+    else
+        rk_list_push_back(&group->reads_ready, &call->link);
+}
+
 /* A new read: those that this node may answer as it is need no round. */
 void rk_call_read_start(struct rk_call *call, const struct rk_request *request)
 {
@@ -91,8 +103,7 @@ void rk_call_read_start(struct rk_call *call, const struct rk_request *request)
         (call->want_index == 0 || call->want_index > rk_machine_index(group->machine)))
         return;
     call->min_index = 0;
-    rk_list_remove(&call->link);
-    rk_list_push_back(&group->reads_ready, &call->link);
+    rk_call_read_resume(call);
 }
 
 void rk_group_reads_start(struct rk_group *group)
@@ -175,27 +186,12 @@ static void finish(struct rk_call *call)
     rk_call_answer(call, &reply);
 }
 
+/* A later index than its own round's is as good for a read. */
 static void released(struct rk_group *group, struct rk_read_round *round, uint64_t index)
 {
-    uint64_t applied = rk_machine_index(group->machine);
-    struct rk_list calls;
-    rk_list_init(&calls);
-    rk_list_splice_back(&calls, &round->calls);
-    while (!rk_list_is_empty(&calls)) {
-        struct rk_call *call = RK_CONTAINER(calls.next, struct rk_call, link);
-        rk_list_remove(&call->link);
-        if (call->want_index > index) {
-            rk_call_fail(call, RK_ERANGE,
-                         "position: group %u is at %" PRIu64 ", not yet at %" PRIu64,
-                         group->id, index, call->want_index);
-            continue;
-        }
-        call->min_index = index;
-        if ((index <= applied || RK_MUTANT(read_before_apply)) && !is_unborn(group))
-            finish(call);
-        else
-            rk_list_push_back(&group->reads_ready, &call->link);
-    }
+    if (index > group->confirmed_index) group->confirmed_index = index;
+    rk_list_splice_back(&group->reads_confirmed, &round->calls);
+    rk_group_reads_applied(group);
 }
 
 void rk_group_reads_released(struct rk_group *group, const struct rk_raft_read_state *reads,
@@ -217,21 +213,39 @@ void rk_group_reads_released(struct rk_group *group, const struct rk_raft_read_s
     }
 }
 
+static bool is_applied(const struct rk_call *call)
+{
+    return !is_unborn(call->group) &&
+           (call->min_index <= rk_machine_index(call->group->machine) ||
+            RK_MUTANT(read_before_apply));
+}
+
+static void take_confirmed(struct rk_call *call)
+{
+    const struct rk_group *group = call->group;
+    call->min_index = group->confirmed_index;
+    rk_list_remove(&call->link);
+    if (call->want_index > call->min_index)
+        rk_call_fail(call, RK_ERANGE,
+                     "position: group %u is at %" PRIu64 ", not yet at %" PRIu64, group->id,
+                     call->min_index, call->want_index);
+    else if (is_applied(call))
+        finish(call);
+    else
+        rk_call_read_resume(call);
+}
+
 void rk_group_reads_applied(struct rk_group *group)
 {
-    uint64_t applied = rk_machine_index(group->machine);
-    struct rk_list calls;
-    if (rk_list_is_empty(&group->reads_ready) || is_unborn(group)) return;
-    rk_list_init(&calls);
-    rk_list_splice_back(&calls, &group->reads_ready);
-    while (!rk_list_is_empty(&calls)) {
-        struct rk_call *call = RK_CONTAINER(calls.next, struct rk_call, link);
+    while (!rk_list_is_empty(&group->reads_ready)) {
+        struct rk_call *call = RK_CONTAINER(group->reads_ready.next, struct rk_call, link);
+        if (!is_applied(call) || !rk_group_may_step(group, &group->reads_left)) break;
         rk_list_remove(&call->link);
-        if (call->min_index <= applied)
-            finish(call);
-        else
-            rk_list_push_back(&group->reads_ready, &call->link);
+        finish(call);
     }
+    while (!rk_list_is_empty(&group->reads_confirmed) &&
+           rk_group_may_step(group, &group->reads_left))
+        take_confirmed(RK_CONTAINER(group->reads_confirmed.next, struct rk_call, link));
 }
 
 /* A round passed on to the leader may be lost on the way: ask again. */

@@ -192,8 +192,9 @@ void rk_shard_end_turn(struct rk_shard *shard)
 {
     const struct rk_loop *loop = shard->loop;
     for (uint32_t id = 0; loop->is_running && id <= loop->group_count; id++) {
-        rk_entry_log_trim(shard->groups[id]->log);
-        shard->groups[id]->moves_left = shard->groups[id]->wakes_left = loop->calls_step;
+        struct rk_group *group = shard->groups[id];
+        rk_entry_log_trim(group->log);
+        group->moves_left = group->wakes_left = group->reads_left = loop->calls_step;
     }
 }
 

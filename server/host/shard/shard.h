@@ -191,7 +191,4 @@ void rk_group_own(struct rk_group *group, const struct rk_buf *request);
 /* From now on, or no more, outside->ran is to have a part in each of its turns. */
 void rk_group_watch(struct rk_group *group, bool is_watched);
 void rk_group_wake(struct rk_group *group); /* as rk_shard_wake */
-/* struct rk_call: those that look for a leader; reads for which no round was asked. */
-struct rk_list *rk_group_routing(struct rk_group *group);
-struct rk_list *rk_group_reads(struct rk_group *group);
 #endif

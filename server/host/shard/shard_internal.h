@@ -99,14 +99,19 @@ struct rk_group {
     struct rk_list parked; /* those of all topics, by parked_link */
     struct rk_list unled, unled_parked; /* proposed and parked in a leadership that ended */
     uint32_t moves_left;                /* calls that may still be looked at in this turn */
-    uint32_t wakes_left;                /* and parked ones that may be proposed */
+    uint32_t wakes_left;                /* and parked or filling ones */
     uint32_t batch_calls;    /* at the end of proposed: encoded, not yet given to raft */
     struct rk_buf proposals; /* encoded commands */
     struct rk_buf own;       /* blobs: the leader's own requests, to be proposed first */
     struct rk_buf sizes;     /* u32 each: of proposals */
     uint32_t own_count;      /* at the front of proposals, of `own` */
 
-    struct rk_list reads_new, reads_ready; /* not asked for; asked and not yet applied */
+    struct rk_list reads_new;       /* not asked for */
+    struct rk_list reads_confirmed; /* by rounds that found confirmed_index at most */
+    struct rk_list reads_ready;     /* by min_index, until that is applied */
+    struct rk_list unled_reads;     /* all kinds and fills, when a leadership ended */
+    uint64_t confirmed_index;
+    uint32_t reads_left; /* reads that may still be looked at in this turn */
     struct rk_read_round rounds[RK_HOST_READ_ROUNDS];
     struct rk_fresh fresh;
 
@@ -117,6 +122,7 @@ struct rk_group {
     struct rk_map fills; /* of caches; at the leader */
     struct rk_heap fill_ends;
     struct rk_list fills_changed;
+    struct rk_list fills_over; /* struct rk_call: the fill that they waited for ended */
 };
 
 struct rk_shard {
@@ -186,6 +192,9 @@ void rk_group_on_pending(void *context, struct rk_slice client, uint64_t seq,
 void rk_group_on_event(void *context, const struct rk_event *event);
 
 /* dispatch.c */
+/* Counts a call against one of the group's shares of a turn. False: it is for the next
+ * turn, which begins at once. */
+bool rk_group_may_step(struct rk_group *group, uint32_t *left);
 /* Sends what is in routing on its way, as far as possible. */
 void rk_group_dispatch(struct rk_group *group);
 /* What was tried in vain may get through now, and is first again. */
@@ -221,6 +230,8 @@ void rk_call_read_start(struct rk_call *call, const struct rk_request *request);
 /* Answers at once from the local state if the request allows; false: it does not. */
 bool rk_group_read_now(struct rk_group *group, uint64_t number,
                        const struct rk_request *request);
+/* A plain read goes back to where it waited. */
+void rk_call_read_resume(struct rk_call *call);
 void rk_group_reads_start(struct rk_group *group);
 void rk_group_reads_released(struct rk_group *group, const struct rk_raft_read_state *reads,
                              size_t count);

@@ -4,6 +4,7 @@
 #include "cluster.h"
 
 #include "host/host_internal.h"
+#include "host/shard/shard_internal.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -128,7 +129,7 @@ static void test_calls_that_are_stuck_keep_no_consumer_waiting(void **state)
     consumers(home, 30000);
     for (int i = 0; i < RK_HOST_CALLS_STEP; i++)
         (void)cluster_call(cluster, home, RK_OP_CACHE_PUT, "{\"k\":\"k\",\"v\":1}");
-    rk_list_each (link, rk_group_routing(group))
+    rk_list_each (link, &group->routing)
         RK_CONTAINER(link, struct rk_call, link)->retry_ms = UINT64_MAX;
     (void)cluster_call(cluster, home, RK_OP_QUEUE_PUBLISH, "{\"topic\":\"t0\",\"data\":1}");
     for (int i = 0; i < 10; i++) {
@@ -165,6 +166,39 @@ static void test_the_majority_is_gone(void **state)
     assert_in_steps(&metrics(home)->calls_failed, 4600);
 }
 
+static void test_reads_pile_up_in_an_election(void **state)
+{
+    (void)state;
+    uint32_t leader = (uint32_t)cluster_leader(cluster, 1), home = (leader + 1) % 3;
+    assert_true(cluster_ask(cluster, home, RK_OP_CACHE_PUT, "{\"k\":\"k\",\"v\":1}")->ok);
+    cluster_kill(cluster, leader, RK_MEMFS_CRASH_KEEP_ALL);
+    for (int i = 0; i < CROWD; i++)
+        calls[i] = cluster_call(cluster, home, RK_OP_CACHE_GET, "{\"k\":\"k\"}");
+    assert_in_steps(&metrics(home)->reads, 2000);
+    for (int i = 0; i < CROWD; i++)
+        assert_true(cluster_answer(cluster, calls[i], 1)->found);
+}
+
+static void test_a_stampede_follows_the_leader_and_gets_the_value(void **state)
+{
+    (void)state;
+    const char *get = "{\"k\":\"k\",\"fill_ms\":30000,\"wait_ms\":30000}";
+    uint32_t home = (uint32_t)cluster_leader(cluster, 1), next = (home + 1) % 3;
+    (void)cluster_call(cluster, home, RK_OP_CACHE_GET, get);
+    for (int i = 0; i < CROWD; i++)
+        calls[i] = cluster_call(cluster, home, RK_OP_CACHE_GET, get);
+    cluster_run(cluster, 200);
+    move(1, next);
+    assert_in_steps(&metrics(home)->forwarded, 500);
+    (void)cluster_call(cluster, next, RK_OP_CACHE_PUT, "{\"k\":\"k\",\"v\":1}");
+    (void)cluster_call(cluster, next, RK_OP_CACHE_GET, get);
+    assert_in_steps(&metrics(next)->reads, 200);
+    int found = 0;
+    for (int i = 0; i < CROWD; i++)
+        found += cluster_answer(cluster, calls[i], 1)->found;
+    assert_int_equal(found, CROWD - 1); /* one was to fill it for the new leader */
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -176,6 +210,8 @@ int main(void)
         TEST(test_waits_run_out),
         TEST(test_the_home_of_waits_dies),
         TEST(test_the_majority_is_gone),
+        TEST(test_reads_pile_up_in_an_election),
+        TEST(test_a_stampede_follows_the_leader_and_gets_the_value),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
