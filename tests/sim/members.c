@@ -271,6 +271,8 @@ static void view_fits(struct sim_node *node, uint32_t id, uint64_t applied)
     const struct sim_conf *want = conf_at(&node->sim->histories[id], applied);
     struct rk_raft_conf_state of_raft;
     rk_raft_conf(node->host->shard->groups[id]->raft, &of_raft);
+    /* Raft may have a snapshot that the host takes in its next turn. */
+    if (rk_raft_has_ready(node->host->shard->groups[id]->raft)) of_raft = *have;
     if (want == NULL || (conf_is(sim, have, want) && conf_is(sim, &of_raft, want))) return;
     sim_fail(sim,
              "%s group %u at entry %" PRIu64 ": voters %" PRIx64 "/%" PRIx64
