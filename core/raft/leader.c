@@ -298,6 +298,17 @@ static void move_peer(struct rk_raft *raft, struct rk_raft_peer *peer, uint64_t 
     }
 }
 
+/* True: the peer can get entries, and the next ready sends them within its bound. */
+static bool leave_to_ready(struct rk_raft *raft, const struct rk_raft_peer *peer)
+{
+    bool is_left = raft->options.max_carried_bytes != 0 &&
+                   peer->state == RK_RAFT_REPLICATE &&
+                   peer->next <= rk_raft_log_last(&raft->log) &&
+                   !rk_raft_tracker_is_full(&raft->tracker, peer);
+    if (is_left) raft->is_append_due = true;
+    return is_left;
+}
+
 static void handle_append_resp(struct rk_raft *raft, struct rk_raft_peer *peer,
                                const struct rk_raft_message *message)
 {
@@ -327,7 +338,7 @@ static void handle_append_resp(struct rk_raft *raft, struct rk_raft_peer *peer,
             raft->is_append_due = true;
     }
     /* The answer may have opened the window for more than one append. */
-    while (!is_self && rk_raft_send_append(raft, id, false))
+    while (!is_self && !leave_to_ready(raft, peer) && rk_raft_send_append(raft, id, false))
         ;
     if (id == raft->transferee && peer->match == rk_raft_log_last(&raft->log))
         send_timeout_now(raft, peer);
@@ -338,7 +349,8 @@ static void handle_heartbeat_resp(struct rk_raft *raft, struct rk_raft_peer *pee
 {
     peer->is_active = true;
     peer->is_flow_paused = false;
-    if (peer->match < rk_raft_log_last(&raft->log) || peer->state == RK_RAFT_PROBE)
+    if ((peer->match < rk_raft_log_last(&raft->log) || peer->state == RK_RAFT_PROBE) &&
+        !leave_to_ready(raft, peer))
         (void)rk_raft_send_append(raft, peer->id, true);
     /* The first one may be lost, or have come before the peer knew that it votes. */
     if (peer->id == raft->transferee && peer->match == rk_raft_log_last(&raft->log))

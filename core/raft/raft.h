@@ -401,6 +401,8 @@ void rk_raft_report_snapshot(struct rk_raft *raft, uint64_t id, bool is_done);
  * room for one. All that needs none goes on. It counts as a disk that makes no progress. */
 void rk_raft_hold_appends(struct rk_raft *raft, bool is_held);
 bool rk_raft_has_ready(const struct rk_raft *raft);
+/* Whether the next ready may append, send or read back entries up to that index. */
+bool rk_raft_will_copy(const struct rk_raft *raft, uint64_t index);
 /* Takes the effects since the last ready. RK_ENOMEM or an error of the store: nothing was
  * taken, the former ready is no longer lent, call again. */
 RK_MUST_CHECK enum rk_status rk_raft_ready(struct rk_raft *raft, struct rk_raft_ready *out);

@@ -58,6 +58,21 @@ bool rk_raft_has_ready(const struct rk_raft *raft)
     return is_append_open(raft) && wants_append(raft);
 }
 
+bool rk_raft_will_copy(const struct rk_raft *raft, uint64_t index)
+{
+    const struct rk_raft_log *log = &raft->log;
+    if (index > rk_raft_log_last(log)) index = rk_raft_log_last(log);
+    if (rk_raft_is_loaded(raft) || (log->offset_handed <= index && is_append_open(raft)))
+        return true;
+    for (uint32_t i = 0; raft->is_append_due && i < raft->tracker.count; i++) {
+        const struct rk_raft_peer *peer = &raft->tracker.peers[i];
+        if (peer->id != raft->id && peer->next <= index && !rk_raft_peer_is_paused(peer))
+            return true;
+    }
+    return log->applying < index && log->applying + 1 < log->window_first &&
+           has_appliable(raft);
+}
+
 /* What waits only for things that are durable already need not wait for another write. */
 static void release_free_answers(struct rk_raft *raft)
 {

@@ -346,6 +346,38 @@ static void test_large_entries_leave_in_turn(void **state)
     cluster_close(&cluster);
 }
 
+static void carried_singly(struct rk_raft_options *options)
+{
+    options->max_carried_bytes = options->max_message_bytes = DATA;
+}
+
+static void test_an_open_window_is_filled_in_turn(void **state)
+{
+    (void)state;
+    cluster_open(&cluster, 3, 3, carried_singly);
+    cluster_elect(&cluster, 1);
+    struct node *leader = cluster_node(&cluster, 1);
+    struct rk_raft_status before = cluster_status(leader);
+    cluster_isolate(&cluster, 3, true);
+    rk_raft_report_unreachable(leader->raft, 3);
+    for (int i = 0; i < 10; i++)
+        assert_int_equal(cluster_propose(leader, text), RK_OK);
+    cluster_settle(&cluster);
+    assert_false(rk_raft_will_copy(leader->raft, UINT64_MAX));
+    const struct rk_raft_message answer = {.type = RK_RAFT_MSG_APP_RESP,
+                                           .from = 3,
+                                           .to = 1,
+                                           .term = before.hard_state.term,
+                                           .index = before.last_index + 1};
+    assert_int_equal(cluster_step(leader, answer), RK_OK);
+    for (uint64_t i = 2; i <= 10; i++) {
+        assert_true(rk_raft_will_copy(leader->raft, before.last_index + i));
+        assert_false(rk_raft_will_copy(leader->raft, before.last_index + i - 1));
+        assert_int_equal(ways_of(leader), 4);
+    }
+    cluster_close(&cluster);
+}
+
 static void test_options_that_contradict(void **state)
 {
     (void)state;
@@ -378,6 +410,7 @@ int main(void)
         cmocka_unit_test(test_held_for_too_long),
         cmocka_unit_test(test_saved_appends),
         cmocka_unit_test(test_large_entries_leave_in_turn),
+        cmocka_unit_test(test_an_open_window_is_filled_in_turn),
         cmocka_unit_test(test_options_that_contradict),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
