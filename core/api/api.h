@@ -90,6 +90,7 @@ void rk_request_to_json(struct rk_buf *out, const struct rk_request *request);
  * another version or an operation or field that is not known, RK_ENOMEM. */
 enum { RK_REQUEST_LOG_VERSION = 1 };
 void rk_request_encode(struct rk_buf *out, const struct rk_request *request);
+enum rk_op rk_request_op(struct rk_slice bytes); /* of an encoded one, unchecked */
 RK_MUST_CHECK enum rk_status
 rk_request_decode(struct rk_request *out, struct rk_slice bytes, struct rk_arena *arena);
 void rk_reply_encode(struct rk_buf *out, const struct rk_reply *reply);

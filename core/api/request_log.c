@@ -327,6 +327,11 @@ static bool is_possible(const struct rk_op_info *info, uint64_t fields)
     return (fields & required) == required && (one_of == 0 || (fields & one_of) != 0);
 }
 
+enum rk_op rk_request_op(struct rk_slice bytes)
+{
+    return bytes.size >= 2 ? (enum rk_op)bytes.data[1] : RK_OP_NONE;
+}
+
 enum rk_status rk_request_decode(struct rk_request *out, struct rk_slice bytes,
                                  struct rk_arena *arena)
 {

@@ -14,7 +14,7 @@ static _Thread_local int64_t live_bytes;
 static _Thread_local void *reserve;
 static _Thread_local size_t reserve_size;
 
-enum { SMALL_SIZE = 1024, WARM_SIZE = 1 << 20, WARM_MAX = 32, WARM_MS = 10000 };
+enum { SMALL_SIZE = 1024, WARM_SIZE = 256 << 10, WARM_MAX = 32, WARM_MS = 10000 };
 
 static _Thread_local struct {
     void *block;
@@ -98,6 +98,14 @@ void *rk_malloc(size_t size)
     if (pointer == NULL) pointer = malloc(size);
     while (pointer == NULL && reserve_use(size))
         pointer = malloc(size);
+    live_bytes += cost(pointer);
+    return pointer;
+}
+
+void *rk_malloc_spare(size_t size)
+{
+    void *pointer = warm_take(size);
+    if (pointer == NULL && size <= warm_most / 4) pointer = malloc(size);
     live_bytes += cost(pointer);
     return pointer;
 }

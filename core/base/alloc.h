@@ -31,6 +31,9 @@ bool rk_alloc_has_reserve(void);
  * what is then written to it, page by page. So this thread keeps up to `most` bytes of
  * those that it frees for its next ones; 0: none, as before the first call. */
 void rk_alloc_keep_warm(size_t most);
+/* For memory that one can do without. NULL also where it would take the reserve, or is too
+ * large to be kept warm. */
+void *rk_malloc_spare(size_t size);
 /* Frees one that nobody wanted for ten seconds, if there is one. Often, on any clock. */
 void rk_alloc_cool(uint64_t now_ms);
 

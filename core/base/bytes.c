@@ -7,6 +7,7 @@
 
 enum {
     BUF_CAPACITY_MIN = 64,
+    BUF_LARGE = 256 << 10,
     VARINT_SIZE_MAX = 10,
 };
 
@@ -48,6 +49,8 @@ enum rk_status rk_buf_grow(struct rk_buf *buf, size_t extra)
     size_t capacity = buf->capacity < BUF_CAPACITY_MIN ? BUF_CAPACITY_MIN : buf->capacity;
     while (capacity < buf->size + extra)
         capacity *= 2;
+    /* Copies of one large thing then fit into each other's blocks. */
+    if (extra >= BUF_LARGE && extra >= buf->size) capacity = buf->size + extra + extra / 64;
     uint8_t *data = rk_realloc(buf->data, capacity);
     if (data == NULL) return RK_ENOMEM;
     buf->data = data;

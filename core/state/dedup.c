@@ -4,7 +4,10 @@
 #include "base/mutant.h"
 #include "state/waits.h"
 
-enum { FULL_AGAIN_MS = 1000 };
+enum {
+    FULL_AGAIN_MS = 1000,
+    DELIVERY_HEAD = 96, /* about what ids and counts of a message take in an answer */
+};
 
 static enum rk_status say_cancelled(struct rk_reply *reply)
 {
@@ -186,7 +189,11 @@ enum rk_status rk_dedup_begin(struct rk_machine *machine, struct rk_apply *apply
 static enum rk_status give(struct rk_machine *machine, struct rk_answer *answer,
                            const struct rk_reply *reply)
 {
+    size_t size = 0;
+    for (uint32_t i = 0; i < reply->message_count; i++)
+        size += reply->messages[i].message.bytes.size + DELIVERY_HEAD;
     rk_buf_reset(&machine->scratch);
+    if (rk_buf_reserve(&machine->scratch, size) != RK_OK) return RK_ENOMEM;
     rk_reply_encode(&machine->scratch, reply);
     if (rk_buf_check(&machine->scratch) != RK_OK) return RK_ENOMEM;
     return rk_answer_give(machine, answer, rk_buf_slice(&machine->scratch));

@@ -160,6 +160,9 @@ RK_MUST_CHECK enum rk_status rk_machine_message_topic(const struct rk_machine *m
                                                       struct rk_slice *topic);
 /* How many messages of topic could be handed out now. */
 uint64_t rk_machine_ready_count(const struct rk_machine *machine, struct rk_slice topic);
+/* About how many bytes of messages the entry would hand out if it were applied now. */
+uint64_t rk_machine_delivery_size(const struct rk_machine *machine, struct rk_slice entry,
+                                  struct rk_arena *arena);
 /* Appends one encoded RK_OP_TOUCH request with the recency of reads since the last call.
  * False: nothing to say. */
 bool rk_machine_touch_take(struct rk_machine *machine, struct rk_buf *out);

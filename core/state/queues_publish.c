@@ -86,8 +86,9 @@ static enum rk_status message_alloc(struct rk_message **out, const struct rk_mes
     size_t data_size = in->data.bytes.size;
     size_t head_size = headers_size(in->headers);
     struct rk_message *message =
-        rk_calloc(1, sizeof(*message) + data_size + head_size + in->group.size);
+        rk_malloc(sizeof(*message) + data_size + head_size + in->group.size);
     if (message == NULL) return RK_ENOMEM;
+    memset(message, 0, sizeof(*message));
     uint8_t *at = message->bytes;
     if (data_size != 0) memcpy(at, in->data.bytes.data, data_size);
     at += data_size;

@@ -225,6 +225,25 @@ uint64_t rk_machine_ready_count(const struct rk_machine *machine, struct rk_slic
     return found == NULL || found->is_paused ? 0 : found->poppable;
 }
 
+uint64_t rk_machine_delivery_size(const struct rk_machine *machine, struct rk_slice entry,
+                                  struct rk_arena *arena)
+{
+    struct rk_command command;
+    struct rk_request request;
+    if (rk_command_decode(&command, entry) != RK_OK ||
+        rk_request_op(command.request) != RK_OP_QUEUE_CONSUME ||
+        rk_request_decode(&request, command.request, arena) != RK_OK)
+        return 0;
+    struct rk_topic *topic = rk_topic_find(machine, request.topic);
+    const struct rk_message *first = topic != NULL ? rk_message_first_ready(topic) : NULL;
+    if (first == NULL || topic->is_paused) return 0;
+    uint64_t count = RK_HAS(&request, MAX) ? request.max : 1;
+    uint64_t each = topic->bytes / topic->message_count;
+    if (count > topic->poppable) count = topic->poppable;
+    if (count * each > RK_CONSUME_BYTES_MAX) count = RK_CONSUME_BYTES_MAX / each;
+    return count > 1 && count * each > first->data_size ? count * each : first->data_size;
+}
+
 enum rk_status rk_machine_message_topic(const struct rk_machine *machine, uint64_t number,
                                         struct rk_slice *topic)
 {

@@ -2,7 +2,7 @@ rk_library(rk_host
     SOURCES
         asked.c host.c loop.c outside.c status.c
         shard/calls.c shard/clock.c shard/crowd.c shard/deadlines.c shard/dispatch.c shard/feed.c shard/fills.c
-        shard/fresh.c shard/groups.c shard/keeper.c shard/keeper_run.c shard/machine.c shard/parked.c shard/pool.c
+        shard/fresh.c shard/groups.c shard/keeper.c shard/keeper_run.c shard/large.c shard/machine.c shard/parked.c shard/pool.c
         shard/proposals.c shard/reads.c shard/shard.c shard/undo.c
         node/balance.c node/birth.c node/bulk.c node/clocks.c node/forward.c node/frames.c node/identity.c
         node/incoming.c node/members.c node/node.c node/pace.c node/pressure.c node/reconcile.c node/relay.c

@@ -9,6 +9,7 @@
 #define RK_HOST_HOST_H
 
 #include "api/api.h"
+#include "base/prefault.h"
 #include "host/store.h"
 #include "storage/fs.h"
 #include "storage/wal.h"
@@ -127,6 +128,9 @@ struct rk_host_io {
     void (*fatal)(void *context, enum rk_status status, const char *text);
     /* Optional. This flush has had its time: what else is committed is for the next one. */
     bool (*is_spent)(void *context);
+    /* Optional. Takes steps for a short while. True: the last one was among them. */
+    bool (*prefault)(void *context, struct rk_prefault *prefault,
+                     struct rk_prefault_need need);
     /* With a store only, see store.h. One of the two is out at most; a new claim or batch
      * takes the place of one that was not answered. */
     void (*store_claim)(void *context, const struct rk_host_store_claim *claim);

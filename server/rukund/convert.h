@@ -21,6 +21,7 @@ struct rk_conversion {
     void (*run)(struct rk_conversion *conversion);
     /* On the loop, once, also when the node ends: whoever asked may be gone. Frees it. */
     void (*done)(struct rk_conversion *conversion);
+    size_t copy_size; /* of what `done` copies: the thread takes the page faults for it */
 };
 
 /* RK_ENOMEM, RK_EIO. */

@@ -15,11 +15,17 @@ const char *rk_http_header(struct evhttp_request *request, const char *name)
     return evhttp_find_header(evhttp_request_get_input_headers(request), name);
 }
 
-struct rk_slice rk_http_body(struct evhttp_request *request)
+size_t rk_http_body_size(struct evhttp_request *request)
+{
+    return evbuffer_get_length(evhttp_request_get_input_buffer(request));
+}
+
+struct rk_slice rk_http_body(struct evhttp_request *request, size_t most)
 {
     struct evbuffer *buffer = evhttp_request_get_input_buffer(request);
     size_t size = evbuffer_get_length(buffer);
-    const unsigned char *data = size > 0 ? evbuffer_pullup(buffer, -1) : NULL;
+    if (size > most) size = most;
+    const unsigned char *data = size > 0 ? evbuffer_pullup(buffer, (ev_ssize_t)size) : NULL;
     return rk_slice_of(data, data != NULL ? size : 0);
 }
 
@@ -184,7 +190,7 @@ bool rk_http_is_plain(struct http_request *in)
 {
     const char *encoding = rk_http_header(in->request, "Content-Encoding");
     if (encoding == NULL || encoding[0] == '\0' || strcasecmp(encoding, "identity") == 0 ||
-        rk_http_body(in->request).size == 0)
+        rk_http_body_size(in->request) == 0)
         return true;
     (void)evhttp_add_header(evhttp_request_get_output_headers(in->request),
                             "Accept-Encoding", "identity");
@@ -303,6 +309,7 @@ enum rk_status rk_http_new(struct rk_http **out, struct rk_worker *worker, int l
     rk_map_init(&http->made);
     rk_list_init(&http->unread);
     rk_list_init(&http->readings);
+    rk_list_init(&http->values);
     rk_list_init(&http->answers);
     rk_list_init(&http->all_answers);
     rk_list_init(&http->streams);
@@ -366,6 +373,7 @@ void rk_http_free(struct rk_http *http)
     rk_http_backup_free(http);
     rk_http_readings_drop(http);
     rk_http_answers_free(http);
+    rk_http_values_drop(http);
     rk_http_events_free(http);
     rk_http_cache_free(http);
     rk_http_login_free(http);

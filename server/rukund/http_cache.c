@@ -244,8 +244,6 @@ static bool take_conditions(struct http_raw *raw)
 static void take_put_fields(struct http_raw *raw)
 {
     struct rk_request *request = raw->request;
-    request->value.bytes = rk_http_body(raw->in->request);
-    request->value.encoding = RK_ENCODING_RAW;
     RK_SET(request, VALUE);
     if (rk_http_raw_number(raw, &request->ttl_ms, NULL, "Rukun-Ttl-Ms"))
         RK_SET(request, TTL_MS);
@@ -304,6 +302,7 @@ void rk_http_cache(struct http_raw *raw, const char *path)
                         "Content-Range: a part of a value is not taken; send all of it");
         return;
     }
+    if (is_put && !rk_http_raw_value(raw, &request->value, "value")) return;
     if (is_put) take_put_fields(raw);
     if (rk_http_raw_number(raw, &request->if_version, NULL, "Rukun-If-Version"))
         RK_SET(request, IF_VERSION);

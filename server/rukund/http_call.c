@@ -229,7 +229,7 @@ bool rk_http_operation(struct http_request *in)
     if (!rk_http_allow(in, "POST") || !rk_http_may(in, info->op) || !rk_http_is_plain(in))
         return true;
     in->has_body_fields = true;
-    struct rk_slice body = rk_http_body(in->request);
+    struct rk_slice body = rk_http_body(in->request, RK_CONVERT_LEAST);
     const char *type = rk_http_header(in->request, "Content-Type");
     if (rk_media_of_body(&asked, type, rk_http_header(in->request, "Origin"), body) !=
         RK_OK) {

@@ -33,6 +33,7 @@ struct rk_http {
     struct rk_list readings;    /* struct http_reading: large bodies */
     struct rk_list answers;     /* struct http_answer: large ones that can go on */
     struct rk_list all_answers;
+    struct rk_list values; /* struct http_value: raw ones that are being converted */
     struct rk_events events;
     struct rk_list streams;  /* struct http_stream: who reads them */
     struct rk_list relays;   /* struct http_relay: connections with TLS */
@@ -122,7 +123,9 @@ struct http_raw {
 enum { HTTP_MESSAGE_HEADER_SIZE = sizeof(HTTP_MESSAGE_HEADER) - 1 };
 
 const char *rk_http_header(struct evhttp_request *request, const char *name);
-struct rk_slice rk_http_body(struct evhttp_request *request);
+size_t rk_http_body_size(struct evhttp_request *request);
+/* Its first bytes in one piece, which takes a copy. */
+struct rk_slice rk_http_body(struct evhttp_request *request, size_t most);
 /* Sends status, type and body; other headers were added before. */
 void rk_http_send(struct evhttp_request *request, int code, const char *type,
                   struct rk_slice body);
@@ -147,7 +150,8 @@ void rk_http_again(struct http_request *in);
 void rk_http_reply_headers(struct rk_http *http, struct evhttp_request *request,
                            const struct rk_reply *reply);
 
-/* Reads the body of an operation and starts the call, perhaps later; or refuses it. */
+/* Reads the body of an operation and starts the call, perhaps later; or refuses it.
+ * body: its first RK_CONVERT_LEAST bytes. */
 void rk_http_read(struct http_request *in, enum rk_op op, enum rk_encoding encoding,
                   struct rk_slice body);
 void rk_http_readings_drop(struct rk_http *http);
@@ -179,6 +183,9 @@ void rk_http_raw_start(struct http_raw *raw,
                        void (*reply)(struct http_call *call, const struct rk_reply *reply));
 /* Sends a value in the form that the client prefers, if it has it, else as it is. */
 void rk_http_raw_send(struct http_call *call, struct rk_value value);
+void rk_http_values_drop(struct rk_http *http);
+/* The body. False: it is too large, and was refused. */
+bool rk_http_raw_value(struct http_raw *raw, struct rk_value *out, const char *field);
 void rk_http_add_number(struct evhttp_request *request, const char *name, uint64_t number,
                         bool is_quoted);
 /* /raw/cache: path is what follows. */

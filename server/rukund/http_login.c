@@ -284,7 +284,8 @@ static bool is_plain(struct rk_slice token)
 /* {"token": "..."}; false: it is refused. */
 static bool read_token(struct http_request *in, struct rk_slice *out)
 {
-    struct rk_value json = {rk_http_body(in->request), RK_ENCODING_JSON}, packed;
+    struct rk_value json = {rk_http_body(in->request, RK_ANSWERS_SMALL), RK_ENCODING_JSON},
+                    packed;
     struct rk_arena *arena = &in->http->worker->arena;
     struct rk_slice value;
     rk_arena_reset(arena);

@@ -34,6 +34,19 @@ bool rk_http_raw_text(struct http_raw *raw, struct rk_slice *out, const char *pa
     return true;
 }
 
+bool rk_http_raw_value(struct http_raw *raw, struct rk_value *out, const char *field)
+{
+    uint64_t most = raw->in->http->worker->config->max_value_bytes;
+    size_t size = rk_http_body_size(raw->in->request);
+    if (size <= most) {
+        *out = (struct rk_value){rk_http_body(raw->in->request, size), RK_ENCODING_RAW};
+        return true;
+    }
+    rk_http_problem(raw->in, RK_ESIZE, field, "%s: %zu bytes, allowed are %llu", field,
+                    size, (unsigned long long)most);
+    return false;
+}
+
 void rk_http_raw_start(struct http_raw *raw,
                        void (*reply)(struct http_call *call, const struct rk_reply *reply))
 {
@@ -65,46 +78,6 @@ static void add_id(struct evhttp_request *request, const char *name, struct rk_s
     (void)evhttp_add_header(evhttp_request_get_output_headers(request), name, text);
 }
 
-static bool is_packed_binary(struct rk_value value)
-{
-    return value.encoding == RK_ENCODING_MSGPACK && value.bytes.size > 0 &&
-           value.bytes.data[0] >= 0xc4 && value.bytes.data[0] <= 0xc6;
-}
-
-/* Whoever names JSON and gets bytes that are JSON is told so. */
-static bool is_wanted_json(const char *accept, struct rk_value value,
-                           struct rk_arena *arena)
-{
-    struct rk_value read = {value.bytes, RK_ENCODING_JSON};
-    if (accept == NULL || strcasestr(accept, rk_media_json.type) == NULL) return false;
-    rk_arena_reset(arena);
-    return rk_value_convert(&read, read, RK_ENCODING_MSGPACK, arena) == RK_OK;
-}
-
-void rk_http_raw_send(struct http_call *call, struct rk_value value)
-{
-    const char *accept = rk_http_header(call->request, "Accept");
-    struct rk_arena *arena = &call->http->worker->reply_arena;
-    struct rk_media media;
-    struct rk_value wanted;
-    /* Who names no type gets what was stored; who takes any, as curl does, is taken for
-     * somebody who reads JSON. */
-    if (value.encoding != RK_ENCODING_RAW && accept != NULL && accept[0] != '\0' &&
-        rk_media_of_accept(&media, accept, &rk_media_json) == RK_OK &&
-        media.encoding != value.encoding) {
-        enum rk_encoding to =
-            is_packed_binary(value) ? RK_ENCODING_RAW : (enum rk_encoding)media.encoding;
-        rk_arena_reset(arena);
-        if (rk_value_convert(&wanted, value, to, arena) == RK_OK) value = wanted;
-    }
-    if (value.encoding == RK_ENCODING_RAW && is_wanted_json(accept, value, arena))
-        value.encoding = RK_ENCODING_JSON;
-    const char *type = value.encoding == RK_ENCODING_JSON      ? rk_media_json.type
-                       : value.encoding == RK_ENCODING_MSGPACK ? rk_media_msgpack.type
-                                                               : "application/octet-stream";
-    rk_http_send(call->request, 200, type, value.bytes);
-}
-
 static void reply_message(struct http_call *call, const struct rk_reply *reply)
 {
     struct evhttp_request *request = call->request;
@@ -134,8 +107,7 @@ static void publish(struct http_raw *raw)
         return;
     }
     if (!rk_http_is_plain(raw->in)) return;
-    message->data.bytes = rk_http_body(raw->in->request);
-    message->data.encoding = RK_ENCODING_RAW;
+    if (!rk_http_raw_value(raw, &message->data, "data")) return;
     if (rk_http_raw_number(raw, &priority, NULL, "Rukun-Priority"))
         message->priority = (uint8_t)(priority > 255 ? 255 : priority);
     (void)rk_http_raw_number(raw, &message->delay_ms, NULL, "Rukun-Delay-Ms");
@@ -203,7 +175,7 @@ static void serve_queue(struct http_raw *raw, const char *topic)
 static void serve_consume(struct http_raw *raw, const char *topic)
 {
     if (!rk_http_allow(raw->in, "POST")) return;
-    if (rk_http_body(raw->in->request).size > 0)
+    if (rk_http_body_size(raw->in->request) > 0)
         rk_http_problem(raw->in, RK_EINVAL, NULL,
                         "a message is taken without a body; /raw/queue/<topic> publishes");
     else if (take_topic(raw, RK_OP_QUEUE_CONSUME, topic))

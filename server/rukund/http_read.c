@@ -113,6 +113,7 @@ static bool read_aside(struct http_request *in, enum rk_op op, enum rk_encoding 
         reading_free(reading);
         return false;
     }
+    reading->conversion.copy_size = evbuffer_get_length(reading->body);
     rk_access_hold(&reading->in.login, NULL);
     rk_list_push_back(&in->http->readings, &reading->link);
     rk_converter_start(in->http->worker->converter, &reading->conversion);
@@ -124,7 +125,11 @@ void rk_http_read(struct http_request *in, enum rk_op op, enum rk_encoding encod
 {
     struct rk_request request;
     struct rk_api_error error = {RK_OK, "", ""};
-    if (body.size >= RK_CONVERT_LEAST && read_aside(in, op, encoding)) return;
+    if (body.size >= RK_CONVERT_LEAST) {
+        if (!read_aside(in, op, encoding))
+            rk_http_problem(in, RK_ENOMEM, NULL, "no memory for the request");
+        return;
+    }
     enum rk_status status =
         read_body(&request, op, encoding, body, &in->http->worker->arena, &error);
     go_on(in, &request, status, &error);

@@ -62,10 +62,8 @@ bool rk_worker_is_crowded(const struct rk_worker *worker)
 
 void rk_worker_accepted(struct rk_worker *worker)
 {
-    if (worker->is_over) return; /* what a turn looks at is being closed */
-    rk_worker_touch(worker);
-    rk_worker_pace(worker, rk_worker_us());
-    if (!worker->is_late || worker->has_callers) return;
+    rk_worker_count(worker);
+    if (worker->is_over || !worker->is_late || worker->has_callers) return;
     worker->has_callers = true;
     /* libevent takes one connection after the other until its listener is disabled. */
     for (int i = 0; i < RK_WORKER_LISTENERS; i++)

@@ -20,7 +20,7 @@ enum {
     THREADS = 5,
     STACK_SIZE = 2 << 20,
     MMAP_SIZE = 1 << 20,
-    TRIM_SIZE = 4 << 20,
+    TRIM_SIZE = 6 << 20,  /* what was prefaulted for the largest entry stays */
     SLACK_MIN = 16 << 20, /* goes back to the system if it is a quarter of all, too, */
     SLACK_US = 2000000,   /* for so long */
     SPACE_MIN = 48 << 20, /* of address space, for what is needed meanwhile */

@@ -87,6 +87,15 @@ static void greet(struct peer_in *in, struct rk_slice payload)
                  RK_LOG_TEXT("peer", in->name), RK_LOG_TEXT("reason", text));
 }
 
+/* Of a frame that is whole, before its checksum is looked at. */
+static bool has_memory_for(struct peer_in *in, struct rk_slice bytes)
+{
+    if (bytes.size < PEER_FRAME_HEAD) return true;
+    size_t size = rk_take_u32(bytes.data);
+    return size > bytes.size - PEER_FRAME_HEAD ||
+           rk_worker_may_take(in->peers->worker, &in->stream, size);
+}
+
 static size_t on_frames(struct rk_stream *stream, struct rk_slice input)
 {
     struct peer_in *in = RK_CONTAINER(stream, struct peer_in, stream);
@@ -97,6 +106,7 @@ static size_t on_frames(struct rk_stream *stream, struct rk_slice input)
             rk_stream_again(stream);
             break;
         }
+        if (!has_memory_for(in, rk_slice_of(input.data + at, input.size - at))) break;
         struct rk_slice payload;
         size_t used = 0;
         enum rk_status status =
@@ -104,6 +114,7 @@ static size_t on_frames(struct rk_stream *stream, struct rk_slice input)
                             in->is_greeted ? RK_HOST_FRAME_MAX : RK_PEERS_HELLO_MAX);
         if (status == RK_EBUSY) {
             stream->in_wanted = used;
+            rk_worker_count(worker);
             break;
         }
         if (status != RK_OK) {

@@ -272,8 +272,17 @@ static size_t take_message(struct rpc_connection *connection, struct rk_slice in
     struct rk_rpc_message message;
     uint64_t most = connection->is_greeted ? config->max_body_bytes : RK_RPC_HELLO_MAX;
     enum rk_status status = rk_msgpack_scan(&connection->scan, in, most);
-    if (status == RK_EBUSY) return 0;
+    if (status == RK_EBUSY) {
+        /* Its size is not known, and to move much of it later would fill a turn. */
+        if (in.size >= 2 * RK_PREFAULT_LEAST)
+            connection->stream.in_wanted = RK_WAL_ENTRY_MAX;
+        rk_worker_count(connection->rpc->worker);
+        return 0;
+    }
     struct rk_msgpack_scan scan = connection->scan;
+    if (status == RK_OK &&
+        !rk_worker_may_take(connection->rpc->worker, &connection->stream, scan.at))
+        return 0;
     connection->scan = (struct rk_msgpack_scan){0};
     if (status == RK_ESIZE) {
         rk_rpc_refuse(connection, NULL, RK_OP_NONE, RK_ESIZE, NULL,

@@ -56,6 +56,7 @@ bool rk_rpc_read_aside(struct rpc_connection *connection, struct rk_slice bytes)
     }
     reading->conversion.run = run;
     reading->conversion.done = on_read;
+    reading->conversion.copy_size = bytes.size;
     reading->connection = connection;
     connection->reading = reading;
     rk_stream_pause(&connection->stream);

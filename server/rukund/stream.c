@@ -1,5 +1,6 @@
 #include "rukund/stream.h"
 
+#include "base/alloc.h"
 #include "base/assert.h"
 
 #include <errno.h>
@@ -12,10 +13,15 @@
 enum {
     READ_CHUNK_FIRST = 4 << 10,
     READ_CHUNK = 64 << 10,
-    READ_CHUNK_LARGE = 1 << 20, /* once the buffer holds part of something big */
-    WRITE_SHARE = 1 << 20,      /* given to a socket in a turn */
-    KEEP_BYTES = 256 << 10,     /* empty buffers above this are given back */
-    GIVE_BYTES = 16 << 10,      /* from here on a buffer changes hands */
+    READ_CHUNK_LARGE = 256 << 10, /* once the buffer holds part of something big */
+    WRITE_SHARE = 256 << 10,      /* given to a socket in a turn */
+    KEEP_BYTES = 256 << 10,       /* empty buffers above this are given back */
+    GIVE_BYTES = 16 << 10,        /* from here on a buffer changes hands */
+};
+
+struct queued {
+    struct rk_list link; /* in stream->queue */
+    struct rk_buf bytes;
 };
 
 void rk_streams_init(struct rk_streams *streams, struct event_base *base)
@@ -102,7 +108,8 @@ static bool shake(struct rk_stream *stream)
 static size_t chunk_of(const struct rk_stream *stream)
 {
     size_t room = stream->in.capacity - stream->in.size;
-    if (stream->in.size >= READ_CHUNK) return READ_CHUNK_LARGE;
+    if (stream->in.size >= READ_CHUNK)
+        return room > 0 && room < READ_CHUNK_LARGE ? room : READ_CHUNK_LARGE;
     if (stream->in.capacity == 0) return READ_CHUNK_FIRST;
     bool is_enough = !stream->is_filled && room >= READ_CHUNK_FIRST / 2;
     return is_enough && room < READ_CHUNK ? room : READ_CHUNK;
@@ -173,9 +180,54 @@ static ssize_t write_some(struct rk_stream *stream, const void *from, size_t siz
                                : write_secure(stream, from, size);
 }
 
+/* Small things join; nothing large is moved. */
+static bool enqueue(struct rk_stream *stream, struct rk_buf *bytes)
+{
+    struct queued *last = NULL;
+    size_t size = bytes->size;
+    if (stream->queue_size > 0)
+        last = RK_CONTAINER(stream->queue.prev, struct queued, link);
+    if (last != NULL && last->bytes.size + size <= KEEP_BYTES) {
+        if (rk_buf_reserve(&last->bytes, size) != RK_OK) return false;
+        rk_buf_append_slice(&last->bytes, rk_buf_slice(bytes));
+        rk_buf_reset(bytes);
+    } else {
+        last = rk_calloc(1, sizeof(*last));
+        if (last == NULL) return false;
+        last->bytes = *bytes;
+        rk_buf_init(bytes);
+        rk_list_push_back(&stream->queue, &last->link);
+    }
+    stream->queue_size += size;
+    return true;
+}
+
+/* The first of the queue takes the place of `out`. */
+static void dequeue(struct rk_stream *stream)
+{
+    struct queued *first = RK_CONTAINER(stream->queue.next, struct queued, link);
+    rk_buf_fini(&stream->out);
+    stream->out = first->bytes;
+    stream->out_at = 0;
+    stream->queue_size -= first->bytes.size;
+    rk_list_remove(&first->link);
+    rk_free(first);
+}
+
+static void drop_output(struct rk_stream *stream)
+{
+    while (stream->queue_size > 0)
+        dequeue(stream);
+    rk_buf_fini(&stream->out);
+    stream->out_at = 0;
+}
+
 bool rk_stream_give(struct rk_stream *stream, struct rk_buf *bytes)
 {
     struct rk_buf *out = &stream->out;
+    RK_ASSERT(bytes->size > 0);
+    if (stream->queue_size > 0 || (out->size > 0 && out->size + bytes->size > KEEP_BYTES))
+        return enqueue(stream, bytes);
     if (out->size == 0 && bytes->size >= GIVE_BYTES) {
         struct rk_buf empty = *out;
         *out = *bytes;
@@ -214,13 +266,13 @@ static void write_out(struct rk_stream *stream)
             if (errno == EAGAIN) break;
             /* The reader sees the end in the next turn and tells the owner. */
             (void)shutdown(stream->fd, SHUT_RDWR);
-            give_back(&stream->out);
-            stream->out_at = 0;
+            drop_output(stream);
             return;
         }
         stream->out_at += (size_t)size;
         stream->streams->bytes_out += (uint64_t)size;
     }
+    if (stream->out_at == stream->out.size && stream->queue_size > 0) dequeue(stream);
     if (stream->out_at < stream->out.size) {
         bool awaits_read = stream->tls != NULL && rk_tls_awaits_read(stream->tls);
         if (awaits_read && stream->is_write_armed) {
@@ -297,6 +349,7 @@ enum rk_status rk_stream_open(struct rk_stream *stream, struct rk_streams *strea
     stream->fd = -1;
     rk_list_init(&stream->dirty);
     rk_list_init(&stream->left);
+    rk_list_init(&stream->queue);
     rk_buf_init(&stream->in);
     rk_buf_init(&stream->out);
     stream->read_event =
@@ -345,9 +398,9 @@ void rk_stream_close(struct rk_stream *stream)
     free_event(&stream->closed_event);
     rk_list_remove(&stream->dirty);
     rk_list_remove(&stream->left);
+    rk_prefault_end(&stream->prefault);
     rk_buf_fini(&stream->in);
-    rk_buf_fini(&stream->out);
-    stream->out_at = 0;
+    drop_output(stream);
     rk_tls_free_link(stream->tls);
     stream->tls = NULL;
     if (stream->fd >= 0) (void)close(stream->fd);

@@ -7,6 +7,7 @@
 
 #include "base/bytes.h"
 #include "base/list.h"
+#include "base/prefault.h"
 #include "rukund/tls.h"
 
 struct event;
@@ -63,8 +64,11 @@ struct rk_stream {
     const struct rk_stream_door *door; /* until the first bytes came, or NULL */
     struct rk_buf in;
     size_t in_wanted; /* the handler may say how large the buffer has to become */
+    struct rk_prefault prefault; /* for a copy of the first message of `in` */
     struct rk_buf out;
-    size_t out_at; /* bytes of out that have left */
+    size_t out_at;        /* bytes of out that have left */
+    struct rk_list queue; /* what was given, and follows out */
+    size_t queue_size;
 };
 
 void rk_streams_init(struct rk_streams *streams, struct event_base *base);
@@ -100,7 +104,7 @@ void rk_stream_touch(struct rk_stream *stream);
 /* The same for one that is to be written before the others. */
 void rk_stream_touch_first(struct rk_stream *stream);
 /* Appends what `bytes` has, which is left empty, and with other memory where a copy would
- * cost more. False without memory. */
+ * cost more. Who gives does not append to out any more. False without memory. */
 RK_MUST_CHECK bool rk_stream_give(struct rk_stream *stream, struct rk_buf *bytes);
 /* For what others have read for it: gives the socket what it takes at once, without a copy.
  * Returns how much; 0 also while something waits to leave, or after an error, which the
@@ -109,7 +113,7 @@ size_t rk_stream_write(struct rk_stream *stream, struct rk_slice bytes);
 /* Bytes that wait to leave. */
 static inline size_t rk_stream_pending(const struct rk_stream *stream)
 {
-    return stream->out.size - stream->out_at;
+    return stream->out.size - stream->out_at + stream->queue_size;
 }
 /* What is in the buffer and not used yet is shown in the next turn, after other streams'
  * input and before more is read: so nobody gets more than a share of a turn. */

@@ -17,13 +17,8 @@
 #include <unistd.h>
 
 enum {
-    STOP_US = 5000000,  /* a graceful stop takes no longer */
-    DRAIN_US = 1000000, /* of it, for calls that are still open after the hand-over */
-    TURN_US = 1500,     /* of a turn, for calls and frames; and as long for what follows */
-    LOOKS_MAX = 4,      /* for input in one turn */
-    SLICE_US = 1000,    /* of a turn, for the snapshot that is being taken */
-    SLICE_RESTS = 3,    /* times as long as they took until the next ones, if not urgent */
-    WRITE_RESTS = 3,    /* likewise for its blocks on the disk */
+    STOP_US = 5000000, /* a graceful stop takes no longer */
+    WRITE_RESTS = 3,   /* times as long as a block of a snapshot took on the disk */
     WRITE_REST_MAX_US = 200000,
     /* Of the bound of memory: what a snapshot may keep aside, values that only slow readers
      * still hold, and a group's proposals. */
@@ -40,50 +35,12 @@ enum {
     OPEN_MAX = 64 << 20,
 };
 
-static uint64_t clock_ms(clockid_t id)
-{
-    struct timespec now;
-    (void)clock_gettime(id, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
-
-static uint64_t clock_us(clockid_t id)
-{
-    struct timespec now;
-    (void)clock_gettime(id, &now);
-    return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
-}
-
-uint64_t rk_worker_us(void)
-{
-    return clock_us(CLOCK_MONOTONIC);
-}
-
 static uint64_t part_of_memory(const struct rk_worker *worker, uint64_t share,
                                uint64_t least, uint64_t most)
 {
     uint64_t part = rk_memory_bound(&worker->memory) / share;
     if (part < least) return least;
     return part < most ? part : most;
-}
-
-void rk_worker_touch(struct rk_worker *worker)
-{
-    if (worker->is_turn_open) return;
-    worker->is_turn_open = true;
-    worker->turn_us = rk_worker_us();
-    rk_host_tick(worker->host,
-                 (struct rk_host_time){clock_ms(CLOCK_BOOTTIME), clock_ms(CLOCK_REALTIME)});
-    rk_worker_look(worker);
-}
-
-void rk_worker_pace(struct rk_worker *worker, uint64_t now_us)
-{
-    if (!worker->is_turn_open || worker->is_late || now_us - worker->turn_us < TURN_US)
-        return;
-    worker->is_late = true;
-    /* Events that are active already stay so, in their order. */
-    (void)event_base_loopbreak(worker->base);
 }
 
 /* What the host asks for. */
@@ -129,12 +86,6 @@ static void on_work_done(void *context, void *work)
 static void io_reply(void *context, uint64_t call, const struct rk_reply *reply)
 {
     rk_calls_answer(context, call, reply);
-}
-
-static bool io_is_spent(void *context)
-{
-    const struct rk_worker *worker = context;
-    return rk_worker_us() - worker->flush_us >= TURN_US;
 }
 
 static void io_log(void *context, enum rk_log_level level, const char *text)
@@ -220,106 +171,6 @@ static void on_signal(evutil_socket_t number, short what, void *context)
     rk_host_stop(worker->host);
 }
 
-/* While stopping: over once nothing is led here and no call is open, or time is up. */
-static void check_stop(struct rk_worker *worker)
-{
-    uint64_t now = rk_worker_us();
-    if (!rk_host_is_idle(worker->host) && now < worker->stop_by_us) return;
-    if (worker->stop_by_us > now + DRAIN_US) worker->stop_by_us = now + DRAIN_US;
-    if (rk_calls_count(&worker->calls) > 0 && now < worker->stop_by_us) return;
-    worker->is_over = true;
-}
-
-/* Until the next slices of a snapshot, if there are any. */
-static uint64_t slice_delay_ms(const struct rk_worker *worker)
-{
-    uint64_t now_us = rk_worker_us();
-    enum rk_host_slices left = rk_host_slices(worker->host);
-    if (left == RK_SLICES_NONE) return UINT64_MAX;
-    bool must_rest = left == RK_SLICES_MORE && now_us < worker->slice_us;
-    return must_rest ? (worker->slice_us - now_us + 999) / 1000 : 0;
-}
-
-static void arm_timer(struct rk_worker *worker)
-{
-    uint64_t now = clock_ms(CLOCK_BOOTTIME);
-    uint64_t next = rk_host_next_tick(worker->host);
-    uint64_t most = worker->is_stopping ? 10 : 1000;
-    uint64_t delay = next > now ? next - now : 0;
-    if (delay > most) delay = most;
-    uint64_t slice_ms = slice_delay_ms(worker);
-    if (delay > slice_ms) delay = slice_ms;
-    if (delay == 0) worker->is_restless = true;
-    rk_alarm_set(&worker->alarm, now + (delay > 0 ? delay : most));
-}
-
-static void end_turn(struct rk_worker *worker)
-{
-    uint64_t now_us = rk_worker_us();
-    uint64_t cpu_us = clock_us(CLOCK_THREAD_CPUTIME_ID);
-    rk_metrics_turn(&worker->metrics, now_us, now_us - worker->turn_us,
-                    cpu_us - worker->cpu_us);
-    worker->cpu_us = cpu_us;
-}
-
-/* A quarter of the time at most: a loop that does not sleep any more is one that other
- * threads of a busy machine are let before. */
-static void run_slices(struct rk_worker *worker)
-{
-    uint64_t start_us = rk_worker_us(), end_us = start_us;
-    enum rk_host_slices left = rk_host_slices(worker->host);
-    if (left == RK_SLICES_MORE && start_us < worker->slice_us) return;
-    while (left != RK_SLICES_NONE && end_us < start_us + SLICE_US) {
-        left = rk_host_slice(worker->host);
-        end_us = rk_worker_us();
-    }
-    worker->slice_us = end_us + SLICE_RESTS * (end_us - start_us);
-}
-
-/* What came while the first calls were read shares their sync and their frames. */
-static void take_input(struct rk_worker *worker)
-{
-    int flags = worker->is_restless ? EVLOOP_NONBLOCK : 0;
-    for (int i = 0; i < LOOKS_MAX && !worker->is_late && !worker->is_over; i++) {
-        uint64_t calls = rk_host_metrics(worker->host)->calls;
-        (void)event_base_loop(worker->base, EVLOOP_ONCE | flags);
-        if (rk_host_metrics(worker->host)->calls == calls) break;
-        flags = EVLOOP_NONBLOCK;
-    }
-}
-
-static void run_loop(struct rk_worker *worker)
-{
-    worker->cpu_us = clock_us(CLOCK_THREAD_CPUTIME_ID);
-    while (!worker->is_over) {
-        worker->is_restless =
-            rk_streams_have_input(&worker->streams) || rk_rpc_has_more(worker->rpc) ||
-            rk_http_has_more(worker->http) || rk_trim_is_running(&worker->memory.trim);
-        arm_timer(worker);
-        take_input(worker);
-        rk_worker_touch(worker);
-        rk_streams_look(&worker->streams, &worker->is_late);
-        (void)rk_peers_sync(worker->peers);
-        rk_http_backup_run(worker->http);
-        run_slices(worker);
-        worker->flush_us = rk_worker_us();
-        rk_host_flush(worker->host);
-        if (rk_access_run(worker->access)) rk_host_flush(worker->host);
-        rk_strangers_run(&worker->strangers);
-        rk_answers_look(&worker->answers, worker->answers_most);
-        rk_rpc_run(worker->rpc);
-        rk_http_events_run(worker->http);
-        rk_http_answers_run(worker->http);
-        worker->is_turn_open = worker->is_late = false;
-        rk_http_relays_run(worker->http);
-        rk_streams_flush(&worker->streams);
-        rk_trim_step(&worker->memory.trim);
-        end_turn(worker);
-        if (worker->has_callers) rk_worker_listen_again(worker);
-        if (worker->is_stopping) check_stop(worker);
-    }
-}
-
 /* Opening. */
 
 /* A backup is of nodes that hold the state themselves: with another engine it would be a
@@ -400,7 +251,8 @@ static enum rk_status open_host(struct rk_worker *worker)
                             .reply = io_reply,
                             .log = io_log,
                             .fatal = io_fatal,
-                            .is_spent = io_is_spent,
+                            .is_spent = rk_worker_is_spent,
+                            .prefault = rk_worker_prefault,
                             .store_claim = io_store_claim,
                             .store_write = io_store_write};
     char error[256] = "";
@@ -556,7 +408,7 @@ int rk_worker_run(const struct rk_config *config)
             if (sockets[i] >= 0) (void)close(sockets[i]);
     }
     if (is_open)
-        run_loop(&worker);
+        rk_worker_loop(&worker);
     else
         worker.exit_code = 1;
     close_all(&worker);

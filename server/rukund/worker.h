@@ -82,13 +82,15 @@ struct rk_worker {
     uint64_t stop_by_us; /* while stopping: give up waiting then */
     int exit_code;
     bool is_turn_open;
-    bool is_late;      /* this turn takes no further calls */
-    uint64_t turn_us;  /* when it began */
-    uint64_t flush_us; /* and when the flush of the host did */
-    uint64_t cpu_us;   /* processor time of this thread at the end of the last one */
-    uint64_t slice_us; /* before which no slices are taken that are not urgent */
-    bool is_full;      /* as told to the host */
-    bool is_restless;  /* do not sleep before the next turn */
+    bool is_late;       /* this turn takes no further calls */
+    uint64_t turn_us;   /* when it began */
+    size_t copy_size;   /* of the large copies of this turn */
+    uint64_t take_turn; /* before it they are the host's */
+    uint64_t flush_us;  /* and when the flush of the host did */
+    uint64_t cpu_us;    /* processor time of this thread at the end of the last one */
+    uint64_t slice_us;  /* before which no slices are taken that are not urgent */
+    bool is_full;       /* as told to the host */
+    bool is_restless;   /* do not sleep before the next turn */
     bool is_stopping;
     bool is_resting;  /* HTTP takes no connections: there are too many */
     bool has_callers; /* more of them may wait: they are for the next turn */
@@ -108,6 +110,16 @@ void rk_worker_look(struct rk_worker *worker);
 uint64_t rk_worker_disk_bound(const struct rk_worker *worker);
 /* Ends the turn soon if what it did so far took long; now_us as of rk_worker_us. */
 void rk_worker_pace(struct rk_worker *worker, uint64_t now_us);
+/* Both, for work that the host knows nothing of. */
+void rk_worker_count(struct rk_worker *worker);
+/* Turns, until the node is over. */
+void rk_worker_loop(struct rk_worker *worker);
+/* Of struct rk_host_io; the context is the worker. */
+bool rk_worker_is_spent(void *context);
+bool rk_worker_prefault(void *context, struct rk_prefault *prefault,
+                        struct rk_prefault_need need);
+/* Before a whole message of the stream is copied. False: it is shown again. */
+bool rk_worker_may_take(struct rk_worker *worker, struct rk_stream *stream, size_t size);
 /* CLOCK_MONOTONIC in microseconds. */
 uint64_t rk_worker_us(void);
 

@@ -1,6 +1,7 @@
 """Large values that are read and converted aside: the same answers, and the same refusals."""
 
 import json
+import socket
 import threading
 
 import pytest
@@ -94,3 +95,24 @@ def test_callers_that_leave_meanwhile(cluster):
         thread.join()
     with node.connect() as rpc:
         assert rpc.call("cache.get", key="left")["value"] == LIST
+
+
+def test_raw_values_in_another_form(cluster):
+    node = cluster["n1"]
+    path, text = "/raw/cache/-/other", json.dumps(LIST).encode()
+    node.post("/cache/put", {"key": "other", "value": LIST}, MSGPACK)
+    answer = node.get(path, JSON)
+    assert answer.type == JSON and answer.data == LIST
+    head = node.request("HEAD", path, headers={"Accept": JSON})
+    assert int(head.headers["content-length"]) == len(answer.body) and not head.body
+    host, port = node.http.split(":")
+    for _ in range(10):  # readers who leave before it is converted
+        with socket.create_connection((host, int(port))) as sock:
+            sock.sendall(f"GET {path} HTTP/1.1\r\nHost: {host}\r\nAccept: */*\r\n\r\n".encode())
+    for body, kind in (text, JSON), (text[:-1], "application/octet-stream"):
+        assert node.request("PUT", path, body).status < 300
+        answer = node.get(path, JSON)
+        assert (answer.type, answer.body) == (kind, body)
+    for too_large, field in (path, "value"), ("/raw/queue/other", "data"):
+        answer = node.request("PUT", too_large, b"v" * 5000000)
+        assert (answer.status, answer["field"]) == (413, field)

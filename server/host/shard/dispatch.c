@@ -207,6 +207,7 @@ void rk_group_dispatch(struct rk_group *group)
     while (!rk_list_is_empty(&group->routing) && !rk_loop_is_sated(loop) &&
            may_move(group)) {
         struct rk_call *call = RK_CONTAINER(group->routing.next, struct rk_call, link);
+        if (!rk_call_prefault(call)) break;
         rk_list_remove(&call->link);
         rk_list_push_back(&group->tried, &call->link);
         if (call->is_dropped || call->retry_ms > rk_loop_now(loop)) continue;
@@ -215,10 +216,12 @@ void rk_group_dispatch(struct rk_group *group)
         else if (!is_leader) /* else until its first entry is applied */
             outside->pass_on(outside->context, call);
     }
-    if (rk_list_is_empty(&group->routing))
+    if (rk_list_is_empty(&group->routing)) {
+        rk_prefault_end(&group->for_call); /* its call may have ended meanwhile */
         rk_list_splice_back(&group->routing, &group->tried);
-    else
+    } else {
         group->is_dirty = true;
+    }
     rk_group_propose(group);
 }
 

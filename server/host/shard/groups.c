@@ -106,7 +106,7 @@ static void raft_options(const struct rk_group *group, struct rk_raft_options *o
     /* What a majority has on disk is answered, however late this node's own disk is. */
     options->apply_unstable = true;
     options->saves_appends = true;
-    options->max_append_bytes = RK_HOST_APPEND_MAX;
+    options->max_append_bytes = RK_HOST_CARRY_MAX;
     options->max_carried_bytes = RK_HOST_CARRY_MAX;
     options->max_cached_bytes = RAFT_CACHE_SIZE;
     options->max_committed_bytes_per_ready = RK_HOST_APPLY_SIZE;
@@ -182,6 +182,8 @@ void rk_group_free(struct rk_group *group)
     rk_raft_free(group->raft);
     rk_machine_free(group->machine);
     rk_feed_fini(&group->feed);
+    rk_prefault_end(&group->for_call);
+    rk_prefault_end(&group->for_raft);
     rk_entry_log_free(group->log);
     rk_map_fini(&group->calls);
     rk_map_fini(&group->topics);
@@ -289,10 +291,9 @@ bool rk_group_has_contact(const struct rk_group *group)
  * rest. */
 _Static_assert(RK_HOST_BATCH_SOFT + RK_HOST_READY_MAX + RK_WAL_BLOB_MAX <= RK_WAL_BATCH_MAX,
                "a ready fits into a batch that is not over the soft bound");
-_Static_assert(RK_WAL_ENTRY_MAX + RK_RAFT_APPEND_OVERHEAD <= RK_HOST_APPEND_MAX,
-               "the largest entry is within the bound of a ready");
-_Static_assert(RK_HOST_APPEND_MAX + RK_WAL_BLOB_MAX + (64 << 10) <= RK_HOST_READY_MAX,
-               "entries, a membership and small records");
+_Static_assert(RK_HOST_CARRY_MAX + RK_WAL_ENTRY_MAX + RK_WAL_BLOB_MAX + (64 << 10) <=
+                   RK_HOST_READY_MAX,
+               "entries or the largest one, a membership and small records");
 
 static bool append(struct rk_group *group, const struct rk_raft_ready *ready)
 {
@@ -396,7 +397,9 @@ static bool apply(struct rk_group *group)
 {
     uint64_t index = 0;
     do {
-        const struct rk_raft_entry *entry = group->committed++;
+        const struct rk_raft_entry *entry = group->committed;
+        if (!rk_group_prefault_apply(group, entry)) break;
+        group->committed++;
         group->committed_count--;
         if (!apply_one(group, entry)) return false;
         if (!group->is_serving && rk_raft_is_leader(group->raft) &&
@@ -404,6 +407,7 @@ static bool apply(struct rk_group *group)
             serve(group);
         index = entry->index;
     } while (group->committed_count > 0 && !rk_loop_is_sated(group->loop));
+    if (index == 0) return true;
     rk_group_clock_applied(group);
     rk_raft_applied(group->raft, index);
     return !group->loop->is_dead;
@@ -500,7 +504,7 @@ bool rk_group_run(struct rk_group *group)
      * pass, fairly after the other groups. */
     if (group->committed_count > 0)
         has_run = go_on(group);
-    else if (rk_raft_has_ready(group->raft))
+    else if (rk_raft_has_ready(group->raft) && rk_group_prefault_ready(group))
         has_run = run_once(group);
     if (group->loop->is_dead) return false;
     return (group->is_watched && outside->ran(outside->context, group)) || has_run;
@@ -558,6 +562,7 @@ void rk_group_receive(struct rk_group *group, uint64_t from, struct rk_slice byt
         return;
     }
     status = rk_raft_step(group->raft, &message);
+    rk_group_given(group, bytes.size);
     if (status == RK_ECORRUPT)
         rk_loop_fatal(loop, status,
                       "group %u: the leader counts on entries that this disk lost; replace "

@@ -59,6 +59,7 @@ void rk_group_propose(struct rk_group *group)
     enum rk_status status = propose(group, count);
     if (status == RK_OK) {
         loop->metrics.proposals += count;
+        rk_group_given(group, group->proposals.size);
         if (group->proposals.size >= RK_HOST_PROPOSE_MAX)
             loop->flush_size += group->proposals.size;
         if (group->own_count > 0) rk_buf_reset(&group->own);
@@ -76,6 +77,7 @@ void rk_group_propose(struct rk_group *group)
     }
     group->batch_calls = 0;
     group->own_count = 0;
+    if (group->proposals.capacity >= RK_PREFAULT_LEAST) rk_buf_fini(&group->proposals);
     rk_buf_reset(&group->proposals);
     rk_buf_reset(&group->sizes);
 }

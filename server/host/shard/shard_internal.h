@@ -19,14 +19,12 @@
 enum {
     RK_HOST_PROPOSE_MAX = 1 << 20, /* bytes given to raft in one go */
     RK_HOST_BATCH_SOFT = 24 << 20, /* no further append goes into a batch beyond */
-    RK_HOST_APPEND_MAX =
-        8 << 20, /* of a ready's entries; those beyond come with the next */
-    RK_HOST_READY_MAX = 10 << 20, /* a ready in a batch: entries, snapshot, hard state */
-    RK_HOST_READ_ROUNDS = 2,      /* read rounds under way, a group */
-    RK_HOST_FILLS_MAX = 1 << 14,  /* keys being filled, a group; others get all the right */
-    RK_HOST_DUE_MAX = 500,        /* timers in one entry */
-    RK_HOST_DUE_BATCHES = 4,      /* such entries of a group in one turn */
-    RK_HOST_DUE_LATE_MS = 2,      /* the clock of a turn is behind calls that come in it */
+    RK_HOST_READY_MAX = 10 << 20,  /* a ready in a batch: entries, snapshot, hard state */
+    RK_HOST_READ_ROUNDS = 2,       /* read rounds under way, a group */
+    RK_HOST_FILLS_MAX = 1 << 14, /* keys being filled, a group; others get all the right */
+    RK_HOST_DUE_MAX = 500,       /* timers in one entry */
+    RK_HOST_DUE_BATCHES = 4,     /* such entries of a group in one turn */
+    RK_HOST_DUE_LATE_MS = 2,     /* the clock of a turn is behind calls that come in it */
     RK_HOST_TOUCH_MS = 100,
 };
 
@@ -92,6 +90,9 @@ struct rk_group {
     uint64_t applying;                     /* index of the entry under apply */
     const struct rk_raft_entry *committed; /* raft's, and still to be applied */
     size_t committed_count;
+    struct rk_prefault for_call, for_raft; /* the first of routing; a ready or an apply */
+    uint64_t large_index;                  /* of the last large entry; 0: there was none */
+    size_t large_size;
 
     struct rk_map calls; /* struct rk_call by client and seq: writes and cancels */
     struct rk_list routing, proposed;
@@ -159,6 +160,13 @@ void rk_group_written(struct rk_group *group);
 /* Tells raft that its append is durable and clears *number; nothing if it is 0. */
 void rk_group_appended(struct rk_group *group, uint64_t *number);
 bool rk_group_has_contact(const struct rk_group *group); /* within an election timeout */
+
+/* large.c: memory for large entries. False: the turn is sated; ask again in the next. */
+bool rk_call_prefault(const struct rk_call *call);
+bool rk_group_prefault_ready(struct rk_group *group);
+bool rk_group_prefault_apply(struct rk_group *group, const struct rk_raft_entry *entry);
+/* Raft was given entries of so many bytes. */
+void rk_group_given(struct rk_group *group, size_t size);
 
 /* machine.c */
 /* The entry that can not be applied ends the node. */

@@ -254,6 +254,15 @@ static void links_set(struct cluster *cluster, uint32_t a, uint32_t b, bool is_u
     turn_leave(&cluster->nodes[a]);
 }
 
+/* Each large copy waits for a turn. */
+static bool on_prefault(void *context, struct rk_prefault *prefault,
+                        struct rk_prefault_need need)
+{
+    (void)context;
+    (void)need;
+    return prefault->touched++ > 0;
+}
+
 enum rk_status cluster_try_start(struct cluster *cluster, uint32_t at, char *error)
 {
     struct node *node = &cluster->nodes[at];
@@ -264,6 +273,7 @@ enum rk_status cluster_try_start(struct cluster *cluster, uint32_t at, char *err
                                   .reply = on_reply,
                                   .log = on_log,
                                   .fatal = on_fatal,
+                                  .prefault = on_prefault,
                                   .store_claim = on_claim,
                                   .store_write = on_store};
     node->options = (struct rk_host_options){

@@ -162,6 +162,39 @@ static void test_close(void **state)
     assert_int_equal(bench.order[bench.taken - 1], 'b');
 }
 
+static void give(size_t *given, size_t size)
+{
+    struct rk_buf bytes;
+    rk_buf_init(&bytes);
+    while (bytes.size < size)
+        rk_buf_u8(&bytes, (uint8_t)((*given)++ % 251));
+    assert_true(rk_stream_give(&bench.clients[0].stream, &bytes));
+    rk_stream_touch(&bench.clients[0].stream);
+    rk_buf_fini(&bytes);
+}
+
+static void test_large_and_small_leave_in_order(void **state)
+{
+    (void)state;
+    static const size_t sizes[] = {10, 900000, 20, 30, 200000, 200000, 700000, 1};
+    static uint8_t bytes[50000];
+    size_t given = 0, taken = 0;
+    for (size_t i = 0; i < 400; i++) {
+        if (i < 16) give(&given, sizes[i % 8]);
+        assert_int_equal(rk_stream_pending(&bench.clients[0].stream),
+                         given - bench.streams.bytes_out);
+        assert_true(bench.clients[0].stream.out.capacity <= 1 << 20);
+        turn();
+        rk_streams_flush(&bench.streams);
+        ssize_t size = recv(bench.clients[0].fd, bytes, sizeof(bytes), MSG_DONTWAIT);
+        for (ssize_t at = 0; at < size; at++)
+            assert_int_equal(bytes[at], taken++ % 251);
+    }
+    assert_int_equal(taken, given);
+    for (size_t i = 0; i < 8; i++) /* for the end of the stream to free */
+        give(&given, sizes[i]);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -169,6 +202,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_late_turns, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_pause, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_close, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_large_and_small_leave_in_order, set_up,
+                                        tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
