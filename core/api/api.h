@@ -155,8 +155,9 @@ struct rk_msgpack_scan {
 };
 
 /* Looks on from where the last call stopped, so that an object that comes in small pieces
- * costs no more than its size. RK_OK: complete. RK_EBUSY: more bytes are needed. RK_ESIZE:
- * it has more than max bytes, as headers tell before the bytes are there. RK_EINVAL. */
+ * costs no more than its size. RK_OK: complete, also when asked again. RK_EBUSY: more bytes
+ * are needed. RK_ESIZE: it has more than max bytes, as headers tell before the bytes are
+ * there. RK_EINVAL. */
 RK_MUST_CHECK enum rk_status rk_msgpack_scan(struct rk_msgpack_scan *scan,
                                              struct rk_slice in, size_t max);
 

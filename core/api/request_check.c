@@ -172,13 +172,14 @@ static enum rk_status check_strings(const struct rk_place *place,
     const char *name = rk_rule_info(rule)->name;
     for (uint32_t i = 0; status == RK_OK && i < strings->count; i++) {
         struct rk_slice text = strings->items[i];
+        bool is_sized = text.size >= 1 && text.size <= RK_NAME_MAX;
+        if (is_sized && rk_slice_is_utf8(text)) continue;
         char item[40];
         snprintf(item, sizeof(item), "%s[%u]", name, i);
-        if (text.size < 1 || text.size > RK_NAME_MAX)
+        if (!is_sized)
             return rk_fault(place, RK_ERANGE, item, "%zu bytes, allowed are 1 to %d",
                             text.size, RK_NAME_MAX);
-        if (!rk_slice_is_utf8(text))
-            return rk_fault(place, RK_EINVAL, item, "not well-formed UTF-8 without NUL");
+        return rk_fault(place, RK_EINVAL, item, "not well-formed UTF-8 without NUL");
     }
     return status;
 }

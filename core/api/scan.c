@@ -46,7 +46,7 @@ static bool measure_item(struct rk_slice in, uint64_t *size, uint64_t *items)
 
 enum rk_status rk_msgpack_scan(struct rk_msgpack_scan *scan, struct rk_slice in, size_t max)
 {
-    if (scan->at == 0) scan->items = 1;
+    if (scan->items == 0 && scan->at == 0) scan->items = 1;
     while (scan->items > 0) {
         uint64_t size, items;
         /* Every item has a byte at least. */

@@ -74,7 +74,8 @@ static void scans_in_pieces(void **state)
     assert_int_equal(measured, size);
     for (size_t i = 0; i < size; i++)
         assert_int_equal(rk_msgpack_scan(&scan, rk_slice_of(message, i), 1000), RK_EBUSY);
-    assert_int_equal(rk_msgpack_scan(&scan, all, 1000), RK_OK);
+    for (int again = 0; again < 2; again++)
+        assert_int_equal(rk_msgpack_scan(&scan, all, 1000), RK_OK);
     assert_int_equal(scan.at, size);
     scan = (struct rk_msgpack_scan){0};
     assert_int_equal(rk_msgpack_scan(&scan, all, size), RK_OK);
