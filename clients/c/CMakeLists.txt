@@ -20,6 +20,7 @@ set(client_sources
     src/here.c
     src/holds.c
     src/io.c
+    src/latch.c
     src/learn.c
     src/link.c
     src/lock.c

@@ -271,9 +271,7 @@ static void blocked_done(void *context, enum rk_status status, const rukun_error
     pthread_mutex_lock(&blocked->client->lock);
     blocked->status = status;
     if (status != RK_OK) rk_error_copy(blocked->err, err);
-    blocked->waiter.is_done = true;
-    pthread_cond_signal(&blocked->waiter.wake);
-    pthread_mutex_unlock(&blocked->client->lock);
+    rk_latch_open(&blocked->waiter, blocked->client);
 }
 
 enum rk_status rk_lock_acquire(struct rukun_lock *lock, const rukun_lock_opts *opts,
@@ -285,7 +283,6 @@ enum rk_status rk_lock_acquire(struct rukun_lock *lock, const rukun_lock_opts *o
     enum rk_status status =
         rk_acquire_new(&acquire, lock, opts, blocked_done, &blocked, err);
     if (status != RK_OK) return status;
-    rk_latch_init(&blocked.waiter);
     pthread_mutex_lock(&client->lock);
     uint64_t interrupts = client->interrupts;
     pthread_mutex_unlock(&client->lock);
@@ -297,10 +294,9 @@ enum rk_status rk_lock_acquire(struct rukun_lock *lock, const rukun_lock_opts *o
         rk_acquire_cancel(acquire);
         rk_client_wake(client);
         while (!blocked.waiter.is_done) /* which is at once */
-            pthread_cond_wait(&blocked.waiter.wake, &client->lock);
+            rk_latch_sleep(&blocked.waiter, client);
     }
     rk_drive_end(client);
     pthread_mutex_unlock(&client->lock);
-    rk_latch_fini(&blocked.waiter);
     return blocked.status;
 }

@@ -8,8 +8,6 @@
 
 #include "base/alloc.h"
 
-#define WAIT_SLICE_MS 50
-
 /* Moves the entries of a msgpack map out of it: at sending the call's own fields join them.
  */
 static enum rk_status fields_take(struct rk_buf *fields, uint32_t *count,
@@ -172,46 +170,6 @@ void rk_call_submit(struct rk_call *call)
     if (is_first) rk_client_wake(client);
 }
 
-static void timespec_after(struct timespec *out, uint64_t ms)
-{
-    clock_gettime(CLOCK_MONOTONIC, out);
-    out->tv_nsec += (long)ms * 1000000;
-    out->tv_sec += out->tv_nsec / 1000000000;
-    out->tv_nsec %= 1000000000;
-}
-
-void rk_latch_init(struct rk_latch *waiter)
-{
-    pthread_condattr_t attributes;
-    pthread_condattr_init(&attributes);
-    pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
-    pthread_cond_init(&waiter->wake, &attributes);
-    pthread_condattr_destroy(&attributes);
-    waiter->is_done = false;
-}
-
-void rk_latch_fini(struct rk_latch *waiter)
-{
-    pthread_cond_destroy(&waiter->wake);
-}
-
-bool rk_latch_wait(struct rk_latch *waiter, struct rukun_client *client,
-                   uint64_t interrupts, bool is_left)
-{
-    while (!waiter->is_done) {
-        if (client->interrupts != interrupts) return false;
-        struct timespec at;
-        timespec_after(&at, client->interrupted == NULL ? 1000 : WAIT_SLICE_MS);
-        pthread_cond_timedwait(&waiter->wake, &client->lock, &at);
-        if (waiter->is_done || client->interrupted == NULL) continue;
-        pthread_mutex_unlock(&client->lock);
-        int is_interrupted = client->interrupted(client->interrupted_context);
-        pthread_mutex_lock(&client->lock);
-        if (is_interrupted && (!waiter->is_done || is_left)) return false;
-    }
-    return true;
-}
-
 void rk_call_abandon(struct rk_call *call)
 {
     bool is_known = call->is_abandoned;
@@ -254,8 +212,7 @@ static void left_done(struct rk_call *call, void *context)
 static enum rk_status run(struct rk_call *call, rukun_error *err)
 {
     struct rukun_client *client = call->client;
-    struct rk_latch waiter;
-    rk_latch_init(&waiter);
+    struct rk_latch waiter = {0};
     call->waiter = &waiter;
     call->has_caller = true;
     pthread_mutex_lock(&client->lock);
@@ -275,7 +232,6 @@ static enum rk_status run(struct rk_call *call, rukun_error *err)
         rk_call_abandon(call);
     }
     pthread_mutex_unlock(&client->lock);
-    rk_latch_fini(&waiter);
     if (is_taken) return RK_OK;
     if (is_done)
         left_done(call, NULL);

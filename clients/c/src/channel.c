@@ -99,12 +99,18 @@ static void note_reason(struct rk_channel *channel)
     ERR_clear_error();
 }
 
+/* To clear goes through all errors that there can be, to look does not. */
+static void forget_errors(void)
+{
+    if (ERR_peek_error() != 0) ERR_clear_error();
+}
+
 static enum rk_status take_in(struct rk_channel *channel)
 {
     char piece[PIECE];
     for (;;) {
         size_t size = 0;
-        ERR_clear_error();
+        forget_errors();
         int result = SSL_read_ex(channel->ssl, piece, sizeof(piece), &size);
         if (result == 1) {
             if (evbuffer_add(channel->input, piece, size) == 0) continue;
@@ -149,17 +155,16 @@ bool rk_channel_write(struct rk_channel *channel, const void *data, size_t size)
     return SSL_write_ex(channel->ssl, data, size, &written) == 1 && flush(channel);
 }
 
-bool rk_channel_seal(struct rk_channel *channel, struct rk_buf *out, const void *data,
-                     size_t size)
+bool rk_channel_seal(struct rk_channel *channel, struct rk_buf *bytes)
 {
     size_t written = 0;
     char *sealed = NULL;
-    ERR_clear_error();
-    if (SSL_write_ex(channel->ssl, data, size, &written) != 1) return false;
-    long sealed_size = BIO_get_mem_data(channel->to_node, &sealed);
-    rk_buf_append(out, sealed, (size_t)sealed_size);
-    (void)BIO_reset(channel->to_node);
-    return rk_buf_check(out) == RK_OK;
+    forget_errors();
+    if (SSL_write_ex(channel->ssl, bytes->data, bytes->size, &written) != 1) return false;
+    long size = BIO_get_mem_data(channel->to_node, &sealed);
+    rk_buf_reset(bytes);
+    return rk_buf_extend(bytes, (size_t)size) != NULL &&
+           BIO_read(channel->to_node, bytes->data, (int)size) == size;
 }
 
 const char *rk_channel_reason(const struct rk_channel *channel)

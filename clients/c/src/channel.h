@@ -27,8 +27,7 @@ enum rk_status rk_channel_read(struct rk_channel *channel);
 struct evbuffer *rk_channel_input(struct rk_channel *channel);
 /* Once hands are shaken. */
 bool rk_channel_write(struct rk_channel *channel, const void *data, size_t size);
-/* The same for somebody who sends by himself. *out is appended to. */
-bool rk_channel_seal(struct rk_channel *channel, struct rk_buf *out, const void *data,
-                     size_t size);
+/* The same for somebody who sends by himself: the bytes become those for the wire. */
+bool rk_channel_seal(struct rk_channel *channel, struct rk_buf *bytes);
 const char *rk_channel_reason(const struct rk_channel *channel);
 #endif

@@ -119,8 +119,8 @@ struct rk_call {
 
 /* A thread that waits for the end of something. */
 struct rk_latch {
-    pthread_cond_t wake;
-    bool is_done; /* (lock) */
+    uint32_t is_done; /* (lock) a futex */
+    bool has_slept;   /* (lock) */
 };
 
 /* --- links: one RPC connection a node, and others for large calls and for many waits */
@@ -330,8 +330,10 @@ void rk_call_number(struct rk_call *call);
 void rk_call_abandon(struct rk_call *call);
 /* (io) The same request once more, as a new one: it has ended, and nothing came of it. */
 void rk_call_again(struct rk_call *call);
-void rk_latch_init(struct rk_latch *waiter);
-void rk_latch_fini(struct rk_latch *waiter);
+/* (lock) The end has come. Gives the lock up. */
+void rk_latch_open(struct rk_latch *waiter, struct rukun_client *client);
+/* (lock) Until the end, or for a while. */
+void rk_latch_sleep(struct rk_latch *waiter, struct rukun_client *client);
 /* (lock) False: interrupted before the end, where is_left also after it. */
 bool rk_latch_wait(struct rk_latch *waiter, struct rukun_client *client,
                    uint64_t interrupts, bool is_left);

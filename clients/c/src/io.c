@@ -30,12 +30,11 @@ static void call_end(struct rk_call *call)
     call->is_done = true;
     rk_list_remove(&call->abandon);
     rk_list_remove(&call->submit);
-    struct rk_latch *waiter = call->waiter;
-    if (waiter != NULL) {
-        waiter->is_done = true;
-        pthread_cond_signal(&waiter->wake);
+    if (call->waiter != NULL) {
+        rk_latch_open(call->waiter, client);
+        return;
     }
-    rk_call_done done = waiter == NULL ? call->done : NULL;
+    rk_call_done done = call->done;
     pthread_mutex_unlock(&client->lock);
     if (done != NULL) done(call, call->done_context);
 }

@@ -13,7 +13,6 @@ enum { KEPT_MAX = 65536 }; /* bytes of memory that a link keeps for what it send
 
 bool rk_link_write(struct rk_link *link, const void *data, size_t size)
 {
-    if (link->channel != NULL) return rk_channel_write(link->channel, data, size);
     rk_buf_append(&link->out, data, size);
     return rk_buf_check(&link->out) == RK_OK;
 }
@@ -25,6 +24,11 @@ void rk_link_flush(struct rk_link *link)
     struct rk_buf *out = &link->out;
     size_t sent = 0;
     if (out->size == 0) return;
+    if (link->channel != NULL && !rk_channel_seal(link->channel, out)) {
+        (void)shutdown(bufferevent_getfd(link->stream), SHUT_RDWR); /* the stream tells */
+        rk_buf_fini(out);
+        return;
+    }
     if (evbuffer_get_length(bufferevent_get_output(link->stream)) == 0) {
         ssize_t size = send(bufferevent_getfd(link->stream), out->data, out->size,
                             MSG_NOSIGNAL | MSG_DONTWAIT);
@@ -185,16 +189,11 @@ void rk_link_say_closed(struct rk_link *link)
     rk_pack_map(&out, 1);
     rk_pack_key(&out, "client");
     rk_pack_key(&out, client->id);
-    struct rk_buf sealed;
-    rk_buf_init(&sealed);
-    bool is_good = rk_buf_check(&out) == RK_OK;
-    if (is_good && link->channel != NULL)
-        is_good = rk_channel_seal(link->channel, &sealed, out.data, out.size);
-    struct rk_slice bytes = rk_buf_slice(link->channel != NULL ? &sealed : &out);
+    bool is_good = rk_buf_check(&out) == RK_OK &&
+                   (link->channel == NULL || rk_channel_seal(link->channel, &out));
     /* The loop has ended: nobody would write what a buffer holds. */
     if (is_good)
-        (void)send(bufferevent_getfd(link->stream), bytes.data, bytes.size,
+        (void)send(bufferevent_getfd(link->stream), out.data, out.size,
                    MSG_NOSIGNAL | MSG_DONTWAIT);
-    rk_buf_fini(&sealed);
     rk_buf_fini(&out);
 }
