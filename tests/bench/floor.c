@@ -1,12 +1,12 @@
 /* floor.c - what the kernel alone takes for a replicated write.
  *
- *     bench_floor FOLDER [CALLERS [SECONDS [DEPTH [READS]]]]
+ *     bench_floor FOLDER [CALLERS [SECONDS [DEPTH [READS [LEADERS]]]]]
  *
- * Three processes pass bytes on as the nodes of a cluster do: a socket for each caller, a
- * frame a turn to one follower and one in 3 ms to the other, one sync at a time on each
- * disk, and an answer once two disks have it. Each caller has DEPTH calls under way; for
- * each write READS calls are answered at once. Nothing is parsed, decided or kept. What a
- * node takes beyond this is its own. */
+ * Three processes pass bytes on as the nodes of a cluster do: a socket for each caller and
+ * leader, one sync at a time on each disk, a frame a sync to one follower and one in 3 ms
+ * to the other, and an answer once two disks have it. Each caller has DEPTH calls under
+ * way, each at any of LEADERS nodes; for each write READS calls are answered at once.
+ * Nothing is parsed, decided or kept. What a node takes beyond this is its own. */
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -30,20 +30,19 @@ enum {
     REQUEST = 160, /* bytes of a lock.acquire as the library sends it */
     ANSWER = 110,
     ENTRY = 190, /* and in the log */
-    HEAD = 16,
-    FOLLOWERS = 2,
+    NODES = 3,
     CALLERS_MAX = 1024,
     EVENTS = 256,
     SECTOR = 512,
     FILE_SIZE = 32 << 20,
     BUFFER = 4 << 20,
     ZEROS = 32 << 10,
-    SOCKETS_MAX = 2 * CALLERS_MAX + 64,
+    SOCKETS_MAX = 2 * NODES * CALLERS_MAX + 64,
     SPARE_MS = 3,
 };
 
 static uint8_t buffer[BUFFER];
-static int depth = 1, reads;
+static int caller_count = 64, depth = 1, reads, leaders = 1;
 
 static double now_s(clockid_t clock)
 {
@@ -119,14 +118,10 @@ static void disk_want(struct disk *disk, uint64_t until)
     pthread_cond_signal(&disk->wake);
 }
 
-static uint64_t disk_take(struct disk *disk)
+static void disk_take(struct disk *disk)
 {
     uint64_t count;
     if (read(disk->told, &count, sizeof(count)) < 0 && errno != EAGAIN) die("eventfd");
-    pthread_mutex_lock(&disk->lock);
-    uint64_t done = disk->done;
-    pthread_mutex_unlock(&disk->lock);
-    return done;
 }
 
 /* --- sockets */
@@ -181,101 +176,115 @@ static void pair(int out[2])
 
 /* --- nodes */
 
-static void follow(int leader, struct disk *disk)
+/* Before the new entries of a frame. */
+struct head {
+    uint64_t last;    /* of the sender's entries */
+    uint64_t durable; /* of the receiver's, at the sender */
+};
+
+/* A leader's entries as one node has them; also its own. */
+struct peer {
+    int fd;
+    uint64_t last, writing, durable;
+    uint64_t match; /* of this node's entries on that one's disk */
+    struct head sent;
+    double sent_s;
+    size_t have;
+    uint8_t in[BUFFER];
+};
+
+static struct peer peers[NODES]; /* this node first */
+
+static void frames_take(struct peer *peer)
 {
-    int epoll = epoll_create1(EPOLL_CLOEXEC);
-    struct epoll_event events[4];
-    uint64_t last = 0, told = 0;
-    size_t skip = 0; /* of the frame under way */
-    watch(epoll, leader);
-    watch(epoll, disk->told);
-    for (;;) {
-        int count = epoll_wait(epoll, events, 4, -1);
-        for (int i = 0; i < count; i++) {
-            if (events[i].data.fd != leader) {
-                uint64_t done = disk_take(disk);
-                if (done > told) put(leader, &done, sizeof(done));
-                told = done;
-                continue;
-            }
-            static uint8_t in[BUFFER];
-            static size_t have;
-            ssize_t size = read(leader, in + have, sizeof(in) - have);
-            if (size <= 0) _exit(0);
-            size_t end = have + (size_t)size, at = 0;
-            while (at < end) {
-                size_t step = skip < end - at ? skip : end - at;
-                at += step;
-                skip -= step;
-                if (skip > 0 || end - at < HEAD) break;
-                memcpy(&last, in + at, sizeof(last));
-                memcpy(&skip, in + at + sizeof(last), sizeof(skip));
-                at += HEAD;
-            }
-            have = end - at;
-            memmove(in, in + at, have);
-            if (skip == 0) disk_want(disk, last);
-        }
+    ssize_t got = recv(peer->fd, peer->in + peer->have, sizeof(peer->in) - peer->have, 0);
+    if (got <= 0) _exit(0);
+    size_t at = 0, end = peer->have + (size_t)got;
+    struct head head;
+    while (end - at >= sizeof(head)) {
+        memcpy(&head, peer->in + at, sizeof(head));
+        size_t size = sizeof(head) + (size_t)(head.last - peer->last) * ENTRY;
+        if (size > end - at) break;
+        peer->last = head.last;
+        peer->match = head.durable;
+        at += size;
     }
+    peer->have = end - at;
+    memmove(peer->in, peer->in + at, peer->have);
 }
 
-static uint64_t second_highest(uint64_t a, uint64_t b, uint64_t c)
+static void frame_put(struct peer *peer, bool is_needed)
 {
+    const struct head head = {peers[0].last, peer->durable};
+    double now = now_s(CLOCK_MONOTONIC);
+    bool is_due = is_needed || now >= peer->sent_s + SPARE_MS / 1e3;
+    if (head.durable == peer->sent.durable && !(is_due && head.last > peer->sent.last))
+        return;
+    memcpy(buffer, &head, sizeof(head));
+    put(peer->fd, buffer, sizeof(head) + (size_t)(head.last - peer->sent.last) * ENTRY);
+    peer->sent = head;
+    peer->sent_s = now;
+}
+
+/* False: there is nothing new for the disk. */
+static bool batch_begin(struct disk *disk)
+{
+    uint64_t all = 0;
+    bool has_more = false;
+    for (int i = 0; i < NODES; i++) {
+        has_more |= peers[i].last > peers[i].writing;
+        peers[i].writing = peers[i].last;
+        all += peers[i].last;
+    }
+    if (has_more) disk_want(disk, all);
+    return has_more;
+}
+
+static uint64_t committed(void)
+{
+    uint64_t a = peers[0].durable, b = peers[1].match, c = peers[2].match;
     uint64_t low = a < b ? a : b, high = a < b ? b : a;
     return c < low ? low : c > high ? high : c;
 }
 
-static void pass_on(int follower, uint64_t *sent, uint64_t last)
-{
-    size_t size = (size_t)(last - *sent) * ENTRY;
-    memcpy(buffer, &last, sizeof(last));
-    memcpy(buffer + sizeof(last), &size, sizeof(size));
-    put(follower, buffer, HEAD + size);
-    *sent = last;
-}
-
-static void lead(const int *callers, int caller_count, const int *followers,
-                 struct disk *disk)
+static void serve(const int *callers, int count, struct disk *disk)
 {
     static int asked[CALLERS_MAX];   /* by whom, in order */
     static size_t owed[SOCKETS_MAX]; /* answers, by socket */
     int epoll = epoll_create1(EPOLL_CLOEXEC);
     struct epoll_event events[EVENTS];
-    uint64_t calls = 0, last = 0, answered = 0, own = 0;
-    uint64_t sent[FOLLOWERS] = {0}, theirs[FOLLOWERS] = {0};
-    double spare_s = 0;
-    for (int i = 0; i < caller_count; i++)
+    uint64_t calls = 0, answered = 0;
+    bool is_writing = false;
+    for (int i = 0; i < count; i++)
         watch(epoll, callers[i]);
-    for (int i = 0; i < FOLLOWERS; i++)
-        watch(epoll, followers[i]);
+    for (int i = 1; i < NODES; i++)
+        watch(epoll, peers[i].fd);
     watch(epoll, disk->told);
     for (;;) {
-        int count = epoll_wait(epoll, events, EVENTS, -1);
-        for (int i = 0; i < count; i++) {
+        int ready = epoll_wait(epoll, events, EVENTS, -1);
+        for (int i = 0; i < ready; i++) {
             int fd = events[i].data.fd;
             if (fd == disk->told) {
-                own = disk_take(disk);
-            } else if (fd == followers[0] || fd == followers[1]) {
-                memcpy(&theirs[fd == followers[1]], buffer + (take(fd, 8) - 1) * 8, 8);
+                disk_take(disk);
+                is_writing = false;
+                for (int k = 0; k < NODES; k++)
+                    peers[k].durable = peers[k].writing;
+            } else if (fd == peers[1].fd || fd == peers[2].fd) {
+                frames_take(&peers[fd == peers[1].fd ? 1 : 2]);
             } else {
                 for (size_t left = take(fd, REQUEST); left > 0; left--)
                     if (calls++ % (uint64_t)(reads + 1) == 0)
-                        asked[last++ % CALLERS_MAX] = fd;
+                        asked[peers[0].last++ % CALLERS_MAX] = fd;
                     else
                         owed[fd]++;
             }
         }
-        if (last > sent[0]) {
-            pass_on(followers[0], &sent[0], last);
-            disk_want(disk, last);
-        }
-        if (last > sent[1] && now_s(CLOCK_MONOTONIC) >= spare_s) {
-            pass_on(followers[1], &sent[1], last);
-            spare_s = now_s(CLOCK_MONOTONIC) + SPARE_MS / 1e3;
-        }
-        for (; answered < second_highest(own, theirs[0], theirs[1]); answered++)
+        frame_put(&peers[1], !is_writing);
+        if (!is_writing) is_writing = batch_begin(disk);
+        frame_put(&peers[2], false);
+        for (; answered < committed(); answered++)
             owed[asked[answered % CALLERS_MAX]]++;
-        for (int i = 0; i < caller_count; i++) {
+        for (int i = 0; i < count; i++) {
             put(callers[i], buffer, owed[callers[i]] * ANSWER);
             owed[callers[i]] = 0;
         }
@@ -284,30 +293,49 @@ static void lead(const int *callers, int caller_count, const int *followers,
 
 /* --- the load */
 
+static int ours[NODES][CALLERS_MAX]; /* the callers' ends of their sockets */
+static int caller_of[SOCKETS_MAX];
+
 static double spent(const pid_t *nodes)
 {
     double sum = 0;
-    for (int i = 0; i <= FOLLOWERS; i++) {
+    for (int i = 0; i < NODES; i++) {
         clockid_t clock;
         if (clock_getcpuclockid(nodes[i], &clock) == 0) sum += now_s(clock);
     }
     return sum;
 }
 
-static void load(const int *callers, int count, double seconds, const pid_t *nodes)
+static void ask(int caller, size_t count)
 {
+    size_t shares[NODES] = {0};
+    for (; count > 0; count--)
+        shares[random() % leaders]++;
+    for (int i = 0; i < leaders; i++)
+        put(ours[i][caller], buffer, shares[i] * REQUEST);
+}
+
+static void load(double seconds, const pid_t *nodes)
+{
+    static size_t answered[CALLERS_MAX];
     int epoll = epoll_create1(EPOLL_CLOEXEC);
     struct epoll_event events[EVENTS];
     uint64_t calls = 0;
     double begun = 0, before = 0, start = now_s(CLOCK_MONOTONIC);
-    for (int i = 0; i < count; i++)
-        put(watch(epoll, callers[i]), buffer, (size_t)depth * REQUEST);
+    for (int i = 0; i < caller_count; i++) {
+        for (int k = 0; k < leaders; k++)
+            caller_of[watch(epoll, ours[k][i])] = i;
+        ask(i, (size_t)depth);
+    }
     for (;;) {
         int ready = epoll_wait(epoll, events, EVENTS, -1);
+        for (int i = 0; i < ready; i++)
+            answered[caller_of[events[i].data.fd]] += take(events[i].data.fd, ANSWER);
         for (int i = 0; i < ready; i++) {
-            size_t answers = take(events[i].data.fd, ANSWER);
-            calls += answers;
-            put(events[i].data.fd, buffer, answers * REQUEST);
+            int caller = caller_of[events[i].data.fd];
+            ask(caller, answered[caller]);
+            calls += answered[caller];
+            answered[caller] = 0;
         }
         double now = now_s(CLOCK_MONOTONIC);
         if (begun == 0 && now - start > 0.5) { /* warm */
@@ -319,7 +347,7 @@ static void load(const int *callers, int count, double seconds, const pid_t *nod
         printf("{\"work\":\"replicated write, kernel "
                "alone\",\"workers\":%d,\"per_second\":%.0f,"
                "\"cpu_us\":%.1f}\n",
-               count, (double)calls / (now - begun),
+               caller_count, (double)calls / (now - begun),
                (spent(nodes) - before) * 1e6 / (double)calls);
         return;
     }
@@ -328,37 +356,37 @@ static void load(const int *callers, int count, double seconds, const pid_t *nod
 int main(int argc, char **argv)
 {
     const char *folder = argc > 1 ? argv[1] : ".";
-    int count = argc > 2 ? (int)strtol(argv[2], NULL, 10) : 64;
     double seconds = argc > 3 ? strtod(argv[3], NULL) : 3;
-    static int ours[CALLERS_MAX], theirs[CALLERS_MAX];
-    int leaders[FOLLOWERS], followers[FOLLOWERS], ends[2];
-    pid_t nodes[FOLLOWERS + 1];
+    static int theirs[NODES][CALLERS_MAX];
+    int ring[NODES][2], ends[2];
+    pid_t nodes[NODES];
+    if (argc > 2) caller_count = (int)strtol(argv[2], NULL, 10);
     if (argc > 4) depth = (int)strtol(argv[4], NULL, 10);
     if (argc > 5) reads = (int)strtol(argv[5], NULL, 10);
-    if (count < 1 || depth < 1 || reads < 0 || count > CALLERS_MAX / depth) return 2;
-    for (int i = 0; i < count; i++) {
-        pair(ends);
-        ours[i] = ends[0];
-        theirs[i] = ends[1];
+    if (argc > 6) leaders = (int)strtol(argv[6], NULL, 10);
+    if (caller_count < 1 || depth < 1 || reads < 0 || caller_count > CALLERS_MAX / depth ||
+        leaders < 1 || leaders > NODES)
+        return 2;
+    for (int k = 0; k < NODES; k++) {
+        pair(ring[k]);
+        for (int i = 0; i < caller_count && k < leaders; i++) {
+            pair(ends);
+            ours[k][i] = ends[0];
+            theirs[k][i] = ends[1];
+        }
     }
-    for (int i = 0; i < FOLLOWERS; i++) {
-        pair(ends);
-        leaders[i] = ends[0];
-        followers[i] = ends[1];
-    }
-    for (int i = 0; i <= FOLLOWERS; i++) {
+    for (int i = 0; i < NODES; i++) {
         nodes[i] = fork();
         if (nodes[i] < 0) die("fork");
         if (nodes[i] > 0) continue;
         struct disk disk;
         disk_open(&disk, folder, i);
-        if (i == FOLLOWERS)
-            lead(theirs, count, leaders, &disk);
-        else
-            follow(followers[i], &disk);
+        peers[1].fd = ring[i][0];
+        peers[2].fd = ring[(i + NODES - 1) % NODES][1];
+        serve(theirs[i], i < leaders ? caller_count : 0, &disk);
     }
-    load(ours, count, seconds, nodes);
-    for (int i = 0; i <= FOLLOWERS; i++) {
+    load(seconds, nodes);
+    for (int i = 0; i < NODES; i++) {
         (void)kill(nodes[i], SIGKILL);
         (void)waitpid(nodes[i], NULL, 0);
     }

@@ -191,10 +191,11 @@ ZOOKEEPERS = Rival("ZooKeeper, 3 nodes", "zookeeper", "zookeeper", "java", zooke
 NATS = Rival("NATS JetStream, 3 replicas, no fsync", "nats", "nats-server", "nats-server", nats)
 
 
-def kernel_alone(callers: int, seconds: float, depth: int = 1, reads: int = 0) -> dict[str, float]:
+def kernel_alone(callers: int, seconds: float, depth: int = 1, reads: int = 0,
+                 leaders: int = 1) -> dict[str, float]:
     """What the kernel alone makes of writes that two of three disks have, see floor.c."""
     with tempfile.TemporaryDirectory(prefix="rukun-floor-") as folder:
         done = subprocess.run([BUILD / "tests" / "bench" / "bench_floor", folder, str(callers),
-                               str(seconds), str(depth), str(reads)],
+                               str(seconds), str(depth), str(reads), str(leaders)],
                               capture_output=True, text=True, check=True, timeout=60 + 2 * seconds)
     return json.loads(done.stdout)
