@@ -459,7 +459,7 @@ paths:
   /lock/break:
     post:
       operationId: "lock.break"
-      summary: "Takes a lock away from its holders, who hear it when they ask next."
+      summary: "Takes a lock away from its holders; their sessions are told."
       tags:
         - "lock"
       parameters:

@@ -27,10 +27,10 @@ bool rk_loop_is_sated(const struct rk_loop *loop)
 /* What bytes cost depends on the machine, and on whether their memory is new. */
 void rk_loop_applied(struct rk_loop *loop, uint64_t size)
 {
-    enum { ASK_EACH = 8 };
+    enum { ASK_EACH = 8, ASK_SIZE = 4096 };
     loop->flush_size += size;
-    if (++loop->metrics.applied % ASK_EACH == 0 && loop->io.is_spent != NULL &&
-        loop->io.is_spent(loop->io.context))
+    bool asks = ++loop->metrics.applied % ASK_EACH == 0 || size >= ASK_SIZE;
+    if (asks && loop->io.is_spent != NULL && loop->io.is_spent(loop->io.context))
         loop->flush_size += RK_HOST_APPLY_SIZE;
 }
 

@@ -10,12 +10,12 @@
 #include <time.h>
 
 enum {
-    DRAIN_US = 1000000,  /* for calls still open after the hand-over of a stop */
-    TURN_US = 1500,      /* of a turn, for calls and frames; and as long for what follows */
-    PREFAULT_US = 400,   /* for the pages of one large copy */
-    LOOKS_MAX = 4,       /* for input in one turn */
-    SLICE_US = 1000,     /* of a turn, for the snapshot that is being taken */
-    SLICE_RESTS = 3,     /* times as long as they took until the next ones, if not urgent */
+    DRAIN_US = 1000000, /* for calls still open after the hand-over of a stop */
+    TURN_US = 1500,     /* of a turn, for calls and frames; at most as long for the flush */
+    PREFAULT_US = 400,  /* for the pages of one large copy */
+    LOOKS_MAX = 4,      /* for input in one turn */
+    SLICE_US = 1000,    /* of a turn, for the snapshot that is being taken */
+    SLICE_RESTS = 3,    /* times as long as they took until the next ones, if not urgent */
     COPY_SIZE = 1 << 20, /* no large copy begins in a turn after so many bytes of them */
 };
 
@@ -103,7 +103,8 @@ bool rk_worker_may_take(struct rk_worker *worker, struct rk_stream *stream, size
 bool rk_worker_is_spent(void *context)
 {
     const struct rk_worker *worker = context;
-    return rk_worker_us() - worker->flush_us >= TURN_US;
+    bool is_short = worker->flush_us - worker->turn_us >= TURN_US;
+    return rk_worker_us() - worker->flush_us >= (is_short ? TURN_US / 2 : TURN_US);
 }
 
 /* While stopping: over once nothing is led here and no call is open, or time is up. */

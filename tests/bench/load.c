@@ -2,13 +2,15 @@
  *
  *     load --http HOST:PORT --work lock|queue|cache|publish|lock1 --workers 16
  *          [--depth 1] [--seconds 5] [--warm 1] [--json] [--linearizable] [--ca FILE]
+ *          [--one-node]
  *
  * Each worker is a client: it has a connection to every node, as librukun has, sends each
  * call to the leader of its group, and waits for the answer before its next step (depth:
  * so many steps at once). One thread, epoll, nothing else on its path, so that the server
  * is what is measured. Gets carry the position that the worker has seen, as librukun's do;
  * with --linearizable they carry none, so that each is confirmed by a majority. --ca: with
- * TLS, and whom to trust. Prints one line of JSON: operations a second and latencies.
+ * TLS, and whom to trust. --one-node: each worker asks one node for all. Prints one line of
+ * JSON: operations a second and latencies.
  *
  * lock: acquire + release of a lock of its own (one operation is the pair). lock1: the same
  * on ONE lock that all want, waiting. queue: publish, consume, ack on 64 topics (one
@@ -81,6 +83,7 @@ struct bench {
     double seconds, warm;
     bool is_json;
     bool is_linearizable;
+    bool has_one_node;
     uint32_t node_count;
     char rpc[NODES_MAX][64];
     char web[NODES_MAX][64];
@@ -287,7 +290,9 @@ static void send_call(struct bench *bench, struct worker *worker, uint32_t step,
                       uint32_t group, const char *operation, const struct field *fields,
                       uint32_t count)
 {
-    struct connection *connection = &worker->connections[bench->leaders[group]];
+    uint32_t node =
+        bench->has_one_node ? worker->number % bench->node_count : bench->leaders[group];
+    struct connection *connection = &worker->connections[node];
     struct rk_buf *out = &connection->out;
     const char *position = worker->positions[group];
     bool has_position = !bench->is_linearizable && position[0] != '\0' &&
@@ -686,6 +691,10 @@ static void parse(struct bench *bench, int argc, char **argv)
         }
         if (strcmp(argv[i], "--linearizable") == 0) {
             bench->is_linearizable = true;
+            continue;
+        }
+        if (strcmp(argv[i], "--one-node") == 0) {
+            bench->has_one_node = true;
             continue;
         }
         if (i + 1 >= argc) die(argv[i], "needs a value");
