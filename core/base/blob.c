@@ -14,23 +14,29 @@ static struct blob *blob_of(const uint8_t *bytes)
     return (struct blob *)((uintptr_t)bytes - offsetof(struct blob, bytes));
 }
 
-uint8_t *rk_blob_new(struct rk_slice bytes)
+void *rk_blob_alloc(size_t size)
 {
-    struct blob *blob = rk_malloc(sizeof(*blob) + bytes.size);
+    struct blob *blob = rk_malloc(sizeof(*blob) + size);
     if (blob == NULL) return NULL;
     blob->holders = 1;
     blob->is_left = 0;
-    if (bytes.size > 0) memcpy(blob->bytes, bytes.data, bytes.size);
     return blob->bytes;
 }
 
-void rk_blob_hold(const uint8_t *blob)
+uint8_t *rk_blob_new(struct rk_slice bytes)
+{
+    uint8_t *blob = rk_blob_alloc(bytes.size);
+    if (blob != NULL && bytes.size > 0) memcpy(blob, bytes.data, bytes.size);
+    return blob;
+}
+
+void rk_blob_hold(const void *blob)
 {
     uint32_t before = __atomic_fetch_add(&blob_of(blob)->holders, 1, __ATOMIC_RELAXED);
     RK_ASSERT(before != 0 && before != UINT32_MAX);
 }
 
-void rk_blob_drop(const uint8_t *blob)
+void rk_blob_drop(const void *blob)
 {
     if (blob == NULL) return;
     uint32_t before = __atomic_fetch_sub(&blob_of(blob)->holders, 1, __ATOMIC_ACQ_REL);

@@ -2,6 +2,7 @@
 #include "base/blob.h"
 #include "base/mutant.h"
 #include "state/caches.h"
+#include "state/snapshot.h"
 
 static void floors_encode(struct rk_buf *out, const struct rk_cache *cache)
 {
@@ -124,7 +125,6 @@ void rk_cache_free(struct rk_machine *machine, struct rk_object *object)
 void rk_entry_encode(const struct rk_machine *machine, const struct rk_object *object,
                      struct rk_buf *out)
 {
-    (void)machine;
     const struct rk_entry *entry = (const void *)object;
     rk_buf_varint(out, entry->cache_id);
     rk_buf_varint(out, entry->order);
@@ -135,7 +135,8 @@ void rk_entry_encode(const struct rk_machine *machine, const struct rk_object *o
     rk_buf_u8(out, entry->queue);
     rk_buf_u8(out, entry->frequency);
     rk_buf_blob(out, rk_entry_key(entry));
-    rk_buf_blob(out, rk_slice_of(entry->value, entry->value_size));
+    rk_record_value(machine, out, rk_slice_of(entry->value, entry->value_size),
+                    entry->value);
 }
 
 enum rk_status rk_entry_restore(struct rk_machine *machine, struct rk_reader *body,

@@ -1,6 +1,7 @@
 #include "state/queues.h"
 
 #include "base/alloc.h"
+#include "base/blob.h"
 #include "base/slot.h"
 #include "state/jobs.h"
 #include "state/snapshot.h"
@@ -143,7 +144,6 @@ static void topic_free(struct rk_machine *machine, struct rk_object *object)
 static void message_encode(const struct rk_machine *machine, const struct rk_object *object,
                            struct rk_buf *out)
 {
-    (void)machine;
     const struct rk_message *message = (const void *)object;
     rk_buf_varint(out, message->topic_id);
     rk_buf_varint(out, message->order);
@@ -156,7 +156,7 @@ static void message_encode(const struct rk_machine *machine, const struct rk_obj
     rk_buf_u8(out, message->is_settled);
     rk_buf_u8(out, message->priority);
     rk_buf_u8(out, message->encoding);
-    rk_buf_blob(out, rk_message_data(message));
+    rk_record_value(machine, out, rk_message_data(message), message);
     rk_buf_blob(out, rk_message_headers(message));
     rk_buf_blob(out, rk_message_group(message));
 }
@@ -175,7 +175,7 @@ enum rk_status rk_message_enter(struct rk_machine *machine, const struct rk_mess
                                 struct rk_object **out)
 {
     size_t size = parts[0].size + parts[1].size + parts[2].size;
-    struct rk_message *message = rk_calloc(1, sizeof(*message) + size);
+    struct rk_message *message = rk_blob_alloc(sizeof(*message) + size);
     if (message == NULL) return RK_ENOMEM;
     *message = *fields;
     uint8_t *at = message->bytes;
@@ -186,7 +186,7 @@ enum rk_status rk_message_enter(struct rk_machine *machine, const struct rk_mess
     enum rk_status status =
         rk_object_enter(machine, &message->object, RK_OBJECT_MESSAGE, id);
     if (status != RK_OK) {
-        rk_free(message);
+        rk_blob_drop(message);
         return status;
     }
     rk_object_count(machine, &message->object,
@@ -227,7 +227,7 @@ static void message_free(struct rk_machine *machine, struct rk_object *object)
     (void)machine;
     struct rk_message *message = RK_CONTAINER(object, struct rk_message, object);
     rk_free(message->noted);
-    rk_free(message);
+    rk_blob_drop(message);
 }
 
 /* --- after a restore */

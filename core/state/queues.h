@@ -106,7 +106,7 @@ struct rk_dedup {
     uint8_t key[]; /* u64 topic id, u8 whether it is a unique key, the key */
 };
 
-struct rk_message {
+struct rk_message {          /* a blob: a snapshot may hold its data */
     struct rk_object object; /* first; its id is the message number */
     struct rk_topic *topic;
     struct rk_order_group *group; /* NULL: none */

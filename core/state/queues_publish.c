@@ -1,4 +1,5 @@
 #include "base/alloc.h"
+#include "base/blob.h"
 #include "base/slot.h"
 #include "state/queues.h"
 
@@ -86,7 +87,7 @@ static enum rk_status message_alloc(struct rk_message **out, const struct rk_mes
     size_t data_size = in->data.bytes.size;
     size_t head_size = headers_size(in->headers);
     struct rk_message *message =
-        rk_malloc(sizeof(*message) + data_size + head_size + in->group.size);
+        rk_blob_alloc(sizeof(*message) + data_size + head_size + in->group.size);
     if (message == NULL) return RK_ENOMEM;
     memset(message, 0, sizeof(*message));
     uint8_t *at = message->bytes;
@@ -98,7 +99,7 @@ static enum rk_status message_alloc(struct rk_message **out, const struct rk_mes
         encode_headers(&buf, in->headers);
         if (rk_buf_check(&buf) != RK_OK) {
             rk_buf_fini(&buf);
-            rk_free(message);
+            rk_blob_drop(message);
             return RK_ENOMEM;
         }
         memcpy(at, buf.data, head_size);
@@ -139,7 +140,7 @@ static enum rk_status message_enter(struct rk_machine *machine, struct rk_apply 
     if (status != RK_OK) return status;
     status = rk_object_enter(machine, &message->object, RK_OBJECT_MESSAGE, 0);
     if (status != RK_OK) {
-        rk_free(message);
+        rk_blob_drop(message);
         return status;
     }
     rk_object_count(machine, &message->object, (uint32_t)cost_of(in));

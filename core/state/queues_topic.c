@@ -1,5 +1,6 @@
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "base/blob.h"
 #include "base/slot.h"
 #include "state/jobs.h"
 
@@ -261,7 +262,7 @@ enum rk_status rk_message_remove(struct rk_machine *machine, struct rk_apply *ap
     if (status != RK_OK) return status;
     rk_object_leave(machine, &message->object);
     rk_free(message->noted);
-    rk_free(message);
+    rk_blob_drop(message);
     return RK_OK;
 }
 

@@ -2,6 +2,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "base/blob.h"
 #include "base/hash.h"
 #include "base/mutant.h"
 #include "state/dedup.h"
@@ -9,13 +10,35 @@
 
 enum { TIMER_ARMED = 1, TIMER_ABSOLUTE = 2 };
 
+enum { HELD_LEAST = 512 }; /* a copy of fewer bytes takes less room than their message */
+
+struct rk_held_value {
+    const void *blob; /* NULL: none */
+    struct rk_slice bytes;
+    size_t at; /* where in the record they belong */
+};
+
 /* A record encoded before its turn. */
 struct saved {
     struct rk_heap_node node;
     uint64_t id;
+    struct rk_held_value held;
     size_t size;
     uint8_t data[];
 };
+
+static size_t saved_size(const struct saved *saved)
+{
+    return sizeof(*saved) + saved->size + saved->held.bytes.size;
+}
+
+static void saved_drop(struct rk_snapshot_run *run, struct saved *saved)
+{
+    rk_heap_remove(&run->side, &saved->node);
+    run->side_size -= saved_size(saved);
+    rk_blob_drop(saved->held.blob);
+    rk_free(saved);
+}
 
 static bool saved_before(const struct rk_heap_node *a, const struct rk_heap_node *b)
 {
@@ -87,6 +110,19 @@ void rk_record_object(const struct rk_machine *machine, const struct rk_object *
     machine->classes[object->kind]->encode(machine, object, out);
 }
 
+void rk_record_value(const struct rk_machine *machine, struct rk_buf *out,
+                     struct rk_slice bytes, const void *blob)
+{
+    struct rk_held_value *held = machine->snapshot.held;
+    if (held == NULL || bytes.size < HELD_LEAST) {
+        rk_buf_blob(out, bytes);
+        return;
+    }
+    RK_ASSERT(held->blob == NULL);
+    rk_buf_varint(out, bytes.size);
+    *held = (struct rk_held_value){blob, bytes, out->size};
+}
+
 static struct rk_object *object_at(struct rk_list *link)
 {
     return RK_CONTAINER(link, struct rk_object, link);
@@ -123,14 +159,12 @@ bool rk_machine_snapshot_discard(struct rk_machine *machine, uint32_t max)
     for (; run->side.count > 0 && max > 0; max--) {
         /* The last one of the array: no order is needed any more. */
         struct rk_heap_node *node = run->side.nodes[run->side.count - 1];
-        struct saved *saved = RK_CONTAINER(node, struct saved, node);
-        rk_heap_remove(&run->side, node);
-        run->side_size -= sizeof(*saved) + saved->size;
-        rk_free(saved);
+        saved_drop(run, RK_CONTAINER(node, struct saved, node));
     }
     if (run->side.count > 0) return false;
     rk_heap_fini(&run->side);
     rk_buf_fini(&run->meta);
+    rk_buf_fini(&run->record);
     run->is_running = false;
     return true;
 }
@@ -161,24 +195,25 @@ void rk_snapshot_save(struct rk_machine *machine, struct rk_object *object)
 {
     struct rk_snapshot_run *run = &machine->snapshot;
     if (run->is_failed || !is_ahead(machine, object)) return;
-    struct rk_buf record;
-    rk_buf_init(&record);
-    rk_record_object(machine, object, &record);
+    struct rk_buf *record = &run->record;
+    struct rk_held_value held = {0};
+    rk_buf_reset(record);
+    run->held = &held;
+    rk_record_object(machine, object, record);
+    run->held = NULL;
     struct saved *saved = NULL;
-    if (rk_buf_check(&record) == RK_OK) saved = rk_malloc(sizeof(*saved) + record.size);
+    if (rk_buf_check(record) == RK_OK) saved = rk_malloc(sizeof(*saved) + record->size);
     if (saved != NULL) {
-        saved->node.position = 0;
-        saved->id = object->id;
-        saved->size = record.size;
-        memcpy(saved->data, record.data, record.size);
+        *saved = (struct saved){.id = object->id, .held = held, .size = record->size};
+        memcpy(saved->data, record->data, record->size);
     }
-    rk_buf_fini(&record);
     if (saved == NULL || rk_heap_push(&run->side, &saved->node) != RK_OK) {
         rk_free(saved);
         run->is_failed = true;
         return;
     }
-    run->side_size += sizeof(*saved) + saved->size;
+    if (held.blob != NULL) rk_blob_hold(held.blob);
+    run->side_size += saved_size(saved);
     object->saved_in = run->number;
 }
 
@@ -212,10 +247,11 @@ static bool put_record(struct rk_machine *machine, struct rk_buf *out,
     struct rk_heap_node *top = rk_heap_top(&run->side);
     struct saved *saved = top != NULL ? RK_CONTAINER(top, struct saved, node) : NULL;
     if (saved != NULL && (object == NULL || saved->id < object->id)) {
-        rk_buf_blob(out, rk_slice_of(saved->data, saved->size));
-        rk_heap_pop(&run->side);
-        run->side_size -= sizeof(*saved) + saved->size;
-        rk_free(saved);
+        rk_buf_varint(out, saved->size + saved->held.bytes.size);
+        rk_buf_append(out, saved->data, saved->held.at);
+        rk_buf_append_slice(out, saved->held.bytes);
+        rk_buf_append(out, saved->data + saved->held.at, saved->size - saved->held.at);
+        saved_drop(run, saved);
         return true;
     }
     while (RK_MUTANT(answers_not_in_snapshot) && object != NULL &&

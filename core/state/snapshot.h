@@ -37,6 +37,10 @@ static inline uint8_t rk_record_flags(struct rk_reader *body, uint8_t known)
 void rk_record_meta(const struct rk_machine *machine, struct rk_buf *out);
 void rk_record_object(const struct rk_machine *machine, const struct rk_object *object,
                       struct rk_buf *out);
+/* As rk_buf_blob, once in a record, for bytes that lie in `blob` (base/blob.h). A record
+ * that is kept aside holds them instead of a copy. */
+void rk_record_value(const struct rk_machine *machine, struct rk_buf *out,
+                     struct rk_slice bytes, const void *blob);
 
 void rk_snapshot_init(struct rk_machine *machine);
 /* Before a change or removal: keeps the object's record as of begin, once, if the cursor

@@ -1,6 +1,7 @@
 /* Queues and caches together: snapshots while entries are applied, damaged records, and
  * memory that gives out at every place. */
-#include "data_bench.h"
+#include "cache_bench.h"
+#include "queue_bench.h"
 
 #include "base/alloc.h"
 #include "base/assert.h"
@@ -326,9 +327,44 @@ static void test_memory_gives_out_anywhere(void **state)
     assert_true(broken > 50);
 }
 
+static void test_a_snapshot_holds_what_goes_instead_of_copying_it(void **state)
+{
+    (void)state;
+    static char value[100000];
+    struct bench *bench = bench_new();
+    struct rk_buf records[2] = {{0}};
+    bool is_done = false;
+    memset(value, '1', sizeof(value) - 1);
+    q_put(bench, value);
+    q_put(bench, value);
+    (void)c_put(bench, "k", value);
+    for (int is_busy = 0; is_busy < 2; is_busy++) {
+        assert_int_equal(rk_machine_snapshot_begin(bench->machine), RK_OK);
+        if (is_busy) {
+            assert_int_equal(rk_buf_reserve(&bench->log, 1000), RK_OK);
+            int64_t before = rk_alloc_live();
+            assert_int_equal(q_simple(bench, RK_OP_QUEUE_PURGE, "t"), RK_OK);
+            (void)c_put(bench, "k", "2");
+            assert_in_range(rk_alloc_live() - before, 0, sizeof(value) / 4);
+            struct rk_snapshot_progress progress;
+            rk_machine_snapshot_progress(bench->machine, &progress);
+            assert_true(progress.side_bytes > 3 * sizeof(value));
+        }
+        assert_int_equal(
+            rk_machine_snapshot_step(bench->machine, &records[is_busy], SIZE_MAX, &is_done),
+            RK_OK);
+        rk_machine_snapshot_end(bench->machine);
+    }
+    assert_true(rk_slice_is_equal(rk_buf_slice(&records[0]), rk_buf_slice(&records[1])));
+    rk_buf_fini(&records[0]);
+    rk_buf_fini(&records[1]);
+    bench_free(bench);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_snapshot_holds_what_goes_instead_of_copying_it),
         cmocka_unit_test(test_snapshot_while_entries_are_applied),
         cmocka_unit_test(test_restored_machine_goes_on_alike),
         cmocka_unit_test(test_damaged_records),
