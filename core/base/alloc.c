@@ -24,6 +24,31 @@ static _Thread_local struct {
 static _Thread_local size_t warm_count, warm_bytes, warm_most;
 static _Thread_local uint64_t warm_ms;
 
+/* Large blocks that were freed after the turn's share: each points to the next. */
+static _Thread_local void **surplus;
+static _Thread_local int64_t share_left = INT64_MAX;
+
+static void free_large(void *block)
+{
+    if (share_left > 0) {
+        share_left -= (int64_t)malloc_usable_size(block);
+        free(block);
+    } else {
+        *(void **)block = surplus;
+        surplus = block;
+    }
+}
+
+static void free_surplus(size_t size)
+{
+    for (size_t done = 0; surplus != NULL && done < size;) {
+        void **block = surplus;
+        surplus = *block;
+        done += malloc_usable_size(block);
+        free(block);
+    }
+}
+
 static void *warm_remove(size_t at)
 {
     void *block = warm[at].block;
@@ -39,18 +64,23 @@ static void *warm_take(size_t size)
     if (size < WARM_SIZE) return NULL;
     for (size_t i = warm_count; i-- > 0;)
         if (warm[i].size >= size && warm[i].size <= size + size / 4) return warm_remove(i);
+    free_surplus(size); /* so the process does not grow while it has any */
     return NULL;
 }
 
 /* size: as malloc_usable_size says, which looks at the block. */
 static void warm_free(void *pointer, size_t size)
 {
-    if (size < WARM_SIZE || size > warm_most / 4) {
+    if (size < WARM_SIZE) {
         free(pointer);
         return;
     }
+    if (size > warm_most / 4) {
+        free_large(pointer);
+        return;
+    }
     while (warm_count == WARM_MAX || warm_bytes + size > warm_most)
-        free(warm_remove(0));
+        free_large(warm_remove(0));
     warm[warm_count].block = pointer;
     warm[warm_count].size = size;
     warm[warm_count++].since_ms = warm_ms;
@@ -66,7 +96,8 @@ static int64_t cost(void *pointer)
 /* Whether another try may find what was kept back for it. */
 static bool reserve_use(size_t size)
 {
-    if (warm_count > 0) {
+    if (warm_count > 0 || surplus != NULL) {
+        free_surplus(SIZE_MAX);
         while (warm_count > 0)
             free(warm_remove(0));
         return true;
@@ -181,13 +212,20 @@ void rk_alloc_keep_warm(size_t most)
 {
     warm_most = most;
     while (warm_bytes > most)
-        free(warm_remove(0));
+        free_large(warm_remove(0));
 }
 
 void rk_alloc_cool(uint64_t now_ms)
 {
     warm_ms = now_ms;
     if (warm_count > 0 && now_ms - warm[0].since_ms >= WARM_MS) free(warm_remove(0));
+}
+
+bool rk_alloc_turn(size_t share)
+{
+    share_left = surplus != NULL ? 0 : (int64_t)share;
+    free_surplus(share);
+    return share_left == 0;
 }
 
 int64_t rk_alloc_live(void)

@@ -36,6 +36,9 @@ void rk_alloc_keep_warm(size_t most);
 void *rk_malloc_spare(size_t size);
 /* Frees one that nobody wanted for ten seconds, if there is one. Often, on any clock. */
 void rk_alloc_cool(uint64_t now_ms);
+/* To give pages back takes time, too. From one call to the next, about `share` bytes of
+ * large blocks are freed, and the rest later. True: some had waited; call again soon. */
+bool rk_alloc_turn(size_t share);
 
 /* For tests: the allocation number `after` from now (0 = the next) fails, and every
  * later one too if `is_sticky`. after < 0 switches failures off. This thread only. */

@@ -38,6 +38,8 @@ static bool add_block(struct rk_prefault *prefault, struct rk_prefault_need need
 /* From where it ends now: others may append meanwhile. */
 static bool step_behind(struct rk_prefault *prefault, struct rk_buf *buf, size_t size)
 {
+    if (prefault->behind != buf) prefault->behind_touched = 0;
+    prefault->behind = buf;
     if (prefault->behind_touched >= size || rk_buf_reserve(buf, size) != RK_OK)
         return false;
     touch(buf->data + buf->size, &prefault->behind_touched, size);

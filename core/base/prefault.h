@@ -21,7 +21,8 @@ struct rk_prefault_need {
 struct rk_prefault {
     struct rk_prefault_block *blocks; /* owned; the newest first */
     size_t block_count;
-    size_t touched; /* bytes of the newest */
+    size_t touched;              /* bytes of the newest */
+    const struct rk_buf *behind; /* as last needed */
     size_t behind_touched;
     uint64_t since_us; /* for who takes the steps */
 };

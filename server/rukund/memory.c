@@ -20,7 +20,6 @@ enum {
     THREADS = 5,
     STACK_SIZE = 2 << 20,
     MMAP_SIZE = 1 << 20,
-    TRIM_SIZE = 6 << 20,  /* what was prefaulted for the largest entry stays */
     SLACK_MIN = 16 << 20, /* goes back to the system if it is a quarter of all, too, */
     SLACK_US = 2000000,   /* for so long */
     SPACE_MIN = 48 << 20, /* of address space, for what is needed meanwhile */
@@ -37,7 +36,6 @@ void rk_memory_prepare(void)
 #ifdef __GLIBC__
     (void)mallopt(M_ARENA_MAX, 1);
     (void)mallopt(M_MMAP_THRESHOLD, MMAP_SIZE);
-    (void)mallopt(M_TRIM_THRESHOLD, TRIM_SIZE);
     /* Fast bins are joined all at once: 8 ms after 66,000 calls have ended. */
     (void)mallopt(M_MXFAST, 0);
     pthread_attr_t attributes;
@@ -99,6 +97,7 @@ void rk_memory_open(struct rk_memory *memory, uint64_t configured)
     memory->limits[RK_MEMORY_RESIDENT] = resident_limit(configured);
     memory->limits[RK_MEMORY_SPACE] = limit_of(RLIMIT_AS);
     memory->limits[RK_MEMORY_DATA] = limit_of(RLIMIT_DATA);
+    rk_trim_set_calm(&memory->trim, false);
     memory->statm = open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
     if (held_read(memory, memory->bases)) {
         memory->bases[RK_MEMORY_SPACE] += THREADS * STACK_SIZE;
@@ -142,6 +141,7 @@ static void trim_look(struct rk_memory *memory, uint64_t now_us,
 {
     bool has_space = held[RK_MEMORY_SPACE] + SPACE_MIN < memory->limits[RK_MEMORY_SPACE] &&
                      held[RK_MEMORY_DATA] + SPACE_MIN < memory->limits[RK_MEMORY_DATA];
+    rk_trim_set_calm(&memory->trim, has_space && memory->level == RK_LEVEL_CALM);
     if (!has_space) rk_trim_end(&memory->trim);
     if (memory->slack < memory->slack_least) memory->slack_least = memory->slack;
     uint64_t gain = memory->slack - memory->slack_least;

@@ -17,8 +17,12 @@ struct rk_trim {
     size_t block_size;            /* that is looked for; 0: none any more */
     uint64_t size_max;
     uintptr_t heap_end; /* as it was at the beginning */
+    bool is_calm;
 };
 
+/* Where memory is not short, the heap's end also waits until its pages were dropped in
+ * steps: glibc would return any amount in one go. */
+void rk_trim_set_calm(struct rk_trim *trim, bool is_calm);
 /* most: bytes that the heap can have free. */
 void rk_trim_begin(struct rk_trim *trim, uint64_t most);
 bool rk_trim_is_running(const struct rk_trim *trim);

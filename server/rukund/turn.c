@@ -1,6 +1,7 @@
 /* The turns of the loop: what each does, and for how long. */
 #include "rukund/worker.h"
 
+#include "base/alloc.h"
 #include "rukund/access.h"
 #include "rukund/http.h"
 #include "rukund/peers.h"
@@ -16,6 +17,7 @@ enum {
     LOOKS_MAX = 4,      /* for input in one turn */
     SLICE_US = 1000,    /* of a turn, for the snapshot that is being taken */
     SLICE_RESTS = 3,    /* times as long as they took until the next ones, if not urgent */
+    FREE_SIZE = 2 << 20, /* of large blocks go back to the system in a turn */
     COPY_SIZE = 1 << 20, /* no large copy begins in a turn after so many bytes of them */
 };
 
@@ -181,8 +183,9 @@ void rk_worker_loop(struct rk_worker *worker)
     worker->cpu_us = clock_us(CLOCK_THREAD_CPUTIME_ID);
     while (!worker->is_over) {
         worker->is_restless =
-            rk_streams_have_input(&worker->streams) || rk_rpc_has_more(worker->rpc) ||
-            rk_http_has_more(worker->http) || rk_trim_is_running(&worker->memory.trim);
+            rk_alloc_turn(FREE_SIZE) || rk_streams_have_input(&worker->streams) ||
+            rk_rpc_has_more(worker->rpc) || rk_http_has_more(worker->http) ||
+            rk_trim_is_running(&worker->memory.trim);
         arm_timer(worker);
         take_input(worker);
         rk_worker_touch(worker);

@@ -1,4 +1,5 @@
 #include "base/alloc.h"
+#include "sanitized.h"
 
 #include <malloc.h>
 #include <stdarg.h>
@@ -109,14 +110,6 @@ static void test_live_bytes(void **state)
     assert_int_equal(rk_alloc_live(), before);
 }
 
-#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
-#define IS_SANITIZED 1
-#elif defined(__has_feature)
-#if __has_feature(address_sanitizer) || __has_feature(thread_sanitizer)
-#define IS_SANITIZED 1
-#endif
-#endif
-
 static uint64_t address_space(void)
 {
     unsigned long long pages = 0;
@@ -208,6 +201,28 @@ static void test_large_blocks_stay_for_a_while(void **state)
     assert_false(is_warm(2 * MIB));
 }
 
+static void test_large_blocks_go_back_in_turns(void **state)
+{
+    (void)state;
+#ifdef IS_SANITIZED
+    skip();
+#endif
+    void *blocks[10];
+    size_t before = mallinfo2().hblks;
+    for (int i = 0; i < 10; i++)
+        blocks[i] = rk_malloc(40 * MIB);
+    assert_false(rk_alloc_turn(MIB));
+    for (int i = 0; i < 10; i++)
+        rk_free(blocks[i]);
+    rk_free(rk_malloc(40 * MIB)); /* it takes the place of one that waits */
+    for (size_t left = 9; left > 0; left--) {
+        assert_int_equal(mallinfo2().hblks, before + left);
+        assert_true(rk_alloc_turn(MIB));
+    }
+    assert_int_equal(mallinfo2().hblks, before);
+    assert_false(rk_alloc_turn(MIB));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -219,6 +234,7 @@ int main(void)
         cmocka_unit_test(test_live_bytes),
         cmocka_unit_test(test_reserve),
         cmocka_unit_test(test_large_blocks_stay_for_a_while),
+        cmocka_unit_test(test_large_blocks_go_back_in_turns),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,7 @@
 #include "base/prefault.h"
 
 #include "base/alloc.h"
+#include "sanitized.h"
 
 #include <malloc.h>
 #include <setjmp.h>
@@ -35,8 +36,10 @@ static int teardown(void **state)
 static void test_neither_a_step_nor_the_copies_meet_many_new_pages(void **state)
 {
     (void)state;
-    /* A sanitizer has an allocator of its own, and pages beside each page. */
-    if (mallopt(M_MMAP_THRESHOLD, MIB) != 1 || mallinfo2().arena == 0) skip();
+#ifdef IS_SANITIZED
+    skip(); /* it has an allocator of its own */
+#endif
+    assert_int_equal(mallopt(M_MMAP_THRESHOLD, MIB), 1);
     assert_int_equal(mallopt(M_TRIM_THRESHOLD, 6 * MIB), 1);
     struct rk_prefault prefault = {0};
     struct rk_buf empty = {0}, begun = {0};

@@ -180,7 +180,8 @@ static void test_large_and_small_leave_in_order(void **state)
     static uint8_t bytes[50000];
     size_t given = 0, taken = 0;
     for (size_t i = 0; i < 400; i++) {
-        if (i < 16) give(&given, sizes[i % 8]);
+        for (size_t k = 0; k < 4 && i < 4; k++)
+            give(&given, sizes[(4 * i + k) % 8]);
         assert_int_equal(rk_stream_pending(&bench.clients[0].stream),
                          given - bench.streams.bytes_out);
         assert_true(bench.clients[0].stream.out.capacity <= 1 << 20);
