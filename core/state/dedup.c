@@ -186,8 +186,8 @@ enum rk_status rk_dedup_begin(struct rk_machine *machine, struct rk_apply *apply
     return RK_OK;
 }
 
-static enum rk_status give(struct rk_machine *machine, struct rk_answer *answer,
-                           const struct rk_reply *reply)
+/* Into machine->scratch. */
+static enum rk_status encode(struct rk_machine *machine, const struct rk_reply *reply)
 {
     size_t size = 0;
     for (uint32_t i = 0; i < reply->message_count; i++)
@@ -195,8 +195,7 @@ static enum rk_status give(struct rk_machine *machine, struct rk_answer *answer,
     rk_buf_reset(&machine->scratch);
     if (rk_buf_reserve(&machine->scratch, size) != RK_OK) return RK_ENOMEM;
     rk_reply_encode(&machine->scratch, reply);
-    if (rk_buf_check(&machine->scratch) != RK_OK) return RK_ENOMEM;
-    return rk_answer_give(machine, answer, rk_buf_slice(&machine->scratch));
+    return rk_buf_check(&machine->scratch);
 }
 
 enum rk_status rk_dedup_end(struct rk_machine *machine, struct rk_apply *apply,
@@ -204,8 +203,12 @@ enum rk_status rk_dedup_end(struct rk_machine *machine, struct rk_apply *apply,
 {
     uint64_t seq = apply->command->seq;
     if (apply->is_forgotten && !apply->is_pending) return RK_OK;
-    struct rk_answer *answer = rk_answer_enter(
-        machine, client, seq, apply->is_pending ? RK_ANSWER_PENDING : RK_ANSWER_GIVEN, 0);
+    if (!apply->is_pending && encode(machine, apply->reply) != RK_OK) return RK_ENOMEM;
+    struct rk_answer *answer =
+        apply->is_pending
+            ? rk_answer_enter(machine, client, seq, RK_ANSWER_PENDING, RK_SLICE_EMPTY, 0)
+            : rk_answer_enter(machine, client, seq, RK_ANSWER_GIVEN,
+                              rk_buf_slice(&machine->scratch), 0);
     if (answer == NULL) return RK_ENOMEM;
     if (machine->version >= 2) {
         answer->until_ms = need_of(apply);
@@ -220,9 +223,8 @@ enum rk_status rk_dedup_end(struct rk_machine *machine, struct rk_apply *apply,
                             apply->command->home);
         return RK_OK;
     }
-    enum rk_status status = give(machine, answer, apply->reply);
-    if (status != RK_OK || machine->version < 2) return status;
-    status = rk_answer_need(machine, answer, apply->now, answer->until_ms);
+    if (machine->version < 2) return RK_OK;
+    enum rk_status status = rk_answer_need(machine, answer, apply->now, answer->until_ms);
     uint32_t steps = 2; /* for one that came */
     return status == RK_OK ? rk_answers_give(machine, apply->now, RK_DEDUP_ROOM, &steps)
                            : status;
@@ -239,7 +241,9 @@ enum rk_status rk_answer_pending(struct rk_machine *machine, struct rk_apply *ap
     answer->state = RK_ANSWER_GIVEN;
     answer->wait = NULL;
     client->pending_count--;
-    status = give(machine, answer, reply);
+    status = encode(machine, reply);
+    if (status == RK_OK)
+        status = rk_answer_give(machine, answer, rk_buf_slice(&machine->scratch));
     if (status == RK_OK && machine->version >= 2) {
         uint64_t until_ms = apply->now + RK_RETRY_MARGIN_MS;
         status = rk_object_touch(machine, &client->object);
@@ -270,7 +274,7 @@ static enum rk_status cancel_unseen(struct rk_machine *machine, struct rk_apply 
         status = rk_object_touch(machine, &client->object);
     if (status != RK_OK) return status;
     struct rk_answer *answer = rk_answer_enter(machine, client, apply->request->target_seq,
-                                               RK_ANSWER_CANCELLED, 0);
+                                               RK_ANSWER_CANCELLED, RK_SLICE_EMPTY, 0);
     if (answer == NULL) return RK_ENOMEM;
     apply->reply->cancelled = true;
     if (machine->version < 2) return RK_OK;

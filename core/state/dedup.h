@@ -47,13 +47,14 @@ struct rk_answer {
     struct rk_heap_node kept;  /* in machine->kept: given, and is_kept */
     struct rk_client *client;
     struct rk_object *wait; /* RK_ANSWER_PENDING: what waits */
-    uint8_t *body;          /* owned; RK_ANSWER_GIVEN: the encoded reply */
+    uint8_t *body;          /* RK_ANSWER_GIVEN: the encoded reply; `own`, or owned */
     uint64_t seq;
     uint64_t until_ms; /* group time until which it is needed; 0: of machine version 1 */
     uint32_t body_size;
     uint8_t state;
     bool is_kept;
     uint8_t key[RK_ANSWER_KEY_SIZE]; /* seq, the highest byte first */
+    uint8_t own[];                   /* a body that was known from the beginning */
 };
 
 extern const struct rk_object_class rk_dedup_classes[]; /* ends with {0} */
@@ -82,9 +83,13 @@ struct rk_answer *rk_answer_find(const struct rk_client *client, uint64_t seq);
 /* NULL: no memory. id 0 unless restoring. */
 struct rk_client *rk_client_enter(struct rk_machine *machine, struct rk_slice name,
                                   uint64_t id);
+/* body: the encoded reply of one that is given, else empty; it is copied. */
 struct rk_answer *rk_answer_enter(struct rk_machine *machine, struct rk_client *client,
-                                  uint64_t seq, enum rk_answer_state state, uint64_t id);
-/* The encoded reply is copied. */
+                                  uint64_t seq, enum rk_answer_state state,
+                                  struct rk_slice body, uint64_t id);
+/* Its memory only. */
+void rk_answer_free(struct rk_answer *answer);
+/* The encoded reply of one that was pending is copied. */
 RK_MUST_CHECK enum rk_status rk_answer_give(struct rk_machine *machine,
                                             struct rk_answer *answer, struct rk_slice body);
 /* Nothing may be pending there. */

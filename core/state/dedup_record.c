@@ -110,18 +110,15 @@ static enum rk_status restore_answer(struct rk_machine *machine, struct rk_reade
     struct rk_client *owner = RK_CONTAINER(client, struct rk_client, object);
     if (rk_answer_find(owner, seq) != NULL) return RK_EPROTO;
     struct rk_answer *answer =
-        rk_answer_enter(machine, owner, seq, (enum rk_answer_state)state, id);
+        rk_answer_enter(machine, owner, seq, (enum rk_answer_state)state, given, id);
     if (answer == NULL) return RK_ENOMEM;
     answer->wait = wait;
     answer->until_ms = until_ms;
     answer->is_kept = is_kept;
-    enum rk_status status =
-        state == RK_ANSWER_GIVEN ? rk_answer_give(machine, answer, given) : RK_OK;
-    if (status == RK_OK && is_kept && state == RK_ANSWER_GIVEN) {
-        status = rk_heap_push(&machine->kept, &answer->kept);
+    if (is_kept && state == RK_ANSWER_GIVEN) {
+        if (rk_heap_push(&machine->kept, &answer->kept) != RK_OK) return RK_ENOMEM;
         owner->kept_count++;
     }
-    if (status != RK_OK) return status;
     *out = &answer->object;
     return RK_OK;
 }
@@ -129,9 +126,7 @@ static enum rk_status restore_answer(struct rk_machine *machine, struct rk_reade
 static void free_answer(struct rk_machine *machine, struct rk_object *object)
 {
     (void)machine;
-    struct rk_answer *answer = RK_CONTAINER(object, struct rk_answer, object);
-    rk_free(answer->body);
-    rk_free(answer);
+    rk_answer_free(RK_CONTAINER(object, struct rk_answer, object));
 }
 
 enum rk_status rk_answers_restored(const struct rk_machine *machine)

@@ -77,13 +77,17 @@ static void answer_count(struct rk_machine *machine, struct rk_answer *answer)
 }
 
 struct rk_answer *rk_answer_enter(struct rk_machine *machine, struct rk_client *client,
-                                  uint64_t seq, enum rk_answer_state state, uint64_t id)
+                                  uint64_t seq, enum rk_answer_state state,
+                                  struct rk_slice body, uint64_t id)
 {
-    struct rk_answer *answer = rk_calloc(1, sizeof(*answer));
+    struct rk_answer *answer = rk_malloc(sizeof(*answer) + body.size);
     if (answer == NULL) return NULL;
-    answer->client = client;
-    answer->seq = seq;
-    answer->state = (uint8_t)state;
+    *answer = (struct rk_answer){.client = client,
+                                 .body = answer->own,
+                                 .seq = seq,
+                                 .body_size = (uint32_t)body.size,
+                                 .state = (uint8_t)state};
+    if (body.size > 0) memcpy(answer->own, body.data, body.size);
     make_key(answer->key, seq);
     answer->order.name = rk_slice_of(answer->key, sizeof(answer->key));
     if (rk_object_enter(machine, &answer->object, RK_OBJECT_ANSWER, id) != RK_OK) {
@@ -95,6 +99,12 @@ struct rk_answer *rk_answer_enter(struct rk_machine *machine, struct rk_client *
     if (state == RK_ANSWER_PENDING) client->pending_count++;
     answer_count(machine, answer);
     return answer;
+}
+
+void rk_answer_free(struct rk_answer *answer)
+{
+    if (answer->body != answer->own) rk_free(answer->body);
+    rk_free(answer);
 }
 
 enum rk_status rk_answer_give(struct rk_machine *machine, struct rk_answer *answer,
@@ -122,15 +132,13 @@ enum rk_status rk_answer_drop(struct rk_machine *machine, struct rk_answer *answ
     rk_object_leave(machine, &answer->object);
     rk_names_remove(&client->answers, &answer->order);
     client->answer_count--;
-    rk_free(answer->body);
-    rk_free(answer);
+    rk_answer_free(answer);
     return RK_OK;
 }
 
 static struct rk_answer *first_answer(const struct rk_client *client)
 {
-    struct rk_name_node *node =
-        rk_names_next(&client->answers, RK_SLICE_EMPTY, RK_SLICE_EMPTY);
+    struct rk_name_node *node = rk_names_first(&client->answers);
     return node != NULL ? answer_at(node) : NULL;
 }
 

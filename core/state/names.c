@@ -67,6 +67,14 @@ void rk_names_remove(struct rk_names *names, struct rk_name_node *node)
     node->left = node->right = NULL;
 }
 
+struct rk_name_node *rk_names_first(const struct rk_names *names)
+{
+    struct rk_name_node *at = names->root;
+    while (at != NULL && at->left != NULL)
+        at = at->left;
+    return at;
+}
+
 struct rk_name_node *rk_names_next(const struct rk_names *names, struct rk_slice prefix,
                                    struct rk_slice after)
 {

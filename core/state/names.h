@@ -22,6 +22,7 @@ struct rk_names {
 /* node->name is set by the caller and is not in the index yet. */
 void rk_names_insert(struct rk_names *names, struct rk_name_node *node);
 void rk_names_remove(struct rk_names *names, struct rk_name_node *node); /* must be in it */
+struct rk_name_node *rk_names_first(const struct rk_names *names);       /* or NULL */
 /* The first of a page: >= prefix and, if after is not empty, > after. NULL if there is
  * none, or the next one does not begin with prefix. Pass the last name as `after` for the
  * one that follows it. */

@@ -5,7 +5,7 @@
 #include "state/changes.h"
 #include "state/snapshot.h"
 
-enum { ID_SLOTS_MIN = 64 };
+enum { ID_SLOTS_MIN = 64, SPLIT_AHEAD = 2 };
 
 /* Linear hashing (Litwin 1980): buckets split one at a time, so no entry pays for all. */
 static size_t bucket_of(const struct rk_machine *machine, uint64_t id)
@@ -38,6 +38,9 @@ static void split_bucket(struct rk_machine *machine)
     struct rk_object *object = machine->ids[machine->id_used - high];
     struct rk_object **stays = &machine->ids[machine->id_used - high];
     struct rk_object **moves = &machine->ids[machine->id_used];
+    /* Its members are old, and long out of the processor's cache. */
+    const struct rk_object *soon = stays[SPLIT_AHEAD];
+    if (soon != NULL) __builtin_prefetch(&soon->id_next, 1);
     machine->id_used++;
     *stays = *moves = NULL;
     while (object != NULL) {

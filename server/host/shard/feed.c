@@ -2,6 +2,8 @@
 
 #include "base/alloc.h"
 
+enum { CACHE_LINE = 64 };
+
 static struct rk_event **place_of(const struct rk_feed *feed, uint64_t number)
 {
     return &feed->events[number % RK_FEED_EVENTS];
@@ -72,6 +74,10 @@ void rk_feed_put(struct rk_feed *feed, const struct rk_event *event)
     }
     if (feed->next - feed->first == RK_FEED_EVENTS) drop_first(feed);
     *place_of(feed, feed->next++) = copy;
+    /* The next one to go is long out of the processor's cache. */
+    const uint8_t *oldest = (const uint8_t *)*place_of(feed, feed->first);
+    for (size_t at = 0; at < sizeof(*event); at += CACHE_LINE)
+        __builtin_prefetch(oldest + at, 1);
 }
 
 static bool is_behind(const struct rk_event *event, uint64_t index, uint32_t ordinal)
