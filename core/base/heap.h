@@ -2,7 +2,7 @@
 #ifndef RK_BASE_HEAP_H
 #define RK_BASE_HEAP_H
 
-#include "base/status.h"
+#include "base/array.h"
 
 #include <stddef.h>
 
@@ -15,9 +15,8 @@ struct rk_heap_node {
 typedef bool (*rk_heap_before)(const struct rk_heap_node *a, const struct rk_heap_node *b);
 
 struct rk_heap {
-    struct rk_heap_node **nodes; /* owned array of borrowed members */
+    struct rk_array nodes; /* pointers to borrowed members */
     size_t count;
-    size_t capacity;
     rk_heap_before before;
 };
 
@@ -31,6 +30,11 @@ struct rk_heap_node *rk_heap_top(const struct rk_heap *heap);         /* NULL wh
 struct rk_heap_node *rk_heap_pop(struct rk_heap *heap);               /* NULL when empty */
 void rk_heap_remove(struct rk_heap *heap, struct rk_heap_node *node); /* if it is in it */
 void rk_heap_update(struct rk_heap *heap, struct rk_heap_node *node); /* its key changed */
+/* Each member has one index below count, in no order that means anything. */
+static inline struct rk_heap_node *rk_heap_at(const struct rk_heap *heap, size_t index)
+{
+    return RK_ARRAY_AT(&heap->nodes, struct rk_heap_node *, index);
+}
 static inline bool rk_heap_has(const struct rk_heap_node *node)
 {
     return node->position != 0;

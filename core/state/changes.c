@@ -1,6 +1,5 @@
 #include "state/changes.h"
 
-#include "base/alloc.h"
 #include "base/assert.h"
 #include "state/snapshot.h"
 
@@ -8,30 +7,24 @@
  * marked. Room is made when an object enters: for it and for every one that may yet change,
  * so that a change is never lost for want of memory. */
 
-enum { MARKS_MIN = 64 };
+static struct rk_change_mark *mark_at(const struct rk_changes *changes, uint64_t index)
+{
+    return &RK_ARRAY_AT(&changes->marks, struct rk_change_mark, index);
+}
 
 enum rk_status rk_changes_reserve(struct rk_machine *machine, uint64_t more)
 {
     struct rk_changes *changes = &machine->changes;
     uint64_t needed = changes->count + (machine->object_count - changes->live) + more;
-    if (needed <= changes->capacity) return RK_OK;
-    uint64_t capacity = changes->capacity < MARKS_MIN ? MARKS_MIN : changes->capacity;
-    while (capacity < needed)
-        capacity *= 2;
-    struct rk_change_mark *marks =
-        rk_realloc_array(changes->marks, capacity, sizeof(*marks));
-    if (marks == NULL) return RK_ENOMEM;
-    changes->marks = marks;
-    changes->capacity = capacity;
-    return RK_OK;
+    return rk_array_reserve(&changes->marks, needed, sizeof(struct rk_change_mark));
 }
 
 void rk_changes_note(struct rk_machine *machine, struct rk_object *object)
 {
     struct rk_changes *changes = &machine->changes;
     if (!changes->is_on || object->is_changed) return;
-    RK_ASSERT(changes->count < changes->capacity);
-    changes->marks[changes->count++] = (struct rk_change_mark){object->id, object->kind};
+    RK_ASSERT(changes->count < changes->marks.capacity);
+    *mark_at(changes, changes->count++) = (struct rk_change_mark){object->id, object->kind};
     changes->live++;
     object->is_changed = true;
 }
@@ -45,7 +38,7 @@ void rk_changes_leave(struct rk_machine *machine, struct rk_object *object)
 
 void rk_changes_free(struct rk_machine *machine)
 {
-    rk_free(machine->changes.marks);
+    rk_array_fini(&machine->changes.marks);
     machine->changes = (struct rk_changes){0};
 }
 
@@ -84,7 +77,7 @@ enum rk_status rk_machine_changes_put(struct rk_machine *machine, struct rk_buf 
     const struct rk_change_mark meta = {0, RK_OBJECT_META};
     put_change(out, &meta, rk_buf_slice(&record));
     for (uint64_t i = 0; i < changes->count && !record.is_failed; i++) {
-        const struct rk_change_mark *mark = &changes->marks[i];
+        const struct rk_change_mark *mark = mark_at(changes, i);
         struct rk_object *object = rk_object_find(machine, mark->kind, mark->id);
         rk_buf_reset(&record);
         if (object != NULL) rk_record_object(machine, object, &record);
@@ -99,7 +92,7 @@ void rk_machine_changes_taken(struct rk_machine *machine)
 {
     struct rk_changes *changes = &machine->changes;
     for (uint64_t i = 0; i < changes->count; i++) {
-        const struct rk_change_mark *mark = &changes->marks[i];
+        const struct rk_change_mark *mark = mark_at(changes, i);
         struct rk_object *object = rk_object_find(machine, mark->kind, mark->id);
         if (object != NULL) object->is_changed = false;
     }

@@ -135,7 +135,7 @@ enum rk_status rk_answers_restored(const struct rk_machine *machine)
     if (machine->version < 2) return RK_OK;
     for (size_t i = 0; i < machine->kept.count; i++) {
         const struct rk_answer *answer =
-            RK_CONTAINER_CONST(machine->kept.nodes[i], struct rk_answer, kept);
+            RK_CONTAINER_CONST(rk_heap_at(&machine->kept, i), struct rk_answer, kept);
         if (!rk_timer_is_armed(&answer->object)) return RK_EPROTO;
     }
     rk_map_each (node, &machine->clients, &cursor) {

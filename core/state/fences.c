@@ -45,7 +45,7 @@ void rk_fences_init(struct rk_fences *fences)
 void rk_fences_fini(struct rk_fences *fences)
 {
     rk_map_fini(&fences->by_name);
-    rk_free(fences->by_use.nodes); /* its members are gone already */
+    rk_array_fini(&fences->by_use.nodes); /* its members are gone already */
 }
 
 /* Area, place, whether the fence name was given, and the fence name or key. */

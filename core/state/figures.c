@@ -123,9 +123,9 @@ static uint64_t oldest_ms(const struct rk_topic *topic, uint64_t now)
                 since(RK_CONTAINER_CONST(link, struct rk_message, ready_link), now, most);
     }
     for (uint32_t i = 0; i < topic->returned.count && i < LOOKS; i++)
-        most = since(
-            RK_CONTAINER_CONST(topic->returned.nodes[i], struct rk_message, ready_node),
-            now, most);
+        most = since(RK_CONTAINER_CONST(rk_heap_at(&topic->returned, i), struct rk_message,
+                                        ready_node),
+                     now, most);
     return most;
 }
 

@@ -131,13 +131,13 @@ void rk_machine_free(struct rk_machine *machine)
     if (machine->locks != NULL) rk_locks_free(machine, machine->locks);
     if (machine->sessions != NULL) rk_sessions_free(machine, machine->sessions);
     rk_heap_fini(&machine->snapshot.side);
-    rk_free(machine->timers.nodes); /* its members are gone already */
-    rk_free(machine->kept.nodes);
+    rk_array_fini(&machine->timers.nodes); /* its members are gone already */
+    rk_array_fini(&machine->kept.nodes);
     rk_map_fini(&machine->clients);
     rk_arena_fini(&machine->arena);
     rk_buf_fini(&machine->scratch);
     rk_buf_fini(&machine->members);
-    rk_free(machine->ids);
+    rk_array_fini(&machine->ids);
     rk_free(machine);
 }
 

@@ -1,11 +1,15 @@
 #include "state/object.h"
 
-#include "base/alloc.h"
 #include "base/assert.h"
 #include "state/changes.h"
 #include "state/snapshot.h"
 
 enum { ID_SLOTS_MIN = 64, SPLIT_AHEAD = 2 };
+
+static struct rk_object **bucket_at(const struct rk_machine *machine, size_t bucket)
+{
+    return &RK_ARRAY_AT(&machine->ids, struct rk_object *, bucket);
+}
 
 /* Linear hashing (Litwin 1980): buckets split one at a time, so no entry pays for all. */
 static size_t bucket_of(const struct rk_machine *machine, uint64_t id)
@@ -17,17 +21,11 @@ static size_t bucket_of(const struct rk_machine *machine, uint64_t id)
 
 static enum rk_status reserve_buckets(struct rk_machine *machine)
 {
-    if (machine->ids == NULL) {
-        machine->ids = rk_calloc(ID_SLOTS_MIN, sizeof(struct rk_object *));
-        if (machine->ids == NULL) return RK_ENOMEM;
-        machine->id_slots = machine->id_used = ID_SLOTS_MIN;
-    }
-    if (machine->id_used < machine->id_slots) return RK_OK;
-    struct rk_object **ids =
-        rk_realloc_array(machine->ids, machine->id_slots * 2, sizeof(struct rk_object *));
-    if (ids == NULL) return RK_ENOMEM;
-    machine->ids = ids;
-    machine->id_slots *= 2;
+    size_t count = machine->id_used < ID_SLOTS_MIN ? ID_SLOTS_MIN : machine->id_used + 1;
+    if (rk_array_reserve(&machine->ids, count, sizeof(struct rk_object *)) != RK_OK)
+        return RK_ENOMEM;
+    while (machine->id_used < ID_SLOTS_MIN)
+        *bucket_at(machine, machine->id_used++) = NULL;
     return RK_OK;
 }
 
@@ -35,11 +33,12 @@ static enum rk_status reserve_buckets(struct rk_machine *machine)
 static void split_bucket(struct rk_machine *machine)
 {
     size_t high = (size_t)1 << (63 - __builtin_clzll(machine->id_used));
-    struct rk_object *object = machine->ids[machine->id_used - high];
-    struct rk_object **stays = &machine->ids[machine->id_used - high];
-    struct rk_object **moves = &machine->ids[machine->id_used];
+    struct rk_object *object = *bucket_at(machine, machine->id_used - high);
+    struct rk_object **stays = bucket_at(machine, machine->id_used - high);
+    struct rk_object **moves = bucket_at(machine, machine->id_used);
     /* Its members are old, and long out of the processor's cache. */
-    const struct rk_object *soon = stays[SPLIT_AHEAD];
+    const struct rk_object *soon =
+        *bucket_at(machine, machine->id_used - high + SPLIT_AHEAD);
     if (soon != NULL) __builtin_prefetch(&soon->id_next, 1);
     machine->id_used++;
     *stays = *moves = NULL;
@@ -65,8 +64,8 @@ enum rk_status rk_object_enter(struct rk_machine *machine, struct rk_object *obj
     object->id = id;
     object->kind = kind;
     size_t bucket = bucket_of(machine, id);
-    object->id_next = machine->ids[bucket];
-    machine->ids[bucket] = object;
+    object->id_next = *bucket_at(machine, bucket);
+    *bucket_at(machine, bucket) = object;
     rk_list_push_back(&machine->objects, &object->link);
     machine->object_count++;
     rk_changes_note(machine, object);
@@ -89,7 +88,7 @@ void rk_object_leave(struct rk_machine *machine, struct rk_object *object)
     if (machine->snapshot.is_running) rk_snapshot_skip(machine, object);
     rk_changes_leave(machine, object);
     rk_list_remove(&object->link);
-    struct rk_object **at = &machine->ids[bucket_of(machine, object->id)];
+    struct rk_object **at = bucket_at(machine, bucket_of(machine, object->id));
     while (*at != object) {
         RK_ASSERT(*at != NULL);
         at = &(*at)->id_next;
@@ -102,8 +101,8 @@ void rk_object_leave(struct rk_machine *machine, struct rk_object *object)
 struct rk_object *rk_object_find(const struct rk_machine *machine, uint8_t kind,
                                  uint64_t id)
 {
-    if (machine->ids == NULL) return NULL;
-    struct rk_object *object = machine->ids[bucket_of(machine, id)];
+    if (machine->id_used == 0) return NULL;
+    struct rk_object *object = *bucket_at(machine, bucket_of(machine, id));
     while (object != NULL && object->id != id)
         object = object->id_next;
     return object != NULL && object->kind == kind ? object : NULL;

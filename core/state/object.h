@@ -225,8 +225,8 @@ struct rk_change_mark {
 /* The change feed. */
 struct rk_changes {
     bool is_on;
-    struct rk_change_mark *marks; /* owned */
-    uint64_t count, capacity;
+    struct rk_array marks; /* struct rk_change_mark */
+    uint64_t count;
     uint64_t live; /* objects marked that are still there */
 };
 
@@ -252,8 +252,7 @@ struct rk_machine {
     uint64_t object_count;
     struct rk_buf members;
     struct rk_list objects; /* creation order */
-    struct rk_object **ids; /* id table, grows incrementally or in power-of-two steps */
-    size_t id_slots;        /* capacity of ids */
+    struct rk_array ids;    /* id table: the first object of each bucket */
     size_t id_used;         /* buckets in use (linear hashing) */
     struct rk_heap timers;
     uint64_t lead_ms;      /* group time at which this node took over */

@@ -158,7 +158,7 @@ bool rk_machine_snapshot_discard(struct rk_machine *machine, uint32_t max)
     run->cursor = &machine->objects; /* nothing more is kept */
     for (; run->side.count > 0 && max > 0; max--) {
         /* The last one of the array: no order is needed any more. */
-        struct rk_heap_node *node = run->side.nodes[run->side.count - 1];
+        struct rk_heap_node *node = rk_heap_at(&run->side, run->side.count - 1);
         saved_drop(run, RK_CONTAINER(node, struct saved, node));
     }
     if (run->side.count > 0) return false;

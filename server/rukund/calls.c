@@ -1,6 +1,5 @@
 #include "rukund/calls.h"
 
-#include "base/alloc.h"
 #include "base/assert.h"
 #include "rukund/access.h"
 #include "rukund/call_log.h"
@@ -12,6 +11,17 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+struct slot {
+    struct rk_call *call; /* NULL: free */
+    uint32_t generation;
+    uint32_t next_free;
+};
+
+static struct slot *slot_at(const struct rk_calls *calls, uint32_t place)
+{
+    return &RK_ARRAY_AT(&calls->slots, struct slot, place);
+}
+
 void rk_calls_init(struct rk_calls *calls)
 {
     memset(calls, 0, sizeof(*calls));
@@ -19,9 +29,7 @@ void rk_calls_init(struct rk_calls *calls)
 
 void rk_calls_fini(struct rk_calls *calls)
 {
-    rk_free(calls->slots);
-    rk_free(calls->generations);
-    rk_free(calls->free_places);
+    rk_array_fini(&calls->slots);
     memset(calls, 0, sizeof(*calls));
 }
 
@@ -33,23 +41,12 @@ uint32_t rk_calls_count(const struct rk_calls *calls)
 static enum rk_status grow(struct rk_calls *calls)
 {
     if (calls->slot_count == RK_CALLS_MAX) return RK_EBUSY;
-    uint32_t count = calls->slot_count == 0 ? 256 : calls->slot_count * 2;
-    struct rk_call **slots = rk_realloc_array(calls->slots, count, sizeof(*slots));
-    if (slots == NULL) return RK_ENOMEM;
-    calls->slots = slots;
-    uint32_t *generations =
-        rk_realloc_array(calls->generations, count, sizeof(*generations));
-    if (generations == NULL) return RK_ENOMEM;
-    calls->generations = generations;
-    uint32_t *places = rk_realloc_array(calls->free_places, count, sizeof(*places));
-    if (places == NULL) return RK_ENOMEM;
-    calls->free_places = places;
-    for (uint32_t i = count; i > calls->slot_count; i--) {
-        slots[i - 1] = NULL;
-        generations[i - 1] = 0;
-        places[calls->free_count++] = i - 1;
-    }
-    calls->slot_count = count;
+    if (rk_array_reserve(&calls->slots, calls->slot_count + 1, sizeof(struct slot)) !=
+        RK_OK)
+        return RK_ENOMEM;
+    calls->first_free = calls->slot_count++;
+    calls->free_count = 1;
+    *slot_at(calls, calls->first_free) = (struct slot){0};
     return RK_OK;
 }
 
@@ -59,25 +56,30 @@ static enum rk_status add(struct rk_calls *calls, struct rk_call *call)
         enum rk_status status = grow(calls);
         if (status != RK_OK) return status;
     }
-    uint32_t place = calls->free_places[--calls->free_count];
-    calls->slots[place] = call;
-    call->number = (uint64_t)calls->generations[place] << 32 | (place + 1);
+    struct slot *slot = slot_at(calls, calls->first_free);
+    slot->call = call;
+    call->number = (uint64_t)slot->generation << 32 | (calls->first_free + 1);
+    calls->first_free = slot->next_free;
+    calls->free_count--;
     return RK_OK;
 }
 
 static struct rk_call *find(const struct rk_calls *calls, uint64_t number)
 {
     uint32_t place = (uint32_t)number - 1;
-    if (place >= calls->slot_count || calls->slots[place] == NULL) return NULL;
-    return calls->generations[place] == number >> 32 ? calls->slots[place] : NULL;
+    if (place >= calls->slot_count) return NULL;
+    const struct slot *slot = slot_at(calls, place);
+    return slot->generation == number >> 32 ? slot->call : NULL;
 }
 
 static void remove_call(struct rk_calls *calls, struct rk_call *call)
 {
     uint32_t place = (uint32_t)call->number - 1;
-    calls->slots[place] = NULL;
-    calls->generations[place]++;
-    calls->free_places[calls->free_count++] = place;
+    struct slot *slot = slot_at(calls, place);
+    *slot =
+        (struct slot){.generation = slot->generation + 1, .next_free = calls->first_free};
+    calls->first_free = place;
+    calls->free_count++;
     call->number = 0;
 }
 
@@ -252,7 +254,7 @@ void rk_calls_end(struct rk_worker *worker)
 {
     struct rk_calls *calls = &worker->calls;
     for (uint32_t i = 0; i < calls->slot_count; i++) {
-        struct rk_call *call = calls->slots[i];
+        struct rk_call *call = slot_at(calls, i)->call;
         struct rk_reply reply;
         if (call == NULL) continue;
         const struct rk_op_info *info = rk_op_info((enum rk_op)call->op);

@@ -7,6 +7,7 @@
 #define RK_RUKUND_CALLS_H
 
 #include "api/api.h"
+#include "base/array.h"
 
 struct rk_call_notes;
 struct rk_caller;
@@ -37,12 +38,11 @@ struct rk_call {
 };
 
 struct rk_calls {
-    struct rk_call **slots; /* by number: low 32 bits are the place + 1 */
-    uint32_t *generations;
-    uint32_t *free_places; /* a stack */
+    struct rk_array slots; /* by number: low 32 bits are the place + 1 */
     uint32_t slot_count;
     uint32_t free_count;
-    uint64_t told; /* calls that nobody waits for */
+    uint32_t first_free; /* a place, if free_count is not 0 */
+    uint64_t told;       /* calls that nobody waits for */
 };
 
 enum { RK_CALLS_MAX = 1 << 20 };

@@ -201,7 +201,7 @@ static void end_callers(struct rukun_client *client)
 {
     struct rk_heap *heap = &client->deadlines;
     for (size_t i = 0; i < heap->count;) {
-        struct rk_call *call = RK_CONTAINER(heap->nodes[i], struct rk_call, timer);
+        struct rk_call *call = RK_CONTAINER(rk_heap_at(heap, i), struct rk_call, timer);
         if (!call->has_caller) {
             i++;
             continue;

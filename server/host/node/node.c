@@ -73,7 +73,6 @@ void rk_node_beat(struct rk_node *node)
     if (node->is_stopping) rk_node_stop_run(node);
     rk_node_disk_check(node);
     rk_node_reconcile(node);
-    rk_shard_homes_check(node->shard);
     rk_node_relay_tick(node);
     for (uint32_t id = 0; id <= loop->group_count; id++)
         rk_node_moving_check(&node->groups[id]);

@@ -28,22 +28,16 @@ static struct rk_call *pool_take(struct rk_shard *shard)
         shard->free_calls = call->next_free;
         return call;
     }
-    if (shard->call_slot_count == shard->call_slot_capacity) {
-        uint32_t capacity =
-            shard->call_slot_capacity == 0 ? 64 : shard->call_slot_capacity * 2;
-        struct rk_call **slots =
-            rk_realloc_array(shard->call_slots, capacity, sizeof(*slots));
-        if (slots == NULL) return NULL;
-        shard->call_slots = slots;
-        shard->call_slot_capacity = capacity;
-    }
+    if (rk_array_reserve(&shard->call_slots, shard->call_slot_count + 1,
+                         sizeof(struct rk_call *)) != RK_OK)
+        return NULL;
     call = rk_calloc(1, sizeof(*call));
     if (call == NULL) return NULL;
     rk_buf_init(&call->request);
     call->slot = shard->call_slot_count;
     /* Answers to calls of a former life of this node may still come. */
     call->generation = loop->boot_id;
-    shard->call_slots[shard->call_slot_count++] = call;
+    RK_ARRAY_AT(&shard->call_slots, struct rk_call *, shard->call_slot_count++) = call;
     return call;
 }
 
@@ -77,13 +71,15 @@ struct rk_call *rk_shard_call(const struct rk_shard *shard, uint64_t id)
 {
     uint64_t slot = id & ((UINT64_C(1) << SLOT_BITS) - 1);
     if (slot >= shard->call_slot_count) return NULL;
-    struct rk_call *call = shard->call_slots[slot];
+    struct rk_call *call = RK_ARRAY_AT(&shard->call_slots, struct rk_call *, slot);
     return call->state != 0 && rk_call_id(call) == id ? call : NULL;
 }
 
 struct rk_call *rk_shard_call_at(const struct rk_shard *shard, uint32_t slot)
 {
-    return slot < shard->call_slot_count ? shard->call_slots[slot] : NULL;
+    return slot < shard->call_slot_count
+               ? RK_ARRAY_AT(&shard->call_slots, struct rk_call *, slot)
+               : NULL;
 }
 
 static struct rk_lane *lane_take(struct rk_group *group)
@@ -95,19 +91,15 @@ static struct rk_lane *lane_take(struct rk_group *group)
         group->free_lanes = lane->next_free;
         return lane;
     }
-    if (shard->lane_count == shard->lane_capacity) {
-        uint32_t capacity = shard->lane_capacity == 0 ? 64 : shard->lane_capacity * 2;
-        struct rk_lane **lanes = rk_realloc_array(shard->lanes, capacity, sizeof(*lanes));
-        if (lanes == NULL) return NULL;
-        shard->lanes = lanes;
-        shard->lane_capacity = capacity;
-    }
+    if (rk_array_reserve(&shard->lanes, shard->lane_count + 1, sizeof(struct rk_lane *)) !=
+        RK_OK)
+        return NULL;
     lane = rk_calloc(1, sizeof(*lane));
     if (lane == NULL) return NULL;
     lane->name_size = (uint8_t)snprintf(lane->name, sizeof(lane->name),
                                         "n%" PRIu64 ".%08" PRIx32 ".%" PRIu32, loop->number,
                                         (uint32_t)loop->boot_id, shard->lane_count);
-    shard->lanes[shard->lane_count++] = lane;
+    RK_ARRAY_AT(&shard->lanes, struct rk_lane *, shard->lane_count++) = lane;
     return lane;
 }
 
@@ -242,14 +234,14 @@ void rk_shard_calls_free(struct rk_shard *shard)
 {
     rk_heap_fini(&shard->timers); /* it marks its members */
     for (uint32_t i = 0; i < shard->call_slot_count; i++) {
-        struct rk_call *call = shard->call_slots[i];
+        struct rk_call *call = RK_ARRAY_AT(&shard->call_slots, struct rk_call *, i);
         rk_buf_fini(&call->request);
         rk_free(call);
     }
     for (uint32_t i = 0; i < shard->lane_count; i++)
-        rk_free(shard->lanes[i]);
-    rk_free(shard->call_slots);
-    rk_free(shard->lanes);
+        rk_free(RK_ARRAY_AT(&shard->lanes, struct rk_lane *, i));
+    rk_array_fini(&shard->call_slots);
+    rk_array_fini(&shard->lanes);
     rk_map_fini(&shard->numbers);
     rk_crowds_free(shard);
     shard->call_slot_count = shard->lane_count = 0;

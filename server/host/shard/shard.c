@@ -75,6 +75,7 @@ void rk_shard_tick(struct rk_shard *shard, uint64_t ticks, uint64_t skipped)
             tick(group);
         group->is_dirty = true;
     }
+    if (ticks > 0) rk_shard_homes_check(shard);
 }
 
 void rk_shard_beat(struct rk_shard *shard)

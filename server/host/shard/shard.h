@@ -116,8 +116,6 @@ void rk_shard_written(struct rk_shard *shard);
 void rk_shard_end_turn(struct rk_shard *shard);
 uint64_t rk_shard_bytes(const struct rk_shard *shard); /* of state */
 uint32_t rk_shard_call_count(const struct rk_shard *shard);
-/* At the leader every wait has a call: one without has lost its home, and ends. */
-void rk_shard_homes_check(struct rk_shard *shard);
 /* False: this node is to keep locks in a store, and that does not do its work. */
 bool rk_shard_has_store(const struct rk_shard *shard);
 

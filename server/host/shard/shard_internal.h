@@ -135,8 +135,8 @@ struct rk_shard {
     bool has_new_table; /* group 0 has applied one */
     uint64_t uncommitted_bytes;
 
-    struct rk_call **call_slots; /* owned, by slot */
-    uint32_t call_slot_count, call_slot_capacity;
+    struct rk_array call_slots; /* pointers to owned calls, by slot */
+    uint32_t call_slot_count;
     struct rk_call *free_calls;
     uint32_t call_count;
     struct rk_map numbers;
@@ -145,8 +145,8 @@ struct rk_shard {
     uint64_t stood_ms;    /* how long the process stood still, if it did just now, */
     uint64_t stood_at_ms; /* and when it went on */
     struct rk_heap timers;
-    struct rk_lane **lanes; /* all of them, owned */
-    uint32_t lane_count, lane_capacity;
+    struct rk_array lanes; /* pointers to all of them, owned */
+    uint32_t lane_count;
 
     struct rk_keeper *keeper; /* NULL: sessions and locks are in the log */
 };
@@ -224,6 +224,8 @@ void rk_crowd_leave(struct rk_call *call);
 void rk_crowds_free(struct rk_shard *shard);
 
 /* undo.c: calls whose clients went away, and waits whose homes did. */
+/* At the leader every wait has a call: one without has lost its home, and ends. */
+void rk_shard_homes_check(struct rk_shard *shard);
 /* Cancels (client, seq) through the log. */
 void rk_group_cancel(struct rk_group *group, struct rk_slice client, uint64_t seq);
 /* A reply came for a dropped call: gives back what it granted. */

@@ -1,6 +1,6 @@
 #include "host/shard/keeper.h"
 
-enum { LOOKS_MAX = 2000 }; /* at waits, in a beat */
+enum { LOOKS_MAX = 500 }; /* at waits, in a tick */
 
 /* Calls whose clients went away. What has not reached the log is forgotten; what may have
  * is undone: a wait is cancelled through the log, a grant nobody can learn of is released,
