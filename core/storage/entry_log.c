@@ -1,6 +1,7 @@
 #include "storage/entry_log.h"
 
 #include "base/alloc.h"
+#include "base/array.h"
 #include "base/assert.h"
 #include "base/crc32c.h"
 #include "storage/entry_log_private.h"
@@ -59,10 +60,9 @@ struct rk_entry_log {
     struct chunk *chunk;  /* the last one, being filled */
     bool has_dead_chunks;
     /* Places, in order of index: place_at .. place_count - 1. */
-    struct place *places;
+    struct rk_array places;
     uint32_t place_at;
     uint32_t place_count;
-    uint32_t place_capacity;
     uint64_t place_bytes;
     uint64_t unstored_bytes;
     struct cut *cuts;
@@ -96,7 +96,7 @@ void rk_entry_log_free(struct rk_entry_log *log)
         rk_free(chunk);
     }
     rk_free(log->ring);
-    rk_free(log->places);
+    rk_array_fini(&log->places);
     rk_free(log->cuts);
     rk_free(log);
 }
@@ -121,6 +121,11 @@ static struct cached *cached_at(const struct rk_entry_log *log, uint64_t index)
     return &log->ring[index & (log->ring_size - 1)];
 }
 
+static struct place *place_of(const struct rk_entry_log *log, uint32_t at)
+{
+    return &RK_ARRAY_AT(&log->places, struct place, at);
+}
+
 static uint64_t place_end(const struct place *place)
 {
     return place->run.first + place->used;
@@ -130,7 +135,7 @@ static uint64_t place_end(const struct place *place)
 static uint64_t stored_to(const struct rk_entry_log *log)
 {
     if (log->place_at == log->place_count) return log->first - 1;
-    return place_end(&log->places[log->place_count - 1]) - 1;
+    return place_end(place_of(log, log->place_count - 1)) - 1;
 }
 
 /* The place of an index that has one. */
@@ -140,13 +145,13 @@ static const struct place *place_find(const struct rk_entry_log *log, uint64_t i
     uint32_t high = log->place_count;
     while (low < high) {
         uint32_t middle = low + (high - low) / 2;
-        if (place_end(&log->places[middle]) <= index)
+        if (place_end(place_of(log, middle)) <= index)
             low = middle + 1;
         else
             high = middle;
     }
-    RK_ASSERT(low < log->place_count && log->places[low].run.first <= index);
-    return &log->places[low];
+    RK_ASSERT(low < log->place_count && place_of(log, low)->run.first <= index);
+    return place_of(log, low);
 }
 
 static uint64_t term_at(const struct rk_entry_log *log, uint64_t index)
@@ -261,7 +266,7 @@ static void cache_cut(struct rk_entry_log *log, uint64_t from)
 static void places_cut(struct rk_entry_log *log, uint64_t from)
 {
     while (log->place_count > log->place_at) {
-        struct place *place = &log->places[log->place_count - 1];
+        struct place *place = place_of(log, log->place_count - 1);
         if (place->run.first < from) {
             if (place_end(place) > from) place->used = (uint32_t)(from - place->run.first);
             return;
@@ -339,8 +344,8 @@ void rk_entry_log_compact(struct rk_entry_log *log, uint64_t index)
     }
     if (log->cache_first <= index) log->cache_first = index + 1;
     while (log->place_at < log->place_count &&
-           place_end(&log->places[log->place_at]) <= index + 1) {
-        log->place_bytes -= log->places[log->place_at].run.size;
+           place_end(place_of(log, log->place_at)) <= index + 1) {
+        log->place_bytes -= place_of(log, log->place_at)->run.size;
         log->place_at++;
     }
     if (log->place_at == log->place_count) log->place_at = log->place_count = 0;
@@ -409,14 +414,17 @@ struct answer {
     bool is_full;
 };
 
+static bool answer_takes(struct answer *answer, uint64_t cost)
+{
+    answer->is_full = answer->count > 0 && (answer->bytes > answer->max_bytes ||
+                                            cost > answer->max_bytes - answer->bytes);
+    return !answer->is_full;
+}
+
 static enum rk_status answer_add(struct answer *answer, struct rk_raft_entry entry)
 {
     uint64_t cost = entry.data.size + ENTRY_COST;
-    if (answer->count > 0 &&
-        (answer->bytes > answer->max_bytes || cost > answer->max_bytes - answer->bytes)) {
-        answer->is_full = true;
-        return RK_OK;
-    }
+    if (!answer_takes(answer, cost)) return RK_OK;
     if (answer->count == answer->capacity) {
         size_t capacity = answer->capacity == 0 ? 16 : answer->capacity * 2;
         struct rk_raft_entry *entries =
@@ -452,6 +460,10 @@ static enum rk_status answer_add_run(struct answer *answer, const struct rk_entr
                                      struct rk_storage_error *error)
 {
     struct rk_slice bytes;
+    /* A large entry is not read only to find that it does not fit. */
+    bool is_large = place->run.count == 1 && place->run.size > RK_WAL_RECORD_OVERHEAD;
+    if (is_large && !answer_takes(answer, place->run.size - RK_WAL_RECORD_OVERHEAD))
+        return RK_OK;
     enum rk_status status = run_read(log, &place->run, answer->arena, &bytes, error);
     struct rk_reader reader;
     if (status == RK_OK) rk_reader_init(&reader, bytes);
@@ -505,22 +517,15 @@ enum rk_status rk_entry_log_entries(struct rk_entry_log *log, uint64_t lo, uint6
     return RK_OK;
 }
 
-/* Room for one more place, the dropped ones in front used again. */
+/* Room for more places; pages of dropped ones go. */
 static enum rk_status places_reserve(struct rk_entry_log *log, uint32_t count)
 {
-    if (log->place_count + count <= log->place_capacity) return RK_OK;
-    uint32_t live = log->place_count - log->place_at;
-    if (log->place_at > 0 && live > 0)
-        memmove(log->places, log->places + log->place_at, live * sizeof(*log->places));
-    log->place_at = 0;
-    log->place_count = live;
-    if (live + count <= log->place_capacity / 2) return RK_OK;
-    uint32_t capacity = (live + count) * 2;
-    struct place *places = rk_realloc_array(log->places, capacity, sizeof(*places));
-    if (places == NULL) return RK_ENOMEM;
-    log->places = places;
-    log->place_capacity = capacity;
-    return RK_OK;
+    while (log->place_at > RK_ARRAY_PAGE) {
+        rk_array_shift(&log->places);
+        log->place_at -= RK_ARRAY_PAGE;
+        log->place_count -= RK_ARRAY_PAGE;
+    }
+    return rk_array_reserve(&log->places, log->place_count + count, sizeof(struct place));
 }
 
 static uint64_t cuts_limit(const struct rk_entry_log *log)
@@ -546,7 +551,7 @@ static void place_add(struct rk_entry_log *log, const struct rk_wal_run *run)
         RK_ASSERT(cached->term == run->term);
         log->unstored_bytes -= cached->size + ENTRY_COST;
     }
-    log->places[log->place_count++] =
+    *place_of(log, log->place_count++) =
         (struct place){.run = *run, .used = (uint32_t)(end - run->first)};
     log->place_bytes += run->size;
 }

@@ -166,7 +166,7 @@ static bool fits(const struct rk_reply *reply)
     uint64_t size = 0;
     for (uint32_t i = 0; i < reply->entry_count; i++)
         size += reply->entries[i].value.bytes.size + RK_NAME_MAX;
-    return size <= RK_HOST_FRAME_MAX - 2 * RK_HOST_FRAME_SEND;
+    return size <= RK_HOST_FRAME_MAX - RK_HOST_FRAME_SPARE;
 }
 
 /* FORWARD_REPLY: u64 id, varint send, u8 answer; if answered: varint index, u64 history,
@@ -183,7 +183,7 @@ void rk_node_answer(struct rk_node *node, struct rk_call *call,
                  "%s reaches no leader, and %s passes on at most %d MiB: ask for less at "
                  "once, or another node",
                  call->origin->name, loop->name,
-                 (RK_HOST_FRAME_MAX - 2 * RK_HOST_FRAME_SEND) >> 20);
+                 (RK_HOST_FRAME_MAX - RK_HOST_FRAME_SPARE) >> 20);
         reply = &refusal;
     }
     struct rk_buf *out =

@@ -30,7 +30,7 @@ static void link_send(struct rk_node *node, struct rk_member *member, int link)
     if (!out->is_failed)
         loop->io.send(loop->io.context, member->name, (enum rk_host_link)link, out);
     rk_buf_reset(out);
-    if (out->capacity > 2 * RK_HOST_FRAME_SEND) {
+    if (out->capacity > RK_HOST_FRAME_SPARE) {
         rk_buf_fini(out);
         rk_buf_init(out);
     }

@@ -14,8 +14,9 @@
 #include "state/members.h"
 
 enum {
-    RK_HOST_FRAME_SEND = 1 << 20, /* a frame that grows beyond is sent at once */
-    RK_HOST_CLOCK_MAX_MS = 5000,  /* a node further off the median does not lead */
+    RK_HOST_FRAME_SEND = 128 << 10, /* a frame that grows beyond is sent at once */
+    RK_HOST_FRAME_SPARE = 2 << 20,  /* of a frame, for what stands beside a large answer */
+    RK_HOST_CLOCK_MAX_MS = 5000,    /* a node further off the median does not lead */
     RK_HOST_PROBE_FRESH_MS = 3000,
 };
 

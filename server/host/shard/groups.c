@@ -10,6 +10,9 @@
  * has more, and the disk the rest. A node has this for each group. */
 #define RAFT_CACHE_SIZE (256u << 10)
 
+/* Of the entries in one message, which a follower takes in one go. */
+#define RAFT_MESSAGE_SIZE (128u << 10)
+
 /* An object that an entry changes takes as long as so many bytes of it. */
 enum { OBJECT_COST = 32 };
 
@@ -106,6 +109,7 @@ static void raft_options(const struct rk_group *group, struct rk_raft_options *o
     /* What a majority has on disk is answered, however late this node's own disk is. */
     options->apply_unstable = true;
     options->saves_appends = true;
+    options->max_message_bytes = RAFT_MESSAGE_SIZE;
     options->max_append_bytes = RK_HOST_CARRY_MAX;
     options->max_carried_bytes = RK_HOST_CARRY_MAX;
     options->max_cached_bytes = RAFT_CACHE_SIZE;

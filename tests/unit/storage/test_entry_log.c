@@ -152,6 +152,74 @@ static void test_cache_bound(void **state)
     teardown(&f);
 }
 
+/* Places of many batches are found again, and those of compacted ones give their memory
+ * back. */
+static void test_places_come_and_go(void **state)
+{
+    (void)state;
+    enum { KEPT = 1500, STEP = 700 };
+    static char bytes[8 * STEP + KEPT + 1];
+    struct fixture f;
+    uint64_t last = 0;
+    int64_t freed = 0;
+    setup(&f, 0);
+    for (uint64_t first = 1; first < 8 * STEP; first += STEP) {
+        rk_entry_log_compact(f.log, first - 1);
+        for (; last < first + KEPT; last++) {
+            bytes[last] = (char)('a' + last % 23);
+            add(&f, 0, last + 1, 1, 1, bytes[last]);
+            written(&f, 0);
+            int64_t before = rk_alloc_live();
+            stored(&f, 0);
+            if (rk_alloc_live() < before) freed += before - rk_alloc_live();
+            rk_entry_log_trim(f.log);
+        }
+        expect(&f, first, bytes + first - 1);
+    }
+    assert_true(freed > 4 * STEP * (int64_t)sizeof(struct rk_wal_run));
+    teardown(&f);
+}
+
+static struct rk_fs real_fs;
+static size_t read_size;
+
+static enum rk_status counted_pread(struct rk_file *file, size_t *out, uint64_t offset,
+                                    void *data, size_t size)
+{
+    read_size += size;
+    return real_fs.pread(file, out, offset, data, size);
+}
+
+static void test_what_does_not_fit_is_not_read(void **state)
+{
+    (void)state;
+    static const uint8_t data[40000];
+    const struct rk_raft_entry *entries = NULL;
+    size_t count = 0;
+    struct fixture f;
+    setup(&f, 0);
+    for (uint64_t index = 1; index <= 3; index++) {
+        const struct rk_raft_entry entry = {index, 1, {data, sizeof(data)}, 1};
+        assert_int_equal(rk_entry_log_append(f.log, &entry, 1), RK_OK);
+        assert_int_equal(rk_wal_batch_entries(&f.batches[0], 4, &entry, 1), RK_OK);
+        written(&f, 0);
+        stored(&f, 0);
+    }
+    rk_entry_log_trim(f.log);
+    real_fs = *rk_memfs_fs(f.memfs);
+    rk_memfs_fs(f.memfs)->pread = counted_pread;
+    const uint64_t two = 2 * (sizeof(data) + 32);
+    assert_int_equal(
+        rk_entry_log_entries(f.log, 1, 4, two / 2, &f.arena, &entries, &count, NULL),
+        RK_OK);
+    assert_int_equal(count, 1);
+    assert_in_range(read_size, sizeof(data), sizeof(data) + 100);
+    assert_int_equal(
+        rk_entry_log_entries(f.log, 1, 4, two, &f.arena, &entries, &count, NULL), RK_OK);
+    assert_int_equal(count, 2);
+    teardown(&f);
+}
+
 static void test_max_bytes(void **state)
 {
     (void)state;
@@ -280,6 +348,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_empty),
         cmocka_unit_test(test_cache_bound),
+        cmocka_unit_test(test_places_come_and_go),
+        cmocka_unit_test(test_what_does_not_fit_is_not_read),
         cmocka_unit_test(test_max_bytes),
         cmocka_unit_test(test_late_places),
         cmocka_unit_test(test_late_places_after_install),
