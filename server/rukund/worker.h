@@ -87,6 +87,7 @@ struct rk_worker {
     size_t copy_size;   /* of the large copies of this turn */
     uint64_t take_turn; /* before it they are the host's */
     uint64_t flush_us;  /* and when the flush of the host did */
+    uint64_t asked_us;  /* when that last asked for its time */
     uint64_t cpu_us;    /* processor time of this thread at the end of the last one */
     uint64_t slice_us;  /* before which no slices are taken that are not urgent */
     bool is_full;       /* as told to the host */
