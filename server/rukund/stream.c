@@ -28,6 +28,7 @@ void rk_streams_init(struct rk_streams *streams, struct event_base *base)
 {
     memset(streams, 0, sizeof(*streams));
     streams->base = base;
+    rk_list_init(&streams->urgent);
     rk_list_init(&streams->dirty);
     rk_list_init(&streams->left);
 }
@@ -329,15 +330,26 @@ bool rk_streams_have_input(const struct rk_streams *streams)
     return !rk_list_is_empty(&streams->left);
 }
 
-void rk_streams_flush(struct rk_streams *streams)
+static void flush(struct rk_list *list)
 {
-    while (!rk_list_is_empty(&streams->dirty)) {
+    while (!rk_list_is_empty(list)) {
         struct rk_stream *stream =
-            RK_CONTAINER(rk_list_first(&streams->dirty), struct rk_stream, dirty);
+            RK_CONTAINER(rk_list_first(list), struct rk_stream, dirty);
         rk_list_remove(&stream->dirty);
         /* While the socket is full its own event writes. */
         if (!stream->is_write_armed) write_out(stream);
     }
+}
+
+void rk_streams_flush_first(struct rk_streams *streams)
+{
+    flush(&streams->urgent);
+}
+
+void rk_streams_flush(struct rk_streams *streams)
+{
+    flush(&streams->urgent);
+    flush(&streams->dirty);
 }
 
 enum rk_status rk_stream_open(struct rk_stream *stream, struct rk_streams *streams, int fd,
@@ -418,7 +430,7 @@ void rk_stream_touch_first(struct rk_stream *stream)
 {
     if (!rk_stream_is_open(stream)) return;
     rk_list_remove(&stream->dirty);
-    rk_list_push_front(&stream->streams->dirty, &stream->dirty);
+    rk_list_push_front(&stream->streams->urgent, &stream->dirty);
 }
 
 void rk_stream_pause(struct rk_stream *stream)

@@ -36,7 +36,7 @@ struct rk_stream_door {
 
 struct rk_streams { /* of one loop */
     struct event_base *base;
-    struct rk_list dirty;
+    struct rk_list urgent, dirty; /* streams that have something to write */
     struct rk_list left; /* streams whose input is to be shown again, in that order */
     uint64_t turn;       /* its number */
     uint64_t bytes_in;
@@ -49,7 +49,7 @@ struct rk_streams { /* of one loop */
 struct rk_stream {
     struct rk_streams *streams;
     const struct rk_stream_handler *handler;
-    struct rk_list dirty; /* in streams->dirty while out waits for the end of the turn */
+    struct rk_list dirty; /* in one of those while out waits for the end of the turn */
     struct rk_list left;  /* in streams->left */
     uint64_t left_in;     /* the turn in which it came there */
     struct event *read_event;
@@ -72,6 +72,8 @@ struct rk_stream {
 };
 
 void rk_streams_init(struct rk_streams *streams, struct event_base *base);
+/* Writes what those have that were touched first. */
+void rk_streams_flush_first(struct rk_streams *streams);
 /* Writes what every dirty stream has: the end of the turn. */
 void rk_streams_flush(struct rk_streams *streams);
 /* Shows, once each, what streams left in earlier turns. *is_late ends it for this turn,

@@ -178,6 +178,16 @@ static void take_input(struct rk_worker *worker)
     }
 }
 
+/* What has the longest way goes first: frames, which a peer has to sync and answer; then
+ * the own disk, whose thread may take this processor when it wakes; then the answers. */
+static void give_output(struct rk_worker *worker)
+{
+    rk_streams_flush_first(&worker->streams);
+    if (worker->batch != NULL) rk_disk_write(worker->disk, worker->wal, worker->batch);
+    worker->batch = NULL;
+    rk_streams_flush(&worker->streams);
+}
+
 void rk_worker_loop(struct rk_worker *worker)
 {
     worker->cpu_us = clock_us(CLOCK_THREAD_CPUTIME_ID);
@@ -203,7 +213,7 @@ void rk_worker_loop(struct rk_worker *worker)
         rk_http_answers_run(worker->http);
         worker->is_turn_open = worker->is_late = false;
         rk_http_relays_run(worker->http);
-        rk_streams_flush(&worker->streams);
+        give_output(worker);
         rk_trim_step(&worker->memory.trim);
         end_turn(worker);
         if (worker->has_callers) rk_worker_listen_again(worker);

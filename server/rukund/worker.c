@@ -55,7 +55,8 @@ static void io_send(void *context, const char *name, enum rk_host_link link,
 static void io_write(void *context, struct rk_wal *wal, struct rk_wal_batch *batch)
 {
     struct rk_worker *worker = context;
-    rk_disk_write(worker->disk, wal, batch);
+    worker->wal = wal;
+    worker->batch = batch;
 }
 
 /* A quarter of the disk's time at most, as of the loop's. */

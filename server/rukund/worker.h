@@ -48,6 +48,8 @@ struct rk_worker {
     const struct rk_engine *engine;
     struct rk_redis_engine *redis; /* the redis engine's own; NULL with the embedded one */
     struct rk_disk *disk;
+    struct rk_wal *wal;
+    struct rk_wal_batch *batch; /* for the disk at the end of this turn, or NULL */
     struct rk_background *lanes[RK_HOST_LANES]; /* a thread each for work of the host */
     struct rk_access *access;
     struct rk_converter *converter;

@@ -196,12 +196,31 @@ static void test_large_and_small_leave_in_order(void **state)
         give(&given, sizes[i]);
 }
 
+static void test_the_first_leave_by_themselves(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 2; i++) {
+        rk_buf_u8(&bench.clients[i].stream.out, 1);
+        rk_stream_touch(&bench.clients[i].stream);
+    }
+    rk_stream_touch_first(&bench.clients[1].stream);
+    rk_streams_flush_first(&bench.streams);
+    assert_int_equal(rk_stream_pending(&bench.clients[0].stream), 1);
+    assert_int_equal(rk_stream_pending(&bench.clients[1].stream), 0);
+    rk_buf_u8(&bench.clients[1].stream.out, 2);
+    rk_stream_touch_first(&bench.clients[1].stream);
+    rk_streams_flush(&bench.streams);
+    assert_int_equal(bench.streams.bytes_out, 3);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_shares, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_late_turns, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_pause, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_the_first_leave_by_themselves, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(test_close, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_large_and_small_leave_in_order, set_up,
                                         tear_down),
