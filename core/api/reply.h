@@ -52,6 +52,7 @@ struct rk_delivery_out {
     struct rk_slice group;
     struct rk_headers headers;
     struct rk_slice state; /* peek: "ready", "delayed", "in_flight", "dead" */
+    const void *blob;      /* of base/blob.h, in which the message lies; or NULL */
 };
 
 /* One line of a bulk ack, nack, extend, publish, delete. */

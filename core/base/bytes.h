@@ -98,6 +98,14 @@ static inline struct rk_slice rk_buf_slice(const struct rk_buf *buf)
     return (struct rk_slice){buf->data, buf->size};
 }
 
+static inline size_t rk_varint_size(uint64_t value)
+{
+    size_t size = 1;
+    for (; value >= 0x80; value >>= 7)
+        size++;
+    return size;
+}
+
 static inline void rk_put_u16(uint8_t *out, uint16_t value)
 {
     value = htole16(value);

@@ -27,20 +27,12 @@ struct rk_raft_array {
     struct rk_raft_entry entries[];
 };
 
-static uint64_t varint_size(uint64_t value)
-{
-    uint64_t size = 1;
-    for (; value >= 128; value >>= 7)
-        size++;
-    return size;
-}
-
 uint64_t rk_raft_entry_size(const struct rk_raft_entry *entry)
 {
-    uint64_t size = 2 + varint_size(entry->term) + varint_size(entry->index);
+    uint64_t size = 2 + rk_varint_size(entry->term) + rk_varint_size(entry->index);
     if (entry->type != RK_RAFT_ENTRY_NORMAL) size += 2;
     if (entry->data.data != NULL)
-        size += 1 + varint_size(entry->data.size) + entry->data.size;
+        size += 1 + rk_varint_size(entry->data.size) + entry->data.size;
     return size;
 }
 

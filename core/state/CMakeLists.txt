@@ -1,6 +1,6 @@
 rk_library(rk_state
     SOURCES
-        changes.c command.c contents.c contents_fill.c dedup.c dedup_record.c dedup_table.c
+        changes.c command.c contents.c contents_fill.c dedup.c dedup_body.c dedup_record.c dedup_table.c
         explain.c figures.c machine.c members.c object.c retire.c sessions.c snapshot.c timers.c
         audit.c tokens.c tokens_record.c
         locks.c locks_break.c locks_grant.c locks_graph.c locks_query.c locks_record.c locks_table.c

@@ -4,10 +4,7 @@
 #include "base/mutant.h"
 #include "state/waits.h"
 
-enum {
-    FULL_AGAIN_MS = 1000,
-    DELIVERY_HEAD = 96, /* about what ids and counts of a message take in an answer */
-};
+enum { FULL_AGAIN_MS = 1000 };
 
 static enum rk_status say_cancelled(struct rk_reply *reply)
 {
@@ -41,8 +38,7 @@ static enum rk_status answer_again(struct rk_machine *machine, struct rk_apply *
                 status = rk_answer_need(machine, answer, apply->now, need_of(apply));
             if (status != RK_OK) return status;
         }
-        return rk_reply_decode(apply->reply, rk_slice_of(answer->body, answer->body_size),
-                               apply->arena);
+        return rk_answer_show(apply->reply, answer, apply->arena);
     }
     apply->is_pending = true;
     enum rk_status status = rk_wait_rehome(machine, answer->wait, apply->command->home);
@@ -186,29 +182,17 @@ enum rk_status rk_dedup_begin(struct rk_machine *machine, struct rk_apply *apply
     return RK_OK;
 }
 
-/* Into machine->scratch. */
-static enum rk_status encode(struct rk_machine *machine, const struct rk_reply *reply)
-{
-    size_t size = 0;
-    for (uint32_t i = 0; i < reply->message_count; i++)
-        size += reply->messages[i].message.bytes.size + DELIVERY_HEAD;
-    rk_buf_reset(&machine->scratch);
-    if (rk_buf_reserve(&machine->scratch, size) != RK_OK) return RK_ENOMEM;
-    rk_reply_encode(&machine->scratch, reply);
-    return rk_buf_check(&machine->scratch);
-}
-
 enum rk_status rk_dedup_end(struct rk_machine *machine, struct rk_apply *apply,
                             struct rk_client *client)
 {
     uint64_t seq = apply->command->seq;
     if (apply->is_forgotten && !apply->is_pending) return RK_OK;
-    if (!apply->is_pending && encode(machine, apply->reply) != RK_OK) return RK_ENOMEM;
+    struct rk_answer_body body = {0};
+    if (!apply->is_pending && rk_answer_body_make(machine, &body, apply->reply) != RK_OK)
+        return RK_ENOMEM;
     struct rk_answer *answer =
-        apply->is_pending
-            ? rk_answer_enter(machine, client, seq, RK_ANSWER_PENDING, RK_SLICE_EMPTY, 0)
-            : rk_answer_enter(machine, client, seq, RK_ANSWER_GIVEN,
-                              rk_buf_slice(&machine->scratch), 0);
+        rk_answer_enter(machine, client, seq,
+                        apply->is_pending ? RK_ANSWER_PENDING : RK_ANSWER_GIVEN, body, 0);
     if (answer == NULL) return RK_ENOMEM;
     if (machine->version >= 2) {
         answer->until_ms = need_of(apply);
@@ -241,9 +225,9 @@ enum rk_status rk_answer_pending(struct rk_machine *machine, struct rk_apply *ap
     answer->state = RK_ANSWER_GIVEN;
     answer->wait = NULL;
     client->pending_count--;
-    status = encode(machine, reply);
-    if (status == RK_OK)
-        status = rk_answer_give(machine, answer, rk_buf_slice(&machine->scratch));
+    struct rk_answer_body body;
+    status = rk_answer_body_make(machine, &body, reply);
+    if (status == RK_OK) status = rk_answer_give(machine, answer, body);
     if (status == RK_OK && machine->version >= 2) {
         uint64_t until_ms = apply->now + RK_RETRY_MARGIN_MS;
         status = rk_object_touch(machine, &client->object);
@@ -273,8 +257,9 @@ static enum rk_status cancel_unseen(struct rk_machine *machine, struct rk_apply 
     else if (machine->version >= 2)
         status = rk_object_touch(machine, &client->object);
     if (status != RK_OK) return status;
-    struct rk_answer *answer = rk_answer_enter(machine, client, apply->request->target_seq,
-                                               RK_ANSWER_CANCELLED, RK_SLICE_EMPTY, 0);
+    struct rk_answer *answer =
+        rk_answer_enter(machine, client, apply->request->target_seq, RK_ANSWER_CANCELLED,
+                        (struct rk_answer_body){0}, 0);
     if (answer == NULL) return RK_ENOMEM;
     apply->reply->cancelled = true;
     if (machine->version < 2) return RK_OK;
@@ -286,8 +271,7 @@ static enum rk_status cancel_unseen(struct rk_machine *machine, struct rk_apply 
 static enum rk_status tell_answer(struct rk_apply *apply, const struct rk_answer *answer)
 {
     struct rk_reply given;
-    enum rk_status status =
-        rk_reply_decode(&given, rk_slice_of(answer->body, answer->body_size), apply->arena);
+    enum rk_status status = rk_answer_show(&given, answer, apply->arena);
     if (status != RK_OK) return status;
     apply->reply->cancelled = given.status == RK_ECANCELLED;
     if (given.op != RK_OP_LOCK_ACQUIRE || given.status != RK_OK) return RK_OK;

@@ -12,6 +12,7 @@
 #ifndef RK_STATE_DEDUP_H
 #define RK_STATE_DEDUP_H
 
+#include "api/kept.h"
 #include "state/names.h"
 #include "state/object.h"
 
@@ -46,15 +47,22 @@ struct rk_answer {
     struct rk_name_node order; /* in client->answers */
     struct rk_heap_node kept;  /* in machine->kept: given, and is_kept */
     struct rk_client *client;
-    struct rk_object *wait; /* RK_ANSWER_PENDING: what waits */
-    uint8_t *body;          /* RK_ANSWER_GIVEN: the encoded reply; `own`, or owned */
+    struct rk_object *wait;     /* RK_ANSWER_PENDING: what waits */
+    uint8_t *body;              /* RK_ANSWER_GIVEN: the encoded reply; `own`, or owned */
+    struct rk_kept_reply *held; /* owned; in place of body, or NULL */
     uint64_t seq;
-    uint64_t until_ms; /* group time until which it is needed; 0: of machine version 1 */
-    uint32_t body_size;
+    uint64_t until_ms;  /* group time until which it is needed; 0: of machine version 1 */
+    uint32_t body_size; /* encoded, also of what is held */
     uint8_t state;
     bool is_kept;
     uint8_t key[RK_ANSWER_KEY_SIZE]; /* seq, the highest byte first */
     uint8_t own[];                   /* a body that was known from the beginning */
+};
+
+/* What an answer is to say: one of the two, or neither where it is not given. */
+struct rk_answer_body {
+    struct rk_slice bytes;      /* borrowed */
+    struct rk_kept_reply *held; /* the answer takes it over, also when that fails */
 };
 
 extern const struct rk_object_class rk_dedup_classes[]; /* ends with {0} */
@@ -83,15 +91,15 @@ struct rk_answer *rk_answer_find(const struct rk_client *client, uint64_t seq);
 /* NULL: no memory. id 0 unless restoring. */
 struct rk_client *rk_client_enter(struct rk_machine *machine, struct rk_slice name,
                                   uint64_t id);
-/* body: the encoded reply of one that is given, else empty; it is copied. */
 struct rk_answer *rk_answer_enter(struct rk_machine *machine, struct rk_client *client,
                                   uint64_t seq, enum rk_answer_state state,
-                                  struct rk_slice body, uint64_t id);
+                                  struct rk_answer_body body, uint64_t id);
 /* Its memory only. */
 void rk_answer_free(struct rk_answer *answer);
-/* The encoded reply of one that was pending is copied. */
+/* To one that was pending. */
 RK_MUST_CHECK enum rk_status rk_answer_give(struct rk_machine *machine,
-                                            struct rk_answer *answer, struct rk_slice body);
+                                            struct rk_answer *answer,
+                                            struct rk_answer_body body);
 /* Nothing may be pending there. */
 RK_MUST_CHECK enum rk_status rk_answer_drop(struct rk_machine *machine,
                                             struct rk_answer *answer);
@@ -125,6 +133,24 @@ enum rk_status rk_client_due(struct rk_machine *machine, struct rk_apply *apply,
                              struct rk_object *object);
 enum rk_status rk_answer_due(struct rk_machine *machine, struct rk_apply *apply,
                              struct rk_object *object);
+
+/* --- dedup_body.c */
+
+/* Its bytes lie in machine->scratch. RK_ENOMEM. */
+RK_MUST_CHECK enum rk_status rk_answer_body_make(struct rk_machine *machine,
+                                                 struct rk_answer_body *out,
+                                                 const struct rk_reply *reply);
+/* Of a record's bytes. RK_ENOMEM, RK_EPROTO. */
+RK_MUST_CHECK enum rk_status rk_answer_body_restore(struct rk_machine *machine,
+                                                    struct rk_answer_body *out,
+                                                    struct rk_slice bytes);
+void rk_answer_body_put(struct rk_buf *out,
+                        const struct rk_answer *answer); /* for a record */
+void rk_answer_held_free(struct rk_kept_reply *held);    /* NULL is fine */
+/* Of one that is given; slices point into it. */
+RK_MUST_CHECK enum rk_status rk_answer_show(struct rk_reply *out,
+                                            const struct rk_answer *answer,
+                                            struct rk_arena *arena);
 
 /* --- dedup_record.c */
 

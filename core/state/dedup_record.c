@@ -39,8 +39,7 @@ static bool is_consume(struct rk_apply *apply, const struct rk_answer *answer)
 {
     struct rk_reply reply;
     return answer->state == RK_ANSWER_GIVEN &&
-           rk_reply_decode(&reply, rk_slice_of(answer->body, answer->body_size),
-                           apply->arena) == RK_OK &&
+           rk_answer_show(&reply, answer, apply->arena) == RK_OK &&
            reply.op == RK_OP_QUEUE_CONSUME;
 }
 
@@ -82,8 +81,7 @@ static void encode_answer(const struct rk_machine *machine, const struct rk_obje
     rk_buf_varint(out, answer->seq);
     rk_buf_u8(out, answer->state);
     if (answer->state == RK_ANSWER_PENDING) rk_buf_varint(out, answer->wait->id);
-    if (answer->state == RK_ANSWER_GIVEN)
-        rk_buf_blob(out, rk_slice_of(answer->body, answer->body_size));
+    if (answer->state == RK_ANSWER_GIVEN) rk_answer_body_put(out, answer);
     if (answer->until_ms == 0) return;
     rk_buf_varint(out, answer->until_ms);
     rk_buf_u8(out, answer->is_kept);
@@ -109,8 +107,11 @@ static enum rk_status restore_answer(struct rk_machine *machine, struct rk_reade
     if ((state == RK_ANSWER_PENDING) != (wait != NULL)) return RK_EPROTO;
     struct rk_client *owner = RK_CONTAINER(client, struct rk_client, object);
     if (rk_answer_find(owner, seq) != NULL) return RK_EPROTO;
+    struct rk_answer_body said;
+    enum rk_status status = rk_answer_body_restore(machine, &said, given);
+    if (status != RK_OK) return status;
     struct rk_answer *answer =
-        rk_answer_enter(machine, owner, seq, (enum rk_answer_state)state, given, id);
+        rk_answer_enter(machine, owner, seq, (enum rk_answer_state)state, said, id);
     if (answer == NULL) return RK_ENOMEM;
     answer->wait = wait;
     answer->until_ms = until_ms;

@@ -76,22 +76,31 @@ static void answer_count(struct rk_machine *machine, struct rk_answer *answer)
     answer->client->bytes += answer->object.bytes - (uint64_t)before;
 }
 
+static uint32_t size_of(struct rk_answer_body body)
+{
+    return (uint32_t)(body.held != NULL ? rk_kept_size(body.held) : body.bytes.size);
+}
+
 struct rk_answer *rk_answer_enter(struct rk_machine *machine, struct rk_client *client,
                                   uint64_t seq, enum rk_answer_state state,
-                                  struct rk_slice body, uint64_t id)
+                                  struct rk_answer_body body, uint64_t id)
 {
-    struct rk_answer *answer = rk_malloc(sizeof(*answer) + body.size);
-    if (answer == NULL) return NULL;
+    struct rk_answer *answer = rk_malloc(sizeof(*answer) + body.bytes.size);
+    if (answer == NULL) {
+        rk_answer_held_free(body.held);
+        return NULL;
+    }
     *answer = (struct rk_answer){.client = client,
                                  .body = answer->own,
                                  .seq = seq,
-                                 .body_size = (uint32_t)body.size,
+                                 .held = body.held,
+                                 .body_size = size_of(body),
                                  .state = (uint8_t)state};
-    if (body.size > 0) memcpy(answer->own, body.data, body.size);
+    if (body.bytes.size > 0) memcpy(answer->own, body.bytes.data, body.bytes.size);
     make_key(answer->key, seq);
     answer->order.name = rk_slice_of(answer->key, sizeof(answer->key));
     if (rk_object_enter(machine, &answer->object, RK_OBJECT_ANSWER, id) != RK_OK) {
-        rk_free(answer);
+        rk_answer_free(answer);
         return NULL;
     }
     rk_names_insert(&client->answers, &answer->order);
@@ -104,15 +113,17 @@ struct rk_answer *rk_answer_enter(struct rk_machine *machine, struct rk_client *
 void rk_answer_free(struct rk_answer *answer)
 {
     if (answer->body != answer->own) rk_free(answer->body);
+    rk_answer_held_free(answer->held);
     rk_free(answer);
 }
 
 enum rk_status rk_answer_give(struct rk_machine *machine, struct rk_answer *answer,
-                              struct rk_slice body)
+                              struct rk_answer_body body)
 {
-    answer->body = rk_memdup(body.data, body.size);
+    answer->held = body.held;
+    answer->body = rk_memdup(body.bytes.data, body.bytes.size);
     if (answer->body == NULL) return RK_ENOMEM;
-    answer->body_size = (uint32_t)body.size;
+    answer->body_size = size_of(body);
     answer_count(machine, answer);
     return RK_OK;
 }

@@ -25,21 +25,13 @@ static void encode_headers(struct rk_buf *out, struct rk_headers headers)
     }
 }
 
-static size_t varint_size(uint64_t value)
-{
-    size_t size = 1;
-    for (; value >= 0x80; value >>= 7)
-        size++;
-    return size;
-}
-
 static size_t headers_size(struct rk_headers headers)
 {
     if (headers.count == 0) return 0;
-    size_t size = varint_size(headers.count);
+    size_t size = rk_varint_size(headers.count);
     for (uint32_t i = 0; i < headers.count; i++)
-        size += varint_size(headers.items[i].name.size) + headers.items[i].name.size +
-                varint_size(headers.items[i].value.size) + headers.items[i].value.size;
+        size += rk_varint_size(headers.items[i].name.size) + headers.items[i].name.size +
+                rk_varint_size(headers.items[i].value.size) + headers.items[i].value.size;
     return size;
 }
 

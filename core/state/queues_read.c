@@ -56,6 +56,7 @@ enum rk_status rk_message_show(const struct rk_machine *machine,
         .priority = message->priority,
         .group = rk_message_group(message),
         .state = state_text(message),
+        .blob = message,
     };
     out->id = is_delivery ? rk_message_id_text(machine, topic, message->object.id,
                                                message->attempt, arena)

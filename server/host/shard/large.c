@@ -47,7 +47,7 @@ bool rk_group_prefault_ready(struct rk_group *group)
     return prefault(group->loop, &group->for_raft, need);
 }
 
-/* To one value, or to many. What a short entry hands out is encoded, kept and sent. */
+/* To one value, or to many. What a short entry hands out is encoded and sent. */
 bool rk_group_prefault_apply(struct rk_group *group, const struct rk_raft_entry *entry)
 {
     struct rk_loop *loop = group->loop;
@@ -56,7 +56,7 @@ bool rk_group_prefault_apply(struct rk_group *group, const struct rk_raft_entry 
     if (need.size < RK_PREFAULT_LEAST && group->id != 0 &&
         rk_machine_bytes(group->machine) >= RK_PREFAULT_LEAST) {
         need.size = rk_machine_delivery_size(group->machine, entry->data, &loop->arena);
-        need.count = 3;
+        need.count = 2;
     }
     if (!prefault(loop, &group->for_raft, need)) return false;
     if (need.size > entry->data.size) rk_loop_carried(loop, need.count * need.size);

@@ -20,7 +20,8 @@ static void fill_lists(struct rk_reply *out)
          9,
          TEXT("g"),
          {headers, 1},
-         TEXT("ready")},
+         TEXT("ready"),
+         NULL},
         {TEXT("d2"),
          TEXT("m2"),
          {TEXT("\xff"), RK_ENCODING_RAW},
@@ -28,7 +29,8 @@ static void fill_lists(struct rk_reply *out)
          0,
          {NULL, 0},
          {NULL, 0},
-         TEXT("dead")},
+         TEXT("dead"),
+         NULL},
     };
     static struct rk_result results[] = {{TEXT("d1"), RK_OK, 7, true},
                                          {TEXT("d2"), RK_ESTALE, 0, false}};

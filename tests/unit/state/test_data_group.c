@@ -361,10 +361,50 @@ static void test_a_snapshot_holds_what_goes_instead_of_copying_it(void **state)
     bench_free(bench);
 }
 
+static void test_a_remembered_consume_holds_its_messages(void **state)
+{
+    (void)state;
+    static char value[100000];
+    struct bench *bench = bench_new();
+    struct rk_request request = q_consume_request("t", 3);
+    id_text first;
+    memset(value, '1', sizeof(value) - 1);
+    q_put(bench, value);
+    q_put(bench, "2");
+    q_put(bench, value);
+    assert_int_equal(rk_buf_reserve(&bench->log, 10000), RK_OK);
+    int64_t before = rk_alloc_live();
+    uint64_t bytes = rk_machine_bytes(bench->machine), seq = bench->seq + 1;
+    q_keep(first, bench_call(bench, &request)->messages[0].id);
+    assert_true(rk_machine_bytes(bench->machine) - bytes > 2 * sizeof(value));
+    for (int round = 0; round < 3; round++) {
+        const struct rk_reply *again = bench_call_as(bench, &request, seq, seq);
+        assert_int_equal(again->message_count, 3);
+        assert_true(is_text(again->messages[0].id, first));
+        for (int i = 0; i < 3; i++)
+            assert_true(is_text(again->messages[i].message.bytes, i == 1 ? "2" : value));
+        rk_arena_fini(&bench->arena); /* the bench's copy */
+        assert_true(rk_alloc_live() - before < (int64_t)sizeof(value) / 2);
+        if (round == 1) { /* the answer outlives a message */
+            struct rk_request ack;
+            rk_request_init(&ack, RK_OP_QUEUE_ACK);
+            ack.ids =
+                (struct rk_strings){&(struct rk_slice){(uint8_t *)first, strlen(first)}, 1};
+            RK_SET(&ack, IDS);
+            assert_int_equal(bench_call_as(bench, &ack, seq + 1, seq)->status, RK_OK);
+            assert_int_equal(q_info(bench, "t")->acked, 1);
+        }
+        bench_restore(bench);
+    }
+    bench_check_replay(bench);
+    bench_free(bench);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_snapshot_holds_what_goes_instead_of_copying_it),
+        cmocka_unit_test(test_a_remembered_consume_holds_its_messages),
         cmocka_unit_test(test_snapshot_while_entries_are_applied),
         cmocka_unit_test(test_restored_machine_goes_on_alike),
         cmocka_unit_test(test_damaged_records),
