@@ -1,15 +1,18 @@
 #include "host/node/node_internal.h"
 
+#include "api/kept.h"
+
 #include <stdio.h>
 
 /* Calls on their way to the leader and back; docs/protocol.md. */
 
 enum { FLAG_MAY_REPEAT = 1, FLAG_HAS_WAIT = 2, FLAG_KEPT = 4, FORWARD_AGAIN_MS = 3000 };
+enum { APPLIED_SIZE = 64 << 10 }; /* of messages that their origin hands out itself */
 
 enum answer {
     ANSWERED = 0, /* with the reply */
     REFUSED = 1,  /* not the leader; nothing was appended */
-    LOST = 2,     /* it was appended, then the leadership ended */
+    LOST = 2,     /* it was appended, and no reply comes: the origin asks again */
 };
 
 /* Which call of its origin, and which of the times that it was sent. */
@@ -176,6 +179,14 @@ void rk_node_answer(struct rk_node *node, struct rk_call *call,
 {
     const struct rk_loop *loop = node->loop;
     struct rk_reply refusal;
+    /* The origin has the messages, and answers when it applies the entry. If it is too far
+     * behind for that, it asks again. */
+    if (call->op == RK_OP_QUEUE_CONSUME && call->origin_send == 1 &&
+        rk_reply_blob_size(reply) >= APPLIED_SIZE) {
+        refuse(node, call->origin, (struct forward_id){call->origin_id, call->origin_send},
+               LOST);
+        return;
+    }
     if (!fits(reply)) {
         rk_host_reply_init(&refusal, reply->op);
         refusal.status = RK_ESIZE;

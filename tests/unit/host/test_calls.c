@@ -84,6 +84,34 @@ static void test_queue_cycle_at_every_node(void **state)
     assert_int_equal(reply->status, RK_ERANGE);
 }
 
+/* In the log; to a node that does not get that, in the answer. */
+static void test_large_messages_travel_once(void **state)
+{
+    (void)state;
+    enum { SIZE = 200000 };
+    static char text[SIZE + 64];
+    (void)snprintf(text, sizeof(text), "{\"topic\":\"large\",\"data\":\"%0*d\"}", SIZE, 7);
+    for (uint32_t i = 0; i < 4; i++)
+        assert_int_equal(cluster_ask(cluster, 0, RK_OP_QUEUE_PUBLISH, text)->status, RK_OK);
+    uint32_t leader = 0;
+    for (uint32_t i = 0; i < 4; i++) {
+        uint32_t node = i < 3 ? i : (leader + 1) % 3;
+        if (i == 3) cluster_cut(cluster, node, leader, true);
+        cluster_run(cluster, i < 3 ? 300 : 3000);
+        uint64_t bytes = cluster->bytes;
+        const struct rk_reply *reply =
+            cluster_ask(cluster, node, RK_OP_QUEUE_CONSUME, "{\"topic\":\"large\"}");
+        assert_int_equal(reply->message_count, 1);
+        assert_int_equal(reply->messages[0].message.bytes.size, SIZE + 2);
+        assert_int_equal(reply->messages[0].attempt, 1);
+        if (i < 3) leader = (uint32_t)cluster_leader(cluster, reply->position_group);
+        cluster_run(cluster, 100);
+        assert_int_equal(cluster->bytes - bytes > SIZE, i == 3);
+    }
+    cluster_cut(cluster, (leader + 1) % 3, leader, false);
+    cluster_settle(cluster, 10000);
+}
+
 static void test_put_then_get_elsewhere(void **state)
 {
     (void)state;
@@ -439,6 +467,7 @@ int main(void)
         cmocka_unit_test(test_late_refusal_is_no_answer),
         cmocka_unit_test(test_forward_to_an_earlier_leadership),
         cmocka_unit_test(test_transfer_moves_the_leader),
+        cmocka_unit_test(test_large_messages_travel_once),
         cmocka_unit_test(test_all_nodes_agree),
     };
     return cmocka_run_group_tests(tests, setup, teardown);
