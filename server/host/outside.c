@@ -118,6 +118,12 @@ static bool is_full_for(void *context, enum rk_op op, char why[RK_HOST_WHY_SIZE]
     return rk_node_is_full_for(host->node, op, why);
 }
 
+static bool uses(void *context, uint32_t percent, char why[RK_HOST_WHY_SIZE])
+{
+    const struct rk_host *host = context;
+    return rk_node_member_uses(host->node, percent, why);
+}
+
 static uint64_t wanted_of_caches(void *context, uint64_t *keep)
 {
     const struct rk_host *host = context;
@@ -143,6 +149,7 @@ const struct rk_shard_outside rk_host_shard_outside = {
     .has_contact = has_contact,
     .median_lead = median_lead,
     .is_full_for = is_full_for,
+    .uses = uses,
     .wanted_of_caches = wanted_of_caches,
 };
 

@@ -78,6 +78,26 @@ bool rk_node_is_full_for(const struct rk_node *node, enum rk_op op,
     return false;
 }
 
+static uint64_t percent_of(const struct rk_member *member)
+{
+    uint64_t hundredth = member->figures[RK_FIGURE_MEMORY_BOUND] / 100;
+    return hundredth != 0 ? member->figures[RK_FIGURE_MEMORY_USED] / hundredth : 0;
+}
+
+bool rk_node_member_uses(const struct rk_node *node, uint32_t percent,
+                         char why[RK_HOST_WHY_SIZE])
+{
+    for (uint32_t i = 0; i < node->member_count; i++) {
+        const struct rk_member *member = node->members[i];
+        if (member->levels[RK_ROOM_MEMORY] == RK_LEVEL_CALM ||
+            percent_of(member) < percent || !rk_member_is_up(node, member))
+            continue;
+        why_print(why, member, RK_ROOM_MEMORY);
+        return true;
+    }
+    return false;
+}
+
 /* What can be made again goes before anybody is refused. */
 uint64_t rk_node_wanted_of_caches(const struct rk_node *node, uint64_t *keep)
 {
@@ -95,16 +115,21 @@ uint64_t rk_node_wanted_of_caches(const struct rk_node *node, uint64_t *keep)
     return wanted;
 }
 
+/* At once: what comes until others know has to fit as well. */
+static void tell_others(struct rk_node *node)
+{
+    const struct rk_loop *loop = node->loop;
+    if (!loop->is_running || loop->is_dead || node->is_removed) return;
+    for (uint32_t i = 0; i < node->member_count; i++)
+        if (node->members[i] != node->self) rk_node_about_send(node, node->members[i]);
+}
+
 void rk_node_set_level(struct rk_node *node, enum rk_host_room room,
                        enum rk_host_level level)
 {
-    struct rk_loop *loop = node->loop;
     if (node->self->levels[room] == level) return;
     node->self->levels[room] = (uint8_t)level;
-    if (!loop->is_running || loop->is_dead || node->is_removed) return;
-    /* At once: what comes until others know has to fit as well. */
-    for (uint32_t i = 0; i < node->member_count; i++)
-        if (node->members[i] != node->self) rk_node_about_send(node, node->members[i]);
+    tell_others(node);
 }
 
 void rk_node_levels_put(const struct rk_node *node, struct rk_buf *out)
@@ -130,7 +155,11 @@ void rk_member_levels_take(struct rk_member *member, struct rk_reader *in)
 
 void rk_node_set_figures(struct rk_node *node, const uint64_t figures[RK_FIGURE_COUNT])
 {
+    uint64_t before = percent_of(node->self);
     memcpy(node->self->figures, figures, sizeof(node->self->figures));
+    uint64_t now = percent_of(node->self);
+    if (now != before && (now >= RK_HOST_TIGHT_PERCENT || before >= RK_HOST_TIGHT_PERCENT))
+        tell_others(node);
 }
 
 void rk_node_figures_put(const struct rk_node *node, struct rk_buf *out)

@@ -85,6 +85,38 @@ static bool may_be_in_log(struct rk_call *call)
     return rk_machine_index(group->machine) < call->log_index;
 }
 
+static bool is_too_much(const struct rk_call *call, char why[RK_HOST_WHY_SIZE])
+{
+    const struct rk_shard_outside *outside = &call->group->shard->outside;
+    if (call->op != RK_OP_QUEUE_CONSUME)
+        return outside->is_full_for(outside->context, (enum rk_op)call->op, why);
+    return outside->uses(outside->context,
+                         call->is_kept ? RK_HOST_TIGHT_PERCENT : RK_HOST_LAST_PERCENT, why);
+}
+
+/* A nack is never refused; where memory is tight it goes without its reason. */
+static void drop_reason(struct rk_call *call)
+{
+    const struct rk_shard_outside *outside = &call->group->shard->outside;
+    struct rk_request request;
+    struct rk_buf shorter;
+    char why[RK_HOST_WHY_SIZE];
+    if (!outside->uses(outside->context, RK_HOST_TIGHT_PERCENT, why) ||
+        rk_request_decode(&request, rk_buf_slice(&call->request),
+                          &call->group->loop->arena) != RK_OK ||
+        !RK_HAS(&request, REASON))
+        return;
+    request.present &= ~RK_FIELD_BIT_REASON;
+    request.reason = RK_SLICE_EMPTY;
+    rk_buf_init(&shorter);
+    rk_request_encode(&shorter, &request);
+    if (rk_buf_check(&shorter) == RK_OK) {
+        rk_buf_reset(&call->request);
+        rk_buf_append_slice(&call->request, rk_buf_slice(&shorter));
+    }
+    rk_buf_fini(&shorter);
+}
+
 static void lead(struct rk_call *call)
 {
     struct rk_group *group = call->group;
@@ -110,14 +142,14 @@ static void lead(struct rk_call *call)
             rk_call_read(call);
         return;
     }
-    if (outside->is_full_for(outside->context, (enum rk_op)call->op, why) &&
-        !rk_call_is_repeated(call, group->machine)) {
+    if (is_too_much(call, why) && !rk_call_is_repeated(call, group->machine)) {
         if (may_be_in_log(call))
             call->retry_ms = rk_loop_now(loop) + loop->tick_ms;
         else
             rk_call_fail(call, RK_EFULL, "%s", why);
         return;
     }
+    if (call->op == RK_OP_QUEUE_NACK) drop_reason(call);
     if (call->op != RK_OP_QUEUE_CONSUME && call->op != RK_OP_CLUSTER_TRANSFER) {
         rk_call_propose(call);
         return;

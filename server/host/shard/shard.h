@@ -17,6 +17,11 @@ enum {
     RK_HOST_CALLS_MAX = 1 << 19, /* open calls of clients and other nodes together */
     RK_HOST_WAITS_MAX = RK_HOST_CALLS_MAX / 4 * 3, /* of them those that wait */
     RK_HOST_CALLS_STEP = 128, /* where very many calls have to move, so many in a turn */
+    /* Percent of a member's memory. Workers free it, but leave something behind: answers
+     * under their keys and the reasons of their nacks, which end from the first of these
+     * on, before locks are refused; answers of all others, which end from the second. */
+    RK_HOST_TIGHT_PERCENT = 86,
+    RK_HOST_LAST_PERCENT = 94,
     RK_HOST_DEADLINE_MARGIN_MS = 10000,
     RK_HOST_STOOD_MS = RK_RETRY_MARGIN_MS / 2, /* the process stood still for so long */
     RK_HOST_HOME_LOST_MS = 2000,  /* a wait without its home is cancelled after */
@@ -77,6 +82,8 @@ struct rk_shard_outside {
     bool (*median_lead)(void *context, int64_t *out);
     /* A member that is up is too near a bound for the operation; why says which. */
     bool (*is_full_for)(void *context, enum rk_op op, char why[RK_HOST_WHY_SIZE]);
+    /* The same for a member that uses so many percent of its memory, or more. */
+    bool (*uses)(void *context, uint32_t percent, char why[RK_HOST_WHY_SIZE]);
     /* Bytes that caches are to give back, so that nothing is refused. *keep: what all those
      * of a node may hold then. */
     uint64_t (*wanted_of_caches)(void *context, uint64_t *keep);

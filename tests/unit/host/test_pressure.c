@@ -201,6 +201,62 @@ static void test_levels_do_not_flap(void **state)
     }
 }
 
+static void set_percent(uint32_t node, uint64_t percent)
+{
+    const uint64_t figures[RK_FIGURE_COUNT] = {
+        [RK_FIGURE_MEMORY_USED] = percent << 20, [RK_FIGURE_MEMORY_BOUND] = 100 << 20};
+    rk_host_set_figures(cluster->nodes[node].host, figures);
+    cluster_run(cluster, 20);
+}
+
+/* key: NULL, or that of a caller whose answer is kept. */
+static const struct rk_reply *consume(const char *key)
+{
+    struct rk_request *request =
+        cluster_request(cluster, RK_OP_QUEUE_CONSUME, "{\"topic\":\"t0\"}");
+    if (key != NULL) {
+        request->client = rk_slice_of_string(key);
+        request->seq = 1;
+        request->is_kept = true;
+    }
+    return cluster_answer(cluster, cluster_send(cluster, 0, request), 5000);
+}
+
+static void reject(const struct rk_reply *taken)
+{
+    char text[256];
+    snprintf(text, sizeof(text), "{\"id\":\"%.*s\",\"dead\":true,\"reason\":\"why\"}",
+             (int)taken->messages[0].id.size, (const char *)taken->messages[0].id.data);
+    assert_int_equal(cluster_ask(cluster, 0, RK_OP_QUEUE_NACK, text)->status, RK_OK);
+}
+
+static void test_what_workers_leave_behind_ends_before_the_memory(void **state)
+{
+    (void)state;
+    cluster_run(cluster, 3000); /* the newest machine version */
+    for (int i = 0; i < 6; i++)
+        assert_int_equal(publish(0, 0)->status, RK_OK);
+    for (uint32_t node = 0; node < 3; node++) {
+        const char key[] = {(char)('a' + node), 0};
+        set_level(node, RK_ROOM_MEMORY, RK_LEVEL_HIGH);
+        set_percent(node, 85);
+        reject(consume(key));
+        set_percent(node, 86);
+        assert_int_equal(consume("new")->status, RK_EFULL);
+        assert_int_equal(consume(key)->message_count, 1); /* as it was answered */
+        set_percent(node, 94);
+        assert_int_equal(consume(NULL)->status, RK_EFULL);
+        set_percent(node, 93);
+        reject(consume(NULL));
+        set_percent(node, 50);
+    }
+    const struct rk_reply *dead =
+        cluster_ask(cluster, 0, RK_OP_QUEUE_PEEK, "{\"topic\":\"t0\",\"dead\":true}");
+    assert_int_equal(dead->message_count, 6);
+    for (uint32_t i = 0; i < 6; i++)
+        assert_int_equal(dead->messages[i].headers.count, i % 2 == 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -211,6 +267,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_member_that_is_down, setup, teardown),
         cmocka_unit_test_setup_teardown(test_told_to_who_comes, setup, teardown),
         cmocka_unit_test_setup_teardown(test_caches_give_way, setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            test_what_workers_leave_behind_ends_before_the_memory, setup, teardown),
         cmocka_unit_test(test_levels_do_not_flap),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
