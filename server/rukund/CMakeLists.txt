@@ -26,7 +26,7 @@ add_library(rk_rukund STATIC
     http_raw.c http_read.c http_tls.c inspect.c listen.c lock_args.c lock_store.c log.c media.c memory.c
     memory_limit.c metrics.c migrate.c migrate_file.c peers.c peers_in.c rpc.c rpc_events.c rpc_hello.c rpc_listen.c rpc_rights.c
     rpc_message.c rpc_read.c rpc_write.c secure.c settings.c strangers.c stream.c tls.c worker.c ${ui_source})
-target_sources(rk_rukund PRIVATE call_log.c callers.c http_trace.c http_value.c figures.c metrics_open.c
+target_sources(rk_rukund PRIVATE buffers.c call_log.c callers.c calls_held.c http_buffers.c http_trace.c http_value.c figures.c metrics_open.c
     metrics_state.c room.c trim.c turn.c)
 target_include_directories(rk_rukund PUBLIC ${PROJECT_SOURCE_DIR}/server)
 target_compile_definitions(rk_rukund PUBLIC RK_VERSION="${PROJECT_VERSION}")

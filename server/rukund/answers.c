@@ -94,12 +94,32 @@ void rk_answers_init(struct rk_answers *answers, struct rk_answers_all *all, int
     *answers = (struct rk_answers){.all = all, .fd = fd};
     rk_list_init(&answers->waiting);
     rk_list_init(&answers->link);
+    rk_account_init(&answers->account, all->buffers, fd);
+}
+
+static void set_own_size(struct rk_answer *answer, uint64_t size)
+{
+    struct rk_answers *answers = answer->owner;
+    answers->own_size += size - answer->own_size;
+    rk_account_set(&answers->account, answers->own_size, size < answer->own_size);
+    answer->own_size = size;
+}
+
+/* The piece that it will have is counted now, so that not more begin than there is room
+ * for. */
+void rk_answer_count(struct rk_answer *answer)
+{
+    uint64_t piece = size_of(&answer->reply);
+    if (piece > 2 * (uint64_t)RK_ANSWERS_PIECE) piece = 2 * (uint64_t)RK_ANSWERS_PIECE;
+    set_own_size(answer, sizeof(*answer) + answer->bytes.capacity +
+                             answer->kept.bytes.capacity + piece);
 }
 
 /* What the thread looks at stays until it has ended. */
 static void answer_free(struct rk_answer *answer)
 {
     rk_list_remove(&answer->link);
+    if (answer->owner != NULL) set_own_size(answer, 0);
     answer->owner = NULL;
     if (answer->is_under_way) return;
     rk_buf_fini(&answer->piece);
@@ -235,6 +255,7 @@ enum rk_status rk_answers_next(struct rk_answers *answers, struct rk_buf *out)
         bool is_done = false;
         enum rk_status status = answer_next(answers, answer, out, end, &is_done);
         if (status != RK_OK) return status;
+        rk_account_set(&answers->account, answers->own_size, true);
         if (!is_done) break;
         answer_free(answer);
     }

@@ -9,6 +9,7 @@
 
 #include "api/kept.h"
 #include "base/list.h"
+#include "rukund/buffers.h"
 #include "rukund/convert.h"
 
 enum {
@@ -24,11 +25,14 @@ struct rk_answers_all {
     uint64_t left_size; /* of values that the cache has given up, as last looked at */
     uint64_t cut_count;
     struct rk_converter *converter; /* NULL: all is encoded at once */
+    struct rk_buffers *buffers;     /* NULL: their copies count nowhere */
 };
 
 struct rk_answers { /* of one connection */
     struct rk_list waiting;
-    uint64_t size; /* of the values that are still to leave */
+    uint64_t size;             /* of the values that are still to leave */
+    uint64_t own_size;         /* of the copies that they have */
+    struct rk_account account; /* of those */
     struct rk_answers_all *all;
     struct rk_list link; /* in all->each */
     uint64_t left_size;
@@ -43,6 +47,7 @@ struct rk_answer {
     struct rk_buf bytes; /* for the caller to fill: the answer, but for the lines of a */
     size_t lines_at;     /* large one, which belong here */
     enum rk_reply_form form;
+    uint64_t own_size;
     uint32_t line; /* of a large one: the next */
     struct rk_kept_reply kept;
     struct rk_arena arena;
@@ -72,6 +77,8 @@ bool rk_answers_is_costly(const struct rk_reply *reply, enum rk_reply_form form)
  * without memory. */
 struct rk_answer *rk_answers_add(struct rk_answers *answers, const struct rk_reply *large,
                                  enum rk_reply_form form);
+/* After its bytes were filled. */
+void rk_answer_count(struct rk_answer *answer);
 /* Appends the next piece to out; those that are complete are freed. Any error: the answer
  * that has begun can not be ended. */
 RK_MUST_CHECK enum rk_status rk_answers_next(struct rk_answers *answers,

@@ -25,6 +25,7 @@ static struct slot *slot_at(const struct rk_calls *calls, uint32_t place)
 void rk_calls_init(struct rk_calls *calls)
 {
     memset(calls, 0, sizeof(*calls));
+    rk_list_init(&calls->held);
 }
 
 void rk_calls_fini(struct rk_calls *calls)
@@ -72,8 +73,9 @@ static struct rk_call *find(const struct rk_calls *calls, uint64_t number)
     return slot->generation == number >> 32 ? slot->call : NULL;
 }
 
-static void remove_call(struct rk_calls *calls, struct rk_call *call)
+static void remove_call(struct rk_worker *worker, struct rk_call *call)
 {
+    struct rk_calls *calls = &worker->calls;
     uint32_t place = (uint32_t)call->number - 1;
     struct slot *slot = slot_at(calls, place);
     *slot =
@@ -81,6 +83,9 @@ static void remove_call(struct rk_calls *calls, struct rk_call *call)
     calls->first_free = place;
     calls->free_count++;
     call->number = 0;
+    worker->buffers.under_way -= call->size;
+    rk_held_answer_free(call->held);
+    call->held = NULL;
 }
 
 void rk_reply_problem(struct rk_reply *reply, enum rk_op op, enum rk_status status,
@@ -96,8 +101,8 @@ void rk_reply_problem(struct rk_reply *reply, enum rk_op op, enum rk_status stat
     va_end(arguments);
 }
 
-static void finish(struct rk_worker *worker, struct rk_call *call,
-                   const struct rk_reply *reply)
+void rk_calls_finish(struct rk_worker *worker, struct rk_call *call,
+                     const struct rk_reply *reply)
 {
     struct rk_reply named, seen;
     uint8_t room[RK_ACCESS_ROOM];
@@ -121,7 +126,7 @@ static void finish(struct rk_worker *worker, struct rk_call *call,
         named.durability = rk_buf_slice(&worker->scratch);
         reply = &named;
     }
-    if (call->number != 0) remove_call(&worker->calls, call);
+    if (call->number != 0) remove_call(worker, call);
     rk_access_leave(call);
     uint64_t duration_us = rk_worker_us() - call->started_us;
     rk_metrics_call(&worker->metrics, (enum rk_door)call->door, (enum rk_op)call->op,
@@ -145,7 +150,7 @@ static bool refuse_right(struct rk_worker *worker, struct rk_call *call,
         is_allowed = rk_access_own(worker->access, call->login, request, &reply);
     if (is_allowed) is_allowed = rk_access_admit(worker->access, call, &reply);
     if (!is_allowed)
-        finish(worker, call, &reply);
+        rk_calls_finish(worker, call, &reply);
     else if (rk_op_info(request->op)->is_noted)
         rk_access_note(worker->access, call, request);
     return !is_allowed;
@@ -168,7 +173,7 @@ static bool answer_here(struct rk_worker *worker, struct rk_call *call,
     } else if (!rk_search_answer(worker, request, &reply)) {
         return false;
     }
-    finish(worker, call, &reply);
+    rk_calls_finish(worker, call, &reply);
     return true;
 }
 
@@ -192,8 +197,16 @@ static bool refuse_size(struct rk_worker *worker, struct rk_call *call,
     rk_reply_problem(&reply, request->op, RK_ESIZE, field,
                      "%s: %zu bytes, allowed are %llu", field, size,
                      (unsigned long long)bound);
-    finish(worker, call, &reply);
+    rk_calls_finish(worker, call, &reply);
     return true;
+}
+
+static uint64_t size_of(const struct rk_request *request)
+{
+    uint64_t size = request->value.bytes.size;
+    for (uint32_t i = 0; i < request->message_count; i++)
+        size += request->messages[i].data.bytes.size;
+    return size >= RK_BUFFERS_REQUEST ? size : 0;
 }
 
 void rk_calls_start(struct rk_worker *worker, struct rk_call *call, enum rk_door door,
@@ -216,9 +229,11 @@ void rk_calls_start(struct rk_worker *worker, struct rk_call *call, enum rk_door
         struct rk_reply reply;
         rk_reply_problem(&reply, request->op, status, NULL, "%u calls are under way",
                          rk_calls_count(&worker->calls));
-        finish(worker, call, &reply);
+        rk_calls_finish(worker, call, &reply);
         return;
     }
+    call->size = size_of(request);
+    worker->buffers.under_way += call->size;
     worker->engine->call(worker, call->number, request);
 }
 
@@ -231,7 +246,7 @@ void rk_calls_drop(struct rk_worker *worker, struct rk_call *call)
     if (rk_op_info((enum rk_op)call->op)->is_noted)
         rk_access_note_end(worker->access, call, RK_EUNKNOWN);
     rk_call_log_end(worker, call, NULL);
-    remove_call(&worker->calls, call);
+    remove_call(worker, call);
     rk_access_leave(call);
     worker->metrics.dropped++;
     worker->engine->drop(worker, number);
@@ -247,7 +262,8 @@ void rk_calls_answer(struct rk_worker *worker, uint64_t number,
                      const struct rk_reply *reply)
 {
     struct rk_call *call = find(&worker->calls, number);
-    if (call != NULL) finish(worker, call, reply);
+    if (call != NULL && !rk_calls_hold(worker, call, reply))
+        rk_calls_finish(worker, call, reply);
 }
 
 void rk_calls_end(struct rk_worker *worker)
@@ -262,6 +278,6 @@ void rk_calls_end(struct rk_worker *worker)
                          info->is_write ? RK_EUNKNOWN : RK_EUNAVAILABLE, NULL,
                          "node %s ended before the answer", worker->config->name);
         reply.outcome = info->is_write ? RK_OUTCOME_UNKNOWN : RK_OUTCOME_NOT_DONE;
-        finish(worker, call, &reply);
+        rk_calls_finish(worker, call, &reply);
     }
 }

@@ -8,9 +8,11 @@
 
 #include "api/api.h"
 #include "base/array.h"
+#include "base/list.h"
 
 struct rk_call_notes;
 struct rk_caller;
+struct rk_held_answer;
 struct rk_login;
 struct rk_who;
 struct rk_worker;
@@ -22,18 +24,23 @@ struct rk_call {
     /* The answer; borrowed. Called once, unless dropped; perhaps within rk_calls_start.
      * Must not start, drop or answer calls. */
     void (*done)(struct rk_call *call, const struct rk_reply *reply);
+    /* Optional. While its connection has other answers to take: the list in which this one
+     * waits behind them, until rk_calls_go_on; else NULL. */
+    struct rk_list *(*behind)(struct rk_call *call);
     const struct rk_login *login; /* whose it is; lent until it is done */
     struct rk_caller *client;     /* likewise: by what it calls itself; or NULL */
     const char *trace; /* traceparent of its request, lent until it has begun; or NULL */
     struct rk_call_notes *notes; /* for the log; or NULL */
     uint64_t number;             /* 0: not under way */
     uint64_t started_us;
-    struct rk_who *counted; /* among the calls of that token; NULL: it has no limit */
-    uint16_t narrowed;      /* a list or graph of which only some is told: of a list, by the
-                             * rule of the role with that number, from 1 */
-    bool has_next;          /* another rule follows */
-    bool is_wait;           /* for something to happen */
-    uint8_t door;           /* enum rk_door */
+    uint64_t size;               /* of its values, where they count as under way */
+    struct rk_held_answer *held; /* its answer, while that waits for room; or NULL */
+    struct rk_who *counted;      /* among the calls of that token; NULL: it has no limit */
+    uint16_t narrowed; /* a list or graph of which only some is told: of a list, by the
+                        * rule of the role with that number, from 1 */
+    bool has_next;     /* another rule follows */
+    bool is_wait;      /* for something to happen */
+    uint8_t door;      /* enum rk_door */
     uint8_t op;
 };
 
@@ -42,6 +49,7 @@ struct rk_calls {
     uint32_t slot_count;
     uint32_t free_count;
     uint32_t first_free; /* a place, if free_count is not 0 */
+    struct rk_list held; /* struct rk_held_answer */
     uint64_t told;       /* calls that nobody waits for */
 };
 
@@ -65,6 +73,19 @@ void rk_calls_answer(struct rk_worker *worker, uint64_t number,
                      const struct rk_reply *reply);
 /* Answers all that is open, when the node ends: writes have an unknown outcome. */
 void rk_calls_end(struct rk_worker *worker);
+
+/* The connection with that list has taken all that was written. */
+void rk_calls_go_on(struct rk_calls *calls, struct rk_list *behind);
+/* Once a turn: gives one of the answers that waited for room. */
+void rk_calls_run(struct rk_worker *worker);
+bool rk_calls_have_more(const struct rk_worker *worker); /* for the next turn */
+
+/* Between calls.c and calls_held.c. hold: true if the answer is given later. */
+bool rk_calls_hold(struct rk_worker *worker, struct rk_call *call,
+                   const struct rk_reply *reply);
+void rk_held_answer_free(struct rk_held_answer *held); /* NULL is fine */
+void rk_calls_finish(struct rk_worker *worker, struct rk_call *call,
+                     const struct rk_reply *reply);
 
 /* An error reply: status, text and, if not NULL, the field. Arguments are borrowed. */
 __attribute__((format(printf, 5, 6))) void

@@ -293,6 +293,8 @@ static bool check_length(struct http_request *in)
 static void on_request(struct evhttp_request *request, void *context)
 {
     struct http_request in = {.http = context, .request = request, .answer = rk_media_json};
+    struct http_connection *connection = rk_http_connection(&in);
+    if (connection != NULL) rk_http_buffers_heard(connection);
     rk_http_heard(&in);
     if (check_length(&in)) serve(&in);
 }

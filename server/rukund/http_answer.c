@@ -155,6 +155,7 @@ bool rk_http_answer_start(struct rk_http *http, struct evhttp_request *request,
         rk_free(answer);
         return false;
     }
+    rk_answer_count(of);
     answer->http = http;
     answer->request = request;
     answer->media = *media;

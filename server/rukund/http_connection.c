@@ -86,6 +86,7 @@ static void connection_free(struct http_connection *connection)
     rk_list_remove(&connection->link);
     rk_list_remove(&connection->doubt.link);
     rk_http_relay_leave(connection);
+    rk_account_fini(&connection->account);
     rk_http_forget_token(connection);
     rk_caller_leave(&connection->http->worker->clients, connection->client);
     rk_strangers_leave(&connection->http->worker->strangers, &connection->stranger);
@@ -103,6 +104,7 @@ static void on_closed(struct evhttp_connection *of, void *context)
     if (connection->is_refused || evbuffer_get_length(bufferevent_get_input(buffer)) > 0)
         take_unread(connection->http, bufferevent_getfd(buffer));
     rk_worker_accepted(connection->http->worker);
+    rk_http_buffers_leave(connection);
     connection_free(connection);
 }
 
@@ -164,6 +166,7 @@ static void on_made(evutil_socket_t fd, short what, void *context)
     if (rk_map_insert(&connection->http->made, &connection->node) != RK_OK)
         connection->node.key = RK_SLICE_EMPTY;
     evhttp_connection_set_closecb(of, on_closed, connection);
+    rk_http_buffers_watch(connection);
     if (admit(connection)) rk_http_expect(connection);
 }
 

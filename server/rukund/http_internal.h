@@ -57,7 +57,10 @@ struct http_connection {
     bool is_trusted;             /* it showed a token that is good */
     struct rk_doubt doubt;       /* about a token that came with a body, which waits: */
     char doubted[RK_ACCESS_TOKEN_MAX + 1];
-    bool is_refused; /* it closes after an answer for which the request was not read */
+    struct rk_account account;
+    uint64_t in_size;    /* of what came since its last whole request */
+    uint64_t piece_size; /* the largest in its output */
+    bool is_refused;     /* it closes after an answer for which the request was not read */
     void (*closed)(struct evhttp_connection *of, void *context); /* or NULL */
     void *closed_context;
 };
@@ -211,6 +214,13 @@ int rk_http_fd(const struct http_request *in);
 /* The client's end, where it speaks TLS; or NULL. */
 const struct rk_stream *rk_http_client(const struct http_connection *connection);
 void rk_http_relay_leave(struct http_connection *connection); /* it ends */
+/* What its client sends is passed on again, if it speaks TLS. */
+void rk_http_relay_resume(const struct http_connection *connection);
+/* http_buffers.c: once evhttp has made the connection; for each whole request; at its end.
+ */
+void rk_http_buffers_watch(struct http_connection *connection);
+void rk_http_buffers_heard(struct http_connection *connection);
+void rk_http_buffers_leave(struct http_connection *connection);
 /* Until it shows a good token a connection gets little room. */
 void rk_http_watch_stranger(struct http_connection *connection, struct bufferevent *buffer);
 /* A body was larger than evhttp takes of this connection. False: of anybody; true: who has

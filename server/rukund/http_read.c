@@ -8,8 +8,9 @@
 
 struct http_reading {
     struct rk_conversion conversion;
-    struct rk_list link;    /* in http->readings */
-    struct http_request in; /* its request is NULL when the door is closed meanwhile */
+    struct rk_list link;        /* in http->readings */
+    struct http_request in;     /* its request is NULL when the door is closed meanwhile */
+    struct rk_buffers *buffers; /* its body is under way there */
     struct evbuffer *body;
     enum rk_op op;
     enum rk_encoding encoding;
@@ -72,6 +73,7 @@ static void run(struct rk_conversion *conversion)
 static void reading_free(struct http_reading *reading)
 {
     rk_list_remove(&reading->link);
+    reading->buffers->under_way -= reading->conversion.copy_size;
     rk_access_logout(&reading->in.login);
     if (reading->body != NULL) evbuffer_free(reading->body);
     rk_arena_fini(&reading->arena);
@@ -99,6 +101,7 @@ static bool read_aside(struct http_request *in, enum rk_op op, enum rk_encoding 
     reading->conversion.run = run;
     reading->conversion.done = on_read;
     reading->in = *in;
+    reading->buffers = &in->http->worker->buffers;
     reading->op = op;
     reading->encoding = encoding;
     reading->body = evbuffer_new();
@@ -114,6 +117,7 @@ static bool read_aside(struct http_request *in, enum rk_op op, enum rk_encoding 
         return false;
     }
     reading->conversion.copy_size = evbuffer_get_length(reading->body);
+    reading->buffers->under_way += reading->conversion.copy_size;
     rk_access_hold(&reading->in.login, NULL);
     rk_list_push_back(&in->http->readings, &reading->link);
     rk_converter_start(in->http->worker->converter, &reading->conversion);

@@ -67,6 +67,11 @@ void rk_http_relay_leave(struct http_connection *connection)
     connection->relay = NULL;
 }
 
+void rk_http_relay_resume(const struct http_connection *connection)
+{
+    if (connection->relay != NULL) rk_stream_resume(&connection->relay->client);
+}
+
 static void relay_free(struct http_relay *relay)
 {
     if (relay->connection != NULL) rk_http_relay_leave(relay->connection);
@@ -120,6 +125,10 @@ static bool hand_over(struct http_relay *relay, struct rk_slice in)
 static size_t from_client(struct rk_stream *stream, struct rk_slice in)
 {
     struct http_relay *relay = RK_CONTAINER(stream, struct http_relay, client);
+    if (relay->connection != NULL && relay->connection->account.is_waiting) {
+        rk_stream_pause(stream);
+        return 0;
+    }
     if (hand_over(relay, in)) return in.size;
     relay->has_sent = true;
     size_t size = pass(&relay->server, in);
@@ -239,8 +248,13 @@ static bool relay_open(struct http_connection *connection, int client, int serve
     if (status == RK_OK)
         status =
             rk_stream_secure(&relay->client, worker->secure.tls, RK_TLS_TAKES_CLIENT, NULL);
-    if (status != RK_OK) relay_free(relay);
-    return status == RK_OK;
+    if (status != RK_OK) {
+        relay_free(relay);
+        return false;
+    }
+    rk_stream_count(&relay->client, &worker->buffers);
+    rk_stream_count(&relay->server, &worker->buffers);
+    return true;
 }
 
 /* fd stays evhttp's, and is another socket from now on. */

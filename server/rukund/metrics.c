@@ -294,7 +294,13 @@ void rk_metrics_print(struct rk_buf *out, struct rk_worker *worker)
         worker->answers.left_size);
     print_one(out, "rukun_slow_readers_cut_total", "counter",
               "Connections ended because too much was held for them",
-              worker->answers.cut_count);
+              worker->answers.cut_count + worker->buffers.cut_count);
+    print_one(out, "rukun_connection_buffers_bytes", "gauge",
+              "Large requests that are being read, and answers that wait for their clients",
+              worker->buffers.size);
+    print_one(out, "rukun_connection_buffers_limit_bytes", "gauge",
+              "Above it connections are ended; above a quarter large requests take turns",
+              worker->buffers.limit);
 #define RK_METRIC(field, name, kind, help) print_one(out, name, kind, help, metrics->field);
 #include "rukund/metrics.def"
 #undef RK_METRIC

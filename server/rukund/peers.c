@@ -18,6 +18,11 @@ enum {
     ATTEMPT_MS = 2000, /* for resolving, connecting and greeting together */
 };
 
+enum {
+    PENDING_SHARE = 16,
+    PENDING_MIN = 16 << 20
+}; /* of the bound of memory, for a link */
+
 static const size_t pending_max[RK_LINK_COUNT] = {
     [RK_LINK_CONTROL] = 4 << 20,
     [RK_LINK_BULK] = 64 << 20,
@@ -491,6 +496,13 @@ void rk_peers_free(struct rk_peers *peers)
     rk_free(peers);
 }
 
+static size_t pending_most(const struct rk_peers *peers, enum rk_host_link link)
+{
+    uint64_t share = rk_memory_bound(&peers->worker->memory) / PENDING_SHARE;
+    if (share < PENDING_MIN) share = PENDING_MIN;
+    return share < pending_max[link] ? (size_t)share : pending_max[link];
+}
+
 _Static_assert((int)PEER_FRAME_HEAD == (int)RK_HOST_FRAME_ROOM, "a head fits exactly");
 
 void rk_peers_send(struct rk_peers *peers, const char *name, enum rk_host_link link,
@@ -500,7 +512,7 @@ void rk_peers_send(struct rk_peers *peers, const char *name, enum rk_host_link l
     struct peer_out *out = find_out(peers, name, link);
     struct rk_slice payload = rk_host_frame(frame);
     if (out == NULL || out->state != OUT_UP || payload.size > RK_HOST_FRAME_MAX ||
-        rk_stream_pending(&out->stream) + payload.size > pending_max[link]) {
+        rk_stream_pending(&out->stream) > pending_most(peers, link)) {
         metrics->peer_frames_lost++;
         return;
     }

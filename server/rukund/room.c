@@ -3,6 +3,13 @@
 #include "rukund/worker.h"
 #include "storage/reserve.h"
 
+enum {
+    BUFFERS_PERCENT = 70, /* of the bound: buffers end before caches give way to them */
+    BUFFERS_SHARE = 16,   /* of it they have at least, */
+    BUFFERS_BODIES = 3,   /* and room for the largest request */
+    SAY_US = 10000000,
+};
+
 uint64_t rk_worker_disk_bound(const struct rk_worker *worker)
 {
     uint64_t reserve = worker->config->reserve_bytes;
@@ -22,6 +29,35 @@ static void disk_look(struct rk_worker *worker)
                  RK_LOG_NUMBER("free", space.free_bytes),
                  RK_LOG_NUMBER("bound", rk_worker_disk_bound(worker)));
     rk_host_set_level(worker->host, RK_ROOM_DISK, is_full ? RK_LEVEL_FULL : RK_LEVEL_CALM);
+}
+
+/* When memory was just measured. */
+static void buffers_limit(struct rk_worker *worker)
+{
+    const struct rk_memory *memory = &worker->memory;
+    struct rk_buffers *buffers = &worker->buffers;
+    if (memory->bound == 0) return;
+    uint64_t least = BUFFERS_BODIES * worker->config->max_body_bytes;
+    if (least < memory->bound / BUFFERS_SHARE) least = memory->bound / BUFFERS_SHARE;
+    uint64_t end = memory->bound / 100 * BUFFERS_PERCENT;
+    uint64_t others = memory->used > buffers->size ? memory->used - buffers->size : 0;
+    buffers->limit = end > others + least ? end - others : least;
+}
+
+static void buffers_look(struct rk_worker *worker)
+{
+    const struct rk_buffers *buffers = &worker->buffers;
+    if (worker->memory.looked_us == worker->turn_us) buffers_limit(worker);
+    if (buffers->cut_count == worker->cuts_said ||
+        worker->turn_us - worker->cuts_said_us < SAY_US)
+        return;
+    rk_log_event(
+        &worker->log, RK_LOG_WARN,
+        "connections were ended: their requests and answers fill the memory (memory-bytes)",
+        RK_LOG_NUMBER("ended", buffers->cut_count - worker->cuts_said),
+        RK_LOG_NUMBER("limit", buffers->limit));
+    worker->cuts_said = buffers->cut_count;
+    worker->cuts_said_us = worker->turn_us;
 }
 
 static void memory_look(struct rk_worker *worker)
@@ -64,5 +100,6 @@ void rk_worker_look(struct rk_worker *worker)
 {
     disk_look(worker);
     memory_look(worker);
+    buffers_look(worker);
     figures_look(worker);
 }

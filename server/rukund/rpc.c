@@ -102,7 +102,9 @@ void rk_rpc_begin_close(struct rpc_connection *connection, unsigned patience_ms)
 /* How many calls that do not wait may be under way: fewer where answers are large. */
 static uint32_t busy_max(const struct rpc_connection *connection)
 {
-    return (uint32_t)(RK_RPC_OUT_AIM / (connection->reply_size + 1) + 8);
+    uint64_t aim = connection->rpc->worker->buffers.limit / 4;
+    if (aim > RK_RPC_OUT_AIM) aim = RK_RPC_OUT_AIM;
+    return (uint32_t)(aim / (connection->reply_size + 1) + 8);
 }
 
 void rk_rpc_check_load(struct rpc_connection *connection)
@@ -116,7 +118,9 @@ void rk_rpc_check_load(struct rpc_connection *connection)
         return;
     }
     if (connection->in_flight >= most || connection->busy_count >= busy_most ||
-        pending + connection->answers.size > RK_RPC_OUT_PAUSE)
+        pending + connection->answers.size + connection->answers.own_size >
+            RK_RPC_OUT_PAUSE ||
+        connection->stream.account.is_waiting)
         rk_stream_pause(&connection->stream);
     else if (connection->in_flight <= most / 2 && connection->busy_count <= busy_most / 2)
         rk_stream_resume(&connection->stream);
@@ -138,6 +142,15 @@ static void on_done(struct rk_call *base, const struct rk_reply *reply)
     rk_rpc_right_done(call, reply);
     if (!call->is_notification) rk_rpc_write_reply(connection, true, call->id, reply);
     end_call(call);
+}
+
+static struct rk_list *list_behind(struct rk_call *base)
+{
+    struct rpc_connection *connection =
+        RK_CONTAINER(base, struct rpc_call, call)->connection;
+    bool is_behind = rk_stream_pending(&connection->stream) > RK_BUFFERS_SMALL ||
+                     rk_answers_wait(&connection->answers);
+    return is_behind ? &connection->behind : NULL;
 }
 
 /* [2, "cancel", [id]]: nobody waits for that request any more. It gets no answer; what it
@@ -236,6 +249,7 @@ void rk_rpc_start(struct rpc_connection *connection, const struct rk_rpc_message
         return;
     }
     call->call.done = on_done;
+    call->call.behind = list_behind;
     call->call.login = &connection->login;
     call->call.client = connection->client;
     call->connection = connection;
@@ -279,6 +293,7 @@ static size_t take_message(struct rpc_connection *connection, struct rk_slice in
         rk_worker_count(connection->rpc->worker);
         return 0;
     }
+    rk_account_has_read(&connection->stream.account);
     struct rk_msgpack_scan scan = connection->scan;
     if (status == RK_OK &&
         !rk_worker_may_take(connection->rpc->worker, &connection->stream, scan.at))
@@ -348,6 +363,8 @@ static void on_gone(struct rk_stream *stream, int error_number)
 static void on_drained(struct rk_stream *stream)
 {
     struct rpc_connection *connection = RK_CONTAINER(stream, struct rpc_connection, stream);
+    if (!rk_answers_wait(&connection->answers))
+        rk_calls_go_on(&connection->rpc->worker->calls, &connection->behind);
     if (rk_list_is_linked(&connection->ready) || rk_answers_rest(&connection->answers))
         return;
     if (rk_answers_wait(&connection->answers))
@@ -364,6 +381,14 @@ static void on_piece(struct rk_answers *answers)
     struct rpc_connection *connection =
         RK_CONTAINER(answers, struct rpc_connection, answers);
     if (rk_stream_pending(&connection->stream) == 0) on_drained(&connection->stream);
+}
+
+static void on_resume(struct rk_account *account)
+{
+    struct rpc_connection *connection =
+        RK_CONTAINER(account, struct rpc_connection, stream.account);
+    rk_stream_resume(&connection->stream);
+    rk_rpc_check_load(connection);
 }
 
 static void on_late(struct rk_stranger *stranger)
@@ -428,6 +453,7 @@ static void on_accept(struct evconnlistener *listener, evutil_socket_t fd,
     connection->rpc = rpc;
     connection->reply_size = REPLY_SIZE_GUESS;
     rk_list_init(&connection->calls);
+    rk_list_init(&connection->behind);
     rk_list_init(&connection->rights);
     rk_list_init(&connection->ready);
     rk_answers_init(&connection->answers, &rpc->worker->answers, fd);
@@ -439,6 +465,8 @@ static void on_accept(struct evconnlistener *listener, evutil_socket_t fd,
         rk_free(connection);
         return;
     }
+    rk_stream_count(&connection->stream, &rpc->worker->buffers);
+    connection->stream.account.resume = on_resume;
     rk_stream_expect(&connection->stream, &rpc->worker->secure.clients);
     rk_list_push_back(&rpc->connections, &connection->link);
     metrics->rpc_connections++;

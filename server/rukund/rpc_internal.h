@@ -38,9 +38,10 @@ struct rpc_reading;
 struct rpc_connection {
     struct rk_stream stream;
     struct rk_rpc *rpc;
-    struct rk_list link;  /* in rpc->connections */
-    struct rk_list ready; /* in rpc->ready */
-    struct rk_list calls; /* struct rpc_call */
+    struct rk_list link;   /* in rpc->connections */
+    struct rk_list ready;  /* in rpc->ready */
+    struct rk_list calls;  /* struct rpc_call */
+    struct rk_list behind; /* see rk_call.behind */
     struct rk_list rights;
     uint32_t right_count;
     struct rk_answers answers;

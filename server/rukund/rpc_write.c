@@ -77,6 +77,7 @@ void rk_rpc_write_reply(struct rpc_connection *connection, bool has_id, uint64_t
         rk_rpc_begin_close(connection, 0);
         return;
     }
+    if (answer != NULL) rk_answer_count(answer);
     size_t size = out->size - start + (size_t)(answers->size - held);
     size_t faded = connection->reply_size / 8 * 7;
     connection->reply_size = size > faded ? size : faded;
@@ -119,5 +120,7 @@ void rk_rpc_end_message(struct rpc_connection *connection, struct rk_buf *out, s
         rk_rpc_begin_close(connection, 0);
         return;
     }
+    if (out != &connection->stream.out)
+        rk_answer_count(RK_CONTAINER(out, struct rk_answer, bytes));
     rk_stream_touch(&connection->stream);
 }

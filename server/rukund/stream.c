@@ -33,13 +33,18 @@ void rk_streams_init(struct rk_streams *streams, struct event_base *base)
     rk_list_init(&streams->left);
 }
 
-static void give_back(struct rk_buf *buf)
+static void give_back(const struct rk_stream *stream, struct rk_buf *buf)
 {
     rk_buf_reset(buf);
-    if (buf->capacity > KEEP_BYTES) {
+    if (buf->capacity > (stream->is_counted ? RK_BUFFERS_SMALL / 2 : KEEP_BYTES))
         rk_buf_fini(buf);
-        rk_buf_init(buf);
-    }
+}
+
+static void note_size(struct rk_stream *stream, bool has_moved)
+{
+    size_t out_size = stream->is_busy ? stream->out.capacity : stream->out.size;
+    rk_account_set(&stream->account, stream->in.capacity + out_size + stream->queue_size,
+                   has_moved);
 }
 
 static void show_input(struct rk_stream *stream)
@@ -51,11 +56,12 @@ static void show_input(struct rk_stream *stream)
     RK_ASSERT(used <= stream->in.size);
     size_t left = stream->in.size - used;
     if (left == 0) {
-        give_back(&stream->in);
+        give_back(stream, &stream->in);
     } else {
         memmove(stream->in.data, stream->in.data + used, left);
         stream->in.size = left;
     }
+    note_size(stream, true);
 }
 
 /* Bytes that were taken from the socket already, so that it will not tell of them. */
@@ -119,6 +125,11 @@ static size_t chunk_of(const struct rk_stream *stream)
 static void receive(struct rk_stream *stream)
 {
     if (!shake(stream)) return;
+    if (stream->account.resume != NULL &&
+        !rk_account_may_read(&stream->account, stream->in.size)) {
+        rk_stream_pause(stream);
+        return;
+    }
     size_t chunk = chunk_of(stream), room = chunk;
     if (stream->in_wanted > stream->in.size + room)
         room = stream->in_wanted - stream->in.size;
@@ -137,6 +148,8 @@ static void receive(struct rk_stream *stream)
         stream->handler->gone(stream, size == 0 ? 0 : errno);
         return;
     }
+    if (stream->in.size == 0) give_back(stream, &stream->in);
+    note_size(stream, size > 0);
     show_input(stream);
     if (rk_stream_is_open(stream) && has_more(stream)) rk_stream_again(stream);
 }
@@ -257,6 +270,7 @@ size_t rk_stream_write(struct rk_stream *stream, struct rk_slice bytes)
 static void write_out(struct rk_stream *stream)
 {
     size_t end = stream->out.size;
+    bool has_moved = false;
     if (end - stream->out_at > WRITE_SHARE) end = stream->out_at + WRITE_SHARE;
     while (stream->out_at < end) {
         const uint8_t *from = stream->out.data + stream->out_at;
@@ -268,10 +282,12 @@ static void write_out(struct rk_stream *stream)
             /* The reader sees the end in the next turn and tells the owner. */
             (void)shutdown(stream->fd, SHUT_RDWR);
             drop_output(stream);
+            note_size(stream, false);
             return;
         }
         stream->out_at += (size_t)size;
         stream->streams->bytes_out += (uint64_t)size;
+        has_moved = true;
     }
     if (stream->out_at == stream->out.size && stream->queue_size > 0) dequeue(stream);
     if (stream->out_at < stream->out.size) {
@@ -283,13 +299,15 @@ static void write_out(struct rk_stream *stream)
         if (!awaits_read && !stream->is_write_armed &&
             event_add(stream->write_event, NULL) == 0)
             stream->is_write_armed = true;
+        note_size(stream, has_moved);
         return;
     }
     if (stream->is_busy)
         rk_buf_reset(&stream->out);
     else
-        give_back(&stream->out);
+        give_back(stream, &stream->out);
     stream->out_at = 0;
+    note_size(stream, has_moved);
     if (stream->is_write_armed) (void)event_del(stream->write_event);
     stream->is_write_armed = false;
     if (stream->handler->drained != NULL) stream->handler->drained(stream);
@@ -379,6 +397,12 @@ enum rk_status rk_stream_open(struct rk_stream *stream, struct rk_streams *strea
     return RK_OK;
 }
 
+void rk_stream_count(struct rk_stream *stream, struct rk_buffers *buffers)
+{
+    rk_account_init(&stream->account, buffers, stream->fd);
+    stream->is_counted = true;
+}
+
 void rk_stream_expect(struct rk_stream *stream, const struct rk_stream_door *door)
 {
     stream->door = door->tls != NULL ? door : NULL;
@@ -410,6 +434,7 @@ void rk_stream_close(struct rk_stream *stream)
     free_event(&stream->closed_event);
     rk_list_remove(&stream->dirty);
     rk_list_remove(&stream->left);
+    rk_account_fini(&stream->account);
     rk_prefault_end(&stream->prefault);
     rk_buf_fini(&stream->in);
     drop_output(stream);
@@ -422,8 +447,10 @@ void rk_stream_close(struct rk_stream *stream)
 
 void rk_stream_touch(struct rk_stream *stream)
 {
-    if (!rk_stream_is_open(stream) || rk_list_is_linked(&stream->dirty)) return;
-    rk_list_push_back(&stream->streams->dirty, &stream->dirty);
+    if (!rk_stream_is_open(stream)) return;
+    note_size(stream, false);
+    if (!rk_list_is_linked(&stream->dirty))
+        rk_list_push_back(&stream->streams->dirty, &stream->dirty);
 }
 
 void rk_stream_touch_first(struct rk_stream *stream)

@@ -8,6 +8,7 @@
 #include "base/bytes.h"
 #include "base/list.h"
 #include "base/prefault.h"
+#include "rukund/buffers.h"
 #include "rukund/tls.h"
 
 struct event;
@@ -69,6 +70,8 @@ struct rk_stream {
     size_t out_at;        /* bytes of out that have left */
     struct rk_list queue; /* what was given, and follows out */
     size_t queue_size;
+    struct rk_account account; /* of these buffers, if it is a client's */
+    bool is_counted;
 };
 
 void rk_streams_init(struct rk_streams *streams, struct event_base *base);
@@ -87,6 +90,9 @@ bool rk_streams_have_input(const struct rk_streams *streams);
 RK_MUST_CHECK enum rk_status rk_stream_open(struct rk_stream *stream,
                                             struct rk_streams *streams, int fd,
                                             const struct rk_stream_handler *handler);
+/* Of a client's: its buffers count among these, and are given back when they are empty.
+ * With an account.resume it pauses where a large request has to wait. */
+void rk_stream_count(struct rk_stream *stream, struct rk_buffers *buffers);
 /* Of one that was just accepted: looks at what comes first. */
 void rk_stream_expect(struct rk_stream *stream, const struct rk_stream_door *door);
 /* Speaks TLS from now on; node as in rk_tls_begin. RK_ENOMEM. */

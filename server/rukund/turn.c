@@ -194,8 +194,8 @@ void rk_worker_loop(struct rk_worker *worker)
     while (!worker->is_over) {
         worker->is_restless =
             rk_alloc_turn(FREE_SIZE) || rk_streams_have_input(&worker->streams) ||
-            rk_rpc_has_more(worker->rpc) || rk_http_has_more(worker->http) ||
-            rk_trim_is_running(&worker->memory.trim);
+            rk_calls_have_more(worker) || rk_rpc_has_more(worker->rpc) ||
+            rk_http_has_more(worker->http) || rk_trim_is_running(&worker->memory.trim);
         arm_timer(worker);
         take_input(worker);
         rk_worker_touch(worker);
@@ -208,12 +208,14 @@ void rk_worker_loop(struct rk_worker *worker)
         if (rk_access_run(worker->access)) rk_host_flush(worker->host);
         rk_strangers_run(&worker->strangers);
         rk_answers_look(&worker->answers, worker->answers_most);
+        rk_calls_run(worker);
         rk_rpc_run(worker->rpc);
         rk_http_events_run(worker->http);
         rk_http_answers_run(worker->http);
         worker->is_turn_open = worker->is_late = false;
         rk_http_relays_run(worker->http);
         give_output(worker);
+        rk_buffers_run(&worker->buffers, worker->turn_us);
         rk_trim_step(&worker->memory.trim);
         end_turn(worker);
         if (worker->has_callers) rk_worker_listen_again(worker);

@@ -331,7 +331,9 @@ void rk_worker_init(struct rk_worker *worker, const struct rk_config *config)
     rk_callers_init(&worker->clients);
     rk_callers_init(&worker->tokens);
     rk_strangers_init(&worker->strangers, worker);
+    rk_buffers_init(&worker->buffers);
     rk_answers_all_init(&worker->answers);
+    worker->answers.buffers = &worker->buffers;
     rk_arena_init(&worker->arena);
     rk_arena_init(&worker->reply_arena);
     rk_buf_init(&worker->scratch);

@@ -61,10 +61,12 @@ struct rk_worker {
     struct rk_strangers strangers;
     struct rk_calls calls;
     struct rk_callers clients,
-        tokens;                    /* who asks, by what they call themselves and by token */
-    struct rk_answers_all answers; /* large ones that wait for their readers */
-    uint64_t warm_most;            /* see rk_alloc_keep_warm */
-    uint64_t answers_most;         /* bytes of values that only they hold */
+        tokens;                /* who asks, by what they call themselves and by token */
+    struct rk_buffers buffers; /* of clients' connections */
+    uint64_t cuts_said, cuts_said_us; /* of those, in the log */
+    struct rk_answers_all answers;    /* large ones that wait for their readers */
+    uint64_t warm_most;               /* see rk_alloc_keep_warm */
+    uint64_t answers_most;            /* bytes of values that only they hold */
     struct rk_metrics metrics;
     struct rk_memory memory;
     struct rk_random random;

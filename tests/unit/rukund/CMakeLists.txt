@@ -1,4 +1,4 @@
-foreach(module address answers body_text config config_file etags media memory_limit rpc_message strangers)
+foreach(module address answers body_text buffers config config_file etags media memory_limit rpc_message strangers)
     rk_test(test_rukund_${module} SOURCES test_${module}.c DEPENDS rk_rukund)
 endforeach()
 # The reference in docs is what the program prints.

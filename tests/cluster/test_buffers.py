@@ -1,0 +1,184 @@
+"""Very many connections with large requests and answers, at nodes with little memory."""
+
+import concurrent.futures
+import json
+import shutil
+import socket
+import ssl
+
+import msgpack
+import pytest
+from authority import Authority
+from rukun_cluster import SLOW, wait_until
+
+BOUND = 160 << 20
+LARGE = "v" * 1000000
+DOORS = ["rpc", "http"]
+
+
+def resident(node, name="VmHWM"):
+    with open(f"/proc/{node.process.pid}/status", encoding="ascii") as file:
+        return next(int(line.split()[1]) << 10 for line in file if line.startswith(name))
+
+
+def request(door, op, **fields):
+    if door == "rpc":
+        return (msgpack.packb([0, 0, "hello", [{"protocol": 1, "client": "test"}]])
+                + msgpack.packb([0, 1, op, [fields]]))
+    body = json.dumps(fields)
+    return (f"POST /{op.replace('.', '/')} HTTP/1.1\r\nHost: rukun\r\n"
+            f"Content-Length: {len(body)}\r\n\r\n{body}").encode()
+
+
+def say(node, door, data):
+    """A connection that has sent this, or was ended meanwhile, and reads nothing."""
+    host, port = getattr(node, door).rsplit(":", 1)
+    sock = socket.socket()
+    sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
+    sock.settimeout(20 * SLOW)
+    sock.connect((host, int(port)))
+    try:
+        sock.sendall(data)
+    except ConnectionError:
+        pass
+    return sock
+
+
+def call(node, door, op, **fields):
+    if door == "rpc":
+        with node.connect(timeout=60) as rpc:
+            return rpc.call(op, **fields)
+    answer = node.post("/" + op.replace(".", "/"), fields, timeout=60)
+    assert answer.status == 200, answer
+    return answer.data
+
+
+def at_once(count, work):
+    with concurrent.futures.ThreadPoolExecutor(count) as threads:
+        return list(threads.map(work, range(count)))
+
+
+@pytest.fixture
+def node(fresh):
+    return fresh(size=1, flags=["--memory-bytes", str(BOUND)]).wait_ready()["n1"]
+
+
+def others_are_served(node, door):
+    """With large calls, too; and then all is given back."""
+    call(node, door, "cache.put", key="other", value=LARGE)
+    assert call(node, door, "cache.get", key="other")["value"] == LARGE
+    assert resident(node) < BOUND
+    assert node.metric("rukun_slow_readers_cut_total") > 0
+    assert "connections were ended" in node.log_text()
+
+
+def leave(node, socks):
+    for sock in socks:
+        sock.close()
+    wait_until(lambda: node.metric("rukun_connection_buffers_bytes") == 0, what="nothing held")
+
+
+@pytest.mark.parametrize("door", DOORS)
+def test_uploads_that_stand_still_cost_only_their_own(node, door):
+    data = request(door, "queue.publish", topic="t", messages=[{"data": LARGE}] * 3)[:-100]
+    socks = at_once(80, lambda _: say(node, door, data))
+    wait_until(lambda: node.metric("rukun_slow_readers_cut_total") > 0, what="a cut")
+    others_are_served(node, door)
+    leave(node, socks)
+
+
+@pytest.mark.parametrize("door", DOORS)
+def test_readers_that_sleep_cost_only_their_own(node, door):
+    call(node, door, "queue.publish", topic="t", data=LARGE)
+    data = request(door, "queue.peek", topic="t")
+    # More than the kernel takes for them.
+    data += 5 * (data if door == "http" else msgpack.packb([0, 2, "queue.peek", [{"topic": "t"}]]))
+    socks = [say(node, door, data) for _ in range(200)]
+    wait_until(lambda: node.metric("rukun_slow_readers_cut_total") > 0, what="a cut")
+    others_are_served(node, door)
+    leave(node, socks)
+
+
+@pytest.mark.parametrize("has_tls", [False, True])
+@pytest.mark.parametrize("door", DOORS)
+def test_uploads_that_come_together_take_turns(fresh, tmp_path, door, has_tls):
+    authority = Authority(tmp_path / "ca")
+    flags = authority.node("n1").flags if has_tls else []
+    nodes = fresh(size=1, flags=["--memory-bytes", str(BOUND), *flags])
+    node = nodes["n1"]
+    node.context = ssl.create_default_context(cafile=str(authority.ca)) if has_tls else None
+    nodes.wait_ready()
+    at_once(200, lambda _: call(node, door, "cache.put", key="k", value=LARGE))
+    assert resident(node) < BOUND
+    assert node.metric("rukun_slow_readers_cut_total") == 0
+
+
+def test_readers_with_many_calls_each_get_all_in_their_turn(node):
+    call(node, "rpc", "queue.publish", topic="t", data=LARGE)
+    readers = [node.connect(timeout=60) for _ in range(100)]
+    asked = [[rpc.send("queue.peek", topic="t") for _ in range(8)] for rpc in readers]
+
+    def read(at):
+        with readers[at] as rpc:
+            return all(rpc.wait(one)["messages"][0]["message"] == LARGE for one in asked[at])
+    assert all(at_once(len(readers), read))
+    assert resident(node) < BOUND
+
+
+def test_an_idle_connection_keeps_nothing_of_what_it_carried(node):
+    before, held = resident(node, "VmRSS"), []
+    for _ in range(400):
+        held.append(node.connect())
+        held[-1].call("cache.put", key="k", value="v" * 100000)
+        held[-1].call("cache.get", key="k")
+    assert resident(node, "VmRSS") - before < 25 << 20
+    leave(node, held)
+
+
+def test_small_answers_behind_a_large_one_stop_the_reading(node):
+    for key in "ab":
+        call(node, "rpc", "cache.put", key=key, value=LARGE)
+    one, both, small = (msgpack.packb([0, 2, "cache.get", [{**fields, "consistency": "local"}]])
+                        for fields in ({"key": "a"}, {"keys": ["a", "b"]}, {"key": "none"}))
+    with say(node, "rpc", request("rpc", "cache.get", key="none")) as sock:
+        def is_stuck():
+            if node.metric("rukun_connection_buffers_bytes") == 0:
+                sock.sendall(one)
+                return False
+            return True
+        wait_until(is_stuck, what="more than the kernel takes", pause=0.1)
+        sock.sendall(both)
+        sock.settimeout(1)
+        with pytest.raises(TimeoutError):
+            for _ in range(1000):
+                sock.sendall(small * 1000)
+        assert resident(node) < 40 << 20
+
+
+@pytest.mark.skipif(not shutil.which("prlimit"), reason="no prlimit")
+def test_workers_take_a_backlog_that_fills_the_memory(fresh):
+    """Each has a message of a megabyte at the same time; then all nodes start again."""
+    nodes = fresh(start=False)
+    for node in nodes:
+        node.prefix = ["prlimit", f"--as={300 << 20}"]
+    nodes.start()
+    nodes.wait_ready()
+    count = 0
+    while nodes["n1"].post("/queue/publish", {"topic": "t", "data": LARGE}).status == 200:
+        count += 1
+    assert count > 100
+
+    def take(number):
+        taken = call(nodes.nodes[number % 3], DOORS[number % 2], "queue.consume", topic="t",
+                     visibility_ms=600000)
+        assert taken["message"] == LARGE
+        return taken["id"]
+    ids = at_once(count, take)
+    assert len(set(ids)) == count
+    for node in nodes:
+        assert node.is_running, node.log_text()[-500:]
+        node.kill()
+    nodes.start()
+    nodes.wait_ready(timeout=60)
+    call(nodes["n2"], "http", "queue.ack", ids=ids)
+    assert call(nodes["n2"], "http", "queue.stats")["acked"] == count
