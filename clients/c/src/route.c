@@ -84,15 +84,6 @@ void rk_route_problem(struct rk_call *call, struct rk_slice body)
         note_refusal(call, &reply);
         rk_route_retry(call, false);
         break;
-    case RK_EFULL:
-        if (call->op != RK_OP_QUEUE_CONSUME) {
-            rk_io_answer(call, true, body);
-            break;
-        }
-        note_refusal(call,
-                     &reply); /* room comes by itself, and workers are to go on then */
-        rk_route_retry(call, false);
-        break;
     case RK_ECANCELLED:
         if (renumber(call)) {
             rk_route_retry(call, false);
