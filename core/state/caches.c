@@ -16,6 +16,7 @@ enum rk_status rk_caches_new(struct rk_caches **out)
     rk_map_init(&caches->by_name);
     rk_list_init(&caches->sampled);
     rk_ranks_init(&caches->by_size);
+    rk_list_init(&caches->changed);
     *out = caches;
     return RK_OK;
 }
@@ -87,6 +88,8 @@ enum rk_status rk_cache_enter(struct rk_machine *machine, struct rk_slice name, 
         return status == RK_EEXIST ? RK_EPROTO : status;
     }
     rk_names_insert(&machine->caches->names, &cache->name_node);
+    rk_list_push_back(&machine->caches->changed, &cache->changed);
+    machine->caches->changed_count++;
     rk_cache_count(machine, cache);
     rk_cache_rank(machine, cache);
     if (id == 0) rk_cache_watch(machine, cache);
@@ -253,6 +256,7 @@ enum rk_status rk_caches_restored(struct rk_machine *machine)
     for (size_t i = 0; status == RK_OK && i < count; i++)
         status = attach_restored(machine, entries[i]);
     rk_free(entries);
+    rk_caches_count_down(machine, 0); /* here, and not in a turn of the loop */
     return status;
 }
 

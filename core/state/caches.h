@@ -66,6 +66,7 @@ struct rk_cache {
     uint64_t hits, misses;
     uint64_t fills; /* since this node started */
     struct rk_rank by_size;
+    struct rk_list changed; /* in rk_caches.changed while not in the totals */
     struct rk_list samples; /* entries that were read since the last batch */
     uint32_t sample_count;
     struct rk_list sampled_link; /* in rk_caches.sampled while there are samples */
@@ -100,6 +101,9 @@ struct rk_caches {
     struct rk_map by_name;
     struct rk_list sampled; /* caches with samples, longest waiting first */
     struct rk_ranks by_size;
+    struct rk_cache_stats totals; /* of all caches but the changed ones, see figures.c */
+    struct rk_list changed;
+    uint32_t changed_count;
 };
 
 /* --- caches.c */
@@ -259,6 +263,11 @@ void rk_entry_free(struct rk_machine *machine, struct rk_object *object);
 
 enum rk_status rk_cache_top(struct rk_machine *machine, const struct rk_request *request,
                             uint64_t now, struct rk_arena *arena, struct rk_reply *reply);
+
+/* Before anything of its stats changes; rk_object_touch of it or of an entry does so. */
+void rk_cache_uncount(struct rk_machine *machine, struct rk_cache *cache);
+/* Counts changed ones again until `most` are left. Not in the midst of a change. */
+void rk_caches_count_down(struct rk_machine *machine, uint32_t most);
 
 /* --- caches_read.c */
 

@@ -224,7 +224,7 @@ static uint32_t givers_find(const struct rk_machine *machine,
     return count;
 }
 
-bool rk_machine_make_room(const struct rk_machine *machine, uint64_t keep, uint64_t bytes,
+bool rk_machine_make_room(struct rk_machine *machine, uint64_t keep, uint64_t bytes,
                           struct rk_buf *out)
 {
     struct rk_slice names[GIVERS_MAX];

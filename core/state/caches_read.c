@@ -3,6 +3,8 @@
 #include "state/figures.h"
 #include "api/delivery_id.h"
 
+enum { READ_CHANGED_MAX = 1024 }; /* caches that are read and not counted again */
+
 /* Notes a read for the next batch of recency, where that may change what is evicted: in a
  * cache that fills up, for an entry whose counter can still rise. */
 static void sample(struct rk_machine *machine, struct rk_cache *cache,
@@ -73,6 +75,10 @@ enum rk_status rk_cache_get(struct rk_machine *machine, const struct rk_request 
 {
     struct rk_cache *cache = rk_cache_find(machine, rk_cache_name_of(request));
     uint32_t count = request->keys.count;
+    if (cache != NULL) {
+        rk_caches_count_down(machine, READ_CHANGED_MAX);
+        rk_cache_uncount(machine, cache); /* for its hits and misses */
+    }
     const struct rk_slice *keys = request->keys.items;
     if (count == 0) { /* the single form, made without decoding */
         keys = &request->key;

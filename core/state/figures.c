@@ -31,7 +31,7 @@ static uint32_t limit_of(const struct rk_request *request)
 /* --- topics: those that change leave the totals, and come back when somebody asks */
 
 enum {
-    CHANGED_MAX = 1024, /* topics that are not in the totals for now */
+    CHANGED_MAX = 1024, /* topics that are not in the totals for now, and caches */
     BACKLOG_UNIT = 16,  /* a queue that moves holds some messages, now these, now those */
     LOOKS = 16,         /* for the oldest, in each place: what came back stands before it */
 };
@@ -78,9 +78,10 @@ static void count_down_to(struct rk_queues *queues, uint32_t most)
         count_again(queues, RK_CONTAINER(queues->changed.next, struct rk_topic, changed));
 }
 
-void rk_topics_count_some(struct rk_machine *machine)
+void rk_figures_count_some(struct rk_machine *machine)
 {
     count_down_to(machine->queues, CHANGED_MAX);
+    rk_caches_count_down(machine, CHANGED_MAX);
 }
 
 void rk_topic_forget_figures(struct rk_machine *machine, struct rk_topic *topic)
@@ -213,7 +214,49 @@ enum rk_status rk_queue_table(struct rk_machine *machine, const struct rk_reques
     return RK_OK;
 }
 
-/* --- caches */
+/* --- caches: likewise */
+
+static void cache_totals_add(struct rk_cache_stats *sum, const struct rk_cache *cache,
+                             uint64_t sign)
+{
+    struct rk_cache_stats own = {0};
+    rk_cache_stats_add(&own, cache);
+    sum->entries += sign * own.entries;
+    sum->bytes += sign * own.bytes;
+    sum->bytes_max += sign * own.bytes_max;
+    sum->hits += sign * own.hits;
+    sum->misses += sign * own.misses;
+    sum->evicted += sign * own.evicted;
+    sum->expired += sign * own.expired;
+}
+
+void rk_cache_uncount(struct rk_machine *machine, struct rk_cache *cache)
+{
+    struct rk_caches *caches = machine->caches;
+    if (rk_list_is_linked(&cache->changed)) return;
+    cache_totals_add(&caches->totals, cache, UINT64_MAX);
+    rk_list_push_back(&caches->changed, &cache->changed);
+    caches->changed_count++;
+}
+
+void rk_caches_count_down(struct rk_machine *machine, uint32_t most)
+{
+    struct rk_caches *caches = machine->caches;
+    for (; caches->changed_count > most; caches->changed_count--) {
+        struct rk_cache *cache =
+            RK_CONTAINER(caches->changed.next, struct rk_cache, changed);
+        cache_totals_add(&caches->totals, cache, 1);
+        rk_list_remove(&cache->changed);
+    }
+}
+
+void rk_figures_uncount(struct rk_machine *machine, struct rk_object *object)
+{
+    if (object->kind == RK_OBJECT_TOPIC) rk_topic_uncount(machine, (void *)object);
+    if (object->kind == RK_OBJECT_CACHE) rk_cache_uncount(machine, (void *)object);
+    if (object->kind == RK_OBJECT_ENTRY)
+        rk_cache_uncount(machine, RK_CONTAINER(object, struct rk_entry, object)->cache);
+}
 
 enum rk_status rk_cache_top(struct rk_machine *machine, const struct rk_request *request,
                             uint64_t now, struct rk_arena *arena, struct rk_reply *reply)
@@ -252,15 +295,14 @@ bool rk_machine_cache_figures(const struct rk_machine *machine, struct rk_slice 
     return cache != NULL;
 }
 
-void rk_machine_cache_totals(const struct rk_machine *machine, struct rk_cache_stats *out)
+void rk_machine_cache_totals(struct rk_machine *machine, struct rk_cache_stats *out)
 {
-    struct rk_map_cursor cursor;
-    *out = (struct rk_cache_stats){.hits = machine->caches->hits,
-                                   .misses = machine->caches->misses,
-                                   .evicted = machine->gone.cache_evicted,
-                                   .expired = machine->gone.cache_expired};
-    rk_map_each (node, &machine->caches->by_name, &cursor)
-        rk_cache_stats_add(out, RK_CONTAINER(node, struct rk_cache, node));
+    rk_caches_count_down(machine, 0);
+    *out = machine->caches->totals;
+    out->hits += machine->caches->hits;
+    out->misses += machine->caches->misses;
+    out->evicted += machine->gone.cache_evicted;
+    out->expired += machine->gone.cache_expired;
 }
 
 /* --- locks */

@@ -55,7 +55,7 @@ bool rk_machine_cache_figures(const struct rk_machine *machine, struct rk_slice 
                               struct rk_cache_line *out);
 
 /* Of all caches. */
-void rk_machine_cache_totals(const struct rk_machine *machine, struct rk_cache_stats *out);
+void rk_machine_cache_totals(struct rk_machine *machine, struct rk_cache_stats *out);
 
 /* For locks: those with most waiters, and no others. */
 uint32_t rk_machine_waited_locks(struct rk_machine *machine, uint32_t max,

@@ -224,7 +224,7 @@ enum rk_status rk_machine_apply(struct rk_machine *machine, uint64_t index,
                                  .arena = &machine->arena};
         machine->index = index; /* handlers take versions from it */
         machine->work = 0;
-        rk_topics_count_some(machine);
+        rk_figures_count_some(machine);
         status = apply_command(machine, &apply, &command);
         if (status != RK_OK) return status;
     }

@@ -169,7 +169,7 @@ bool rk_machine_touch_take(struct rk_machine *machine, struct rk_buf *out);
 /* Appends one encoded RK_OP_EVICT request, by which about `bytes` are given back: by what
  * is only remembered, and when that is gone by the largest caches, but no more than what
  * all caches hold above `keep`. False: nothing to say. Since machine version 4. */
-bool rk_machine_make_room(const struct rk_machine *machine, uint64_t keep, uint64_t bytes,
+bool rk_machine_make_room(struct rk_machine *machine, uint64_t keep, uint64_t bytes,
                           struct rk_buf *out);
 /* Calls visit for the next `count` waiting acquires, after the last one from the first
  * again (a leader checks homes). */

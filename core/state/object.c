@@ -77,7 +77,7 @@ enum rk_status rk_object_touch(struct rk_machine *machine, struct rk_object *obj
     machine->work++;
     if (machine->snapshot.is_running) rk_snapshot_save(machine, object);
     rk_changes_note(machine, object);
-    if (object->kind == RK_OBJECT_TOPIC) rk_topic_uncount(machine, (void *)object);
+    rk_figures_uncount(machine, object);
     return RK_OK;
 }
 

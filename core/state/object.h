@@ -108,7 +108,8 @@ RK_MUST_CHECK enum rk_status rk_object_enter(struct rk_machine *machine,
 /* Must be called before the first change of an object in an apply, and before removal. */
 RK_MUST_CHECK enum rk_status rk_object_touch(struct rk_machine *machine,
                                              struct rk_object *object);
-/* By touch: the topic is about to change, so it leaves the totals (figures.c). */
+/* By touch: a topic or cache is about to change, so it leaves the totals (figures.c). */
+void rk_figures_uncount(struct rk_machine *machine, struct rk_object *object);
 struct rk_topic;
 void rk_topic_uncount(struct rk_machine *machine, struct rk_topic *topic);
 /* Leaves list, id table and timer; counted bytes go. Call touch first. Does not free. */

@@ -155,9 +155,9 @@ struct rk_queues {
 
 /* --- figures.c */
 
-/* Counts some of the changed ones again, between two entries, so that nobody who asks has
- * very many to count. */
-void rk_topics_count_some(struct rk_machine *machine);
+/* Counts some of the changed topics and caches again, between two entries, so that nobody
+ * who asks has very many to count. */
+void rk_figures_count_some(struct rk_machine *machine);
 /* It goes. */
 void rk_topic_forget_figures(struct rk_machine *machine, struct rk_topic *topic);
 enum rk_status rk_queue_top(struct rk_machine *machine, const struct rk_request *request,

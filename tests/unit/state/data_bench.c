@@ -2,6 +2,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "state/figures.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -220,6 +221,16 @@ uint64_t bench_hash(struct bench *bench)
     return hash;
 }
 
+/* What is kept up from change to change is what a machine counts that is new. */
+static void check_cache_totals(struct rk_machine *one, struct rk_machine *other)
+{
+    struct rk_cache_stats totals[2];
+    rk_machine_cache_totals(one, &totals[0]);
+    rk_machine_cache_totals(other, &totals[1]);
+    totals[0].hits = totals[0].misses = 0; /* of a node */
+    RK_ASSERT(memcmp(&totals[0], &totals[1], sizeof(totals[0])) == 0);
+}
+
 void bench_restore(struct bench *bench)
 {
     if (bench_twin() != NULL) return; /* durations would begin again, but not the twin's */
@@ -241,6 +252,7 @@ void bench_restore(struct bench *bench)
     rk_buf_fini(&buf);
     uint64_t hash = bench_hash(bench);
     uint64_t bytes = rk_machine_bytes(bench->machine);
+    check_cache_totals(bench->machine, machine);
     rk_machine_free(bench->machine);
     bench->machine = machine;
     RK_ASSERT(bench_hash(bench) == hash);
