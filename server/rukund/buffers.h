@@ -15,9 +15,9 @@
 enum {
     RK_BUFFERS_SMALL = 16 << 10,  /* so many bytes of an account do not count */
     RK_BUFFERS_REQUEST = 2 << 10, /* a request of so many has to ask before it is read on */
-    RK_BUFFERS_ANSWER = 64 << 10, /* values of an answer that has to wait for room */
     RK_BUFFERS_READERS = 4,       /* of those at a time, where room is short, */
     RK_BUFFERS_READ_US = 100000,  /* each for so long: a slow one holds up nobody */
+    RK_BUFFERS_ANSWER = 64 << 10, /* values of an answer that has to wait for room */
     RK_BUFFERS_STILL_US = 1000000, /* who took nothing for so long makes room */
 };
 

@@ -18,10 +18,8 @@ enum {
     ATTEMPT_MS = 2000, /* for resolving, connecting and greeting together */
 };
 
-enum {
-    PENDING_SHARE = 16,
-    PENDING_MIN = 16 << 20
-}; /* of the bound of memory, for a link */
+/* What waits for a link takes this part of the bound of memory at most, or so much. */
+enum { PENDING_SHARE = 16, PENDING_MIN = 16 << 20 };
 
 static const size_t pending_max[RK_LINK_COUNT] = {
     [RK_LINK_CONTROL] = 4 << 20,
