@@ -290,6 +290,11 @@ uint64_t rk_machine_bytes(const struct rk_machine *machine)
     return machine->bytes;
 }
 
+uint64_t rk_machine_remembered_bytes(const struct rk_machine *machine)
+{
+    return machine->dedup_bytes;
+}
+
 uint64_t rk_machine_object_count(const struct rk_machine *machine)
 {
     return machine->object_count;

@@ -102,6 +102,7 @@ uint64_t rk_machine_fence(const struct rk_machine *machine);   /* the last one g
 bool rk_machine_holds(const struct rk_machine *machine, uint64_t fence);
 /* Logical bytes of all live objects, a versioned function of their records. */
 uint64_t rk_machine_bytes(const struct rk_machine *machine);
+uint64_t rk_machine_remembered_bytes(const struct rk_machine *machine); /* of answers */
 uint64_t rk_machine_object_count(const struct rk_machine *machine);
 
 /* Time at the leader. None of this is replicated. `now` is group time in ms.

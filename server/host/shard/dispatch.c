@@ -87,9 +87,14 @@ static bool may_be_in_log(struct rk_call *call)
 
 static bool is_too_much(const struct rk_call *call, char why[RK_HOST_WHY_SIZE])
 {
-    const struct rk_shard_outside *outside = &call->group->shard->outside;
+    const struct rk_group *group = call->group;
+    const struct rk_shard_outside *outside = &group->shard->outside;
     if (call->op != RK_OP_QUEUE_CONSUME)
         return outside->is_full_for(outside->context, (enum rk_op)call->op, why);
+    /* Answers go by themselves, a backlog only by consumes. */
+    if (rk_machine_remembered_bytes(group->machine) <=
+        RK_HOST_ANSWERS_LITTLE / group->loop->group_count)
+        return false;
     return outside->uses(outside->context,
                          call->is_kept ? RK_HOST_TIGHT_PERCENT : RK_HOST_LAST_PERCENT, why);
 }

@@ -22,6 +22,7 @@ enum {
      * on, before locks are refused; answers of all others, which end from the second. */
     RK_HOST_TIGHT_PERCENT = 86,
     RK_HOST_LAST_PERCENT = 94,
+    RK_HOST_ANSWERS_LITTLE = 4 << 20, /* bytes of them that always have room */
     RK_HOST_DEADLINE_MARGIN_MS = 10000,
     RK_HOST_STOOD_MS = RK_RETRY_MARGIN_MS / 2, /* the process stood still for so long */
     RK_HOST_HOME_LOST_MS = 2000,  /* a wait without its home is cancelled after */

@@ -212,8 +212,8 @@ static void set_percent(uint32_t node, uint64_t percent)
 /* key: NULL, or that of a caller whose answer is kept. */
 static const struct rk_reply *consume(const char *key)
 {
-    struct rk_request *request =
-        cluster_request(cluster, RK_OP_QUEUE_CONSUME, "{\"topic\":\"t0\"}");
+    struct rk_request *request = cluster_request(
+        cluster, RK_OP_QUEUE_CONSUME, "{\"topic\":\"t0\",\"visibility_ms\":600000}");
     if (key != NULL) {
         request->client = rk_slice_of_string(key);
         request->seq = 1;
@@ -230,10 +230,36 @@ static void reject(const struct rk_reply *taken)
     assert_int_equal(cluster_ask(cluster, 0, RK_OP_QUEUE_NACK, text)->status, RK_OK);
 }
 
+/* Enough for the group of t0 to remember more than a little. */
+static void leave_large_answers(void)
+{
+    enum { SIZE = 100000 };
+    static char text[SIZE + 64];
+    snprintf(text, sizeof(text), "{\"topic\":\"t0\",\"data\":\"%0*d\"}", SIZE, 0);
+    for (int i = 0; i < 15; i++) {
+        const char key[] = {(char)('A' + i), 0};
+        assert_int_equal(cluster_ask(cluster, 0, RK_OP_QUEUE_PUBLISH, text)->status, RK_OK);
+        assert_int_equal(consume(key)->message_count, 1);
+    }
+}
+
+/* As after a start with a lower bound. */
+static void test_a_backlog_beyond_the_bound_can_be_taken(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 2; i++)
+        assert_int_equal(publish(0, 0)->status, RK_OK);
+    set_level(1, RK_ROOM_MEMORY, RK_LEVEL_FULL);
+    set_percent(1, 150);
+    assert_int_equal(consume("key")->message_count, 1);
+    assert_int_equal(consume(NULL)->message_count, 1);
+}
+
 static void test_what_workers_leave_behind_ends_before_the_memory(void **state)
 {
     (void)state;
     cluster_run(cluster, 3000); /* the newest machine version */
+    leave_large_answers();
     for (int i = 0; i < 6; i++)
         assert_int_equal(publish(0, 0)->status, RK_OK);
     for (uint32_t node = 0; node < 3; node++) {
@@ -269,6 +295,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_caches_give_way, setup, teardown),
         cmocka_unit_test_setup_teardown(
             test_what_workers_leave_behind_ends_before_the_memory, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_backlog_beyond_the_bound_can_be_taken, setup,
+                                        teardown),
         cmocka_unit_test(test_levels_do_not_flap),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
