@@ -53,12 +53,15 @@ static struct rk_account *next_to_end(const struct rk_buffers *buffers)
     return still;
 }
 
-/* Its owner sees the end when it reads or writes next, and frees all. */
+/* Its owner sees the end when it reads or writes next, and frees all. The close is a reset:
+ * a client that waits for room to send would not notice another for minutes. */
 static void cut(struct rk_account *account)
 {
+    const struct linger reset = {.l_onoff = 1};
     bool was_waiting = account->is_waiting;
     account->buffers->cut_count++;
     rk_account_fini(account);
+    (void)setsockopt(account->fd, SOL_SOCKET, SO_LINGER, &reset, sizeof(reset));
     (void)shutdown(account->fd, SHUT_RDWR);
     if (was_waiting) account->resume(account);
 }
@@ -69,7 +72,7 @@ static void resume_first(struct rk_buffers *buffers)
     leave_place(account);
     if (buffers->reader_count < RK_BUFFERS_READERS) {
         account->is_let = true;
-        account->let_us = buffers->now_us;
+        account->let_us = buffers->let_us = buffers->now_us;
         rk_list_push_back(&buffers->readers, &account->place);
         buffers->reader_count++;
     }
@@ -89,6 +92,9 @@ void rk_buffers_run(struct rk_buffers *buffers, uint64_t now_us)
         /* A request is copied several times on its way through the log. */
         if (buffers->under_way > buffers->limit / 8 ||
             (is_short(buffers) && buffers->reader_count == RK_BUFFERS_READERS))
+            break;
+        /* Those who are at it end first, but cannot keep all others out. */
+        if (!rk_buffers_may_grow(buffers) && now_us - buffers->let_us < RK_BUFFERS_STILL_US)
             break;
         resume_first(buffers);
     }

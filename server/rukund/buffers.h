@@ -2,9 +2,9 @@
  * whole yet, and answers that are not taken yet.
  *
  * Above a quarter of its limit, large requests are read a few at a time, in the order of
- * their coming; above three quarters large answers wait. Above the limit connections are
- * ended, first those on which nothing has moved for the longest time. Who holds little is
- * never touched. Loop thread only. */
+ * their coming; above three quarters they wait, as large answers do. Above the limit
+ * connections are ended, first those on which nothing has moved for the longest time. Who
+ * holds little is never touched. Loop thread only. */
 #ifndef RK_RUKUND_BUFFERS_H
 #define RK_RUKUND_BUFFERS_H
 
@@ -30,6 +30,7 @@ struct rk_buffers {
     uint64_t under_way; /* bytes of large requests that are read and not answered */
     uint64_t limit;     /* its owner's to change */
     uint64_t now_us;
+    uint64_t let_us; /* when the last one was let read */
     uint64_t cut_count;
 };
 

@@ -287,8 +287,9 @@ static size_t take_message(struct rpc_connection *connection, struct rk_slice in
     uint64_t most = connection->is_greeted ? config->max_body_bytes : RK_RPC_HELLO_MAX;
     enum rk_status status = rk_msgpack_scan(&connection->scan, in, most);
     if (status == RK_EBUSY) {
-        /* Its size is not known, and to move much of it later would fill a turn. */
-        if (in.size >= 2 * RK_PREFAULT_LEAST)
+        /* Its size is not known, and to move much of it later would fill a turn. Who had to
+         * wait for room takes no more than he needs. */
+        if (in.size >= 2 * RK_PREFAULT_LEAST && !connection->stream.account.is_let)
             connection->stream.in_wanted = RK_WAL_ENTRY_MAX;
         rk_worker_count(connection->rpc->worker);
         return 0;

@@ -84,6 +84,8 @@ def test_uploads_that_stand_still_cost_only_their_own(node, door):
     socks = at_once(80, lambda _: say(node, door, data))
     wait_until(lambda: node.metric("rukun_slow_readers_cut_total") > 0, what="a cut")
     others_are_served(node, door)
+    # By a reset: one who waits for room to send would not notice another end.
+    assert any(sock.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR) for sock in socks)
     leave(node, socks)
 
 
@@ -104,12 +106,13 @@ def test_readers_that_sleep_cost_only_their_own(node, door):
 def test_uploads_that_come_together_take_turns(fresh, tmp_path, door, has_tls):
     authority = Authority(tmp_path / "ca")
     flags = authority.node("n1").flags if has_tls else []
-    nodes = fresh(size=1, flags=["--memory-bytes", str(BOUND), *flags])
+    bound = 256 << 20  # so many connections, and the log, take 70 MB by themselves
+    nodes = fresh(size=1, flags=["--memory-bytes", str(bound), *flags])
     node = nodes["n1"]
     node.context = ssl.create_default_context(cafile=str(authority.ca)) if has_tls else None
     nodes.wait_ready()
-    at_once(200, lambda _: call(node, door, "cache.put", key="k", value=LARGE))
-    assert resident(node) < BOUND
+    at_once(260, lambda _: call(node, door, "cache.put", key="k", value=LARGE))
+    assert resident(node) < bound
     assert node.metric("rukun_slow_readers_cut_total") == 0
 
 

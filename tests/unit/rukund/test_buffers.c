@@ -137,6 +137,22 @@ static void test_who_waits_goes_after_the_still_and_before_who_moves(void **stat
     assert_int_equal(clients[3].resumed, 1); /* so that it sees its end */
 }
 
+static void test_requests_wait_for_who_sends_but_not_for_ever(void **state)
+{
+    (void)state;
+    rk_account_set(&clients[0].account, (uint64_t)8 * MB, true);
+    assert_false(brings(1, RK_BUFFERS_REQUEST));
+    assert_false(brings(2, RK_BUFFERS_REQUEST));
+    rk_buffers_run(&buffers, RK_BUFFERS_STILL_US - 1);
+    assert_int_equal(clients[1].resumed, 0);
+    rk_account_set(&clients[0].account, (uint64_t)8 * MB, true);
+    rk_buffers_run(&buffers, RK_BUFFERS_STILL_US);
+    assert_true(clients[1].resumed == 1 && clients[2].resumed == 0);
+    rk_account_set(&clients[0].account, 0, true);
+    rk_buffers_run(&buffers, RK_BUFFERS_STILL_US);
+    assert_int_equal(clients[2].resumed, 1);
+}
+
 static void test_answers_wait_for_who_reads_and_not_for_who_sleeps(void **state)
 {
     (void)state;
@@ -176,7 +192,7 @@ static void test_anything_in_any_order(void **state)
             sum += clients[i].account.size;
         assert_int_equal(buffers.size, sum);
         assert_true(sum <= LIMIT && buffers.reader_count <= RK_BUFFERS_READERS);
-        assert_true(rk_list_is_empty(&buffers.line) ||
+        assert_true(rk_list_is_empty(&buffers.line) || !rk_buffers_may_grow(&buffers) ||
                     buffers.reader_count == RK_BUFFERS_READERS);
     }
     assert_true(buffers.cut_count > 0);
@@ -192,6 +208,8 @@ int main(void)
             test_who_waits_goes_after_the_still_and_before_who_moves, set_up, tear_down),
         cmocka_unit_test_setup_teardown(
             test_answers_wait_for_who_reads_and_not_for_who_sleeps, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_requests_wait_for_who_sends_but_not_for_ever,
+                                        set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_anything_in_any_order, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
