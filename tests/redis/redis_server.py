@@ -246,7 +246,11 @@ class Redis:
             return connection(*args)
 
     def info(self, name):
-        for line in self("INFO", "all").splitlines():
+        try:
+            text = self("INFO", "all")
+        except ConnectionError:  # a Sentinel that changes a role ends all clients
+            text = self("INFO", "all")
+        for line in text.splitlines():
             key, _, value = line.partition(":")
             if key == name:
                 return value
