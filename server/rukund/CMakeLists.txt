@@ -25,7 +25,8 @@ add_library(rk_rukund STATIC
     http_call.c http_connection.c http_error.c http_events.c http_fields.c http_head.c http_login.c http_message.c http_page.c
     http_raw.c http_read.c http_tls.c inspect.c listen.c lock_args.c lock_store.c log.c media.c memory.c
     memory_limit.c metrics.c migrate.c migrate_file.c peers.c peers_in.c rpc.c rpc_events.c rpc_hello.c rpc_listen.c rpc_rights.c
-    rpc_message.c rpc_read.c rpc_write.c secure.c settings.c strangers.c stream.c tls.c worker.c ${ui_source})
+    rpc_message.c rpc_read.c rpc_write.c secure.c settings.c strangers.c stream.c tls.c tls_link.c
+    wire.c worker.c ${ui_source})
 target_sources(rk_rukund PRIVATE buffers.c call_log.c callers.c calls_held.c http_buffers.c http_trace.c http_value.c figures.c metrics_open.c
     metrics_state.c room.c trim.c turn.c)
 target_include_directories(rk_rukund PUBLIC ${PROJECT_SOURCE_DIR}/server)

@@ -81,10 +81,12 @@ static void relay_free(struct http_relay *relay)
     rk_free(relay);
 }
 
-/* Most of what passes leaves at once. */
+/* Small answers leave together at the end of the turn; most of the rest at once. */
 static size_t pass(struct rk_stream *to, struct rk_slice in)
 {
-    size_t done = rk_stream_write(to, in), left = in.size - done;
+    bool can_wait = to->tls != NULL && in.size <= RK_TLS_AHEAD_SIZE_MAX &&
+                    rk_buf_reserve(&to->out, in.size) == RK_OK;
+    size_t done = can_wait ? 0 : rk_stream_write(to, in), left = in.size - done;
     size_t room = rk_stream_pending(to) < PASS_MAX ? PASS_MAX - rk_stream_pending(to) : 0;
     size_t size = left < room ? left : room;
     if (size == 0 || rk_buf_reserve(&to->out, size) != RK_OK) return done;

@@ -314,9 +314,9 @@ void rk_metrics_print(struct rk_buf *out, struct rk_worker *worker)
 #undef RK_HOST_METRIC_MS
 #undef RK_HOST_METRIC
     print_one(out, "rukun_stream_received_bytes_total", "counter",
-              "Bytes received over RPC and from peers", worker->streams.bytes_in);
+              "Bytes received over RPC and HTTPS and from peers", worker->streams.bytes_in);
     print_one(out, "rukun_stream_sent_bytes_total", "counter",
-              "Bytes sent over RPC and to peers", worker->streams.bytes_out);
+              "Bytes sent over RPC and HTTPS and to peers", worker->streams.bytes_out);
     print_one(out, "rukun_plain_connections_total", "counter",
               "Connections with plain text where TLS is spoken, too",
               worker->streams.plain_count);

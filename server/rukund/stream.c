@@ -348,9 +348,28 @@ bool rk_streams_have_input(const struct rk_streams *streams)
     return !rk_list_is_empty(&streams->left);
 }
 
+/* For the first streams of the list. Returns how many it has looked at. */
+static size_t write_ahead(struct rk_list *list)
+{
+    struct rk_tls_piece pieces[RK_TLS_AHEAD_COUNT_MAX];
+    size_t count = 0, seen = 0;
+    rk_list_each_safe (at, list) {
+        const struct rk_stream *stream = RK_CONTAINER(at, struct rk_stream, dirty);
+        size_t size = stream->out.size - stream->out_at;
+        if (stream->tls != NULL && !stream->is_write_armed && size > 0 &&
+            size <= RK_TLS_AHEAD_SIZE_MAX)
+            pieces[count++] = (struct rk_tls_piece){
+                stream->tls, rk_slice_of(stream->out.data + stream->out_at, size)};
+        if (++seen == RK_TLS_AHEAD_COUNT_MAX) break;
+    }
+    if (count > 1) rk_tls_write_ahead(pieces, count);
+    return seen;
+}
+
 static void flush(struct rk_list *list)
 {
-    while (!rk_list_is_empty(list)) {
+    for (size_t ahead = 0; !rk_list_is_empty(list); ahead--) {
+        if (ahead == 0) ahead = write_ahead(list);
         struct rk_stream *stream =
             RK_CONTAINER(rk_list_first(list), struct rk_stream, dirty);
         rk_list_remove(&stream->dirty);

@@ -1,54 +1,16 @@
-#include "rukund/tls.h"
+#include "rukund/tls_internal.h"
 
 #include "base/alloc.h"
 #include "base/assert.h"
-#include "base/list.h"
-#include "pem/pem.h"
 
-#include <errno.h>
 #include <openssl/err.h>
-#include <openssl/ssl.h>
 #include <openssl/x509v3.h>
-#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/ioctl.h>
 #include <sys/socket.h>
 
-enum {
-    RECORD_HEAD = 5,
-    RECORD_MAX = 16384, /* of TLS: what one write takes at most */
-    REVIEW_COUNT = 32,  /* certificates that are looked at together: some milliseconds */
-    WARM_MAX = 256,     /* links that keep OpenSSL's buffers: 33 KiB each */
-};
-
-struct rk_tls {
-    struct rk_tls_files files; /* of own */
-    char *own[RK_TLS_FILES];
-    struct rk_pem_seen seen[RK_TLS_FILES];
-    SSL_CTX *roles[RK_TLS_ROLES];
-    struct rk_tls_life life;
-    struct rk_list links;  /* struct rk_tls_link */
-    struct rk_list review; /* those that are still to be looked at */
-    struct rk_list warm;   /* those that have buffers, who began to speak first is first */
-    uint32_t warm_count;
-};
-
-struct rk_tls_link {
-    struct rk_list link; /* in tls->links or tls->review */
-    struct rk_list warm; /* in tls->warm */
-    bool is_used;        /* since the last rk_tls_rest */
-    struct rk_tls *tls;
-    SSL *ssl;
-    enum rk_tls_role role;
-    const char *node; /* that was called, while shaking hands; or NULL */
-    bool is_ready;    /* hands were shaken */
-    bool has_failed;
-    bool has_more;
-    bool awaits_read;
-    char reason[160];
-};
+enum { REVIEW_COUNT = 32 }; /* certificates looked at together: some milliseconds */
 
 /* --- files ---------------------------------------------------------------------------- */
 
@@ -107,7 +69,7 @@ static enum rk_status load_own(SSL_CTX *to, const struct rk_tls_files *files, bo
 /* --- whom to trust -------------------------------------------------------------------- */
 
 /* Names of nodes are told apart by every byte, which those of hosts are not. */
-static bool has_name(X509 *cert, const char *node)
+bool rk_tls_has_name(X509 *cert, const char *node)
 {
     GENERAL_NAMES *names = X509_get_ext_d2i(cert, NID_subject_alt_name, NULL, NULL);
     size_t size = strlen(node);
@@ -136,7 +98,7 @@ static int verify(X509_STORE_CTX *store, void *context)
     int error = X509_V_OK;
     if (link == NULL || X509_check_purpose(cert, X509_PURPOSE_SSL_SERVER, 0) != 1)
         error = X509_V_ERR_INVALID_PURPOSE;
-    else if (link->node != NULL && !has_name(cert, link->node))
+    else if (link->node != NULL && !rk_tls_has_name(cert, link->node))
         error = X509_V_ERR_HOSTNAME_MISMATCH;
     if (error != X509_V_OK) X509_STORE_CTX_set_error(store, error);
     return error == X509_V_OK;
@@ -246,7 +208,9 @@ enum rk_status rk_tls_new(struct rk_tls **out, const struct rk_tls_files *files,
     rk_list_init(&tls->links);
     rk_list_init(&tls->review);
     rk_list_init(&tls->warm);
-    enum rk_status status = RK_OK;
+    rk_buf_init(&tls->sealed);
+    tls->wires = rk_wire_method_new();
+    enum rk_status status = tls->wires != NULL ? RK_OK : RK_ENOMEM;
     for (int i = 0; i < RK_TLS_FILES && status == RK_OK; i++) {
         const char *typed = files->paths[i] != NULL ? files->paths[i] : "";
         tls->own[i] = rk_pem_path(typed, getenv("HOME"));
@@ -282,6 +246,8 @@ void rk_tls_free(struct rk_tls *tls)
         SSL_CTX_free(tls->roles[i]);
     for (int i = 0; i < RK_TLS_FILES; i++)
         rk_free(tls->own[i]);
+    BIO_meth_free(tls->wires);
+    rk_buf_fini(&tls->sealed);
     rk_free(tls);
 }
 
@@ -313,250 +279,7 @@ bool rk_tls_review(struct rk_tls *tls)
         struct rk_tls_link *link = RK_CONTAINER(first, struct rk_tls_link, link);
         rk_list_remove(first);
         rk_list_push_back(&tls->links, first);
-        if (!is_still_good(link)) (void)shutdown(SSL_get_fd(link->ssl), SHUT_RDWR);
+        if (!is_still_good(link)) (void)shutdown(link->wire.fd, SHUT_RDWR);
     }
     return true;
-}
-
-/* --- memory --------------------------------------------------------------------------- */
-
-/* False: something is still in its buffers. */
-static bool cool(struct rk_tls_link *link)
-{
-    if (SSL_free_buffers(link->ssl) != 1) return false;
-    rk_list_remove(&link->warm);
-    link->tls->warm_count--;
-    return true;
-}
-
-/* Who speaks keeps its buffers, so that not each record costs two allocations. */
-static void use(struct rk_tls_link *link)
-{
-    struct rk_tls *tls = link->tls;
-    link->is_used = true;
-    if (rk_list_is_linked(&link->warm) || !link->is_ready) return;
-    rk_list_push_back(&tls->warm, &link->warm);
-    if (++tls->warm_count <= WARM_MAX) return;
-    rk_list_each_safe (first, &tls->warm)
-        if (cool(RK_CONTAINER(first, struct rk_tls_link, warm))) return;
-}
-
-void rk_tls_rest(struct rk_tls *tls)
-{
-    rk_list_each_safe (at, &tls->warm) {
-        struct rk_tls_link *link = RK_CONTAINER(at, struct rk_tls_link, warm);
-        if (!link->is_used) (void)cool(link);
-        link->is_used = false;
-    }
-}
-
-/* --- a connection --------------------------------------------------------------------- */
-
-static void await_bytes(int fd, int count)
-{
-    (void)setsockopt(fd, SOL_SOCKET, SO_RCVLOWAT, &count, sizeof(count));
-}
-
-/* Half a hello stays with the system: one that never ends costs no more than silence. */
-static bool is_whole(int fd, const uint8_t *head, ssize_t size)
-{
-    int length = size == RECORD_HEAD ? head[3] << 8 | head[4] : 0, there = 0;
-    if (size == RECORD_HEAD && (length > RECORD_MAX || ioctl(fd, FIONREAD, &there) != 0 ||
-                                there >= RECORD_HEAD + length))
-        return true;
-    await_bytes(fd, RECORD_HEAD + length);
-    return false;
-}
-
-static bool is_at_end(int fd)
-{
-    struct pollfd asked = {fd, POLLRDHUP, 0};
-    return poll(&asked, 1, 0) != 0;
-}
-
-enum rk_tls_first rk_tls_peek(int fd)
-{
-    /* A hello is a record of type 22 and version 3: what else begins with 22, as the size
-     * of a frame can, does not go on so. */
-    uint8_t head[RECORD_HEAD] = {0};
-    ssize_t size = recv(fd, head, sizeof(head), MSG_PEEK);
-    if (size < 0 && (errno == EAGAIN || errno == EINTR)) return RK_TLS_FIRST_NONE;
-    if (size <= 0) return RK_TLS_FIRST_END;
-    bool is_tls = head[0] == 22 && (size == 1 || head[1] == 3);
-    if (is_tls && !is_whole(fd, head, size))
-        return is_at_end(fd) ? RK_TLS_FIRST_END : RK_TLS_FIRST_NONE;
-    if (head[0] == 22) await_bytes(fd, 1);
-    return is_tls ? RK_TLS_FIRST_TLS : RK_TLS_FIRST_PLAIN;
-}
-
-enum rk_status rk_tls_begin(struct rk_tls_link **out, struct rk_tls *tls,
-                            enum rk_tls_role role, int fd, const char *node)
-{
-    struct rk_tls_link *link = rk_calloc(1, sizeof(*link));
-    SSL *ssl = link != NULL ? SSL_new(tls->roles[role]) : NULL;
-    if (ssl == NULL || SSL_set_fd(ssl, fd) != 1) {
-        SSL_free(ssl);
-        rk_free(link);
-        return RK_ENOMEM;
-    }
-    link->tls = tls;
-    link->ssl = ssl;
-    link->role = role;
-    link->node = node;
-    (void)SSL_set_app_data(ssl, link);
-    if (role == RK_TLS_CALLS_PEER)
-        SSL_set_connect_state(ssl);
-    else
-        SSL_set_accept_state(ssl);
-    rk_list_push_back(&tls->links, &link->link);
-    *out = link;
-    return RK_OK;
-}
-
-static void note_reason(struct rk_tls_link *link, int error_number)
-{
-    if (link->has_failed) return; /* what follows from it says less */
-    link->has_failed = true;
-    long verdict = SSL_get_verify_result(link->ssl);
-    unsigned long code = ERR_peek_last_error();
-    const char *reason = code != 0 ? ERR_reason_error_string(code) : NULL;
-    if (verdict != X509_V_OK)
-        (void)snprintf(link->reason, sizeof(link->reason),
-                       "the certificate shown is not accepted: %s",
-                       X509_verify_cert_error_string(verdict));
-    else if (reason != NULL)
-        (void)snprintf(link->reason, sizeof(link->reason), "TLS: %s", reason);
-    else
-        (void)snprintf(link->reason, sizeof(link->reason), "%s",
-                       error_number != 0 ? strerror(error_number) : "closed");
-    ERR_clear_error();
-}
-
-/* 0: closed; -1 with errno. */
-static ssize_t explain(struct rk_tls_link *link, int result, int error_number,
-                       bool is_write)
-{
-    switch (SSL_get_error(link->ssl, result)) {
-    case SSL_ERROR_WANT_READ:
-        link->awaits_read = is_write;
-        errno = EAGAIN;
-        return -1;
-    case SSL_ERROR_WANT_WRITE: errno = EAGAIN; return -1;
-    case SSL_ERROR_ZERO_RETURN: return 0;
-    case SSL_ERROR_SYSCALL: note_reason(link, error_number); break;
-    default: note_reason(link, 0); break;
-    }
-    errno = EPROTO;
-    return -1;
-}
-
-/* What is left of others would be taken for this connection's. To clear goes through all
- * that there can be, to look does not. */
-static void forget_errors(void)
-{
-    if (ERR_peek_error() != 0) ERR_clear_error();
-    errno = 0;
-}
-
-bool rk_tls_shake(struct rk_tls_link *link)
-{
-    forget_errors();
-    int result = SSL_do_handshake(link->ssl);
-    link->is_ready = result == 1;
-    if (link->is_ready) (void)SSL_clear_mode(link->ssl, SSL_MODE_RELEASE_BUFFERS);
-    if (result != 1 && explain(link, result, errno, false) == 0) errno = ECONNRESET;
-    return link->is_ready;
-}
-
-ssize_t rk_tls_read(struct rk_tls_link *link, void *to, size_t size)
-{
-    uint8_t *at = to;
-    size_t done = 0;
-    use(link);
-    link->has_more = false;
-    while (done < size) {
-        size_t got = 0;
-        forget_errors();
-        int result = SSL_read_ex(link->ssl, at + done, size - done, &got);
-        if (result != 1) {
-            /* What came before the end is handed over first: it is found again. */
-            if (done > 0) {
-                int why = SSL_get_error(link->ssl, result);
-                link->has_more = why != SSL_ERROR_WANT_READ && why != SSL_ERROR_WANT_WRITE;
-                return (ssize_t)done;
-            }
-            return explain(link, result, errno, false);
-        }
-        done += got;
-        /* What is in the socket it tells of by itself: to ask would cost a call for each
-         * message. */
-        if (SSL_has_pending(link->ssl) != 1) return (ssize_t)done;
-    }
-    link->has_more = true;
-    return (ssize_t)done;
-}
-
-ssize_t rk_tls_write(struct rk_tls_link *link, const void *from, size_t size)
-{
-    size_t done = 0;
-    use(link);
-    forget_errors();
-    link->awaits_read = false;
-    int result =
-        SSL_write_ex(link->ssl, from, size < RECORD_MAX ? size : RECORD_MAX, &done);
-    if (result == 1) return (ssize_t)done;
-    ssize_t why = explain(link, result, errno, true);
-    if (why == 0) errno = EPROTO; /* ended before it began */
-    return -1;
-}
-
-bool rk_tls_has_more(const struct rk_tls_link *link)
-{
-    return link->has_more;
-}
-
-bool rk_tls_awaits_read(const struct rk_tls_link *link)
-{
-    return link->awaits_read;
-}
-
-bool rk_tls_is_ready(const struct rk_tls_link *link)
-{
-    return link->is_ready;
-}
-
-bool rk_tls_names(const struct rk_tls_link *link, const char *node)
-{
-    X509 *cert = SSL_get0_peer_certificate(link->ssl);
-    return cert != NULL && has_name(cert, node);
-}
-
-void rk_tls_subject(const struct rk_tls_link *link, char out[RK_TLS_SUBJECT_MAX])
-{
-    X509 *cert = SSL_get0_peer_certificate(link->ssl);
-    out[0] = '\0';
-    if (cert != NULL) rk_pem_common_name(cert, out, RK_TLS_SUBJECT_MAX);
-}
-
-const char *rk_tls_reason(const struct rk_tls_link *link)
-{
-    return link->reason;
-}
-
-void rk_tls_finish(struct rk_tls_link *link)
-{
-    ERR_clear_error();
-    if (!link->has_failed && rk_tls_is_ready(link)) (void)SSL_shutdown(link->ssl);
-    ERR_clear_error();
-}
-
-void rk_tls_free_link(struct rk_tls_link *link)
-{
-    if (link == NULL) return;
-    rk_tls_finish(link);
-    if (rk_list_is_linked(&link->warm)) link->tls->warm_count--;
-    rk_list_remove(&link->warm);
-    rk_list_remove(&link->link);
-    SSL_free(link->ssl);
-    rk_free(link);
 }

@@ -5,6 +5,7 @@
 #ifndef RK_RUKUND_TLS_H
 #define RK_RUKUND_TLS_H
 
+#include "base/bytes.h"
 #include "base/status.h"
 
 #include <sys/types.h>
@@ -13,6 +14,7 @@ struct rk_tls;      /* what a node shows and whom it trusts */
 struct rk_tls_link; /* one connection */
 
 enum { RK_TLS_ERROR_MAX = 256, RK_TLS_SUBJECT_MAX = 65 };
+enum { RK_TLS_AHEAD_COUNT_MAX = 32, RK_TLS_AHEAD_SIZE_MAX = 2048 };
 
 enum rk_tls_role {
     RK_TLS_TAKES_CLIENT, /* one that shows a certificate must show a good one */
@@ -82,6 +84,13 @@ bool rk_tls_shake(struct rk_tls_link *link);
  * rk_tls_reason has the words. */
 ssize_t rk_tls_read(struct rk_tls_link *link, void *to, size_t size);
 ssize_t rk_tls_write(struct rk_tls_link *link, const void *from, size_t size);
+/* Writes small pieces, each to another link, for less than one by one. The next
+ * rk_tls_write of a link must begin with its piece, and tells what became of it. */
+struct rk_tls_piece {
+    struct rk_tls_link *link;
+    struct rk_slice bytes; /* 1 to RK_TLS_AHEAD_SIZE_MAX */
+};
+void rk_tls_write_ahead(const struct rk_tls_piece *pieces, size_t count);
 /* The last read ended for want of room, not of bytes: the socket will not tell of them. */
 bool rk_tls_has_more(const struct rk_tls_link *link);
 /* A write goes on when something was read, not when the socket takes more. */

@@ -352,6 +352,28 @@ def test_requests_that_do_not_wait_for_answers(node, authority):
             assert len(json.loads(answers.read(int(head["Content-Length"])))["value"]) == size
 
 
+def test_answers_take_no_detour(node, authority):
+    """evhttp would write them to its pair of sockets; the node's own sends are no writes."""
+    def written():
+        with open(f"/proc/{node.process.pid}/io") as file:
+            return int(dict(line.split(": ") for line in file)["wchar"])
+
+    host, port = node.http.split(":")
+    connection = http.client.HTTPSConnection(host, int(port), timeout=30,
+                                             context=context_of(authority))
+    value, count = b"x" * 1500, 300
+    connection.request("PUT", "/raw/cache/detour/key", value)
+    answer = connection.getresponse()
+    answer.read()
+    position = {"Rukun-Position": answer.headers["Rukun-Position"]}
+    before = written()
+    for _ in range(count):
+        connection.request("GET", "/raw/cache/detour/key", headers=position)
+        assert connection.getresponse().read() == value
+    connection.close()
+    assert written() - before < count * len(value) / 2
+
+
 def metric(node, context, name):
     lines = get(node, context, "/metrics")[1].decode().splitlines()
     return sum(float(line.rsplit(" ", 1)[1]) for line in lines if line.startswith(name))
