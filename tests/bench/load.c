@@ -2,7 +2,7 @@
  *
  *     load --http HOST:PORT --work lock|queue|cache|publish|lock1 --workers 16
  *          [--depth 1] [--seconds 5] [--warm 1] [--json] [--linearizable] [--ca FILE]
- *          [--one-node]
+ *          [--one-node] [--paced]
  *
  * Each worker is a client: it has a connection to every node, as librukun has, sends each
  * call to the leader of its group, and waits for the answer before its next step (depth:
@@ -10,7 +10,8 @@
  * is what is measured. Gets carry the position that the worker has seen, as librukun's do;
  * with --linearizable they carry none, so that each is confirmed by a majority. --ca: with
  * TLS, and whom to trust. --one-node: each worker asks one node for all. Prints one line of
- * JSON: operations a second and latencies.
+ * JSON: operations a second and latencies. --paced: stays connected, and does all that once
+ * for each line of its input, so that two loads can take short turns.
  *
  * lock: acquire + release of a lock of its own (one operation is the pair). lock1: the same
  * on ONE lock that all want, waiting. queue: publish, consume, ack on 64 topics (one
@@ -20,19 +21,15 @@
 #include "base/alloc.h"
 #include "base/random.h"
 #include "base/slot.h"
+#include "load_link.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <jansson.h>
-#include <netinet/tcp.h>
-#include <openssl/ssl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
-#include <sys/socket.h>
 #include <time.h>
-#include <unistd.h>
 
 enum {
     NODES_MAX = 9,
@@ -41,17 +38,14 @@ enum {
     KEYS = 10000,
     TOPICS = 64,
     VALUE_SIZE = 128,
+    DRAIN_SECONDS_MAX = 30,
 };
 
 enum work { WORK_LOCK, WORK_LOCK1, WORK_QUEUE, WORK_PUBLISH, WORK_CACHE };
 static const char *const work_names[] = {"lock", "lock1", "queue", "publish", "cache"};
 
 struct connection {
-    int fd;
-    SSL *ssl; /* NULL: plain text */
-    struct rk_buf out;
-    size_t out_at;
-    struct rk_buf in;
+    struct link link;
     size_t in_at;
     struct worker *worker;
     uint32_t *fifo; /* HTTP: steps in the order of their requests */
@@ -77,13 +71,14 @@ struct worker {
 
 struct bench {
     const char *http;
-    SSL_CTX *tls; /* NULL: plain text */
+    struct trust trust;
     enum work work;
     uint32_t workers, depth;
     double seconds, warm;
     bool is_json;
     bool is_linearizable;
     bool has_one_node;
+    bool is_paced;
     uint32_t node_count;
     char rpc[NODES_MAX][64];
     char web[NODES_MAX][64];
@@ -94,6 +89,7 @@ struct bench {
     struct rk_random random;
     uint64_t measure_from_ns, end_ns;
     uint64_t operations, errors, empties;
+    uint32_t busy_count; /* steps with a call under way */
     uint32_t *latencies_us;
     uint64_t latency_count;
     char value[VALUE_SIZE * 2];
@@ -106,89 +102,24 @@ static uint64_t now_ns(void)
     return (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec;
 }
 
-__attribute__((noreturn)) static void die(const char *what, const char *why)
-{
-    fprintf(stderr, "load: %s: %s\n", what, why);
-    exit(1);
-}
-
-static int dial(const char *address)
-{
-    char host[64];
-    (void)snprintf(host, sizeof(host), "%s", address);
-    char *colon = strrchr(host, ':');
-    if (colon == NULL) die(address, "is not host:port");
-    *colon = '\0';
-    struct sockaddr_in to = {.sin_family = AF_INET,
-                             .sin_port = htons((uint16_t)strtoul(colon + 1, NULL, 10))};
-    if (inet_pton(AF_INET, host, &to.sin_addr) != 1) die(address, "is no IPv4 address");
-    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (fd < 0 || connect(fd, (struct sockaddr *)&to, sizeof(to)) != 0)
-        die(address, strerror(errno));
-    int on = 1;
-    (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
-    return fd;
-}
-
-static SSL *secure(const struct bench *bench, int fd)
-{
-    SSL *ssl = bench->tls != NULL ? SSL_new(bench->tls) : NULL;
-    if (bench->tls == NULL) return NULL;
-    if (ssl == NULL || SSL_set_fd(ssl, fd) != 1 || SSL_connect(ssl) != 1)
-        die("TLS", "hands can not be shaken");
-    return ssl;
-}
-
-/* As read and write do. */
-static ssize_t result_of(SSL *ssl, int result)
-{
-    if (result > 0) return result;
-    int why = SSL_get_error(ssl, result);
-    if (why == SSL_ERROR_ZERO_RETURN) return 0;
-    errno = why == SSL_ERROR_WANT_READ || why == SSL_ERROR_WANT_WRITE ? EAGAIN : EPROTO;
-    return -1;
-}
-
-static ssize_t take(int fd, SSL *ssl, void *to, size_t size)
-{
-    return ssl == NULL ? read(fd, to, size) : result_of(ssl, SSL_read(ssl, to, (int)size));
-}
-
-static ssize_t give(int fd, SSL *ssl, const void *from, size_t size)
-{
-    return ssl == NULL ? write(fd, from, size)
-                       : result_of(ssl, SSL_write(ssl, from, (int)size));
-}
-
 /* --- what the cluster looks like */
 
 static json_t *fetch_cluster(const struct bench *bench, const char *address)
 {
-    int fd = dial(address);
-    SSL *ssl = secure(bench, fd);
-    char request[256];
-    int size =
-        snprintf(request, sizeof(request),
-                 "GET /cluster HTTP/1.1\r\nHost: %s\r\nConnection: close\r\n\r\n", address);
-    if (give(fd, ssl, request, (size_t)size) != size) die(address, strerror(errno));
-    struct rk_buf answer;
-    rk_buf_init(&answer);
-    for (;;) {
-        uint8_t *to = rk_buf_extend(&answer, 65536);
-        if (to == NULL) die("answer", "out of memory");
-        ssize_t got = take(fd, ssl, to, 65536);
-        answer.size -= 65536 - (got > 0 ? (size_t)got : 0);
-        if (got <= 0) break;
+    struct link link;
+    link_init(&link, &bench->trust, address);
+    rk_buf_printf(&link.out,
+                  "GET /cluster HTTP/1.1\r\nHost: %s\r\nConnection: close\r\n\r\n",
+                  address);
+    (void)link_flush(&link);
+    while (link_read(&link)) {
     }
-    SSL_free(ssl);
-    close(fd);
-    rk_buf_u8(&answer, 0);
-    if (answer.data == NULL) die("answer", "out of memory");
-    const char *body = strstr((char *)answer.data, "\r\n\r\n");
+    rk_buf_u8(&link.in, 0);
+    const char *body = strstr((char *)link.in.data, "\r\n\r\n");
     json_t *document =
         body != NULL ? json_loads(body + 4, JSON_DISABLE_EOF_CHECK, NULL) : NULL;
     if (document == NULL) die(address, "/cluster gave no JSON");
-    rk_buf_fini(&answer);
+    link_fini(&link);
     return document;
 }
 
@@ -256,27 +187,9 @@ static void connection_arm(struct bench *bench, struct connection *connection,
     if (connection->is_writing == is_writing) return;
     struct epoll_event event = {.events = EPOLLIN | (is_writing ? EPOLLOUT : 0),
                                 .data.ptr = connection};
-    if (epoll_ctl(bench->epoll, EPOLL_CTL_MOD, connection->fd, &event) != 0)
+    if (epoll_ctl(bench->epoll, EPOLL_CTL_MOD, connection->link.fd, &event) != 0)
         die("epoll", strerror(errno));
     connection->is_writing = is_writing;
-}
-
-static void connection_flush(struct bench *bench, struct connection *connection)
-{
-    while (connection->out_at < connection->out.size) {
-        ssize_t put =
-            give(connection->fd, connection->ssl, connection->out.data + connection->out_at,
-                 connection->out.size - connection->out_at);
-        if (put < 0 && errno == EAGAIN) {
-            connection_arm(bench, connection, true);
-            return;
-        }
-        if (put <= 0) die("write", strerror(errno));
-        connection->out_at += (size_t)put;
-    }
-    rk_buf_reset(&connection->out);
-    connection->out_at = 0;
-    connection_arm(bench, connection, false);
 }
 
 struct field {
@@ -293,7 +206,7 @@ static void send_call(struct bench *bench, struct worker *worker, uint32_t step,
     uint32_t node =
         bench->has_one_node ? worker->number % bench->node_count : bench->leaders[group];
     struct connection *connection = &worker->connections[node];
-    struct rk_buf *out = &connection->out;
+    struct rk_buf *out = &connection->link.out;
     const char *position = worker->positions[group];
     bool has_position = !bench->is_linearizable && position[0] != '\0' &&
                         strcmp(operation, "cache.get") == 0;
@@ -498,15 +411,18 @@ static void step_answer(struct bench *bench, struct worker *worker, uint32_t num
     } else {
         step_finish(bench, step);
     }
-    if (now_ns() < bench->end_ns || step->state != 0) step_send(bench, worker, number);
+    if (now_ns() < bench->end_ns || step->state != 0)
+        step_send(bench, worker, number);
+    else
+        bench->busy_count--;
 }
 
 /* --- answers */
 
 static bool take_rpc(struct bench *bench, struct connection *connection)
 {
-    struct rk_slice in = rk_slice_of(connection->in.data + connection->in_at,
-                                     connection->in.size - connection->in_at);
+    struct rk_slice in = rk_slice_of(connection->link.in.data + connection->in_at,
+                                     connection->link.in.size - connection->in_at);
     size_t size = 0;
     if (in.size == 0 || rk_msgpack_measure(in, &size) != RK_OK) return false;
     connection->in_at += size;
@@ -534,8 +450,8 @@ static bool take_rpc(struct bench *bench, struct connection *connection)
 
 static bool take_http(struct bench *bench, struct connection *connection)
 {
-    const uint8_t *data = connection->in.data + connection->in_at;
-    size_t left = connection->in.size - connection->in_at;
+    const uint8_t *data = connection->link.in.data + connection->in_at;
+    size_t left = connection->link.in.size - connection->in_at;
     if (left == 0) return false;
     const uint8_t *end = memmem(data, left, "\r\n\r\n", 4);
     if (end == NULL) return false;
@@ -554,21 +470,11 @@ static bool take_http(struct bench *bench, struct connection *connection)
 
 static void connection_read(struct bench *bench, struct connection *connection)
 {
-    for (;;) {
-        size_t before = connection->in.size;
-        uint8_t *to = rk_buf_extend(&connection->in, 65536);
-        if (to == NULL) die("read", "out of memory");
-        ssize_t got = take(connection->fd, connection->ssl, to, 65536);
-        connection->in.size = before + (got > 0 ? (size_t)got : 0);
-        if (got < 0 && errno == EAGAIN) break;
-        if (got <= 0) die("read", got == 0 ? "closed by the node" : strerror(errno));
-        if (connection->ssl != NULL ? SSL_has_pending(connection->ssl) != 1 : got < 65536)
-            break;
-    }
+    if (!link_read(&connection->link)) die("read", "closed by the node");
     while (bench->is_json ? take_http(bench, connection) : take_rpc(bench, connection)) {
     }
-    if (connection->in_at == connection->in.size) {
-        rk_buf_reset(&connection->in);
+    if (connection->in_at == connection->link.in.size) {
+        rk_buf_reset(&connection->link.in);
         connection->in_at = 0;
     }
 }
@@ -583,36 +489,41 @@ static void worker_open(struct bench *bench, struct worker *worker)
     for (uint32_t i = 0; i < bench->node_count; i++) {
         struct connection *connection = &worker->connections[i];
         connection->worker = worker;
-        rk_buf_init(&connection->in);
-        rk_buf_init(&connection->out);
         connection->fifo = rk_calloc(bench->depth + 1, sizeof(uint32_t));
-        connection->fd = dial(bench->is_json ? bench->web[i] : bench->rpc[i]);
-        connection->ssl = secure(bench, connection->fd);
-        (void)fcntl(connection->fd, F_SETFL, O_NONBLOCK);
+        link_init(&connection->link, &bench->trust,
+                  bench->is_json ? bench->web[i] : bench->rpc[i]);
+        (void)fcntl(connection->link.fd, F_SETFL, O_NONBLOCK);
         struct epoll_event event = {.events = EPOLLIN, .data.ptr = connection};
         if (connection->fifo == NULL ||
-            epoll_ctl(bench->epoll, EPOLL_CTL_ADD, connection->fd, &event) != 0)
+            epoll_ctl(bench->epoll, EPOLL_CTL_ADD, connection->link.fd, &event) != 0)
             die("epoll", strerror(errno));
         if (bench->is_json) continue;
         static const uint8_t hello[] = {0x94, 0, 0xcd, 0xff, 0xff};
-        rk_buf_append(&connection->out, hello, sizeof(hello));
-        pack_text(&connection->out, "hello");
-        rk_buf_u8(&connection->out, 0x91);
-        rk_buf_u8(&connection->out, 0x82);
-        pack_text(&connection->out, "protocol");
-        rk_buf_u8(&connection->out, 1);
-        pack_text(&connection->out, "client");
-        pack_text(&connection->out, "load");
+        rk_buf_append(&connection->link.out, hello, sizeof(hello));
+        pack_text(&connection->link.out, "hello");
+        rk_buf_u8(&connection->link.out, 0x91);
+        rk_buf_u8(&connection->link.out, 0x82);
+        pack_text(&connection->link.out, "protocol");
+        rk_buf_u8(&connection->link.out, 1);
+        pack_text(&connection->link.out, "client");
+        pack_text(&connection->link.out, "load");
     }
 }
 
 static void worker_flush(struct bench *bench, struct worker *worker)
 {
     for (uint32_t i = 0; i < bench->node_count; i++)
-        connection_flush(bench, &worker->connections[i]);
+        connection_arm(bench, &worker->connections[i],
+                       !link_flush(&worker->connections[i].link));
 }
 
-static void run(struct bench *bench)
+static void worker_seal(const struct bench *bench, struct worker *worker)
+{
+    for (uint32_t i = 0; i < bench->node_count; i++)
+        link_seal(&worker->connections[i].link);
+}
+
+static void open_all(struct bench *bench)
 {
     bench->epoll = epoll_create1(EPOLL_CLOEXEC);
     bench->all = rk_calloc(bench->workers, sizeof(*bench->all));
@@ -621,6 +532,12 @@ static void run(struct bench *bench)
         bench->all[i].number = i;
         worker_open(bench, &bench->all[i]);
     }
+}
+
+static void run(struct bench *bench)
+{
+    bench->operations = bench->errors = bench->empties = bench->latency_count = 0;
+    bench->busy_count = bench->workers * bench->depth;
     uint64_t start = now_ns();
     bench->measure_from_ns = start + (uint64_t)(bench->warm * 1e9);
     bench->end_ns = bench->measure_from_ns + (uint64_t)(bench->seconds * 1e9);
@@ -630,12 +547,18 @@ static void run(struct bench *bench)
         worker_flush(bench, &bench->all[i]);
     }
     struct epoll_event events[256];
-    while (now_ns() < bench->end_ns) {
+    while (bench->is_paced ? bench->busy_count > 0 : now_ns() < bench->end_ns) {
+        if (now_ns() > bench->end_ns + DRAIN_SECONDS_MAX * 1000000000ull)
+            die("calls", "are not answered");
         int count = epoll_wait(bench->epoll, events, 256, 100);
         for (int i = 0; i < count; i++) {
             struct connection *connection = events[i].data.ptr;
             if (events[i].events & (EPOLLIN | EPOLLHUP | EPOLLERR))
                 connection_read(bench, connection);
+        }
+        for (int i = 0; i < count && bench->trust.context != NULL; i++) {
+            struct connection *connection = events[i].data.ptr;
+            worker_seal(bench, connection->worker);
         }
         for (int i = 0; i < count; i++) {
             struct connection *connection = events[i].data.ptr;
@@ -671,17 +594,6 @@ static void report(struct bench *bench)
         (unsigned long long)bench->errors, (unsigned long long)bench->empties);
 }
 
-static void trust(struct bench *bench, const char *ca)
-{
-    bench->tls = SSL_CTX_new(TLS_client_method());
-    if (bench->tls == NULL || SSL_CTX_load_verify_file(bench->tls, ca) != 1)
-        die(ca, "is no authority");
-    SSL_CTX_set_verify(bench->tls, SSL_VERIFY_PEER, NULL);
-    (void)SSL_CTX_set_mode(bench->tls, SSL_MODE_ENABLE_PARTIAL_WRITE |
-                                           SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
-    SSL_CTX_set_read_ahead(bench->tls, 1);
-}
-
 static void parse(struct bench *bench, int argc, char **argv)
 {
     for (int i = 1; i < argc; i++) {
@@ -697,13 +609,17 @@ static void parse(struct bench *bench, int argc, char **argv)
             bench->has_one_node = true;
             continue;
         }
+        if (strcmp(argv[i], "--paced") == 0) {
+            bench->is_paced = true;
+            continue;
+        }
         if (i + 1 >= argc) die(argv[i], "needs a value");
         const char *name = argv[i];
         const char *value = argv[++i];
         if (strcmp(name, "--http") == 0)
             bench->http = value;
         else if (strcmp(name, "--ca") == 0)
-            trust(bench, value);
+            trust_init(&bench->trust, value);
         else if (strcmp(name, "--workers") == 0)
             bench->workers = (uint32_t)strtoul(value, NULL, 10);
         else if (strcmp(name, "--depth") == 0)
@@ -736,7 +652,12 @@ int main(int argc, char **argv)
     bench.latencies_us = rk_calloc(LATENCIES_MAX, sizeof(uint32_t));
     if (bench.latencies_us == NULL) die("latencies", "out of memory");
     learn(&bench);
-    run(&bench);
-    report(&bench);
+    open_all(&bench);
+    char line[16];
+    while (!bench.is_paced || fgets(line, sizeof(line), stdin) != NULL) {
+        run(&bench);
+        report(&bench);
+        if (!bench.is_paced || fflush(stdout) != 0) break;
+    }
     return bench.operations > 0 ? 0 : 1;
 }

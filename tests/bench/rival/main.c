@@ -76,7 +76,7 @@ size_t rival_line(struct rk_slice in)
 void rival_send(const struct rival_connection *connection, struct rk_slice bytes)
 {
     while (bytes.size > 0) {
-        ssize_t put = write(connection->fd, bytes.data, bytes.size);
+        ssize_t put = send(connection->fd, bytes.data, bytes.size, MSG_NOSIGNAL);
         if (put <= 0) rival_die("write", strerror(errno));
         bytes = rk_slice_of(bytes.data + put, bytes.size - (size_t)put);
     }
@@ -84,7 +84,7 @@ void rival_send(const struct rival_connection *connection, struct rk_slice bytes
 
 size_t rival_receive(const struct rival_connection *connection, void *out, size_t size)
 {
-    ssize_t got = read(connection->fd, out, size);
+    ssize_t got = recv(connection->fd, out, size, 0);
     if (got <= 0) rival_die("read", got == 0 ? "closed by the server" : strerror(errno));
     return (size_t)got;
 }
@@ -127,8 +127,8 @@ static void connection_flush(struct rival_connection *connection)
     struct rk_buf *out = &connection->out;
     bool is_full = false;
     while (connection->out_at < out->size && !is_full) {
-        ssize_t put = write(connection->fd, out->data + connection->out_at,
-                            out->size - connection->out_at);
+        ssize_t put = send(connection->fd, out->data + connection->out_at,
+                           out->size - connection->out_at, MSG_NOSIGNAL);
         is_full = put < 0 && errno == EAGAIN;
         if (put <= 0 && !is_full) rival_die("write", strerror(errno));
         if (!is_full) connection->out_at += (size_t)put;
@@ -151,7 +151,7 @@ static void connection_read(struct rival_connection *connection)
     struct rk_buf *in = &connection->in;
     uint8_t *to = rk_buf_extend(in, READ_SIZE);
     if (to == NULL) rival_die("read", "out of memory");
-    ssize_t got = read(connection->fd, to, READ_SIZE);
+    ssize_t got = recv(connection->fd, to, READ_SIZE, 0);
     in->size -= READ_SIZE - (got > 0 ? (size_t)got : 0);
     if (got < 0 && errno == EAGAIN) return;
     if (got <= 0) rival_die("read", got == 0 ? "closed by the server" : strerror(errno));
