@@ -101,6 +101,9 @@ static void on_closed(struct evhttp_connection *of, void *context)
     struct http_connection *connection = context;
     struct bufferevent *buffer = evhttp_connection_get_bufferevent(of);
     if (connection->closed != NULL) connection->closed(of, connection->closed_context);
+    /* evhttp would close the socket first, and take its number out of epoll later, when it
+     * may be another thread's. */
+    (void)bufferevent_disable(buffer, EV_READ | EV_WRITE);
     if (connection->is_refused || evbuffer_get_length(bufferevent_get_input(buffer)) > 0)
         take_unread(connection->http, bufferevent_getfd(buffer));
     rk_worker_accepted(connection->http->worker);

@@ -1,6 +1,8 @@
 """Requests as bytes on a connection: ways to write them, and bodies that a node does not read."""
 
+import contextlib
 import pathlib
+import re
 import socket
 
 import pytest
@@ -126,3 +128,26 @@ def test_unread_bodies_end(small):
     wait_until(lambda: descriptors() <= before, 60, "they are closed while their clients live on")
     for sock in socks:
         sock.close()
+
+
+def test_a_closed_connection_is_not_watched_any_more():
+    """The node keeps a copy of the socket for what is unread, and with it epoll would keep the
+    number of the closed one, which the next connection or file gets."""
+    with Cluster(1) as cluster:
+        node = cluster.wait_ready()["n1"]
+        process = pathlib.Path(f"/proc/{node.process.pid}")
+
+        def watched():
+            """Pairs of a descriptor and an inode."""
+            found = set()
+            for path in (process / "fdinfo").iterdir():
+                with contextlib.suppress(OSError):
+                    found |= set(re.findall(r"tfd: +(\d+) .* ino:(\w+)", path.read_text()))
+            return found
+
+        before = {inode for _, inode in watched()}
+        with socket.create_connection(node.http.rsplit(":", 1), timeout=20 * SLOW) as sock:
+            sock.sendall(b"GET /livez HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\nunread")
+            assert sock.makefile("rb").read().startswith(b"HTTP/1.1 200")
+            inodes = [inode for _, inode in watched() if inode not in before]
+            assert inodes and len(inodes) == len(set(inodes))
