@@ -84,8 +84,9 @@ bool rk_tls_shake(struct rk_tls_link *link);
  * rk_tls_reason has the words. */
 ssize_t rk_tls_read(struct rk_tls_link *link, void *to, size_t size);
 ssize_t rk_tls_write(struct rk_tls_link *link, const void *from, size_t size);
-/* Writes small pieces, each to another link, for less than one by one. The next
- * rk_tls_write of a link must begin with its piece, and tells what became of it. */
+/* Writes 1 to RK_TLS_AHEAD_COUNT_MAX small pieces, each to another link of one rk_tls, for
+ * less than one by one. The next rk_tls_write of a link must begin with its piece, and
+ * tells what became of it. */
 struct rk_tls_piece {
     struct rk_tls_link *link;
     struct rk_slice bytes; /* 1 to RK_TLS_AHEAD_SIZE_MAX */

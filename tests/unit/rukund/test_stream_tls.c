@@ -207,6 +207,21 @@ static void test_who_leaves_takes_nothing_from_others(void **state)
     }
 }
 
+/* TLS refuses to write after its own end; the socket is still open. */
+static void test_a_record_that_fails_ends_its_stream_alone(void **state)
+{
+    (void)state;
+    rk_tls_finish(bench.clients[1].stream.tls);
+    for (int i = 0; i < 3; i++)
+        give(&bench.clients[i], 100);
+    rk_streams_flush(&bench.streams);
+    assert_int_equal(bench.streams.bytes_out, 200);
+    turn();
+    assert_int_not_equal(bench.clients[1].gone_with, -1);
+    take_all(&bench.clients[0]);
+    take_all(&bench.clients[2]);
+}
+
 /* Else its owner would close the stream, or give it more without end. */
 static void test_what_was_kept_has_not_left(void **state)
 {
@@ -244,6 +259,8 @@ int main(void)
                                         tear_down),
         cmocka_unit_test_setup_teardown(test_written_ahead_twice_is_sent_once, set_up,
                                         tear_down),
+        cmocka_unit_test_setup_teardown(test_a_record_that_fails_ends_its_stream_alone,
+                                        set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_what_was_kept_has_not_left, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
