@@ -24,7 +24,7 @@ endif()
 
 # rk_library(NAME SOURCES a.c b.c DEPENDS rk_base PkgConfig::X)
 # A static library whose headers are included as "<area>/<file>.h" from core/ or server/.
-# DEPENDS is the whole list of what it may include: the layers of docs/architecture.md.
+# DEPENDS is the whole list of what it may include: the layers of docs/internals/architecture.md.
 function(rk_library name)
     cmake_parse_arguments(arg "" "" "SOURCES;DEPENDS" ${ARGN})
     add_library(${name} STATIC ${arg_SOURCES})

@@ -2437,7 +2437,7 @@ paths:
   /queue/find:
     post:
       operationId: "queue.find"
-      summary: "Topics by a part of their names, the largest first, with their counters: a search in steps, see docs/api.md."
+      summary: "Topics by a part of their names, the largest first, with their counters: a search in steps, see docs/clients/http.md."
       tags:
         - "queue"
       parameters:

@@ -100,7 +100,8 @@ static bool check_health(struct diagnosis *diagnosis, const char *name)
     /* With a quorum the node is catching up. Any other reason is about Redis. */
     const char *source = has_quorum || strncmp(reason, "Redis", 5) == 0 ? "" : "Redis: ";
     if (!is_usual)
-        diagnosis_add(diagnosis, FINDING_WRONG, name, "See its log, and docs/members.md.",
+        diagnosis_add(diagnosis, FINDING_WRONG, name,
+                      "See its log, and docs/operations/membership.md.",
                       "node %s is running, but its state is: %s", name, state);
     else if (reason[0] != '\0' && is_bootstrapped)
         diagnosis_add(diagnosis, has_quorum ? FINDING_NOTE : FINDING_WRONG, name,
@@ -168,7 +169,7 @@ static void check_state(struct diagnosis *diagnosis, const json_t *node)
     if (document_is_true(node, "damaged"))
         diagnosis_add(diagnosis, FINDING_WRONG, name,
                       "Run rukun cluster replace NAME, then start the node with an empty "
-                      "data directory (docs/members.md).",
+                      "data directory (docs/operations/membership.md).",
                       "node %s has damaged data; it neither votes nor leads", name);
 }
 

@@ -12,8 +12,8 @@ enum { WARN_SECONDS = 14 * 86400, SUBJECT_SIZE = 400 };
 
 static const char renew_advice[] =
     "Replace the file; no restart is needed. See rukun certs renew.";
-static const char ca_advice[] =
-    "Issue a new CA and new certificates. See rukun certs rotate and docs/security.md.";
+static const char ca_advice[] = "Issue a new CA and new certificates. See rukun certs "
+                                "rotate and docs/operations/tls.md.";
 
 /* A short-lived certificate is always near its expiry. That is wrong only in the last fifth
  * of its lifetime, which is also when the node starts to warn. */

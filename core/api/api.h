@@ -178,6 +178,6 @@ void rk_api_print_reference(struct rk_buf *out);
 /* Why the redis engine refuses the request, and the field that it may not have; NULL if it
  * does not. Both texts are static. See engines.def. */
 const char *rk_redis_refusal(const struct rk_request *request, const char **field);
-/* docs/engines.md: what both engines offer. */
+/* docs/reference/engines.md: what both engines offer. */
 void rk_api_print_engines(struct rk_buf *out);
 #endif

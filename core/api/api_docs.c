@@ -1,6 +1,6 @@
 /* rk_api_docs - prints what is generated from the table of operations: openapi, yaml,
- * reference or engines. docs/api_spec.yaml, docs/api-reference.md and docs/engines.md are
- * its output. */
+ * reference or engines. docs/api_spec.yaml, docs/reference/api.md and
+ * docs/reference/engines.md are its output. */
 #include "api/api.h"
 
 #include <stdio.h>

@@ -67,7 +67,7 @@ void rk_api_print_engines(struct rk_buf *out)
         "log or in Redis. What the redis engine does not hold it refuses as "
         "`unsupported`, naming the field. What an answered call is worth differs: the "
         "embedded engine has it on a majority of disks, the redis engine has what Redis "
-        "keeps (see [redis.md](redis.md)).\n\n"
+        "keeps (see [Redis](../operations/redis-engine.md)).\n\n"
         "| call | with redis |\n|---|---|\n");
     for (int op = 0; op < RK_OP_MAX; op++) {
         const struct rk_op_info *info = rk_op_info((enum rk_op)op);

@@ -1,5 +1,6 @@
 /* backup.h - a backup: the snapshots of all groups of a cluster in one file, between a
- * block that says of what, and one that says where each stands. docs/storage-format.md.
+ * block that says of what, and one that says where each stands.
+ * docs/internals/storage-format.md.
  *
  * Encoder: makes the blocks around the snapshots, whose bytes pass through it; no I/O. */
 #ifndef RK_STORAGE_BACKUP_H

@@ -1,5 +1,5 @@
 /* snapshot.h - snapshot files: one group's state as a stream of records, in blocks that
- * are checked by CRC32C. The format is docs/storage-format.md.
+ * are checked by CRC32C. The format is docs/internals/storage-format.md.
  *
  * Order of finishing (rule 17): all blocks written, datasync, rename to the final name,
  * sync of the folder (all by rk_snapshot_file_finish, on the disk thread); then

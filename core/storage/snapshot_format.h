@@ -1,5 +1,5 @@
 /* snapshot_format.h - the bytes of a snapshot file: a chain of blocks. Private to storage.
- * docs/storage-format.md is the document of this code. */
+ * docs/internals/storage-format.md is the document of this code. */
 #ifndef RK_STORAGE_SNAPSHOT_FORMAT_H
 #define RK_STORAGE_SNAPSHOT_FORMAT_H
 

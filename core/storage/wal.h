@@ -2,7 +2,7 @@
  *
  * Two halves. The loop thread encodes all groups' new records into one struct
  * rk_wal_batch; the disk thread places it in a segment, writes it and syncs it. The
- * format is docs/storage-format.md.
+ * format is docs/internals/storage-format.md.
  *
  * Threads, exactly:
  * - struct rk_wal belongs to the disk thread from the first rk_wal_write on (before that

@@ -1,5 +1,5 @@
 /* wal_format.h - the bytes of the write-ahead log: segment heads, batch heads, records.
- * docs/storage-format.md is the document of this code. Private to storage. */
+ * docs/internals/storage-format.md is the document of this code. Private to storage. */
 #ifndef RK_STORAGE_WAL_FORMAT_H
 #define RK_STORAGE_WAL_FORMAT_H
 

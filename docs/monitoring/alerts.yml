@@ -1,5 +1,5 @@
 # Alert rules for Prometheus, in the order in which they should wake somebody. What to do then
-# stands in docs/monitoring.md. `severity: page` is for the night, `ticket` for the morning.
+# stands in docs/operations/monitoring.md. `severity: page` is for the night, `ticket` for the morning.
 # On Kubernetes, `namespace` and `service` tell the clusters of one job apart.
 groups:
   - name: rukun

@@ -4,8 +4,9 @@
  *     redis+sentinel://...@host[:port],host[:port],.../master[/db]     a Sentinel group
  *     redis+cluster://...@host[:port],host[:port],...                  a Cluster
  *
- * rediss, rediss+sentinel and rediss+cluster are the same over TLS. docs/redis.md lists the
- * parameters. Passwords are in no text that this module prints. */
+ * rediss, rediss+sentinel and rediss+cluster are the same over TLS.
+ * docs/operations/redis-engine.md lists the parameters. Passwords are in no text that this
+ * module prints. */
 #ifndef RK_REDIS_URL_H
 #define RK_REDIS_URL_H
 

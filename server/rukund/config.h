@@ -18,7 +18,7 @@ enum rk_config_action {
     RK_CONFIG_HELP,
     RK_CONFIG_VERSION,
     RK_CONFIG_CHECK,     /* --check-config: print the settings and end */
-    RK_CONFIG_REFERENCE, /* --print-reference: docs/configuration.md */
+    RK_CONFIG_REFERENCE, /* --print-reference: docs/reference/configuration.md */
     RK_CONFIG_MAN,       /* --print-man: the manual page rukund(8) */
     RK_CONFIG_FILE,      /* --print-config: a file with all defaults, commented out */
 };

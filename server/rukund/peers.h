@@ -3,7 +3,8 @@
  * For each peer and link (control, bulk, snapshot) this node connects out and only sends
  * there; what it receives comes on connections that the peer made. A lost connection is
  * made again with growing, jittered pauses, the first time at once: its refusal is what an
- * early election needs to know. The format is in docs/protocol.md. Loop thread only. */
+ * early election needs to know. The format is in docs/internals/peer-protocol.md. Loop
+ * thread only. */
 #ifndef RK_RUKUND_PEERS_H
 #define RK_RUKUND_PEERS_H
 

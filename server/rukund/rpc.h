@@ -1,5 +1,5 @@
-/* rpc.h - the msgpack-rpc door: pipelined calls, answered in any order. docs/protocol.md
- * describes it. Loop thread only. */
+/* rpc.h - the msgpack-rpc door: pipelined calls, answered in any order.
+ * docs/reference/rpc-protocol.md describes it. Loop thread only. */
 #ifndef RK_RUKUND_RPC_H
 #define RK_RUKUND_RPC_H
 

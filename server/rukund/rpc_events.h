@@ -1,5 +1,5 @@
-/* rpc_events.h - how RPC says what is listened for, and what happened. docs/protocol.md
- * describes it. */
+/* rpc_events.h - how RPC says what is listened for, and what happened.
+ * docs/reference/rpc-protocol.md describes it. */
 #ifndef RK_RUKUND_RPC_EVENTS_H
 #define RK_RUKUND_RPC_EVENTS_H
 

@@ -9,7 +9,7 @@ import pytest
 from binding_paths import BUILD, ROOT
 from test_lua_layer import ENVIRONMENT as LUA_ENVIRONMENT
 
-GUIDE = "docs/{language}.md"
+GUIDE = "docs/clients/{language}.md"
 BOTH = pytest.mark.parametrize("document", [GUIDE, "README.md"])
 
 

@@ -110,7 +110,7 @@ def test_pages_and_settings(prefix):
 
 
 def test_settings_of_the_page_are_understood(prefix, folder):
-    page = (ROOT / "docs/install.md").read_text()
+    page = (ROOT / "docs/operations/install.md").read_text()
     settings = folder / "page.conf"
     settings.write_text(re.search(r"```\n(name = n1\n.*?)```", page, re.DOTALL).group(1))
     said = run(prefix / "bin/rukund", "--config", settings, "--check-config")

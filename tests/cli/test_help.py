@@ -114,7 +114,7 @@ def test_the_manual_page_is_well_formed(tmp_path):
 def test_exit_codes_are_those_of_the_docs():
     section = run("rukun", "man").split(".SH EXIT STATUS\n")[1].split(".SH")[0]
     of_page = re.findall(r"^\.TP\n\.B (.*)\n(.*)$", section, re.MULTILINE)
-    with open(f"{ROOT}/docs/tool.md") as file:
+    with open(f"{ROOT}/docs/clients/cli.md") as file:
         table = file.read().split("## Exit codes\n")[1]
     of_docs = re.findall(r"^\| ([0-9].*?) \| (.*) \|$", table, re.MULTILINE)
     assert of_page and [(code, text.replace("\\-", "-")) for code, text in of_page] == [

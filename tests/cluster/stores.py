@@ -25,8 +25,8 @@ HAS_FAULTS = os.environ.get("RUKUN_TEST_FAULTS") == "1"
 
 
 def documented_rights():
-    """The words behind the user's name in the example of docs/redis.md: nodes get no more."""
-    page = pathlib.Path(__file__).resolve().parents[2] / "docs" / "redis.md"
+    """The words behind the user's name in the example of docs/operations/redis-engine.md: nodes get no more."""
+    page = pathlib.Path(__file__).resolve().parents[2] / "docs/operations/redis-engine.md"
     return re.search(r"ACL SETUSER rukun (.*)", page.read_text()).group(1).split()
 
 
@@ -196,7 +196,7 @@ class Store:
         if self.own is not None:
             refused = [entry[entry.index("object") + 1] for entry in self.own("ACL", "LOG")]
             self.own.close()
-            assert refused == [], "docs/redis.md lists too few rights"
+            assert refused == [], "docs/operations/redis-engine.md lists too few rights"
 
     @staticmethod
     def end():

@@ -152,7 +152,7 @@ def test_what_the_service_cannot_read_may_be_data(service, backup):
 def test_the_documented_commands_on_a_packaged_install(service, backup, tmp_path, has_run):
     """In a mount namespace with the package's user and its own /var/lib."""
     mounts.need_mounts()
-    text = (ROOT / "docs/backups.md").read_text()
+    text = (ROOT / "docs/operations/backup-and-restore.md").read_text()
     commands = re.search(r"```\n( *systemctl stop rukund\n.*?) *```", text, re.DOTALL)[1]
     user, home = re.search(r'u (\w+) - ".*" (\S+)',
                            (ROOT / "debian/rukun-server.sysusers").read_text()).groups()

@@ -144,7 +144,7 @@ def test_no_advice_after_kills_or_for_a_newer_version(fresh, tmp_path):
 
 
 def test_with_redis_the_backup_brings_the_roles(fresh, tmp_path):
-    """The steps of docs/backups.md: the log holds access control, and Redis the rest."""
+    """The documented recovery steps: the log holds access control, and Redis the rest."""
     redis = redis_server.Redis(aof=True)
     old, new = (f"redis://{redis.address}?prefix={prefix}:" for prefix in ("old", "new"))
     flags = ["--engine", "redis", "--redis-url"]

@@ -104,7 +104,7 @@ def test_nodes_prove_who_they_are(authority, tmp_path):
 
 def test_the_manual_for_three_machines(tmp_path):
     """Its own lines; the machines are three addresses on loopback."""
-    text = (ROOT / "docs" / "security.md").read_text().split("## Three machines")[1]
+    text = (ROOT / "docs/operations/tls.md").read_text().split("## Three machines")[1]
     text = text.replace("10.0.0.", "127.7.4.")
     make, use = re.findall(r"```sh\n(.*?)```", text, re.DOTALL)[:2]
     settings = re.search(r"```\n(name = .*?)```", text, re.DOTALL)[1]

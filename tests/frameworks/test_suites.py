@@ -1,4 +1,4 @@
-"""The frameworks' own tests on Rukun, and the same on Redis. docs/frameworks.md has the counts."""
+"""The frameworks' own tests on Rukun, and the same on Redis. The docs have the counts."""
 
 import pathlib
 import re
@@ -44,7 +44,7 @@ def counts(said):
 def on_the_page(suite, rukun, redis):
     """The page tells what is seen here."""
     row = f"| {suite} | {rukun[0]} of {sum(rukun[:2])} | {redis[0]} of {sum(redis[:2])} |"
-    assert row in (ROOT / "docs/frameworks.md").read_text(), row
+    assert row in (ROOT / "docs/clients/celery.md").read_text(), row
 
 
 def test_django(folder, environment, redis):

@@ -1,5 +1,5 @@
 # libFuzzer targets: configure with clang and -DRK_FUZZ=ON. Each runs for a few seconds as
-# a test; `tests/fuzz/run` runs them for longer, and docs/testing.md says how to go on.
+# a test; `tests/fuzz/run` runs them for longer, and docs/internals/testing.md says how to go on.
 if(NOT RK_FUZZ)
     return()
 endif()

@@ -1,4 +1,4 @@
-# The generative test of the state machine: docs/testing.md.
+# The generative test of the state machine: docs/internals/testing.md.
 add_executable(generative main.c history.c mix.c requests.c snapshots.c deadlocks.c allocations.c)
 target_link_libraries(generative PRIVATE rk_flags rk_state)
 target_include_directories(generative PRIVATE ${PROJECT_SOURCE_DIR}/server)

@@ -1,4 +1,4 @@
-/* generative.h - the generative test of the state machine; see docs/testing.md.
+/* generative.h - the generative test of the state machine; see docs/internals/testing.md.
  *
  * One seed is one history of one group. Requests are drawn from the operations table, so a
  * new operation or field is covered without a change here. */

@@ -1,4 +1,4 @@
-# Recorded by releases, replayed by every later build: docs/contributing.md, "Before a release".
+# Recorded by releases, replayed by every later build: CONTRIBUTING.md, "Before a release".
 if(NOT RK_TESTS)
     return()
 endif()

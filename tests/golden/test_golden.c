@@ -1,6 +1,6 @@
 /* Every release's logs replay to the states that it recorded; its snapshots load; its
  * nodes' folders open. A difference means that a cluster of mixed versions would fall
- * apart: behaviour changes by a machine version only (docs/contributing.md). */
+ * apart: behaviour changes by a machine version only (CONTRIBUTING.md). */
 #include "golden.h"
 
 #include "base/alloc.h"

@@ -49,7 +49,8 @@ def test_the_table_of_settings_is_current():
 
 
 def test_the_documented_values(render):
-    blocks = re.findall(r"```yaml\n(.*?)```", (ROOT / "docs/kubernetes.md").read_text(), re.S)
+    page = (ROOT / "docs/operations/kubernetes.md").read_text()
+    blocks = re.findall(r"```yaml\n(.*?)```", page, re.S)
     assert blocks
     for block in blocks:
         settings_of(render(block))

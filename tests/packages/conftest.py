@@ -33,7 +33,7 @@ def checkout(bare):
 
 @pytest.fixture(scope="session")
 def packages(checkout):
-    """The folder of the Debian packages, made by the lines of docs/install.md."""
+    """The folder of the Debian packages, made by the lines of docs/operations/install.md."""
     checkout.run("""
         apt-get update
         cd /source

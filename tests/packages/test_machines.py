@@ -1,4 +1,4 @@
-"""The part "Three machines" of docs/install.md, on three that systemd runs: from the package to
+"""The part "Three machines" of install.md, on three that systemd runs: from the package to
 the cluster, and an upgrade under load."""
 
 import os
@@ -35,7 +35,7 @@ class Office:
 
 def settle(root, office, name):
     """Adds what the page says to the file of the package, and the files that it names."""
-    page = (ROOT / "docs/install.md").read_text()
+    page = (ROOT / "docs/operations/install.md").read_text()
     settings = re.search(r"```\n(name = n1\n.*?)```", page, re.DOTALL).group(1)
     etc = root.path / "etc/rukun"
     with open(etc / "rukund.conf", "a") as file:

@@ -1,4 +1,4 @@
-"""What docs/install.md says, each in a bare root that has nothing else of Rukun: from the package
+"""What install.md says, each in a bare root that has nothing else of Rukun: from the package
 to a lock, a message and a cache entry on three nodes."""
 
 import shutil

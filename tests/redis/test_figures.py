@@ -156,7 +156,7 @@ def test_lines_of_caches(topics):
 @pytest.fixture(scope="module", params=[
     "one server", pytest.param("a Cluster", marks=pytest.mark.slow)])
 def nodes(request, tmp_path_factory):
-    """With no more rights than docs/redis.md lists."""
+    """With no more rights than docs/operations/redis-engine.md lists."""
     made = Redis() if request.param == "one server" else RedisCluster(replicas=0)
     with made:
         servers = getattr(made, "servers", [made])

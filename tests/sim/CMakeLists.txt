@@ -1,4 +1,4 @@
-# The simulator is a plain program: a seed is given on its command line, docs/testing.md.
+# The simulator is a plain program: a seed is given on its command line, docs/internals/testing.md.
 add_executable(sim main.c run.c world.c net.c messages.c disk.c faults.c raft_check.c matching.c
     bounds.c ballots.c members.c operator.c client.c locks.c queues.c caches.c probes.c soak.c
     programs.c streams.c)

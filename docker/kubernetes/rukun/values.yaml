@@ -7,7 +7,7 @@ image:
   tag: 0.2.0
   pullPolicy: IfNotPresent
 
-# Settings of rukund (docs/configuration.md), by their names without "--": {log-format: json}
+# Settings of rukund (docs/reference/configuration.md), by their names without "--": {log-format: json}
 # The chart itself sets name, peers, the addresses, admin-token, tls-cert, tls-key and tls-ca.
 settings: {}
 

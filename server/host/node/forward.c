@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-/* Calls on their way to the leader and back; docs/protocol.md. */
+/* Calls on their way to the leader and back; docs/internals/peer-protocol.md. */
 
 enum { FLAG_MAY_REPEAT = 1, FLAG_HAS_WAIT = 2, FLAG_KEPT = 4, FORWARD_AGAIN_MS = 3000 };
 enum { APPLIED_SIZE = 64 << 10 }; /* of messages that their origin hands out itself */

@@ -3,7 +3,7 @@
 #include "base/mutant.h"
 #include "raft/wire.h"
 
-/* A frame, docs/protocol.md: a header that says who speaks, then sections.
+/* A frame, docs/internals/peer-protocol.md: a header that says who speaks, then sections.
  *   u8 protocol, u64 cluster high, u64 cluster low, u64
  * disk, u64 from, u64 to, u64 wall ms, blob name;  then each section: u16 kind, u32 size,
  * body. */

@@ -9,7 +9,7 @@
 
 enum { RK_HOST_ADDRESS_MAX = 256 };
 
-/* What stands in a section of a peer frame; docs/protocol.md. */
+/* What stands in a section of a peer frame; docs/internals/peer-protocol.md. */
 enum rk_section {
     RK_SECTION_RAFT = 1,
     RK_SECTION_FORWARD = 2,

@@ -27,8 +27,8 @@ static void test_the_stored_documents_are_current(void **state)
 {
     (void)state;
     compare("api_spec.yaml", rk_api_print_yaml);
-    compare("api-reference.md", rk_api_print_reference);
-    compare("engines.md", rk_api_print_engines);
+    compare("reference/api.md", rk_api_print_reference);
+    compare("reference/engines.md", rk_api_print_engines);
 }
 
 static void test_openapi_refers_to_what_it_holds(void **state)

@@ -299,8 +299,8 @@ static uint64_t most_of(const uint64_t pauses[PAUSES], int from, int to)
     return most;
 }
 
-/* They grow, are within what docs/redis.md says, and nodes that lost Redis at one moment do
- * not come back at one moment. */
+/* They grow, are within what docs/operations/redis-engine.md says, and nodes that lost
+ * Redis at one moment do not come back at one moment. */
 static void test_pauses(void **state)
 {
     struct fake fake;

@@ -3,7 +3,7 @@ foreach(module address answers body_text buffers config config_file etags media 
 endforeach()
 # The reference in docs is what the program prints.
 target_compile_definitions(test_rukund_config PRIVATE
-    RK_REFERENCE="${PROJECT_SOURCE_DIR}/docs/configuration.md")
+    RK_REFERENCE="${PROJECT_SOURCE_DIR}/docs/reference/configuration.md")
 rk_test(test_rukund_lock_store SOURCES test_lock_store.c DEPENDS rk_rukund rk_redis_world)
 target_include_directories(test_rukund_lock_store PRIVATE ../redis)
 rk_test(test_rukund_convert SOURCES test_convert.c DEPENDS rk_rukund LABELS unit threads)

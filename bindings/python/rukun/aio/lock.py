@@ -26,7 +26,7 @@ _numbers = itertools.count(1)
 
 
 def owner_of_task() -> process.Owner:
-    """Nodes tell from it which locks wait for each other: see docs/protocol.md."""
+    """Nodes tell from it which locks wait for each other: see docs/reference/rpc-protocol.md."""
     task = asyncio.current_task()
     if task is None:
         raise RuntimeError("a reentrant lock belongs to a task, and none is running")

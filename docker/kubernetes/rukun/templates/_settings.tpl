@@ -71,7 +71,7 @@ that follow from other values. A mistake fails here instead of in a pod that can
 {{- range $typed, $value := .Values.settings }}
   {{- $name := $typed | lower | replace "_" "-" }}
   {{- if not (hasKey $table $name) }}
-    {{- fail (printf "settings.%s: rukund has no such setting; see docs/configuration.md" $typed) }}
+    {{- fail (printf "settings.%s: rukund has no such setting; see docs/reference/configuration.md" $typed) }}
   {{- end }}
   {{- if regexMatch "^(name|http|rpc|peers?|advertise-.*|admin-token|tls-(cert|key|ca))$" $name }}
     {{- fail (printf "settings.%s: the chart sets this; remove it (certificates go in tls, the token in adminTokenSecret)" $typed) }}
