@@ -112,6 +112,6 @@ def test_pages_and_settings(prefix):
 def test_settings_of_the_page_are_understood(prefix, folder):
     page = (ROOT / "docs/operations/install.md").read_text()
     settings = folder / "page.conf"
-    settings.write_text(re.search(r"```\n(name = n1\n.*?)```", page, re.DOTALL).group(1))
+    settings.write_text(re.search(r"```ini\n(name = n1\n.*?)```", page, re.DOTALL).group(1))
     said = run(prefix / "bin/rukund", "--config", settings, "--check-config")
     assert said.count("; file") == len(settings.read_text().splitlines())

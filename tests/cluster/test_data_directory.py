@@ -153,7 +153,7 @@ def test_the_documented_commands_on_a_packaged_install(service, backup, tmp_path
     """In a mount namespace with the package's user and its own /var/lib."""
     mounts.need_mounts()
     text = (ROOT / "docs/operations/backup-and-restore.md").read_text()
-    commands = re.search(r"```\n( *systemctl stop rukund\n.*?) *```", text, re.DOTALL)[1]
+    commands = re.search(r"```sh\n([^`]*rukund restore [^`]*)```", text)[1]
     user, home = re.search(r'u (\w+) - ".*" (\S+)',
                            (ROOT / "debian/rukun-server.sysusers").read_text()).groups()
     data = pathlib.Path(re.search(r"data = (/[\w/]+)", (ROOT / "debian/rules").read_text())[1])
@@ -166,7 +166,7 @@ def test_the_documented_commands_on_a_packaged_install(service, backup, tmp_path
         serve(service).stop()
     script = (f"mount --bind {tmp_path}/passwd /etc/passwd; mount --bind {lib} {data.parent}\n"
               f'systemctl() {{ :; }}; rukund() {{ {RUKUND} "$@"; }}\n'
-              + commands.replace("FILE", str(backup)))
+              + commands.replace("/var/backups/rukun.backup", str(backup)))
     subprocess.run(["unshare", "--mount", "sh", "-ec", script], check=True)
     check_restored(service)
 

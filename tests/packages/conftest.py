@@ -9,6 +9,7 @@ import pytest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 
+from procedures import blocks  # noqa: E402
 from roots import ROOT, SUITES, Root, interpreters, place_sources, run  # noqa: E402
 
 
@@ -34,11 +35,8 @@ def checkout(bare):
 @pytest.fixture(scope="session")
 def packages(checkout):
     """The folder of the Debian packages, made by the lines of docs/operations/install.md."""
-    checkout.run("""
-        apt-get update
-        cd /source
-        apt-get build-dep -y --no-install-recommends .
-        PATH=/usr/lib/ccache:$PATH dpkg-buildpackage -us -uc -b""", own_network=False)
+    ((_, commands),) = blocks("install.md", "Build the Debian packages")
+    checkout.run("cd /source; PATH=/usr/lib/ccache:$PATH\n" + commands, own_network=False)
     return checkout.path
 
 

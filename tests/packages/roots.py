@@ -145,9 +145,16 @@ class Machine:
         children = pathlib.Path(f"/proc/{self.process.pid}/task/{self.process.pid}/children")
         return children.read_text().split()[0]
 
+    def enter(self, *command):
+        """The command line that runs a command on the machine, with a clean environment."""
+        return ["nsenter", f"--target={self.first()}", "--mount", "--uts", "--ipc", "--net", "--pid",
+                "--cgroup", "env", "-i", "PATH=/usr/sbin:/usr/bin:/sbin:/bin", *command]
+
     def run(self, script, check=True):
-        return run("nsenter", f"--target={self.first()}", "--mount", "--uts", "--ipc", "--net",
-                   "--pid", "--cgroup", "sh", "-ec", script, check=check)
+        return run(*self.enter("sh", "-ec", script), check=check)
+
+    def write(self, path, text):
+        run(*self.enter("tee", path), input=text)
 
     def wait(self, script, seconds=60):
         end = time.monotonic() + seconds

@@ -1,116 +1,162 @@
-"""The part "Three machines" of install.md, on three that systemd runs: from the package to
-the cluster, and an upgrade under load."""
+"""The documented procedures on machines with systemd: install, add, replace and remove a node,
+back up and restore, and upgrade under load."""
 
+import json
 import os
 import re
 import shutil
+import subprocess
 
 import pods
 import pytest
-from roots import ROOT, Machine, Network
+from procedures import ADDRESSES, ADMIN, FIRST_NODES, Operator
+from roots import Machine, Network
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(os.getuid() != 0, reason="needs root")]
 
-ADDRESSES = {"n1": "10.0.0.1", "n2": "10.0.0.2", "n3": "10.0.0.3"}
-READY = "curl -sfk https://127.0.0.1:7400/readyz"
+# The machines have no package mirror, so the dependencies stay installed. systemd empties /tmp.
+PREPARE = """
+cp /tmp/rukun-server_*.deb /tmp/rukun-tools_*.deb /root
+dpkg --purge rukun-server rukun-tools
+userdel rukun
+mkdir -p -m 700 /root/.ssh
+ssh-keygen -q -t ed25519 -N '' -f /root/.ssh/id_ed25519
+cp /root/.ssh/id_ed25519.pub /root/.ssh/authorized_keys
+echo 'StrictHostKeyChecking accept-new' >/root/.ssh/config
+"""
+
+# The same packages with a higher version and a changed configuration file.
+NEWER = """
+for package in rukun-server rukun-tools; do
+    dpkg-deb -R ${package}_*.deb unpacked
+    sed -i 's/^Version: .*/&+1/' unpacked/DEBIAN/control
+    if [ $package = rukun-server ]; then echo '; newer' >>unpacked/etc/rukun/rukund.conf; fi
+    rm ${package}_*.deb
+    dpkg-deb -b unpacked .
+    rm -r unpacked
+done
+"""
 
 
-class Office:
-    """A machine that is none of the nodes: it has the authority, and somebody's programs."""
-
-    def __init__(self, root, network):
-        self.root, self.network = root, network
-        for name, address in ADDRESSES.items():
-            root.run(f"cd && rukun certs node {name} {address}")
-        self.certs = root.path / "root/certs"
-        (self.certs / "admin.token").write_text("root." + "s" * 40)
-
+class Cluster(Operator):
     def tool(self, *words, check=True):
-        environment = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "RUKUN_CA": "/root/certs/ca.pem",
-                       "RUKUN_TOKEN": (self.certs / "admin.token").read_text()}
-        return pods.run(*pods.within(self.network.process, "chroot", self.root.path, "rukun",
-                                     "--endpoints", ",".join(ADDRESSES.values()), *words),
-                        check=check, env=environment)
+        """The CLI on the admin machine."""
+        command = self.machines[ADMIN].enter("bash", "-c", '. /root/exported; exec rukun "$@"',
+                                             "rukun", *words)
+        done = subprocess.run(command, capture_output=True, text=True, timeout=120)
+        assert not check or done.returncode == 0, done.stdout + done.stderr
+        return done
 
+    def info(self):
+        return json.loads(self.tool("cluster", "info", "-o", "json").stdout)
 
-def settle(root, office, name):
-    """Adds what the page says to the file of the package, and the files that it names."""
-    page = (ROOT / "docs/operations/install.md").read_text()
-    settings = re.search(r"```\n(name = n1\n.*?)```", page, re.DOTALL).group(1)
-    etc = root.path / "etc/rukun"
-    with open(etc / "rukund.conf", "a") as file:
-        file.write(re.sub(r"(?m)^(name = |tls-.*/)n1", rf"\g<1>{name}", settings))
-    for file in (f"{name}.pem", f"{name}.key", "ca.pem", "admin.token"):
-        shutil.copy(office.certs / file, etc)
-    root.run("chown rukun /etc/rukun/*.* && chmod 600 /etc/rukun/*.key /etc/rukun/admin.token")
+    def voters(self):
+        return sorted(node["name"] for node in self.info()["nodes"] if node["role"] == "voter")
 
-
-def newer(root):
-    """The server's package once more, with a higher version; systemd empties /tmp."""
-    root.run("""cd /root
-        rm -rf newer
-        dpkg-deb -R /tmp/rukun-server_*.deb newer
-        sed -i 's/^Version: .*/&+1/' newer/DEBIAN/control
-        dpkg-deb -b newer newer.deb""")
+    def service(self, name):
+        output = self.run(name, "systemctl show rukund -p MainPID -p NRestarts -p ActiveState")
+        return dict(line.split("=") for line in output.split())
 
 
 @pytest.fixture(scope="module")
 def machines(installed):
-    """Three of them, with a cluster, and the office."""
-    folder = installed.path.parent
-    newer(installed)
+    """Running machines that have the package files in /root, but no Rukun."""
+    folder = installed.path.parent / "machines"
+    folder.mkdir()
     network, running = Network("10.0.0.254"), {}
-    office = Office(installed.copy(folder / "office"), network)
     try:
+        model = installed.copy(folder / "model")
+        model.install("openssh-server", "openssl")
+        model.run(PREPARE)
         for number, (name, address) in enumerate(ADDRESSES.items()):
-            root = installed.copy(folder / name)
-            settle(root, office, name)
-            running[name] = Machine(network, root, number, address)
-        yield running, office
+            running[name] = Machine(network, model.copy(folder / name), number, address)
+        yield running
     finally:
         for machine in running.values():
             machine.close()
         network.close()
-        for name in (*running, "office"):
-            shutil.rmtree(folder / name)
+        shutil.rmtree(folder)
 
 
-def state(machine):
-    said = machine.run("systemctl show rukund -p MainPID -p NRestarts -p ActiveState")
-    return dict(line.split("=") for line in said.split())
+@pytest.fixture(scope="module")
+def cluster(machines):
+    cluster = Cluster(machines)
+    cluster.output = cluster.follow("install.md", "Set up a three-node cluster")
+    return cluster
 
 
-def test_from_the_package_to_an_upgrade(machines):
-    nodes, office = machines
-    for machine in nodes.values():
-        assert state(machine)["ActiveState"] == "inactive"  # it knew no peers
-        machine.run("systemctl enable --now rukund")
-    for machine in nodes.values():
-        machine.wait(READY)
-    assert office.tool("cluster", "info").stdout.count(" voter") == 3
-    office.tool("queue", "publish", "mail", "1")
-    assert office.tool("lock", "run", "night", "--", "echo", "held").stdout == "held\n"
-
-    with pods.Counting(office) as counting:
-        for name, machine in nodes.items():
-            before = state(machine)
-            machine.run("dpkg -i /root/newer.deb")
-            machine.wait(READY)
-            after = state(machine)
-            assert after["MainPID"] != before["MainPID"] and after["NRestarts"] == "0", name
-            log = machine.run("journalctl -u rukund -o cat")
-            assert "Failed with result" not in log and "SIGKILL" not in log, log[-2000:]
-    assert not counting.failures and counting.count > 10
-    assert office.tool("queue", "run", "mail", "--limit", "1", "--", "cat").stdout.strip() == "1"
-
-    nodes["n3"].run("dpkg -r rukun-server")
-    assert "rukund" not in nodes["n3"].run("cat /proc/[0-9]*/comm")
-    assert office.tool("cache", "get", "counted").stdout.strip() == str(counting.count)
+def test_install(cluster):
+    assert cluster.output.endswith("lock acquired\n")
+    assert cluster.voters() == FIRST_NODES
+    assert cluster.service(ADMIN)["ActiveState"] == "inactive"
+    for name in FIRST_NODES:
+        assert cluster.service(name)["NRestarts"] == "0"
+        cluster.run(name, "test -d /var/lib/rukun/wal")
 
 
-def test_the_unit_is_hardened(machines):
+def test_the_unit_is_hardened(cluster):
     """As systemd judges it: 0 is closed, 10 is open."""
-    nodes, _ = machines
-    said = nodes["n1"].run("systemd-analyze security rukund.service --no-pager", check=False)
+    said = cluster.run("n1", "systemd-analyze security rukund.service --no-pager || true")
     exposure = re.search(r"Overall exposure level for rukund.service: ([\d.]+)", said)
     assert exposure and float(exposure.group(1)) < 2.5, said
+
+
+def test_add_and_remove_a_node(cluster):
+    cluster.tool("cache", "put", "before-n4", "1")
+    cluster.follow("membership.md", "Add a node")
+    assert cluster.voters() == [*FIRST_NODES, "n4"]
+    assert cluster.tool("--endpoints", "tls://10.0.0.4", "cache", "get", "before-n4").stdout == "1\n"
+    peers = {cluster.run(name, "grep ^peers /etc/rukun/rukund.conf") for name in cluster.voters()}
+    assert len(peers) == 1
+
+    cluster.follow("membership.md", "Remove a node")
+    assert [node["name"] for node in cluster.info()["nodes"]] == FIRST_NODES
+    assert "n4" not in cluster.run("n1", "cat /etc/rukun/rukund.conf")
+
+
+def test_replace_a_node(cluster):
+    def number():
+        return [node["number"] for node in cluster.info()["nodes"] if node["name"] == "n2"]
+
+    before = number()
+    cluster.follow("membership.md", "Replace a node")
+    cluster.run(ADMIN, "until rukun cluster info -o json | grep -Eq '\"reconciled\": ?true'; "
+                       "do sleep 1; done")
+    assert cluster.voters() == FIRST_NODES and number() != before
+
+
+def test_back_up_and_restore(cluster):
+    cluster.tool("queue", "publish", "saved", "1")
+    cluster.tool("token", "create", "root2", "--role", "admin")
+    token = cluster.tool("token", "create", "leaked", "--role", "app").stdout.strip()
+    cluster.follow("backup-and-restore.md", "Save a backup")
+    cluster.tool("queue", "publish", "saved", "2")
+    cluster.tool("token", "revoke", "leaked")
+    history = cluster.info()["history"]
+
+    cluster.follow("backup-and-restore.md", "Restore a backup")
+    assert cluster.info()["history"] != history and cluster.voters() == FIRST_NODES
+    assert cluster.tool("queue", "run", "saved", "--limit", "1", "--", "cat").stdout.strip() == "1"
+    assert cluster.tool("queue", "consume", "saved", check=False).returncode == 75
+    # The page warns that a revoked token is valid again.
+    cluster.run(ADMIN, f"RUKUN_TOKEN={token} rukun cache put restored 1")
+
+
+def test_upgrade_under_load(cluster):
+    cluster.tool("queue", "publish", "mail", "1")
+    for name in FIRST_NODES:
+        cluster.run(name, NEWER)
+    before = {name: cluster.service(name) for name in FIRST_NODES}
+    with pods.Counting(cluster) as counting:
+        cluster.follow("upgrades.md", "Rolling upgrade")
+    assert not counting.failures and counting.count > 10
+    for name in FIRST_NODES:
+        after = cluster.service(name)
+        assert after["MainPID"] != before[name]["MainPID"] and after["NRestarts"] == "0", name
+        log = cluster.run(name, "journalctl -u rukund -o cat")
+        assert "Failed with result" not in log and "SIGKILL" not in log, log[-2000:]
+    assert cluster.tool("queue", "run", "mail", "--limit", "1", "--", "cat").stdout.strip() == "1"
+
+    cluster.run("n3", "dpkg -r rukun-server")
+    assert "rukund" not in cluster.run("n3", "cat /proc/[0-9]*/comm || true")
+    assert cluster.tool("cache", "get", "counted").stdout.strip() == str(counting.count)
