@@ -18,8 +18,8 @@ from setuptools.command.build_ext import build_ext  # type: ignore[import]
 ROOT = pathlib.Path(__file__).resolve().parent
 LAYER = "bindings/python"
 HEADERS = """
-rukun is built from its C sources here. Besides a C compiler and pkg-config that needs the
-headers of libevent, jansson, OpenSSL and xxhash. On Debian and Ubuntu:
+Building rukun from source needs a C compiler, pkg-config and the headers of libevent,
+jansson, OpenSSL and xxhash. On Debian and Ubuntu, install them with:
     apt-get install gcc g++ pkg-config libevent-dev libjansson-dev libssl-dev libxxhash-dev
 """
 

@@ -5,7 +5,7 @@ if(RK_SERVER AND CMAKE_C_COMPILER_ID STREQUAL GNU AND CMAKE_BUILD_TYPE MATCHES "
    AND NOT RK_SANITIZE AND NOT RK_MUTANTS)
     set(is_plain_gcc TRUE)
 endif()
-option(RK_LTO "Optimize rukund when it is linked (needs gcc)" ${is_plain_gcc})
+option(RK_LTO "Use link-time optimization for rukund (needs gcc)" ${is_plain_gcc})
 
 if(RK_LTO)
     target_compile_options(rk_flags INTERFACE

@@ -1,6 +1,6 @@
-# Rukun's node and tool, installed from the Debian packages of this tree. From its top:
+# The Rukun server and CLI, installed from the Debian packages. In the repository root, run:
 #     docker build -f docker/Dockerfile -t rukun .
-# Where no registry is reachable, docker/make-base-image makes the base image first.
+# Without access to a registry, create the base image with docker/make-base-image first.
 ARG BASE=debian:bookworm-slim
 
 FROM ${BASE} AS packages
@@ -17,7 +17,7 @@ RUN dpkg-buildpackage -us -uc -b && mkdir /packages && mv ../rukun-*.deb /packag
 
 FROM ${BASE}
 COPY --from=packages /packages /packages
-# The number of the user is fixed before the package asks for it: volumes keep it.
+# Create the user before the package does, so that files in volumes have a stable UID.
 RUN groupadd --system --gid 7400 rukun \
     && useradd --system --uid 7400 --gid rukun --home-dir /var/lib/rukun --create-home rukun \
     && apt-get update \
@@ -25,7 +25,7 @@ RUN groupadd --system --gid 7400 rukun \
         ca-certificates curl systemd-standalone-sysusers /packages/*.deb \
     && rm -rf /packages /var/lib/apt/lists/* /var/cache/apt/* /var/cache/debconf/*-old /var/log/*
 LABEL org.opencontainers.image.title="rukun" \
-      org.opencontainers.image.description="Locks, queues and caches for processes on many machines" \
+      org.opencontainers.image.description="Distributed lock, queue and cache service" \
       org.opencontainers.image.licenses="Apache-2.0" \
       org.opencontainers.image.version="0.2.0"
 USER rukun
@@ -39,6 +39,6 @@ ENV RUKUND_DATA=/var/lib/rukun \
 HEALTHCHECK --interval=2s --timeout=2s --start-period=30s --retries=5 \
     CMD curl --fail --silent --insecure --output /dev/null \
         "http${RUKUND_TLS_CERT:+s}://127.0.0.1:${RUKUND_HTTP##*:}/readyz"
-# SIGTERM hands leaderships over and ends the node.
+# On SIGTERM, the node transfers its leaderships and exits.
 STOPSIGNAL SIGTERM
 ENTRYPOINT ["rukund"]

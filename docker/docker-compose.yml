@@ -1,14 +1,16 @@
-# Three nodes, state in volumes. From the top of the tree:
+# A three-node cluster with its data in volumes. In the repository root, run:
 #     docker compose -f docker/docker-compose.yml up --build -d
-# or, with one Redis that holds locks, queues and caches:
+# To store locks, queues and caches in Redis instead:
 #     docker compose -f docker/docker-compose.yml --profile redis up --build -d
-# (Debian 12 calls it docker-compose.) The first start makes certificates and a token that
-# administers. What a shell needs to connect is printed by
-#     docker compose -f docker/docker-compose.yml run --rm connect
-# and eval "$(... run --rm -T connect)" sets it up. HTTP is at 127.0.0.1:7401-7403, RPC at
-# 127.0.0.1:7501-7503, with TLS only; a client waits for them. The nodes advertise their
-# fixed addresses in the network below, which a Linux host reaches as the containers do;
-# where the host does not (Docker Desktop), librukun lets the node that it reaches forward.
+# On Debian 12, the command is docker-compose.
+#
+# The first start creates certificates and an admin token. To set RUKUN_CA, RUKUN_TOKEN and
+# RUKUN_ENDPOINTS in your shell:
+#     eval "$(docker compose -f docker/docker-compose.yml run --rm -T connect)"
+#
+# The nodes accept only TLS: HTTP on 127.0.0.1:7401-7403 and RPC on 127.0.0.1:7501-7503. They
+# advertise their fixed addresses in the network below, which a Linux host can reach. On other
+# hosts (Docker Desktop), the node that a client reaches forwards its requests to the leader.
 
 x-node: &node
   image: rukun:local
@@ -32,7 +34,7 @@ x-redis: &redis
   RUKUND_REDIS_URL: redis://172.30.74.20:6379
 
 services:
-  # The authority's key stays in a volume that no node has.
+  # The CA's key stays in a volume that no node mounts.
   certs:
     image: rukun:local
     build:

@@ -1,5 +1,5 @@
-# Debian's Redis as a store that keeps what it answered: every write is synced before the
-# answer, and nothing is ever evicted.
+# Debian's Redis, configured for durability: every write is synced before it is acknowledged,
+# and nothing is evicted.
 ARG BASE=debian:bookworm-slim
 FROM ${BASE}
 RUN apt-get update \

@@ -209,7 +209,7 @@ step_allengines() {
         run_engine "$kind" || failed+=("$kind")
     done
     ((${#failed[@]} == 0)) || {
-        say "engines that failed: ${failed[*]}"
+        say "failed engines: ${failed[*]}"
         return 1
     }
 }
@@ -248,7 +248,7 @@ try_step() {
     case $status in
     0) verdict=ok ;;
     77) verdict='nothing to run' ;;
-    124 | 137) verdict="FAILED: over $limit s" ;;
+    124 | 137) verdict="FAILED: timed out after $limit s" ;;
     *) verdict=FAILED ;;
     esac
     printf '%-10s %s (%s s)\n' "$name" "$verdict" $((SECONDS - began)) >"$log/$name.verdict"
@@ -284,10 +284,10 @@ cmd_test() {
     while (($#)); do
         case $1 in
         --all) all=1 ;;
-        -*) die "test: no such option: $1" ;;
+        -*) die "test: unknown option $1; see ./dev help" ;;
         *)
             steps | awk '{print $1}' | grep -qxF -- "$1" ||
-                die "test: no such step: $1; there are: $(steps | awk '{print $1}' | paste -sd' ')"
+                die "test: unknown step $1; the steps are: $(steps | awk '{print $1}' | paste -sd' ')"
             wanted+=("$1")
             ;;
         esac
@@ -322,7 +322,7 @@ cmd_test() {
     end_beside
     local summary
     summary=$(for name in "${picked[@]}"; do
-        cat "$log/$name.verdict" 2>/dev/null || printf '%-10s FAILED: it did not end\n' "$name"
+        cat "$log/$name.verdict" 2>/dev/null || printf '%-10s FAILED: did not finish\n' "$name"
     done)
     printf '\n== results\n%s\n' "$summary"
     # The counts that ctest and pytest closed with, for a log that is read from its end.

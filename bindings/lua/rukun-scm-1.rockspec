@@ -8,8 +8,8 @@ source = {
     url = "git+https://rukun.invalid/rukun.git", -- `make` takes the sources that are there
 }
 description = {
-    summary = "Locks, queues and caches for processes on many machines",
-    detailed = "Client of Rukun, a distributed synchronization service. For OpenResty there is rukun.resty, which blocks no worker.",
+    summary = "Lua client for Rukun, a distributed lock, queue and cache service",
+    detailed = "Distributed locks, message queues and caches for Lua. Includes rukun.resty, a non-blocking client for OpenResty.",
     license = "Apache-2.0",
 }
 supported_platforms = { "linux" }

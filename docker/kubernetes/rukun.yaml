@@ -33,10 +33,10 @@ metadata:
 data:
   member: |
     #!/bin/sh
-    # What a pod of the StatefulSet runs: `member run` is its process, `member leave` its preStop hook,
-    # and `member probe PATH` its probe where clients need a certificate.
-    # A pod that comes joins the cluster, one that lost its volume is replaced, and one that goes
-    # because there are fewer replicas leaves. One that is only started anew does nothing of this.
+    # Manages the membership of a pod. `member run` is the main process, `member leave` the preStop
+    # hook, and `member probe PATH` the probe when client certificates are required.
+    # A new pod joins the cluster, a pod that lost its volume is replaced, and a pod that is scaled
+    # away leaves. A plain restart does not change the membership.
     set -eu
 
     data=${RUKUND_DATA:?}
@@ -100,23 +100,23 @@ data:
 
     is_listed() { printf '%s' "$1" | tr -d ' \n' | grep -q "\"name\":\"$name\""; }
 
-    # Until the node is a member. Before the birth of the cluster nobody answers, and all wait.
+    # Loops until the node is a member. Before bootstrap, no node responds and all pods wait.
     join() {
         while kill -0 "$node" 2>/dev/null; do
             case $(state -k "$RUKUN_HERE/readyz") in
             running) return ;;
             joining | refused*is\ not\ a\ member*)
                 if cluster=$(rukun cluster info -o json 2>/dev/null) && ! is_listed "$cluster"; then
-                    say "$name joins"
+                    say "adding $name to the cluster"
                     rukun cluster add "$name" --peer "$(host_of "$name"):7600" || true
                 fi
                 ;;
             refused*known\ with\ another\ disk*)
-                say "$name lost its data and is replaced"
+                say "replacing $name, which has lost its data"
                 rukun cluster replace "$name" || true
                 ;;
             removed*)
-                say "$name had left, and comes again with an empty folder"
+                say "$name was removed earlier; restarting it with an empty data directory"
                 : >"$data.left"
                 kill "$node"
                 ;;
@@ -136,7 +136,7 @@ data:
         trap 'kill "$node" 2>/dev/null || true' TERM INT
         RUKUN_ENDPOINTS=$RUKUN_ENDPOINTS$(endpoints "$list")
         join
-        # A signal ends a wait, not the node.
+        # A signal interrupts `wait` while the node is still running.
         while :; do
             status=0
             wait "$node" || status=$?
@@ -144,27 +144,27 @@ data:
         done
     }
 
-    # How many replicas are wanted, as Kubernetes knows it; nothing where it does not say.
+    # Prints the desired replica count, or nothing if Kubernetes does not report it.
     wanted() {
         curl -gsf -m 5 --cacert "$account/ca.crt" -H "Authorization: Bearer $(cat "$account/token")" \
             "$api/apis/apps/v1/namespaces/$POD_NAMESPACE/statefulsets/$set_name/scale" |
             tr -d ' \n' | sed -n 's/.*"spec":{"replicas":\([0-9]*\)}.*/\1/p'
     }
 
-    # Without a number, or with 0, the whole cluster is stopped: then nobody leaves it.
+    # A missing count or 0 means that the whole cluster is stopping, so no pod leaves it.
     leave() {
         replicas=$(wanted)
         if [ "${replicas:-0}" -eq 0 ] || [ "$number" -lt "$replicas" ]; then return; fi
-        say "$name leaves: $replicas replicas are wanted"
+        say "removing $name from the cluster: scaled down to $replicas replicas"
         status=0
         rukun cluster remove "$name" --wait 90s || status=$?
-        # 75: it goes on by itself.
+        # 75: the removal continues in the background.
         if [ "$status" -eq 0 ] || [ "$status" -eq 75 ]; then : >"$data.left"; fi
     }
 
     "$@"
 ---
-# A pod that ends asks how many are wanted: it leaves the cluster, or comes back.
+# A stopping pod reads the replica count to decide whether to leave the cluster.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -190,7 +190,7 @@ subjects:
   - {kind: ServiceAccount, name: rukun, namespace: "default"}
 
 ---
-# Clients come here: any node that is ready serves every call.
+# The Service for clients. Any ready node can serve any request.
 apiVersion: v1
 kind: Service
 metadata:
@@ -206,7 +206,7 @@ spec:
     - {name: http, port: 7400, targetPort: http}
     - {name: rpc, port: 7500, targetPort: rpc}
 ---
-# The nodes' own names. They find each other before they are ready.
+# Stable DNS names for the nodes, which must reach each other before they are ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -236,7 +236,7 @@ metadata:
 spec:
   replicas: 3
   serviceName: rukun-nodes
-  # A cluster is born when all of its nodes are there, so none waits for another one.
+  # Bootstrap needs all initial nodes, so the pods must start in parallel.
   podManagementPolicy: Parallel
   minReadySeconds: 5
   selector:
@@ -249,10 +249,10 @@ spec:
         app.kubernetes.io/name: rukun
         app.kubernetes.io/instance: "rukun"
       annotations:
-        checksum/member: 6ebd004d707db787aa5aea7603e1a2731b090c4bd977e07c5b552476eb8bb681
+        checksum/member: 605c3ecea36e701881e89027c6200b9d43bab0792b768771e47a562468add462
     spec:
       serviceAccountName: rukun
-      # To leave the cluster, and to hand over what the node leads.
+      # Time to transfer leaderships and, when scaling down, to leave the cluster.
       terminationGracePeriodSeconds: 120
       securityContext:
         runAsNonRoot: true
@@ -323,7 +323,7 @@ spec:
             timeoutSeconds: 2
           livenessProbe:
             httpGet: {path: /livez, port: http, scheme: HTTP}
-            # Reading a large state at the start takes a while.
+            # Loading a large state at startup takes time.
             initialDelaySeconds: 60
             periodSeconds: 10
             timeoutSeconds: 5

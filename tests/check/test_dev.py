@@ -111,7 +111,7 @@ def test_a_taken_port_names_its_holder(dev):
     dev("down")
     with socket.create_server(("127.0.0.1", int(port))):
         text = dev("up", status=1)
-    assert f"port {port} for n3 is taken by" in text and f"pid {os.getpid()}" in text
+    assert f"port {port} for n3 is in use by" in text and f"pid {os.getpid()}" in text
     assert not (dev.run_dir / "pids").exists()
 
 
@@ -120,7 +120,7 @@ def test_a_node_that_ends_shows_its_log(dev):
     dev("down")
     (dev.run_dir / "data/n2/refuse").touch()
     text = dev("up", status=1)
-    assert "belongs to another disk" in text and "n2 ended" in text
+    assert "belongs to another disk" in text and "n2 exited" in text
 
 
 def test_a_strange_pid_is_left_alone(dev):
@@ -144,7 +144,7 @@ esac
 
 @pytest.mark.parametrize("lacks, cmake, says", [
     ("swig", "3.31.6-2", "locate package swig"),
-    ("", "3.22.1-1ubuntu1", "this release has 3.22.1"),
+    ("", "3.22.1-1ubuntu1", "this system offers 3.22.1"),
 ])
 def test_nothing_is_installed_that_cannot_be_enough(dev, tmp_path, lacks, cmake, says):
     """Debian releases differ in what their packages are called and how new they are."""
@@ -157,16 +157,16 @@ def test_nothing_is_installed_that_cannot_be_enough(dev, tmp_path, lacks, cmake,
     dev.environment |= {"PATH": f"{tmp_path}/bin:{os.environ['PATH']}", "APT_LOG": str(log),
                         "APT_LACKS": lacks, "APT_CMAKE": cmake, "RUKUN_SKIP_PACKAGES": ""}
     text = dev("up", status=1)
-    assert says in text and "nothing is installed" in text
+    assert says in text and "nothing was installed" in text
     assert "apt-get install --simulate" in log.read_text()
     assert "apt-get install -y" not in log.read_text()
     dev.environment["RUKUN_SKIP_PACKAGES"] = "1"
 
 
 def test_wrong_use_is_refused(dev):
-    assert "no such command" in dev("upp", status=1)
-    assert "no such option" in dev("up", "--port", "1", status=1)
-    assert "no such step" in dev("test", "nonsense", status=1)
+    assert "unknown command: upp" in dev("upp", status=1)
+    assert "unknown option --port" in dev("up", "--port", "1", status=1)
+    assert "unknown step nonsense" in dev("test", "nonsense", status=1)
 
 
 STEPS = """

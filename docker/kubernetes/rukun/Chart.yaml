@@ -1,6 +1,6 @@
 apiVersion: v2
 name: rukun
-description: Locks, queues and caches for processes on many machines
+description: Distributed lock, queue and cache service
 type: application
 version: 0.2.0
 appVersion: 0.2.0

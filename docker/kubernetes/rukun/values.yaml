@@ -1,5 +1,5 @@
-# Nodes of the cluster. They join and leave as this number changes, also with `kubectl scale`.
-# An odd number is best, and 7 is the most.
+# Number of nodes: an odd number, at most 7. Pods join and leave the cluster automatically when
+# this changes, including with `kubectl scale`.
 replicas: 3
 
 image:
@@ -7,19 +7,22 @@ image:
   tag: 0.2.0
   pullPolicy: IfNotPresent
 
-# Settings of rukund (docs/reference/configuration.md), by their names without "--": {log-format: json}
+# Server settings without the leading "--", such as {log-format: json}.
+# See docs/reference/configuration.md.
 # The chart itself sets name, peers, the addresses, admin-token, tls-cert, tls-key and tls-ca.
 settings: {}
 
+# The data volume of each pod. See docs/operations/sizing.md.
 storage:
   size: 10Gi
-  class: "" # empty: the cluster's default
+  class: "" # StorageClass; empty for the default class
 
+# All data must fit in each pod's memory. By default, a node uses 90% of the limit.
 resources:
   requests: {cpu: 250m, memory: 512Mi}
   limits: {memory: 2Gi}
 
-# preferred or required: whether two nodes may share a machine when there is no other place.
+# required: never put two pods on one machine. preferred: allow it if no other machine fits.
 antiAffinity: preferred
 
 tls:
@@ -30,9 +33,10 @@ tls:
   issuer: ""
   issuerKind: Issuer
 
-# A secret whose key `token` has a token NAME.SECRET that administers. Needed once there are tokens.
+# A secret with an admin token (NAME.SECRET) under the key `token`. Required for using tokens.
 adminTokenSecret: ""
 
+# A CronJob that saves backups to its own volume and keeps the newest `keep` files.
 backup:
   enabled: false
   schedule: "17 3 * * *"
@@ -40,7 +44,7 @@ backup:
   size: 20Gi
   class: ""
 
-# For the Prometheus operator.
+# A ServiceMonitor for the Prometheus Operator.
 serviceMonitor:
   enabled: false
   interval: 15s

@@ -1,4 +1,4 @@
-# Clients come here: any node that is ready serves every call.
+# The Service for clients. Any ready node can serve any request.
 apiVersion: v1
 kind: Service
 metadata:
@@ -10,7 +10,7 @@ spec:
     - {name: http, port: 7400, targetPort: http}
     - {name: rpc, port: 7500, targetPort: rpc}
 ---
-# The nodes' own names. They find each other before they are ready.
+# Stable DNS names for the nodes, which must reach each other before they are ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -51,7 +51,7 @@ metadata:
   name: {{ .Release.Name }}
   labels: {{- include "rukun.labels" . | nindent 4 }}
 ---
-# A pod that ends asks how many are wanted: it leaves the cluster, or comes back.
+# A stopping pod reads the replica count to decide whether to leave the cluster.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

@@ -27,7 +27,7 @@ spec:
 {{- end }}
 {{- if .Values.tls.issuer }}
 ---
-# One certificate for all nodes: it has the name of each.
+# All nodes share one certificate, which lists every node name.
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:

@@ -6,7 +6,7 @@ metadata:
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ .Release.Name }}-nodes
-  # A cluster is born when all of its nodes are there, so none waits for another one.
+  # Bootstrap needs all initial nodes, so the pods must start in parallel.
   podManagementPolicy: Parallel
   minReadySeconds: 5
   selector:
@@ -18,7 +18,7 @@ spec:
         checksum/member: {{ .Files.Get "files/member" | sha256sum }}
     spec:
       serviceAccountName: {{ .Release.Name }}
-      # To leave the cluster, and to hand over what the node leads.
+      # Time to transfer leaderships and, when scaling down, to leave the cluster.
       terminationGracePeriodSeconds: 120
       securityContext: {{- include "rukun.podSecurity" . | nindent 8 }}
       affinity:
@@ -80,7 +80,7 @@ spec:
             timeoutSeconds: 2
           livenessProbe:
             {{- include "rukun.probe" (list . "/livez") | nindent 12 }}
-            # Reading a large state at the start takes a while.
+            # Loading a large state at startup takes time.
             initialDelaySeconds: 60
             periodSeconds: 10
             timeoutSeconds: 5
