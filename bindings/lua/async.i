@@ -57,7 +57,7 @@ static int completions_take(lua_State *L)
 {
     void *completions = NULL;
     if (!SWIG_IsOK(SWIG_ConvertPtr(L, 1, &completions, SWIGTYPE_p_rukun_completions, 0)))
-        return luaL_error(L, "expected completions");
+        return luaL_error(L, "expected a completion queue");
     rukun_pending *ended = rukun_completions_next(completions);
     if (ended == NULL) return 0;
     lua_pushinteger(L, (lua_Integer)(intptr_t)ended);

@@ -25,7 +25,7 @@ static const char *text_take(lua_State *L, int at, const char *name)
         luaL_error(L, "%s: expected string, got %s", name, luaL_typename(L, at));
     size_t size = 0;
     const char *text = lua_tolstring(L, at, &size);
-    if (strlen(text) != size) luaL_error(L, "%s: has a NUL character", name);
+    if (strlen(text) != size) luaL_error(L, "%s: must not contain a NUL character", name);
     return text;
 }
 
@@ -41,7 +41,7 @@ static uint64_t unsigned_take(lua_State *L, int at, const char *name, uint64_t m
 {
     lua_Integer number = integer_take(L, at, name);
     if (number < 0 || (uint64_t)number > max)
-        luaL_error(L, "%s: %s is not in 0..%s", name, digits_of(number).text,
+        luaL_error(L, "%s: %s is out of range (0 to %s)", name, digits_of(number).text,
                    digits_of((int64_t)max).text);
     return (uint64_t)number;
 }
@@ -60,9 +60,9 @@ static const rukun_header *headers_take(lua_State *L, int index)
     luaL_checktype(L, index, LUA_TTABLE);
     lua_pushnil(L);
     while (lua_next(L, index) != 0) {
-        if (lua_type(L, -2) != LUA_TSTRING) luaL_error(L, "headers: a name is no string");
+        if (lua_type(L, -2) != LUA_TSTRING) luaL_error(L, "headers: names must be strings");
         if (count < max) {
-            headers_given[count].name = text_take(L, -2, "name of a header");
+            headers_given[count].name = text_take(L, -2, "header name");
             headers_given[count++].value = text_take(L, -1, "header");
         }
         lua_pop(L, 1);
@@ -85,7 +85,7 @@ static void option_take(lua_State *L, int index, const struct option *option, vo
     case OPTION_INT: {
         lua_Integer number = integer_take(L, index, name);
         if (number < INT_MIN || number > INT_MAX)
-            luaL_error(L, "%s: %s is no small integer", name, digits_of(number).text);
+            luaL_error(L, "%s: %s does not fit a 32-bit integer", name, digits_of(number).text);
         *(int *)at = (int)number;
         break;
     }
@@ -99,7 +99,7 @@ static void option_take(lua_State *L, int index, const struct option *option, vo
     case OPTION_HEADERS: *(const rukun_header **)at = headers_take(L, index); break;
     case OPTION_SCOPE: {
         int scope = scope_find(text_take(L, index, name));
-        if (scope < 0) luaL_error(L, "%s: is none of acked, queued, window", name);
+        if (scope < 0) luaL_error(L, "%s: expected acked, queued or window", name);
         *(rukun_unique_scope *)at = (rukun_unique_scope)scope;
         break;
     }
@@ -115,7 +115,7 @@ static void options_take(lua_State *L, int index, const struct option *options, 
     while (lua_next(L, index) != 0) {
         const char *name = lua_type(L, -2) == LUA_TSTRING ? lua_tostring(L, -2) : "?";
         const struct option *option = option_find(options, name);
-        if (option == NULL) luaL_error(L, "there is no option %s", name);
+        if (option == NULL) luaL_error(L, "unknown option %s", name);
         option_take(L, lua_gettop(L), option, opts);
         lua_pop(L, 1);
     }
@@ -124,11 +124,11 @@ static void options_take(lua_State *L, int index, const struct option *options, 
 /* A message is {data, encoding}; the bytes are borrowed from the table. */
 static void message_take(lua_State *L, int index, rukun_message *out)
 {
-    if (!lua_istable(L, index)) luaL_error(L, "a message is {data, encoding}");
+    if (!lua_istable(L, index)) luaL_error(L, "message: expected {data, encoding}");
     lua_rawgeti(L, index, 1);
     lua_rawgeti(L, index, 2);
     if (lua_type(L, -2) != LUA_TSTRING || lua_type(L, -1) != LUA_TNUMBER)
-        luaL_error(L, "a message is {data, encoding}");
+        luaL_error(L, "message: expected {data, encoding}");
     out->data = lua_tolstring(L, -2, &out->size);
     out->encoding = (rukun_encoding)integer_take(L, -1, "encoding");
     lua_pop(L, 2);
@@ -159,7 +159,7 @@ static const rukun_resource *resources_take(lua_State *L, int index, size_t *cou
         luaL_checktype(L, -1, LUA_TTABLE);
         lua_rawgeti(L, -1, 1);
         lua_rawgeti(L, -2, 2);
-        resources[i].name = text_take(L, -2, "name of a lock");
+        resources[i].name = text_take(L, -2, "lock name");
         resources[i].mode = lua_toboolean(L, -1) ? RUKUN_SHARED : RUKUN_EXCLUSIVE;
         lua_pop(L, 3);
     }

@@ -93,7 +93,7 @@ static const char *text_take(PyObject *object, const char *name)
     Py_ssize_t size = 0;
     const char *text = PyUnicode_AsUTF8AndSize(object, &size);
     if (text != NULL && strlen(text) != (size_t)size) {
-        PyErr_Format(PyExc_ValueError, "%s: has a NUL character", name);
+        PyErr_Format(PyExc_ValueError, "%s: must not contain a NUL character", name);
         return NULL;
     }
     return text;
@@ -111,7 +111,7 @@ static void uint64_take(PyObject *object, const char *name, uint64_t max, uint64
         *out = number;
         return;
     }
-    PyErr_Format(PyExc_ValueError, "%s: %R is not in 0..%llu", name, object,
+    PyErr_Format(PyExc_ValueError, "%s: %R is out of range (0 to %llu)", name, object,
                  (unsigned long long)max);
 }
 
@@ -124,7 +124,7 @@ static int64_t int64_take(PyObject *object, const char *name)
     }
     long long number = PyLong_AsLongLong(object);
     if (PyErr_Occurred() != NULL)
-        PyErr_Format(PyExc_ValueError, "%s: %R is beyond 64 bits with sign", name, object);
+        PyErr_Format(PyExc_ValueError, "%s: %R does not fit a signed 64-bit integer", name, object);
     return number;
 }
 
@@ -133,7 +133,7 @@ static int int_take(PyObject *object, const char *name)
     long number = PyLong_Check(object) ? PyLong_AsLong(object) : LONG_MAX;
     if (number >= INT_MIN && number <= INT_MAX) return (int)number;
     PyErr_Clear();
-    PyErr_Format(PyExc_TypeError, "%s: expected a small int, got %R", name, object);
+    PyErr_Format(PyExc_TypeError, "%s: expected a 32-bit int, got %R", name, object);
     return 0;
 }
 
@@ -148,7 +148,7 @@ static const rukun_header *headers_take(PyObject *object)
         return NULL;
     }
     while (count < max && PyDict_Next(object, &at, &name, &value)) {
-        headers_given[count].name = text_take(name, "name of a header");
+        headers_given[count].name = text_take(name, "header name");
         headers_given[count].value = text_take(value, "header");
         if (PyErr_Occurred() != NULL) return NULL;
         if (headers_given[count].name == NULL || headers_given[count].value == NULL) {
@@ -190,7 +190,7 @@ static void option_take(PyObject *object, const struct option *option, void *opt
     case OPTION_SCOPE: {
         int scope = scope_find(text_take(object, option->name));
         if (scope < 0 && PyErr_Occurred() == NULL)
-            PyErr_Format(PyExc_ValueError, "%s: %R is none of acked, queued, window",
+            PyErr_Format(PyExc_ValueError, "%s: expected acked, queued or window, got %R",
                          option->name, object);
         *(rukun_unique_scope *)at = (rukun_unique_scope)scope;
         break;
@@ -213,7 +213,7 @@ static int options_take(PyObject *object, const struct option *options, void *op
         if (name == NULL) return -1;
         const struct option *option = option_find(options, name);
         if (option == NULL) {
-            PyErr_Format(PyExc_TypeError, "there is no option %s", name);
+            PyErr_Format(PyExc_TypeError, "unknown option %s", name);
             return -1;
         }
         option_take(value, option, opts);
@@ -228,7 +228,7 @@ static int message_take(PyObject *object, rukun_message *out)
     PyObject *data = NULL;
     int encoding = 0;
     if (!PyTuple_Check(object)) {
-        PyErr_SetString(PyExc_TypeError, "a message is (bytes, encoding)");
+        PyErr_SetString(PyExc_TypeError, "message: expected (bytes, encoding)");
         return -1;
     }
     if (!PyArg_ParseTuple(object, "Si", &data, &encoding)) return -1;
@@ -272,7 +272,7 @@ static rukun_resource *resources_take(PyObject *object, size_t *count)
         PyObject *name = NULL;
         int is_shared = 0;
         if (PyArg_ParseTuple(PyList_GET_ITEM(object, (Py_ssize_t)i), "Op", &name, &is_shared))
-            resources[i].name = text_take(name, "name of a lock");
+            resources[i].name = text_take(name, "lock name");
         resources[i].mode = is_shared ? RUKUN_SHARED : RUKUN_EXCLUSIVE;
         if (PyErr_Occurred() == NULL) continue;
         free(resources);

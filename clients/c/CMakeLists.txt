@@ -27,6 +27,7 @@ set(client_sources
     src/lock.c
     src/lookup.c
     src/lost.c
+    src/mismatch.c
     src/near.c
     src/near_stream.c
     src/near_table.c

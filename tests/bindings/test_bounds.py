@@ -55,7 +55,7 @@ def test_a_batch_above_what_the_node_says(node, client):
     )
     with rukun.Client(node.address, deadline=5) as other:
         error = refused(other.queue("q").publish_many, ["v" * 50000] * 5)
-    assert isinstance(error, rukun.TooLarge) and "at most 200000 in one" in str(error)
+    assert isinstance(error, rukun.TooLarge) and "at most 200000; send less" in str(error)
     assert not node.asked("queue.publish")
 
 
@@ -68,7 +68,7 @@ def test_an_older_node_cuts_only_the_connection_of_large_calls():
         node.wait_asked("queue.consume")
         for _ in range(2):
             error = refused(client.queue("q").publish_many, ["v" * 100000] * 4)
-            assert isinstance(error, rukun.TooLarge) and "at most 300000 in one" in str(error)
+            assert isinstance(error, rukun.TooLarge) and "at most 300000; send less" in str(error)
         thread.join()
         assert len(node.asked("queue.consume")) == 1
         assert len(node.streams) in (2, 3)
@@ -100,7 +100,7 @@ def test_an_answer_that_is_too_large_costs_its_call_only(cluster):
         for key in keys:
             cache.put(key, "v" * 1_000_000)
         with client.lock("bounds") as lock:
-            with pytest.raises(rukun.TooLarge, match="ask for less"):
+            with pytest.raises(rukun.TooLarge, match="request fewer items"):
                 cache.get_many(keys)
             assert {len(value) for value in cache.get_many(keys[:20]).values()} == {1_000_000}
             lock.check()

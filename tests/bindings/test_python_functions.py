@@ -66,11 +66,11 @@ def test_a_generator_holds_its_lock_until_it_ends(grants, client):
 
 def test_what_awaits_is_refused_where_nobody_does(client):
     for function in (nothing, nothings):
-        with pytest.raises(TypeError, match="wants a lock of rukun.aio"):
+        with pytest.raises(TypeError, match="requires a rukun.aio lock"):
             client.lock("a")(function)
-    with pytest.raises(TypeError, match="wants a cache of rukun.aio"):
+    with pytest.raises(TypeError, match="requires a rukun.aio cache"):
         client.cache().memoize(ttl=1)(nothing)
-    with pytest.raises(TypeError, match="wants a queue of rukun.aio"):
+    with pytest.raises(TypeError, match="requires a rukun.aio queue"):
         client.queue("t").run(nothing)
 
 

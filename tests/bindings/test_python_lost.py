@@ -52,7 +52,7 @@ def test_a_loss_is_known_at_once(teller, client):
     lost(teller, lock)
     wait_for(lambda: lock.state == "lost")
     assert lock.left == 0 and other.state == "safe"
-    with pytest.raises(rukun.LockLost, match="taken away"):
+    with pytest.raises(rukun.LockLost, match="revoked"):
         lock.check()
     other.check()
 

@@ -142,7 +142,7 @@ def test_after_a_fork_the_child_is_refused(node):
                     print("not refused:", number)
                 except rukun.Forked:
                     pass
-            assert repr(lock) == "<rukun.Lock 'a' of another process>"
+            assert repr(lock) == "<rukun.Lock 'a' in another process>"
             client.close()
             with rukun.Client(os.environ["NODE"]) as own:
                 own.lock("c").acquire()

@@ -11,37 +11,37 @@ import rukun
 import rukun.aio
 
 WRONG = {
-    "limit: 0": (ValueError, lambda c: c.semaphore("s", 0)),
+    "limit: .* got 0": (ValueError, lambda c: c.semaphore("s", 0)),
     "limit: expected int": (TypeError, lambda c: c.semaphore("s", 1.5)),
     "on_lost: expected a function": (TypeError, lambda c: c.lock("a", on_lost=5)),
-    "fence: -2": (ValueError, lambda c: c.cache().put("k", 1, fence=-2)),
-    "fence: -1": (ValueError, lambda c: c.queue("t").publish(1, fence=-1)),
-    "if_version: -1": (ValueError, lambda c: c.cache().delete("k", if_version=-1)),
+    "fence: .*-2": (ValueError, lambda c: c.cache().put("k", 1, fence=-2)),
+    "fence: .*-1": (ValueError, lambda c: c.queue("t").publish(1, fence=-1)),
+    "if_version: .*-1": (ValueError, lambda c: c.cache().delete("k", if_version=-1)),
     "if_version: expected int": (TypeError, lambda c: c.cache().put("k", 1, if_version="1")),
-    "unique_until: 'never'": (ValueError, lambda c: c.queue("t").publish(
+    "unique_until: .* 'never'": (ValueError, lambda c: c.queue("t").publish(
         1, unique="u", unique_until="never")),
     "delta: expected int, got float": (TypeError, lambda c: c.cache().add("n", 1.5)),
-    "delta: .* beyond 64 bits": (ValueError, lambda c: c.cache().add("n", 2**63)),
+    "delta: .* signed 64-bit": (ValueError, lambda c: c.cache().add("n", 2**63)),
     "initial: expected int, got str": (TypeError, lambda c: c.cache().add("n", initial="1")),
     "ttl: expected seconds, got function": (TypeError, lambda c: c.cache().memoize(lambda: 1)),
-    "ttl: 0": (ValueError, lambda c: c.cache().memoize(ttl=0)),
-    "data: expected several, got one str": (TypeError, lambda c: c.queue("t").publish_many("ab")),
-    "keys: expected several, got one str": (TypeError, lambda c: c.cache().get_many("ab")),
-    "keys: expected several, got one bytes": (TypeError, lambda c: c.cache().delete_many(b"ab")),
+    "ttl: .* got 0": (ValueError, lambda c: c.cache().memoize(ttl=0)),
+    "data: expected a list, got str": (TypeError, lambda c: c.queue("t").publish_many("ab")),
+    "keys: expected a list, got str": (TypeError, lambda c: c.cache().get_many("ab")),
+    "keys: expected a list, got bytes": (TypeError, lambda c: c.cache().delete_many(b"ab")),
     "deliver_at: .* in milliseconds": (ValueError, lambda c: c.queue("t").publish(
         1, deliver_at=time.time() * 1000)),
     "deliver_at: expected seconds, got str": (TypeError, lambda c: c.queue("t").publish(
         1, deliver_at="2030-01-01")),
     "wait: expected seconds, got str": (TypeError, lambda c: c.queue("t").take(wait="5")),
     "endpoints: expected str, got tuple": (TypeError, lambda c: rukun.Client([("h", 1)])),
-    "endpoints: expected str or several, got int": (TypeError, lambda c: rukun.Client(5)),
-    "memoize: an argument: .* key=": (TypeError, lambda c: c.cache().memoize(ttl=1)(id)(c)),
-    "key: .* gives str, got int": (TypeError, lambda c: c.cache().memoize(
+    "endpoints: expected str or a list of str, got int": (TypeError, lambda c: rukun.Client(5)),
+    "memoize: cannot build .* key=": (TypeError, lambda c: c.cache().memoize(ttl=1)(id)(c)),
+    "key: .* returns str, got int": (TypeError, lambda c: c.cache().memoize(
         ttl=1, key=len)(len)("a")),
-    "operation: .* mean lock.info": (rukun.NotFound, lambda c: c.call("lock.inof", resource="a")),
+    "unknown operation .* mean lock.info": (rukun.NotFound, lambda c: c.call("lock.inof", resource="a")),
     "near: expected bool or rukun.Near, got int": (TypeError, lambda c: c.cache(near=5)),
     "handle: expected a function, got str": (TypeError, lambda c: c.queue("t").run("handle")),
-    "concurrency: 0": (ValueError, lambda c: c.queue("t").run(print, concurrency=0)),
+    "concurrency: .* got 0": (ValueError, lambda c: c.queue("t").run(print, concurrency=0)),
 }
 
 

@@ -165,7 +165,7 @@ def test_who_has_logged_in_is_not_counted(node):
     # From its own address the node takes strangers as from any other.
     silent = [dial(node.rpc, NODE) for _ in range(MOST)]
     try:
-        with pytest.raises(rukun.CannotConnect, match="of this address have not logged in"):
+        with pytest.raises(rukun.CannotConnect, match="too many (unauthenticated )?connections"):
             rukun.Client(endpoint, token=TOKEN, deadline=0.5, **more)
         for client in clients:
             client.cache().put("k", 1)

@@ -123,7 +123,7 @@ def test_plain_text_is_told_so(node):
         sock.sendall(msgpack.packb([0, 1, "hello", [{"protocol": 1}]]))
         assert b"TLS only: tls://" in sock.recv(1000)
     for endpoint in (f"tcp://{node.rpc}", f"http://{node.http}"):
-        with pytest.raises(rukun.CannotConnect, match="this port takes TLS only"):
+        with pytest.raises(rukun.CannotConnect, match="the port requires TLS"):
             rukun.Client(endpoint, deadline=0.5)
     assert "plain text came" in node.log_text()
 
@@ -133,7 +133,7 @@ def test_tls_at_a_plain_port_is_told_so(authority):
         cluster.wait_ready()
         node = cluster["n1"]
         for endpoint in (f"tls://{node.rpc}", f"https://{node.http}"):
-            with pytest.raises(rukun.CannotConnect, match="the port speaks no TLS"):
+            with pytest.raises(rukun.CannotConnect, match="the port does not use TLS"):
                 rukun.Client(endpoint, ca=authority.ca, deadline=0.5)
 
 

@@ -233,11 +233,11 @@ end
 function Cache:memoize(f, options)
     options = values.check(options, memoize_known)
     values.callable(f, "memoize")
-    if type(options.name) ~= "string" then error("memoize: options.name is missing", 2) end
-    if not options.ttl or options.ttl <= 0 then error("memoize: options.ttl is missing", 2) end
+    if type(options.name) ~= "string" then error("memoize: options.name is required", 2) end
+    if not options.ttl or options.ttl <= 0 then error("memoize: options.ttl must be > 0", 2) end
     return function(...)
         local key = options.name .. "/" .. text_of(options, ...)
-        if #key > 300 then error("memoize: the arguments are too long for a key", 2) end
+        if #key > 300 then error("memoize: the arguments exceed the 300-byte key limit", 2) end
         local arguments = versions.pack(...)
         local found
         local function compute()

@@ -60,7 +60,9 @@ local function tell_losses(count)
     for lock in pairs(lost) do watched[lock] = nil end
     for lock, on_lost in pairs(lost) do
         local ok, message = pcall(on_lost, lock)
-        if not ok then versions.warn("rukun: on_lost of ", lock.name, ": ", tostring(message)) end
+        if not ok then
+        versions.warn("rukun: on_lost of ", lock.name, " failed: ", tostring(message))
+    end
     end
 end
 
@@ -175,7 +177,7 @@ end
 --- same limit. options: as of client:lock, but shared.
 function Client:semaphore(name, limit, options)
     options = values.check(options, lock_known)
-    if options.shared then error("a semaphore is not shared", 2) end
+    if options.shared then error("a semaphore does not accept the shared option", 2) end
     local given = lock_options(options)
     given.limit = values.number(limit or 0, "limit")
     return new_lock(name, options.on_lost, core.lock_acquire(self.handle, name, given))

@@ -14,7 +14,7 @@ local json = {}
 local DEPTH_MAX = 128
 
 json.null = setmetatable({}, { __tostring = function() return "null" end,
-                               __newindex = function() error("json.null is constant", 2) end })
+                               __newindex = function() error("json.null is read-only", 2) end })
 
 local array_mark = { __name = "rukun.json.array" }
 
@@ -42,14 +42,14 @@ end
 
 local function encode_string(text)
     local at = versions.utf8_wrong(text)
-    if at then fail("a string is no UTF-8 at byte %d (give it as {raw = true})", at) end
+    if at then fail("invalid UTF-8 at byte %d; use {raw = true} for binary data", at) end
     return '"' .. text:gsub('[%c"\\\127]', escape) .. '"'
 end
 
 local function encode_number(number)
     if versions.type_of(number) == "integer" then return string.format("%d", number) end
     if number ~= number or number == math.huge or number == -math.huge then
-        fail("%s has no JSON form", number)
+        fail("cannot encode %s as JSON", number)
     end
     local text = string.format("%.17g", number)
     local short = string.format("%.15g", number)
@@ -87,7 +87,7 @@ local function encode_object(t, out, depth)
     local keys = {}
     for key in pairs(t) do
         if type(key) ~= "string" then
-            fail("a table has the key %s: neither an array from 1 to n nor all strings",
+            fail("invalid table key %s; keys must be 1 to n, or all strings",
                  tostring(key))
         end
         keys[#keys + 1] = key
@@ -122,7 +122,7 @@ function encode_value(value, out, depth)
             encode_object(value, out, depth + 1)
         end
     else
-        fail("a %s has no JSON form", kind)
+        fail("cannot encode a %s as JSON", kind)
     end
 end
 
@@ -153,7 +153,7 @@ end
 
 local function hex(text, at)
     local digits = text:match("^%x%x%x%x", at)
-    if not digits then fail("at %d: \\u wants four hexadecimal digits", at) end
+    if not digits then fail("at %d: \\u requires four hexadecimal digits", at) end
     return tonumber(digits, 16)
 end
 
@@ -162,7 +162,7 @@ local function decode_escape(text, at)
     local char = text:sub(at + 1, at + 1)
     if char ~= "u" then
         local plain = unescapes[char]
-        if not plain then fail("at %d: no escape \\%s", at, char) end
+        if not plain then fail("at %d: invalid escape \\%s", at, char) end
         return plain, at + 2
     end
     local code, after = hex(text, at + 2), at + 6
@@ -173,7 +173,7 @@ local function decode_escape(text, at)
             after = after + 6
         end
     end
-    if code >= 0xD800 and code <= 0xDFFF then fail("at %d: half a surrogate pair", at) end
+    if code >= 0xD800 and code <= 0xDFFF then fail("at %d: unpaired surrogate", at) end
     return versions.utf8_char(code), after
 end
 
@@ -182,7 +182,7 @@ local function decode_string(text, at)
     local from = at + 1
     while true do
         local stop = text:find('[%c"\\]', from)
-        if not stop then fail("at %d: a string does not end", at) end
+        if not stop then fail("at %d: unterminated string", at) end
         local char = text:sub(stop, stop)
         if char == "\127" then -- a control character to Lua, not to JSON
             parts[#parts + 1] = text:sub(from, stop)
@@ -191,10 +191,10 @@ local function decode_string(text, at)
             parts[#parts + 1] = text:sub(from, stop - 1)
             if char == '"' then
                 local whole = table.concat(parts)
-                if versions.utf8_wrong(whole) then fail("at %d: a string is no UTF-8", at) end
+                if versions.utf8_wrong(whole) then fail("at %d: invalid UTF-8", at) end
                 return whole, stop + 1
             end
-            if char ~= "\\" then fail("at %d: a bare control character", stop) end
+            if char ~= "\\" then fail("at %d: unescaped control character", stop) end
             parts[#parts + 1], from = decode_escape(text, stop)
         end
     end
@@ -202,7 +202,7 @@ end
 
 local function decode_number(text, at)
     local stop = select(2, text:find("^-?%d+", at))
-    if not stop or text:find("^-?0%d", at) then fail("at %d: no value begins so", at) end
+    if not stop or text:find("^-?0%d", at) then fail("at %d: invalid value", at) end
     local is_integer = true
     local fraction = select(2, text:find("^%.%d+", stop + 1))
     if fraction then stop, is_integer = fraction, false end
@@ -213,7 +213,7 @@ local function decode_number(text, at)
     if not is_integer then return number * 1.0, stop + 1 end
     -- Beyond 64 bits with sign there are floats: those that lose nothing.
     if versions.type_of(number) == "float" and string.format("%.0f", number) ~= digits then
-        fail("at %d: the integer %s has no number in Lua", at, digits)
+        fail("at %d: the integer %s does not fit a Lua number", at, digits)
     end
     return number, stop + 1
 end
@@ -240,7 +240,7 @@ local function decode_object(text, at, depth)
     if text:sub(at, at) == "}" then return members, at + 1 end
     while true do
         at = skip(text, at)
-        if text:sub(at, at) ~= '"' then fail("at %d: expected a member's name", at) end
+        if text:sub(at, at) ~= '"' then fail("at %d: expected an object key", at) end
         local key
         key, at = decode_string(text, at)
         at = skip(text, at)
@@ -279,7 +279,7 @@ function json.decode(text)
         error(result, 0)
     end
     after = skip(text, after)
-    if after <= #text then return nil, string.format("json: at %d: more than one value", after) end
+    if after <= #text then return nil, string.format("json: at %d: trailing data", after) end
     return result
 end
 

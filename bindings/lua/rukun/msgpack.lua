@@ -26,7 +26,7 @@ local function fail(...)
 end
 
 local function number(data, at, size)
-    if size > #data - at + 1 then fail("ends within a value") end
+    if size > #data - at + 1 then fail("unexpected end of data") end
     return versions.unsigned(data, at, size), at + size
 end
 
@@ -55,7 +55,7 @@ local function long(data, at, is_signed)
     local unit = high < 0x80000000 and 4294967296 or 2.0 ^ 32
     local value = high * unit + low
     if value - high * unit ~= low then
-        fail("the integer %s%s has no number in Lua", sign, digits(high, low))
+        fail("the integer %s%s does not fit a Lua number", sign, digits(high, low))
     end
     if sign == "" then return value, at end
     return high == 0x80000000 and math.mininteger or -value, at
@@ -66,7 +66,7 @@ local function head(first, data, at)
     if first < 0xa0 then return "array", first - 0x90, at end
     if first < 0xc0 then return "text", first - 0xa0, at end
     local kind = sized[first]
-    if not kind then fail("no value begins with 0x%02x", first) end
+    if not kind then fail("invalid type byte 0x%02x", first) end
     local size, after = number(data, at, kind[2])
     return kind[1], size, after
 end
@@ -87,18 +87,18 @@ local function decode(data, at, depth)
         return value * 2 < span and value or value - span, at + size
     end
     if reals[first] then
-        if reals[first] > #data - at + 1 then fail("ends within a value") end
+        if reals[first] > #data - at + 1 then fail("unexpected end of data") end
         return versions.real(data, at, reals[first]), at + reals[first]
     end
     local kind, size
     kind, size, at = head(first, data, at)
-    if size > #data - at + 1 then fail("ends within a value") end
+    if size > #data - at + 1 then fail("unexpected end of data") end
     if kind == "text" then return data:sub(at, at + size - 1), at + size end
     local result = kind == "array" and json.array({}) or {}
     for i = 1, size do
         local key = i
         if kind == "map" then key, at = decode(data, at, depth + 1) end
-        if key ~= key or key == nil then fail("a map has a key that is no number") end
+        if key ~= key or key == nil then fail("a map key is nil or NaN") end
         result[key], at = decode(data, at, depth + 1)
     end
     return result, at
@@ -113,7 +113,7 @@ function msgpack.decode(data)
         error(value, 0)
     end
     if after <= #data then
-        return nil, string.format("msgpack: %d bytes after the value", #data - after + 1)
+        return nil, string.format("msgpack: %d trailing bytes after the value", #data - after + 1)
     end
     return value
 end

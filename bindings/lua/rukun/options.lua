@@ -7,7 +7,7 @@ local options = {}
 function options.milliseconds(seconds, name, level)
     if seconds == nil then return nil end
     if type(seconds) ~= "number" or seconds ~= seconds or seconds < 0 then
-        error(string.format("%s: %s is not a duration in seconds", name, tostring(seconds)),
+        error(string.format("%s: %s is not a valid duration in seconds", name, tostring(seconds)),
               (level or 1) + 2)
     end
     if seconds > 3e9 then seconds = 3e9 end
@@ -18,7 +18,7 @@ end
 function options.moment(seconds, name, level)
     local ms = options.milliseconds(seconds, name, (level or 1) + 1)
     if ms and seconds > 1e10 and seconds < math.huge then
-        error(string.format("%s: %s is no time in seconds since 1970; is it one in milliseconds?",
+        error(string.format("%s: %s is not a valid Unix time in seconds; is it in milliseconds?",
                             name, tostring(seconds)), (level or 1) + 2)
     end
     return ms
@@ -34,7 +34,7 @@ end
 function options.number(value, name, level, least)
     least = least or 1
     if value ~= nil and (tonumber(value) or -1) < least then
-        error(string.format("%s: %s is no number above %d", name, tostring(value), least - 1),
+        error(string.format("%s: must be at least %d, got %s", name, least, tostring(value)),
               (level or 1) + 2)
     end
     return value
@@ -49,7 +49,8 @@ function options.length(list, name)
     for i in ipairs(list) do count = i end
     for key in pairs(list) do
         if type(key) == "number" and key > count then
-            error(string.format("%s: %d is missing before %s", name, count + 1, tostring(key)), 3)
+            error(string.format("%s: index %d is nil, but index %s is set", name, count + 1,
+                                tostring(key)), 3)
         end
     end
     return count
@@ -69,7 +70,7 @@ function options.check(given, known)
     if given == nil then return {} end
     if type(given) ~= "table" then error("options: expected table, got " .. type(given), 3) end
     for name in pairs(given) do
-        if not known[name] then error("there is no option " .. tostring(name), 3) end
+        if not known[name] then error("unknown option " .. tostring(name), 3) end
     end
     return given
 end

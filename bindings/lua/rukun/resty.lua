@@ -87,7 +87,7 @@ end
 --- true while held; nil, message, "lost" once the lease may have run out. No I/O.
 function Lock:check()
     if self:left() > 0 then return true end
-    return nil, "the lock " .. self.name .. " is released or its lease ran out", "lost"
+    return nil, "lock " .. self.name .. " was released or its lease expired", "lost"
 end
 
 -- After an acquire that failed although it may have been granted: nobody else would release the
@@ -297,13 +297,13 @@ local function nodes_of(endpoints)
         local said, address = text:match("^(https?)://([^/]+)/?$")
         said, address = said or "http", address or text
         if address:find("/", 1, true) or (scheme or said) ~= said then
-            error("endpoints: all are host:port, http://host:port, or all https://host:port; not "
+            error("endpoints: use host:port or http://host:port, or https:// for all of them; got "
                   .. text, 3)
         end
         scheme = said
         nodes[#nodes + 1] = address:find(":%d+$") and address or address .. ":7400"
     end
-    if #nodes == 0 then error("endpoints: none given", 3) end
+    if #nodes == 0 then error("endpoints: the list is empty", 3) end
     return nodes, scheme == "https"
 end
 

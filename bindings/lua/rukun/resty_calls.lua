@@ -25,7 +25,7 @@ local function read_chunks(socket)
         local line, problem = socket:receive("*l")
         if not line then return nil, problem end
         local size = tonumber(line:match("^%x+"), 16)
-        if not size then return nil, "no size of a chunk" end
+        if not size then return nil, "invalid HTTP chunk size" end
         if size > 0 then
             parts[#parts + 1], problem = socket:receive(size)
             if problem then return nil, problem end
@@ -42,7 +42,7 @@ local function read_answer(socket)
     local line, problem = socket:receive("*l")
     if not line then return nil, problem end
     local status = tonumber(line:match("^HTTP/1%.%d (%d%d%d)"))
-    if not status then return nil, "no answer in HTTP" end
+    if not status then return nil, "the response is not HTTP" end
     local headers = {}
     while true do
         line, problem = socket:receive("*l")
@@ -230,7 +230,7 @@ end
 -- The answer of the first node that can give one; a problem document is one, too.
 local function travel(self, operation, name, body, ends)
     local path = "POST /" .. operation:gsub("%.", "/") .. " HTTP/1.1\r\n"
-    local hops, is_forwarding, is_lost, problem = 0, false, false, "no node answers"
+    local hops, is_forwarding, is_lost, problem = 0, false, false, "no node responded"
     while true do
         ngx.update_time() -- socket timeouts count from the time that nginx has cached
         local left_ms = math.floor((ends - now()) * 1000)

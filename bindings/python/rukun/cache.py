@@ -176,7 +176,7 @@ class Cache:
 
         def decorate(function: Callable[P, R]) -> Callable[P, R]:
             if inspect.iscoroutinefunction(function):
-                raise TypeError("memoize: an async function wants a cache of rukun.aio")
+                raise TypeError("memoize: an async function requires a rukun.aio cache")
             memo = _Memo(self, name or _title(function), ttl, stale, wait, key)
             name_of = memo.name_of
 
@@ -198,7 +198,7 @@ class Cache:
 
 def _check_times(ttl: float, stale: float) -> None:
     if values.milliseconds(ttl, "ttl") == 0:
-        raise ValueError(f"ttl: {ttl} is not above 0")
+        raise ValueError(f"ttl: must be greater than 0, got {ttl}")
     values.milliseconds(stale, "stale")
 
 
@@ -223,8 +223,8 @@ class _Memo:
             text = json.dumps([_told_apart(arguments), _told_apart(named)], sort_keys=True,
                               allow_nan=False)
         except TypeError as error:
-            raise TypeError(f"memoize: an argument: {error}; key= says which text tells calls "
-                            "apart") from None
+            raise TypeError(f"memoize: cannot build a cache key from the arguments: {error}; "
+                            "pass a key= function") from None
         return self.key_of(text)
 
     def name_of(self, arguments: tuple[Any, ...], named: dict[str, Any]) -> str:
@@ -233,7 +233,7 @@ class _Memo:
             return self.key(arguments, named)
         text = self._key(*arguments, **named)
         if not isinstance(text, str):
-            raise TypeError(f"key: expected a function that gives str, got "
+            raise TypeError(f"key: expected a function that returns str, got "
                             f"{type(text).__name__}")
         return self.key_of(text)
 

@@ -39,7 +39,7 @@ def deadline(seconds: float) -> Generator[None, None, None]:
     The time that a call is told to wait comes on top. In asyncio use `asyncio.timeout`."""
     span = values.milliseconds(seconds, "deadline")
     if span == 0:
-        raise ValueError(f"deadline: {seconds} is not above 0")
+        raise ValueError(f"deadline: must be greater than 0, got {seconds}")
     before = _rukun.deadline_use(span)
     try:
         yield
@@ -117,8 +117,8 @@ class Client:
             return self._pointer
         if self._is_lazy:
             return self._open()
-        raise errors.make(_rukun.EFORK, f"the client is of process {self._pid}: process "
-                                        f"{os.getpid()} needs one of its own")
+        raise errors.make(_rukun.EFORK, f"client was opened in process {self._pid}; open a new "
+                                        f"client in process {os.getpid()}")
 
     def _open(self) -> Any:
         """For this process, by the first thread that needs it."""
@@ -191,10 +191,10 @@ class Client:
 
         shared: names of further ones that are taken so. The rest as of `lock`."""
         if isinstance(shared, str):
-            raise TypeError("shared: expected names, got one str")
+            raise TypeError("shared: expected a list of names, got str")
         resources = [(name, False) for name in names] + [(name, True) for name in shared]
         if not resources:
-            raise ValueError("locks: none is named")
+            raise ValueError("locks: at least one name is required")
         return Lock(self, resources[0][0], wait, _lock_options(
             wait, lease, min_hold, max_hold, lock_delay, owner=owner, priority=priority,
             on_lost=on_lost), resources, on_lost)
@@ -234,8 +234,8 @@ class Client:
         return json.loads(_rukun.client_cluster(self._handle()))
 
     def __reduce__(self) -> Any:
-        raise TypeError("a rukun.Client cannot be copied or pickled: each process needs one of "
-                        "its own (connect=False makes one that serves in all)")
+        raise TypeError("a rukun.Client cannot be copied or pickled: create one in each "
+                        "process, or use connect=False to inherit it across fork()")
 
     def __repr__(self) -> str:
         name = self._options.get("name")

@@ -97,7 +97,7 @@ class _Ended:
             _rukun.pending_cancel(number)
         else:  # the call is the parent's, and never ends here
             self.waiting.pop(number).set(
-                errors.make(_rukun.EFORK, "the call was started before a fork"))
+                errors.make(_rukun.EFORK, "the call was started in the parent process"))
 
 
 def _give_back(client: Any, deliveries: Any) -> None:

@@ -77,7 +77,7 @@ class Lock:
 
     def _question(self, wait: float | None | types.EllipsisType) -> tuple[Any, Any, Any]:
         if self._is_held and not self._options.get("reentrant"):
-            raise errors.make(_rukun.EINVAL, f"this object holds {self._name} already: make "
+            raise errors.make(_rukun.EINVAL, f"this object already holds {self._name}; create "
                                              "another one with client.lock()")
         options = {"wait_ms": values.wait_milliseconds(self._wait if wait is ... else wait),
                    **self._options}
@@ -126,7 +126,7 @@ class Lock:
 
     def _held(self) -> Any:
         if self._handle is None:
-            raise errors.make(_rukun.EINVAL, f"lock {self._name} is not acquired yet")
+            raise errors.make(_rukun.EINVAL, f"lock {self._name} has not been acquired")
         if self._process != process.current():
             raise errors.make(_rukun.EFORK, f"lock {self._name} was acquired before a fork and "
                                             "belongs to the parent process")
@@ -188,7 +188,7 @@ class Lock:
     def __call__(self, function: Callable[P, R]) -> Callable[P, R]:
         """Of a generator, the lock is held until it ends or is closed."""
         if inspect.iscoroutinefunction(function) or inspect.isasyncgenfunction(function):
-            raise TypeError(f"lock {self._name}: an async function wants a lock of rukun.aio")
+            raise TypeError(f"lock {self._name}: an async function requires a rukun.aio lock")
 
         @functools.wraps(function)
         def locked(*arguments: P.args, **named: P.kwargs) -> R:
@@ -207,5 +207,5 @@ class Lock:
         try:
             state = self.state
         except errors.Forked:
-            state = "of another process"
+            state = "in another process"
         return f"<rukun.Lock {self._name!r} {state}>"

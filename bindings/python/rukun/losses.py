@@ -61,6 +61,6 @@ def _run(watcher: _Watcher) -> None:
             try:
                 on_lost(lock)
             except Exception:
-                log.exception("rukun: on_lost of %r failed", lock)
+                log.exception("rukun: on_lost callback of %r failed", lock)
         lost.clear()
         seen = _rukun.losses_wait(seen)

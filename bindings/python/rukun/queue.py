@@ -142,7 +142,7 @@ class Job:
         try:
             self.release()
         except errors.Error as error:
-            log.debug("rukun: %s could not be given back: %s", self.id, error)
+            log.debug("rukun: cannot requeue %s: %s", self.id, error)
 
     def _leave(self) -> None:
         """Its loop went on without a word: that counts, or a message that ends each loop
@@ -152,7 +152,7 @@ class Job:
         try:
             self.nack(0)
         except errors.Error as error:
-            log.debug("rukun: %s could not be given back: %s", self.id, error)
+            log.debug("rukun: cannot requeue %s: %s", self.id, error)
 
     def __enter__(self) -> Job:
         self._process = process.current()
@@ -172,7 +172,7 @@ class Job:
             else:
                 self.release()
         except errors.Error as second:
-            log.debug("rukun: %s could not be given back: %s", self.id, second)
+            log.debug("rukun: cannot requeue %s: %s", self.id, second)
 
     def __repr__(self) -> str:
         return f"<rukun.Job {self.id} attempt {self.attempt}>"
@@ -229,8 +229,8 @@ class Queue:
         id: of this call; the same call again adds nothing and returns the same ids.
         ids: instead, a publish id for each message, as of `publish`."""
         if isinstance(ids, str) or (id is not None and ids is not None):
-            raise TypeError("publish_many: id is a text for the whole call, ids has one for "
-                            "each message; one of them is allowed")
+            raise TypeError("publish_many: pass either id (one str for the batch) or ids "
+                            "(a list with one str per message)")
         messages = [values.encode(item) for item in values.several(data, "data")]
         options = self._publish_options(id, group, delay, priority, ttl, headers,
                                         deliver_at=deliver_at, fence=fence,
@@ -245,16 +245,16 @@ class Queue:
     def _lines(messages: list[tuple[bytes, int]], ids: list[str],
                options: dict[str, Any]) -> list[dict[str, Any]]:
         if len(ids) != len(messages):
-            raise ValueError(f"ids: {len(ids)} for {len(messages)} messages")
+            raise ValueError(f"ids: got {len(ids)} for {len(messages)} messages; pass one per message")
         if "fence" in options:
-            raise TypeError("publish_many: a fence goes with id, not with ids")
+            raise TypeError("publish_many: fence cannot be combined with ids; use id")
         if "deliver_at_ms" in options:
             options = dict(options, deliver_at=options["deliver_at_ms"])
             del options["deliver_at_ms"]
         lines = []
         for (data, encoding), publish_id in zip(messages, ids):
             if encoding != _rukun.JSON:
-                raise TypeError("publish_many: ids go with JSON data only; publish() takes "
+                raise TypeError("publish_many: ids requires JSON data; use publish() for "
                                 "bytes with an id")
             lines.append({"data": values.decode(data, encoding), "publish_id": publish_id,
                           **options})
@@ -274,10 +274,10 @@ class Queue:
         if carried:
             headers = carried | dict(headers or {})
         if unique_until not in ("acked", "queued", "window"):
-            raise ValueError(f"unique_until: {unique_until!r} is none of acked, queued, window")
+            raise ValueError(f"unique_until: expected acked, queued or window, got {unique_until!r}")
         if isinstance(deliver_at, datetime.datetime):
             if deliver_at.tzinfo is None:
-                raise ValueError("deliver_at: a datetime without a zone")
+                raise ValueError("deliver_at: the datetime has no time zone; set tzinfo")
             deliver_at = min(deliver_at.timestamp(), values.MOMENT_MAX)
         return values.options(
             headers=None if headers is None else dict(headers), unique=unique,
@@ -431,7 +431,7 @@ class Runner:
                  visibility: float | None, stop: threading.Event | None):
         _check_handler(handle, concurrency)
         if inspect.iscoroutinefunction(handle):
-            raise TypeError("handle: an async function wants a queue of rukun.aio")
+            raise TypeError("handle: an async function requires a rukun.aio queue")
         self._queue = queue
         self._handle = handle
         self._given = visibility
@@ -517,11 +517,11 @@ class Runner:
                 result = self._handle(job)
                 if inspect.iscoroutine(result):
                     result.close()
-                    raise TypeError("the handler gave a coroutine, which rukun.aio awaits")
+                    raise TypeError("the handler returned a coroutine; use a rukun.aio queue")
         except errors.Error as error:
             log.warning("rukun: %s: %r: %s", self._queue.topic, job, error)
         except Exception:
-            log.exception("rukun: %s: %r failed and is given back", self._queue.topic, job)
+            log.exception("rukun: %s: %r failed and was nacked", self._queue.topic, job)
         finally:
             with self._lock:
                 self._active.pop(job, None)
@@ -550,4 +550,4 @@ class Runner:
             job.extend(self._visibility)
         except errors.Error as error:
             if not job.is_settled:
-                log.warning("rukun: %r cannot be extended: %s", job, error)
+                log.warning("rukun: cannot extend %r: %s", job, error)

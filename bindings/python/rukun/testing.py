@@ -38,7 +38,7 @@ def _find_program() -> str:
     found = os.environ.get("RUKUND") or (str(built) if built.exists() else None) or \
         shutil.which("rukund")
     if found is None:
-        raise FileNotFoundError("rukund is not in PATH; the variable RUKUND may name it")
+        raise FileNotFoundError("rukund not found in PATH; install it or set RUKUND to its path")
     return found
 
 
@@ -68,7 +68,7 @@ class Node:
                 return
         log = pathlib.Path(self._folder, "log").read_text(errors="replace")
         self.close()
-        raise RuntimeError(f"{self._program} does not start:\n{log[-2000:]}")
+        raise RuntimeError(f"{self._program} failed to start:\n{log[-2000:]}")
 
     def _start(self) -> bool:
         self.http, self.rpc, peer = (f"127.0.0.1:{port}" for port in self._ports)
@@ -93,7 +93,7 @@ class Node:
         self._end()
         shutil.rmtree(f"{self._folder}/data", ignore_errors=True)
         if not self._start():
-            raise RuntimeError(f"the ports of {self.rpc} and {self.http} were taken")
+            raise RuntimeError(f"cannot restart: {self.rpc} or {self.http} is in use")
 
     def close(self) -> None:
         self._end()

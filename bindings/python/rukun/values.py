@@ -37,7 +37,7 @@ def decode(data: bytes, encoding: int) -> Any:
     if encoding == _rukun.MSGPACK:
         value, end = _unpack(data, 0)
         if end != len(data):
-            raise ValueError(f"msgpack: {len(data) - end} bytes after the value")
+            raise ValueError(f"msgpack: {len(data) - end} trailing bytes after the value")
         return value
     return data
 
@@ -47,7 +47,7 @@ def milliseconds(seconds: float, name: str) -> int:
     if isinstance(seconds, bool) or not isinstance(seconds, (int, float)):
         raise TypeError(f"{name}: expected seconds, got {type(seconds).__name__}")
     if math.isnan(seconds) or seconds < 0:
-        raise ValueError(f"{name}: {seconds} is not a duration in seconds")
+        raise ValueError(f"{name}: {seconds} is not a valid duration in seconds")
     return math.ceil(min(seconds, _SECONDS_MAX) * 1000 - 1e-6)
 
 
@@ -66,7 +66,7 @@ def number(value: int | None, name: str, least: int = 1) -> int | None:
     if isinstance(value, bool) or not isinstance(value, int):
         raise TypeError(f"{name}: expected int, got {type(value).__name__}")
     if value < least:
-        raise ValueError(f"{name}: {value} is not above {least - 1}")
+        raise ValueError(f"{name}: must be at least {least}, got {value}")
     return value
 
 
@@ -74,7 +74,7 @@ def moment(seconds: float, name: str) -> int:
     """A time in seconds since 1970, as milliseconds."""
     milliseconds(seconds, name)  # says what is no number of seconds
     if MOMENT_MAX < seconds < math.inf:
-        raise ValueError(f"{name}: {seconds} is no time in seconds since 1970; is it one in "
+        raise ValueError(f"{name}: {seconds} is not a valid Unix time in seconds; is it in "
                          "milliseconds?")
     return math.ceil(min(seconds, MOMENT_MAX) * 1000 - 1e-6)
 
@@ -82,13 +82,13 @@ def moment(seconds: float, name: str) -> int:
 def several(given: Iterable[Any], name: str) -> list[Any]:
     """A text has items, too: its characters, which nobody means."""
     if isinstance(given, (str, bytes, bytearray)):
-        raise TypeError(f"{name}: expected several, got one {type(given).__name__}")
+        raise TypeError(f"{name}: expected a list, got {type(given).__name__}")
     return list(given)
 
 
 def texts(given: Iterable[str], name: str) -> list[str]:
     if not isinstance(given, Iterable):
-        raise TypeError(f"{name}: expected str or several, got {type(given).__name__}")
+        raise TypeError(f"{name}: expected str or a list of str, got {type(given).__name__}")
     for item in (found := several(given, name)):
         if not isinstance(item, str):
             raise TypeError(f"{name}: expected str, got {type(item).__name__}")
@@ -121,7 +121,7 @@ _DEPTH_MAX = 64
 def _number(data: bytes, at: int, form: str) -> tuple[Any, int]:
     end = at + struct.calcsize(form)
     if end > len(data):
-        raise ValueError("msgpack: ends within a value")
+        raise ValueError("msgpack: unexpected end of data")
     return struct.unpack_from(form, data, at)[0], end
 
 
@@ -133,7 +133,7 @@ def _head(first: int, data: bytes, at: int) -> tuple[str, int, int]:
     if first < 0xc0:
         return "text", first & 0x1f, at
     if first not in _SIZED:
-        raise ValueError(f"msgpack: no value begins with 0x{first:02x}")
+        raise ValueError(f"msgpack: invalid type byte 0x{first:02x}")
     kind, form = _SIZED[first]
     size, at = _number(data, at, form)
     return kind, size, at
@@ -153,7 +153,7 @@ def _unpack(data: bytes, at: int, depth: int = 0) -> tuple[Any, int]:
         return _number(data, at, _FIXED[first])
     kind, size, at = _head(first, data, at)
     if size > len(data) - at:
-        raise ValueError("msgpack: ends within a value")
+        raise ValueError("msgpack: unexpected end of data")
     if kind == "bytes":
         return data[at:at + size], at + size
     if kind == "text":

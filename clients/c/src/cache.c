@@ -69,8 +69,10 @@ enum rk_status rk_put_call(struct rk_call **out, struct rukun_client *client,
     if (value == NULL || (value->data == NULL && value->size != 0))
         return rk_error_set(err, RK_EINVAL, "value is NULL");
     if (value->encoding < RUKUN_JSON || value->encoding > RUKUN_RAW)
-        return rk_error_set(err, RK_ERANGE, "encoding: %d is not in 1..3",
-                            (int)value->encoding);
+        return rk_error_set(
+            err, RK_ERANGE,
+            "encoding: must be RUKUN_JSON, RUKUN_MSGPACK or RUKUN_RAW, got %d",
+            (int)value->encoding);
     request.value.bytes = rk_slice_of(value->data, value->size);
     request.value.encoding = (uint8_t)value->encoding;
     RK_SET(&request, VALUE);
@@ -300,7 +302,7 @@ enum rk_status rk_named_call(struct rk_call **out, struct rukun_client *client,
     const struct rk_op_info *info = rk_op_by_name(rk_slice_of_string(operation));
     if (info == NULL || info->is_internal) {
         info = rk_op_near(rk_slice_of_string(operation));
-        return rk_error_set(err, RK_ENOENT, "operation: there is no %.80s%s%s%s", operation,
+        return rk_error_set(err, RK_ENOENT, "unknown operation \"%.80s\"%s%s%s", operation,
                             info != NULL ? "; did you mean " : "",
                             info != NULL ? info->name : "", info != NULL ? "?" : "");
     }
@@ -330,7 +332,7 @@ enum rk_status rk_text_take(rukun_text **out, struct rk_arena *arena,
     if (status == RK_OK) status = rk_buf_check(&text);
     if (status == RK_OK) status = text_new(out, rk_buf_slice(&text));
     if (status != RK_OK)
-        (void)rk_error_set(err, status, "the answer cannot be written as JSON");
+        (void)rk_error_set(err, status, "the response cannot be converted to JSON");
     rk_buf_fini(&text);
     return status;
 }

@@ -45,7 +45,9 @@ static enum rk_status explain(const struct rk_request *request, enum rk_status s
                        i);
     }
     if (status == RK_ESIZE)
-        return rk_error_set(err, status, "the call has more than %d bytes", RK_MSGPACK_MAX);
+        return rk_error_set(err, status,
+                            "request exceeds the limit of %d bytes; send less at once",
+                            RK_MSGPACK_MAX);
     return rk_error_set(err, status, "request cannot be encoded");
 }
 
@@ -354,7 +356,8 @@ rukun_status rukun_message_check(const rukun_message *message, rukun_error *err)
 {
     if (message == NULL || (message->data == NULL && message->size != 0) ||
         message->encoding < RUKUN_JSON || message->encoding > RUKUN_RAW)
-        return (rukun_status)rk_error_set(err, RK_EINVAL, "no message");
+        return (rukun_status)rk_error_set(err, RK_EINVAL,
+                                          "message is NULL or has an invalid encoding");
     struct rk_api_error problem;
     struct rk_value value = {rk_slice_of(message->data, message->size),
                              (uint8_t)message->encoding};
@@ -386,7 +389,7 @@ enum rk_status rk_call_result(struct rk_call *call, struct rk_arena *arena,
     enum rk_status status = rk_call_decode(call, arena, reply);
     if (status == RK_OK)
         return reply->status == RK_OK ? RK_OK : rk_error_of_reply(err, call, reply);
-    (void)rk_error_set(err, status, "the node's answer cannot be decoded");
+    (void)rk_error_set(err, status, "cannot decode the node's response");
     if (call->is_write) rk_error_set_unknown(err);
     return status;
 }
@@ -402,6 +405,17 @@ enum rk_status rk_call_wait(struct rk_call *call, struct rk_arena *arena,
         rk_error_set_unknown(err);
     else
         rk_call_free(call);
+    return status;
+}
+
+enum rk_status rk_call_wait_status(struct rk_call *call, rukun_error *err)
+{
+    struct rk_arena arena;
+    rk_arena_init(&arena);
+    struct rk_reply reply;
+    enum rk_status status = rk_call_wait(call, &arena, &reply, err);
+    if (status == RK_OK) rk_call_free(call);
+    rk_arena_fini(&arena);
     return status;
 }
 

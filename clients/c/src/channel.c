@@ -20,6 +20,7 @@ struct rk_channel {
     BIO *from_node; /* owned by ssl, as the next */
     BIO *to_node;
     char reason[RK_CHANNEL_ERROR_MAX];
+    bool is_mismatch;
 };
 
 /* Whose certificate it must be. */
@@ -77,25 +78,56 @@ void rk_channel_free(struct rk_channel *channel)
     rk_free(channel);
 }
 
+static const char *verify_remedy(long verdict)
+{
+    switch (verdict) {
+    case X509_V_ERR_HOSTNAME_MISMATCH:
+    case X509_V_ERR_IP_ADDRESS_MISMATCH:
+        return "use a host from the certificate in RUKUN_ENDPOINTS";
+    case X509_V_ERR_CERT_HAS_EXPIRED:
+    case X509_V_ERR_CERT_NOT_YET_VALID: return "check the clock, or renew the certificate";
+    default: return "set RUKUN_CA to the cluster's CA certificate";
+    }
+}
+
+static bool is_client_certificate_alert(int reason)
+{
+    return reason == SSL_R_TLSV13_ALERT_CERTIFICATE_REQUIRED ||
+           reason == SSL_R_TLSV1_ALERT_UNKNOWN_CA ||
+           reason == SSL_R_SSLV3_ALERT_BAD_CERTIFICATE ||
+           reason == SSL_R_SSLV3_ALERT_UNSUPPORTED_CERTIFICATE ||
+           reason == SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED ||
+           reason == SSL_R_SSLV3_ALERT_CERTIFICATE_REVOKED;
+}
+
 static void note_reason(struct rk_channel *channel)
 {
     unsigned long code = ERR_peek_last_error();
     long verdict = SSL_get_verify_result(channel->ssl);
     int reason = ERR_GET_LIB(code) == ERR_LIB_SSL ? ERR_GET_REASON(code) : 0;
     const char *text = code != 0 ? ERR_reason_error_string(code) : NULL;
+    if (text == NULL) text = "connection closed by the node";
+    channel->is_mismatch = verdict != X509_V_OK || reason == SSL_R_WRONG_VERSION_NUMBER ||
+                           is_client_certificate_alert(reason);
     if (verdict != X509_V_OK)
         (void)snprintf(channel->reason, sizeof(channel->reason),
-                       "the node's certificate is not accepted: %s",
-                       X509_verify_cert_error_string(verdict));
+                       "the node's certificate is not accepted: %s; %s",
+                       X509_verify_cert_error_string(verdict), verify_remedy(verdict));
+    else if (is_client_certificate_alert(reason))
+        (void)snprintf(channel->reason, sizeof(channel->reason),
+                       "the node requires a valid client certificate (%s); set RUKUN_CERT "
+                       "and RUKUN_KEY",
+                       text);
     else if (reason == SSL_R_WRONG_VERSION_NUMBER)
-        (void)snprintf(channel->reason, sizeof(channel->reason),
-                       "the port speaks no TLS: tcp:// or http://");
+        (void)snprintf(
+            channel->reason, sizeof(channel->reason),
+            "the port does not use TLS; use tcp:// or http:// in RUKUN_ENDPOINTS");
     else if (reason == SSL_R_TLSV1_ALERT_USER_CANCELLED)
-        (void)snprintf(channel->reason, sizeof(channel->reason),
-                       "too many connections of this address have not logged in");
+        (void)snprintf(
+            channel->reason, sizeof(channel->reason),
+            "too many unauthenticated connections from this address; retry later");
     else
-        (void)snprintf(channel->reason, sizeof(channel->reason), "TLS: %s",
-                       text != NULL ? text : "closed by the node");
+        (void)snprintf(channel->reason, sizeof(channel->reason), "TLS: %s", text);
     ERR_clear_error();
 }
 
@@ -165,6 +197,11 @@ bool rk_channel_seal(struct rk_channel *channel, struct rk_buf *bytes)
     rk_buf_reset(bytes);
     return rk_buf_extend(bytes, (size_t)size) != NULL &&
            BIO_read(channel->to_node, bytes->data, (int)size) == size;
+}
+
+bool rk_channel_is_mismatch(const struct rk_channel *channel)
+{
+    return channel->is_mismatch;
 }
 
 const char *rk_channel_reason(const struct rk_channel *channel)

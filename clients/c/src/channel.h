@@ -30,4 +30,6 @@ bool rk_channel_write(struct rk_channel *channel, const void *data, size_t size)
 /* The same for somebody who sends by himself: the bytes become those for the wire. */
 bool rk_channel_seal(struct rk_channel *channel, struct rk_buf *bytes);
 const char *rk_channel_reason(const struct rk_channel *channel);
+/* Whether the failure is a TLS mismatch, see mismatch.h. */
+bool rk_channel_is_mismatch(const struct rk_channel *channel);
 #endif

@@ -95,11 +95,11 @@ enum rk_status rk_client_check(const struct rukun_client *client, rukun_error *e
 {
     if (client == NULL) return rk_error_set(err, RK_EINVAL, "client is NULL");
     if (client->process != rukun_process_id())
-        return rk_error_set(
-            err, RK_EFORK,
-            "client of process %ld used in process %ld: open a new one after "
-            "fork()",
-            rk_process_pid(client->process), (long)getpid());
+        return rk_error_set(err, RK_EFORK,
+                            "client was opened in process %ld and used in process %ld; "
+                            "open a new client after "
+                            "fork()",
+                            rk_process_pid(client->process), (long)getpid());
     return RK_OK;
 }
 
@@ -128,11 +128,16 @@ static enum rk_status trust_take(struct rukun_client *client, const rukun_option
                                              .home = getenv("HOME")};
     char error[RK_TRUST_WHY_MAX];
     if (said[RK_TLS_YES] && said[RK_TLS_NO])
-        return rk_error_set(err, RK_EINVAL,
-                            "endpoints: some ask for TLS and some for plain text");
+        return rk_error_set(
+            err, RK_EINVAL,
+            "endpoints: cannot mix TLS (tls://, https://) and plaintext (tcp://, http://)");
     if (said[RK_TLS_NO] || (!said[RK_TLS_YES] && trusted.ca == NULL)) return RK_OK;
     enum rk_status status = rk_trust_new(&client->trust, &trusted, error);
-    return status == RK_OK ? RK_OK : rk_error_set(err, status, "%s", error);
+    if (status == RK_OK) return RK_OK;
+    if (status != RK_EINVAL) return rk_error_set(err, status, "%s", error);
+    return rk_error_set(err, status, "%.220s; check %s", error,
+                        strncmp(error, "ca:", 3) == 0 ? "RUKUN_CA"
+                                                      : "RUKUN_CERT and RUKUN_KEY");
 }
 
 static enum rk_status endpoints_take(struct rukun_client *client, const char *text,
@@ -145,7 +150,7 @@ static enum rk_status endpoints_take(struct rukun_client *client, const char *te
     uint32_t count = 0;
     while ((status = rk_endpoint_take(&endpoint, &list, &error)) == RK_OK) {
         if (count++ == RK_ENDPOINTS_MAX)
-            return rk_error_set(err, RK_EINVAL, "endpoints: more than %d",
+            return rk_error_set(err, RK_EINVAL, "endpoints: at most %d are allowed",
                                 RK_ENDPOINTS_MAX);
         said[endpoint.tls] = true;
         struct rk_link *link = NULL;
@@ -156,7 +161,10 @@ static enum rk_status endpoints_take(struct rukun_client *client, const char *te
     }
     if (status == RK_EINVAL)
         return rk_error_set(err, RK_EINVAL, "endpoints: %s", error.text);
-    if (count == 0) return rk_error_set(err, RK_EINVAL, "endpoints: none given");
+    if (count == 0)
+        return rk_error_set(
+            err, RK_EINVAL,
+            "endpoints: the list is empty; set RUKUN_ENDPOINTS to host:port");
     return RK_OK;
 }
 
@@ -165,16 +173,18 @@ static enum rk_status options_take(struct rukun_client *client, const rukun_opti
 {
     if (opts->session_ttl_ms < SESSION_TTL_MIN_MS ||
         opts->session_ttl_ms > SESSION_TTL_MAX_MS)
-        return rk_error_set(err, RK_ERANGE, "session_ttl_ms: %llu is not in %d..%d",
+        return rk_error_set(err, RK_ERANGE,
+                            "session_ttl_ms: %llu is out of range (%d to %d)",
                             (unsigned long long)opts->session_ttl_ms, SESSION_TTL_MIN_MS,
                             SESSION_TTL_MAX_MS);
     if (opts->deadline_ms < 1 || opts->deadline_ms > RK_DEADLINE_MAX_MS)
-        return rk_error_set(err, RK_ERANGE, "deadline_ms: %llu is not in 1..%d",
+        return rk_error_set(err, RK_ERANGE, "deadline_ms: %llu is out of range (1 to %d)",
                             (unsigned long long)opts->deadline_ms, RK_DEADLINE_MAX_MS);
     client->session_ttl_ms = opts->session_ttl_ms;
     client->default_deadline_ms = opts->deadline_ms;
     if (opts->values != RUKUN_JSON && opts->values != RUKUN_MSGPACK)
-        return rk_error_set(err, RK_ERANGE, "values: %d is neither JSON nor msgpack",
+        return rk_error_set(err, RK_ERANGE,
+                            "values: must be RUKUN_JSON or RUKUN_MSGPACK, got %d",
                             (int)opts->values);
     client->values = (enum rk_encoding)opts->values;
     client->is_forwarding = opts->forward != 0;
@@ -183,7 +193,8 @@ static enum rk_status options_take(struct rukun_client *client, const rukun_opti
     const char *typed = opts->token != NULL ? opts->token : getenv("RUKUN_TOKEN");
     struct rk_slice token = rk_token_trim(rk_slice_of_string(typed != NULL ? typed : ""));
     if (token.size >= sizeof(client->token))
-        return rk_error_set(err, RK_ERANGE, "token: longer than %zu bytes",
+        return rk_error_set(err, RK_ERANGE,
+                            "token: longer than %zu bytes; check RUKUN_TOKEN",
                             sizeof(client->token) - 1);
     (void)snprintf(client->token, sizeof(client->token), "%.*s", (int)token.size,
                    (const char *)token.data);
@@ -233,6 +244,20 @@ static struct rukun_client *client_alloc(void)
     return client;
 }
 
+/* (lock) Reports why no cluster document has arrived. */
+static enum rk_status open_failure(const struct rukun_client *client, rukun_error *err)
+{
+    enum rk_status status =
+        client->open_status == RK_OK ? RK_ECONNECT : client->open_status;
+    const char *why = client->open_text[0] != '\0' ? client->open_text : "no response";
+    if (status == RK_EAUTH && strstr(why, "RUKUN_TOKEN") == NULL)
+        return rk_error_set(err, status, "%.220s; set RUKUN_TOKEN to a valid token", why);
+    if (status == RK_EAUTH || status == RK_EPROTO || client->has_only_mismatches)
+        return rk_error_set(err, status, "%s", why);
+    return rk_error_set(err, status, "cannot connect within %llu ms: %s",
+                        (unsigned long long)client->default_deadline_ms, why);
+}
+
 /* Until the first cluster document came or the deadline passed. */
 static enum rk_status wait_for_cluster(struct rukun_client *client, rukun_error *err)
 {
@@ -240,7 +265,7 @@ static enum rk_status wait_for_cluster(struct rukun_client *client, rukun_error 
     enum rk_status status = RK_OK;
     pthread_mutex_lock(&client->lock);
     while (client->topology.group_count == 0 && client->open_status != RK_EAUTH &&
-           client->open_status != RK_EPROTO) {
+           client->open_status != RK_EPROTO && !client->has_only_mismatches) {
         uint64_t now = rk_now_ms();
         if (now >= until) break;
         uint64_t slice = until - now < 50 ? until - now : 50;
@@ -260,15 +285,8 @@ static enum rk_status wait_for_cluster(struct rukun_client *client, rukun_error 
             }
         }
     }
-    if (status == RK_OK && client->topology.group_count == 0) {
-        status = client->open_status == RK_OK ? RK_ECONNECT : client->open_status;
-        const char *why = client->open_text[0] != '\0' ? client->open_text : "no answer";
-        if (status == RK_EAUTH)
-            (void)rk_error_set(err, status, "%s", why);
-        else
-            (void)rk_error_set(err, status, "no endpoint answered within %llu ms: %s",
-                               (unsigned long long)client->default_deadline_ms, why);
-    }
+    if (status == RK_OK && client->topology.group_count == 0)
+        status = open_failure(client, err);
     pthread_mutex_unlock(&client->lock);
     return status;
 }
@@ -288,7 +306,8 @@ rukun_status rukun_client_open(rukun_client **out, const rukun_options *opts,
     if (status != RK_OK) goto fail;
     client->wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     if (client->wake_fd < 0) {
-        status = rk_error_set(err, RK_ELIMIT, "eventfd: %s", strerror(errno));
+        status =
+            rk_error_set(err, RK_ELIMIT, "cannot create an eventfd: %s", strerror(errno));
         goto fail;
     }
     /* With all signals blocked: they are for threads that the program knows of. */
@@ -298,7 +317,8 @@ rukun_status rukun_client_open(rukun_client **out, const rukun_options *opts,
     int failed = pthread_create(&client->thread, NULL, rk_io_main, client);
     (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
     if (failed != 0) {
-        status = rk_error_set(err, RK_ELIMIT, "thread: %s", strerror(failed));
+        status = rk_error_set(err, RK_ELIMIT, "cannot start the I/O thread: %s",
+                              strerror(failed));
         goto fail;
     }
     client->has_thread = true;

@@ -29,7 +29,8 @@ rukun_status rukun_completions_new(rukun_completions **out, rukun_error *err)
     queue->fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     if (queue->fd < 0) {
         rk_free(queue);
-        return (rukun_status)rk_error_set(err, RK_ELIMIT, "eventfd: %s", strerror(errno));
+        return (rukun_status)rk_error_set(err, RK_ELIMIT, "cannot create an eventfd: %s",
+                                          strerror(errno));
     }
     atomic_init(&queue->references, 1);
     queue->process = rukun_process_id();
@@ -183,9 +184,11 @@ enum rk_status rk_pending_new(struct rukun_pending **out, struct rukun_client *c
 {
     enum rk_status status = rk_client_check(client, err);
     if (status != RK_OK) return status;
-    if (to == NULL) return rk_error_set(err, RK_EINVAL, "completions are NULL");
+    if (to == NULL) return rk_error_set(err, RK_EINVAL, "completions is NULL");
     if (to->process != rukun_process_id())
-        return rk_error_set(err, RK_EFORK, "completions of process %ld used in process %ld",
+        return rk_error_set(err, RK_EFORK,
+                            "completion queue was created in process %ld and used in "
+                            "process %ld; create a new one after fork()",
                             rk_process_pid(to->process), (long)getpid());
     struct rukun_pending *pending = rk_calloc(1, sizeof(*pending));
     if (pending == NULL) return rk_error_set(err, RK_ENOMEM, "out of memory");

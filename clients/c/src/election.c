@@ -20,7 +20,8 @@ static enum rk_status name_fill(char out[RK_NAME_MAX + 1], rukun_client *client,
     if (election == NULL) return rk_error_set(err, RK_EINVAL, "election is NULL");
     int size = snprintf(out, RK_NAME_MAX + 1, PREFIX "%s", election);
     if (size > RK_NAME_MAX || election[0] == '\0')
-        return rk_error_set(err, RK_ERANGE, "election: 1 to %zu bytes are allowed",
+        return rk_error_set(err, RK_ERANGE,
+                            "election: the name must be 1 to %zu bytes long",
                             RK_NAME_MAX - strlen(PREFIX));
     return RK_OK;
 }
@@ -36,7 +37,7 @@ rukun_status rukun_election_campaign(rukun_lock **out, rukun_client *client,
     if (status != RK_OK) return (rukun_status)status;
     if (value == NULL) value = "";
     if (strlen(value) > VALUE_MAX)
-        return (rukun_status)rk_error_set(err, RK_ERANGE, "value: more than %d bytes",
+        return (rukun_status)rk_error_set(err, RK_ERANGE, "value: longer than %d bytes",
                                           VALUE_MAX);
     rukun_lock_opts own;
     rukun_lock_opts_init(&own);
@@ -45,8 +46,8 @@ rukun_status rukun_election_campaign(rukun_lock **out, rukun_client *client,
     if (own.mode != RUKUN_EXCLUSIVE || own.lease_ms != 0 || own.owner != NULL ||
         own.limit != 0 || own.reentrant)
         return (rukun_status)rk_error_set(err, RK_EINVAL,
-                                          "an election has no mode, lease, owner, limit or "
-                                          "reentrant");
+                                          "an election does not accept the options mode, "
+                                          "lease, owner, limit and reentrant");
     pthread_mutex_lock(&client->lock);
     uint64_t number = ++client->owner_count;
     pthread_mutex_unlock(&client->lock);
@@ -89,7 +90,8 @@ static enum rk_status leader_of(rukun_client *client, const char *name, char *le
     if (leader != NULL) leader[0] = '\0';
     enum rk_status status = look(&call, client, name, &arena, &reply, err);
     if (status == RK_OK && reply.holder_count == 0)
-        status = rk_error_set(err, RK_ENOENT, "nobody leads %.128s", name + strlen(PREFIX));
+        status = rk_error_set(err, RK_ENOENT, "election %.128s has no leader",
+                              name + strlen(PREFIX));
     if (status == RK_OK) {
         *fence = reply.holders[0].fence;
         struct rk_slice value = value_of(reply.holders[0].owner);
@@ -149,7 +151,7 @@ rukun_status rukun_election_observe(rukun_client *client, const char *election,
         uint64_t waited_ms = rk_now_ms() - started_ms;
         if (wait_ms != RUKUN_WAIT_FOREVER && waited_ms >= wait_ms)
             return (rukun_status)rk_error_set(err, RK_ETIMEOUT,
-                                              "no other leader within %llu ms",
+                                              "the leader did not change within %llu ms",
                                               (unsigned long long)wait_ms);
         uint64_t left_ms = wait_ms - waited_ms;
         if (!pause_for(client, left_ms < LOOK_MS ? left_ms : LOOK_MS, interrupts))

@@ -150,7 +150,8 @@ static enum rk_status take_scheme(struct rk_endpoint *out, struct rk_slice typed
         *text = end + 3;
         return RK_OK;
     }
-    return refuse(error, typed, "is neither host:port nor tls://, http:// or https://");
+    return refuse(error, typed,
+                  "has an unknown scheme; use tcp://, tls://, http:// or https://");
 }
 
 static enum rk_status parse(struct rk_endpoint *out, struct rk_slice typed,
@@ -166,20 +167,21 @@ static enum rk_status parse(struct rk_endpoint *out, struct rk_slice typed,
     bool has_scheme = text != buffer;
     char *path = strchr(text, '/');
     if (path != NULL && strspn(path, "/") != strlen(path))
-        return refuse(error, typed, "has a path, and nodes are at none");
+        return refuse(error, typed, "must not contain a path");
     if (path != NULL) *path = '\0';
     if (text[0] == '\0' || (text[0] == ':' && text[1] != ':'))
-        return refuse(error, typed, "names no host");
+        return refuse(error, typed, "has no host");
     if (!cut(text, &host, &port_text))
-        return refuse(error, typed, "is no address: host:port or http://host:port");
+        return refuse(error, typed,
+                      "is not a valid address; use host:port or http://host:port");
     unsigned port = port_text != NULL ? port_of(port_text)
                     : out->is_http    ? RK_PORT_HTTP
                                       : RK_PORT_RPC;
-    if (port == 0) return refuse(error, typed, "has a port that is not in 1..65535");
+    if (port == 0) return refuse(error, typed, "has an invalid port; use 1 to 65535");
     /* A lone word is a mistake more often than a host. */
     if (port_text == NULL && !has_scheme && strpbrk(host, ".:") == NULL &&
         strcasecmp(host, "localhost") != 0)
-        return refuse(error, typed, "has no port: %.40s:%d", host, RK_PORT_RPC);
+        return refuse(error, typed, "has no port; try %.40s:%d", host, RK_PORT_RPC);
     if (!has_scheme && port == RK_PORT_HTTP) out->is_http = true;
     (void)snprintf(out->address, sizeof(out->address),
                    strchr(host, ':') != NULL ? "[%s]:%u" : "%s:%u", host, port);

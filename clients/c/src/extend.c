@@ -93,7 +93,7 @@ rukun_status rukun_lock_upgrade(rukun_lock *lock, uint64_t wait_ms, rukun_error 
     if (status != RK_OK) return (rukun_status)status;
     if (lock->items != NULL)
         return (rukun_status)rk_error_set(err, RK_EUNSUPPORTED,
-                                          "several locks cannot become exclusive");
+                                          "cannot upgrade a lock on multiple resources");
     uint64_t started_ms = rk_now_ms();
     for (;;) {
         uint64_t waited_ms = rk_now_ms() - started_ms, left_ms = wait_ms;

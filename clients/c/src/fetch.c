@@ -62,7 +62,7 @@ static void take_answer(struct rk_fetch *fetch, const char *why)
     size_t size = evbuffer_get_length(input);
     const char *text = (const char *)evbuffer_pullup(input, -1);
     if (head.pos < 0 || size < 12 || memcmp(text, "HTTP/1.", 7) != 0) {
-        end(fetch, 0, RK_SLICE_EMPTY, size == 0 ? why : "no HTTP is spoken there");
+        end(fetch, 0, RK_SLICE_EMPTY, size == 0 ? why : "the response is not HTTP");
         return;
     }
     size_t body = (size_t)head.pos + 4;
@@ -77,7 +77,7 @@ static void on_read(struct bufferevent *stream, void *context)
     if (status == RK_EPROTO)
         take_answer(fetch, rk_channel_reason(fetch->channel));
     else if (evbuffer_get_length(rk_channel_input(fetch->channel)) > ANSWER_MAX)
-        end(fetch, 0, RK_SLICE_EMPTY, "an overlong answer");
+        end(fetch, 0, RK_SLICE_EMPTY, "the response exceeds 4 MiB");
     else if (status == RK_OK && !fetch->has_asked)
         ask(fetch);
 }
@@ -90,9 +90,9 @@ static void on_event(struct bufferevent *stream, short what, void *context)
         if (fetch->channel == NULL) end(fetch, 0, RK_SLICE_EMPTY, "out of memory");
         return;
     }
-    const char *why = "closed by the node";
+    const char *why = "connection closed by the node";
     if ((what & BEV_EVENT_TIMEOUT) != 0)
-        why = "no answer";
+        why = "no response";
     else if ((what & BEV_EVENT_ERROR) != 0)
         why = evutil_socket_error_to_string(EVUTIL_SOCKET_ERROR());
     if (fetch->channel != NULL)
@@ -126,6 +126,12 @@ struct rk_fetch *rk_fetch_new(struct rukun_client *client, const char *address,
     }
     rk_fetch_free(fetch);
     return NULL;
+}
+
+bool rk_fetch_is_mismatch(const struct rk_fetch *fetch)
+{
+    return fetch != NULL && fetch->channel != NULL &&
+           rk_channel_is_mismatch(fetch->channel);
 }
 
 void rk_fetch_free(struct rk_fetch *fetch)

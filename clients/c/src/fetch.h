@@ -25,4 +25,6 @@ struct rk_fetch *rk_fetch_new(struct rukun_client *client, const char *address,
                               rk_fetch_done done, void *context);
 /* Not from the callback. NULL is fine. */
 void rk_fetch_free(struct rk_fetch *fetch);
+/* Whether it failed with a TLS mismatch, see mismatch.h. */
+bool rk_fetch_is_mismatch(const struct rk_fetch *fetch);
 #endif

@@ -14,6 +14,7 @@
 #include "endpoint.h"
 #include "holds.h"
 #include "leases.h"
+#include "mismatch.h"
 #include "lookup.h"
 #include "process.h"
 #include "rukun.h"
@@ -107,7 +108,7 @@ struct rk_call {
     struct rk_link *via;
     char last_node[64];
     enum rk_status last_status; /* of the newest refused attempt, for the error text */
-    char last_text[128];
+    char last_text[216];
     bool has_caller; /* else it runs in the background, and closing waits for it */
     enum rk_call_state state;
     /* The answer: the thread's until is_done, then the waiter's. */
@@ -159,6 +160,7 @@ struct rk_link {
     uint64_t retry_ms; /* no connect before */
     uint64_t down_ms;  /* since when it cannot be reached; 0: it can */
     uint32_t failures;
+    struct rk_mismatch mismatch;
     uint64_t quiet_ms;   /* since when the node owes an answer and says nothing */
     uint64_t pinged_ms;  /* when it was asked whether it is there; 0: not since then */
     size_t pending_size; /* bytes not yet sent or confirmed at the last look */
@@ -291,6 +293,8 @@ struct rukun_client {
     struct rk_list found; /* lookups that are done */
     char open_text[256];  /* why no endpoint answered, for RUKUN_ECONNECT */
     enum rk_status open_status;
+    bool has_mismatch;        /* open_text describes a TLS mismatch, see mismatch.h */
+    bool has_only_mismatches; /* every endpoint has one, so opening fails */
 
     /* (io) */
     struct event_base *base;
@@ -350,6 +354,8 @@ bool rk_latch_wait(struct rk_latch *waiter, struct rukun_client *client,
  */
 enum rk_status rk_call_wait(struct rk_call *call, struct rk_arena *arena,
                             struct rk_reply *reply, rukun_error *err);
+/* rk_call_wait for a call whose reply has no fields of interest. Always takes the call. */
+enum rk_status rk_call_wait_status(struct rk_call *call, rukun_error *err);
 /* New and wait in one. */
 enum rk_status rk_call_run(struct rk_call **out, struct rukun_client *client,
                            struct rk_request *request, uint64_t wait_ms,
@@ -405,6 +411,8 @@ struct rk_learner;
 /* False: no memory, or RK_ENDPOINTS_MAX of them. Once more is fine. */
 bool rk_learn_add(struct rukun_client *client, const char *address);
 void rk_learn_tick(struct rukun_client *client, uint64_t now);
+const char *rk_learn_address(const struct rk_learner *learner);
+bool rk_learn_is_mismatch(const struct rk_learner *learner);
 void rk_learn_stop(struct rukun_client *client);
 
 /* link.c */

@@ -61,7 +61,8 @@ void rk_io_queue(struct rk_call *call)
     struct rukun_client *client = call->client;
     if (!rk_heap_has(&call->timer)) {
         if (client->call_count >= RK_CALLS_MAX) {
-            rk_io_finish(call, RK_EBUSY, "too many calls under way in this client");
+            rk_io_finish(call, RK_EBUSY,
+                         "too many requests in flight on this client; retry later");
             return;
         }
         if (rk_heap_push(&client->deadlines, &call->timer) != RK_OK) {
@@ -118,7 +119,7 @@ static void expire(struct rukun_client *client, uint64_t now)
         char text[256];
         uint64_t span = now - call->started_ms;
         if (call->was_sent && call->is_write) {
-            (void)snprintf(text, sizeof(text), "no answer within %llu ms%s%s",
+            (void)snprintf(text, sizeof(text), "no response within %llu ms%s%.200s",
                            (unsigned long long)span, call->last_text[0] != '\0' ? ": " : "",
                            call->last_text);
             rk_link_abandon(call);
@@ -129,13 +130,14 @@ static void expire(struct rukun_client *client, uint64_t now)
             call->last_status != RK_OK ? call->last_status : RK_ECONNECT;
         /* Without a word about this call: why the last connection came to nothing. */
         bool is_known = call->last_text[0] != '\0' || client->open_text[0] == '\0';
-        (void)snprintf(
-            text, sizeof(text), "not done within %llu ms: %s%s", (unsigned long long)span,
-            call->last_text[0] != '\0' ? call->last_text : "no node could be asked",
-            is_known ? "" : ": ");
+        (void)snprintf(text, sizeof(text), "timed out after %llu ms: %.200s%s",
+                       (unsigned long long)span,
+                       call->last_text[0] != '\0' ? call->last_text
+                                                  : "no node is reachable",
+                       is_known ? "" : ": ");
         size_t size = strlen(text);
         if (!is_known)
-            (void)snprintf(text + size, sizeof(text) - size, "%.160s", client->open_text);
+            (void)snprintf(text + size, sizeof(text) - size, "%.200s", client->open_text);
         rk_link_abandon(call);
         rk_io_finish(call, status, text);
     }
@@ -296,7 +298,8 @@ fail:
     client->is_closed = true;
     if (client->base == NULL) {
         client->open_status = RK_ENOMEM;
-        (void)snprintf(client->open_text, sizeof(client->open_text), "no event loop");
+        (void)snprintf(client->open_text, sizeof(client->open_text),
+                       "cannot create the event loop");
     }
     pthread_cond_broadcast(&client->changed);
     pthread_mutex_unlock(&client->lock);

@@ -28,6 +28,7 @@ struct rk_learner {
     bool is_asking;
     bool has_failed; /* at all addresses, once at least */
     uint64_t retry_ms;
+    struct rk_mismatch mismatch;
 };
 
 bool rk_learn_add(struct rukun_client *client, const char *address)
@@ -43,20 +44,33 @@ bool rk_learn_add(struct rukun_client *client, const char *address)
     return true;
 }
 
+const char *rk_learn_address(const struct rk_learner *learner)
+{
+    return learner->address;
+}
+
+bool rk_learn_is_mismatch(const struct rk_learner *learner)
+{
+    return learner->mismatch.is_confirmed;
+}
+
 static void note(struct rk_learner *learner, const char *why)
 {
     struct rukun_client *client = learner->client;
     pthread_mutex_lock(&client->lock);
-    if (client->open_status != RK_EAUTH) /* keep the cause */
+    if (!rk_open_cause_is_kept(client))
         (void)snprintf(client->open_text, sizeof(client->open_text), "%s://%.80s: %.150s",
                        client->trust != NULL ? "https" : "http", learner->address, why);
     pthread_mutex_unlock(&client->lock);
 }
 
 /* Retrying does not help with a missing or invalid token, so opening the client fails. */
-static void fail_login(struct rukun_client *client)
+static void fail_login(struct rk_learner *learner, const char *why)
 {
+    struct rukun_client *client = learner->client;
     pthread_mutex_lock(&client->lock);
+    (void)snprintf(client->open_text, sizeof(client->open_text), "%.70s: %.180s",
+                   learner->address, why);
     client->open_status = RK_EAUTH;
     pthread_cond_broadcast(&client->changed);
     pthread_mutex_unlock(&client->lock);
@@ -69,20 +83,27 @@ static void take_answer(struct rk_learner *learner, int code, struct rk_slice te
     struct rukun_client *client = learner->client;
     learner->is_asking = false;
     if (code != 200) {
-        char status[160];
+        char status[200];
         json_t *problem = json_loadb((const char *)text.data, text.size, 0, NULL);
         const char *detail = json_string_value(json_object_get(problem, "detail"));
-        (void)snprintf(status, sizeof(status), "/cluster gives status %d%s%.120s", code,
+        (void)snprintf(status, sizeof(status), "GET /cluster returned %d%s%.150s", code,
                        detail != NULL ? ": " : "", detail != NULL ? detail : "");
+        bool needs_tls = client->trust == NULL && code == 400 && detail != NULL &&
+                         strstr(detail, "TLS") != NULL;
+        if (code == 401)
+            fail_login(learner, detail != NULL ? detail : status);
+        else if (needs_tls || (code == 0 && rk_fetch_is_mismatch(learner->fetch)))
+            rk_mismatch_report(&learner->mismatch, client, learner->found, learner->address,
+                               needs_tls ? RK_MISMATCH_TLS_REQUIRED : why);
+        else
+            note(learner, code != 0 ? status : why);
         json_decref(problem);
-        note(learner, code != 0 ? status : why);
-        if (code == 401) fail_login(client);
         return;
     }
     if (rk_topology_take(client, text) == RK_OK)
         rk_route_want_refresh(client, rk_now_ms());
     else
-        note(learner, "/cluster is no cluster document");
+        note(learner, "GET /cluster did not return a Rukun cluster document");
 }
 
 static void on_answer(struct evhttp_request *request, void *context)
@@ -93,7 +114,7 @@ static void on_answer(struct evhttp_request *request, void *context)
     if (body != NULL)
         text = rk_slice_of(evbuffer_pullup(body, -1), evbuffer_get_length(body));
     take_answer(context, request != NULL ? evhttp_request_get_response_code(request) : 0,
-                text, "no answer");
+                text, "no response");
 }
 
 /* Someone is there who speaks no HTTP, perhaps the node's other protocol. */
@@ -124,6 +145,7 @@ static void ask(struct rk_learner *learner)
     const struct addrinfo *to = learner->next;
     char host[NI_MAXHOST], port[NI_MAXSERV];
     learner->next = to->ai_next;
+    rk_mismatch_attempt(&learner->mismatch, to);
     if (learner->client->trust != NULL) {
         ask_secure(learner, to);
         return;

@@ -109,15 +109,15 @@ void rk_link_close(struct rk_link *link, const char *why)
     if (link->down_ms == 0) link->down_ms = now;
     pthread_mutex_lock(&client->lock);
     /* Another endpoint's failure must not hide why opening fails. */
-    if (client->open_status != RK_EAUTH || client->topology.group_count != 0)
-        (void)snprintf(client->open_text, sizeof(client->open_text), "%.100s: %.120s",
+    if (!rk_open_cause_is_kept(client))
+        (void)snprintf(client->open_text, sizeof(client->open_text), "%.70s: %.180s",
                        link->address, why);
     pthread_mutex_unlock(&client->lock);
     rk_list_each_safe (at, &link->sent) {
         struct rk_call *call = RK_CONTAINER(at, struct rk_call, link);
         rk_call_detach(call);
         (void)snprintf(call->last_text, sizeof(call->last_text),
-                       "connection to %.60s lost: %.40s",
+                       "connection to %.60s lost: %.130s",
                        link->node[0] != '\0' ? link->node : link->address, why);
         rk_route_retry(call, true);
     }
@@ -173,7 +173,12 @@ static void hello_answered(struct rk_link *link, bool is_problem, struct rk_slic
         memset(&reply, 0, sizeof(reply));
         bool is_known =
             rk_reply_from_msgpack(&reply, RK_OP_CLUSTER_INFO, true, body, &arena) == RK_OK;
-        rk_link_close(link, is_known ? reply.text : "hello refused");
+        if (is_known && (reply.status == RK_EAUTH || reply.status == RK_EPROTO)) {
+            pthread_mutex_lock(&client->lock);
+            client->has_mismatch = false; /* this cause ends the opening, so report it */
+            pthread_mutex_unlock(&client->lock);
+        }
+        rk_link_close(link, is_known ? reply.text : "the node rejected the handshake");
         pthread_mutex_lock(&client->lock);
         if (client->open_status != RK_EAUTH || client->topology.group_count != 0)
             client->open_status = is_known ? reply.status : RK_EPROTO;
@@ -192,14 +197,20 @@ static void hello_answered(struct rk_link *link, bool is_problem, struct rk_slic
     client->is_pump_wanted = true;
     /* Another address of the same name may belong to a node that has joined its cluster. */
     if (rk_topology_take_hello(client, body, &link->bounds) != RK_OK)
-        connect_next(link, "hello was answered without a cluster document");
+        connect_next(link, "the handshake response has no cluster document");
 }
 
 static void cluster_answered(struct rk_link *link, bool is_problem, struct rk_slice body)
 {
     link->has_asked = false;
     if (!is_problem && rk_topology_take_msgpack(link->client, body) != RK_OK)
-        rk_link_close(link, "cluster.info was answered without a cluster document");
+        rk_link_close(link, "the cluster.info response has no cluster document");
+}
+
+static void skip_mismatch(struct rk_link *link, const char *why)
+{
+    rk_mismatch_report(&link->mismatch, link->client, link->found, link->address, why);
+    connect_next(link, why);
 }
 
 /* [1, nil, error, nil]: what came last was no message for this node, and it ends the
@@ -212,7 +223,7 @@ static void refused(struct rk_link *link, struct rk_slice error)
     memset(&reply, 0, sizeof(reply));
     rk_arena_init(&arena);
     if (rk_reply_from_msgpack(&reply, RK_OP_CLUSTER_INFO, true, error, &arena) != RK_OK)
-        (void)snprintf(reply.text, sizeof(reply.text), "refused by the node");
+        (void)snprintf(reply.text, sizeof(reply.text), "the node rejected the request");
     size_t before = strcspn(reply.text, "0123456789");
     uint64_t bound = strtoull(reply.text + before, NULL, 10);
     if (reply.status == RK_ESIZE && bound > 0) {
@@ -224,7 +235,11 @@ static void refused(struct rk_link *link, struct rk_slice error)
             (void)rk_link_takes(link, call, call->sent_size);
         }
     }
-    rk_link_close(link, reply.text);
+    if (link->state == RK_LINK_HELLO && link->channel == NULL &&
+        reply.status == RK_EPROTO && strstr(reply.text, "TLS") != NULL)
+        skip_mismatch(link, RK_MISMATCH_TLS_REQUIRED);
+    else
+        rk_link_close(link, reply.text);
     rk_arena_fini(&arena);
 }
 
@@ -305,7 +320,7 @@ static void refuse_answer(struct rk_link *link, struct rk_slice start)
     struct rk_call *call = rk_by_id_find(link->client, id);
     if (call == NULL || call->via != link) return;
     rk_call_detach(call);
-    rk_io_finish(call, RK_ESIZE, "the answer is above 64 MiB: ask for less at once");
+    rk_io_finish(call, RK_ESIZE, "response exceeds 64 MiB; request fewer items at once");
 }
 
 /* One message of `left`; *one are the bytes that are used. RK_EBUSY: more are needed. */
@@ -347,6 +362,8 @@ static struct evbuffer *open_input(struct rk_link *link, struct bufferevent *str
     (void)snprintf(why, sizeof(why), "%s", rk_channel_reason(link->channel));
     if (link->state == RK_LINK_READY)
         rk_link_close(link, why);
+    else if (rk_channel_is_mismatch(link->channel))
+        skip_mismatch(link, why);
     else
         connect_next(link, why);
     return NULL;
@@ -366,7 +383,10 @@ static void on_read(struct bufferevent *stream, void *context)
         if (link->stream != stream) return; /* closed meanwhile */
         if (status == RK_EBUSY) break;
         if (status != RK_OK) {
-            rk_link_close(link, "what came is no msgpack-rpc");
+            /* An HTTP port that requires TLS responds to plaintext with an HTTP error. */
+            if (link->client->topology.group_count == 0)
+                (void)rk_learn_add(link->client, link->address);
+            rk_link_close(link, "the response is not msgpack-rpc");
             return;
         }
         used += one;
@@ -406,9 +426,9 @@ static void on_event(struct bufferevent *stream, short what, void *context)
         begin(link, stream);
         return;
     }
-    const char *why = "closed by the node";
+    const char *why = "connection closed by the node";
     if (what & BEV_EVENT_TIMEOUT)
-        why = link->state == RK_LINK_HELLO ? "no answer" : "connecting timed out";
+        why = link->state == RK_LINK_HELLO ? "no response" : "connection timed out";
     else if (what & BEV_EVENT_ERROR)
         why = evutil_socket_error_to_string(EVUTIL_SOCKET_ERROR());
     /* Whoever listens there may speak HTTP: a node has a port for each. */
@@ -435,6 +455,7 @@ static void connect_next(struct rk_link *link, const char *why)
     while (link->next != NULL) {
         const struct addrinfo *to = link->next;
         link->next = to->ai_next;
+        rk_mismatch_attempt(&link->mismatch, to);
         close_stream(link);
         link->state = RK_LINK_CONNECTING;
         struct bufferevent *stream =

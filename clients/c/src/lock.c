@@ -48,7 +48,8 @@ static uint64_t thread_number(void)
 static enum rk_status opts_check(const rukun_lock_opts *opts, rukun_error *err)
 {
     if (opts->mode != RUKUN_EXCLUSIVE && opts->mode != RUKUN_SHARED)
-        return rk_error_set(err, RK_ERANGE, "mode: %d is neither exclusive nor shared",
+        return rk_error_set(err, RK_ERANGE,
+                            "mode: must be RUKUN_EXCLUSIVE or RUKUN_SHARED, got %d",
                             (int)opts->mode);
     if (opts->owner != NULL && strlen(opts->owner) >= RK_OWNER_SIZE)
         return rk_error_set(err, RK_ERANGE, "owner: longer than %d bytes", RK_NAME_MAX);
@@ -219,7 +220,7 @@ static enum rk_status items_take(struct rukun_lock *lock, const rukun_resource *
     size_t size = count * sizeof(lock->items[0]);
     for (size_t i = 0; i < count; i++) {
         if (resources[i].name == NULL)
-            return rk_error_set(err, RK_EINVAL, "resources[%zu]: its name is NULL", i);
+            return rk_error_set(err, RK_EINVAL, "resources[%zu]: name is NULL", i);
         size += strlen(resources[i].name);
     }
     lock->items = rk_calloc(1, size);
@@ -244,8 +245,8 @@ enum rk_status rk_lock_prepare(struct rukun_lock **out, struct rukun_client *cli
     size_t count = wanted->count;
     bool is_several = wanted->resource == NULL && wanted->resources != NULL;
     if (is_several && (count == 0 || count > RK_BATCH_MAX))
-        return rk_error_set(err, RK_ERANGE, "resources: %zu is not in 1..%d", count,
-                            RK_BATCH_MAX);
+        return rk_error_set(err, RK_ERANGE, "resources: %zu is out of range (1 to %d)",
+                            count, RK_BATCH_MAX);
     rukun_lock_opts_init(own);
     enum rk_status status = RK_OPTIONS_TAKE(own, wanted->opts, "opts", err);
     struct rukun_lock *lock = NULL;
@@ -254,7 +255,9 @@ enum rk_status rk_lock_prepare(struct rukun_lock **out, struct rukun_client *cli
         status = lock_new(&lock, client, resource, own, wanted->is_blocking, err);
     if (status != RK_OK) return status;
     if (is_several && own->mode != RUKUN_EXCLUSIVE)
-        status = rk_error_set(err, RK_EINVAL, "mode belongs to each of the resources");
+        status =
+            rk_error_set(err, RK_EINVAL,
+                         "mode: set it on each resource when acquiring multiple resources");
     else if (is_several)
         status = items_take(lock, wanted->resources, count, err);
     if (status == RK_OK && rk_lease_prepare(lock) != RK_OK)
@@ -345,9 +348,9 @@ rukun_status rukun_lock_check(const rukun_lock *lock, rukun_error *err)
     enum rk_status status = rk_client_check(lock->client, err);
     if (status != RK_OK) return (rukun_status)status;
     if (rukun_lock_left_ms(lock) > 0) return RUKUN_OK;
-    const char *how = "lost: its lease ran out";
-    if (atomic_load(&lock->hold.is_lost)) how = "lost: it was taken away";
-    if (rk_now_ms() >= lock->hold.end_ms) how = "lost: max_hold is over";
+    const char *how = "lost: its lease expired";
+    if (atomic_load(&lock->hold.is_lost)) how = "lost: the cluster revoked it";
+    if (rk_now_ms() >= lock->hold.end_ms) how = "lost: max_hold elapsed";
     if (rk_io_is_closing(lock->client)) how = "lost: its client is closed";
     if (atomic_load(&lock->is_released)) how = "released";
     return (rukun_status)rk_error_set(err, RK_ELOST, "lock %.128s with fence %llu is %s",
@@ -367,23 +370,11 @@ static enum rk_status release_call_new(struct rk_call **out, const struct rukun_
                              lock->is_counted ? RK_LEASE_COUNTED : 0, err);
 }
 
-/* Takes the call. */
-static enum rk_status release_wait(struct rk_call *call, rukun_error *err)
-{
-    struct rk_arena arena;
-    rk_arena_init(&arena);
-    struct rk_reply reply;
-    enum rk_status status = rk_call_wait(call, &arena, &reply, err);
-    if (status == RK_OK) rk_call_free(call);
-    rk_arena_fini(&arena);
-    return status;
-}
-
 /* Returns RK_OK to the first caller only. */
 static enum rk_status mark_released(struct rukun_lock *lock, rukun_error *err)
 {
     if (!atomic_exchange(&lock->is_released, true)) return RK_OK;
-    return rk_error_set(err, RK_ENOTOWNER, "lock %.128s is released already",
+    return rk_error_set(err, RK_ENOTOWNER, "lock %.128s is already released",
                         lock->resource);
 }
 
@@ -401,7 +392,7 @@ enum rk_status rk_lock_hand_over(struct rukun_lock *lock, struct rk_slice to,
     rukun_error_init(&own);
     struct rk_call *call = NULL;
     status = release_call_new(&call, lock, &request, &own);
-    if (status == RK_OK) status = release_wait(call, &own);
+    if (status == RK_OK) status = rk_call_wait_status(call, &own);
     if (status == RK_OK) {
         hold_end(lock);
         return RK_OK;
@@ -439,7 +430,7 @@ rukun_status rukun_lock_release(rukun_lock *lock, rukun_error *err)
     enum rk_status status = rk_release_call(&call, lock, err);
     if (status != RK_OK) return (rukun_status)status;
     call->is_resumable = true; /* the caller may stop waiting; the lock goes all the same */
-    return (rukun_status)release_wait(call, err);
+    return (rukun_status)rk_call_wait_status(call, err);
 }
 
 bool rk_lock_let_go(struct rukun_lock *lock, rk_call_done done, void *context)

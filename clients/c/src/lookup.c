@@ -82,7 +82,7 @@ void rk_lookup_start(struct rk_lookup **out, struct rukun_client *client,
     if (!rk_address_split(address, lookup->host, &port) ||
         strlen(port) >= sizeof(lookup->port)) {
         rk_free(lookup);
-        done(context, NULL, "is no address");
+        done(context, NULL, "invalid address");
         return;
     }
     memcpy(lookup->port, port, strlen(port) + 1);

@@ -17,10 +17,10 @@
 static enum rk_status check(const rukun_near_opts *opts, rukun_error *err)
 {
     if (opts->stale_ms < STALE_MIN_MS || opts->stale_ms > STALE_MAX_MS)
-        return rk_error_set(err, RK_ERANGE, "stale_ms: %llu is not in %d..%d",
+        return rk_error_set(err, RK_ERANGE, "stale_ms: %llu is out of range (%d to %d)",
                             (unsigned long long)opts->stale_ms, STALE_MIN_MS, STALE_MAX_MS);
     if (opts->bytes_max < BYTES_MIN)
-        return rk_error_set(err, RK_ERANGE, "bytes_max: %llu is below %d",
+        return rk_error_set(err, RK_ERANGE, "bytes_max: %llu is below the minimum of %d",
                             (unsigned long long)opts->bytes_max, BYTES_MIN);
     return RK_OK;
 }

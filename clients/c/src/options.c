@@ -27,14 +27,16 @@ enum rk_status rk_options_take(void *out, size_t size, size_t released, const vo
     memcpy(&given, opts, sizeof(given));
     if (given < released || given > OPTIONS_SIZE_MAX)
         return rk_error_set(err, RK_EINVAL,
-                            "%s: struct_size is %u, below %zu: call its _init first", name,
-                            given, released);
+                            "%s: invalid struct_size %u (minimum %zu); call the struct's "
+                            "_init function first",
+                            name, given, released);
     const uint8_t *bytes = opts;
     for (size_t at = size; at < given; at++) {
         if (bytes[at] == 0) continue;
         const char *member = name_at(bytes, released, at);
-        (void)rk_error_set(err, RK_EUNSUPPORTED, "%s: librukun %s does not know %s", name,
-                           rukun_version(), member != NULL ? member : "all that is set");
+        (void)rk_error_set(
+            err, RK_EUNSUPPORTED, "%s: librukun %s does not support %s; upgrade librukun",
+            name, rukun_version(), member != NULL ? member : "an option that is set");
         if (err != NULL && member != NULL)
             (void)snprintf(err->field, sizeof(err->field), "%s", member);
         return RK_EUNSUPPORTED;

@@ -61,7 +61,7 @@ static enum rk_status headers_fill(struct rk_headers *out, const rukun_publish_o
     for (uint32_t i = 0; i < out->count; i++) {
         const rukun_header *header = &opts->headers[i];
         if (header->value == NULL)
-            return rk_error_set(err, RK_EINVAL, "header %.64s: its value is NULL",
+            return rk_error_set(err, RK_EINVAL, "header %.64s: value is NULL",
                                 header->name);
         out->items[i] = (struct rk_header){rk_slice_of_string(header->name),
                                            rk_slice_of_string(header->value)};
@@ -75,7 +75,7 @@ static enum rk_status unique_fill(struct rk_message_in *out, const rukun_publish
     static const uint8_t scopes[] = {RK_UNIQUE_ACKED, RK_UNIQUE_QUEUED, RK_UNIQUE_WINDOW};
     if (opts->unique == NULL) return RK_OK;
     if (opts->unique_scope < 0 || opts->unique_scope > RUKUN_UNIQUE_WINDOW)
-        return rk_error_set(err, RK_ERANGE, "unique_scope: %d is not in 0..2",
+        return rk_error_set(err, RK_ERANGE, "unique_scope: %d is out of range (0 to 2)",
                             (int)opts->unique_scope);
     out->unique_key = rk_slice_of_string(opts->unique);
     out->unique_scope = scopes[opts->unique_scope];
@@ -99,12 +99,15 @@ static enum rk_status message_fill(struct rk_message_in *out, const rukun_messag
     if (message == NULL || (message->data == NULL && message->size != 0))
         return rk_error_set(err, RK_EINVAL, "message is NULL");
     if (message->encoding < RUKUN_JSON || message->encoding > RUKUN_RAW)
-        return rk_error_set(err, RK_ERANGE, "encoding: %d is not in 1..3",
-                            (int)message->encoding);
+        return rk_error_set(
+            err, RK_ERANGE,
+            "encoding: must be RUKUN_JSON, RUKUN_MSGPACK or RUKUN_RAW, got %d",
+            (int)message->encoding);
     out->data.bytes = rk_slice_of(message->data, message->size);
     out->data.encoding = (uint8_t)message->encoding;
     if (opts->priority < 0 || opts->priority > 9)
-        return rk_error_set(err, RK_ERANGE, "priority: %d is not in 0..9", opts->priority);
+        return rk_error_set(err, RK_ERANGE, "priority: %d is out of range (0 to 9)",
+                            opts->priority);
     if (opts->publish_id != NULL) out->publish_id = rk_slice_of_string(opts->publish_id);
     if (opts->group != NULL) out->group = rk_slice_of_string(opts->group);
     out->delay_ms = opts->delay_ms;
@@ -125,9 +128,10 @@ static enum rk_status publish_id_number(struct rk_message_in *item, size_t index
     if (index == 0 || item->publish_id.size == 0) return RK_OK;
     size_t size = item->publish_id.size;
     if (size > RK_NAME_MAX - TAIL_MAX)
-        return rk_error_set(err, RK_ERANGE,
-                            "publish_id: %zu bytes, allowed are 1 to %d for many messages",
-                            size, RK_NAME_MAX - TAIL_MAX);
+        return rk_error_set(
+            err, RK_ERANGE,
+            "publish_id: %zu bytes is too long for a batch; the limit is %d", size,
+            RK_NAME_MAX - TAIL_MAX);
     char tail[24];
     size_t tail_size = (size_t)snprintf(tail, sizeof(tail), "\x1f%zu", index);
     uint8_t *bytes = rk_arena_alloc(arena, size + tail_size);
@@ -141,7 +145,8 @@ static enum rk_status publish_id_number(struct rk_message_in *item, size_t index
 enum rk_status rk_id_take(char *out, struct rk_slice id, rukun_error *err)
 {
     if (id.size >= RUKUN_ID_SIZE)
-        return rk_error_set(err, RK_EPROTO, "the node's answer has no such id");
+        return rk_error_set(err, RK_EPROTO,
+                            "the node's response has an invalid message ID");
     memcpy(out, id.data, id.size);
     out[id.size] = '\0';
     return RK_OK;
@@ -204,8 +209,8 @@ enum rk_status rk_publish_many_call(struct rk_call **out, struct rukun_client *c
     if (status == RK_OK) status = publish_opts_take(&own, opts, err);
     if (status != RK_OK) return status;
     if (messages == NULL || count == 0 || count > RK_BATCH_MAX)
-        return rk_error_set(err, RK_ERANGE, "messages: %zu is not in 1..%d", count,
-                            RK_BATCH_MAX);
+        return rk_error_set(err, RK_ERANGE, "messages: %zu is out of range (1 to %d)",
+                            count, RK_BATCH_MAX);
     struct rk_arena arena;
     rk_arena_init(&arena);
     struct rk_message_in *items = rk_arena_calloc(&arena, count, sizeof(*items));
@@ -244,7 +249,8 @@ rukun_status rukun_queue_publish_many(rukun_client *client, const char *topic,
     status = rk_call_wait(call, &arena, &reply, err);
     if (status != RK_OK) call = NULL; /* not ours any more */
     if (status == RK_OK && ids != NULL && reply.ids.count != count)
-        status = rk_error_set(err, RK_EPROTO, "the node's answer has no such ids");
+        status = rk_error_set(err, RK_EPROTO,
+                              "the node's response has the wrong number of message IDs");
     for (size_t i = 0; status == RK_OK && ids != NULL && i < count; i++)
         status = rk_id_take(ids + i * RUKUN_ID_SIZE, reply.ids.items[i], err);
     if (status != RK_OK && call != NULL) rk_error_set_unknown(err);

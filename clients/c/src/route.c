@@ -29,7 +29,7 @@ void rk_route_retry(struct rk_call *call, bool is_at_once)
 static void note_refusal(struct rk_call *call, const struct rk_reply *reply)
 {
     call->last_status = reply->status;
-    (void)snprintf(call->last_text, sizeof(call->last_text), "%.60s%s%.60s",
+    (void)snprintf(call->last_text, sizeof(call->last_text), "%.40s%s%.170s",
                    call->last_node, call->last_node[0] != '\0' ? ": " : "",
                    reply->text[0] != '\0' ? reply->text : rk_status_text(reply->status));
 }
@@ -60,7 +60,7 @@ void rk_route_problem(struct rk_call *call, struct rk_slice body)
     memset(&reply, 0, sizeof(reply));
     enum rk_status status = rk_reply_from_msgpack(&reply, call->op, true, body, &arena);
     if (status != RK_OK) {
-        rk_io_finish(call, RK_EPROTO, "the node's answer cannot be decoded");
+        rk_io_finish(call, RK_EPROTO, "cannot decode the node's response");
         rk_arena_fini(&arena);
         return;
     }

@@ -43,20 +43,21 @@ void rk_link_flush(struct rk_link *link)
 
 bool rk_link_takes(struct rk_link *link, struct rk_call *call, size_t size)
 {
-    char text[160];
+    char text[200];
     uint32_t depth = call->depth + 2; /* [0, id, method, [fields]] */
     enum rk_status status = RK_ESIZE;
     if (size > link->bounds.message_size) {
-        (void)snprintf(text, sizeof(text),
-                       "the call has %zu bytes, %s takes at most %llu in one", size,
-                       link->node[0] != '\0' ? link->node : "the node",
-                       (unsigned long long)link->bounds.message_size);
+        (void)snprintf(
+            text, sizeof(text),
+            "request of %zu bytes is too large: %s accepts at most %llu; send less at once",
+            size, link->node[0] != '\0' ? link->node : "the node",
+            (unsigned long long)link->bounds.message_size);
     } else if (depth > link->bounds.message_depth) {
         status = RK_EINVAL;
         (void)snprintf(
             text, sizeof(text),
-            "a value nests too deep: the call has %u levels, %s takes at most %u", depth,
-            link->node, link->bounds.message_depth);
+            "value is nested too deeply: the request has %u levels, %s accepts at most %u",
+            depth, link->node, link->bounds.message_depth);
     } else {
         return true;
     }

@@ -47,7 +47,7 @@ static void opened_done(struct rk_call *call, void *context)
         if (call->status == RK_OK && !call->is_problem) {
             call->status = RK_EPROTO;
             (void)snprintf(call->text, sizeof(call->text),
-                           "the node's answer has no session");
+                           "the node's response has no session ID");
         }
         refuse_waiting(call);
     }

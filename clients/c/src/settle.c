@@ -39,24 +39,12 @@ enum rk_status rk_settle_call(struct rk_call **out, struct rukun_client *client,
     return rk_call_new(out, client, &request, 0, err);
 }
 
-/* An answer that says only whether. Takes the call. */
-static enum rk_status finish(struct rk_call *call, rukun_error *err)
-{
-    struct rk_arena arena;
-    rk_arena_init(&arena);
-    struct rk_reply reply;
-    enum rk_status status = rk_call_wait(call, &arena, &reply, err);
-    if (status == RK_OK) rk_call_free(call);
-    rk_arena_fini(&arena);
-    return status;
-}
-
 static rukun_status settle(rukun_client *client, enum rk_op op, const char *id, uint64_t ms,
                            rukun_error *err)
 {
     struct rk_call *call = NULL;
     enum rk_status status = rk_settle_call(&call, client, op, id, ms, err);
-    return (rukun_status)(status == RK_OK ? finish(call, err) : status);
+    return (rukun_status)(status == RK_OK ? rk_call_wait_status(call, err) : status);
 }
 
 rukun_status rukun_queue_ack(rukun_client *client, const char *id, rukun_error *err)
@@ -90,7 +78,7 @@ rukun_status rukun_queue_reject(rukun_client *client, const char *id, const char
     }
     struct rk_call *call = NULL;
     status = rk_call_new(&call, client, &request, 0, err);
-    return (rukun_status)(status == RK_OK ? finish(call, err) : status);
+    return (rukun_status)(status == RK_OK ? rk_call_wait_status(call, err) : status);
 }
 
 /* --- as if it had not been handed out */
@@ -111,7 +99,7 @@ rukun_status rukun_queue_return(rukun_client *client, const char *id, rukun_erro
     if (deadline_ms < call->deadline_ms) call->deadline_ms = deadline_ms;
     rukun_error first;
     rukun_error_init(&first);
-    status = finish(call, &first);
+    status = rk_call_wait_status(call, &first);
     if (!is_unknown(status)) {
         if (status != RK_OK) rk_error_copy(err, &first);
         return (rukun_status)status;

@@ -67,7 +67,7 @@ void rk_watch_tick(struct rukun_client *client, uint64_t now)
         else if (link->pinged_ms == 0)
             ask(link, now);
         else
-            rk_link_close(link, "the node is silent");
+            rk_link_close(link, "the node stopped responding");
     }
 }
 

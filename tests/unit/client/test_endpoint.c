@@ -92,16 +92,16 @@ static void refuses_what_is_none(void **state)
     expect(label + 1,
            "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa.b:1 ");
     expect(label, "\"aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\" "
-                  "is no address: host:port or http://host:port");
-    expect_refusal("redis://node:6379", "neither");
+                  "is not a valid address; use host:port or http://host:port");
+    expect_refusal("redis://node:6379", "unknown scheme");
     expect_refusal("http://node/cluster", "path");
-    expect_refusal(":7500", "names no host");
-    expect_refusal("http://", "names no host");
-    expect_refusal("nonsense", "has no port: nonsense:7500");
-    expect_refusal("node:0", "1..65535");
-    expect_refusal("node:65536", "1..65535");
-    expect_refusal("node:+1", "1..65535");
-    expect_refusal("node:", "1..65535");
+    expect_refusal(":7500", "has no host");
+    expect_refusal("http://", "has no host");
+    expect_refusal("nonsense", "has no port; try nonsense:7500");
+    expect_refusal("node:0", "1 to 65535");
+    expect_refusal("node:65536", "1 to 65535");
+    expect_refusal("node:+1", "1 to 65535");
+    expect_refusal("node:", "1 to 65535");
 }
 
 static void names_long_text_in_part(void **state)

@@ -47,7 +47,7 @@ static void unknown_options_are_named(void **state)
     opts.patience_ms = (uint64_t)1 << 63;
     take(&opts, &own, &err, RK_EUNSUPPORTED);
     assert_string_equal(err.field, "patience_ms");
-    assert_non_null(strstr(err.message, "does not know patience_ms"));
+    assert_non_null(strstr(err.message, "does not support patience_ms"));
     opts.patience_ms = 0;
     opts.colour = "red";
     rukun_client *client = NULL;

@@ -136,8 +136,8 @@ class Calls:
         """The same for a call that may wait long, of which the client may have a limit."""
         own = self._local.get()
         if self._waits_max is not None and own.waits >= self._waits_max:
-            raise errors.make(_rukun.EBUSY, f"{own.waits} calls wait already, the limit of "
-                                            "this client (waits)")
+            raise errors.make(_rukun.EBUSY, f"{own.waits} calls are already waiting; raise "
+                                            "the client's waits option or retry later")
         own.waits += 1
         try:
             return await self.run(start, *arguments, undo=undo)

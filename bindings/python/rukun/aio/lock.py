@@ -29,7 +29,7 @@ def owner_of_task() -> process.Owner:
     """Nodes tell from it which locks wait for each other: see docs/reference/rpc-protocol.md."""
     task = asyncio.current_task()
     if task is None:
-        raise RuntimeError("a reentrant lock belongs to a task, and none is running")
+        raise RuntimeError("a reentrant lock must be used inside an asyncio task")
     return _owners.get(task) or _owners.setdefault(task, process.Owner("task/", ".t0"))
 
 
@@ -169,7 +169,7 @@ class Lock:
         """Of an async generator, the lock is held until it ends or is closed. What a plain
         function returns is awaited, too."""
         if inspect.isgeneratorfunction(function):
-            raise TypeError(f"lock {self.name}: a generator cannot wait for it; make it async")
+            raise TypeError(f"lock {self.name}: cannot decorate a sync generator; make it async")
 
         @functools.wraps(function)
         async def locked(*arguments: P.args, **named: P.kwargs) -> R:

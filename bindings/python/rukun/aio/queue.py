@@ -93,7 +93,7 @@ class Job:
         await until_over(task)
         error = task.exception()
         if isinstance(error, errors.Error):
-            _queue.log.debug("rukun: %s could not be given back: %s", self.id, error)
+            _queue.log.debug("rukun: cannot requeue %s: %s", self.id, error)
         elif error is not None:
             raise error
 
@@ -104,7 +104,7 @@ class Job:
                                      values.wait_milliseconds(delay, "delay"))
             self._inner.is_settled = True
         except errors.Error as error:
-            _queue.log.debug("rukun: %s could not be given back: %s", self.id, error)
+            _queue.log.debug("rukun: cannot requeue %s: %s", self.id, error)
 
     def __repr__(self) -> str:
         return repr(self._inner).replace("rukun.", "rukun.aio.", 1)
@@ -157,8 +157,8 @@ class Queue:
     async def publish_many(self, data: Iterable[Any], *, id: str | None = None,
                            ids: Iterable[str] | None = None, **options: Any) -> list[str]:
         if isinstance(ids, str) or (id is not None and ids is not None):
-            raise TypeError("publish_many: id is a text for the whole call, ids has one for "
-                            "each message; one of them is allowed")
+            raise TypeError("publish_many: pass either id (one str for the batch) or ids "
+                            "(a list with one str per message)")
         messages = [values.encode(item) for item in values.several(data, "data")]
         fields = self._inner._publish_options(id=id, **options)
         published: list[str]
@@ -281,7 +281,7 @@ class Queue:
         except errors.Error as error:
             _queue.log.warning("rukun: %s: %r: %s", self.topic, job._inner, error)
         except Exception:
-            _queue.log.exception("rukun: %s: %r failed and is given back", self.topic,
+            _queue.log.exception("rukun: %s: %r failed and was nacked", self.topic,
                                  job._inner)
         finally:
             keeper.cancel()
@@ -295,7 +295,7 @@ class Queue:
                 await job.extend(visibility)
             except errors.Error as error:
                 if not job.is_settled:
-                    _queue.log.warning("rukun: %r cannot be extended: %s", job._inner, error)
+                    _queue.log.warning("rukun: cannot extend %r: %s", job._inner, error)
 
     async def _handle(self) -> Any:
         return await self._calls.handle()
