@@ -38,7 +38,8 @@ WRONG = {
     "memoize: cannot build .* key=": (TypeError, lambda c: c.cache().memoize(ttl=1)(id)(c)),
     "key: .* returns str, got int": (TypeError, lambda c: c.cache().memoize(
         ttl=1, key=len)(len)("a")),
-    "unknown operation .* mean lock.info": (rukun.NotFound, lambda c: c.call("lock.inof", resource="a")),
+    "unknown operation .* mean lock.info": (
+        rukun.NotFound, lambda c: c.call("lock.inof", resource="a")),
     "near: expected bool or rukun.Near, got int": (TypeError, lambda c: c.cache(near=5)),
     "handle: expected a function, got str": (TypeError, lambda c: c.queue("t").run("handle")),
     "concurrency: .* got 0": (ValueError, lambda c: c.queue("t").run(print, concurrency=0)),
