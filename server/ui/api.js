@@ -2,7 +2,7 @@
 
 class Refused extends Error {
   constructor(problem, status) {
-    super(problem.detail || problem.title || "status " + status);
+    super(problem.detail || problem.title || "HTTP status " + status);
     this.code = problem.code;
     this.status = status;
     this.problem = problem;
@@ -17,8 +17,8 @@ const headers = more => ({ ...more, ...bearer && { Authorization: "Bearer " + be
 
 async function ask401() {
   const answer = await ask({ title: "Log in", verb: "Log in",
-    text: "This cluster requires a token: NAME.SECRET, as printed by rukun token create.",
-    fields: [{ name: "token", label: "Token", type: "password", required: true }] });
+    text: "This cluster requires authentication. Enter a token, as printed by \"rukun token create\".",
+    fields: [{ name: "token", label: "Token", type: "password", placeholder: "NAME.SECRET", required: true }] });
   if (!answer) return false;
   const token = answer.token.trim();
   bearer = null;
@@ -26,7 +26,7 @@ async function ask401() {
   if (reply.ok) return true;
   reply = await fetch("/cluster", { headers: { Authorization: "Bearer " + token } });
   if (reply.ok) { bearer = token; return true; }
-  note((await problemOf(reply)).message, true);
+  note("Login failed: " + (await problemOf(reply)).message, true);
   return ask401();
 }
 
@@ -89,16 +89,17 @@ const callExact = async (path, body = {}) => plain(parseJson(await post(path, bo
 /* What a token may not see is left out; others may go on. */
 const unless = (code, work, other = () => null) => work.catch(error => { if (error.code !== code) throw error; return other(); });
 const ifAllowed = (work, other) => unless("forbidden", work, other);
-const byPrefix = "Your token sees names that begin as its role says: type the beginning.";
+const byPrefix = "Your token is limited to certain name prefixes. Enter one of them in the search box.";
 
-/* What a user asked for: says how it ended. True when it is done. */
-async function act(text, work) {
+/* Runs a user's action and reports the outcome. `action` completes "Could not ...". Without
+ * `success`, `work` returns the success message. Returns true on success. */
+async function act(action, work, success) {
   try {
     const said = await work();
-    note(typeof said === "string" ? said : text);
+    note(success ?? said);
     return true;
   } catch (error) {
-    note(`${text}: ${error.message}`, true);
+    note(`Could not ${action}: ${error.message}`, true);
     return false;
   } finally {
     refresh();

@@ -5,15 +5,15 @@ const auditList = { search: "", stack: [""] };
 async function auditView({ query }) {
   listState("audit", auditList, query);
   const found = await call("/audit/list", page(auditList));
-  return [el("h1", null, "Who did what"),
-    el("div", { class: "bar" }, searchBox(auditList, "Search what was done", "Operation begins with …, as lock.  ( / )"), found.notes.length > 0 && button("CSV", exportAudit)),
-    table([{ text: "when" }, { text: "token" }, { text: "what" }, { text: "to" }, { text: "from", wide: 1 }],
+  return [el("h1", null, "Audit log"),
+    el("div", { class: "bar" }, searchBox(auditList, "Filter by operation", "Filter by operation prefix, such as \"lock\""), found.notes.length > 0 && button("Export CSV", exportAudit)),
+    table([{ text: "Time" }, { text: "Token" }, { text: "Operation" }, { text: "Target" }, { text: "Client address", wide: 1 }],
       found.notes.map(note => [time(note.at), name(note.token || "–"), note.operation, note.name ? name(note.name) : "", name(note.from)]),
-      { label: "Notes", empty: "Nothing was noted. Nothing is while nobody needs a token." }),
+      { label: "Audit entries", empty: auditList.search ? "No audit entries match this prefix." : "No audit entries. Auditing starts when authentication is enabled." }),
     pager(auditList, found.after, found.notes.length)];
 }
 
-const exportAudit = () => act("exported", async () => {
+const exportAudit = () => act("export the audit log", async () => {
   const rows = [];
   let after;
   do {
@@ -22,5 +22,5 @@ const exportAudit = () => act("exported", async () => {
     after = found.after;
   } while (after);
   save("audit.csv", "text/csv", csvFile(["at", "token", "operation", "name", "from"], rows));
-  return `${count(rows.length)} notes exported`;
+  return `Exported ${counted(rows.length, "audit entry", "audit entries")}.`;
 });

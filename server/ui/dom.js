@@ -47,7 +47,7 @@ const button = (text, onclick, attributes) => el("button", { type: "button", onc
 const link = (text, ...path) => el("a", { href: "#/" + path.map(encodeURIComponent).join("/") }, text);
 
 /* rows: arrays of cells. A column: {text, n: a number, wide: left out on phones, sort: its key}. */
-function table(columns, rows, { order, sortBy, empty = "Nothing here.", label } = {}) {
+function table(columns, rows, { order, sortBy, empty = "No results.", label } = {}) {
   const cell = column => [column.n && "n", column.wide && "wide"].filter(Boolean).join(" ") || null;
   const head = column => {
     const isOrder = order && column.sort === order;
@@ -66,7 +66,7 @@ const facts = pairs => el("dl", { class: "facts" }, pairs.filter(Boolean).map(([
 
 function note(text, isBad) {
   const box = document.getElementById("notes");
-  const line = el("p", { class: isBad ? "bad" : null, role: isBad ? "alert" : "status" }, visible(text), button("×", () => line.remove(), { "aria-label": "close", class: "plain" }));
+  const line = el("p", { class: isBad ? "bad" : null, role: isBad ? "alert" : "status" }, visible(text), button("×", () => line.remove(), { "aria-label": "Dismiss", class: "plain" }));
   box.append(line);
   while (box.children.length > 4) box.firstChild.remove();
   setTimeout(() => line.remove(), isBad ? 30000 : 6000);
@@ -97,7 +97,9 @@ function ask({ title, text, fields = [], verb, isDanger }) {
     };
     document.body.append(dialog);
     dialog.showModal();
-    (inputs[fields.findIndex(field => field.isFirst)] ?? inputs[0] ?? dialog.querySelector("menu button")).focus(); /* Enter by mistake cancels */
+    /* An accidental Enter must not confirm a destructive action, so Cancel gets the focus. */
+    const input = isDanger && !fields[0]?.check ? null : inputs[fields.findIndex(field => field.isFirst)] ?? inputs[0];
+    (input ?? dialog.querySelector("menu button")).focus();
   });
 }
 

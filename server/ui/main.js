@@ -51,11 +51,11 @@ async function refresh() {
 
 /* The text for the header, followed by the elements that replace the view, if any. */
 function failure(error, area) {
-  if (error instanceof Unreachable) return ["This node does not answer: " + error.message];
-  if (!(error instanceof Refused)) return ["This view could not be updated: " + error.message];
+  if (error instanceof Unreachable) return ["Cannot reach this node: " + error.message];
+  if (!(error instanceof Refused)) return ["Could not refresh this page: " + error.message];
   if (error.status === 401) return ["", el("p", null, "You are not logged in."), el("p", null, button("Log in", () => logIn().then(refresh), { class: "main" }))];
   if (error.status === 429) return ["Updates are delayed: " + error.message];
-  if (error.status === 403) return ["", el("p", { class: "muted" }, "Your token does not allow this view: " + error.message)];
+  if (error.status === 403) return ["", el("p", { class: "muted" }, "Your token does not have permission to view this page: " + error.message)];
   return [error.message, el("p", { class: "bad", role: "alert" }, error.message), el("p", null, link("Back to the list", area))];
 }
 

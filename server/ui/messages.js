@@ -4,7 +4,7 @@
 const dataText = message => "message_base64" in message ? showBytes(message.message_base64) : printJson(message.message);
 
 function preview(message) {
-  const text = "message_base64" in message ? `${bytesOf(message.message_base64).length} bytes` : printJson(message.message, 0);
+  const text = "message_base64" in message ? counted(bytesOf(message.message_base64).length, "byte") : printJson(message.message, 0);
   return short(text, 90);
 }
 
@@ -27,7 +27,7 @@ async function resend(message, topic, text) {
 
 /* As they are, under their ids: dead letters go back to their topic, what waits for its time is
  * ready at once. Where nodes can not do that, a copy is sent. */
-const putBack = (messages, topic) => act("put back", async () => {
+const putBack = (messages, topic) => act("requeue the messages", async () => {
   const ids = messages.map(message => message.message_id);
   let number = ids.length;
   try {
@@ -37,38 +37,38 @@ const putBack = (messages, topic) => act("put back", async () => {
     for (const message of messages) await resend(message, baseOf(topic));
   }
   for (const id of ids) viewed.selected.delete(id);
-  return `${count(number)} put back`;
+  return `Requeued ${counted(number, "message")}.`;
 }).then(closeMessage);
 const canGoBack = message => message.state === "dead" || message.state === "delayed";
 
 async function edit(message, topic) {
-  const isJson = text => { try { parseJson(text); } catch (error) { return "No JSON: " + error.message; } };
-  const answer = await ask({ title: "Change it and send it again", verb: "Send again", text: "The changed message is published, counted from its first delivery; this one goes.",
-    fields: [{ name: "topic", label: "Topic", value: topic, required: true, max: 512 }, { name: "data", label: "Message, as JSON", rows: 14, value: dataText(message), check: isJson, isFirst: true }] });
-  if (answer && await act("sent again", () => resend(message, answer.topic, answer.data))) closeMessage();
+  const isJson = text => { try { parseJson(text); } catch (error) { return "Invalid JSON: " + error.message; } };
+  const answer = await ask({ title: "Edit and republish", verb: "Republish", text: "This publishes the edited copy as a new message with a delivery count of 0, then deletes the original.",
+    fields: [{ name: "topic", label: "Topic", value: topic, required: true, max: 512 }, { name: "data", label: "Payload (JSON)", rows: 14, value: dataText(message), check: isJson, isFirst: true }] });
+  if (answer && await act("republish the message", () => resend(message, answer.topic, answer.data), "Message republished.")) closeMessage();
 }
 
 const baseOf = topic => isDeadName(topic) ? topic.slice(0, -DEAD.length) : topic;
 
 async function remove(ids) {
-  if (!await ask({ title: ids.length === 1 ? "Delete the message?" : `Delete ${ids.length} messages?`, text: "Gone for good.", verb: "Delete", isDanger: true })) return;
-  if (await act("deleted", () => call("/queue/delete", { ids }))) { viewed.selected.clear(); closeMessage(); }
+  if (!await ask({ title: ids.length === 1 ? "Delete this message?" : `Delete ${ids.length} messages?`, text: "This cannot be undone.", verb: "Delete", isDanger: true })) return;
+  if (await act("delete the messages", () => call("/queue/delete", { ids }), ids.length === 1 ? "Message deleted." : "Messages deleted.")) { viewed.selected.clear(); closeMessage(); }
 }
 
 const closeMessage = () => { if (viewed.shown) { viewed.shown = null; refresh(); } };
 
 async function sendSelected(messages) {
-  const answer = (await ask({ title: messages.length === 1 ? "Move the message" : `Move ${messages.length} messages`, verb: "Move", fields: [{ name: "topic", label: "To the topic", required: true, max: 512 }] }))?.topic;
-  if (answer) await act("sent", async () => {
+  const answer = (await ask({ title: messages.length === 1 ? "Move this message" : `Move ${messages.length} messages`, verb: "Move", fields: [{ name: "topic", label: "Destination topic", required: true, max: 512 }] }))?.topic;
+  if (answer) await act("move the messages", async () => {
     for (const message of messages) { await resend(message, answer); viewed.selected.delete(message.message_id); }
-    return `${messages.length} sent to ${answer}`;
+    return `Moved ${counted(messages.length, "message")} to "${answer}".`;
   });
 }
 
 /* Who had it, and what came of that; null where nodes can not say. */
 const jobOf = (message, topic) => callExact("/queue/job", { id: message.message_id, topic: baseOf(topic) }).catch(() => null);
 
-const jobTries = job => job?.tries?.length > 0 && table([{ text: "who" }, { text: "from" }, { text: "to", wide: 1 }, { text: "how it ended" }],
+const jobTries = job => job?.tries?.length > 0 && table([{ text: "Consumer" }, { text: "Delivered" }, { text: "Ended", wide: 1 }, { text: "Outcome" }],
   job.tries.map(one => [name(one.consumer), time(one.taken_at), time(one.ended_at), one.reason ? name(one.reason) : one.end.replace("_", " ")]), { label: "Failed deliveries" });
 
 function messageDetails(message, topic, job) {
@@ -76,17 +76,19 @@ function messageDetails(message, topic, job) {
   return el("section", { class: "message", "aria-label": "Message" },
     el("div", { class: "bar" }, el("h2", null, "Message"), stateTag(message.state), button("Close", closeMessage)),
     reasonOf(message) && el("p", { class: "bad" }, "Failed: ", name(reasonOf(message))),
-    facts([["id", el("code", null, message.message_id)], ["deliveries", count(message.attempt)], message.priority && ["priority", message.priority], message.group && ["group", name(message.group)],
-      job?.consumer && [message.state === "in_flight" ? "with" : "last with", name(job.consumer)], job?.progress !== undefined && job && ["progress", name(printJson(job.progress, 0))]]),
-    jobTries(job),
-    headers.length > 0 && table([{ text: "header" }, { text: "value" }], headers.map(([key, value]) => [name(key), name(value)]), { label: "Headers" }),
-    el("pre", { tabindex: 0, "aria-label": "Data" }, el("bdi", null, visibleLines(dataText(message)))),
-    el("div", { class: "bar" }, canGoBack(message) && button(message.state === "dead" ? "Put back" : "Run now", () => putBack([message], topic), { class: "main" }), isText && button("Change and send again …", () => edit(message, baseOf(topic))),
+    facts([["ID", el("code", null, message.message_id)], ["Deliveries", count(message.attempt)], message.priority && ["Priority", message.priority], message.group && ["Group", name(message.group)],
+      job?.consumer && [message.state === "in_flight" ? "Consumer" : "Last consumer", name(job.consumer)], job?.progress !== undefined && job && ["Progress", name(printJson(job.progress, 0))]]),
+    job?.tries?.length > 0 && el("h3", null, "Failed deliveries"), jobTries(job),
+    headers.length > 0 && el("h3", null, "Headers"),
+    headers.length > 0 && table([{ text: "Header" }, { text: "Value" }], headers.map(([key, value]) => [name(key), name(value)]), { label: "Headers" }),
+    el("h3", null, "Payload"),
+    el("pre", { tabindex: 0, "aria-label": "Payload" }, el("bdi", null, visibleLines(dataText(message)))),
+    el("div", { class: "bar" }, canGoBack(message) && button(message.state === "dead" ? "Redrive" : "Deliver now", () => putBack([message], topic), { class: "main" }), isText && button("Edit and republish …", () => edit(message, baseOf(topic))),
       button("Move …", () => sendSelected([message])), button("Delete …", () => remove([message.message_id]), { class: "danger" })));
 }
 
 /* All of them, as far as a spreadsheet takes them. */
-const exportMessages = (topic, isDead) => act("messages exported", async () => {
+const exportMessages = (topic, isDead) => act("export the messages", async () => {
   const rows = [];
   for (let after; rows.length < 100000;) {
     const found = await callExact("/queue/peek", { topic, dead: isDead, limit: 500, ...after && { after } });
@@ -96,7 +98,7 @@ const exportMessages = (topic, isDead) => act("messages exported", async () => {
     if (!after) break;
   }
   save("messages.csv", "text/csv", csvFile(["id", "state", "deliveries", "priority", "group", "reason", "data"], rows));
-  return `${count(rows.length)} messages exported`;
+  return `Exported ${counted(rows.length, "message")}.`;
 });
 
 async function messagesPart(topic, isDead) {
@@ -117,13 +119,13 @@ async function messagesPart(topic, isDead) {
     box.toggleAttribute("checked", isOn);
     return box;
   };
-  const rows = all.map(message => [check("choose", [message.message_id], viewed.selected.has(message.message_id)),
+  const rows = all.map(message => [check("Select message", [message.message_id], viewed.selected.has(message.message_id)),
     button(el("bdi", { class: "name" }, preview(message)), () => { viewed.shown = message.message_id; refresh(); }, { class: "plain row" }),
     stateTag(message.state), count(message.attempt), reasonOf(message) ? name(reasonOf(message)) : ""]);
   return [shown && messageDetails(shown, topic, await jobOf(shown, topic)),
-    chosen.length > 0 && el("div", { class: "bar" }, el("span", null, `${chosen.length} chosen`), chosen.some(canGoBack) && button("Put back", () => putBack(chosen.filter(canGoBack), topic)), button("Move …", () => sendSelected(chosen)),
+    chosen.length > 0 && el("div", { class: "bar" }, el("span", null, `${chosen.length} selected`), chosen.some(canGoBack) && button(isDead ? "Redrive" : "Deliver now", () => putBack(chosen.filter(canGoBack), topic)), button("Move …", () => sendSelected(chosen)),
       button("Delete …", () => remove(chosen.map(message => message.message_id)), { class: "danger" })),
-    table([{ text: all.length ? check("choose all", all.map(message => message.message_id), chosen.length === all.length) : "" }, { text: "message" }, { text: "state" }, { text: "deliveries", n: 1 }, { text: "why it failed", wide: 1 }], rows,
+    table([{ text: all.length ? check("Select all", all.map(message => message.message_id), chosen.length === all.length) : "" }, { text: "Payload" }, { text: "State" }, { text: "Deliveries", n: 1 }, { text: "Failure reason", wide: 1 }], rows,
       { label: "Messages", empty: isDead ? "No dead letters." : "No messages." }),
-    el("div", { class: "bar" }, pager(viewed, found.after, all.length), all.length > 0 && button("CSV", () => exportMessages(topic, isDead), { title: "All of them, as a table" }))];
+    el("div", { class: "bar" }, pager(viewed, found.after, all.length), all.length > 0 && button("Export CSV", () => exportMessages(topic, isDead), { title: "Download up to 100,000 messages" }))];
 }

@@ -10,29 +10,30 @@ function outage(health, cluster) {
   const reason = health.reason ? (cluster.engine === "redis" ? " Redis: " : " ") + visible(health.reason) : "";
   const voters = cluster.nodes.filter(one => one.role === "voter");
   if (!cluster.cluster) return `${node} has not joined a cluster${health.state ? ` (${visible(health.state)})` : ""}.`;
-  if (voters.length && 2 * voters.filter(one => one.up).length <= voters.length) return `${node} reaches no majority: nothing is written until it does.${reason}`;
+  if (voters.length && 2 * voters.filter(one => one.up).length <= voters.length) return `${node} cannot reach a majority of the nodes. Writes fail until quorum is restored.${reason}`;
   return `${node} is not ready.${reason}`;
 }
 
 function problems(health, cluster, stats) {
-  const out = [], says = (text, to) => out.push(el("li", { class: "bad" }, text, " ", el("a", { href: "#/" + to }, "Look")));
+  const out = [], says = (text, to) => out.push(el("li", { class: "bad" }, text, " ", el("a", { href: "#/" + to }, "View")));
   if (!hasQuorum(health)) says(outage(health, cluster), "nodes");
-  if (health.redis_full) says("Redis is above 90% of its maxmemory: cache writes are rejected, and at 100% all writes that add data.", "caches");
+  if (health.redis_full) says("Redis is above 90% of its maxmemory, so cache writes are rejected. At 100%, all writes that add data are rejected.", "caches");
   for (const node of cluster.nodes) {
-    if (node.damaged) says(`Node ${visible(node.name)} has damaged data and must be replaced.`, "nodes");
+    if (node.damaged) says(`Node ${visible(node.name)} has corrupt data and must be replaced.`, "nodes");
     else if (!node.up) says(`Node ${visible(node.name)} is down.`, "nodes");
-    if (node.up && node.memory === "full") says(`The memory of node ${visible(node.name)} is full: the cluster refuses what would grow.`, "nodes");
-    else if (node.up && node.memory === "high") says(`The memory of node ${visible(node.name)} is nearly full.`, "nodes");
-    const left = node.disk_size ? ` (${bytes(node.disk_free)} free of ${bytes(node.disk_size)})` : "", enough = node.disk_bound ? `, until ${bytes(2 * node.disk_bound)} are free` : "";
-    if (node.up && node.disk === "full") says(`The disk of node ${visible(node.name)} is full${left}: the whole cluster refuses what would grow. Make room on the disk that has its data folder${enough}, or enlarge it; then it goes on by itself.`, "nodes");
-    else if (node.up && isDiskLow(node)) says(`The disk of node ${visible(node.name)} is nearly full${left}. Make room on it before the cluster refuses what grows.`, "nodes");
+    if (node.up && node.memory === "full") says(`Node ${visible(node.name)} is at its memory limit. The cluster rejects writes that add data. Consume or purge messages, or raise --memory-bytes.`, "nodes");
+    else if (node.up && node.memory === "high") says(`Node ${visible(node.name)} is near its memory limit. The cluster rejects publishes and cache writes. Consume or purge messages, or raise --memory-bytes.`, "nodes");
+    const left = node.disk_size ? ` (${bytes(node.disk_free)} free of ${bytes(node.disk_size)})` : "", enough = node.disk_bound ? bytes(2 * node.disk_bound) : "enough space";
+    if (node.up && node.disk === "full") says(`The data disk of node ${visible(node.name)} is full${left}. The cluster rejects writes that add data. Free up space or enlarge the disk. Writes resume when ${enough} is free.`, "nodes");
+    else if (node.up && isDiskLow(node)) says(`The data disk of node ${visible(node.name)} is nearly full${left}. Free up space before the cluster starts to reject writes.`, "nodes");
   }
   for (const node of cluster.nodes) {
-    if (node.up && node.behind > BEHIND_MAX) says(`Node ${visible(node.name)} is ${count(node.behind)} entries behind.`, "nodes");
-    if (node.up && Math.abs(node.clock_ms) > CLOCK_MAX_MS) says(`The clock of node ${visible(node.name)} is ${span(Math.abs(node.clock_ms))} off.`, "nodes");
+    if (node.up && node.behind > BEHIND_MAX) says(`Node ${visible(node.name)} is ${count(node.behind)} log entries behind the leader.`, "nodes");
+    if (node.up && Math.abs(node.clock_ms) > CLOCK_MAX_MS) says(`The clock of node ${visible(node.name)} is off by ${span(Math.abs(node.clock_ms))}.`, "nodes");
   }
-  for (const group of cluster.groups) if (!group.leader) says(`Group ${group.id} has no leader.`, "nodes");
-  if (stats?.dead) says(`${count(stats.dead)} dead letters wait for somebody.`, "topics?sort=dead");
+  const leaderless = cluster.groups.filter(group => !group.leader).map(group => group.id);
+  if (leaderless.length) says(`No leader in Raft group${leaderless.length > 1 ? "s" : ""} ${leaderless.join(", ")}.`, "nodes");
+  if (stats?.dead) says(`${counted(stats.dead, "message is", "messages are")} in dead-letter queues.`, "topics?sort=dead");
   return out;
 }
 
@@ -40,11 +41,11 @@ function problems(health, cluster, stats) {
 function figures(queue, cache, waits) {
   if (queue || cache) totals.add(Date.now(), { ...queue, hits: cache?.hits, misses: cache?.misses, cacheBytes: cache?.bytes });
   const line = (text, key, rate) => ({ text, points: rate ? totals.rates(key) : totals.values(key) });
-  return [facts([...queue ? [["ready", count(queue.ready)], ["in flight", count(queue.in_flight)], ["delayed", count(queue.delayed)], ["dead", worry(queue.dead)]] : [],
-    waits && ["waits for locks", count(waits.edges.length)], ...cache ? [["cache entries", count(cache.entries)], ["cache size", bytes(cache.bytes)]] : []]),
+  return [facts([...queue ? [["Ready messages", count(queue.ready)], ["In flight", count(queue.in_flight)], ["Delayed", count(queue.delayed)], ["Dead letters", worry(queue.dead)]] : [],
+    waits && ["Lock waits", count(waits.edges.length)], ...cache ? [["Cache entries", count(cache.entries)], ["Cache size", bytes(cache.bytes)]] : []]),
   el("div", { class: "plots" },
-    queue && [plot("Messages", [line("ready", "ready"), line("in flight", "in_flight"), line("dead", "dead")]), plot("Messages a second", [line("in", "published", 1), line("done", "acked", 1), line("failed", "failed", 1)])],
-    cache && [plot("Cache reads a second", [line("found", "hits", 1), line("missed", "misses", 1)]), plot("Cache size", [line("bytes", "cacheBytes")], bytes)])];
+    queue && [plot("Queue depth", [line("ready", "ready"), line("in flight", "in_flight"), line("dead letters", "dead")]), plot("Messages per second", [line("published", "published", 1), line("acked", "acked", 1), line("failed", "failed", 1)])],
+    cache && [plot("Cache reads per second", [line("hits", "hits", 1), line("misses", "misses", 1)]), plot("Cache size", [line("total", "cacheBytes")], bytes)])];
 }
 
 async function overviewView() {
@@ -58,5 +59,5 @@ async function overviewView() {
   });
   const parts = hasQuorum(health) ? await Promise.all(["/queue/stats", "/cache/stats", "/lock/graph"].map(stats)) : null;
   const found = [...problems(health, cluster, parts?.[0]), ...[...failures].map(text => el("li", { class: "bad" }, "Statistics are unavailable: " + visible(text)))];
-  return [el("h1", null, "Overview"), found.length ? el("ul", { class: "problems", role: "alert" }, found) : el("p", { class: "good" }, "Nothing is wrong that this node knows of."), parts && figures(...parts)];
+  return [el("h1", null, "Overview"), found.length ? el("ul", { class: "problems", role: "alert" }, found) : el("p", { class: "good" }, "No problems detected."), parts && figures(...parts)];
 }

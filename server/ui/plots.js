@@ -34,15 +34,15 @@ function plot(title, lines, format = count) {
   const latest = lines.map(line => line.points.at(-1)?.[1]);
   const legend = el("figcaption", null, el("b", null, title), lines.map((line, i) =>
     el("span", { class: "key l" + i }, line.text, " ", el("span", { class: "n" }, format(latest[i])))));
-  if (all.length < 2) return el("figure", null, legend, el("p", { class: "muted empty" }, "Figures come in a few seconds."));
+  if (lines.every(line => line.points.length < 2)) return el("figure", null, legend, el("p", { class: "muted empty" }, "Collecting data …"));
   const from = Math.min(...all.map(([at]) => at)), to = Math.max(...all.map(([at]) => at), from + 1);
-  const most = Math.max(...all.map(([, value]) => value), 1);
+  const peak = Math.max(...all.map(([, value]) => value), 0), most = Math.max(peak, 1);
   const x = at => ((at - from) / (to - from) * width).toFixed(1), y = value => (height - 2 - Math.max(value, 0) / most * (height - 12)).toFixed(1);
   return el("figure", null, legend,
-    el("svg", { viewBox: `0 0 ${width} ${height}`, preserveAspectRatio: "none", role: "img", "aria-label": `${title}, at most ${format(most)}` },
+    el("svg", { viewBox: `0 0 ${width} ${height}`, preserveAspectRatio: "none", role: "img", "aria-label": `${title}, peak ${format(peak)}` },
       el("line", { x1: 0, x2: width, y1: height - 1, y2: height - 1, class: "axis" }),
       lines.map((line, i) => el("polyline", { class: "l" + i, points: line.points.map(([at, value]) => x(at) + "," + y(value)).join(" ") }))),
-    el("p", { class: "muted scale" }, el("span", null, span(to - from) + " ago"), el("span", null, "at most " + format(most)), el("span", null, "now")));
+    el("p", { class: "muted scale" }, el("span", null, span(to - from) + " ago"), el("span", null, "peak " + format(peak)), el("span", null, "now")));
 }
 
 /* Of edges "owner waits for resource, held by": who is in a ring, if any. */
@@ -93,9 +93,9 @@ function graph(edges) {
     const from = [isBack ? ax + 95 : ax + 190, isBack ? ay + 32 : ay + 16], to = [isBack ? bx + 95 : bx, isBack ? by + 32 : by + 16];
     const bend = isBack ? `M${from} C${[from[0], from[1] + 34]} ${[to[0], to[1] + 34]} ${to}` : `M${from} C${[from[0] + 30, from[1]]} ${[to[0] - 30, to[1]]} ${to}`;
     return el("path", { d: bend, class: ring.has(edge.owner) && ring.has(edge.by) ? "wait ring" : "wait", "marker-end": "url(#tip)" },
-      el("title", null, `${visible(edge.owner)} waits for ${visible(edge.resource)}, which ${visible(edge.by)} has or is to get before`));
+      el("title", null, `${visible(edge.owner)} is waiting for ${visible(edge.resource)}, blocked by ${visible(edge.by)}`));
   };
-  return el("div", { class: "scroll" }, el("svg", { class: "graph", width, height: height + 30, viewBox: `0 0 ${width} ${height + 30}`, role: "img", "aria-label": `${edges.length} waits` },
+  return el("div", { class: "scroll" }, el("svg", { class: "graph", width, height: height + 30, viewBox: `0 0 ${width} ${height + 30}`, role: "img", "aria-label": `Wait graph with ${counted(edges.length, "wait")}` },
     el("defs", null, el("marker", { id: "tip", viewBox: "0 0 8 8", refX: 7, refY: 4, markerWidth: 7, markerHeight: 7, orient: "auto" }, el("path", { d: "M0 0L8 4L0 8z" }))),
     edges.map(arrow),
     [...place].map(([owner, [x, y]]) => el("g", { class: ring.has(owner) ? "ring" : null },

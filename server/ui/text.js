@@ -13,10 +13,10 @@ function parseJson(text) {
   let word;
   const next = () => {
     const from = token.lastIndex, found = token.exec(text);
-    if (!found) throw new SyntaxError("no JSON at character " + (from + 1));
+    if (!found) throw new SyntaxError("unexpected input at character " + (from + 1));
     word = found[1];
   };
-  const expect = sign => { if (word !== sign) throw new SyntaxError(`"${sign}" is missing before character ${token.lastIndex}`); };
+  const expect = sign => { if (word !== sign) throw new SyntaxError(`expected "${sign}" before character ${token.lastIndex}`); };
   const value = () => {
     if (word === "[") {
       const items = [];
@@ -30,7 +30,7 @@ function parseJson(text) {
       const object = new Map();
       for (next(); word !== "}"; next()) {
         if (object.size) { expect(","); next(); }
-        if (word[0] !== '"') throw new SyntaxError(`a name is missing before character ${token.lastIndex}`);
+        if (word[0] !== '"') throw new SyntaxError(`expected a quoted key before character ${token.lastIndex}`);
         const name = JSON.parse(word);
         next(); expect(":"); next();
         object.set(name, value());
@@ -38,12 +38,12 @@ function parseJson(text) {
       return object;
     }
     if (/^[-\d]/.test(word)) return String(Number(word)) === word ? Number(word) : new Digits(word);
-    if (/^[\]},:]/.test(word)) throw new SyntaxError(`a value is missing before character ${token.lastIndex}`);
+    if (/^[\]},:]/.test(word)) throw new SyntaxError(`expected a value before character ${token.lastIndex}`);
     return JSON.parse(word);
   };
   next();
   const whole = value();
-  if (/[^ \t\r\n]/.test(text.slice(token.lastIndex))) throw new SyntaxError("something follows the value");
+  if (/[^ \t\r\n]/.test(text.slice(token.lastIndex))) throw new SyntaxError("unexpected text after the value");
   return whole;
 }
 
@@ -110,6 +110,9 @@ function count(number) {
   if (typeof number !== "number" || !isFinite(number)) return "–";
   return number.toLocaleString("en", { maximumFractionDigits: Math.abs(number) < 10 ? 1 : 0 });
 }
+
+/* "1 message", "2 messages" */
+const counted = (number, noun, plural = noun + "s") => `${count(number)} ${number === 1 ? noun : plural}`;
 
 function bytes(number) {
   if (typeof number !== "number") return "–";

@@ -43,7 +43,7 @@ function searchBox(state, label, hint) {
     clearTimeout(typing);
     typing = setTimeout(() => state.change({ search: event.target.value }), 150);
   };
-  const box = el("input", { type: "search", id: "search", "aria-label": label, placeholder: hint, oninput: typed, autocomplete: "off", spellcheck: "false", maxlength: 512 });
+  const box = el("input", { type: "search", id: "search", "aria-label": label, placeholder: hint, title: "Keyboard shortcut: /", oninput: typed, autocomplete: "off", spellcheck: "false", maxlength: 512 });
   box.value = state.search;
   return box;
 }
@@ -51,9 +51,9 @@ function searchBox(state, label, hint) {
 /* before: what stands before "shown", as the number of all that were found. */
 function pager(state, after, shown, before = "") {
   const go = to => () => { state.stack = to; refresh(); };
-  return el("nav", { class: "pager", "aria-label": "pages" },
-    button("‹ Back", go(state.stack.slice(0, -1)), { disabled: state.stack.length < 2 }),
-    el("span", { class: "muted" }, `page ${state.stack.length}, ${before}${shown} shown`),
+  return el("nav", { class: "pager", "aria-label": "Pagination" },
+    button("‹ Previous", go(state.stack.slice(0, -1)), { disabled: state.stack.length < 2 }),
+    el("span", { class: "muted" }, `Page ${state.stack.length} · ${before}${shown} shown`),
     button("Next ›", go([...state.stack, after]), { disabled: !after }));
 }
 
@@ -65,7 +65,7 @@ async function steps(path, body, take, enough = () => false) {
   let after = body.after;
   do {
     const found = await call(path, { ...body, after });
-    if (isLate()) throw new Error("another search began");
+    if (isLate()) throw new Error("superseded by a newer search");
     take(found);
     after = found.after;
   } while (after !== undefined && !enough());
@@ -103,15 +103,15 @@ async function topicsView({ query }) {
   });
   const column = (text, sort, more) => ({ text, n: 1, ...!found.isPlain && { sort }, ...more });
   return [el("h1", null, "Topics"),
-    el("div", { class: "bar" }, searchBox(topicList, "Search topics", found.isPlain ? "Name begins with …  ( / )" : "Part of the name …  ( / )"),
-      button("Publish …", () => publish("")), button("CSV", exportTopics, { title: "All that are found, as a table" })),
-    table([{ text: "topic", ...!found.isPlain && { sort: "name" } }, column("ready", "ready"), column("in flight", "in_flight"), column("delayed", "delayed", { wide: 1 }), column("dead", "dead"),
-      { text: "in", n: 1, wide: 1 }, { text: "done", n: 1, wide: 1 }, column("size", "bytes", { wide: 1 })], rows,
-    { label: "Topics", order: topicList.sort, sortBy: sort => topicList.change({ sort }), empty: found.isHidden ? byPrefix : topicList.search ? "No topic has that in its name." : "No topic yet: the first message makes one." }),
+    el("div", { class: "bar" }, searchBox(topicList, "Search topics", found.isPlain ? "Filter by name prefix" : "Search by name"),
+      button("Publish …", () => publish("")), button("Export CSV", exportTopics, { title: "Download all matching topics" })),
+    table([{ text: "Topic", ...!found.isPlain && { sort: "name" } }, column("Ready", "ready"), column("In flight", "in_flight"), column("Delayed", "delayed", { wide: 1 }), column("Dead letters", "dead"),
+      { text: "Publish rate", n: 1, wide: 1 }, { text: "Ack rate", n: 1, wide: 1 }, column("Size", "bytes", { wide: 1 })], rows,
+    { label: "Topics", order: topicList.sort, sortBy: sort => topicList.change({ sort }), empty: found.isHidden ? byPrefix : topicList.search ? "No topics match this search." : "No topics yet. Publishing a message creates its topic." }),
     pager(topicList, found.after, rows.length, found.matched === undefined ? "" : `${count(found.matched)} found, `)];
 }
 
-const exportTopics = () => act("topics exported", async () => {
+const exportTopics = () => act("export the topics", async () => {
   const columns = ["topic", "ready", "in_flight", "delayed", "dead", "bytes", "published", "acked", "failed", "paused"], rows = [];
   const state = { ...topicList, stack: [""] };
   for (let found = {}; !rows.length || found.after; state.stack = [found.after]) {
@@ -120,7 +120,7 @@ const exportTopics = () => act("topics exported", async () => {
     if (!found.topics.length) break;
   }
   save("topics.csv", "text/csv", csvFile(columns, rows));
-  return `${count(rows.length)} topics exported`;
+  return `Exported ${counted(rows.length, "topic")}.`;
 });
 
 /* --- one topic */
@@ -128,50 +128,51 @@ const exportTopics = () => act("topics exported", async () => {
 const viewed = { topic: null, isDead: false, stack: [""], selected: new Set() };
 
 async function publish(topic) {
-  const isJson = text => { try { parseJson(text); } catch (error) { return "No JSON: " + error.message; } };
+  const isJson = text => { try { parseJson(text); } catch (error) { return "Invalid JSON: " + error.message; } };
   const answer = await ask({ title: "Publish a message", verb: "Publish",
-    fields: [{ name: "topic", label: "Topic", value: topic, required: true, max: 512 }, { name: "data", label: "Message, as JSON", rows: 8, value: "{}", check: isJson, isFirst: topic !== "" }] });
-  if (answer) await act("published", () => post("/queue/publish", `{"topic":${JSON.stringify(answer.topic)},"data":${answer.data}}`));
+    fields: [{ name: "topic", label: "Topic", value: topic, required: true, max: 512 }, { name: "data", label: "Payload (JSON)", rows: 8, value: "{}", check: isJson, isFirst: topic !== "" }] });
+  if (answer) await act("publish the message", () => post("/queue/publish", `{"topic":${JSON.stringify(answer.topic)},"data":${answer.data}}`), "Message published.");
 }
 
-const settings = [["visibility_ms", "Visibility timeout, ms"], ["deliveries_max", "Deliveries before a message is dead"], ["retry_ms", "Delay after the first failure, ms"],
-  ["retry_max_ms", "Longest delay, ms"], ["dedup_ms", "Publish ids are known for, ms"], ["ttl_ms", "Life of a message, ms (0: no end)"], ["messages_max", "Most messages (0: no bound)"], ["bytes_max", "Most bytes (0: no bound)"],
-  ["keep_ms", "What became of its jobs is known for, ms (0: not)"]];
+const settings = [["visibility_ms", "Visibility timeout (ms)"], ["deliveries_max", "Maximum deliveries before dead-lettering"], ["retry_ms", "Initial retry delay (ms)"],
+  ["retry_max_ms", "Maximum retry delay (ms)"], ["dedup_ms", "Deduplication window for publish IDs (ms)"], ["ttl_ms", "Message TTL (ms, 0 = no expiry)"], ["messages_max", "Maximum messages (0 = unlimited)"], ["bytes_max", "Maximum size (bytes, 0 = unlimited)"],
+  ["keep_ms", "Job history retention (ms, 0 = off)"]];
 
 async function configure(topic, info) {
-  const answer = await ask({ title: "Settings of the topic", verb: "Save",
+  const answer = await ask({ title: "Topic settings", verb: "Save",
     fields: settings.map(([key, label]) => ({ name: key, label, value: info[key] ?? 0, type: "number", required: true })) });
   if (!answer) return;
   const changed = Object.fromEntries(settings.map(([key]) => [key, Number(answer[key])]).filter(([key, value]) => value !== (info[key] ?? 0)));
-  if (Object.keys(changed).length) await act("settings saved", () => call("/queue/configure", { topic, ...changed }));
+  if (Object.keys(changed).length) await act("save the settings", () => call("/queue/configure", { topic, ...changed }), "Settings saved.");
 }
 
 async function purge(topic, info, isDead) {
   const number = isDead ? info.dead : info.ready + info.in_flight + info.delayed;
-  if (await ask({ title: `Remove ${isDead ? "all dead letters" : "all messages"}?`, verb: "Remove " + count(number), isDanger: true,
-    text: `${count(number)} ${isDead ? "dead letters" : "messages"} of ${visible(topic)} will be gone for good. Who works on one can not acknowledge it any more.` }))
-    await act("removed", async () => `${count((await call("/queue/purge", { topic, dead: isDead })).count)} removed`);
+  const noun = isDead ? "dead letter" : "message";
+  if (await ask({ title: `Purge all ${noun}s?`, verb: "Purge " + counted(number, noun), isDanger: true,
+    text: `This permanently deletes ${counted(number, noun)} from "${visible(topic)}".` + (isDead ? "" : " Consumers can no longer acknowledge the messages in flight.") }))
+    await act(`purge the ${noun}s`, async () => `Purged ${counted((await call("/queue/purge", { topic, dead: isDead })).count, noun)}.`);
 }
 
 /* A thousand a call; no more than there were, or letters that die again would go round for ever. */
 async function redrive(topic, info, isElsewhere) {
-  const to = isElsewhere ? await ask({ title: "Move all dead letters", verb: "Move " + count(info.dead), fields: [{ name: "to", label: "To the topic (with the same {tag})", required: true, max: 512 }] }) : {};
-  if (to) await act("put back", async () => {
+  const to = isElsewhere ? await ask({ title: "Move all dead letters", verb: "Move " + counted(info.dead, "message"), fields: [{ name: "to", label: "Destination topic (must have the same {tag} in its name)", required: true, max: 512 }] }) : {};
+  if (to) await act("redrive the dead letters", async () => {
     let done = 0;
     while (done < info.dead) {
       const { count: moved } = await call("/queue/redrive", { topic, limit: Math.min(info.dead - done, 1000), ...to });
       if (!moved) break;
       done += moved;
     }
-    return `${count(done)} put back`;
+    return `Requeued ${counted(done, "message")}.`;
   });
 }
 
 async function drop(topic, info) {
   const number = info.ready + info.in_flight + info.delayed + info.dead;
-  const answer = await ask({ title: "Delete the topic?", verb: "Delete", isDanger: true, text: `${visible(topic)} goes with ${count(number)} messages and its settings, for good.`,
-    fields: number ? [{ name: "sure", label: `Type ${number} to go on`, check: text => text.trim() === String(number) ? null : "That is another number." }] : [] });
-  if (answer && await act("deleted", () => call("/queue/drop", { topic }))) location.hash = "#/topics";
+  const answer = await ask({ title: "Delete this topic?", verb: "Delete", isDanger: true, text: `This permanently deletes "${visible(topic)}", its settings and ${counted(number, "message")}.`,
+    fields: number ? [{ name: "sure", label: `Type ${number} to confirm`, check: text => text.trim() === String(number) ? null : `Type ${number} to delete the topic.` }] : [] });
+  if (answer && await act("delete the topic", () => call("/queue/drop", { topic }), "Topic deleted.")) location.hash = "#/topics";
 }
 
 async function topicView({ parts: [topic, tab] }) {
@@ -181,17 +182,17 @@ async function topicView({ parts: [topic, tab] }) {
   const series = topicSample(topic, stats), toggle = info.paused ? "resume" : "pause";
   const has = !isDeadName(topic);
   return [el("h1", null, link("Topics", "topics"), " / ", name(topic), info.paused && el("span", { class: "tag" }, "paused")),
-    facts([["ready", count(info.ready)], ["in flight", count(info.in_flight)], ["delayed", count(info.delayed)], has && ["dead", worry(info.dead)],
-      ["in", perSecond(series.rate("published"))], ["done", perSecond(series.rate("acked"))], ["failed", perSecond(series.rate("failed"))], ["size", bytes(info.bytes)]]),
-    el("div", { class: "bar" }, button("Publish …", () => publish(topic)), button(info.paused ? "Resume" : "Pause", () => act(toggle + "d", () => call("/queue/" + toggle, { topic }))),
+    facts([["Ready", count(info.ready)], ["In flight", count(info.in_flight)], ["Delayed", count(info.delayed)], has && ["Dead letters", worry(info.dead)],
+      ["Publish rate", perSecond(series.rate("published"))], ["Ack rate", perSecond(series.rate("acked"))], ["Failure rate", perSecond(series.rate("failed"))], ["Size", bytes(info.bytes)]]),
+    el("div", { class: "bar" }, button("Publish …", () => publish(topic)), button(info.paused ? "Resume" : "Pause", () => act(toggle + " the topic", () => call("/queue/" + toggle, { topic }), `Topic ${toggle}d.`)),
       button("Settings …", () => configure(topic, info)), button("Purge …", () => purge(topic, info, false), { class: "danger" }), button("Delete topic …", () => drop(topic, info), { class: "danger" })),
-    el("div", { class: "plots" }, plot("Messages", [{ text: "ready", points: series.values("ready") }, { text: "in flight", points: series.values("in_flight") }, has && { text: "dead", points: series.values("dead") }].filter(Boolean)),
-      plot("A second", [{ text: "in", points: series.rates("published") }, { text: "done", points: series.rates("acked") }, { text: "failed", points: series.rates("failed") }])),
+    el("div", { class: "plots" }, plot("Queue depth", [{ text: "ready", points: series.values("ready") }, { text: "in flight", points: series.values("in_flight") }, has && { text: "dead letters", points: series.values("dead") }].filter(Boolean)),
+      plot("Messages per second", [{ text: "published", points: series.rates("published") }, { text: "acked", points: series.rates("acked") }, { text: "failed", points: series.rates("failed") }])),
     has && el("nav", { class: "tabs", "aria-label": "Messages" }, [["", "Messages", info.ready + info.in_flight + info.delayed], ["dead", "Dead letters", info.dead]].map(([key, text, number]) => {
       const to = link(`${text} (${count(number)})`, "topics", topic, ...key ? [key] : []);
       if (key === (tab ?? "")) to.setAttribute("aria-current", "page");
       return to;
     })),
-    isDead && info.dead > 0 && el("div", { class: "bar" }, button("Put all back", () => redrive(topic, info), { class: "main" }), button("Move all …", () => redrive(topic, info, true)), button("Remove all …", () => purge(topic, info, true), { class: "danger" })),
+    isDead && info.dead > 0 && el("div", { class: "bar" }, button("Redrive all", () => redrive(topic, info), { class: "main", title: "Return all dead letters to the topic" }), button("Move all …", () => redrive(topic, info, true)), button("Purge dead letters …", () => purge(topic, info, true), { class: "danger" })),
     await messagesPart(topic, isDead)];
 }

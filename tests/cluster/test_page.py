@@ -148,23 +148,23 @@ class TestBrowser:
         )
         dead_letters(node, topic, [({"file": "notes.txt"}, "not an <b>image</b>")])
         page = browser.open(f"http://{node.http}/ui")
-        page.wait("document.body.innerText.includes('31 dead letters wait')")
-        page.click("Look")
+        page.wait("document.body.innerText.includes('31 messages are in dead-letter queues')")
+        page.click("View")
         page.click(topic)
         page.click("Dead letters (31)")
         page.wait("document.querySelector('main').dataset.view.endsWith('/dead')")
         page.click("Next ›")
         page.click('{"file":"notes.txt"}', "button.row")
         page.wait("document.body.innerText.includes('Failed: not an <b>image</b>')")
-        page.click("Change and send again")
-        page.type('{"file": "notes.png", "size": 18446744073709551615.10}', into="Message, as JSON")
-        page.click("Send again")
+        page.click("Edit and republish")
+        page.type('{"file": "notes.png", "size": 18446744073709551615.10}', into="Payload (JSON)")
+        page.click("Republish")
         page.click("Dead letters (30)")
         page.click('{"file":"29.png","size":1.5}', "button.row")
-        page.click("Put back")
+        page.click("Redrive")
         page.click("Dead letters (29)")
-        page.click("Put all back")
-        page.wait("document.body.innerText.includes('29 put back')")
+        page.click("Redrive all")
+        page.wait("document.body.innerText.includes('Requeued 29 messages')")
         info = node.post("/queue/info", {"topic": topic}).data
         assert (info["ready"], info["dead"]) == (31, 0)
         attempts = [
@@ -191,6 +191,25 @@ class TestBrowser:
         page.wait("document.querySelector('.message table')?.innerText.includes('no <i>image</i>')")
         assert "NaN" not in page.text() and page.troubles() == []
 
+    def test_a_failed_action_is_reported_as_failed(self, cluster, browser):
+        assert cluster["n1"].post("/queue/publish", {"topic": "limited", "data": 1}).status == 200
+        page = browser.open(f"http://{cluster['n1'].http}/ui#/topics/limited")
+        page.click("Settings")
+        page.type("1", into="Visibility timeout (ms)")
+        page.click("Save")
+        page.wait("document.body.innerText.includes('Could not save the settings: ')")
+
+    def test_enter_alone_does_not_empty_a_cache(self, cluster, browser):
+        entry = {"cache": "kept", "key": "k"}
+        assert cluster["n1"].post("/cache/put", entry | {"value": 1}).status == 200
+        page = browser.open(f"http://{cluster['n1'].http}/ui#/caches/kept")
+        page.click("Invalidate entries")
+        page.wait("document.querySelector('dialog')")
+        assert page.run("document.activeElement.textContent") == "Cancel"
+        page.key("Enter")
+        page.wait("!document.querySelector('dialog')")
+        assert cluster["n1"].post("/cache/get", entry)["found"]
+
     def test_a_stuck_lock(self, cluster, browser):
         """Who holds up the others is seen, and loses the lock after a question."""
         busy = Busy(cluster["n1"])
@@ -202,12 +221,12 @@ class TestBrowser:
         page.key("l")
         page.wait("document.querySelectorAll('svg.graph rect').length === 3")
         page.click("db/migrate")
-        page.click("Break")
+        page.click("Break lock")
         page.wait("document.querySelector('dialog').innerText.includes('stuck')")
         page.key("Enter")  # the first button cancels
         page.wait("!document.querySelector('dialog')")
         assert busy.answers == {}
-        page.click("Break")
+        page.click("Break lock")
         page.click("Break the lock")
         wait_until(lambda: busy.answers == {"shop": 200}, what="the next one has it")
         page.wait("document.querySelector('tbody').innerText.includes('shop')")
@@ -231,7 +250,7 @@ class TestBrowser:
         page = browser.open(f"http://{cluster['n3'].http}/ui#/locks")
         page.wait("document.querySelector('svg.graph')?.textContent.includes('ada')")
         page.click("accounts/2", "table a")
-        page.click("Break")
+        page.click("Break lock")
         page.click("Break the lock")
         wait_until(lambda: busy.answers == {"ada": 200}, what="the other goes on")
         view(page, "locks")
@@ -246,9 +265,9 @@ class TestBrowser:
         assert node.post("/lock/acquire", held)["granted"]
         page = browser.open(f"http://{node.http}/ui#/locks/import")
         page.click(session)
-        page.click("End")
-        page.click("End it")
-        page.wait("document.body.innerText.includes('session ended')")
+        page.click("Close")
+        page.click("Close the session")
+        page.wait("document.body.innerText.includes('Session closed')")
         assert node.post("/lock/info", {"resource": "import"})["holders"] == []
 
     def test_texts_stay_texts(self, cluster, browser):
@@ -287,7 +306,7 @@ class TestBrowser:
 
         def export():
             page.run("window.saved = null")
-            page.click("CSV")
+            page.click("Export CSV")
             page.wait("window.saved !== null")
             file = page.run("window.saved.text()").removeprefix("\ufeff")
             rows = list(csv.reader(io.StringIO(file, newline="")))
@@ -320,13 +339,13 @@ class TestBrowser:
         )
         page = browser.open(f"http://{nodes['n2'].http}/ui")
         problems = "document.querySelector('.problems')?.innerText"
-        page.wait(f"/memory of node n. is (nearly )?full/.test({problems})")
+        page.wait(f"/Node n. is (near|at) its memory limit/.test({problems})")
         page.click("Topics")
-        page.click("size")
+        page.click("Size")
         page.wait("document.querySelector('tbody a')?.textContent === 'reports'")
         page.click("reports")
         page.click("Purge")
-        page.wait("document.querySelector('dialog').innerText.includes('gone for good')")
+        page.wait("document.querySelector('dialog').innerText.includes('permanently deletes')")
         page.click(page.run("document.querySelector('dialog button.danger').textContent"))
         wait_until(
             lambda: node.post("/queue/publish", {"topic": "mail", "data": 1}).status == 200,
@@ -334,7 +353,7 @@ class TestBrowser:
             "there is room again",
         )
         page.click("Overview")
-        page.wait("document.body.innerText.includes('Nothing is wrong')")
+        page.wait("document.body.innerText.includes('No problems detected')")
 
     def test_a_full_disk(self, browser):
         """One node's disk is full, so publishing is refused everywhere: any node's page names it,
@@ -352,14 +371,14 @@ class TestBrowser:
             page.wait("document.querySelector('.problems')?.innerText.includes('node n3 is full')")
             said = page.run("document.querySelector('.problems').innerText")
             assert re.search(r"\([\d.]+ ([KM]i)?B free of 96 MiB\)", said), said
-            assert "Make room on the disk" in said and "until 32 MiB are free" in said
-            page.click("Look")
+            assert "Free up space" in said and "Writes resume when 32 MiB is free" in said
+            page.click("View")
             page.wait("document.querySelector('td .bad')?.innerText.endsWith('free of 96 MiB')")
             row = page.run("document.querySelector('td .bad').closest('tr').innerText")
             assert row.startswith("n3")
             disk.make_space()
             page.click("Overview")
-            page.wait("document.body.innerText.includes('Nothing is wrong')", timeout=60)
+            page.wait("document.body.innerText.includes('No problems detected')", timeout=60)
             assert nodes["n1"].post("/queue/publish", publish).status == 200
             assert page.troubles() == []
 

@@ -113,9 +113,9 @@ def test_a_restricted_and_rate_limited_token(node, open_page):
     log_in(page, token)
     page.wait(HEALTHY, timeout=40)
     page.click("Locks")
-    page.wait("document.body.innerText.includes('Your token sees names')", timeout=40)
+    page.wait("document.body.innerText.includes('limited to certain name prefixes')", timeout=40)
     page.click("Audit")
-    page.wait("document.body.innerText.includes('does not allow this view')", timeout=40)
+    page.wait("document.body.innerText.includes('does not have permission')", timeout=40)
     assert page.run("wasLimited") and page.run("alarms") == []
 
 
@@ -150,7 +150,7 @@ def test_a_real_outage_is_shown(fresh, open_page):
     page = open_page(cluster["n1"], "main .good")
     cluster["n2"].kill()
     cluster["n3"].kill()
-    page.wait("document.body.innerText.includes('Node n1 reaches no majority')", timeout=60)
+    page.wait("document.body.innerText.includes('n1 cannot reach a majority')", timeout=60)
 
 
 def test_an_outage_of_redis_is_not_a_lost_majority(fresh, open_page):
