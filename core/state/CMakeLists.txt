@@ -12,4 +12,4 @@ rk_library(rk_state
     DEPENDS rk_base rk_api)
 
 # For people: nothing of it is replicated.
-target_sources(rk_state PRIVATE search.c)
+target_sources(rk_state PRIVATE error_texts.c search.c)

@@ -107,6 +107,8 @@ void rk_calls_finish(struct rk_worker *worker, struct rk_call *call,
     struct rk_reply named, seen;
     if (call->is_filtered || reply->status != RK_OK) {
         seen = *reply;
+        /* First, so that filtering and masking see the text that the client gets. */
+        rk_error_reword(&seen, &call->error_context);
         if (call->is_filtered) rk_access_filter(worker->access, call, &seen);
         rk_access_mask(worker->access, seen.text, strlen(seen.text));
         reply = &seen;
@@ -221,6 +223,7 @@ void rk_calls_start(struct rk_worker *worker, struct rk_call *call, enum rk_door
     call->op = (uint8_t)request->op;
     call->is_wait = request->wait_ms > 0 || request->fill_ms > 0;
     call->started_us = rk_worker_us();
+    rk_error_context_init(&call->error_context, request);
     rk_call_log_begin(worker, call, request);
     rk_worker_pace(worker, call->started_us);
     if (!worker->config->forward) request->forward = false;

@@ -9,6 +9,7 @@
 #include "api/api.h"
 #include "base/array.h"
 #include "base/list.h"
+#include "state/error_texts.h"
 
 struct rk_call_notes;
 struct rk_caller;
@@ -36,6 +37,7 @@ struct rk_call {
     uint64_t size;               /* of its values, where they count as under way */
     struct rk_held_answer *held; /* its answer, while that waits for room; or NULL */
     struct rk_who *counted;      /* among the calls of that token; NULL: it has no limit */
+    struct rk_error_context error_context;
     uint16_t narrowed; /* a list narrowed to the role's rule with this number, from 1 */
     bool is_filtered;  /* its reply passes through rk_access_filter */
     bool has_next;     /* another rule follows */

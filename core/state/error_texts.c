@@ -1,0 +1,138 @@
+#include "state/error_texts.h"
+
+#include <string.h>
+
+enum { CAPTURES_MAX = 3 };
+
+struct row {
+    enum rk_status status; /* RK_OK: any status and field */
+    const char *field;
+    const char *stored;
+    const char *shown;
+};
+
+static const struct row rows[] = {
+#define RK_ERROR_TEXT(stored, shown) {RK_OK, "", stored, shown},
+#define RK_ERROR_TEXT_WITH_NAME(status, field, stored, shown)                              \
+    {status, field, stored, shown},
+#include "state/error_texts.def"
+#undef RK_ERROR_TEXT
+#undef RK_ERROR_TEXT_WITH_NAME
+};
+
+/* --- values of the request ----------------------------------------------------------- */
+
+static void keep_value(struct rk_error_value *out, struct rk_slice value)
+{
+    out->size = value.size <= sizeof(out->bytes) ? (uint8_t)value.size : 0;
+    if (out->size > 0) memcpy(out->bytes, value.data, out->size);
+}
+
+void rk_error_context_init(struct rk_error_context *context,
+                           const struct rk_request *request)
+{
+    keep_value(&context->name, request->resource.size > 0 ? request->resource
+                               : request->topic.size > 0  ? request->topic
+                               : request->key.size > 0    ? request->key
+                                                          : request->name);
+    if (request->role.size > 0) {
+        context->field = "role";
+        keep_value(&context->value, request->role);
+    } else if (request->to.size > 0) {
+        context->field = "to";
+        keep_value(&context->value, request->to);
+    } else if (request->policy.size > 0) {
+        context->field = "policy";
+        keep_value(&context->value, request->policy);
+    } else {
+        context->field = "id";
+        keep_value(&context->value, request->id);
+    }
+}
+
+/* --- matching ------------------------------------------------------------------------ */
+
+/* Whether the whole text was printed with the format. A string conversion takes the longest
+ * match, so a name that imitates the rest of the format stays a name. */
+static bool matches(const char *format, const char *text, struct rk_slice *captures)
+{
+    for (; *format != '%'; format++, text++) {
+        if (*format != *text) return false;
+        if (*format == '\0') return true;
+    }
+    const char *conversion = format + strcspn(format, "dus");
+    bool is_string = *conversion == 's';
+    size_t size = is_string ? strlen(text) : strspn(text, "0123456789");
+    for (; size > 0; size--) {
+        *captures = rk_slice_of(text, size);
+        if (matches(conversion + 1, text + size, captures + 1)) return true;
+        if (!is_string) break;
+    }
+    return false;
+}
+
+static bool has_field(const struct rk_reply *reply, const char *field)
+{
+    return rk_slice_is_equal(reply->field, rk_slice_of_string(field));
+}
+
+static const struct row *find_row(const struct rk_reply *reply, struct rk_slice *captures)
+{
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        const struct row *row = &rows[i];
+        if (row->status != RK_OK &&
+            (row->status != reply->status || !has_field(reply, row->field)))
+            continue;
+        if (matches(row->stored, reply->text, captures)) return row;
+    }
+    return NULL;
+}
+
+/* --- output -------------------------------------------------------------------------- */
+
+struct output {
+    char text[sizeof(((struct rk_reply *)NULL)->text)];
+    size_t size;
+};
+
+static void append(struct output *out, struct rk_slice part)
+{
+    size_t space = sizeof(out->text) - 1 - out->size;
+    size_t size = part.size < space ? part.size : space;
+    if (size > 0) memcpy(out->text + out->size, part.data, size);
+    out->size += size;
+}
+
+/* Omits a value with control characters: the text must stay one printable line. */
+static void append_quoted(struct output *out, const struct rk_error_value *value)
+{
+    if (value->size == 0) return;
+    for (size_t i = 0; i < value->size; i++)
+        if (value->bytes[i] < 0x20 || value->bytes[i] == 0x7f) return;
+    append(out, RK_SLICE_LITERAL(" \""));
+    append(out, rk_slice_of(value->bytes, value->size));
+    append(out, RK_SLICE_LITERAL("\""));
+}
+
+void rk_error_reword(struct rk_reply *reply, const struct rk_error_context *context)
+{
+    struct rk_slice captures[CAPTURES_MAX] = {0};
+    const struct row *row = reply->status != RK_OK ? find_row(reply, captures) : NULL;
+    if (row == NULL) return;
+    struct output out = {.size = 0};
+    for (const char *at = row->shown; *at != '\0'; at++) {
+        if (*at != '$') {
+            append(&out, rk_slice_of(at, 1));
+            continue;
+        }
+        switch (*++at) {
+        case 'f': append(&out, reply->field); break;
+        case 'n': append_quoted(&out, &context->name); break;
+        case 'v':
+            if (has_field(reply, context->field)) append_quoted(&out, &context->value);
+            break;
+        default: append(&out, captures[*at - '1']); break;
+        }
+    }
+    memcpy(reply->text, out.text, sizeof(reply->text));
+}
