@@ -30,7 +30,7 @@ static enum rk_status refuse_part(const struct parsing *parsing, struct rk_slice
                                   const char *reason)
 {
     int shown = (int)(label.size < 40 ? label.size : 40);
-    (void)snprintf(parsing->why, RK_PEM_WHY_MAX, "its %.*s %s", shown,
+    (void)snprintf(parsing->why, RK_PEM_WHY_MAX, "its %.*s block %s", shown,
                    (const char *)label.data, reason);
     ERR_clear_error();
     return RK_EINVAL;
@@ -158,12 +158,12 @@ static const char *other_of(struct rk_slice label, struct rk_slice body)
                                         "PKCS #7 SIGNED DATA",
                                         "CMS"};
     if (is(label, "ENCRYPTED PRIVATE KEY") || find(body, 0, ",ENCRYPTED") < body.size)
-        return "a key with a passphrase, which nobody can type here; without one: openssl "
-               "pkey -in FILE -out NEW";
-    if (is(label, "OPENSSH PRIVATE KEY")) return "a key of ssh";
+        return "a passphrase-protected key; remove the passphrase with: openssl pkey -in "
+               "FILE -out NEW";
+    if (is(label, "OPENSSH PRIVATE KEY")) return "an OpenSSH key";
     if (ends_with(label, "PRIVATE KEY")) return NULL;
     if (ends_with(label, "CERTIFICATE REQUEST"))
-        return "a request, of which an authority makes the certificate";
+        return "a certificate signing request; have a CA sign it";
     if (ends_with(label, "PUBLIC KEY")) return "a public key";
     for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++)
         if (is(label, known[i])) return NULL;
@@ -183,8 +183,9 @@ static enum rk_status take_block(struct parsing *parsing, struct rk_slice label,
     bool is_good = decode(&der, body) && take_object(parsing, label, rk_buf_slice(&der));
     if (der.data != NULL) OPENSSL_cleanse(der.data, der.size);
     rk_buf_fini(&der);
-    return is_good ? RK_OK
-                   : refuse_part(parsing, label, "is damaged: it was cut or changed");
+    return is_good
+               ? RK_OK
+               : refuse_part(parsing, label, "is corrupt: it was truncated or modified");
 }
 
 static enum rk_status parse_text(struct parsing *parsing, struct rk_slice text)
@@ -198,7 +199,7 @@ static enum rk_status parse_text(struct parsing *parsing, struct rk_slice text)
         size_t end = find(text, body_at, end_mark);
         struct rk_slice label = rk_slice_of(text.data + label_at, label_end - label_at);
         if (end == text.size || find(text, body_at, begin_mark) < end)
-            return refuse_part(parsing, label, "has no end: it was cut");
+            return refuse_part(parsing, label, "is truncated: the END line is missing");
         status =
             take_block(parsing, label, rk_slice_of(text.data + body_at, end - body_at));
         parsing->found++;
@@ -239,8 +240,8 @@ static enum rk_status parse_der(struct parsing *parsing, struct rk_slice file)
     for (size_t i = 0; i < sizeof(labels) / sizeof(labels[0]); i++)
         if (take_object(parsing, rk_slice_of_string(labels[i]), file)) return RK_OK;
     return refuse(parsing,
-                  "is in binary form, and neither a certificate nor a key without "
-                  "passphrase; of a .pfx or .p12: openssl pkcs12 -in FILE -nodes -out NEW");
+                  "is binary, but not a DER certificate or unencrypted key; convert a .pfx "
+                  "or .p12 file with: openssl pkcs12 -in FILE -nodes -out NEW");
 }
 
 static enum rk_status parse_any(struct parsing *parsing, struct rk_slice text)
@@ -251,7 +252,7 @@ static enum rk_status parse_any(struct parsing *parsing, struct rk_slice text)
         status =
             parse_encoded(parsing, rk_slice_of(text.data + encoded, text.size - encoded));
     if (status != RK_OK || parsing->found > 0) return status;
-    return refuse(parsing, "holds no line -----BEGIN ...-----, as PEM has it");
+    return refuse(parsing, "is not a PEM file: it has no -----BEGIN ...----- line");
 }
 
 enum rk_status rk_pem_parse(struct rk_pem *out, struct rk_slice file,
@@ -270,7 +271,7 @@ enum rk_status rk_pem_parse(struct rk_pem *out, struct rk_slice file,
     if (status == RK_OK)
         status = parse_any(&parsing, rk_buf_slice(&text));
     else if (status == RK_EINVAL)
-        (void)refuse(&parsing, "is damaged UTF-16, or UTF-32");
+        (void)refuse(&parsing, "is invalid UTF-16, or is UTF-32; save it as UTF-8");
     if (text.data != NULL) OPENSSL_cleanse(text.data, text.size);
     rk_buf_fini(&text);
     return status;

@@ -34,7 +34,7 @@ enum rk_status rk_pem_load(struct rk_buf *out, const char *path, char why[RK_PEM
     if (fd < 0) return refuse(why, strerror(errno));
     enum rk_status status = RK_OK;
     if (fstat(fd, &state) == 0 && S_ISDIR(state.st_mode))
-        status = refuse(why, "is a folder: name the file in it");
+        status = refuse(why, "is a directory; give the path of a file");
     while (status == RK_OK) {
         status = rk_buf_reserve(out, 4096);
         ssize_t size = status == RK_OK ? read(fd, out->data + out->size, 4096) : 0;

@@ -10,7 +10,7 @@ static enum rk_status refuse(char why[RK_PEM_WHY_MAX], const char *reason)
 {
     unsigned long code = ERR_peek_error(); /* what the others follow from */
     const char *words = code != 0 ? ERR_reason_error_string(code) : NULL;
-    if (reason == NULL) reason = words != NULL ? words : "can not be used";
+    if (reason == NULL) reason = words != NULL ? words : "cannot be used";
     (void)snprintf(why, RK_PEM_WHY_MAX, "%s", reason);
     ERR_clear_error();
     return RK_EINVAL;
@@ -24,9 +24,9 @@ static enum rk_status lacks(char why[RK_PEM_WHY_MAX], const char *wanted,
     if (there == NULL && sk_X509_num(pem->certs) > 0) there = "a certificate";
     if (there == NULL && pem->key != NULL) there = "a key";
     if (there == NULL && sk_X509_CRL_num(pem->lists) > 0)
-        there = "a list of revoked certificates";
-    (void)snprintf(why, RK_PEM_WHY_MAX, "holds no %s%s%s", wanted,
-                   there != NULL ? ", but " : "", there != NULL ? there : "");
+        there = "a certificate revocation list";
+    (void)snprintf(why, RK_PEM_WHY_MAX, "contains no %s%s%s", wanted,
+                   there != NULL ? ", only " : "", there != NULL ? there : "");
     return RK_EINVAL;
 }
 
@@ -67,7 +67,7 @@ static enum rk_status use(SSL_CTX *to, const struct rk_pem *certs,
     *is_key_wrong = true;
     if (keys->key == NULL) return lacks(why, "key", keys);
     X509 *own = own_of(certs, keys->key);
-    if (own == NULL) return refuse(why, "is not the key of the certificate");
+    if (own == NULL) return refuse(why, "does not match the certificate");
     *is_key_wrong = false;
     if (SSL_CTX_use_certificate(to, own) != 1 || SSL_CTX_clear_chain_certs(to) != 1 ||
         !add_chain(to, certs, own))
@@ -145,7 +145,7 @@ enum rk_status rk_pem_use_lists(SSL_CTX *to, const char *path, char why[RK_PEM_W
     X509_STORE *store = SSL_CTX_get_cert_store(to);
     enum rk_status status = rk_pem_read(&pem, path, why);
     if (status == RK_OK && sk_X509_CRL_num(pem.lists) <= 0)
-        status = lacks(why, "list of revoked certificates", &pem);
+        status = lacks(why, "certificate revocation list", &pem);
     for (int i = 0; status == RK_OK && i < sk_X509_CRL_num(pem.lists); i++)
         if (X509_STORE_add_crl(store, sk_X509_CRL_value(pem.lists, i)) != 1)
             status = refuse(why, NULL);

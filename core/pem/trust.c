@@ -46,7 +46,7 @@ static enum rk_status load(SSL_CTX *to, const struct rk_trust *trust,
     if (paths[CA] != NULL)
         status = rk_pem_use_ca(to, paths[CA], reason);
     else if (!trust->is_blind && SSL_CTX_set_default_verify_paths(to) != 1)
-        return refuse(why, CA, "the system's authorities", "can not be read");
+        return refuse(why, CA, "the system CA certificates", "cannot be read");
     if (status == RK_EINVAL) return refuse(why, CA, paths[CA], reason);
     if (status != RK_OK || paths[CERT] == NULL) return status;
     status = rk_pem_use_pair(to, paths[CERT], paths[KEY], &wrong, reason);
@@ -84,7 +84,7 @@ enum rk_status rk_trust_new(struct rk_trust **out, const struct rk_trust_options
         if (trust->paths[i] == NULL) status = RK_ENOMEM;
     }
     if (status == RK_OK && trust->paths[CERT] == NULL && trust->paths[KEY] != NULL) {
-        (void)snprintf(why, RK_TRUST_WHY_MAX, "cert: the certificate of key is missing");
+        (void)snprintf(why, RK_TRUST_WHY_MAX, "cert: required when key is set");
         status = RK_EINVAL;
     }
     if (status == RK_OK) {

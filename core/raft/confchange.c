@@ -220,9 +220,9 @@ static enum rk_status restore_set(struct rk_raft_changer *changer,
 {
     if (set->count > RK_RAFT_MEMBERS_MAX) return RK_ELIMIT;
     for (uint32_t i = 0; i < set->count; i++) {
-        if (set->ids[i] == RK_RAFT_NONE) return refuse(changer, "no node has number 0");
+        if (set->ids[i] == RK_RAFT_NONE) return refuse(changer, "node number 0 is invalid");
         if (i > 0 && set->ids[i - 1] >= set->ids[i])
-            return refuse(changer, "numbers are not ascending");
+            return refuse(changer, "node numbers are not in ascending order");
         if (rk_raft_tracker_find(&changer->tracker, set->ids[i]) != NULL) continue;
         struct rk_raft_peer *peer = rk_raft_tracker_insert(&changer->tracker, set->ids[i]);
         if (peer == NULL) return RK_ELIMIT;

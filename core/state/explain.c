@@ -12,8 +12,9 @@ static void explain_version(char out[RK_MACHINE_WHY_SIZE], const char *what, uin
 {
     if (found > known)
         (void)snprintf(out, RK_MACHINE_WHY_SIZE,
-                       "%s version %" PRIu64 "; this program knows up to %" PRIu64, what,
-                       found, known);
+                       "%s version %" PRIu64
+                       " is too new; this binary supports up to %" PRIu64,
+                       what, found, known);
 }
 
 static void explain_request(const struct rk_machine *machine, struct rk_slice bytes,
@@ -29,14 +30,15 @@ static void explain_request(const struct rk_machine *machine, struct rk_slice by
     if (out[0] != '\0' || reader.is_failed) return;
     const struct rk_op_handler *handler = op < RK_OP_MAX ? machine->handlers[op] : NULL;
     if (handler == NULL || handler->apply == NULL) {
-        (void)snprintf(out, RK_MACHINE_WHY_SIZE, "operation %u; this program has none", op);
+        (void)snprintf(out, RK_MACHINE_WHY_SIZE, "operation %u is unknown to this binary",
+                       op);
         return;
     }
     rk_arena_init(&arena);
     enum rk_status status = rk_request_decode(&request, bytes, &arena);
     if (status == RK_EUNSUPPORTED)
         (void)snprintf(out, RK_MACHINE_WHY_SIZE,
-                       "operation %u has a field that this program does not know", op);
+                       "operation %u has a field that is unknown to this binary", op);
     else if (status == RK_OK && op == RK_OP_MACHINE_VERSION)
         explain_version(out, "machine", request.number, machine->version_max);
     else if (status == RK_OK && op == RK_OP_MEMBERS && request.value.bytes.size > 0)
@@ -77,7 +79,7 @@ void rk_machine_explain_record(const struct rk_machine *machine, struct rk_slice
             explain_version(out, "machine", rk_read_varint(&reader), machine->version_max);
     } else if (!reader.is_failed &&
                (kind >= RK_OBJECT_KIND_MAX || machine->classes[kind] == NULL)) {
-        (void)snprintf(out, RK_MACHINE_WHY_SIZE, "record kind %u; this program has none",
+        (void)snprintf(out, RK_MACHINE_WHY_SIZE, "record kind %u is unknown to this binary",
                        kind);
     }
 }

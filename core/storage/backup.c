@@ -136,7 +136,7 @@ static enum rk_status block_read(struct rk_backup_reader *reader,
     uint8_t bytes[RK_SNAPSHOT_BLOCK_HEAD];
     uint64_t offset = expected->offset;
     if (offset > reader->size || reader->size - offset < sizeof(bytes))
-        return damage(reader, reader->size, "the file ends before its last block", error);
+        return damage(reader, reader->size, "the file is truncated", error);
     enum rk_status status = rk_fs_read_full(reader->file, offset, bytes, sizeof(bytes));
     if (status == RK_OK) status = rk_snapshot_head_read(&head, bytes);
     if (status == RK_OK &&
@@ -149,7 +149,7 @@ static enum rk_status block_read(struct rk_backup_reader *reader,
         rk_buf_append(block, bytes, sizeof(bytes));
         uint8_t *payload = rk_buf_extend(block, head.size);
         if (payload == NULL)
-            return rk_storage_fail(error, RK_ENOMEM, "no memory for a block");
+            return rk_storage_fail(error, RK_ENOMEM, "out of memory for a block");
         status = rk_fs_read_full(reader->file, offset + sizeof(bytes), payload, head.size);
     }
     if (status != RK_OK)
@@ -157,7 +157,7 @@ static enum rk_status block_read(struct rk_backup_reader *reader,
                                reader->path, offset, rk_status_text(status));
     reader->chain = rk_snapshot_crc(block->data, block->size, reader->chain);
     if (reader->chain != head.crc)
-        return damage(reader, offset, "the block fails its checksum", error);
+        return damage(reader, offset, "block checksum mismatch", error);
     return RK_OK;
 }
 
@@ -173,7 +173,7 @@ static enum rk_status first_read(struct rk_backup_reader *reader,
                                  struct rk_storage_error *error)
 {
     const struct expected expected = {
-        0, HEADER_MAX, {.kind = RK_SNAPSHOT_BACKUP}, "no backup begins here"};
+        0, HEADER_MAX, {.kind = RK_SNAPSHOT_BACKUP}, "not a Rukun backup file"};
     struct rk_backup_header *header = &reader->header;
     enum rk_status status = block_read(reader, &expected, &reader->first, error);
     if (status != RK_OK) return status;
@@ -181,8 +181,8 @@ static enum rk_status first_read(struct rk_backup_reader *reader,
     uint32_t version = rk_read_u32(&in);
     if (!in.is_failed && version > RK_BACKUP_VERSION)
         return rk_storage_fail(error, RK_EPROTO,
-                               "%s: backup format version %" PRIu32
-                               " is not known; this program reads version %d",
+                               "%s: unsupported backup format version %" PRIu32
+                               "; this binary reads version %d",
                                reader->path, version, RK_BACKUP_VERSION);
     header->group_count = rk_read_u32(&in);
     header->id = rk_read_u64(&in);
@@ -206,12 +206,13 @@ static enum rk_status last_read(struct rk_backup_reader *reader,
 {
     uint32_t size = END_FIXED + PART_SIZE * reader->header.group_count;
     uint64_t at = reader->first.size;
-    struct expected expected = {reader->size - RK_SNAPSHOT_BLOCK_HEAD - size,
-                                size,
-                                {.kind = RK_SNAPSHOT_BACKUP_END, .number = 1},
-                                "no last block: the file is cut off or damaged"};
+    struct expected expected = {
+        reader->size - RK_SNAPSHOT_BLOCK_HEAD - size,
+        size,
+        {.kind = RK_SNAPSHOT_BACKUP_END, .number = 1},
+        "the last block is missing: the file is truncated or corrupt"};
     if (reader->size < at + RK_SNAPSHOT_BLOCK_HEAD + size)
-        return damage(reader, reader->size, "the file ends before its last block", error);
+        return damage(reader, reader->size, "the file is truncated", error);
     enum rk_status status = block_read(reader, &expected, &reader->last, error);
     if (status != RK_OK) return status;
     struct rk_reader in = payload_of(&reader->last);
@@ -241,7 +242,8 @@ enum rk_status rk_backup_reader_open(struct rk_backup_reader **out, struct rk_fs
     if (strlen(path) >= RK_FS_PATH_MAX)
         return rk_storage_fail(error, RK_ERANGE, "%.64s...: the path is too long", path);
     struct rk_backup_reader *reader = rk_calloc(1, sizeof(*reader));
-    if (reader == NULL) return rk_storage_fail(error, RK_ENOMEM, "no memory for a reader");
+    if (reader == NULL)
+        return rk_storage_fail(error, RK_ENOMEM, "out of memory for a reader");
     reader->fs = fs;
     memcpy(reader->path, path, strlen(path) + 1);
     rk_buf_init(&reader->first);
@@ -311,7 +313,7 @@ enum rk_status rk_backup_snapshot_check(const struct rk_backup_reader *reader,
 {
     if (rk_snapshot_reader_crc(snapshot) == reader->parts[group].crc) return RK_OK;
     return damage(reader, reader->offsets[group],
-                  "the snapshot is another one than the last block says", error);
+                  "the snapshot does not match the index in the last block", error);
 }
 
 bool rk_backup_is_one(struct rk_fs *fs, const char *path)

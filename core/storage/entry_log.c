@@ -387,7 +387,7 @@ static enum rk_status run_read(const struct rk_entry_log *log, const struct rk_w
 {
     uint8_t *bytes = rk_arena_alloc(arena, run->size);
     if (bytes == NULL)
-        return rk_storage_fail(error, RK_ENOMEM, "no memory to read %" PRIu32 " bytes",
+        return rk_storage_fail(error, RK_ENOMEM, "out of memory to read %" PRIu32 " bytes",
                                run->size);
     const char *path = run->segment->path;
     enum rk_status status =
@@ -395,8 +395,8 @@ static enum rk_status run_read(const struct rk_entry_log *log, const struct rk_w
     if (status == RK_OK && rk_crc32c(0, bytes, run->size) != run->crc) status = RK_ECORRUPT;
     if (status != RK_OK)
         return rk_storage_fail(error, status,
-                               "group %" PRIu32 ": entries from %" PRIu64
-                               " on at offset %" PRIu64 " of %s: %s",
+                               "group %" PRIu32 ": entries starting at %" PRIu64
+                               ", at offset %" PRIu64 " of %s: %s",
                                log->group, run->first, run->offset, path,
                                rk_status_text(status));
     *out = rk_slice_of(bytes, run->size);
@@ -474,7 +474,7 @@ static enum rk_status answer_add_run(struct answer *answer, const struct rk_entr
             record.index != index || record.group != log->group)
             return rk_storage_fail(error, RK_ECORRUPT,
                                    "group %" PRIu32 ": entry %" PRIu64
-                                   " is not where %s should have it",
+                                   " is not at its expected offset in %s",
                                    log->group, index, place->run.segment->path);
         if (index < lo || index >= hi) continue;
         status = answer_add(answer, (struct rk_raft_entry){.index = index,
@@ -510,7 +510,7 @@ enum rk_status rk_entry_log_entries(struct rk_entry_log *log, uint64_t lo, uint6
             lo++;
         }
     }
-    if (status == RK_ENOMEM) rk_storage_fail(error, status, "no memory for entries");
+    if (status == RK_ENOMEM) rk_storage_fail(error, status, "out of memory for entries");
     if (status != RK_OK) return status;
     *out = answer.entries;
     *out_count = answer.count;

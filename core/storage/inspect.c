@@ -106,7 +106,7 @@ static enum rk_status inspect_tail(struct inspection *inspection, const char *pa
     enum rk_status status = rk_wal_cursor_leftover(cursor, &leftover);
     if (leftover.is_proof)
         fault(inspection, path, cursor->offset,
-              "damaged or missing batch, which a later one says was durable");
+              "corrupt or missing batch that a later batch records as durable");
     else if (leftover.count > 0)
         rk_buf_printf(inspection->out, "  torn tail at offset %" PRIu64 "\n",
                       cursor->offset);
@@ -123,7 +123,7 @@ static enum rk_status inspect_segment(struct inspection *inspection,
     if (status != RK_OK) return status;
     if (at > scan->from && file->head.first_batch != inspection->next)
         fault(inspection, scan->files[at - 1].path, scan->files[at - 1].size,
-              "batches before the next segment are damaged or missing");
+              "batches before the next segment are corrupt or missing");
     struct rk_wal_cursor cursor;
     struct rk_wal_batch_head head;
     uint64_t offset = 0;
@@ -224,8 +224,8 @@ static enum rk_status inspect_snapshots(struct inspection *inspection, const cha
         if (group->mark_index == 0 || listing.has_mark[i]) continue;
         inspection->faults++;
         rk_buf_printf(inspection->out,
-                      "FAULT group %" PRIu32 ": no sound snapshot file for index %" PRIu64
-                      ", which the log marks\n",
+                      "FAULT group %" PRIu32 ": no valid snapshot file for index %" PRIu64
+                      ", which the log requires\n",
                       i, group->mark_index);
     }
     return RK_OK;
@@ -244,7 +244,7 @@ static enum rk_status inspect_spare(struct inspection *inspection,
     struct rk_wal_segment_head head = {scan->id, last->head.sequence + 1, inspection->next};
     if (rk_wal_scan_is_proof(file, head.sequence, head.first_batch)) {
         fault(inspection, last->path, inspection->end,
-              "damaged or missing batch, after which the next segment was opened");
+              "corrupt or missing batch before the start of the next segment");
         return RK_OK;
     }
     struct rk_wal_cursor cursor;
@@ -266,10 +266,11 @@ enum rk_status rk_storage_inspect(struct rk_fs *fs, const char *wal_dir,
     if (status != RK_OK && status != RK_ECORRUPT)
         (void)rk_storage_fail(error, status, "%s", chain.message);
     if (status == RK_OK && !scan.has_id)
-        status = rk_storage_fail(error, RK_ENOENT, "%s: holds no log", wal_dir);
+        status = rk_storage_fail(error, RK_ENOENT,
+                                 "%s: contains no log; is it a data directory?", wal_dir);
     inspection.state = rk_calloc(1, sizeof(*inspection.state));
     if (inspection.state == NULL)
-        status = rk_storage_fail(error, RK_ENOMEM, "no memory to inspect");
+        status = rk_storage_fail(error, RK_ENOMEM, "out of memory");
     if (status == RK_OK) {
         rk_buf_printf(out, "log %016" PRIx64 " version %d\n", scan.id, RK_WAL_VERSION);
         status = rk_wal_scan_chain(&scan, &chain);

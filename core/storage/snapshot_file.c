@@ -37,7 +37,7 @@ enum rk_status rk_snapshot_file_create(struct rk_snapshot_file **out, struct rk_
                                        struct rk_storage_error *error)
 {
     struct rk_snapshot_file *file = rk_calloc(1, sizeof(*file));
-    if (file == NULL) return fail(error, RK_ENOMEM, dir, "no memory for a snapshot");
+    if (file == NULL) return fail(error, RK_ENOMEM, dir, "out of memory for a snapshot");
     file->fs = fs;
     enum rk_status status = rk_snapshot_path(file->path, dir, id, RK_SNAPSHOT_TMP);
     if (status == RK_OK) status = rk_snapshot_path(file->final, dir, id, RK_SNAPSHOT_FINAL);
@@ -85,7 +85,7 @@ enum rk_status rk_snapshot_file_finish(struct rk_snapshot_file *file,
         RK_MUTANT(snapshot_not_synced) ? RK_OK : fs->datasync(file->file);
     if (status == RK_OK) status = fs->rename(fs, file->path, file->final);
     if (status != RK_OK) {
-        fail(error, status, file->path, "cannot be finished");
+        fail(error, status, file->path, "cannot be finalized");
         rk_snapshot_file_abort(file);
         return status;
     }
@@ -110,7 +110,7 @@ enum rk_status rk_snapshot_source_open(struct rk_snapshot_source **out, uint64_t
     enum rk_status status = rk_snapshot_path(path, dir, id, RK_SNAPSHOT_FINAL);
     if (status != RK_OK) return fail(error, status, dir, "path too long");
     struct rk_snapshot_source *source = rk_calloc(1, sizeof(*source));
-    if (source == NULL) return fail(error, RK_ENOMEM, path, "no memory to read it");
+    if (source == NULL) return fail(error, RK_ENOMEM, path, "out of memory");
     source->fs = fs;
     status = fs->open(fs, &source->file, path, 0);
     if (status == RK_OK) status = fs->size(source->file, out_size);
@@ -208,7 +208,8 @@ enum rk_status rk_snapshot_sink_open(struct rk_snapshot_sink **out, struct rk_fs
                                      struct rk_storage_error *error)
 {
     struct rk_snapshot_sink *sink = rk_calloc(1, sizeof(*sink));
-    if (sink == NULL) return fail(error, RK_ENOMEM, dir, "no memory to receive");
+    if (sink == NULL)
+        return fail(error, RK_ENOMEM, dir, "out of memory to receive a snapshot");
     sink->fs = fs;
     sink->id = id;
     enum rk_status status = rk_snapshot_path(sink->path, dir, id, RK_SNAPSHOT_RECV);
@@ -296,7 +297,7 @@ enum rk_status rk_snapshot_sink_finish(struct rk_snapshot_sink *sink,
     if (status == RK_OK) {
         status = fs->rename(fs, sink->path, sink->final);
         if (status == RK_OK) status = fs->sync_dir(fs, sink->dir);
-        if (status != RK_OK) fail(error, status, sink->path, "cannot be named");
+        if (status != RK_OK) fail(error, status, sink->path, "cannot be renamed");
     }
     rk_snapshot_sink_free(sink);
     return status;

@@ -39,18 +39,19 @@ static enum rk_status next_block(struct rk_snapshot_reader *reader,
     uint64_t offset = reader->offset;
     rk_buf_reset(&reader->block);
     uint8_t *bytes = rk_buf_extend(&reader->block, RK_SNAPSHOT_BLOCK_HEAD);
-    if (bytes == NULL) return rk_storage_fail(error, RK_ENOMEM, "no memory for a block");
+    if (bytes == NULL)
+        return rk_storage_fail(error, RK_ENOMEM, "out of memory for a block");
     if (offset >= reader->size)
-        return damage(reader, offset, "the file ends before its last block", error);
+        return damage(reader, offset, "the file is truncated", error);
     enum rk_status status =
         rk_fs_read_full(reader->file, offset, bytes, RK_SNAPSHOT_BLOCK_HEAD);
     if (status == RK_OK) status = rk_snapshot_head_read(head, bytes);
     if (status == RK_OK && head->size > reader->size - offset - RK_SNAPSHOT_BLOCK_HEAD)
         status = RK_ECORRUPT;
-    if (status == RK_ECORRUPT) return damage(reader, offset, "no block begins here", error);
+    if (status == RK_ECORRUPT) return damage(reader, offset, "invalid block header", error);
     if (status == RK_OK && rk_buf_extend(&reader->block, head->size) == NULL &&
         head->size > 0)
-        return rk_storage_fail(error, RK_ENOMEM, "no memory for a block");
+        return rk_storage_fail(error, RK_ENOMEM, "out of memory for a block");
     bytes = reader->block.data;
     if (status == RK_OK)
         status = rk_fs_read_full(reader->file, offset + RK_SNAPSHOT_BLOCK_HEAD,
@@ -61,7 +62,7 @@ static enum rk_status next_block(struct rk_snapshot_reader *reader,
     size_t size = RK_SNAPSHOT_BLOCK_HEAD + (size_t)head->size;
     uint32_t crc = rk_snapshot_crc(bytes, size, reader->chain);
     if (crc != head->crc || head->number != reader->block_count)
-        return damage(reader, offset, "the block fails its checksum", error);
+        return damage(reader, offset, "block checksum mismatch", error);
     reader->chain = crc;
     reader->crc = rk_crc32c(reader->crc, bytes, size);
     reader->block_count++;
@@ -77,12 +78,12 @@ static enum rk_status read_header(struct rk_snapshot_reader *reader,
     enum rk_status status = next_block(reader, &head, error);
     if (status != RK_OK) return status;
     if (head.kind != RK_SNAPSHOT_HEADER)
-        return damage(reader, reader->begin, "the first block is no header", error);
+        return damage(reader, reader->begin, "the first block is not a header", error);
     uint32_t version = rk_read_u32(&reader->at);
     if (version != RK_SNAPSHOT_VERSION)
         return rk_storage_fail(error, RK_EPROTO,
-                               "%s: format version %" PRIu32
-                               " is not known; this program reads version %d",
+                               "%s: unsupported format version %" PRIu32
+                               "; this binary reads version %d",
                                reader->path, version, RK_SNAPSHOT_VERSION);
     struct rk_snapshot_header *header = &reader->header;
     header->id.group = rk_read_u32(&reader->at);
@@ -94,11 +95,11 @@ static enum rk_status read_header(struct rk_snapshot_reader *reader,
         return damage(reader, reader->begin, "the header is malformed", error);
     if (header->id.group != id.group || header->id.index != id.index ||
         header->id.term != id.term)
-        return damage(reader, reader->begin, "the header is that of another snapshot",
+        return damage(reader, reader->begin, "the header belongs to another snapshot",
                       error);
     rk_buf_append_slice(&reader->conf_bytes, conf);
     if (rk_buf_check(&reader->conf_bytes) != RK_OK)
-        return rk_storage_fail(error, RK_ENOMEM, "no memory for a configuration");
+        return rk_storage_fail(error, RK_ENOMEM, "out of memory for a configuration");
     header->conf = rk_buf_slice(&reader->conf_bytes);
     return RK_OK;
 }
@@ -109,7 +110,8 @@ enum rk_status rk_snapshot_reader_open_part(struct rk_snapshot_reader **out,
                                             struct rk_storage_error *error)
 {
     struct rk_snapshot_reader *reader = rk_calloc(1, sizeof(*reader));
-    if (reader == NULL) return rk_storage_fail(error, RK_ENOMEM, "no memory for a reader");
+    if (reader == NULL)
+        return rk_storage_fail(error, RK_ENOMEM, "out of memory for a reader");
     reader->fs = fs;
     memcpy(reader->path, path, strlen(path) + 1);
     enum rk_status status = fs->open(fs, &reader->file, path, 0);
@@ -120,8 +122,7 @@ enum rk_status rk_snapshot_reader_open_part(struct rk_snapshot_reader **out,
     if (status == RK_OK && part->bytes != 0) {
         reader->begin = reader->offset = part->offset;
         if (part->offset > reader->size || part->bytes > reader->size - part->offset)
-            status =
-                damage(reader, reader->size, "the file ends before its last block", error);
+            status = damage(reader, reader->size, "the file is truncated", error);
         reader->size = part->offset + part->bytes;
     }
     if (status == RK_OK) status = read_header(reader, part->id, error);
@@ -179,9 +180,11 @@ static enum rk_status take_end(struct rk_snapshot_reader *reader, uint64_t offse
     is_right = rk_read_u64(&reader->at) == reader->record_bytes && is_right;
     is_right = rk_read_u64(&reader->at) == reader->block_count && is_right;
     if (!is_right || rk_reader_check(&reader->at, true) != RK_OK)
-        return damage(reader, offset, "the last block's counts are wrong", error);
+        return damage(reader, offset,
+                      "the counts in the last block do not match the contents", error);
     if (reader->offset != reader->size)
-        return damage(reader, reader->offset, "bytes follow the last block", error);
+        return damage(reader, reader->offset, "unexpected data after the last block",
+                      error);
     reader->is_ended = true;
     return RK_OK;
 }
@@ -211,7 +214,7 @@ enum rk_status rk_snapshot_reader_next(struct rk_snapshot_reader *reader,
     *out = rk_read_blob(&reader->at);
     reader->left--;
     if (rk_reader_check(&reader->at, reader->left == 0) != RK_OK)
-        return damage(reader, reader->offset, "records of the block before are malformed",
+        return damage(reader, reader->offset, "the previous block has malformed records",
                       error);
     reader->record_count++;
     reader->record_bytes += out->size;

@@ -44,7 +44,7 @@ enum rk_status rk_wal_take_items(struct rk_wal *wal, const struct rk_wal_batch *
         const struct rk_wal_record record = record_of(batch, &batch->items[i]);
         enum rk_status status = rk_wal_state_apply(&wal->state, &record, error);
         if (status == RK_ENOMEM)
-            rk_storage_fail(error, status, "no memory to follow the log");
+            rk_storage_fail(error, status, "out of memory for the log state");
         if (status != RK_OK) return status;
         if (record.group >= wal->group_end) wal->group_end = record.group + 1;
         if (record.kind == RK_WAL_ENTRY)
@@ -141,7 +141,9 @@ enum rk_status rk_wal_write(struct rk_wal *wal, struct rk_wal_batch *batch,
 {
     batch->result = (struct rk_wal_result){0};
     if (wal->is_failed)
-        return rk_storage_fail(error, RK_ECLOSED, "the log in %s failed before", wal->dir);
+        return rk_storage_fail(error, RK_ECLOSED,
+                               "the log in %s is unusable after an earlier error",
+                               wal->dir);
     if (!rk_wal_batch_is_empty(batch)) {
         enum rk_status status = write_batch(wal, batch, error);
         if (status != RK_OK) {
@@ -211,7 +213,9 @@ enum rk_status rk_wal_tend(struct rk_wal *wal, bool is_idle, bool *out_more,
 {
     *out_more = false;
     if (wal->is_failed)
-        return rk_storage_fail(error, RK_ECLOSED, "the log in %s failed before", wal->dir);
+        return rk_storage_fail(error, RK_ECLOSED,
+                               "the log in %s is unusable after an earlier error",
+                               wal->dir);
     enum rk_status status = tend(wal, is_idle, out_more, error);
     if (status != RK_OK && status != RK_EFULL) wal->is_failed = true;
     if (status != RK_OK) *out_more = false;

@@ -100,7 +100,7 @@ static enum rk_status open_segment(struct recovery *recovery,
     struct rk_wal *wal = recovery->wal;
     struct rk_wal_segment *segment = rk_calloc(1, sizeof(*segment));
     if (segment == NULL)
-        return rk_storage_fail(recovery->error, RK_ENOMEM, "no memory for a segment");
+        return rk_storage_fail(recovery->error, RK_ENOMEM, "out of memory for a segment");
     memcpy(segment->path, file->path, sizeof(segment->path));
     segment->number = file->number;
     segment->size = file->size;
@@ -152,7 +152,7 @@ static enum rk_status take_opening(struct recovery *recovery, struct rk_slice re
         if (rk_buf_check(&recovery->opening) != RK_OK) return RK_ENOMEM;
         if (!rk_slice_is_equal(records, rk_buf_slice(&recovery->opening)))
             return damage(recovery, offset,
-                          "the opening batch contradicts what came before");
+                          "the opening batch contradicts the earlier log");
         return RK_OK;
     }
     struct rk_reader reader;
@@ -207,9 +207,10 @@ static enum rk_status replay(struct recovery *recovery, const struct rk_wal_reco
         struct rk_raft_entry entry = {record->index, record->term, record->blob,
                                       record->type};
         if (record->index != rk_entry_log_last(log) + 1)
-            return damage(recovery, offset, "an entry does not follow the one before");
+            return damage(recovery, offset, "log entries are not consecutive");
         if (record->term < rk_entry_log_last_term(log))
-            return damage(recovery, offset, "an entry's term is below the one before");
+            return damage(recovery, offset,
+                          "an entry's term is lower than the previous one");
         return rk_entry_log_append(log, &entry, 1);
     }
     case RK_WAL_TRUNCATE:
@@ -220,7 +221,7 @@ static enum rk_status replay(struct recovery *recovery, const struct rk_wal_reco
         return RK_OK;
     case RK_WAL_COMPACT:
         if (record->index > rk_entry_log_last(log))
-            return damage(recovery, offset, "a compaction is above the last entry");
+            return damage(recovery, offset, "a compaction is past the last entry");
         if (record->index > base) rk_entry_log_compact(log, record->index);
         return RK_OK;
     case RK_WAL_INSTALL:
@@ -266,13 +267,13 @@ static enum rk_status take_batch(struct recovery *recovery, struct rk_slice reco
         status = encode_again(batch, &record);
         if (status == RK_OK) status = replay(recovery, &record, offset);
         if (status == RK_EINVAL || status == RK_ESIZE || status == RK_ELIMIT)
-            return damage(recovery, offset, "the batch has a record out of bounds");
+            return damage(recovery, offset, "the batch has a record out of range");
     }
     if (status != RK_OK || records.size == 0) return status;
     struct rk_slice again = rk_slice_of(batch->buf.data + RK_WAL_BATCH_HEAD,
                                         batch->buf.size - RK_WAL_BATCH_HEAD);
     if (!rk_slice_is_equal(records, again))
-        return damage(recovery, offset, "the batch is not encoded as this program does");
+        return damage(recovery, offset, "the batch has a non-canonical encoding");
     struct rk_storage_error reason = {.message = ""};
     status = rk_wal_take_items(wal, batch, recovery->segment, &reason);
     if (status == RK_EINVAL) return damage(recovery, offset, reason.message);
@@ -312,8 +313,8 @@ static enum rk_status check_tail(struct recovery *recovery,
     if (status == RK_OK && leftover.is_proof && !RK_MUTANT(damage_is_torn_tail))
         status = rk_storage_fail(recovery->error, RK_ECORRUPT,
                                  "%s: offset %" PRIu64 ": batch %" PRIu64
-                                 " is damaged or missing, but batch %" PRIu64
-                                 " at offset %" PRIu64 " says that it was durable",
+                                 " is corrupt or missing, but batch %" PRIu64
+                                 " at offset %" PRIu64 " records it as durable",
                                  recovery->file->path, cursor->offset, cursor->next,
                                  leftover.proof_sequence, leftover.proof_offset);
     if (status == RK_OK)
@@ -339,8 +340,7 @@ static enum rk_status write_again(struct recovery *recovery)
     if (status == RK_OK) status = wal->fs->datasync(file);
     if (status != RK_OK)
         rk_storage_fail(recovery->error, status,
-                        "%s: cannot write the end of the log again, from offset %" PRIu64
-                        ": %s",
+                        "%s: cannot rewrite the end of the log from offset %" PRIu64 ": %s",
                         recovery->segment->path, from, rk_status_text(status));
     return status;
 }
@@ -352,7 +352,7 @@ static enum rk_status not_followed(const struct recovery *recovery, const char *
     return rk_storage_fail(
         recovery->error, RK_ECORRUPT,
         "%s: offset %" PRIu64 ": batch %" PRIu64
-        " is damaged or missing, but the next segment begins with %" PRIu64,
+        " is corrupt or missing, but the next segment begins with %" PRIu64,
         path, wal->offset, wal->next, first_batch);
 }
 
@@ -512,8 +512,7 @@ static enum rk_status check_unborn(struct recovery *recovery)
         if (is_used)
             return rk_storage_fail(
                 recovery->error, RK_ECORRUPT,
-                "%s: holds a log in use, but the file \"id\" beside it is "
-                "missing",
+                "%s: contains a log, but the \"id\" file next to it is missing",
                 file->path);
     }
     return RK_OK;
@@ -552,8 +551,8 @@ static enum rk_status open_dir(struct recovery *recovery)
     char fill[RK_FS_PATH_MAX];
     enum rk_status status = rk_fs_make_dir(wal->fs, wal->dir);
     if (status != RK_OK)
-        return rk_storage_fail(recovery->error, status, "%s: cannot be made: %s", wal->dir,
-                               rk_status_text(status));
+        return rk_storage_fail(recovery->error, status, "%s: cannot be created: %s",
+                               wal->dir, rk_status_text(status));
     status = rk_fs_join(fill, wal->dir, "fill.tmp");
     if (status == RK_OK) status = wal->fs->unlink(wal->fs, fill);
     if (status != RK_OK && status != RK_ENOENT)

@@ -61,11 +61,11 @@ static enum rk_status read_id(struct rk_wal_scan *scan, const char *dir,
     rk_buf_fini(&bytes);
     if (status == RK_EPROTO)
         return rk_storage_fail(error, status,
-                               "%s: format version %" PRIu32
-                               " is not known; this program reads version %d",
+                               "%s: unsupported format version %" PRIu32
+                               "; this binary reads version %d",
                                path, version, RK_WAL_VERSION);
     if (status == RK_ECORRUPT)
-        return rk_storage_fail(error, status, "%s: offset 0: damaged", path);
+        return rk_storage_fail(error, status, "%s: offset 0: corrupt", path);
     if (status != RK_OK)
         return rk_storage_fail(error, status, "%s: cannot be read: %s", path,
                                rk_status_text(status));
@@ -99,8 +99,8 @@ static enum rk_status read_head(struct rk_wal_scan *scan, struct rk_wal_scan_fil
     status = rk_wal_segment_head_decode(&file->head, &version, bytes);
     if (status == RK_EPROTO)
         return rk_storage_fail(error, status,
-                               "%s: format version %" PRIu32
-                               " is not known; this program reads version %d",
+                               "%s: unsupported format version %" PRIu32
+                               "; this binary reads version %d",
                                file->path, version, RK_WAL_VERSION);
     file->has_head = status == RK_OK;
     file->is_blank = is_zero(bytes, sizeof(bytes));
@@ -138,7 +138,7 @@ enum rk_status rk_wal_scan_dir(struct rk_wal_scan *scan, struct rk_fs *fs, const
         if (scan->files[i].has_head &&
             scan->files[i].head.sequence == scan->files[i - 1].head.sequence)
             return rk_storage_fail(
-                error, RK_ECORRUPT, "%s and %s: both are segment %" PRIu64,
+                error, RK_ECORRUPT, "%s and %s: duplicate segment %" PRIu64,
                 scan->files[i - 1].path, scan->files[i].path, scan->files[i].head.sequence);
     return RK_OK;
 }
@@ -249,13 +249,13 @@ static enum rk_status none_whole(const struct rk_wal_scan *scan,
         scan->count == 0 ? NULL : &scan->files[scan->count - 1];
     if (last != NULL && last->has_head)
         return rk_storage_fail(error, RK_ECORRUPT,
-                               "%s: offset %d: the opening batch is damaged", last->path,
+                               "%s: offset %d: the opening batch is corrupt", last->path,
                                RK_WAL_SEGMENT_HEAD);
     if (file != NULL)
         return rk_storage_fail(error, RK_ECORRUPT,
-                               "%s: offset 0: the segment's head is damaged", file->path);
+                               "%s: offset 0: the segment header is corrupt", file->path);
     return rk_storage_fail(error, RK_ECORRUPT,
-                           "no segment of the log has a whole batch at its start");
+                           "no log segment starts with a complete batch");
 }
 
 static enum rk_status missing(const struct rk_wal_scan *scan, uint64_t sequence,
@@ -263,13 +263,14 @@ static enum rk_status missing(const struct rk_wal_scan *scan, uint64_t sequence,
 {
     const struct rk_wal_scan_file *file = headless(scan);
     if (file != NULL)
-        return rk_storage_fail(error, RK_ECORRUPT,
-                               "%s: offset 0: the segment's head is damaged; %s needs "
-                               "segment %" PRIu64 " of the log",
-                               file->path, scan->files[by].path, sequence);
+        return rk_storage_fail(
+            error, RK_ECORRUPT,
+            "%s: offset 0: the segment header is corrupt; %s needs segment %" PRIu64
+            " of the log",
+            file->path, scan->files[by].path, sequence);
     return rk_storage_fail(error, RK_ECORRUPT,
                            "segment %" PRIu64
-                           " of the log is missing or its head is damaged; %s needs it",
+                           " of the log is missing or its header is corrupt; %s needs it",
                            sequence, scan->files[by].path);
 }
 
@@ -294,8 +295,8 @@ enum rk_status rk_wal_scan_chain(struct rk_wal_scan *scan, struct rk_storage_err
     const struct rk_wal_scan_file *newest = &scan->files[to];
     if (oldest > newest->head.sequence) {
         status = rk_storage_fail(error, RK_ECORRUPT,
-                                 "%s: names segment %" PRIu64
-                                 " as the oldest needed, but is itself %" PRIu64,
+                                 "%s: the oldest required segment %" PRIu64
+                                 " is inconsistent with this segment's number %" PRIu64,
                                  newest->path, oldest, newest->head.sequence);
         goto out;
     }

@@ -62,7 +62,7 @@ static enum rk_status fill_begin(struct rk_wal *wal, struct rk_storage_error *er
 {
     struct rk_wal_segment *segment = rk_calloc(1, sizeof(*segment));
     if (segment == NULL)
-        return rk_storage_fail(error, RK_ENOMEM, "no memory for a segment");
+        return rk_storage_fail(error, RK_ENOMEM, "out of memory for a segment");
     segment->number = wal->next_number;
     enum rk_status status = rk_fs_join(segment->path, wal->dir, fill_name);
     if (status == RK_OK)

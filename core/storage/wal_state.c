@@ -86,7 +86,8 @@ static enum rk_status check(const struct rk_wal_group_state *group,
         break;
     case RK_WAL_META:
     case RK_WAL_NODE: break;
-    case RK_WAL_LAST: return refuse(error, record, "stands in an ordinary batch", 0);
+    case RK_WAL_LAST:
+        return refuse(error, record, "is not allowed in an ordinary batch", 0);
     }
     return RK_OK;
 }
@@ -145,7 +146,7 @@ enum rk_status rk_wal_state_restore(struct rk_wal_state *state,
     case RK_WAL_TRUNCATE:
     case RK_WAL_INSTALL: break;
     }
-    return refuse(error, record, "stands in an opening batch", 0);
+    return refuse(error, record, "is not allowed in an opening batch", 0);
 }
 
 void rk_wal_state_write(const struct rk_wal_state *state, struct rk_buf *buf,

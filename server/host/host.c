@@ -25,12 +25,12 @@ static enum rk_status options_take(struct rk_loop *loop,
 {
     if (options->name == NULL || options->name[0] == '\0' ||
         !set_text(loop->name, sizeof(loop->name), options->name))
-        return fail(error, RK_EINVAL, "name: 1 to 64 bytes");
+        return fail(error, RK_EINVAL, "name: must be 1 to 64 bytes long");
     if (options->cluster != NULL && strlen(options->cluster) > RK_HOST_NAME_MAX)
-        return fail(error, RK_EINVAL, "cluster: at most 64 bytes");
+        return fail(error, RK_EINVAL, "cluster: must be at most 64 bytes long");
     loop->group_count = options->group_count == 0 ? 9 : options->group_count;
     if (loop->group_count > RK_HOST_GROUPS_MAX)
-        return fail(error, RK_EINVAL, "groups: at most 64");
+        return fail(error, RK_EINVAL, "groups: must be at most 64");
     loop->election_timeout_ms =
         options->election_timeout_ms == 0 ? 1000 : options->election_timeout_ms;
     loop->heartbeat_ms = options->heartbeat_ms == 0 ? 100 : options->heartbeat_ms;
@@ -64,22 +64,29 @@ static enum rk_status folders_make(struct rk_host *host, const char *data, char 
 {
     char path[RK_FS_PATH_MAX];
     enum rk_status status = rk_fs_make_dir(host->fs, data);
-    if (status != RK_OK) return fail(error, status, "data: the folder can not be made");
+    if (status != RK_OK)
+        return fail(
+            error, status,
+            "data: cannot create the directory; check the path and its permissions");
     if (rk_fs_join(path, data, "lock") != RK_OK ||
         rk_fs_join(host->wal_dir, data, "wal") != RK_OK ||
         rk_fs_join(host->snapshot_dir, data, "snap") != RK_OK)
-        return fail(error, RK_ERANGE, "data: the path is too long");
+        return fail(error, RK_ERANGE, "data: the directory path is too long");
     status = host->fs->lock(host->fs, &host->lock, path);
     if (status == RK_EBUSY)
-        return fail(error, status, "data: another process uses the folder");
+        return fail(error, status,
+                    "data: the directory is in use by another process; give each node its "
+                    "own directory");
     if (status == RK_EDENIED)
         return fail(error, status,
-                    "data: the folder is not writable: read-only or not ours");
-    if (status != RK_OK) return fail(error, status, "data: the folder can not be locked");
+                    "data: the directory is not writable; check its owner, permissions and "
+                    "mount options");
+    if (status != RK_OK) return fail(error, status, "data: cannot lock the directory");
     status = rk_fs_make_dir(host->fs, host->snapshot_dir);
-    if (status != RK_OK) return fail(error, status, "data: no folder for snapshots");
+    if (status != RK_OK)
+        return fail(error, status, "data: cannot create the snapshot directory");
     status = data_name_sync(host, data);
-    if (status != RK_OK) return fail(error, status, "data: the folder can not be synced");
+    if (status != RK_OK) return fail(error, status, "data: cannot sync the directory");
     return RK_OK;
 }
 
@@ -170,7 +177,7 @@ static enum rk_status rooms_make(struct rk_host *host,
 enum rk_status rk_host_open(struct rk_host **out, const struct rk_host_options *options,
                             const struct rk_host_io *io, char *error)
 {
-    struct rk_storage_error why = {"data can not be opened"};
+    struct rk_storage_error why = {"cannot open the data directory"};
     RK_ASSERT(options->struct_size == sizeof(*options) && options->fs != NULL);
     struct rk_host *host = rk_calloc(1, sizeof(*host));
     if (host == NULL) return fail(error, RK_ENOMEM, "out of memory");
@@ -185,7 +192,7 @@ enum rk_status rk_host_open(struct rk_host **out, const struct rk_host_options *
     if (status == RK_OK) {
         status = rk_node_members_of_options(host->node, options);
         if (status != RK_OK && status != RK_ENOMEM)
-            fail(error, status, "peers: a bad list, or without this node");
+            fail(error, status, "peers: the list is invalid or does not include this node");
     }
     if (status == RK_OK) status = folders_make(host, options->data, error);
     if (status == RK_OK)
@@ -305,13 +312,13 @@ static void begin(struct rk_host *host, bool is_restored)
         enum rk_status status = is_restored ? rk_files_restored_open(host->files, id, &why)
                                             : rk_files_open(host->files, id, NULL, &why);
         if (status != RK_OK) {
-            rk_loop_fatal(loop, status, "group %u can not be opened: %s", id, why.message);
+            rk_loop_fatal(loop, status, "cannot open group %u: %s", id, why.message);
             return;
         }
     }
     if (is_restored) rk_files_restore_done(host->files);
     enum rk_status status = rk_node_begin(host->node, true);
-    if (status != RK_OK) rk_loop_fatal(loop, status, "no slot map");
+    if (status != RK_OK) rk_loop_fatal(loop, status, "cannot build the slot map");
 }
 
 void rk_host_written(struct rk_host *host, enum rk_status status)
@@ -321,8 +328,7 @@ void rk_host_written(struct rk_host *host, enum rk_status status)
     RK_ASSERT(batch != NULL);
     if (loop->is_dead) return;
     if (status != RK_OK && !RK_MUTANT(write_error_ignored)) {
-        rk_loop_fatal(loop, status, "the log can not be written: %s",
-                      rk_status_text(status));
+        rk_loop_fatal(loop, status, "cannot write the log: %s", rk_status_text(status));
         return;
     }
     loop->metrics.batches++;

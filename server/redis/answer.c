@@ -229,7 +229,8 @@ void rk_redis_lose(struct rk_redis *redis, struct rk_redis_call *call, const cha
         rk_redis_route(redis, call);
     } else {
         char text[RK_REDIS_TEXT_MAX];
-        (void)snprintf(text, sizeof(text), "sent, and then: %.200s", reason);
+        (void)snprintf(text, sizeof(text),
+                       "connection lost after the command was sent: %.200s", reason);
         finish_text(redis, call, RK_EUNKNOWN, text);
     }
 }
@@ -241,15 +242,17 @@ static void expire(struct rk_redis *redis, struct rk_redis_call *call)
     if (call->place == CALL_HELD) {
         finish_reply(redis, call, call->reply, -1);
     } else if (call->place == CALL_SENT) {
-        finish_text(redis, call, RK_EUNKNOWN, "sent, and no answer by the deadline");
+        finish_text(redis, call, RK_EUNKNOWN,
+                    "the command was sent, but no response arrived before the deadline");
         link->is_overdue = true;
         if (link->state == LINK_UP) rk_redis_wake_at(redis, &link->timer, rk_redis_now());
     } else {
         const char *why =
             link != NULL && link->reason[0] != '\0' ? link->reason : rk_redis_reason(redis);
-        if (call->node > redis->node_count) why = "there is no master of that number";
-        if (link != NULL && link->state == LINK_UP) why = "too much was sent before it";
-        (void)snprintf(text, sizeof(text), "not done by the deadline: %.200s",
+        if (call->node > redis->node_count) why = "the requested master does not exist";
+        if (link != NULL && link->state == LINK_UP)
+            why = "too many earlier commands are pending";
+        (void)snprintf(text, sizeof(text), "not executed before the deadline: %.200s",
                        call->text[0] != '\0' ? call->text : why);
         finish_text(redis, call, RK_EUNAVAILABLE, text);
     }

@@ -200,8 +200,9 @@ bool rk_cache_part_eval(struct rk_cache_part *part, struct rk_redis_script *scri
     part->eval = is_failed ? 0 : rk_redis_eval(caches->redis, &eval);
     if (part->eval == 0) {
         rk_cache_call_fail(call, is_failed ? RK_ENOMEM : RK_EBUSY, NULL,
-                           is_failed ? "out of memory"
-                                     : "too many Redis commands are under way");
+                           is_failed
+                               ? "out of memory"
+                               : "too many Redis commands are in flight; retry later");
         return false;
     }
     call->open_count++;
@@ -237,13 +238,14 @@ bool rk_cache_part_done(struct rk_cache_part *part, const struct rk_redis_result
         return true;
     call->has_done = true;
     if (result->replicas < 0)
-        rk_cache_call_fail(call, RK_EUNKNOWN, NULL,
-                           "done, but Redis was lost before it said how many replicas have "
-                           "it: a failover may lose it");
+        rk_cache_call_fail(
+            call, RK_EUNKNOWN, NULL,
+            "the write was applied, but the connection to Redis was lost before "
+            "replication was confirmed; a failover may lose the write");
     else
         rk_cache_call_fail(call, RK_EUNKNOWN, NULL,
-                           "done, but only %" PRId32 " of %" PRIu32
-                           " replicas have it: a failover may lose it",
+                           "the write was applied, but only %" PRId32 " of %" PRIu32
+                           " replicas acknowledged it; a failover may lose the write",
                            result->replicas, wait);
     return false;
 }
@@ -254,7 +256,8 @@ bool rk_cache_part_came(struct rk_cache_part *part, const struct rk_redis_result
     if (!rk_cache_part_done(part, result)) return false;
     if (result->reply->type == REDIS_REPLY_ARRAY) return true;
     call->has_done = true;
-    rk_cache_call_fail(call, RK_EIO, NULL, "Redis answered a script with no list");
+    rk_cache_call_fail(call, RK_EIO, NULL,
+                       "unexpected response from Redis: a script did not return a list");
     return false;
 }
 
@@ -345,7 +348,8 @@ void rk_redis_caches_call(struct rk_redis_caches *caches, uint64_t number,
     struct rk_cache_call *call =
         caches->calls.count < RK_CACHES_CALLS_MAX ? call_take(caches) : NULL;
     if (call == NULL) {
-        refuse(caches, number, request->op, RK_EBUSY, "too many calls are under way");
+        refuse(caches, number, request->op, RK_EBUSY,
+               "too many requests are in flight; retry later");
         return;
     }
     enum rk_status status = call_fill(call, request);
@@ -470,7 +474,7 @@ static void on_timer(evutil_socket_t unused, short what, void *context)
         } else {
             rk_cache_call_fail(call, RK_EUNAVAILABLE, NULL, "Redis: %s",
                                rk_redis_is_up(caches->redis)
-                                   ? "did not tell in time whose data it holds"
+                                   ? "timed out checking which cluster owns the data"
                                    : rk_redis_reason(caches->redis));
             rk_cache_call_check(call);
         }

@@ -131,7 +131,8 @@ static bool is_offered(struct rk_cache_call *call)
                                                    : NULL;
     if (field == NULL) return true;
     rk_cache_call_fail(call, RK_EUNSUPPORTED, field,
-                       "%s: the redis engine does not evict; Redis's maxmemory bounds it",
+                       "%s: not supported by the redis engine, which does not evict; limit "
+                       "memory with Redis's maxmemory",
                        field);
     return false;
 }
@@ -164,7 +165,8 @@ static void configure_send(struct rk_cache_call *call)
     };
     part->eval = rk_redis_send(caches->redis, &command);
     if (part->eval == 0)
-        rk_cache_call_fail(call, RK_EBUSY, NULL, "too many Redis commands are under way");
+        rk_cache_call_fail(call, RK_EBUSY, NULL,
+                           "too many Redis commands are in flight; retry later");
     else
         call->open_count++;
 }
@@ -283,7 +285,8 @@ void rk_caches_bus_run(struct rk_redis_caches *caches, uint64_t now_ms)
 {
     if (caches->is_live && now_ms >= caches->heard_ms + RK_CACHES_SILENT_MS) {
         caches->io.log(caches->io.context, RK_REDIS_WARN,
-                       "invalidations are not heard: caches are read from Redis");
+                       "not receiving cache invalidations; bypassing the local cache and "
+                       "reading from Redis");
         go_silent(caches);
     }
     if (now_ms < caches->tick_ms && now_ms < caches->settings_ms) return;

@@ -196,7 +196,7 @@ static void answer_list(struct rk_cache_call *call, const struct redisReply *rep
     }
     rk_buf_append_string(out, "}");
     if (out->is_failed) {
-        rk_cache_call_fail(call, RK_ENOMEM, NULL, "no memory for the answer");
+        rk_cache_call_fail(call, RK_ENOMEM, NULL, "out of memory for the response");
         rk_cache_call_check(call);
         return;
     }
@@ -252,7 +252,8 @@ void rk_cache_figures_start(struct rk_cache_call *call)
         eval(caches, args, count, on_figures,
              call->deadline_ms > now ? (uint32_t)(call->deadline_ms - now) : 1, part);
     if (part->eval == 0)
-        rk_cache_call_fail(call, RK_EBUSY, NULL, "too many Redis commands are under way");
+        rk_cache_call_fail(call, RK_EBUSY, NULL,
+                           "too many Redis commands are in flight; retry later");
     else
         call->open_count++;
     rk_cache_call_check(call);

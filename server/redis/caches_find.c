@@ -33,7 +33,7 @@ static void find_answer(struct rk_cache_call *call)
                       call->cursor);
     rk_buf_append_string(out, "}");
     if (out->is_failed) {
-        rk_cache_call_fail(call, RK_ENOMEM, NULL, "no memory for the answer");
+        rk_cache_call_fail(call, RK_ENOMEM, NULL, "out of memory for the response");
         rk_cache_call_check(call);
         return;
     }
@@ -125,7 +125,8 @@ void rk_cache_find_start(struct rk_cache_call *call)
     call->scan_node = (uint32_t)node;
     if (!is_place)
         rk_cache_call_fail(call, RK_EINVAL, NULL,
-                           "after or below is none that an answer gave");
+                           "invalid cursor: pass \"after\" and \"below\" exactly as the "
+                           "previous response returned them");
     else if (rk_redis_node_count(call->caches->redis) == 0)
         rk_cache_call_fail(call, RK_EUNAVAILABLE, NULL, "Redis: %s",
                            rk_redis_reason(call->caches->redis));

@@ -143,7 +143,7 @@ const struct redisReply *rk_cache_scanned(struct rk_cache_call *call,
                            NULL, "Redis: %s", result->text);
     } else if (result->reply->type != REDIS_REPLY_ARRAY || result->reply->elements != 2 ||
                result->reply->element[1]->type != REDIS_REPLY_ARRAY) {
-        rk_cache_call_fail(call, RK_EIO, NULL, "Redis answered SCAN with something else");
+        rk_cache_call_fail(call, RK_EIO, NULL, "unexpected response from Redis to SCAN");
     } else {
         struct rk_slice cursor = rk_cache_reply_text(result->reply, 0);
         char text[24] = "";
@@ -189,7 +189,8 @@ void rk_cache_scan_ask(struct rk_cache_call *call, uint32_t key_count, rk_redis_
     };
     call->scan = pattern->is_failed ? 0 : rk_redis_send(caches->redis, &command);
     if (call->scan == 0)
-        rk_cache_call_fail(call, RK_EBUSY, NULL, "too many Redis commands are under way");
+        rk_cache_call_fail(call, RK_EBUSY, NULL,
+                           "too many Redis commands are in flight; retry later");
     else
         call->open_count++;
 }
@@ -198,7 +199,8 @@ static void scan_on(struct rk_cache_call *call)
 {
     if (rk_redis_caches_now() >= call->deadline_ms)
         rk_cache_call_fail(call, RK_EUNKNOWN, NULL,
-                           "the deadline passed when %" PRIu64 " entries were removed",
+                           "the deadline passed after %" PRIu64
+                           " entries were removed; retry to remove the rest",
                            call->removed);
     else
         rk_cache_scan_ask(call, SCAN_COUNT, on_scanned);

@@ -308,7 +308,8 @@ static void on_add(void *context, const struct rk_redis_result *result)
             int64_t number = 0;
             changed(part, rk_cache_reply_number(result->reply, 1));
             if (!parse_number(rk_cache_reply_text(result->reply, 2), &number))
-                rk_cache_call_fail(call, RK_EIO, NULL, "Redis answered no number");
+                rk_cache_call_fail(call, RK_EIO, NULL,
+                                   "unexpected response from Redis: not a number");
             call->request.delta = number;
             if (result->reply->elements > 3)
                 count(part, rk_cache_reply_number(result->reply, 3) != 0,
@@ -359,7 +360,8 @@ void rk_cache_write_start(struct rk_cache_call *call)
     case RK_OP_CACHE_TOUCH: touch_start(call); return;
     case RK_OP_CACHE_ADD: (void)add_ask(call, RK_SLICE_EMPTY, 0); break;
     default:
-        rk_cache_call_fail(call, RK_EUNSUPPORTED, NULL, "%s is not offered",
+        rk_cache_call_fail(call, RK_EUNSUPPORTED, NULL,
+                           "%s is not supported by the redis engine",
                            rk_op_info(call->request.op)->name);
         break;
     }

@@ -143,7 +143,7 @@ static void drop_node(struct rk_redis *redis, uint32_t at)
     redis->masters_seen++;
     node->is_doomed = true;
     rk_list_push_back(&redis->leaving, &node->in_doomed);
-    rk_redis_link_leave(node, "it is no longer a master of the Cluster");
+    rk_redis_link_leave(node, "the server is no longer a master in the Redis Cluster");
 }
 
 /* What waits at one link may belong to another by now. */
@@ -173,7 +173,8 @@ static void follow_messages(struct rk_redis *redis)
         rk_redis_link_start(pubsub, 0);
     else if (pubsub->state == LINK_UP && redis->node_count > 0 &&
              find_node(redis, pubsub->host, pubsub->port) == NULL)
-        rk_redis_pubsub_move(redis, "it is no longer a master of the Cluster");
+        rk_redis_pubsub_move(redis,
+                             "the server is no longer a master in the Redis Cluster");
 }
 
 static void take_map(struct rk_redis_link *guide, const struct redisReply *map)
@@ -208,7 +209,7 @@ static void reply(struct rk_redis_link *link, const struct redisReply *answer)
         return;
     }
     if (answer->type != REDIS_REPLY_ARRAY) {
-        rk_redis_link_fail(link, "its map of the slots is none");
+        rk_redis_link_fail(link, "the server returned an invalid slot map");
         return;
     }
     take_map(link, answer);
@@ -234,12 +235,12 @@ static void ask(struct rk_redis_link *link)
         say_slots(link);
         return;
     }
-    rk_redis_link_stop(link, "asking the next");
+    rk_redis_link_stop(link, "trying the next server");
     rk_redis_link_start(link, 0);
 }
 
 const struct link_role rk_redis_cluster_role = {
-    .name = "Cluster's map from",
+    .name = "Cluster slot map source",
     .ask_again_us = ASK_AGAIN_US,
     .aim = aim,
     .up = up,

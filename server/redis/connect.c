@@ -133,7 +133,7 @@ static void take_addresses(struct rk_redis_link *link, const struct evutil_addri
         memcpy(&link->addresses[link->address_count++], list->ai_addr, list->ai_addrlen);
     }
     if (link->address_count == 0)
-        rk_redis_link_fail(link, "the name has no address");
+        rk_redis_link_fail(link, "the host name does not resolve to an address");
     else
         connect_next(link);
 }

@@ -71,15 +71,17 @@ static void on_meta(void *context, const struct redisReply *reply)
     uint64_t format = rk_export_number(rk_export_field(reply, "format"));
     export->history = rk_export_number(rk_export_field(reply, "history"));
     if (reply->type != REDIS_REPLY_ARRAY || reply->elements == 0)
-        (void)rk_offline_fail(export->offline, RK_ENOENT,
-                              "Redis holds no data under that prefix and database");
+        (void)rk_offline_fail(
+            export->offline, RK_ENOENT,
+            "Redis has no Rukun data under this prefix and database; check the URL");
     else if (format != RK_STORE_FORMAT)
-        (void)rk_offline_fail(export->offline, RK_EUNSUPPORTED,
-                              "Redis holds data of format %llu; this program knows %d",
-                              (unsigned long long)format, RK_STORE_FORMAT);
+        (void)rk_offline_fail(
+            export->offline, RK_EUNSUPPORTED,
+            "Redis contains data in format %llu; this binary supports format %d",
+            (unsigned long long)format, RK_STORE_FORMAT);
     else if (rk_slice_is_equal(cluster, rk_slice_of_string(RK_STORE_UNFINISHED)))
         (void)rk_offline_fail(export->offline, RK_EBUSY,
-                              "Redis holds data whose move was not finished");
+                              "Redis contains data from an incomplete migration");
 }
 
 static void on_clients(void *context, const struct redisReply *reply)
@@ -167,7 +169,7 @@ static void on_records(void *context, const struct redisReply *reply)
         enum rk_status status = export->io.record(export->io.context, id,
                                                   rk_export_text(pairs->element[i + 1]));
         if (status != RK_OK)
-            (void)rk_offline_fail(export->offline, status, "records of locks: %s",
+            (void)rk_offline_fail(export->offline, status, "cannot read lock records: %s",
                                   rk_status_text(status));
     }
 }

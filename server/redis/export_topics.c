@@ -252,8 +252,7 @@ static void line_give(struct rk_export *export, const struct line *line)
     char state = '\0';
     if (!state_parse(rk_buf_slice(&line->state), message, &state) ||
         !body_parse(rk_buf_slice(&line->body), &content)) {
-        (void)rk_offline_fail(export->offline, RK_ECORRUPT,
-                              "message %.*s is not what the engine writes",
+        (void)rk_offline_fail(export->offline, RK_ECORRUPT, "message %.*s is malformed",
                               (int)line->id.size, (const char *)line->id.data);
         return;
     }

@@ -53,18 +53,19 @@ static void take_info(struct rk_redis_link *link, const struct redisReply *reply
     if (!rk_redis_is_text(reply)) return;
     rk_redis_read_info(server, rk_redis_text(reply), &link->is_replica, &is_loading);
     if (is_loading) {
-        rk_redis_link_fail(link, "LOADING: Redis is reading its data set");
+        rk_redis_link_fail(link, "LOADING: Redis is loading its dataset");
     } else if (!server->is_valkey && server->version[0] != '\0' &&
                strtoul(server->version, NULL, 10) < OLDEST_REDIS) {
         link->is_denied = true;
-        rk_redis_link_fail(link, "Redis %s is too old: %d.0 or newer is needed",
+        rk_redis_link_fail(link, "Redis %s is too old: %d.0 or newer is required",
                            server->version, OLDEST_REDIS);
     } else if (!rk_redis_is_cluster(link->redis) &&
                rk_slice_is_equal(rk_redis_info_field(rk_redis_text(reply), "redis_mode"),
                                  RK_SLICE_LITERAL("cluster"))) {
         link->is_denied = true;
-        rk_redis_link_fail(link, "it is a node of a Cluster: the URL must begin with "
-                                 "redis+cluster://");
+        rk_redis_link_fail(
+            link,
+            "the server is a Redis Cluster node; the URL must begin with redis+cluster://");
     }
 }
 
@@ -102,7 +103,7 @@ static void take_facts(struct rk_redis_link *link, const struct rk_redis_call *c
     link->server.is_aof = fresh.is_aof;
     if (!link->is_replica) return;
     rk_redis_ask_guide(link->redis);
-    rk_redis_link_fail(link, "it is a replica");
+    rk_redis_link_fail(link, "the server is a replica, not a master");
 }
 
 static void take_role(struct rk_redis_link *link, const struct redisReply *reply)

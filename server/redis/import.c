@@ -21,22 +21,22 @@ extern const uint32_t rk_lua_cache_import_size;
 static const char *const kinds[] = {
     [RK_CONTENT_TOPIC] = "topics",
     [RK_CONTENT_MESSAGE] = "messages",
-    [RK_CONTENT_WINDOW] = "publish ids and unique keys in their windows",
-    [RK_CONTENT_TOPIC_FENCE] = "fences of topics",
-    [RK_CONTENT_CACHE] = "settings of caches",
+    [RK_CONTENT_WINDOW] = "deduplication IDs and unique keys",
+    [RK_CONTENT_TOPIC_FENCE] = "topic fencing tokens",
+    [RK_CONTENT_CACHE] = "cache settings",
     [RK_CONTENT_ENTRY] = "cache entries",
-    [RK_CONTENT_CACHE_FENCE] = "fences of cache keys",
+    [RK_CONTENT_CACHE_FENCE] = "cache key fencing tokens",
 };
 
 static const char *const reasons[] = {
-    [RK_IMPORT_ENTRY_EXPIRED] = "cache entries that have expired",
-    [RK_IMPORT_WINDOW_OVER] = "publish ids and unique keys whose window is over",
-    [RK_IMPORT_CACHE_BOUND] =
-        "bounds of caches (bytes_max): Redis has maxmemory, until they move back",
-    [RK_IMPORT_CACHE_POLICY] =
-        "policies of caches (policy): Redis does not evict, until they move back",
+    [RK_IMPORT_ENTRY_EXPIRED] = "expired cache entries",
+    [RK_IMPORT_WINDOW_OVER] = "expired deduplication IDs and unique keys",
+    [RK_IMPORT_CACHE_BOUND] = "cache size limits (bytes_max): inactive until you migrate "
+                              "back; Redis uses maxmemory",
+    [RK_IMPORT_CACHE_POLICY] = "cache eviction policies (policy): inactive until you "
+                               "migrate back; Redis does not evict",
     [RK_IMPORT_CACHE_FENCE] =
-        "fences of caches with a name (fence_name): Redis keeps those for each key",
+        "named cache fencing tokens (fence_name): Redis tracks fencing tokens per key",
 };
 
 const char *rk_import_kind(enum rk_content_kind kind)
@@ -140,10 +140,10 @@ static enum rk_status exists(struct rk_import *import, const char *name)
         rk_offline_send(import->offline, &command, rk_import_on_number, import);
     if (status == RK_OK) status = rk_offline_drain(import->offline);
     if (status != RK_OK || import->answer == 0) return status;
-    return rk_offline_fail(import->offline, RK_EEXIST,
-                           "Redis holds data already (%.160s%s); data are moved into an "
-                           "empty prefix or database only",
-                           import->prefix, name);
+    return rk_offline_fail(
+        import->offline, RK_EEXIST,
+        "Redis already contains data (%.160s%s); migrate into an empty prefix or database",
+        import->prefix, name);
 }
 
 static enum rk_status clock_read(struct rk_import *import)
@@ -159,11 +159,11 @@ static enum rk_status refused(struct rk_import *import)
     if (import->whose[0] == '\0') return RK_OK;
     if (strcmp(import->whose, RK_STORE_UNFINISHED) == 0)
         return rk_offline_fail(import->offline, RK_EEXIST,
-                               "Redis holds data whose move was not finished; remove all "
-                               "keys of that prefix or database and begin again");
+                               "Redis contains data from an incomplete migration; delete "
+                               "all keys under this prefix or database and start again");
     return rk_offline_fail(import->offline, RK_EEXIST,
-                           "Redis holds the data of cluster %.64s; data are moved into an "
-                           "empty prefix or database only",
+                           "Redis contains the data of cluster %.64s; migrate into an "
+                           "empty prefix or database",
                            import->whose);
 }
 

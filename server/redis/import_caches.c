@@ -97,8 +97,9 @@ enum rk_status rk_import_entry(struct rk_import *import, const struct rk_content
     struct rk_import_args args = {.count = 0};
     if (entry->version > import->clock_us + VERSIONS_AHEAD_MS * UINT64_C(1000))
         return rk_offline_fail(import->offline, RK_ERANGE,
-                               "an entry's version %" PRIu64
-                               " is far above Redis's clock, %" PRIu64 " us",
+                               "cache entry version %" PRIu64
+                               " is far ahead of the Redis clock (%" PRIu64
+                               " us); check the clock of the Redis server",
                                entry->version, import->clock_us);
     if (entry->version > import->highest) import->highest = entry->version;
     if (import->is_dry) return RK_OK;

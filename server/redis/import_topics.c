@@ -62,7 +62,8 @@ static enum rk_status topic_number(struct rk_import *import, struct rk_slice nam
         rk_offline_eval(import->offline, &eval, rk_import_on_number, import);
     if (status == RK_OK) status = rk_offline_drain(import->offline);
     if (status == RK_OK && import->answer == 0)
-        status = rk_offline_fail(import->offline, RK_ELIMIT, "more than %d topics",
+        status = rk_offline_fail(import->offline, RK_ELIMIT,
+                                 "too many topics: the redis engine supports at most %d",
                                  RK_STORE_TOPICS_MAX);
     *out = import->answer;
     return status;
@@ -134,7 +135,8 @@ enum rk_status rk_import_topic(struct rk_import *import, const struct rk_content
     uint64_t number = 1;
     if (topic->last >> RK_NUMBER_BITS != 0)
         return rk_offline_fail(import->offline, RK_ERANGE,
-                               "numbers of messages are above 2^%d", RK_NUMBER_BITS);
+                               "message numbers exceed 2^%d, the limit of the redis engine",
+                               RK_NUMBER_BITS);
     enum rk_status status =
         import->is_dry ? RK_OK : topic_number(import, content->name, &number);
     if (status == RK_OK)
@@ -165,7 +167,7 @@ static size_t id_print(const struct rk_import *import, char out[RK_DELIVERY_ID_S
 
 static enum rk_status homeless(struct rk_import *import, struct rk_slice name)
 {
-    return rk_offline_fail(import->offline, RK_ECORRUPT, "%.*s: there is no such topic",
+    return rk_offline_fail(import->offline, RK_ECORRUPT, "topic \"%.*s\" does not exist",
                            name.size < 128 ? (int)name.size : 128, (const char *)name.data);
 }
 

@@ -139,7 +139,7 @@ static void log_end(struct rk_redis_link *link, bool was_up)
     link->logged_us = now;
     rk_redis_link_address(address, sizeof(address), link);
     rk_redis_log(link->redis, link->is_denied ? RK_REDIS_ERROR : RK_REDIS_WARN,
-                 "%s %s %s: %s", link->role->name, address, was_up ? "lost" : "not reached",
+                 "%s %s %s: %s", link->role->name, address, was_up ? "lost" : "unreachable",
                  link->reason);
 }
 
@@ -406,7 +406,7 @@ static void take_reply(struct rk_redis_link *link, const struct redisReply *repl
     } else if (reply->type == REDIS_REPLY_ERROR) {
         rk_redis_link_fail(link, "%.200s", reply->str);
     } else {
-        rk_redis_link_fail(link, "an answer to nothing that was asked");
+        rk_redis_link_fail(link, "unexpected response with no command pending");
     }
     if (link->epoch != epoch) return;
     if (link->is_leaving && rk_list_is_empty(&link->sent))
@@ -423,9 +423,11 @@ static bool take_replies(struct rk_redis_link *link)
         const struct redisReply *reply;
         enum rk_status status = rk_redis_reader_next(&link->reader, &reply);
         if (status != RK_OK) {
-            const char *what = status == RK_EPROTO   ? "it does not speak Redis's protocol"
+            const char *what = status == RK_EPROTO
+                                   ? "the server does not use the Redis protocol; check "
+                                     "the port and TLS settings"
                                : status == RK_ENOMEM ? "out of memory"
-                                                     : "a reply is above the bound";
+                                                     : "a response exceeds the size limit";
             rk_redis_link_fail(link, "%s", what);
             return false;
         }
@@ -523,7 +525,7 @@ static void check(struct rk_redis_link *link, uint64_t now)
         }
     }
     if (now >= next)
-        rk_redis_link_fail(link, "no answer for %llu ms",
+        rk_redis_link_fail(link, "no response for %llu ms",
                            (unsigned long long)((now - link->last_in_us) / 1000));
     else
         rest_until(link, next);
@@ -534,12 +536,13 @@ void rk_redis_link_timer(struct rk_redis_link *link, uint64_t now)
     switch (link->state) {
     case LINK_OFF: break;
     case LINK_RESTING: rk_redis_link_begin(link); break;
-    case LINK_RESOLVING: rk_redis_link_fail(link, "no answer from the name service"); break;
+    case LINK_RESOLVING: rk_redis_link_fail(link, "DNS lookup timed out"); break;
     case LINK_CONNECTING:
-        if (!rk_redis_link_try_next(link))
-            rk_redis_link_fail(link, "no connection in time");
+        if (!rk_redis_link_try_next(link)) rk_redis_link_fail(link, "connection timed out");
         break;
-    case LINK_GREETING: rk_redis_link_fail(link, "connected, but no answer in time"); break;
+    case LINK_GREETING:
+        rk_redis_link_fail(link, "connected, but timed out waiting for a response");
+        break;
     case LINK_UP: check(link, now); break;
     }
 }

@@ -25,7 +25,7 @@ static void up(struct rk_redis_link *link)
     struct rk_redis *redis = link->redis;
     if (link->is_replica) {
         rk_redis_ask_guide(redis);
-        rk_redis_link_fail(link, "it is a replica");
+        rk_redis_link_fail(link, "the server is a replica, not a master");
         return;
     }
     note_process(link);
@@ -33,7 +33,7 @@ static void up(struct rk_redis_link *link)
     rk_redis_log(redis, RK_REDIS_INFO, "connected to the master %s, %s %s, run id %.8s",
                  link->server.address, link->server.is_valkey ? "Valkey" : "Redis",
                  link->server.version[0] != '\0' ? link->server.version
-                                                 : "of unknown version",
+                                                 : "(unknown version)",
                  link->server.run_id[0] != '\0' ? link->server.run_id : "unknown");
     uint64_t epoch = link->epoch;
     if (redis->io.server != NULL) redis->io.server(redis->io.context, &link->server);

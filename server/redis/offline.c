@@ -117,9 +117,9 @@ static void on_done(void *context, const struct rk_redis_result *result)
     if (result->status != RK_OK)
         (void)rk_offline_fail(offline, result->status, "Redis: %.200s", result->text);
     else if (rk_redis_masters_seen(offline->redis) != offline->masters_seen)
-        (void)rk_offline_fail(offline, RK_EUNAVAILABLE,
-                              "Redis: a master was started again or replaced meanwhile; "
-                              "begin anew");
+        (void)rk_offline_fail(
+            offline, RK_EUNAVAILABLE,
+            "Redis: a master restarted or failed over during the migration; start again");
     else if (sent->heard != NULL && offline->status == RK_OK)
         sent->heard(sent->context, result->reply);
     rk_list_remove(&sent->link);

@@ -132,7 +132,7 @@ static void reply(struct rk_redis_link *link, const struct redisReply *answer)
 }
 
 const struct link_role rk_redis_pubsub_role = {
-    .name = "subscriptions at",
+    .name = "pub/sub server",
     .aim = aim,
     .up = up,
     .down = down,

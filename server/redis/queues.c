@@ -113,7 +113,8 @@ static void list_first(struct rk_ask *call)
 {
     struct rk_store_topic *topic = made_topic(call);
     if (call->listed != 0 || topic == NULL) {
-        rk_ask_fail(call, RK_EIO, "topic", "the topic has no number");
+        rk_ask_fail(call, RK_EIO, "topic",
+                    "internal error: the topic is not registered in Redis");
     } else if (topic->number != 0) {
         rk_topic_numbered(call->store, topic, 0);
         rk_ask_again(call);

@@ -83,7 +83,9 @@ void rk_topic_looked(struct rk_ask *call)
 void rk_queues_woken(struct rk_ask *call)
 {
     if (call->wait_ms > call->deadline_ms) {
-        rk_ask_fail(call, RK_EUNAVAILABLE, NULL, "the deadline passed");
+        rk_ask_fail(call, RK_EUNAVAILABLE, NULL,
+                    "the deadline passed before the request was executed; retry, or raise "
+                    "deadline_ms");
         return;
     }
     struct rk_reply out;

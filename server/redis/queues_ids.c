@@ -287,7 +287,7 @@ static void settle_parts(struct rk_ask *call)
         call->has_failed = true;
         settling->failure.status = RK_EBUSY;
         (void)snprintf(settling->failure.text, sizeof(settling->failure.text),
-                       "too many calls are under way");
+                       "too many requests are in flight; retry later");
     }
     call->open_parts--;
     if (call->open_parts == 0) part_done(call, NULL, NULL, true);
@@ -361,7 +361,10 @@ void rk_ids_start(struct rk_ask *call)
     for (uint32_t i = 0; i < count; i++) {
         enum rk_status status = line_read(call, settling, i);
         if (status == RK_OK) continue;
-        rk_ask_fail(call, status, field, "%s: not a delivery or message id", field);
+        rk_ask_fail(call, status, field,
+                    "%s: invalid message or delivery ID; pass an id that queue.publish or "
+                    "queue.consume returned",
+                    field);
         return;
     }
     if (!settling->has_topics)

@@ -40,7 +40,7 @@ bool rk_script_ok(struct rk_ask *call, const struct redisReply *reply, bool *nee
     *needs_listing = false;
     if (reply->type != REDIS_REPLY_ARRAY || reply->elements < 3 ||
         reply->element[0]->type != REDIS_REPLY_INTEGER) {
-        rk_ask_fail(call, RK_EIO, NULL, "Redis gave an answer that no script gives");
+        rk_ask_fail(call, RK_EIO, NULL, "unexpected response from a Redis script");
         return false;
     }
     int64_t status = reply->element[0]->integer;
@@ -150,7 +150,7 @@ void rk_ask_unreadable(struct rk_ask *call, enum rk_status status)
     if (status == RK_ENOMEM)
         rk_ask_fail(call, RK_ENOMEM, NULL, "out of memory");
     else
-        rk_ask_fail(call, RK_EIO, NULL, "Redis gave a message that can not be read");
+        rk_ask_fail(call, RK_EIO, NULL, "Redis returned a malformed message");
 }
 
 void rk_stats_read(const struct redisReply *reply, struct rk_topic_line *out)

@@ -70,7 +70,7 @@ uint64_t rk_figures_sums(const struct redisReply *reply, struct rk_topic_stats *
 
 static void unreadable(struct rk_ask *call)
 {
-    rk_ask_fail(call, RK_EIO, NULL, "the numbers of topics can not be read");
+    rk_ask_fail(call, RK_EIO, NULL, "cannot read topic statistics from Redis");
 }
 
 /* --- top and stats ------------------------------------------------------------------- */
@@ -153,7 +153,7 @@ static void found(struct rk_ask *call, const struct redisReply *reply)
                        rk_answer_text(reply->element[3 + 2 * (count - 1)]));
     rk_buf_append_string(text, "}");
     if (text->is_failed) {
-        rk_ask_fail(call, RK_ENOMEM, NULL, "no memory for the answer");
+        rk_ask_fail(call, RK_ENOMEM, NULL, "out of memory for the response");
         return;
     }
     memset(&out, 0, sizeof(out));
@@ -183,7 +183,9 @@ static void find(struct rk_ask *call)
          (!rk_place_read(request->after, &number, &after) || number != 1)) ||
         (request->below.size != 0 &&
          !rk_place_read(request->below, &search->below, &search->below_name))) {
-        rk_ask_fail(call, RK_EINVAL, NULL, "after or below is none that an answer gave");
+        rk_ask_fail(call, RK_EINVAL, NULL,
+                    "invalid cursor: pass \"after\" and \"below\" exactly as the previous "
+                    "response returned them");
         return;
     }
     if (search->sort == RK_TOPIC_BY_NAME && rk_slice_compare(after, search->below_name) < 0)

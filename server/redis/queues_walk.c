@@ -109,7 +109,7 @@ static void paged(struct rk_ask *call, const struct redisReply *reply)
 {
     struct walk *walk = call->gathered;
     if (reply->type != REDIS_REPLY_ARRAY || !page_init(call, reply)) {
-        rk_ask_fail(call, RK_EIO, NULL, "the list of topics can not be read");
+        rk_ask_fail(call, RK_EIO, NULL, "cannot read the topic list from Redis");
         return;
     }
     call->part_done = part_done;
@@ -119,7 +119,7 @@ static void paged(struct rk_ask *call, const struct redisReply *reply)
         call->has_failed = true;
         walk->failure.status = RK_EBUSY;
         (void)snprintf(walk->failure.text, sizeof(walk->failure.text),
-                       "too many calls are under way");
+                       "too many requests are in flight; retry later");
         break;
     }
     call->open_parts--;

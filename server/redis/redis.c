@@ -187,7 +187,7 @@ const char *rk_redis_reason(const struct rk_redis *redis)
     if (redis->guide != NULL && redis->guide->reason[0] != '\0')
         return redis->guide->reason;
     return redis->is_covered || redis->node_count == 0 ? "not connected yet"
-                                                       : "slots without a master";
+                                                       : "some hash slots have no master";
 }
 
 void rk_redis_ask_guide(struct rk_redis *redis)

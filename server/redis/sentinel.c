@@ -49,7 +49,7 @@ static void take_master(struct rk_redis_link *guide, struct rk_slice host,
     unsigned long port = strtoul(digits, NULL, 10);
     if (host.size == 0 || host.size > RK_REDIS_HOST_MAX || port == 0 || port > UINT16_MAX ||
         memchr(host.data, '\0', host.size) != NULL) {
-        rk_redis_link_fail(guide, "it names no usable address of the master");
+        rk_redis_link_fail(guide, "Sentinel returned no usable master address");
         return;
     }
     redis->guided_us = rk_redis_now();
@@ -63,7 +63,7 @@ static void take_master(struct rk_redis_link *guide, struct rk_slice host,
     bool is_first = master->host[0] == '\0';
     if (!is_first) {
         redis->stats.failovers++;
-        rk_redis_log(redis, RK_REDIS_WARN, "Sentinel names another master: %.*s:%lu",
+        rk_redis_log(redis, RK_REDIS_WARN, "Sentinel reports a new master: %.*s:%lu",
                      (int)host.size, (const char *)host.data, port);
         rk_redis_link_stop(master, "another server became the master");
         rk_redis_note_state(redis);
@@ -81,7 +81,8 @@ static void reply(struct rk_redis_link *link, const struct redisReply *answer)
         rk_redis_link_fail(link, "%.200s", answer->str);
     else if (answer->type != REDIS_REPLY_ARRAY || answer->elements != 2 ||
              !rk_redis_is_text(answer->element[0]) || !rk_redis_is_text(answer->element[1]))
-        rk_redis_link_fail(link, "it knows no master of the name %.100s",
+        rk_redis_link_fail(link,
+                           "Sentinel has no master named %.100s; check the path of the URL",
                            link->redis->url->master);
     else
         take_master(link, rk_redis_text(answer->element[0]),
@@ -115,7 +116,7 @@ static void push(struct rk_redis_link *link, const struct redisReply *answer)
 /* A Sentinel that listens for messages answers nothing else: the next one is asked. */
 static void ask(struct rk_redis_link *link)
 {
-    rk_redis_link_stop(link, "asking the next");
+    rk_redis_link_stop(link, "trying the next server");
     rk_redis_link_start(link, 0);
 }
 

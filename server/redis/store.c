@@ -113,22 +113,23 @@ static void meta_known(struct rk_store *store, const struct redisReply *reply)
     store->refusal[0] = '\0';
     if (format != RK_STORE_FORMAT)
         (void)snprintf(store->refusal, sizeof(store->refusal),
-                       "Redis holds data of format %" PRIu64 "; this node knows %d", format,
-                       RK_STORE_FORMAT);
+                       "Redis contains data in format %" PRIu64
+                       "; this node supports format %d",
+                       format, RK_STORE_FORMAT);
     else if (held->type == REDIS_REPLY_STRING &&
              strcmp(held->str, RK_STORE_UNFINISHED) == 0)
-        (void)snprintf(store->refusal, sizeof(store->refusal),
-                       "Redis holds data that are being moved there, or whose move was "
-                       "not finished");
+        (void)snprintf(
+            store->refusal, sizeof(store->refusal),
+            "Redis contains data from a migration that is in progress or incomplete");
     else if (held->type != REDIS_REPLY_STRING || strcmp(held->str, cluster) != 0)
         (void)snprintf(store->refusal, sizeof(store->refusal),
-                       "Redis holds the data of cluster %.64s, this is %.64s; another "
-                       "prefix or database keeps them apart",
+                       "Redis contains the data of cluster %.64s, but this is cluster "
+                       "%.64s; use another prefix or database",
                        held->type == REDIS_REPLY_STRING ? held->str : "?", cluster);
     uint64_t history = number_of(reply->element[2]);
     if (history == 0 && store->refusal[0] == '\0')
         (void)snprintf(store->refusal, sizeof(store->refusal),
-                       "%srukun:meta has no history", store->prefix);
+                       "%srukun:meta has no history ID", store->prefix);
     if (store->refusal[0] != '\0') {
         say_refusal(store);
         meta_again(store);
@@ -253,7 +254,7 @@ static void woken(struct rk_ask *call)
 {
     if (rk_list_is_linked(&call->link)) {
         const char *why = rk_redis_reason(call->store->redis);
-        rk_ask_fail(call, RK_EUNAVAILABLE, NULL, "Redis does not answer%s%s",
+        rk_ask_fail(call, RK_EUNAVAILABLE, NULL, "Redis is unavailable%s%s",
                     why[0] != '\0' ? ": " : "", why);
         return;
     }

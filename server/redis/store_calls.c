@@ -214,11 +214,11 @@ static void fail_as(struct rk_ask *call, const struct rk_redis_result *result)
 {
     switch (result->status) {
     case RK_EUNAVAILABLE:
-        rk_ask_fail(call, RK_EUNAVAILABLE, NULL, "Redis does not answer: %s", result->text);
+        rk_ask_fail(call, RK_EUNAVAILABLE, NULL, "Redis is unavailable: %s", result->text);
         return;
     case RK_EUNKNOWN:
         rk_ask_fail(call, call->is_write ? RK_EUNKNOWN : RK_EUNAVAILABLE, NULL,
-                    "no answer of Redis within the deadline%s%s%s",
+                    "no response from Redis before the deadline%s%s%s",
                     call->is_write ? "; the outcome is unknown" : "",
                     result->text[0] != '\0' ? ": " : "", result->text);
         return;
@@ -228,7 +228,9 @@ static void fail_as(struct rk_ask *call, const struct rk_redis_result *result)
     case RK_ESIZE:
         rk_ask_fail(call, RK_ESIZE, NULL, "too large for Redis: %s", result->text);
         return;
-    default: rk_ask_fail(call, RK_EIO, NULL, "Redis refused: %s", result->text); return;
+    default:
+        rk_ask_fail(call, RK_EIO, NULL, "Redis rejected the command: %s", result->text);
+        return;
     }
 }
 
@@ -242,12 +244,12 @@ static void heard(void *context, const struct rk_redis_result *result)
         fail_as(call, result);
     else if (wait != 0 && result->replicas < 0)
         rk_ask_fail(call, RK_EUNKNOWN, NULL,
-                    "done, but Redis was lost before it said how many replicas have it: a "
-                    "failover may lose it");
+                    "the write was applied, but the connection to Redis was lost before "
+                    "replication was confirmed; a failover may lose the write");
     else if (wait != 0 && (uint32_t)result->replicas < wait)
         rk_ask_fail(call, RK_EUNKNOWN, NULL,
-                    "done, but only %" PRId32 " of %" PRIu32
-                    " replicas have it: a failover may lose it",
+                    "the write was applied, but only %" PRId32 " of %" PRIu32
+                    " replicas acknowledged it; a failover may lose the write",
                     result->replicas, wait);
     else
         call->answered(call, result->reply);
@@ -278,7 +280,9 @@ static bool ask_begin(struct rk_ask *call, rk_ask_heard *answered, struct rk_red
     uint64_t now = rk_store_now();
     RK_ASSERT(call->redis_id == 0);
     if (call->deadline_ms <= now) {
-        rk_ask_fail(call, RK_EUNAVAILABLE, NULL, "the deadline passed");
+        rk_ask_fail(call, RK_EUNAVAILABLE, NULL,
+                    "the deadline passed before the request was executed; retry, or raise "
+                    "deadline_ms");
         return false;
     }
     call->answered = answered;
@@ -294,7 +298,9 @@ static void sent(struct rk_ask *call, uint64_t id)
 {
     call->redis_id = id;
     call->is_sent = true;
-    if (id == 0) rk_ask_fail(call, RK_EBUSY, NULL, "too many calls wait for Redis");
+    if (id == 0)
+        rk_ask_fail(call, RK_EBUSY, NULL,
+                    "too many requests are waiting for Redis; retry later");
 }
 
 void rk_ask_eval(struct rk_ask *call, enum rk_store_script_id script,
@@ -337,7 +343,7 @@ void rk_ask_begin(struct rk_ask *call)
     } else if (is_queue_op(call->request.op)) {
         rk_queues_start(call);
     } else {
-        rk_ask_fail(call, RK_EUNSUPPORTED, NULL, "%s: not offered by the redis engine",
+        rk_ask_fail(call, RK_EUNSUPPORTED, NULL, "%s: not supported by the redis engine",
                     rk_op_info(call->request.op)->name);
     }
 }
@@ -373,7 +379,8 @@ void rk_store_check(struct rk_store *store)
 void rk_ask_again(struct rk_ask *call)
 {
     if (call->begins == BEGINS_MAX) {
-        rk_ask_fail(call, RK_EIO, NULL, "Redis says one thing and another");
+        rk_ask_fail(call, RK_EIO, NULL,
+                    "Redis returned inconsistent state repeatedly; retry later");
         return;
     }
     call->begins++;
@@ -433,13 +440,13 @@ void rk_store_call(struct rk_store *store, uint64_t number,
     RK_ASSERT(number != 0);
     store->stats.calls++;
     if (request->client.size > RK_STORE_CLIENT_SIZE) {
-        refuse(store, number, request, RK_ERANGE, "client: at most %d bytes",
+        refuse(store, number, request, RK_ERANGE, "client: must be at most %d bytes long",
                RK_STORE_CLIENT_SIZE);
         return;
     }
     if (request->client.size != 0 && request->seq == 0 &&
         rk_op_info(request->op)->is_write) {
-        refuse(store, number, request, RK_EINVAL, "seq: a request with client needs it");
+        refuse(store, number, request, RK_EINVAL, "seq: required when client is set");
         return;
     }
     struct rk_ask *call = ask_new(store, request, deadline_of(request));
@@ -448,7 +455,8 @@ void rk_store_call(struct rk_store *store, uint64_t number,
     if (status == RK_OK) status = number_take(call, number);
     if (status != RK_OK) {
         if (call != NULL) rk_ask_free(call);
-        refuse(store, number, request, status, "too many calls are under way");
+        refuse(store, number, request, status,
+               "too many requests are in flight; retry later");
         return;
     }
     if (request->wait_ms != 0) call->wait_ms = rk_store_now() + request->wait_ms;

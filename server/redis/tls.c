@@ -31,7 +31,7 @@ SSL *rk_redis_tls_start(struct rk_redis *redis, const char *host)
     if (rk_trust_refresh(redis->trust, why) != RK_OK) {
         ERR_clear_error();
         rk_redis_log(redis, RK_REDIS_ERROR,
-                     "the former certificates stay in use: the new files are no good: %s",
+                     "cannot load the new TLS files; keeping the previous certificates: %s",
                      why);
     }
     SSL *ssl = rk_trust_begin(redis->trust, name[0] != '\0' ? name : host);
@@ -52,7 +52,7 @@ void rk_redis_tls_reason(char *out, size_t size, struct bufferevent *bev, bool *
         last = code;
     long verdict = ssl == NULL ? X509_V_OK : SSL_get_verify_result(ssl);
     if (verdict != X509_V_OK) {
-        (void)snprintf(out, size, "TLS: the server's certificate is not accepted: %s",
+        (void)snprintf(out, size, "TLS: cannot verify the server's certificate: %s",
                        X509_verify_cert_error_string(verdict));
         *is_denied = true;
     } else if (last != 0) {

@@ -59,12 +59,13 @@ static enum rk_status decode(struct parsing *parsing, const char **out, const ch
         if (c == '%') {
             int high = i + 2 < text.size ? hex_digit(text.data[i + 1]) : -1;
             int low = high >= 0 ? hex_digit(text.data[i + 2]) : -1;
-            if (low < 0) return refuse(parsing, "%s: %% without two hex digits", what);
+            if (low < 0)
+                return refuse(parsing, "%s: %% must be followed by two hex digits", what);
             c = (uint8_t)(high << 4 | low);
             i += 2;
         }
         if (c < ' ' || c == 0x7f)
-            return refuse(parsing, "%s: holds a control character", what);
+            return refuse(parsing, "%s: contains a control character", what);
         copy[size++] = (char)c;
     }
     copy[size] = '\0';
@@ -135,7 +136,7 @@ static enum rk_status read_address(struct parsing *parsing, struct rk_slice text
     bool is_bracketed = text.size > 0 && text.data[0] == '[';
     if (is_bracketed) {
         host = cut(rk_slice_of(text.data + 1, text.size - 1), ']', &port);
-        if (port.data == NULL) return refuse(parsing, "host: [ without ]");
+        if (port.data == NULL) return refuse(parsing, "host: missing ] after [");
         if (port.size > 0 && port.data[0] != ':')
             return refuse(parsing, "host: only a port may follow ]");
         port = port.size > 0 ? rk_slice_of(port.data + 1, port.size - 1) : RK_SLICE_EMPTY;
@@ -144,20 +145,21 @@ static enum rk_status read_address(struct parsing *parsing, struct rk_slice text
     } else {
         host = cut(text, ':', &port);
         if (port.size > 0 && memchr(port.data, ':', port.size) != NULL)
-            return refuse(parsing, "host: an IPv6 address needs brackets");
+            return refuse(parsing, "host: an IPv6 address must be in brackets");
         if (port.size == 0 && host.size < text.size)
             return refuse(parsing, "port: missing after :");
     }
     if (host.size == 0) return refuse(parsing, "host: missing");
     if (host.size > RK_REDIS_HOST_MAX)
-        return refuse(parsing, "host: over %u bytes", RK_REDIS_HOST_MAX);
+        return refuse(parsing, "host: longer than %u bytes", RK_REDIS_HOST_MAX);
     if (url->address_count == RK_REDIS_ADDRESSES_MAX)
-        return refuse(parsing, "host: more than %u of them", RK_REDIS_ADDRESSES_MAX);
+        return refuse(parsing, "host: at most %u hosts are allowed",
+                      RK_REDIS_ADDRESSES_MAX);
 
     struct rk_redis_address *address = &url->addresses[url->address_count];
     enum rk_status status = decode(parsing, &address->host, "host", host);
     if (status == RK_OK && !is_host_text(address->host))
-        return refuse(parsing, "host: holds a character that no host has");
+        return refuse(parsing, "host: contains an invalid character");
     if (status == RK_OK && port.size > 0) {
         const char *digits;
         status = decode(parsing, &digits, "port", port);
@@ -189,7 +191,8 @@ static enum rk_status read_authority(struct parsing *parsing, struct rk_slice te
     } while (status == RK_OK && text.data != NULL);
     if (status == RK_OK && parsing->url->kind == RK_REDIS_SINGLE &&
         parsing->url->address_count > 1)
-        return refuse(parsing, "host: one only, unless redis+sentinel or redis+cluster");
+        return refuse(parsing,
+                      "host: multiple hosts require redis+sentinel or redis+cluster");
     return status;
 }
 
@@ -201,7 +204,7 @@ static enum rk_status read_path(struct parsing *parsing, struct rk_slice path)
     if (url->kind == RK_REDIS_SENTINEL) {
         struct rk_slice master = cut(path, '/', &db);
         if (master.size == 0)
-            return refuse(parsing, "path: must name the master that Sentinel watches");
+            return refuse(parsing, "path: must name the master that Sentinel monitors");
         status = decode(parsing, &url->master, "master", master);
     }
     if (status != RK_OK || db.size == 0) return status;
@@ -254,7 +257,7 @@ static enum rk_status read_value(struct parsing *parsing, const struct parameter
     if (parameter->kind == IS_TEXT) {
         size_t size = strlen(value);
         if (size < parameter->least || size > parameter->most)
-            return refuse(parsing, "%s: must have %u to %u bytes", parameter->name,
+            return refuse(parsing, "%s: must be %u to %u bytes long", parameter->name,
                           parameter->least, parameter->most);
         memcpy(member, &value, sizeof(value));
         return RK_OK;
@@ -280,17 +283,17 @@ static enum rk_status read_parameter(struct parsing *parsing, struct rk_slice te
         if (parsing->seen & 1u << i)
             return refuse(parsing, "%s: given twice", parameter->name);
         if (parameter->is_of_tls && !parsing->url->is_tls)
-            return refuse(parsing, "%s: needs a URL with rediss", parameter->name);
+            return refuse(parsing, "%s: requires a rediss URL", parameter->name);
         if (parameter->is_of_sentinel && parsing->url->kind != RK_REDIS_SENTINEL)
-            return refuse(parsing, "%s: needs a URL with redis+sentinel", parameter->name);
+            return refuse(parsing, "%s: requires a redis+sentinel URL", parameter->name);
         parsing->seen |= 1u << i;
         return read_value(parsing, parameter, value);
     }
-    return refuse(parsing,
-                  "%.*s: no such parameter; there are: prefix, timeout-ms, wait, "
-                  "wait-ms, check-ms, ca, cert, key, server-name, insecure, "
-                  "sentinel-user, sentinel-password",
-                  (int)(name.size < 40 ? name.size : 40), (const char *)name.data);
+    return refuse(
+        parsing,
+        "%.*s: unknown parameter; valid parameters: prefix, timeout-ms, wait, wait-ms, "
+        "check-ms, ca, cert, key, server-name, insecure, sentinel-user, sentinel-password",
+        (int)(name.size < 40 ? name.size : 40), (const char *)name.data);
 }
 
 static enum rk_status read_query(struct parsing *parsing, struct rk_slice query)
@@ -303,13 +306,13 @@ static enum rk_status read_query(struct parsing *parsing, struct rk_slice query)
         query = rest;
     }
     if (url->cert[0] == '\0' && url->key[0] != '\0')
-        return refuse(parsing, "cert: the certificate of key is missing");
+        return refuse(parsing, "cert: required when key is set");
     if (url->is_insecure && (url->ca[0] != '\0' || url->server_name[0] != '\0'))
-        return refuse(parsing, "insecure: looks at no certificate, so neither ca nor "
-                               "server-name can be with it");
+        return refuse(parsing, "insecure: disables certificate verification and cannot be "
+                               "combined with ca or server-name");
     /* They would decide which part of a key is hashed in a Cluster. */
     if (strpbrk(url->prefix, "{}") != NULL)
-        return refuse(parsing, "prefix: must not hold { or }");
+        return refuse(parsing, "prefix: must not contain { or }");
     return RK_OK;
 }
 
@@ -331,11 +334,11 @@ enum rk_status rk_redis_url_parse(struct rk_redis_url *out, const char *text,
     struct rk_slice rest, query, path;
     set_defaults(out);
     if (strlen(text) > RK_REDIS_URL_MAX)
-        return refuse(&parsing, "URL: over %u bytes", RK_REDIS_URL_MAX);
+        return refuse(&parsing, "URL: longer than %u bytes", RK_REDIS_URL_MAX);
     enum rk_status status = read_scheme(&parsing, &text);
     if (status != RK_OK) return status;
     if (strchr(text, '#') != NULL)
-        return refuse(&parsing, "URL: # has no meaning here; in a password it is %%23");
+        return refuse(&parsing, "URL: # is not allowed; write it as %%23 in a password");
 
     rest = cut(rk_slice_of_string(text), '?', &query);
     status = read_authority(&parsing, cut(rest, '/', &path));

@@ -205,7 +205,7 @@ def test_a_used_folder_is_refused(fresh, saved):
     cluster = fresh(size=1).wait_ready()
     cluster["n1"].stop()
     said = rukun("snapshot", "restore", saved, "--data", cluster["n1"].data, code=1)
-    assert "holds data of a node already" in said
+    assert "already contains node data" in said
     cluster.start()
     cluster.wait_ready()
 
@@ -283,7 +283,7 @@ def test_no_backup_without_a_majority(fresh, tmp_path):
         cluster[name].kill()
     wait_until(lambda: not cluster["n3"].is_ready(), what="no quorum")
     said = rukun("snapshot", "save", tmp_path / "backup", "--http", cluster["n3"].http, code=69)
-    assert "no majority" in said and list(tmp_path.iterdir()) == []
+    assert "for a quorum" in said and list(tmp_path.iterdir()) == []
 
 
 def test_a_save_that_breaks_off_leaves_nothing(tmp_path):

@@ -239,7 +239,7 @@ def test_a_leader_reads_a_damaged_log(fresh):
     late.start()
     assert faults.wait_ended(leader) == 70
     said = leader.log_text()
-    assert re.search(r"group \d+: entries from \d+ on at offset \d+ of \S+\.wal: corrupt", said)
+    assert re.search(r"group \d+: entries starting at \d+, at offset \d+ of \S+\.wal: corrupt", said)
     assert f"rukun cluster replace {leader.name}" in said, said[-2000:]
     cluster.wait_ready()
     for key in keys:

@@ -248,7 +248,7 @@ def test_read_only_disk(disks):
     write_some(cluster)
     node.stop()
     cluster.disk(node).remount("ro")
-    ends_with(node, str(node.data), "the folder is not writable")
+    ends_with(node, str(node.data), "the directory is not writable")
     write_some_elsewhere(cluster, node)
     cluster.disk(node).remount("rw")
     node.start()

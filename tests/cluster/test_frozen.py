@@ -63,5 +63,5 @@ def test_what_nobody_can_do_is_refused_soon(fresh):
         began = time.monotonic()
         answer = last.post(path, fields)
         assert answer.status == 503 and answer.data["outcome"] == "not_done", answer
-        assert answer.data["retryable"] and "no leader in reach of n3" in answer.data["detail"]
+        assert answer.data["retryable"] and "no leader that node n3" in answer.data["detail"]
         assert time.monotonic() - began < 5 * SLOW

@@ -28,7 +28,7 @@ def test_a_replacement_that_leaves_no_majority_is_rejected(fresh, size):
     if size == 3:
         assert first.post("/cluster/replace", {"name": "n3"}).status == 200
     answer = first.post("/cluster/replace", {"name": "n1"})
-    assert answer.status == 400 and "no majority" in answer["detail"], answer
+    assert answer.status == 400 and "not form a majority" in answer["detail"], answer
     assert first.post("/cache/put", {"key": "k", "value": 1}).status == 200
 
 
@@ -41,7 +41,7 @@ def test_a_member_does_not_start_with_the_other_engine(fresh, is_redis):
     def serve(flags):
         node.extra, known = flags, len(node.log_text())
         node.start()
-        wait_until(lambda: "leads term" in node.log_text()[known:], what="the node is a member")
+        wait_until(lambda: "leader in term" in node.log_text()[known:], what="the node is a member")
         node.kill()
 
     serve(own)

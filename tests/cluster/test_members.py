@@ -173,7 +173,7 @@ def test_info_and_transfer(fresh):
     for name in ("n2", "n1", "n3"):
         assert "true" in rukun(cluster, "cluster", "transfer", "4", "--to", name)
         assert cluster.leader(4).name == name
-    assert "no such voter" in rukun(cluster, "cluster", "transfer", "4", "--to", "n9", code=1)
+    assert "is not a voter" in rukun(cluster, "cluster", "transfer", "4", "--to", "n9", code=1)
 
 
 def test_leaders_spread_over_the_new_ones(fresh):

@@ -189,7 +189,7 @@ def test_graceful_stop_hands_over(fresh):
         time.sleep(0.01)
     thread.join()
     assert stopped == [0]
-    assert "group 0: hands the leadership to" in leader.log_text()
+    assert "group 0: transferring leadership to" in leader.log_text()
     cluster.wait_ready(others)
     assert cluster.leader(0) in others
 
@@ -286,7 +286,7 @@ def test_other_cluster_name_is_refused(fresh):
         node.extra = ["--cluster", "red"]
     cluster["n3"].extra = ["--cluster", "blue"]
     cluster.start()
-    wait_until(lambda: "this is cluster" in cluster["n3"].log_text(), 10, "n3 is refused")
+    wait_until(lambda: "the cluster is named" in cluster["n3"].log_text(), 10, "n3 is refused")
     assert not cluster["n1"].is_ready()
 
 

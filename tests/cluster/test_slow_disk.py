@@ -21,7 +21,7 @@ def test_the_others_commit_without_a_leader_whose_disk_hangs() -> None:
             assert leader.post("/lock/acquire", fields).status == 200
             assert leader.post("/cache/put", {"k": f"k{number}", "v": number}).status == 200
         wait_until(lambda: not led_by(cluster, leader.name), what="it leads nothing any more")
-        assert "hands the leadership to" in leader.log_text()
+        assert "transferring leadership to" in leader.log_text()
         disks.delay(leader, 0)
         for number in range(30):
             held = {"resource": f"r{number}", "owner": "other"}

@@ -67,7 +67,7 @@ def stop_one(cluster, node):
         caller.join()
     assert code == 0
     for group in led:
-        assert f"group {group}: hands the leadership to" in node.log_text()[said:]
+        assert f"group {group}: transferring leadership to" in node.log_text()[said:]
     calls = [call for caller in callers for call in caller.calls]
     assert [call for call in calls if call[2] != "ok"] == []
     usual = sorted(ms * 1000 for start, ms, _ in calls if start + ms < began)

@@ -129,7 +129,7 @@ def test_the_manual_for_three_machines(tmp_path):
             with open(tmp_path / f"n{number}.log", "w") as log:
                 nodes.append(subprocess.Popen([RUKUND, "--config", conf], stderr=log))
         # Who types this comes later than the last step of a birth, from which on there are tokens.
-        wait_until(lambda: all("group 0: machine version" in path.read_text()
+        wait_until(lambda: all("group 0: using machine version" in path.read_text()
                                for path in tmp_path.glob("n?.log")), what="the cluster is born")
         answer = run(use.replace("curl ", "curl --silent --show-error --fail "), timeout=60)
         assert "n3" in answer and '"status":"ok"' in answer

@@ -13,28 +13,28 @@ MACHINE = re.search(r"RK_MACHINE_VERSION = (\d+)",
                     (ROOT / "core" / "state" / "machine.h").read_text())[1]
 
 CASES = {
-    "command-version": "group {group}: entry {index} can not be applied: "
-                       "command version 9; this program knows up to 2",
-    "request-version": "group {group}: entry {index} can not be applied: "
-                       "request version 9; this program knows up to 1",
-    "operation": "group {group}: entry {index} can not be applied: "
-                 "operation 127; this program has none",
-    "machine-version": "group {group}: entry {index} can not be applied: "
-                       "machine version 9; this program knows up to {machine}",
-    "member-table": "group {group}: entry {index} can not be applied: "
-                    "member table version 9; this program knows up to 2",
-    "membership": "group {group}: entry {index} can not be applied: "
-                  "membership change of version 9; unknown here",
-    "snapshot-machine": "group {group}: a record of snapshot {index} does not load: "
-                        "machine version 9; this program knows up to {machine}",
-    "record-version": "group {group}: a record of snapshot {index} does not load: "
-                      "record version 9; this program knows up to 1",
-    "record-kind": "group {group}: a record of snapshot {index} does not load: "
-                   "record kind 63; this program has none",
-    "snapshot-format": "format version 9 is not known; this program reads version 1",
-    "node-record": "node record: version 9; this program knows up to",
-    "log-version": "wal/id: format version 9 is not known; this program reads version 1",
-    "segment-version": ".wal: format version 9 is not known; this program reads version 1",
+    "command-version": "group {group}: cannot apply entry {index}: "
+                       "command version 9 is too new; this binary supports up to 2",
+    "request-version": "group {group}: cannot apply entry {index}: "
+                       "request version 9 is too new; this binary supports up to 1",
+    "operation": "group {group}: cannot apply entry {index}: "
+                 "operation 127 is unknown to this binary",
+    "machine-version": "group {group}: cannot apply entry {index}: "
+                       "machine version 9 is too new; this binary supports up to {machine}",
+    "member-table": "group {group}: cannot apply entry {index}: "
+                    "member table version 9 is too new; this binary supports up to 2",
+    "membership": "group {group}: cannot apply entry {index}: "
+                  "membership change version 9 is unknown to this binary",
+    "snapshot-machine": "group {group}: cannot load a record of snapshot {index}: "
+                        "machine version 9 is too new; this binary supports up to {machine}",
+    "record-version": "group {group}: cannot load a record of snapshot {index}: "
+                      "record version 9 is too new; this binary supports up to 1",
+    "record-kind": "group {group}: cannot load a record of snapshot {index}: "
+                   "record kind 63 is unknown to this binary",
+    "snapshot-format": "unsupported format version 9; this binary reads version 1",
+    "node-record": "node record: version 9 is too new; this binary supports up to",
+    "log-version": "wal/id: unsupported format version 9; this binary reads version 1",
+    "segment-version": ".wal: unsupported format version 9; this binary reads version 1",
 }
 
 

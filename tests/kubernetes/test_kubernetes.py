@@ -161,7 +161,7 @@ def test_the_first_three_pods_lose_their_volumes_after_kubectl_scale(install):
         pod.start()
     for pod in kube.pods[:3]:
         assert len(peers_of(pod)) == 5
-        wait_until(lambda: "known with another disk" in (pod.folder / "log").read_text())
+        wait_until(lambda: "a different data directory" in (pod.folder / "log").read_text())
         assert not pod.is_ready()
 
 

@@ -208,7 +208,7 @@ def test_a_subscription_that_is_silent(store):
         assert node.metric("rukun_lru_entries") == 0
         assert call(node, "get", k="k", consistency="local")["value"] == "new"
         assert node.metric("rukun_lru_silences_total") == 1
-        assert "invalidations are not heard" in node.log_text()
+        assert "not receiving cache invalidations" in node.log_text()
         assert node.metric("rukun_redis_losses_total") == losses
         tap.is_muted = False
         wait_until(lambda: node.metric("rukun_lru_live") == 1, what="ticks heard again")
@@ -544,7 +544,7 @@ def test_a_migration_that_is_not_finished_is_refused(store):
         redis("HSET", "rukun:meta", "format", 1, "cluster", "(migration not finished)", "history", 7)
         redis("HSET", "cache:{a}", "value", 1, "encoding", "json", "version", 1)
         with Cluster(size=1, flags=engine(redis)) as cluster:
-            assert_refused(cluster["n1"], "being moved there")
+            assert_refused(cluster["n1"], "migration that is in progress")
             assert redis("HGET", "cache:{a}", "value") == "1"
             redis("HDEL", "rukun:meta", "cluster")
             assert_taken(cluster["n1"], ["/cache/get", "/queue/publish", "/lock/acquire"])

@@ -175,4 +175,4 @@ def test_a_migration_that_meets_a_restart_says_so(tapped, tmp_path):
         text=True,
         timeout=60 * SLOW,
     )
-    assert done.returncode != 0 and "begin anew" in done.stderr, done
+    assert done.returncode != 0 and "start again" in done.stderr, done

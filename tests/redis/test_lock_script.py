@@ -60,7 +60,7 @@ def test_a_claim_tells_what_is_there(run, server):
     assert run("write", 1, 111, 2, 222, 10, "P", "1:0", "x")[0] == "fenced"
     assert records(server) == {"1:0": "meta", "11:4": "lock"}
     # Another history is above any term.
-    assert "another history" in loss(run("claim", 6, term=1, history="88"))
+    assert "another cluster history" in loss(run("claim", 6, term=1, history="88"))
     assert run("write", 1, 111, 2, 222, 10, term=6)[0] == "fenced"
 
 

@@ -201,7 +201,7 @@ def test_claims_that_are_done_late_hide_no_loss(cluster, store):
     store.pause()
     leader.kill()
     left = others(cluster, leader)
-    said = "the store does not do its work"
+    said = "the lock store is unavailable"
     wait_until(lambda: any(said in node.log_text() for node in left), timeout=30,
                what="a claim that is given up")
     began = time.monotonic()

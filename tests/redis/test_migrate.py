@@ -170,7 +170,7 @@ def check_moved(redis, saved, folder):
 def test_a_backup_goes_to_redis(redis, saved, tmp_path):
     check_moved(redis, saved, tmp_path)
     said = rukun("migrate", saved[0], "--to", url_of(redis), code=1)
-    assert "Redis holds the data of cluster" in said
+    assert "Redis contains the data of cluster" in said
 
 
 def test_a_backup_goes_to_a_cluster(saved, tmp_path):
@@ -191,18 +191,18 @@ def test_what_was_not_finished_is_refused(redis, saved, tmp_path):
     redis("HSET", "m:rukun:meta", "format", "1", "cluster", "(migration not finished)",
           "history", "5")
     said = rukun("migrate", saved[0], "--to", url_of(redis), code=1)
-    assert "whose move was not finished" in said
+    assert "incomplete migration" in said
     with on_redis(redis, tmp_path / "new", size=1) as new:
         def is_refused():
             try:
                 health = new["n1"].get("/readyz")
             except OSError:
                 return False  # it starts
-            return health.status == 503 and "not finished" in health.data.get("reason", "")
+            return health.status == 503 and "incomplete" in health.data.get("reason", "")
 
         wait_until(is_refused, what="/readyz says why")
         answer = new["n1"].post("/queue/publish", {"topic": "t", "data": 1})
-        assert answer.status == 503 and "not finished" in str(answer.data), answer
+        assert answer.status == 503 and "incomplete" in str(answer.data), answer
 
 
 def test_bad_input_is_named(redis, saved, tmp_path):
@@ -361,11 +361,11 @@ def test_each_setting_there_and_back(redis, tmp_path):
 
 
 def test_what_is_not_there_is_named(redis, tmp_path):
-    assert "no data" in rukun("migrate", url_of(redis), "--to", tmp_path / "f", code=2)
+    assert "no Rukun data" in rukun("migrate", url_of(redis), "--to", tmp_path / "f", code=2)
     redis("HSET", "m:rukun:meta", "format", "7", "cluster", "c", "history", "5")
     assert "format 7" in rukun("migrate", url_of(redis), "--to", tmp_path / "f", code=1)
     redis("HSET", "m:rukun:meta", "format", "1", "cluster", "(migration not finished)")
-    assert "not finished" in rukun("migrate", url_of(redis), "--to", tmp_path / "f", code=1)
+    assert "incomplete" in rukun("migrate", url_of(redis), "--to", tmp_path / "f", code=1)
     for count in "0", "4x", "-1", "":
         said = rukun("migrate", url_of(redis), "--to", tmp_path / "f", "--groups", count, code=2)
         assert "groups" in said and not list(tmp_path.iterdir())

@@ -49,7 +49,7 @@ def test_a_master_that_dies_before_its_replica_has_the_write():
                        what="the master has the write, and waits for its replica")
             master.kill()
             caller.join()
-            assert_unknown(answers[0], "before it said how many replicas have it")
+            assert_unknown(answers[0], "before replication was confirmed")
 
 
 def test_too_few_replicas():

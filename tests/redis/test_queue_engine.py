@@ -300,11 +300,11 @@ def test_another_cluster_s_data_is_refused(alone, tmp_path):
     try:
         node = second["n1"]
         wait_until(lambda: node.is_running and node.log.exists() and
-                   "Redis holds the data of cluster" in node.log_text(), what="it is said")
+                   "Redis contains the data of cluster" in node.log_text(), what="it is said")
         answer = node.post("/queue/publish", {"topic": "t", "data": 1})
         assert answer.status == 503 and "another prefix" in answer["detail"]
         time.sleep(1)  # asked again and again, and not said each time
-        assert node.log_text().count('msg="Redis holds the data of cluster') == 1
+        assert node.log_text().count('msg="Redis contains the data of cluster') == 1
     finally:
         second.close()
     beside = alone(size=1, prefix="two:", redis=first.redis)

@@ -111,7 +111,7 @@ def test_wrong_names_and_passwords():
         with Probe(group.url().replace(group.name, "other")) as probe:
             refused = probe.send("GET", "k", deadline=1000)
             assert refused["status"] == "unavailable"
-            assert "no master of the name other" in refused["text"]
+            assert "no master named other" in refused["text"]
         # A wrong password is not tried over and over, though the Sentinels are asked again.
         with Probe(group.url().replace(":pw@", ":wrong@")) as probe:
             refused = probe.send("GET", "k", deadline=3000)

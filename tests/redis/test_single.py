@@ -88,7 +88,7 @@ def test_repeats_only_what_may_be_repeated():
         sleep(0.3)
         redis.kill()
         result = probe.result(plain)
-        assert result["status"] == "unknown_outcome" and result["text"].startswith("sent, and")
+        assert result["status"] == "unknown_outcome" and "command was sent" in result["text"]
         redis.start()
         assert probe.result(again)["status"] == "ok"
         assert probe.stats()["repeated"] >= 1

@@ -65,15 +65,15 @@ def refused(url):
 def test_wrong_authority(server):
     with Certificates() as others:
         text, errors = refused(server.url(query=f"ca={others.ca}"))
-        assert "certificate is not accepted" in text
+        assert "cannot verify the server's certificate" in text
         assert len(errors) == 1
     text, _ = refused(server.url())
-    assert "certificate is not accepted" in text
+    assert "cannot verify the server's certificate" in text
 
 
 def test_wrong_name(server, certificates):
     text, _ = refused(server.url(query=f"ca={certificates.ca}&server-name=redis.example"))
-    assert "certificate is not accepted" in text and "mismatch" in text.lower()
+    assert "cannot verify the server's certificate" in text and "mismatch" in text.lower()
     with Redis(tls=certificates) as redis:
         cert, key = certificates.issue("elsewhere", "DNS:redis.example")
         redis("CONFIG", "SET", "tls-cert-file", cert, "tls-key-file", key)
@@ -102,12 +102,12 @@ def test_client_certificates(certificates):
 
 def test_tls_to_a_plain_server(redis):
     text, _ = refused(f"rediss://{redis.address}")
-    assert text.startswith("not done by the deadline: ")
+    assert text.startswith("not executed before the deadline: ")
 
 
 def test_plain_to_a_tls_server(server):
     text, _ = refused(f"redis://{server.address}")
-    assert text.startswith("not done by the deadline: ")
+    assert text.startswith("not executed before the deadline: ")
 
 
 @pytest.mark.parametrize("query, part", [
@@ -122,7 +122,7 @@ def test_files_that_are_not_there(query, part):
 def test_key_of_another_certificate(certificates):
     query = f"cert={certificates.client_cert}&key={certificates.server_key}"
     done = subprocess.run([PROBE, f"rediss://h?{query}"], capture_output=True, text=True)
-    assert done.returncode == 2 and "is not the key of the certificate" in done.stderr
+    assert done.returncode == 2 and "does not match the certificate" in done.stderr
 
 
 def convert(*words):
@@ -157,7 +157,7 @@ def test_files_are_read_again(certificates, tmp_path):
         probe.wait_up()
         ca.write_text("no certificate")
         connect_again()
-        assert any("the new files are no good: ca: " in text for text in probe.logs("error"))
+        assert any("keeping the previous certificates: ca: " in text for text in probe.logs("error"))
         admin("CONFIG", "SET", "tls-cert-file", others.server_cert, "tls-key-file",
               others.server_key)
         ca.write_bytes(others.ca.read_bytes())

@@ -50,7 +50,7 @@ static bool is_fresh(const struct sim_node *node)
 static bool is_refused(const struct sim_node *node)
 {
     return node->host != NULL && !node->host->loop.is_running &&
-           strstr(node->host->node->refused, "empty data folder") != NULL;
+           strstr(node->host->node->refused, "start it with an empty") != NULL;
 }
 
 /* --- what was lost ------------------------------------------------------------------- */

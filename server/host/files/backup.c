@@ -252,10 +252,11 @@ static enum rk_status step(struct rk_files *files, struct rk_buf *out, bool *is_
     if (status == RK_EBUSY && now - backup->moved_ms > limit_ms)
         return rk_storage_fail(
             error, RK_EUNAVAILABLE, "group %u: %s", backup->group,
-            is_reading ? "its snapshot can not be read"
+            is_reading ? "cannot read the snapshot"
             : backup->is_confirmed
-                ? "no snapshot was made: the disk is stalled, or the node is behind"
-                : "no majority confirms its index");
+                ? "timed out waiting for a snapshot: the disk is stalled, or the node is "
+                  "lagging"
+                : "timed out waiting for a quorum to confirm the commit index");
     return status;
 }
 
@@ -274,7 +275,8 @@ enum rk_status rk_files_backup_read(struct rk_files *files, struct rk_buf *out, 
     backup->read_ms = now;
     size_t size_before = out->size;
     if (rk_node_is_removed(files->node) || loop->is_dead)
-        status = rk_storage_fail(&why, RK_EUNAVAILABLE, "the node serves no more");
+        status = rk_storage_fail(&why, RK_EUNAVAILABLE,
+                                 "the node is no longer serving; use another node");
     while (status == RK_OK && !*is_done && out->size < size)
         status = step(files, out, is_done, &why);
     backup->has_given = out->size > size_before;

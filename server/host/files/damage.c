@@ -59,8 +59,8 @@ static void damaged(struct rk_files *files, const char *why)
     loop->metrics.damaged = 1;
     rk_node_self(files->node)->is_damaged = true;
     rk_loop_log(loop, RK_LOG_ERROR,
-                "data on disk are damaged: %s; this node neither votes nor leads any more; "
-                "replace it with: rukun cluster replace %s",
+                "data on disk is corrupt: %s; this node no longer votes or leads; replace "
+                "it with: rukun cluster replace %s",
                 why, loop->name);
     for (uint32_t id = 0; id <= loop->group_count; id++)
         rk_raft_forbid_votes(rk_group_raft(files->groups[id].of));
@@ -78,7 +78,7 @@ void rk_files_verified(struct rk_files *files, const struct rk_host_work *work)
     if (work->status == RK_ECORRUPT || work->status == RK_ENOENT)
         damaged(files, work->error.message);
     else
-        rk_loop_log(loop, RK_LOG_WARN, "group %u: the snapshot was not read back: %s",
+        rk_loop_log(loop, RK_LOG_WARN, "group %u: cannot verify the snapshot: %s",
                     group->id, work->error.message);
 }
 

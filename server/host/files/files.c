@@ -74,10 +74,10 @@ static enum rk_status records_load(struct rk_snapshot_reader *reader,
         status = rk_machine_restore(machine, record);
         if (status == RK_OK) continue;
         rk_machine_explain_record(machine, record, why);
-        return rk_storage_fail(
-            error, status == RK_EPROTO ? RK_ECORRUPT : status,
-            "group %u: a record of snapshot %" PRIu64 " does not load: %s", id.group,
-            id.index, why[0] != '\0' ? why : rk_status_text(status));
+        return rk_storage_fail(error, status == RK_EPROTO ? RK_ECORRUPT : status,
+                               "group %u: cannot load a record of snapshot %" PRIu64 ": %s",
+                               id.group, id.index,
+                               why[0] != '\0' ? why : rk_status_text(status));
     }
 }
 
@@ -94,9 +94,9 @@ enum rk_status rk_files_load(struct rk_fs *fs, const char *dir, struct rk_snapsh
     if (status == RK_OK) {
         status = rk_machine_restore_finish(machine, id.index);
         if (status == RK_EPROTO)
-            status =
-                rk_storage_fail(error, RK_ECORRUPT,
-                                "group %u: records of the snapshot do not fit", id.group);
+            status = rk_storage_fail(error, RK_ECORRUPT,
+                                     "group %u: the snapshot's records are inconsistent",
+                                     id.group);
     }
     rk_snapshot_reader_free(reader);
     if (status != RK_OK) {
@@ -131,7 +131,7 @@ enum rk_status rk_files_open(struct rk_files *files, uint32_t id,
     enum rk_status status = mark_read(group, found);
     if (status != RK_OK)
         return rk_storage_fail(error, status,
-                               "group %u: the membership in the log can not be read", id);
+                               "group %u: cannot read the membership from the log", id);
     const struct rk_snapshot_id mark = {id, group->mark_index, group->mark_term};
     if (mark.index != 0)
         status = rk_files_load(files->fs, files->snapshot_dir, mark, loop->machine_version,
@@ -143,7 +143,7 @@ enum rk_status rk_files_open(struct rk_files *files, uint32_t id,
     struct rk_snapshot_clean clean = {.keep = mark};
     status = rk_snapshot_clean(files->fs, files->snapshot_dir, &clean);
     if (status != RK_OK)
-        rk_loop_log(loop, RK_LOG_WARN, "group %u: old snapshots stay: %s", id,
+        rk_loop_log(loop, RK_LOG_WARN, "group %u: cannot remove old snapshots: %s", id,
                     rk_status_text(status));
     start.conf = group->mark_conf;
     start.applied = group->mark_index;

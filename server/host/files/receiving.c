@@ -50,8 +50,9 @@ static void receive_fail(struct rk_files_group *group, enum rk_status status,
                       why);
         return;
     }
-    rk_loop_log(group->loop, RK_LOG_WARN, "group %u: received snapshot given up: %s: %s",
-                group->id, rk_status_text(status), why);
+    rk_loop_log(group->loop, RK_LOG_WARN,
+                "group %u: discarded the incoming snapshot: %s: %s", group->id,
+                rk_status_text(status), why);
     ack(group, group->receive.from, group->receive.id, 0, RK_ACK_FAILED);
     receive_end(group);
 }
@@ -119,7 +120,7 @@ static void chunk_take(struct rk_files_group *group, const struct chunk *chunk)
     rk_buf_append_slice(&receive->message, chunk->message);
     rk_buf_append_slice(&receive->waiting, bytes);
     if (rk_buf_check(&receive->message) == RK_OK && !receive->waiting.is_failed) return;
-    receive_fail(group, RK_ENOMEM, "no memory for what comes");
+    receive_fail(group, RK_ENOMEM, "out of memory for incoming data");
 }
 
 void rk_files_chunk_receive(struct rk_files *files, struct rk_member *from,
@@ -225,7 +226,7 @@ static void step(struct rk_files_group *group)
         status = RK_EPROTO;
     if (status == RK_OK) status = rk_raft_step(rk_group_raft(group->of), &message);
     if (status != RK_OK) {
-        receive_fail(group, status, "raft does not take it");
+        receive_fail(group, status, "Raft rejected the snapshot");
         return;
     }
     receive->state = RK_RECEIVE_STEPPED;

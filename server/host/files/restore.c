@@ -51,7 +51,7 @@ static enum rk_status records_load(const struct load *load, struct rk_machine *m
         if (status != RK_OK) {
             rk_machine_explain_record(machine, record, why);
             return rk_storage_fail(error, status == RK_EPROTO ? RK_ECORRUPT : status,
-                                   "backup: group %" PRIu32 ": a record does not load: %s",
+                                   "backup: group %" PRIu32 ": cannot load a record: %s",
                                    load->group,
                                    why[0] != '\0' ? why : rk_status_text(status));
         }
@@ -78,9 +78,9 @@ static enum rk_status machine_load(const struct load *load, struct rk_machine **
     if (status == RK_OK) {
         status = rk_machine_restore_finish(machine, load->index);
         if (status == RK_EPROTO)
-            status = rk_storage_fail(error, RK_ECORRUPT,
-                                     "backup: group %" PRIu32 ": its records do not fit",
-                                     load->group);
+            status = rk_storage_fail(
+                error, RK_ECORRUPT,
+                "backup: group %" PRIu32 ": the records are inconsistent", load->group);
     }
     if (status == RK_OK && load->found != NULL)
         load->found->history = rk_snapshot_reader_header(snapshot)->history;
@@ -105,8 +105,8 @@ static enum rk_status reader_open(struct rk_backup_reader **out, struct rk_fs *f
     if (groups >= 2 && groups <= RK_HOST_GROUPS_MAX + 1) return RK_OK;
     rk_backup_reader_free(*out);
     return rk_storage_fail(error, RK_EUNSUPPORTED,
-                           "%s: a backup of %" PRIu32
-                           " groups; this program serves 2 to %d",
+                           "%s: the backup has %" PRIu32
+                           " groups; this binary supports 2 to %d",
                            path, groups, RK_HOST_GROUPS_MAX + 1);
 }
 
@@ -221,14 +221,13 @@ static enum rk_status data_check(struct rk_fs *fs, const char *data,
     enum rk_status status = rk_fs_make_dir(fs, data);
     if (status == RK_OK) status = fs->list(fs, data, name_check, found);
     if (status != RK_OK)
-        return rk_storage_fail(error, status, "%s: the folder can not be made or read: %s",
+        return rk_storage_fail(error, status, "%s: cannot create or read the directory: %s",
                                data, rk_status_text(status));
     if (found[0] != '\0')
         return rk_storage_fail(
             error, RK_EEXIST,
-            "%s: holds data of a node already (%s); a backup is restored "
-            "into an empty folder only",
-            data, found);
+            "%s: already contains node data (%s); restore into an empty directory", data,
+            found);
     return RK_OK;
 }
 
@@ -286,7 +285,7 @@ enum rk_status rk_files_restore_forget(const struct rk_files_restore *restore,
     enum rk_status status = fs->unlink(fs, restore->path);
     if (status == RK_OK) status = fs->sync_dir(fs, restore->dir);
     if (status == RK_OK) return RK_OK;
-    return rk_storage_fail(error, status, "%s: can not be removed: %s", restore->path,
+    return rk_storage_fail(error, status, "%s: cannot be removed: %s", restore->path,
                            rk_status_text(status));
 }
 
@@ -318,7 +317,7 @@ enum rk_status rk_files_restore_open(struct rk_files *files, const char *data,
     struct rk_backup_reader *backup = NULL;
     if (rk_fs_join(restore->path, data, backup_name) != RK_OK ||
         rk_fs_join(unfinished, data, unfinished_name) != RK_OK)
-        return rk_storage_fail(error, RK_ERANGE, "data: the path is too long");
+        return rk_storage_fail(error, RK_ERANGE, "data: the directory path is too long");
     (void)snprintf(restore->dir, sizeof(restore->dir), "%s", data);
     if (loop->number != 0) {
         leftover_remove(files);
@@ -326,17 +325,18 @@ enum rk_status rk_files_restore_open(struct rk_files *files, const char *data,
     }
     if (exists(files->fs, unfinished))
         return rk_storage_fail(error, RK_EINVAL,
-                               "data: a restore was not finished; empty the folder and "
-                               "restore again");
+                               "data: the directory contains an incomplete restore; empty "
+                               "it and restore again");
     if (!exists(files->fs, restore->path)) return RK_OK;
     enum rk_status status = reader_open(&backup, files->fs, restore->path, error);
     if (status != RK_OK) return status;
     out->digest = rk_backup_reader_digest(backup);
     out->group_count = rk_backup_reader_header(backup)->group_count - 1;
     rk_backup_reader_free(backup);
-    rk_loop_log(loop, RK_LOG_INFO,
-                "a backup waits for the birth of a new cluster: digest %016" PRIx64,
-                out->digest);
+    rk_loop_log(
+        loop, RK_LOG_INFO,
+        "found a backup to restore when the new cluster bootstraps: digest %016" PRIx64,
+        out->digest);
     return RK_OK;
 }
 
@@ -426,7 +426,7 @@ static enum rk_status group_convert(struct rk_files_restore *restore,
                                             .remove_received = true};
     enum rk_status status = rk_snapshot_clean(restore->fs, restore->snapshot_dir, &clean);
     if (status != RK_OK)
-        return rk_storage_fail(error, status, "%s: old snapshots stay: %s",
+        return rk_storage_fail(error, status, "%s: cannot remove old snapshots: %s",
                                restore->snapshot_dir, rk_status_text(status));
     status = machine_load(&load, &machine, error);
     if (status != RK_OK) return status;
@@ -447,7 +447,8 @@ enum rk_status rk_files_restore_convert(struct rk_files_restore *restore,
     if (status != RK_OK) return status;
     if (rk_backup_reader_digest(backup) != restore->from.digest)
         status = rk_storage_fail(error, RK_ECORRUPT,
-                                 "%s: is another backup than at the start", restore->path);
+                                 "%s: the backup file changed after the node started",
+                                 restore->path);
     for (uint32_t i = 0; status == RK_OK && i <= restore->from.group_count; i++)
         status = group_convert(restore, backup, i, error);
     rk_backup_reader_free(backup);
@@ -463,7 +464,7 @@ void rk_files_restore(struct rk_files *files, const struct rk_beginning *from)
     restore->snapshot_dir = files->snapshot_dir;
     restore->machine_version = loop->machine_version;
     rk_node_first_conf(files->node, &restore->conf);
-    rk_loop_log(loop, RK_LOG_INFO, "restores the backup %016" PRIx64, restore->from.digest);
+    rk_loop_log(loop, RK_LOG_INFO, "restoring backup %016" PRIx64, restore->from.digest);
     struct rk_host_work *work = rk_files_work_idle(files, RK_LANE_LONG);
     RK_ASSERT(work != NULL); /* no group is open that could have work */
     work->restore = restore;

@@ -93,8 +93,8 @@ void rk_files_snapshot_send(struct rk_files *files, struct rk_group *of,
                                        message->snapshot->term};
     send->moved_ms = rk_loop_now(loop);
     group->holds[to->at] = send->id.index;
-    rk_loop_log(loop, RK_LOG_INFO, "group %u: sends snapshot %" PRIu64 " to %s", group->id,
-                send->id.index, to->name);
+    rk_loop_log(loop, RK_LOG_INFO, "group %u: sending snapshot %" PRIu64 " to %s",
+                group->id, send->id.index, to->name);
 }
 
 /* SNAP_CHUNK: varint group, u64 index, term, offset, size of the file, blob raft message,
@@ -134,8 +134,8 @@ static void read_fail(struct rk_files_group *group, struct rk_snapshot_send *sen
     if (send->size != 0) return; /* perhaps it can be read later */
     /* A newer one may have taken its place meanwhile. */
     if (send->id.index == group->mark_index)
-        rk_loop_log(loop, RK_LOG_WARN, "group %u: no snapshot for %s: %s", group->id,
-                    send->to->name, work->error.message);
+        rk_loop_log(loop, RK_LOG_WARN, "group %u: cannot send a snapshot to %s: %s",
+                    group->id, send->to->name, work->error.message);
     send_end(group, send, false);
 }
 

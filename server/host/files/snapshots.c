@@ -89,7 +89,7 @@ static void begin(struct rk_files *files, struct rk_files_group *group,
     if (status == RK_OK) status = rk_snapshot_encoder_init(&taking->encoder, &header);
     if (status != RK_OK) {
         rk_machine_snapshot_end(rk_group_machine(group->of));
-        failure_report(files, group, status, "cannot begin it");
+        failure_report(files, group, status, "cannot start the snapshot");
         taking->retry_ms = rk_loop_now(loop) + BEGIN_RETRY_MS;
         return;
     }
@@ -183,7 +183,8 @@ static void mark(struct rk_files *files)
         status = compact(group, compact_index(taking));
     }
     if (status != RK_OK) {
-        rk_loop_fatal(loop, status, "group %u: the snapshot can not be marked", group->id);
+        rk_loop_fatal(loop, status, "group %u: cannot record the snapshot in the log",
+                      group->id);
         return;
     }
     group->marked_bytes += taking->bytes_before;
@@ -192,7 +193,7 @@ static void mark(struct rk_files *files)
     loop->is_urgent = true;
     loop->metrics.snapshots++;
     taking->state = RK_TAKING_NONE;
-    rk_loop_log(loop, RK_LOG_DEBUG, "group %u: snapshot at %" PRIu64, group->id,
+    rk_loop_log(loop, RK_LOG_DEBUG, "group %u: saved snapshot at %" PRIu64, group->id,
                 taking->id.index);
 }
 
@@ -222,7 +223,7 @@ static void encode_on(struct rk_files *files)
     if (status == RK_OK)
         block_take(&files->taking);
     else
-        failed(files, status, "cannot encode its records");
+        failed(files, status, "cannot encode the records");
 }
 
 /* What is written meanwhile fills the side faster than it empties. */
@@ -439,8 +440,7 @@ static void begin_next(struct rk_files *files)
     if (group != NULL && index != 0 && index <= group->mark_index) {
         enum rk_status status = compact(group, index);
         if (status != RK_OK)
-            rk_loop_fatal(loop, status, "group %u: the log can not be compacted",
-                          group->id);
+            rk_loop_fatal(loop, status, "group %u: cannot compact the log", group->id);
         return;
     }
     if (group == NULL) group = due(files);

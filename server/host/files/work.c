@@ -23,7 +23,7 @@ static enum rk_status read_run(struct rk_host_work *work)
                                      (size_t)work->size);
     if (status == RK_OK && got != work->size) status = RK_ECORRUPT;
     if (status != RK_OK)
-        rk_storage_fail(&work->error, status, "group %u: its snapshot can not be read",
+        rk_storage_fail(&work->error, status, "group %u: cannot read the snapshot",
                         work->id.group);
     return status;
 }
@@ -223,7 +223,7 @@ static void long_done(struct rk_files *files, struct rk_host_work *work,
     case RK_WORK_RECEIVED: rk_files_received(&files->groups[work->id.group], work); break;
     case RK_WORK_CLEAN:
         if (work->status != RK_OK)
-            rk_loop_log(loop, RK_LOG_WARN, "group %u: old snapshots stay: %s",
+            rk_loop_log(loop, RK_LOG_WARN, "group %u: cannot remove old snapshots: %s",
                         work->id.group, rk_status_text(work->status));
         break;
     case RK_WORK_FORGET:

@@ -96,8 +96,8 @@ static bool hand_over(struct rk_node_group *group, struct rk_member *to)
 {
     if (rk_raft_transfer(rk_group_raft(group->of), to->number) != RK_OK) return false;
     group->transfer_ms = rk_loop_now(group->loop);
-    rk_loop_log(group->loop, RK_LOG_INFO, "group %u: hands the leadership to %s", group->id,
-                to->name);
+    rk_loop_log(group->loop, RK_LOG_INFO, "group %u: transferring leadership to %s",
+                group->id, to->name);
     return true;
 }
 
@@ -243,7 +243,10 @@ void rk_node_transfer(struct rk_node *node, struct rk_call *call,
         if (to == NULL || to == node->self) to = successor(group, &status);
     }
     if (to == NULL || to->number == 0 || !is_voter(group, to)) {
-        rk_call_fail(call, RK_ENOENT, "to: no such voter in group %u", group->id);
+        rk_call_fail(call, RK_ENOENT,
+                     "to: the node is not a voter in group %u; list the voters with: rukun "
+                     "cluster info",
+                     group->id);
         return;
     }
     if (to == node->self) {
@@ -251,8 +254,10 @@ void rk_node_transfer(struct rk_node *node, struct rk_call *call,
         return;
     }
     if (to->is_damaged || !rk_member_is_up(node, to) || !hand_over(group, to)) {
-        rk_call_fail(call, RK_EUNAVAILABLE, "node %s can not take group %u now", to->name,
-                     group->id);
+        rk_call_fail(call, RK_EUNAVAILABLE,
+                     "node %s cannot lead group %u right now; check that it is up and "
+                     "healthy, then retry",
+                     to->name, group->id);
         return;
     }
     hold_send(group);
@@ -274,7 +279,8 @@ void rk_node_moving_check(struct rk_node_group *group)
         if (leader == call->min_index)
             moved(call);
         else if (leader != loop->number || status.transferee != call->min_index)
-            rk_call_fail(call, RK_EUNAVAILABLE, "group %u: the leadership did not move",
+            rk_call_fail(call, RK_EUNAVAILABLE,
+                         "group %u: the leadership transfer did not complete; retry",
                          group->id);
     }
 }

@@ -17,7 +17,7 @@ static void adopt_write(struct rk_node *node)
     if (status == RK_OK && node->is_restoring)
         status = node->outside.restore_mark(node->outside.context);
     if (status != RK_OK)
-        rk_loop_fatal(loop, status, "the identity can not be recorded");
+        rk_loop_fatal(loop, status, "cannot save the node identity");
     else
         node->is_adopting = true;
 }
@@ -36,7 +36,7 @@ void rk_node_restored(struct rk_node *node, enum rk_status status, const char *w
 {
     struct rk_loop *loop = node->loop;
     if (status != RK_OK)
-        rk_loop_fatal(loop, status, "the backup can not be restored: %s", why);
+        rk_loop_fatal(loop, status, "cannot restore the backup: %s", why);
     else
         adopt_write(node);
 }
@@ -100,7 +100,7 @@ static void mint(struct rk_node *node)
     enum rk_status status = rk_buf_check(&loop->scratch);
     if (status == RK_OK) status = rk_node_table_take(node, rk_buf_slice(&loop->scratch));
     if (status != RK_OK) {
-        rk_loop_fatal(loop, status, "out of memory at the birth of the cluster");
+        rk_loop_fatal(loop, status, "out of memory while bootstrapping the cluster");
         return;
     }
     adopt(node, node->beginning.digest != 0);
@@ -139,23 +139,25 @@ static void backups_compare(struct rk_node *node)
             continue;
         if (member->probe_backup == 0)
             snprintf(text, sizeof(text),
-                     "this node restores a backup, node %s has none: run rukund restore "
-                     "there, too, or here start with an empty folder",
+                     "this node is restoring a backup, but node %s has none; run rukund "
+                     "restore there too, or start this node with an empty data directory",
                      member->name);
         else if (digest == 0)
             snprintf(text, sizeof(text),
-                     "node %s restores a backup, this node has none: run rukund restore "
-                     "here, too",
+                     "node %s is restoring a backup, but this node has none; run rukund "
+                     "restore here too",
                      member->name);
         else
             snprintf(text, sizeof(text),
-                     "node %s restores backup %016" PRIx64 ", this node %016" PRIx64
-                     ": all need copies of one file",
+                     "node %s is restoring backup %016" PRIx64
+                     ", but this node has %016" PRIx64
+                     "; restore the same file on every node",
                      member->name, member->probe_backup, digest);
     }
     if (strcmp(text, node->differs) == 0) return;
     memcpy(node->differs, text, sizeof(text));
-    if (text[0] != '\0') rk_loop_log(loop, RK_LOG_ERROR, "refused: %s", text);
+    if (text[0] != '\0')
+        rk_loop_log(loop, RK_LOG_ERROR, "cannot bootstrap the cluster: %s", text);
 }
 
 /* An empty node asks all; a lone node has nobody to ask. */
@@ -198,7 +200,7 @@ void rk_node_greet_all(struct rk_node *node)
 {
     const struct rk_loop *loop = node->loop;
     rk_loop_log(loop, RK_LOG_INFO,
-                "joined cluster %016" PRIx64 "%016" PRIx64 " as number %" PRIu64,
+                "joined cluster %016" PRIx64 "%016" PRIx64 " as node number %" PRIu64,
                 node->cluster.high, node->cluster.low, loop->number);
     for (uint32_t i = 0; i < node->member_count; i++) {
         struct rk_member *member = node->members[i];
@@ -325,28 +327,29 @@ static void probe_receive(struct rk_node *node, struct rk_member *from, uint64_t
     }
     if (RK_MUTANT(empty_disk_votes) && from->number != 0) disk_rebind(node, from, disk);
     if (!names_agree(wish, node->cluster_name))
-        snprintf(text, sizeof(text), "this is cluster %s, not %s", node->cluster_name,
-                 wish);
+        snprintf(text, sizeof(text),
+                 "the cluster is named %s, not %s; check the cluster setting",
+                 node->cluster_name, wish);
     else if (from->number == 0)
         snprintf(text, sizeof(text),
                  "node %s is not a member; add it with: rukun cluster add %s", from->name,
                  from->name);
     else if (backup != first_backup(node, from))
-        snprintf(text, sizeof(text),
-                 backup == 0 ? "node %s was to begin from the backup that it does not have "
-                               "any more; replace it with: rukun cluster replace %s"
-                             : "node %s has a backup to restore, but the cluster is there "
-                               "already; empty its folder (and if it was a member: rukun "
-                               "cluster replace %s)",
-                 from->name, from->name);
+        snprintf(
+            text, sizeof(text),
+            backup == 0
+                ? "node %s no longer has the backup that the cluster was bootstrapped "
+                  "from; replace it with: rukun cluster replace %s"
+                : "node %s has a backup to restore, but the cluster exists; empty its data "
+                  "directory (if it was a member, also run: rukun cluster replace %s)",
+            from->name, from->name);
     else if (from->disk == 0)
         snprintf(text, sizeof(text),
-                 "the disk of node %s was replaced, too: it needs an empty data folder",
-                 from->name);
+                 "node %s was replaced; start it with an empty data directory", from->name);
     else if (from->disk != disk)
         snprintf(text, sizeof(text),
-                 "node %s is known with another disk; replace it with: rukun cluster "
-                 "replace %s",
+                 "node %s joined with a different data directory; replace it with: rukun "
+                 "cluster replace %s",
                  from->name, from->name);
     else {
         adopt_offer(node, from);
@@ -415,7 +418,7 @@ static void refused_receive(struct rk_node *node, struct rk_slice body)
     if (!rk_node_text_take(text, sizeof(text), rk_read_blob(&in)) || in.is_failed) return;
     if (strcmp(text, node->refused) == 0) return;
     memcpy(node->refused, text, sizeof(text));
-    rk_loop_log(loop, RK_LOG_ERROR, "refused: %s", text);
+    rk_loop_log(loop, RK_LOG_ERROR, "the cluster rejected this node: %s", text);
 }
 
 void rk_node_birth_receive(struct rk_node *node, struct rk_member *from, uint64_t disk,

@@ -62,7 +62,9 @@ static enum rk_status route_ids(struct rk_node *node, const struct rk_request *r
             rk_host_reply_init(error, request->op);
             error->status = status;
             error->field = rk_slice_of_string(request->is_bulk ? "ids" : "id");
-            snprintf(error->text, sizeof(error->text), "%s: not a delivery or message id",
+            snprintf(error->text, sizeof(error->text),
+                     "%s: invalid message or delivery ID; pass an id that queue.publish or "
+                     "queue.consume returned",
                      request->is_bulk ? "ids" : "id");
             return status;
         }
@@ -98,7 +100,7 @@ enum rk_status rk_node_route(struct rk_node *node, const struct rk_request *requ
             rk_host_reply_init(error, request->op);
             error->status = RK_ERANGE;
             error->field = RK_SLICE_LITERAL("group");
-            snprintf(error->text, sizeof(error->text), "group: 0 to %" PRIu32,
+            snprintf(error->text, sizeof(error->text), "group: must be from 0 to %" PRIu32,
                      loop->group_count);
             return RK_ERANGE;
         } else {
@@ -240,7 +242,8 @@ static void gather_fail(struct rk_call *call, struct rk_gather *gather,
         gather_free(gather);
     }
     call->gather = NULL;
-    rk_call_fail(call, status, "out of memory, or too many calls wait");
+    rk_call_fail(call, status,
+                 "out of memory, or too many requests are in flight; retry later");
 }
 
 static bool is_share_too_small(const struct rk_node *node, const struct rk_request *request)
@@ -274,7 +277,8 @@ void rk_node_gather(struct rk_node *node, uint64_t number, const struct rk_reque
     call->op = (uint8_t)request->op;
     call->state = RK_CALL_GATHER;
     if (is_share_too_small(node, request)) {
-        rk_call_fail(call, RK_ERANGE, "bytes_max: below 64 KiB for each data group");
+        rk_call_fail(call, RK_ERANGE,
+                     "bytes_max: must be at least 64 KiB times the number of data groups");
         return;
     }
     bool has_lines =

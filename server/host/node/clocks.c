@@ -50,13 +50,13 @@ void rk_node_clock_check(struct rk_node *node)
     bool is_off = !is_near(lead, 0);
     if (is_off != node->is_clock_off) {
         if (is_off)
-            rk_loop_log(
-                loop, RK_LOG_ERROR,
-                "this node's clock is %lld ms off the others' median: it does not lead",
-                (long long)-lead);
+            rk_loop_log(loop, RK_LOG_ERROR,
+                        "this node's clock is %lld ms off the median of the other nodes; "
+                        "it will not lead until the clock is synchronized",
+                        (long long)-lead);
         else
             rk_loop_log(loop, RK_LOG_INFO,
-                        "this node's clock agrees with the others again");
+                        "this node's clock is back in sync with the other nodes");
     }
     node->is_clock_off = is_off;
 }

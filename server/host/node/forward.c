@@ -191,8 +191,8 @@ void rk_node_answer(struct rk_node *node, struct rk_call *call,
         rk_host_reply_init(&refusal, reply->op);
         refusal.status = RK_ESIZE;
         snprintf(refusal.text, sizeof(refusal.text),
-                 "%s reaches no leader, and %s passes on at most %d MiB: ask for less at "
-                 "once, or another node",
+                 "node %s cannot reach the leader, and node %s relays at most %d MiB; "
+                 "request less data, or use another node",
                  call->origin->name, loop->name,
                  (RK_HOST_FRAME_MAX - RK_HOST_FRAME_SPARE) >> 20);
         reply = &refusal;

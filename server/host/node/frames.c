@@ -258,8 +258,8 @@ static bool is_spoken(struct rk_node *node, struct rk_member *member, struct rk_
     }
     if (member->odd_protocol != protocol)
         rk_loop_log(loop, RK_LOG_WARN,
-                    "peer %s sends frames of protocol version %u, this node knows %d: they "
-                    "are dropped",
+                    "dropping frames from peer %s: it uses protocol version %u, but this "
+                    "node supports %d",
                     member->name, protocol, RK_HOST_PROTOCOL);
     member->odd_protocol = protocol;
     return false;

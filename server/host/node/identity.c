@@ -46,9 +46,10 @@ enum rk_status rk_node_record_decode(struct rk_node_record *out, struct rk_slice
     rk_reader_init(&in, bytes);
     uint8_t version = rk_read_u8(&in);
     if (version > IDENTITY_VERSION)
-        return rk_storage_fail(why, RK_EUNSUPPORTED,
-                               "node record: version %u; this program knows up to %d",
-                               version, IDENTITY_VERSION);
+        return rk_storage_fail(
+            why, RK_EUNSUPPORTED,
+            "node record: version %u is too new; this binary supports up to %d", version,
+            IDENTITY_VERSION);
     out->disk = rk_read_u64(&in);
     out->cluster.high = rk_read_u64(&in);
     out->cluster.low = rk_read_u64(&in);
@@ -88,22 +89,24 @@ enum rk_status rk_node_identity_load(struct rk_node *node, struct rk_slice bytes
         return damaged(why);
     if (table.size > 0 && table.data[0] > RK_MEMBER_TABLE_FORMAT)
         return rk_storage_fail(why, RK_EUNSUPPORTED,
-                               "node record: member table version %u; this program knows "
-                               "up to %d",
+                               "node record: member table version %u is too new; this "
+                               "binary supports up to %d",
                                table.data[0], RK_MEMBER_TABLE_FORMAT);
     loop->number = number;
     loop->group_count = (uint32_t)record.group_count;
     status = rk_node_table_take(node, table);
     if (status != RK_OK)
         return rk_storage_fail(why, status == RK_EPROTO ? RK_ECORRUPT : status,
-                               "node record: the member table does not load");
+                               "node record: cannot load the member table");
     struct rk_member_table rows;
     const struct rk_member_row *row = rk_member_table_decode(&rows, table) == RK_OK
                                           ? rk_member_table_number(&rows, number)
                                           : NULL;
     if (row != NULL && !rk_slice_is_equal(row->name, rk_slice_of_string(loop->name)))
-        return rk_storage_fail(why, RK_EINVAL, "the data folder belongs to node %.*s",
-                               (int)row->name.size, (const char *)row->name.data);
+        return rk_storage_fail(
+            why, RK_EINVAL,
+            "the data directory belongs to node %.*s; check the name and data settings",
+            (int)row->name.size, (const char *)row->name.data);
     return RK_OK;
 }
 

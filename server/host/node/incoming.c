@@ -9,16 +9,19 @@ static bool is_refused(const struct rk_node *node, uint64_t number,
     struct rk_loop *loop = node->loop;
     enum rk_op op = request->op;
     if (info == NULL || info->is_internal || info->group == RK_GROUP_NONE)
-        rk_call_refuse(loop, number, op, RK_EUNSUPPORTED, "not an operation of the groups");
+        rk_call_refuse(loop, number, op, RK_EUNSUPPORTED,
+                       "internal error: no Raft group handles this operation");
     else if (request->client.size > RK_CLIENT_NAME_MAX)
-        rk_call_refuse(loop, number, op, RK_ERANGE, "client: at most %d bytes",
+        rk_call_refuse(loop, number, op, RK_ERANGE, "client: must be at most %d bytes long",
                        RK_CLIENT_NAME_MAX);
     else if (request->client.size != 0 && request->seq == 0 && info->is_write)
-        rk_call_refuse(loop, number, op, RK_EINVAL, "seq: a request with client needs it");
+        rk_call_refuse(loop, number, op, RK_EINVAL, "seq: required when client is set");
     else if (!loop->is_running)
-        rk_call_refuse(loop, number, op, RK_EUNAVAILABLE, "%s",
-                       rk_node_refusal(node)[0] != '\0' ? rk_node_refusal(node)
-                                                        : "the node has not joined yet");
+        rk_call_refuse(
+            loop, number, op, RK_EUNAVAILABLE, "%s",
+            rk_node_refusal(node)[0] != '\0'
+                ? rk_node_refusal(node)
+                : "the node has not joined the cluster yet; retry, or use another node");
     else
         return false;
     return true;
@@ -51,7 +54,7 @@ void rk_node_call(struct rk_node *node, uint64_t number, const struct rk_request
     }
     if (rk_shard_is_too_new(node->shard, request)) {
         rk_call_refuse(loop, number, request->op, RK_EUNAVAILABLE,
-                       "%s: nodes of an earlier version take part, which do not know it",
+                       "%s: this request is not supported until all nodes are upgraded",
                        info->name);
         return;
     }

@@ -234,8 +234,9 @@ static void own_check(struct rk_node *node, struct rk_member_table *table)
     node->self->wish = own == NULL ? RK_MEMBER_LEAVING : own->wish;
     if (is_removed && !node->is_removed)
         rk_loop_log(loop, RK_LOG_ERROR,
-                    "number %" PRIu64 " was removed from the cluster: this node serves "
-                    "nothing any more; to come back it needs an empty data folder",
+                    "node number %" PRIu64
+                    " was removed from the cluster and no longer serves requests; to "
+                    "rejoin, add it again and start it with an empty data directory",
                     loop->number);
     node->is_removed = is_removed;
 }
@@ -279,8 +280,7 @@ static void table_follow(struct rk_node *node, struct rk_slice bytes)
         return;
     enum rk_status status = rk_node_table_take(node, bytes);
     if (status == RK_OK) status = rk_node_identity_write(node);
-    if (status != RK_OK)
-        rk_loop_fatal(loop, status, "the member table can not be recorded");
+    if (status != RK_OK) rk_loop_fatal(loop, status, "cannot save the member table");
 }
 
 void rk_node_members_applied(struct rk_node *node)

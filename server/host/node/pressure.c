@@ -48,17 +48,17 @@ bool rk_host_level_refuses(enum rk_host_level level, enum rk_op op)
     }
 }
 
-/* "node n1: memory is used up (bound: 450000000 bytes, memory-bytes)": says what to change.
- */
+/* Names the node and the setting that limits it. */
 static void why_print(char why[RK_HOST_WHY_SIZE], const struct rk_member *member, int room)
 {
     static const char *const texts[RK_ROOM_COUNT][2] = {
-        [RK_ROOM_DISK] = {"the disk is full", "reserve-bytes"},
-        [RK_ROOM_MEMORY] = {"memory is full", "memory-bytes"}};
+        [RK_ROOM_DISK] = {"is low on disk space", "--disk-reserve-bytes"},
+        [RK_ROOM_MEMORY] = {"is near its memory limit", "--memory-bytes"}};
     char bound[32] = "";
     if (member->bounds[room] != 0)
-        (void)snprintf(bound, sizeof(bound), ": %" PRIu64, member->bounds[room]);
-    (void)snprintf(why, RK_HOST_WHY_SIZE, "node %s: %s (%s%s); what frees room is taken",
+        (void)snprintf(bound, sizeof(bound), "=%" PRIu64, member->bounds[room]);
+    (void)snprintf(why, RK_HOST_WHY_SIZE,
+                   "write rejected: node %s %s (%s%s); reads, acks and deletes still work",
                    member->name, texts[room][0], texts[room][1], bound);
 }
 

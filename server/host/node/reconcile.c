@@ -240,14 +240,14 @@ static void group_reconcile(struct rk_node_group *group, struct rk_member_table 
         return;
     enum rk_status result = rk_raft_propose_conf(raft, &change, NULL);
     if (result == RK_OK)
-        rk_loop_log(loop, RK_LOG_INFO, "group %u: proposes to %s number %" PRIu64,
+        rk_loop_log(loop, RK_LOG_INFO, "group %u: proposing to %s node number %" PRIu64,
                     group->id,
                     change.changes[0].op == RK_RAFT_ADD_VOTER     ? "promote"
                     : change.changes[0].op == RK_RAFT_ADD_LEARNER ? "add"
                                                                   : "remove",
                     change.changes[0].id);
     else if (result != RK_EBUSY)
-        rk_loop_log(loop, RK_LOG_WARN, "group %u: a membership change must wait: %s",
+        rk_loop_log(loop, RK_LOG_WARN, "group %u: membership change postponed: %s",
                     group->id, rk_status_text(result));
 }
 

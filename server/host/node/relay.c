@@ -80,8 +80,10 @@ static bool is_of_client(const struct rk_call *call)
 static void give_up(const struct rk_node_group *group, struct rk_call *call)
 {
     char why[RK_HOST_WHY_SIZE];
-    snprintf(why, sizeof(why), "group %" PRIu32 " has no leader in reach of %s", group->id,
-             group->loop->name);
+    snprintf(why, sizeof(why),
+             "group %" PRIu32
+             " has no leader that node %s can reach; retry, or use another node",
+             group->id, group->loop->name);
     rk_call_give_up(call, why);
 }
 

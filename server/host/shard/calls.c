@@ -252,8 +252,9 @@ void rk_group_take(struct rk_group *group, uint64_t number,
     struct rk_reply reply;
     if (is_write && may_be_old(shard, request, deadline_ms)) {
         rk_call_refuse(loop, number, request->op, RK_EUNAVAILABLE,
-                       "node %s stood still for %" PRIu64 " ms: ask again", loop->name,
-                       shard->stood_ms);
+                       "node %s was paused for %" PRIu64
+                       " ms, so the request may be stale; retry",
+                       loop->name, shard->stood_ms);
         return;
     }
     if (!is_write && rk_group_read_now(group, number, request)) return;
@@ -263,15 +264,16 @@ void rk_group_take(struct rk_group *group, uint64_t number,
         if (status != RK_OK) rk_call_free(call);
     }
     if (status == RK_ESIZE) {
-        rk_call_refuse(loop, number, request->op, status,
-                       "%s: more than %d bytes in one call; send them in several",
-                       request->op == RK_OP_QUEUE_PUBLISH ? "messages" : "the call",
-                       RK_HOST_REQUEST_MAX);
+        rk_call_refuse(
+            loop, number, request->op, status,
+            "%s: more than %d bytes in one request; split it into smaller requests",
+            request->op == RK_OP_QUEUE_PUBLISH ? "messages" : "request",
+            RK_HOST_REQUEST_MAX);
         return;
     }
     if (status != RK_OK) {
         rk_call_refuse(loop, number, request->op, status, "%s",
-                       status == RK_EBUSY ? "too many calls are under way"
+                       status == RK_EBUSY ? "too many requests are in flight; retry later"
                                           : "out of memory");
         return;
     }

@@ -74,10 +74,11 @@ enum rk_status rk_crowd_join(struct rk_call *call, const struct rk_request *requ
         error->outcome = RK_OUTCOME_NOT_DONE;
         error->retry_after_ms = RK_HOST_FULL_AGAIN_MS;
         error->field = rk_slice_of_string(field);
-        (void)snprintf(error->text, sizeof(error->text),
-                       "%u calls wait for %s %.*s at node %s already", crowd->count, field,
-                       (int)(name.size < 64 ? name.size : 64), (const char *)name.data,
-                       loop->name);
+        (void)snprintf(
+            error->text, sizeof(error->text),
+            "%u requests are already waiting for %s \"%.*s\" on node %s; retry later",
+            crowd->count, field, (int)(name.size < 64 ? name.size : 64),
+            (const char *)name.data, loop->name);
         crowd_put(shard, crowd);
         return RK_EBUSY;
     }

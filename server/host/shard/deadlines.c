@@ -19,8 +19,9 @@ static void unknown(struct rk_call *call, const char *why)
     reply.status = RK_EUNKNOWN;
     reply.outcome = RK_OUTCOME_UNKNOWN;
     snprintf(reply.text, sizeof(reply.text), "%s; %s", why,
-             is_acquire ? "it is cancelled, so that no late grant stays"
-                        : "what it may get is handed back");
+             is_acquire
+                 ? "the request is being cancelled, and a late grant will be released"
+                 : "any messages delivered late will be requeued");
     loop->metrics.calls_failed++;
     if (call->number != 0) {
         loop->io.reply(loop->io.context, call->number, &reply);
@@ -48,7 +49,7 @@ static void run_out(struct rk_call *call)
     else if (call->is_dropped || call->origin != NULL)
         rk_call_free(call); /* the origin has a deadline of its own */
     else
-        rk_call_give_up(call, "no answer within the deadline");
+        rk_call_give_up(call, "no response before the deadline");
 }
 
 void rk_shard_calls_wake(struct rk_shard *shard)

@@ -159,7 +159,7 @@ static void lead(struct rk_call *call)
     enum rk_status status =
         rk_request_decode(&request, rk_buf_slice(&call->request), &loop->arena);
     if (status != RK_OK)
-        rk_call_fail(call, status, "request can not be read again");
+        rk_call_fail(call, status, "internal error: cannot decode the pending request");
     else if (call->op == RK_OP_QUEUE_CONSUME)
         rk_call_consume(call, &request);
     else

@@ -177,7 +177,7 @@ void rk_call_fill(struct rk_call *call)
         return;
     }
     if (rk_request_decode(&request, rk_buf_slice(&call->request), &loop->arena) != RK_OK) {
-        rk_call_fail(call, RK_EPROTO, "request can not be read again");
+        rk_call_fail(call, RK_EPROTO, "internal error: cannot decode the pending request");
         return;
     }
     if (RK_HAS(&request, FILL_TOKEN) && call->state != RK_CALL_FILLING)
@@ -204,7 +204,7 @@ void rk_call_fill_waited(struct rk_call *call)
                           &call->group->loop->arena) == RK_OK)
         answer(call, &request, false);
     else
-        rk_call_fail(call, RK_EPROTO, "request can not be read again");
+        rk_call_fail(call, RK_EPROTO, "internal error: cannot decode the pending request");
 }
 
 /* --- what happens to the keys -------------------------------------------------------- */

@@ -155,7 +155,7 @@ enum rk_status rk_shard_open(struct rk_shard *shard, uint32_t id,
     enum rk_status status = rk_raft_open(&group->raft, &options, &store);
     if (status != RK_OK)
         return rk_storage_fail(error, status,
-                               "group %u: log, vote and snapshot do not fit together", id);
+                               "group %u: the log, vote and snapshot are inconsistent", id);
     group->term = rk_raft_term(group->raft);
     group->applied_bytes = rk_entry_log_bytes(group->log);
     group->applied_entries =
@@ -326,7 +326,7 @@ static bool append(struct rk_group *group, const struct rk_raft_ready *ready)
     if (status == RK_OK && ready->has_hard_state)
         status = rk_wal_batch_hard_state(loop->filling, group->id, ready->hard_state);
     if (status != RK_OK) {
-        rk_loop_fatal(loop, status, "group %u: the log can not take what raft appends: %s",
+        rk_loop_fatal(loop, status, "group %u: cannot append Raft entries to the log: %s",
                       group->id, rk_status_text(status));
         return false;
     }
@@ -363,9 +363,8 @@ static bool apply_one(struct rk_group *group, const struct rk_raft_entry *entry)
         enum rk_status status = rk_raft_apply_conf(group->raft, entry, &group->conf);
         /* Refused by what stands in the log: so it is on every node. */
         if (status == RK_EINVAL || status == RK_EPROTO) {
-            rk_loop_log(loop, RK_LOG_WARN,
-                        "group %u: a membership change has no effect: %s", group->id,
-                        rk_status_text(status));
+            rk_loop_log(loop, RK_LOG_WARN, "group %u: membership change ignored: %s",
+                        group->id, rk_status_text(status));
         } else if (status != RK_OK) {
             rk_group_entry_fatal(group, entry, status);
             return false;
@@ -379,8 +378,9 @@ static bool apply_one(struct rk_group *group, const struct rk_raft_entry *entry)
         return false;
     }
     if (rk_machine_version(group->machine) != version)
-        rk_loop_log(loop, RK_LOG_INFO, "group %u: machine version %u from entry %" PRIu64,
-                    group->id, rk_machine_version(group->machine), entry->index);
+        rk_loop_log(loop, RK_LOG_INFO,
+                    "group %u: using machine version %u from entry %" PRIu64, group->id,
+                    rk_machine_version(group->machine), entry->index);
     uint64_t size = rk_raft_entry_size(entry);
     group->applied_bytes += size;
     group->applied_entries++;
@@ -446,9 +446,11 @@ static void leader_check(struct rk_group *group)
     }
     if (is_leader) {
         loop->metrics.elections++;
-        rk_loop_log(loop, RK_LOG_INFO, "group %u: leads term %" PRIu64, group->id, term);
+        rk_loop_log(loop, RK_LOG_INFO, "group %u: became leader in term %" PRIu64,
+                    group->id, term);
     } else if (leader != 0) {
-        rk_loop_log(loop, RK_LOG_DEBUG, "group %u: number %" PRIu64 " leads term %" PRIu64,
+        rk_loop_log(loop, RK_LOG_DEBUG,
+                    "group %u: node number %" PRIu64 " is leader in term %" PRIu64,
                     group->id, leader, term);
     }
     outside->leader_changed(outside->context, group);
@@ -463,8 +465,8 @@ static bool run_once(struct rk_group *group)
     enum rk_status status = rk_raft_ready(group->raft, &ready);
     if (loop->is_dead) return false;
     if (status != RK_OK) {
-        rk_loop_log(loop, RK_LOG_WARN, "group %u: no effects now: %s", group->id,
-                    rk_status_text(status));
+        rk_loop_log(loop, RK_LOG_WARN, "group %u: cannot process Raft output: %s",
+                    group->id, rk_status_text(status));
         return false;
     }
     leader_check(group);
@@ -525,8 +527,9 @@ void rk_group_appended(struct rk_group *group, uint64_t *number)
     enum rk_status status = rk_raft_persisted(group->raft, done);
     if (status == RK_ENOMEM && group->collecting == 0) group->collecting = done; /* again */
     if (status != RK_OK && status != RK_ENOMEM)
-        rk_loop_fatal(group->loop, status, "group %u: raft refuses what is durable: %s",
-                      group->id, rk_status_text(status));
+        rk_loop_fatal(group->loop, status,
+                      "group %u: Raft rejected the persisted state: %s", group->id,
+                      rk_status_text(status));
 }
 
 void rk_group_written(struct rk_group *group)
@@ -539,7 +542,7 @@ void rk_group_written(struct rk_group *group)
         status = rk_entry_log_stored(group->log, loop->writing);
     while (status == RK_ENOMEM && ++tries < 3);
     if (status != RK_OK)
-        rk_loop_fatal(loop, status, "group %u: places of written entries are lost: %s",
+        rk_loop_fatal(loop, status, "group %u: cannot index the written log entries: %s",
                       group->id, rk_status_text(status));
     else
         rk_group_appended(group, &group->writing);
@@ -572,8 +575,8 @@ void rk_group_receive(struct rk_group *group, uint64_t from, struct rk_slice byt
     rk_group_given(group, bytes.size);
     if (status == RK_ECORRUPT)
         rk_loop_fatal(loop, status,
-                      "group %u: the leader counts on entries that this disk lost; replace "
-                      "the node with: rukun cluster replace %s",
+                      "group %u: this node's disk has lost entries that it acknowledged; "
+                      "replace the node with: rukun cluster replace %s",
                       group->id, loop->name);
     else if (status == RK_EPROTO || status == RK_EINVAL || status == RK_ENOENT)
         loop->metrics.frames_dropped++;

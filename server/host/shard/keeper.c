@@ -115,7 +115,7 @@ void rk_keeper_put_off(struct rk_keeper *keeper, enum rk_status status, const ch
     snprintf(reason, sizeof(reason), "%.250s",
              text != NULL && text[0] != '\0' ? text : rk_status_text(status));
     if (keeper->is_up || strcmp(reason, keeper->reason) != 0)
-        rk_loop_log(loop, RK_LOG_WARN, "locks: the store does not do its work: %s", reason);
+        rk_loop_log(loop, RK_LOG_WARN, "locks: the lock store is unavailable: %s", reason);
     memcpy(keeper->reason, reason, sizeof(reason));
     keeper->is_up = false;
     keeper->again_ms = rk_loop_now(loop) + keeper->pause_ms;
@@ -128,7 +128,7 @@ void rk_keeper_put_off(struct rk_keeper *keeper, enum rk_status status, const ch
 void rk_keeper_done(struct rk_keeper *keeper)
 {
     if (!keeper->is_up)
-        rk_loop_log(keeper->loop, RK_LOG_INFO, "locks: the store does its work again");
+        rk_loop_log(keeper->loop, RK_LOG_INFO, "locks: the lock store is available again");
     keeper->is_up = true;
     keeper->again_ms = 0;
     keeper->pause_ms = RK_KEEPER_PAUSE_MS;
@@ -140,7 +140,9 @@ void rk_keeper_done(struct rk_keeper *keeper)
 void rk_keeper_fenced(struct rk_keeper *keeper, const char *text)
 {
     rk_loop_log(keeper->loop, RK_LOG_ERROR, "locks: %s",
-                text != NULL && text[0] != '\0' ? text : "another leader has the store");
+                text != NULL && text[0] != '\0'
+                    ? text
+                    : "another leader has claimed the lock store");
     rk_keeper_put_off(keeper, RK_EFENCE, text);
     if (keeper->state == RK_KEEPER_LOADING) return;
     give_up(keeper);
@@ -327,14 +329,15 @@ static enum rk_status restore(struct rk_keeper *keeper, uint64_t index)
         if (status == RK_EUNSUPPORTED) rk_machine_explain_record(machine, record, why);
         if (status == RK_OK) continue;
         rk_keeper_put_off(keeper, status,
-                          why[0] != '\0' ? why : "a record of the store does not load");
+                          why[0] != '\0' ? why
+                                         : "cannot load a record from the lock store");
         return status;
     }
     if (keeper->place_count == 0) return RK_OK;
     enum rk_status status = rk_machine_restore_finish(machine, index);
     if (status != RK_OK)
         rk_keeper_put_off(keeper, status,
-                          "records are missing in the store, or of another state");
+                          "records in the lock store are missing or inconsistent");
     return status;
 }
 
@@ -355,7 +358,7 @@ static const char *loss_of(const struct rk_keeper_mark *mark,
     if (mark->term == 0) return NULL;
     if (!rk_slice_is_equal(found->identity,
                            rk_slice_of(mark->identity, mark->identity_size)))
-        return "it was restarted, or a replica took its place, since the last leader";
+        return "Redis restarted or failed over since the previous leader";
     return NULL;
 }
 
@@ -365,7 +368,7 @@ static void hold_begin(struct rk_keeper *keeper)
     if (keeper->hold_span_ms == 0) return;
     keeper->hold_ms = rk_loop_now(loop) + keeper->hold_span_ms;
     rk_machine_hold_grants(keeper->machine, true);
-    rk_loop_log(loop, RK_LOG_ERROR, "locks: no grants for %" PRIu64 " ms",
+    rk_loop_log(loop, RK_LOG_ERROR, "locks: pausing grants for %" PRIu64 " ms",
                 keeper->hold_span_ms);
 }
 
@@ -383,7 +386,7 @@ void rk_keeper_hold_end(struct rk_keeper *keeper)
     if (rk_keeper_birth(keeper, rk_machine_history(keeper->machine), 0) != RK_OK) return;
     keeper->hold_ms = 0;
     mark_again(keeper);
-    rk_loop_log(keeper->loop, RK_LOG_INFO, "locks: grants are made again");
+    rk_loop_log(keeper->loop, RK_LOG_INFO, "locks: grants resumed");
 }
 
 /* Above all that an earlier leader gave, whatever the store lost of it: those began at the
@@ -424,11 +427,12 @@ static enum rk_status take_over(struct rk_keeper *keeper,
     rk_machine_hold_grants(machine, false);
     uint64_t history = rk_machine_history(machine);
     if (loss != NULL) {
-        rk_loop_log(loop, RK_LOG_ERROR, "locks: the store may have lost grants: %s", loss);
+        rk_loop_log(loop, RK_LOG_ERROR, "locks: the lock store may have lost grants: %s",
+                    loss);
         rk_keeper_hold(keeper);
     } else if (mark.is_holding) {
         /* In full: clocks of two leaders can not be compared. */
-        rk_loop_log(loop, RK_LOG_INFO, "locks: the last leader held grants back");
+        rk_loop_log(loop, RK_LOG_INFO, "locks: the previous leader had paused grants");
         hold_begin(keeper);
     }
     /* Numbers of sessions that were lost must not name new ones. */
@@ -494,7 +498,7 @@ void rk_keeper_silence_check(struct rk_keeper *keeper)
         rk_loop_now(keeper->loop) - keeper->asked_ms < RK_KEEPER_SILENCE_MS)
         return;
     keeper->is_asked = false;
-    rk_keeper_put_off(keeper, RK_EUNKNOWN, "no answer at all");
+    rk_keeper_put_off(keeper, RK_EUNKNOWN, "no response");
 }
 
 bool rk_keeper_start(struct rk_keeper *keeper)
@@ -510,7 +514,7 @@ bool rk_keeper_start(struct rk_keeper *keeper)
     keeper->state = RK_KEEPER_SERVING;
     keeper->lead_ms = now;
     rk_loop_log(loop, RK_LOG_INFO,
-                "locks: kept in the store by this node for term %" PRIu64
+                "locks: this node manages the lock store in term %" PRIu64
                 ", from seq %" PRIu64,
                 keeper->term, keeper->seq);
     return true;

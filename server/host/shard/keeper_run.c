@@ -42,7 +42,7 @@ void rk_keeper_refuse(struct rk_call *call)
     bool may_be_done = call->is_write && keeper->machine != NULL &&
                        rk_call_is_repeated(call, keeper->machine);
     rk_call_fail(call, may_be_done ? RK_EUNKNOWN : RK_EUNAVAILABLE,
-                 "the store of locks did not answer in time%s%.180s",
+                 "timed out waiting for the lock store%s%.180s",
                  keeper->reason[0] != '\0' ? ": " : "", keeper->reason);
 }
 
@@ -138,7 +138,7 @@ static enum rk_status apply(struct rk_keeper *keeper)
     if (status == RK_OK) status = rk_buf_check(&keeper->answers);
     keeper->is_changed = true;
     if (status != RK_OK)
-        rk_loop_fatal(loop, status, "locks: what was asked can not be applied: %s",
+        rk_loop_fatal(loop, status, "locks: cannot apply a request: %s",
                       rk_status_text(status));
     return status;
 }
@@ -227,7 +227,9 @@ static bool is_refused(const struct rk_keeper *keeper, const struct rk_call *cal
     const struct rk_shard_outside *outside = &keeper->shard->outside;
     enum rk_op op = (enum rk_op)call->op;
     if (keeper->is_full && rk_op_info(op)->grows)
-        (void)snprintf(why, RK_HOST_WHY_SIZE, "the store of locks is full");
+        (void)snprintf(why, RK_HOST_WHY_SIZE,
+                       "write rejected: the lock store is full; free memory in Redis or "
+                       "raise maxmemory");
     else if (!outside->is_full_for(outside->context, op, why))
         return false;
     return !rk_call_is_repeated(call, keeper->machine);
@@ -384,9 +386,10 @@ static void batch_done(struct rk_keeper *keeper)
 static void store_lost(struct rk_keeper *keeper, const char *text)
 {
     struct rk_loop *loop = keeper->loop;
-    rk_loop_log(loop, RK_LOG_ERROR,
-                "locks: the store lost writes (%s): this leader writes back what it knows",
-                text != NULL && text[0] != '\0' ? text : "it is not where it was left");
+    rk_loop_log(
+        loop, RK_LOG_ERROR,
+        "locks: the lock store lost writes (%s); rewriting the lock state from this leader",
+        text != NULL && text[0] != '\0' ? text : "its state differs from the last write");
     rk_keeper_hold(keeper);
     keeper->has_batch = false;
     keeper->is_whole_due = true;
@@ -396,9 +399,10 @@ static void full_take(struct rk_keeper *keeper, bool is_full)
 {
     if (is_full && !keeper->is_full)
         rk_loop_log(keeper->loop, RK_LOG_WARN,
-                    "locks: the store is full: what needs room is refused");
+                    "locks: the lock store is full; rejecting writes that add data");
     if (!is_full && keeper->is_full)
-        rk_loop_log(keeper->loop, RK_LOG_INFO, "locks: the store has room again");
+        rk_loop_log(keeper->loop, RK_LOG_INFO,
+                    "locks: the lock store has free memory again");
     keeper->is_full = is_full;
 }
 
@@ -494,7 +498,7 @@ bool rk_shard_store_status(const struct rk_shard *shard, struct rk_host_store_st
     out->seq = keeper->seq;
     out->reason = keeper->reason;
     if (keeper->state == RK_KEEPER_LOADING && keeper->reason[0] == '\0')
-        out->reason = "the store is being read";
+        out->reason = "loading lock state";
     if (keeper->machine == NULL) return true;
     out->objects = rk_machine_object_count(keeper->machine);
     return true;

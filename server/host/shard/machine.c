@@ -24,8 +24,9 @@ void rk_group_entry_fatal(struct rk_group *group, const struct rk_raft_entry *en
     if (entry->type == RK_RAFT_ENTRY_NORMAL)
         rk_machine_explain_entry(group->machine, entry->data, why);
     else if (status == RK_EUNSUPPORTED)
-        (void)snprintf(why, sizeof(why), "membership change of version %u; unknown here",
+        (void)snprintf(why, sizeof(why),
+                       "membership change version %u is unknown to this binary",
                        entry->data.size > 0 ? entry->data.data[0] : 0);
-    rk_loop_fatal(group->loop, status, "group %u: entry %" PRIu64 " can not be applied: %s",
+    rk_loop_fatal(group->loop, status, "group %u: cannot apply entry %" PRIu64 ": %s",
                   group->id, entry->index, why[0] != '\0' ? why : rk_status_text(status));
 }

@@ -110,7 +110,7 @@ void rk_call_consume_probed(struct rk_call *call)
     enum rk_status status =
         rk_request_decode(&request, rk_buf_slice(&call->request), &group->loop->arena);
     if (status != RK_OK) {
-        rk_call_fail(call, status, "request can not be read again");
+        rk_call_fail(call, status, "internal error: cannot decode the pending request");
     } else if (rk_machine_ready_count(group->machine, request.topic) > 0) {
         rk_call_route(call); /* is_probe stays: next time it goes into the log */
     } else {

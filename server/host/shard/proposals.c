@@ -14,8 +14,8 @@ void rk_group_own(struct rk_group *group, const struct rk_buf *request)
          * again after a while. */
         group->own.size = before;
         group->own.is_failed = false;
-        rk_loop_log(group->loop, RK_LOG_WARN, "group %u: out of memory for own entries",
-                    group->id);
+        rk_loop_log(group->loop, RK_LOG_WARN,
+                    "group %u: out of memory for internal log entries", group->id);
     }
     group->is_dirty = true;
 }

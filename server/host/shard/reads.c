@@ -145,8 +145,9 @@ void rk_call_keepalive(struct rk_call *call)
         call->retry_ms = rk_loop_now(loop) + loop->tick_ms;
     } else if (status != RK_OK) {
         rk_call_fail(call, status, "%s",
-                     status == RK_ESESSION ? "the session has expired or was never opened"
-                                           : "request can not be read again");
+                     status == RK_ESESSION
+                         ? "the session has expired or was never opened; open a new session"
+                         : "internal error: cannot decode the pending request");
     } else {
         rk_host_reply_init(&reply, RK_OP_SESSION_KEEPALIVE);
         reply.ok = true;
@@ -179,7 +180,7 @@ static void finish(struct rk_call *call)
     enum rk_status status =
         rk_request_decode(&request, rk_buf_slice(&call->request), &group->loop->arena);
     if (status != RK_OK) {
-        rk_call_fail(call, status, "request can not be read again");
+        rk_call_fail(call, status, "internal error: cannot decode the pending request");
         return;
     }
     query(group, &request, &reply);
@@ -227,8 +228,10 @@ static void take_confirmed(struct rk_call *call)
     rk_list_remove(&call->link);
     if (call->want_index > call->min_index)
         rk_call_fail(call, RK_ERANGE,
-                     "position: group %u is at %" PRIu64 ", not yet at %" PRIu64, group->id,
-                     call->min_index, call->want_index);
+                     "position: group %u is at index %" PRIu64
+                     " and has not reached %" PRIu64
+                     "; pass a position that a response returned",
+                     group->id, call->min_index, call->want_index);
     else if (is_applied(call))
         finish(call);
     else

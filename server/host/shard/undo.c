@@ -14,7 +14,8 @@ static void internal(struct rk_group *group, struct rk_request *request)
     if (status == RK_OK)
         rk_call_start(call, request, rk_call_deadline(group->loop, request));
     else
-        rk_loop_log(group->loop, RK_LOG_WARN, "group %u: %s of a left call: %s", group->id,
+        rk_loop_log(group->loop, RK_LOG_WARN,
+                    "group %u: cannot run %s for an abandoned request: %s", group->id,
                     rk_op_info(request->op)->name, rk_status_text(status));
 }
 
@@ -84,9 +85,10 @@ void rk_call_undo(struct rk_call *call, const struct rk_reply *reply)
     if (status == RK_OK && is_grant) give_back(call, &request, reply->fence);
     if (status == RK_OK && is_delivery) hand_back(call, &request, reply);
     if (status != RK_OK)
-        rk_loop_log(call->group->loop, RK_LOG_WARN,
-                    "group %u: what a left call got stays: %s", call->group->id,
-                    rk_status_text(status));
+        rk_loop_log(
+            call->group->loop, RK_LOG_WARN,
+            "group %u: cannot release the lock or messages of an abandoned request: %s",
+            call->group->id, rk_status_text(status));
     rk_arena_fini(&arena);
 }
 

@@ -25,7 +25,7 @@ local function why_not()
     if held[1] ~= format then return {'format', held[1]} end
     if held[2] ~= cluster then return {'foreign', held[2]} end
     if held_history == history and tonumber(held_term) > tonumber(term) then
-        return {'fenced', 'term ' .. held_term .. ' has it'}
+        return {'fenced', 'claimed by the leader of term ' .. held_term}
     end
     return nil
 end
@@ -120,15 +120,15 @@ local function claim()
         redis.call('HSET', meta, 'seq', 0, 'batch', 0, 'index', 0)
         seq, batch, held[7], kept, count = '0', '0', '0', 0, 0
     elseif held_history ~= history then
-        kept, loss = -1, 'it was written by another history of the cluster'
+        kept, loss = -1, 'its data belongs to another cluster history'
     end
     if loss ~= '' then -- said
     elseif kept < 0 then
-        loss = 'what it lost before was not made good'
+        loss = 'an earlier loss was not repaired'
     elseif marked > 0 and count == 0 then
-        loss = 'it is empty, and was not'
+        loss = 'it is unexpectedly empty'
     elseif kept < marked then
-        loss = "it is older than the last leader's claim"
+        loss = "its data predates the previous leader's claim"
     elseif count > 0 then
         kept = term
     end
@@ -141,8 +141,8 @@ end
 -- The store is this leader's: nil, or what to answer.
 local function not_mine()
     if not is_there then return regress('it is empty') end
-    if held_history ~= history then return {'fenced', 'another history has it'} end
-    if held_term ~= term then return regress('it knows an older term, ' .. held_term) end
+    if held_history ~= history then return {'fenced', 'claimed by another cluster history'} end
+    if held_term ~= term then return regress('it has the older term ' .. held_term) end
     return nil
 end
 
@@ -153,7 +153,7 @@ local function write()
     local index = take()
     if seq == new_seq and batch == new_batch then return done() end
     if seq ~= after_seq or batch ~= after_batch then
-        return regress('it is at ' .. seq .. ', not at ' .. after_seq)
+        return regress('it is at seq ' .. seq .. ', expected ' .. after_seq)
     end
     changes(false)
     redis.call('HSET', meta, 'seq', new_seq, 'batch', new_batch, 'index', index,
@@ -169,7 +169,7 @@ local function prepare()
     local after_seq, after_batch, new_seq, new_batch = take(), take(), take(), take()
     if seq == new_seq and batch == new_batch then return done('done') end
     if seq ~= after_seq or batch ~= after_batch then
-        return regress('it is at ' .. seq .. ', not at ' .. after_seq)
+        return regress('it is at seq ' .. seq .. ', expected ' .. after_seq)
     end
     redis.call('DEL', staging)
     redis.call('HSET', meta, 'restoring', new_batch)
@@ -182,10 +182,10 @@ local function apply()
     local new_batch, new_seq, index, count = take(), take(), take(), take()
     local after_seq, after_batch = take(), take()
     if seq ~= after_seq or batch ~= after_batch then
-        return regress('it is at ' .. seq .. ', not at ' .. after_seq)
+        return regress('it is at seq ' .. seq .. ', expected ' .. after_seq)
     end
     if held[8] ~= new_batch or redis.call('HLEN', staging) ~= tonumber(count) then
-        return {'again', 'the parts of a batch are not all there'}
+        return {'again', 'parts of a batch are missing'}
     end
     local fields = redis.call('HGETALL', staging)
     for field = 1, #fields, 2 do record_put(fields[field], fields[field + 1]) end
@@ -199,7 +199,7 @@ end
 local function begin()
     local _, _, new_seq, new_batch = take(), take(), take(), take()
     if is_there and held_history ~= history then
-        return {'fenced', 'another history has it'}
+        return {'fenced', 'claimed by another cluster history'}
     end
     if is_there and held_term == term and seq == new_seq and batch == new_batch then
         return done('done')
@@ -214,7 +214,7 @@ end
 local function stage()
     local other = not_mine()
     if other then return other end
-    if held[8] ~= take() then return {'again', 'other parts came between'} end
+    if held[8] ~= take() then return {'again', 'parts of another write were interleaved'} end
     changes(true)
     return done()
 end
@@ -224,7 +224,7 @@ local function commit()
     if other then return other end
     local new_batch, new_seq, index, count = take(), take(), take(), take()
     if held[8] ~= new_batch or redis.call('HLEN', staging) ~= tonumber(count) then
-        return {'again', 'the parts of a state are not all there'}
+        return {'again', 'parts of the lock state are missing'}
     end
     views_drop()
     redis.call('RENAME', staging, records)
@@ -237,7 +237,7 @@ end
 local function views()
     local other = not_mine()
     if other then return other end
-    if batch ~= take() then return regress('it lost what was written back') end
+    if batch ~= take() then return regress('it lost the rewritten state') end
     changes(false)
     return done()
 end

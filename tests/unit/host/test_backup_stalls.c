@@ -51,15 +51,15 @@ static void check_stall(uint32_t lane, uint64_t step_ms, const char *reason)
 static void test_a_disk_that_hangs(void **state)
 {
     (void)state;
-    check_stall(TAKING_LANE, 10, "no snapshot was made");
-    check_stall(TRANSFER_LANE, 10, "its snapshot can not be read");
+    check_stall(TAKING_LANE, 10, "timed out waiting for a snapshot");
+    check_stall(TRANSFER_LANE, 10, "cannot read the snapshot");
 }
 
 /* Long turns of an overloaded loop are not a reader that pauses. */
 static void test_a_disk_that_hangs_under_a_slow_loop(void **state)
 {
     (void)state;
-    check_stall(TAKING_LANE, 1500, "no snapshot was made");
+    check_stall(TAKING_LANE, 1500, "timed out waiting for a snapshot");
 }
 
 static void test_a_slow_disk_is_no_failure(void **state)

@@ -221,7 +221,7 @@ static void test_a_disk_has_one_number(void **state)
     cluster->cut[0][2] = cluster->cut[1][2] = false;
     load_run(&load, 3000);
     struct rk_host_status status = cluster_status(cluster, 2);
-    assert_non_null(strstr(status.state, "needs an empty data folder"));
+    assert_non_null(strstr(status.state, "start it with an empty data directory"));
     cluster_kill(cluster, 2, RK_MEMFS_CRASH_KEEP_ALL);
     load_forget(&load);
     cluster_wipe(cluster, 2);

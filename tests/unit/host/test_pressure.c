@@ -80,7 +80,7 @@ static void test_disk_and_memory(void **state)
     set_level(2, RK_ROOM_DISK, RK_LEVEL_FULL);
     all_publish(RK_EFULL);
     assert_non_null(
-        strstr(publish(0, 1)->text, "node n3: the disk is full (reserve-bytes"));
+        strstr(publish(0, 1)->text, "node n3 is low on disk space (--disk-reserve-bytes"));
     set_level(2, RK_ROOM_MEMORY, RK_LEVEL_FULL);
     set_level(2, RK_ROOM_DISK, RK_LEVEL_CALM);
     all_publish(RK_EFULL);

@@ -318,7 +318,7 @@ static void test_no_backup_without_a_majority(void **state)
         cluster_step(cluster);
     }
     assert_int_equal(status, RK_EUNAVAILABLE);
-    assert_non_null(strstr(error, "no majority confirms"));
+    assert_non_null(strstr(error, "waiting for a quorum"));
     assert_int_equal(out.size, 0);
     rk_host_backup_end(cluster->nodes[0].host);
     rk_buf_fini(&out);
@@ -353,14 +353,14 @@ static void test_all_need_the_same_backup(void **state)
     cluster_run(cluster, 3000);
     check_refused(cluster, 0, "node n3 has none");
     check_refused(cluster, 1, "node n3 has none");
-    check_refused(cluster, 2, "node n1 restores a backup, this node has none");
+    check_refused(cluster, 2, "node n1 is restoring a backup, but this node has none");
     cluster_kill(cluster, 2, RK_MEMFS_CRASH_KEEP_ALL);
     cluster_wipe(cluster, 2);
     prepare(&cluster->nodes[2], &other);
     cluster_start(cluster, 2);
     cluster_run(cluster, 3000);
-    check_refused(cluster, 0, "all need copies of one file");
-    check_refused(cluster, 2, "all need copies of one file");
+    check_refused(cluster, 0, "restore the same file on every node");
+    check_refused(cluster, 2, "restore the same file on every node");
     cluster_kill(cluster, 2, RK_MEMFS_CRASH_KEEP_ALL);
     cluster_wipe(cluster, 2);
     prepare(&cluster->nodes[2], &saved);
@@ -398,7 +398,7 @@ static void test_the_last_one_comes_with_its_backup_or_not_at_all(void **state)
     assert_int_equal(fs->rename(fs, "data/backup", "elsewhere"), RK_OK);
     cluster_start(cluster, 2);
     cluster_run(cluster, 2000);
-    check_refused(cluster, 2, "was to begin from the backup");
+    check_refused(cluster, 2, "no longer has the backup");
     cluster_kill(cluster, 2, RK_MEMFS_CRASH_KEEP_ALL);
     assert_int_equal(fs->rename(fs, "elsewhere", "data/backup"), RK_OK);
     cluster_start(cluster, 2);
@@ -412,7 +412,7 @@ static void test_the_last_one_comes_with_its_backup_or_not_at_all(void **state)
     prepare(&cluster->nodes[1], &saved);
     cluster_start(cluster, 1);
     cluster_run(cluster, 2000);
-    check_refused(cluster, 1, "the cluster is there already");
+    check_refused(cluster, 1, "but the cluster exists");
     cluster_kill(cluster, 1, RK_MEMFS_CRASH_KEEP_ALL);
     cluster_wipe(cluster, 1);
     cluster_start(cluster, 1);
@@ -530,13 +530,13 @@ static void test_folders_and_files_that_are_refused(void **state)
     rk_buf_init(&newer);
     forge_version(node, &saved.file, &newer);
     put_file(node, "file", rk_buf_slice(&newer));
-    snprintf(text, sizeof(text), "machine version %u; this program knows up to %u",
+    snprintf(text, sizeof(text),
+             "machine version %u is too new; this binary supports up to %u",
              RK_MACHINE_VERSION + 1, RK_MACHINE_VERSION);
     assert_int_equal(prepare_fails(node, text), RK_EUNSUPPORTED);
     /* None of these left anything behind. */
     prepare(node, &saved);
-    assert_int_equal(prepare_fails(node, "holds data of a node already (backup)"),
-                     RK_EEXIST);
+    assert_int_equal(prepare_fails(node, "already contains node data (backup)"), RK_EEXIST);
     /* The backup is looked at again before anything begins from it. */
     assert_int_equal(rk_memfs_flip(node->disk, "data/backup", saved.file.size - 3, 1),
                      RK_OK);
@@ -546,14 +546,14 @@ static void test_folders_and_files_that_are_refused(void **state)
                      RK_OK);
     assert_int_equal(fs->rename(fs, "data/backup", "data/backup.tmp"), RK_OK);
     assert_int_equal(cluster_try_start(cluster, 0, error), RK_EINVAL);
-    assert_non_null(strstr(error, "a restore was not finished"));
+    assert_non_null(strstr(error, "contains an incomplete restore"));
     assert_int_equal(fs->rename(fs, "data/backup.tmp", "data/backup"), RK_OK);
     cluster_start(cluster, 0);
     cluster->groups = GROUPS;
     cluster_settle(cluster, 4000);
     cluster_kill(cluster, 0, RK_MEMFS_CRASH_KEEP_ALL);
     put_file(node, "file", rk_buf_slice(&saved.file));
-    assert_int_equal(prepare_fails(node, "holds data of a node already"), RK_EEXIST);
+    assert_int_equal(prepare_fails(node, "already contains node data"), RK_EEXIST);
     rk_buf_fini(&newer);
     rk_buf_fini(&saved.file);
     cluster_free(cluster);

@@ -83,7 +83,8 @@ static void test_an_older_program_stops_at_the_entry(void **state)
     const char *fatal = cluster->nodes[2].fatal;
     assert_non_null(strstr(fatal, "group "));
     assert_non_null(strstr(fatal, ": entry "));
-    assert_non_null(strstr(fatal, "machine version 2; this program knows up to 1"));
+    assert_non_null(
+        strstr(fatal, "machine version 2 is too new; this binary supports up to 1"));
     /* The newer one goes on where the older one stopped. */
     restart_as(cluster, 2, 2);
     cluster_settle(cluster, 5000);
@@ -107,7 +108,8 @@ static void test_an_older_program_does_not_open_the_snapshot(void **state)
     assert_int_equal(cluster_try_start(cluster, 2, error), RK_EUNSUPPORTED);
     assert_non_null(strstr(error, "group "));
     assert_non_null(strstr(error, "snapshot "));
-    assert_non_null(strstr(error, "machine version 2; this program knows up to 1"));
+    assert_non_null(
+        strstr(error, "machine version 2 is too new; this binary supports up to 1"));
     cluster_free(cluster);
 }
 
@@ -134,7 +136,8 @@ static void test_an_older_program_stops_at_a_received_snapshot(void **state)
     const char *fatal = cluster->nodes[3].fatal;
     assert_non_null(strstr(fatal, "from node n"));
     assert_non_null(strstr(fatal, "a record of snapshot "));
-    assert_non_null(strstr(fatal, "machine version 2; this program knows up to 1"));
+    assert_non_null(
+        strstr(fatal, "machine version 2 is too new; this binary supports up to 1"));
     /* The others do without it. */
     reply = cluster_ask(cluster, 0, RK_OP_CACHE_PUT, "{\"k\":\"a\",\"v\":1}");
     assert_int_equal(reply->status, RK_OK);

@@ -271,12 +271,12 @@ static void test_refusals(void **state)
         const char *text, *why;
     } rows[] = {
         {"", "is empty"},
-        {"no certificate", "holds no line -----BEGIN"},
+        {"no certificate", "it has no -----BEGIN"},
         {made.cert_text[LEAF], "holds no key, but a certificate"},
-        {locked, "holds no key, but a key with a passphrase"},
-        {cut, "has no end: it was cut"},
-        {"-----BEGIN PRIVATE KEY-----END PRIVATE KEY-----\n", "has no end: it was cut"},
-        {"-----BEGIN PRIVATE KEY-----\nMII*\n-----END PRIVATE KEY-----\n", "is damaged"},
+        {locked, "contains no key, only a passphrase-protected key"},
+        {cut, "the END line is missing"},
+        {"-----BEGIN PRIVATE KEY-----END PRIVATE KEY-----\n", "the END line is missing"},
+        {"-----BEGIN PRIVATE KEY-----\nMII*\n-----END PRIVATE KEY-----\n", "is corrupt"},
         {"-----BEGIN OPENSSH PRIVATE KEY-----\nAAAA\n-----END OPENSSH PRIVATE KEY-----\n",
          "holds no key, but a key of ssh"},
     };
@@ -307,9 +307,9 @@ static void test_other_key_and_folder(void **state)
     (void)write_file(cert, "cert", made.cert_text[BETWEEN]);
     (void)write_file(key, "key", made.key_text);
     assert_int_equal(rk_pem_use_pair(context, cert, key, &wrong, why), RK_EINVAL);
-    assert_string_equal(why, "is not the key of the certificate");
+    assert_string_equal(why, "does not match the certificate");
     assert_int_equal(rk_pem_use_ca(context, made.folder, why), RK_EINVAL);
-    assert_string_equal(why, "is a folder: name the file in it");
+    assert_string_equal(why, "is a directory; give the path of a file");
     assert_int_equal(rk_pem_use_ca(context, key, why), RK_EINVAL);
     assert_string_equal(why, "holds no certificate, but a key");
     assert_int_equal(rk_pem_use_lists(context, cert, why), RK_EINVAL);

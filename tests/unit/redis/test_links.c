@@ -392,7 +392,7 @@ static void test_an_old_version(void **state)
     while (world.redis->nodes[0]->reason[0] == '\0')
         assert_int_equal(event_base_loop(world.base, EVLOOP_ONCE), 0);
     assert_string_equal(world.redis->nodes[0]->reason,
-                        "Redis 4.0.14 is too old: 5.0 or newer is needed");
+                        "Redis 4.0.14 is too old: 5.0 or newer is required");
     assert_true(world.redis->nodes[0]->is_denied);
     world_fini(&world);
 }

@@ -114,7 +114,7 @@ static void test_errors(void **state)
         const char *text;
     } cases[] = {
         {"PASSING", RK_OK, "OK"},
-        {"STAYING", RK_EUNAVAILABLE, "not done by the deadline: MISCONF disk"},
+        {"STAYING", RK_EUNAVAILABLE, "not executed before the deadline: MISCONF disk"},
         {"FULL", RK_EFULL, "OOM x"},
         {"DENIED", RK_EDENIED, "NOPERM x"},
         {"MOVED", RK_EIO, "MOVED 1 127.0.0.1:1"}, /* the URL names no Cluster */
@@ -263,7 +263,7 @@ static void test_nobody_there(void **state)
     struct end *end = ask_for(&world, "ANY", 300, false);
     finish(&world);
     assert_int_equal(end->status, RK_EUNAVAILABLE);
-    assert_string_equal(end->text, "not done by the deadline: Connection refused");
+    assert_string_equal(end->text, "not executed before the deadline: Connection refused");
     assert_false(rk_redis_is_up(world.redis));
     assert_string_equal(rk_redis_reason(world.redis), "Connection refused");
     rk_redis_free(world.redis);

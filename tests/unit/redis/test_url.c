@@ -147,12 +147,12 @@ static void test_refused(void **state)
         {"redis://u@", "host: missing"},
         {"redis+cluster://a,,b", "host: missing"},
         {"redis+cluster://a,", "host: missing"},
-        {"redis://a,b", "host: one only"},
-        {"redis://::1", "host: an IPv6 address needs brackets"},
-        {"redis://[::1", "host: [ without ]"},
+        {"redis://a,b", "host: multiple hosts require"},
+        {"redis://::1", "host: an IPv6 address must be in brackets"},
+        {"redis://[::1", "host: missing ] after ["},
         {"redis://[::1]6", "host: only a port may follow ]"},
-        {"redis://a b", "host: holds a character"},
-        {"redis://a%00b", "host: holds a control character"},
+        {"redis://a b", "host: contains an invalid character"},
+        {"redis://a%00b", "host: contains a control character"},
         {"redis://h:", "port: missing after :"},
         {"redis://[::1]:", "port: missing after :"},
         {"redis://h:0", "port: must be a number from 1 to 65535"},
@@ -160,9 +160,9 @@ static void test_refused(void **state)
         {"redis://h:x", "port: must be"},
         {"redis://h:99999999999", "port: must be"},
         {"redis://h:1:2", "host: an IPv6"},
-        {"redis://u:s%4@h", "password: % without"},
-        {"redis://u%zz:s@h", "user: % without"},
-        {"redis://u:s%0a@h", "password: holds a control character"},
+        {"redis://u:s%4@h", "password: % must be followed"},
+        {"redis://u%zz:s@h", "user: % must be followed"},
+        {"redis://u:s%0a@h", "password: contains a control character"},
         {"redis://h/x", "db: must be a number from 0 to 65535"},
         {"redis://h/-1", "db: must be"},
         {"redis://h/1/2", "db: must be"},
@@ -172,22 +172,22 @@ static void test_refused(void **state)
         {"redis+sentinel://h/m/x", "db: must be"},
         {"redis://h?", NULL},
         {"redis://h?prefix", "prefix: has no value"},
-        {"redis://h?prefixes=1", "prefixes: no such parameter; there are: prefix, "},
+        {"redis://h?prefixes=1", "prefixes: unknown parameter; valid parameters: prefix, "},
         {"redis://h?wait=1&wait=1", "wait: given twice"},
         {"redis://h?wait=17", "wait: must be a number from 0 to 16"},
         {"redis://h?wait-ms=0", "wait-ms: must be"},
         {"redis://h?check-ms=99", "check-ms: must be a number from 100 to 600000"},
         {"redis://h?timeout-ms=9", "timeout-ms: must be a number from 10 to 600000"},
         {"redis://h?timeout-ms=1s", "timeout-ms: must be"},
-        {"redis://h?prefix=a{b}", "prefix: must not hold { or }"},
-        {"redis://h?ca=f", "ca: needs a URL with rediss"},
-        {"redis://h?insecure=1", "insecure: needs a URL with rediss"},
+        {"redis://h?prefix=a{b}", "prefix: must not contain { or }"},
+        {"redis://h?ca=f", "ca: requires a rediss URL"},
+        {"redis://h?insecure=1", "insecure: requires a rediss URL"},
         {"rediss://h?insecure=2", "insecure: must be a number from 0 to 1"},
-        {"rediss://h?insecure=1&ca=f", "insecure: looks at no certificate"},
-        {"rediss://h?key=f", "cert: the certificate of key is missing"},
-        {"rediss://h?ca=", "ca: must have 1 to"},
-        {"redis://h?sentinel-user=u", "sentinel-user: needs a URL with redis+sentinel"},
-        {"redis://h#x", "URL: # has no meaning"},
+        {"rediss://h?insecure=1&ca=f", "insecure: disables certificate verification"},
+        {"rediss://h?key=f", "cert: required when key is set"},
+        {"rediss://h?ca=", "ca: must be 1 to"},
+        {"redis://h?sentinel-user=u", "sentinel-user: requires a redis+sentinel URL"},
+        {"redis://h#x", "URL: # is not allowed"},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         struct rk_redis_url url;
@@ -213,13 +213,13 @@ static void test_bounds(void **state)
     struct rk_redis_error err;
     (void)snprintf(text, sizeof(text), "redis://%0256d", 0);
     assert_int_equal(rk_redis_url_parse(&url, text, &err), RK_EINVAL);
-    assert_string_equal(err.text, "host: over 255 bytes");
+    assert_string_equal(err.text, "host: longer than 255 bytes");
     (void)snprintf(text, sizeof(text), "redis://h?prefix=%0129d", 0);
     assert_int_equal(rk_redis_url_parse(&url, text, &err), RK_EINVAL);
-    assert_string_equal(err.text, "prefix: must have 0 to 128 bytes");
+    assert_string_equal(err.text, "prefix: must be 0 to 128 bytes long");
     (void)snprintf(text, sizeof(text), "redis://h?prefix=%05000d", 0);
     assert_int_equal(rk_redis_url_parse(&url, text, &err), RK_EINVAL);
-    assert_string_equal(err.text, "URL: over 4096 bytes");
+    assert_string_equal(err.text, "URL: longer than 4096 bytes");
     (void)snprintf(text, sizeof(text), "redis+cluster://a");
     for (int i = 1; i < RK_REDIS_ADDRESSES_MAX; i++)
         (void)snprintf(text + strlen(text), 3, ",a");
@@ -228,7 +228,7 @@ static void test_bounds(void **state)
     rk_redis_url_fini(&most);
     (void)snprintf(text + strlen(text), 3, ",a");
     assert_int_equal(rk_redis_url_parse(&url, text, &err), RK_EINVAL);
-    assert_string_equal(err.text, "host: more than 32 of them");
+    assert_string_equal(err.text, "host: at most 32 hosts are allowed");
 }
 
 static void test_without_memory(void **state)

@@ -45,7 +45,7 @@ static void test_behaviour_rises_by_entries_only(void **state)
     assert_int_equal(rk_machine_apply(machine, 3, rk_buf_slice(&entry), NULL),
                      RK_EUNSUPPORTED);
     rk_machine_explain_entry(machine, rk_buf_slice(&entry), why);
-    assert_string_equal(why, "machine version 4; this program knows up to 3");
+    assert_string_equal(why, "machine version 4 is too new; this binary supports up to 3");
     rk_buf_fini(&entry);
     rk_machine_free(machine);
 }
@@ -70,13 +70,13 @@ static void test_a_snapshot_carries_the_version(void **state)
     assert_int_equal(rk_machine_version(same), 2);
     assert_int_equal(rk_machine_restore(older, record), RK_EUNSUPPORTED);
     rk_machine_explain_record(older, record, why);
-    assert_string_equal(why, "machine version 2; this program knows up to 1");
+    assert_string_equal(why, "machine version 2 is too new; this binary supports up to 1");
     rk_machine_explain_record(same, record, why);
     assert_string_equal(why, "");
     rk_machine_explain_record(same, text("\x3f"), why);
-    assert_string_equal(why, "record kind 63; this program has none");
+    assert_string_equal(why, "record kind 63 is unknown to this binary");
     rk_machine_explain_record(same, text("\x01\x09"), why);
-    assert_string_equal(why, "record version 9; this program knows up to 1");
+    assert_string_equal(why, "record version 9 is too new; this binary supports up to 1");
     rk_buf_fini(&entry);
     rk_buf_fini(&stream);
     rk_machine_free(machine);
@@ -111,28 +111,29 @@ static void test_what_is_not_known_is_named(void **state)
 
     good.data[3] |= 1u << RK_FIELD_KEY;
     explain_command(rk_buf_slice(&good), why);
-    assert_string_equal(why, "operation 12 has a field that this program does not know");
+    assert_string_equal(why, "operation 12 has a field that is unknown to this binary");
     good.data[1] = RK_OP_LOCK_LIST; /* a read is no entry */
     explain_command(rk_buf_slice(&good), why);
-    assert_string_equal(why, "operation 16; this program has none");
+    assert_string_equal(why, "operation 16 is unknown to this binary");
     good.data[1] = 126;
     explain_command(rk_buf_slice(&good), why);
-    assert_string_equal(why, "operation 126; this program has none");
+    assert_string_equal(why, "operation 126 is unknown to this binary");
     good.data[0] = 2;
     explain_command(rk_buf_slice(&good), why);
-    assert_string_equal(why, "request version 2; this program knows up to 1");
+    assert_string_equal(why, "request version 2 is too new; this binary supports up to 1");
     struct rk_request members = ask(RK_OP_MEMBERS);
     members.value = (struct rk_value){text("\x09table"), RK_ENCODING_RAW};
     RK_SET(&members, VALUE);
     rk_buf_reset(&good);
     rk_request_encode(&good, &members);
     explain_command(rk_buf_slice(&good), why);
-    assert_string_equal(why, "member table version 9; this program knows up to 2");
+    assert_string_equal(why,
+                        "member table version 9 is too new; this binary supports up to 2");
     rk_buf_fini(&good);
 
     struct rk_machine *machine = new_machine_up_to(0);
     rk_machine_explain_entry(machine, text("\x09zzz"), why);
-    assert_string_equal(why, "command version 9; this program knows up to 2");
+    assert_string_equal(why, "command version 9 is too new; this binary supports up to 2");
     rk_machine_explain_entry(machine, RK_SLICE_EMPTY, why);
     assert_string_equal(why, "");
     rk_machine_free(machine);

@@ -243,7 +243,7 @@ static void test_a_snapshot_of_another_backup_is_found(void **state)
     memcpy(file.data + at, snapshot.data, snapshot.size);
     put_file(fs, path, rk_buf_slice(&file));
     assert_int_equal(read_all(fs, &records, &error), RK_ECORRUPT);
-    assert_non_null(strstr(error.message, "another one"));
+    assert_non_null(strstr(error.message, "does not match the index"));
     rk_buf_fini(&file);
     rk_buf_fini(&snapshot);
     rk_memfs_free(memfs);
@@ -296,7 +296,7 @@ static void test_a_newer_version_is_named(void **state)
     rk_snapshot_seal(file.data, &head, &chain);
     put_file(fs, path, rk_buf_slice(&file));
     assert_int_equal(read_all(fs, &records, &error), RK_EPROTO);
-    assert_non_null(strstr(error.message, "version 2 is not known"));
+    assert_non_null(strstr(error.message, "unsupported backup format version 2"));
     rk_buf_fini(&file);
     rk_memfs_free(memfs);
 }

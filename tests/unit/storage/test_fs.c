@@ -395,7 +395,7 @@ static void test_inspect(void **state)
     assert_int_equal(driver_write(&driver), RK_OK);
     assert_int_equal(inspect(&driver, &out), 1);
     assert_non_null(
-        strstr((const char *)out.data, "FAULT group 1: no sound snapshot file"));
+        strstr((const char *)out.data, "FAULT group 1: no valid snapshot file"));
     driver_close(&driver);
     assert_int_equal(rk_memfs_flip(driver.memfs, "wal/00000002.wal", 5000, 1), RK_OK);
     assert_true(inspect(&driver, &out) > 1);

@@ -173,7 +173,7 @@ static void test_golden(void **state)
                      RK_OK);
     struct rk_storage_error error = {.message = ""};
     assert_int_equal(rk_snapshot_verify(fs, dir, id, NULL, &error), RK_EPROTO);
-    assert_non_null(strstr(error.message, "format version 9 is not known"));
+    assert_non_null(strstr(error.message, "unsupported format version 9"));
     rk_memfs_free(memfs);
 }
 

@@ -357,8 +357,8 @@ static void test_unknown_version(void **state)
     rk_put_u32(bytes + 4, rk_crc32c(0, bytes + 8, 504));
     put_file(&driver, "00000001.wal", bytes, sizeof(bytes));
     assert_int_equal(driver_open(&driver, &error), RK_EPROTO);
-    assert_string_equal(error.message, "wal/00000001.wal: format version 2 is not known; "
-                                       "this program reads version 1");
+    assert_string_equal(error.message, "wal/00000001.wal: unsupported format version 2; "
+                                       "this binary reads version 1");
     driver_fini(&driver);
 }
 

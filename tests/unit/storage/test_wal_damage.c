@@ -109,8 +109,8 @@ static void test_note_proves(void **state)
         assert_int_equal(status, has_note ? RK_ECORRUPT : RK_OK);
         if (has_note)
             assert_string_equal(error.message,
-                                "wal/00000001.wal: offset 1536: batch 3 is damaged or "
-                                "missing, but batch 4 at offset 2048 says that it was "
+                                "wal/00000001.wal: offset 1536: batch 3 is corrupt or "
+                                "missing, but batch 4 at offset 2048 records it as "
                                 "durable");
         else
             assert_int_equal(rk_entry_log_last(driver.logs[0]), 1);
@@ -171,8 +171,8 @@ static void test_a_torn_batch_proves(void **state)
         assert_int_equal(status, is_flipped ? RK_ECORRUPT : RK_OK);
         if (is_flipped)
             assert_string_equal(error.message,
-                                "wal/00000001.wal: offset 1536: batch 3 is damaged or "
-                                "missing, but batch 4 at offset 2048 says that it was "
+                                "wal/00000001.wal: offset 1536: batch 3 is corrupt or "
+                                "missing, but batch 4 at offset 2048 records it as "
                                 "durable");
         else
             assert_int_equal(rk_entry_log_last(driver.logs[0]), 2);
@@ -223,7 +223,7 @@ static void test_a_torn_segment_proves(void **state)
             enum rk_status status = driver_open(&driver, &error);
             assert_int_equal(status, is_flipped ? RK_ECORRUPT : RK_OK);
             if (is_flipped)
-                assert_non_null(strstr(error.message, "is damaged or missing, but"));
+                assert_non_null(strstr(error.message, "is corrupt or missing, but"));
             else
                 assert_int_equal(rk_entry_log_last(driver.logs[0]), last - 1);
             driver_fini(&driver);
