@@ -8,8 +8,15 @@ def test_every_node_names_the_topic(cluster):
     for node in cluster:
         answer = node.post("/queue/info", {"topic": "there is no such topic"})
         assert answer["detail"] == 'topic "there is no such topic" does not exist'
-        answer = node.post("/queue/ack", {"id": "nonsense"})
-        assert answer["detail"].startswith('invalid delivery ID "nonsense"; pass the id')
+
+
+def test_a_stale_delivery_is_named(cluster):
+    node = cluster["n3"]
+    node.post("/queue/publish", {"topic": "reworded", "data": 1})
+    delivery = node.post("/queue/consume", {"topic": "reworded"})["id"]
+    assert node.post("/queue/nack", {"id": delivery}).status == 200
+    detail = node.post("/queue/ack", {"id": delivery})["detail"]
+    assert detail.startswith(f'delivery "{delivery}" is stale: the message was redelivered')
 
 
 def test_a_repeated_request_gets_the_same_wording(cluster):

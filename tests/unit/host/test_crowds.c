@@ -43,7 +43,7 @@ static void refused_by_name(uint64_t call)
     assert_int_equal(reply->status, RK_EBUSY);
     assert_int_equal(reply->outcome, RK_OUTCOME_NOT_DONE);
     assert_true(reply->retry_after_ms > 0);
-    assert_non_null(strstr(reply->text, "resource hot"));
+    assert_non_null(strstr(reply->text, "resource \"hot\""));
 }
 
 /* At the node itself, and at the leader for calls that come from another node. */

@@ -63,7 +63,7 @@ static void test_one_full_member_stops_all_producers(void **state)
         set_level(node, RK_ROOM_MEMORY, RK_LEVEL_HIGH);
         all_publish(RK_EFULL);
         const struct rk_reply *reply = publish((node + 1) % 3, 1);
-        snprintf(named, sizeof(named), "node n%u:", node + 1);
+        snprintf(named, sizeof(named), "node n%u is near", node + 1);
         assert_non_null(strstr(reply->text, named));
         assert_non_null(strstr(reply->text, "memory-bytes"));
         assert_int_equal(reply->outcome, RK_OUTCOME_NOT_DONE);

@@ -82,7 +82,7 @@ static void test_an_older_program_stops_at_the_entry(void **state)
     cluster_run(cluster, 2000);
     const char *fatal = cluster->nodes[2].fatal;
     assert_non_null(strstr(fatal, "group "));
-    assert_non_null(strstr(fatal, ": entry "));
+    assert_non_null(strstr(fatal, ": cannot apply entry "));
     assert_non_null(
         strstr(fatal, "machine version 2 is too new; this binary supports up to 1"));
     /* The newer one goes on where the older one stopped. */

@@ -272,13 +272,13 @@ static void test_refusals(void **state)
     } rows[] = {
         {"", "is empty"},
         {"no certificate", "it has no -----BEGIN"},
-        {made.cert_text[LEAF], "holds no key, but a certificate"},
+        {made.cert_text[LEAF], "contains no key, only a certificate"},
         {locked, "contains no key, only a passphrase-protected key"},
         {cut, "the END line is missing"},
         {"-----BEGIN PRIVATE KEY-----END PRIVATE KEY-----\n", "the END line is missing"},
         {"-----BEGIN PRIVATE KEY-----\nMII*\n-----END PRIVATE KEY-----\n", "is corrupt"},
         {"-----BEGIN OPENSSH PRIVATE KEY-----\nAAAA\n-----END OPENSSH PRIVATE KEY-----\n",
-         "holds no key, but a key of ssh"},
+         "contains no key, only an OpenSSH key"},
     };
     (void)state;
     (void)snprintf(cut, sizeof(cut), "%.150s", made.key_text);
@@ -311,9 +311,9 @@ static void test_other_key_and_folder(void **state)
     assert_int_equal(rk_pem_use_ca(context, made.folder, why), RK_EINVAL);
     assert_string_equal(why, "is a directory; give the path of a file");
     assert_int_equal(rk_pem_use_ca(context, key, why), RK_EINVAL);
-    assert_string_equal(why, "holds no certificate, but a key");
+    assert_string_equal(why, "contains no certificate, only a key");
     assert_int_equal(rk_pem_use_lists(context, cert, why), RK_EINVAL);
-    assert_string_equal(why, "holds no list of revoked certificates, but a certificate");
+    assert_string_equal(why, "contains no certificate revocation list, only a certificate");
     assert_int_equal(unlink(cert), 0);
     assert_int_equal(rk_pem_use_ca(context, cert, why), RK_EINVAL);
     assert_string_equal(why, "No such file or directory");

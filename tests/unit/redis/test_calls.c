@@ -265,8 +265,8 @@ static void test_who_has_it_is_not_known(void **state)
 {
     static struct node node;
     static const char *const texts[] = {
-        [HANGS_UP] = "applied, but the connection to Redis was lost before",
-        [TOO_FEW] = "applied, but only 0 of 1 replicas acknowledged it",
+        [HANGS_UP] = "the write was applied, but the connection to Redis was lost before",
+        [TOO_FEW] = "the write was applied, but only 0 of 1 replicas acknowledged it",
     };
     (void)state;
     node_init(&node, "?wait=1&wait-ms=50");
