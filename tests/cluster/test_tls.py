@@ -269,10 +269,10 @@ def test_files_that_can_not_be_used(node, authority, tmp_path):
     locked = tmp_path / "locked.key"
     openssl("pkey", "-in", ada.key, "-aes128", "-passout", "pass:secret", "-out", locked)
     for options, reason in (
-            ({"cert": ada.cert, "key": locked}, "key: .*has a passphrase|a passphrase-protected key"),
+            ({"cert": ada.cert, "key": locked}, "key: .*has a passphrase|a passphrase-protected"),
             ({"cert": ada.cert, "key": bob.key}, "key: .*does not match the certificate"),
-            ({"cert": ada.key, "key": ada.cert}, "cert: .*holds no certificate, but a key"),
-            ({"cert": ada.cert}, "cert: .*holds no key, but a certificate"),
+            ({"cert": ada.key, "key": ada.cert}, "cert: .*contains no certificate, only a key"),
+            ({"cert": ada.cert}, "cert: .*contains no key, only a certificate"),
             ({"cert": tmp_path}, "cert: .*is a directory"),
             ({"cert": tmp_path / "none"}, "cert: .*No such file")):
         with pytest.raises(rukun.Error, match=reason):
