@@ -2,6 +2,7 @@
 
 import os
 import pathlib
+import re
 import shutil
 import socket
 import subprocess
@@ -11,7 +12,7 @@ import urllib.request
 
 import pytest
 from authority import Authority
-from binding_paths import BUILD
+from binding_paths import BUILD, ROOT
 from rukun_cluster import Cluster, free_ports, wait_until
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -40,6 +41,7 @@ http {{
     }}
     server {{
         listen 127.0.0.1:{port};
+        {example}
         location / {{ content_by_lua_block {{ require("resty_pages")("{nodes}") }} }}
     }}
 }}
@@ -51,9 +53,13 @@ class Nginx:
         self.folder = folder
         self.port = free_ports(1)[0]
         shutil.copy(HERE / "resty.lua", folder / "resty_pages.lua")
+        nodes = ",".join(node.http for node in cluster)
+        guide = (ROOT / "docs/clients/openresty.md").read_text()
+        module, example = re.findall(r"^```\w+\n(.*?)^```$", guide, re.DOTALL | re.MULTILINE)
+        (folder / "my_rukun.lua").write_text(re.sub(r'10\.0\.0\.1[^"]*', nodes, module))
         (folder / "nginx.conf").write_text(SETTINGS.format(
             modules=MODULES, folder=folder, here=folder, layer=BUILD / "bindings/lua",
-            port=self.port, authority=authority.ca, nodes=",".join(node.http for node in cluster),
+            port=self.port, authority=authority.ca, nodes=nodes, example=example,
             user="user root;" if os.getuid() == 0 else ""))
         self.process = subprocess.Popen(["nginx", "-p", folder, "-c", folder / "nginx.conf"],
                                         stderr=subprocess.DEVNULL)
@@ -103,6 +109,10 @@ def test_page(nginx, page):
         assert nginx.get(page) == "done\n"
     except urllib.error.HTTPError:
         pytest.fail(nginx.log()[-2000:])
+
+
+def test_the_example_in_the_guide(nginx):
+    assert nginx.get("report").startswith("queued ")
 
 
 def misdirected(cluster):

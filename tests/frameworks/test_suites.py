@@ -44,7 +44,8 @@ def counts(said):
 def on_the_page(suite, rukun, redis):
     """The page tells what is seen here."""
     row = f"| {suite} | {rukun[0]} of {sum(rukun[:2])} | {redis[0]} of {sum(redis[:2])} |"
-    assert row in (ROOT / "docs/clients/celery.md").read_text(), row
+    page = "django.md" if suite.startswith("Django") else "celery.md"
+    assert row in (ROOT / "docs/clients" / page).read_text(), row
 
 
 def test_django(folder, environment, redis):

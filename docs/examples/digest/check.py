@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Compares the outputs with what sha256sum says.
+"""Compares the stored digests with the output of sha256sum.
 
     python3 check.py --outputs /tmp/digests --folder /usr/share/doc [--count 100]
 
@@ -50,10 +50,10 @@ def main() -> int:
         duplicates += len(lines) - 1
         workers |= {line.worker for line in lines}
         if any(line.digest != wanted[path] for line in lines):
-            problems.append(f"wrong: {path}")
+            problems.append(f"wrong digest: {path}")
         fences = [line.fence for line in lines]
         if any(later <= earlier for earlier, later in zip(fences, fences[1:])):
-            problems.append(f"fences do not rise: {path}: {fences}")
+            problems.append(f"fencing tokens do not increase: {path}: {fences}")
     with rukun.Client(options.endpoints, name="digest-check", deadline=30) as client:
         problems += check_cache(client.cache("digest"), paths, wanted)
     for problem in problems[:20]:
@@ -72,7 +72,7 @@ def check_cache(cache: rukun.Cache, paths: list[str], wanted: dict[str, str]) ->
             if name not in found:
                 problems.append(f"not in the cache: {path}")
             elif found[name]["sha256"] != wanted[path]:
-                problems.append(f"wrong in the cache: {path}")
+                problems.append(f"wrong digest in the cache: {path}")
     return problems
 
 

@@ -37,7 +37,7 @@ class Outputs:
             file.seek(0)
             lines, size = parse(file.read())
             if lines and lines[-1].fence >= line.fence:
-                raise StaleFence(f"{source}: fence {line.fence} after {lines[-1].fence}")
+                raise StaleFence(f"{source}: stale fencing token {line.fence} <= {lines[-1].fence}")
             file.truncate(size)  # what a worker left behind that died within its write
             file.write(f"{line.fence} {line.worker} {line.digest}\n".encode())
             file.flush()

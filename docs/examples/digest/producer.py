@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Publishes the path of every file under a folder to a topic.
+"""Publishes the path of every file under a directory to a topic.
 
     python3 producer.py --folder /usr/share/doc [--count 100]
 
@@ -25,7 +25,7 @@ def publish(queue: rukun.Queue, paths: list[str]) -> None:
         except rukun.Error as error:
             if not error.retryable:
                 raise
-            print(f"producer: {error}; once more", file=sys.stderr)
+            print(f"producer: {error}; retrying", file=sys.stderr)
             time.sleep(0.5)
 
 

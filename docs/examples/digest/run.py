@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The whole job: a producer, workers that each begin at another node, the check.
+"""Runs the producer, workers that each start at a different node, and the check.
 
     python3 run.py [--folder /usr/share/doc] [--count 50] [--workers 3]
 
@@ -49,7 +49,7 @@ def main() -> int:
     add_arguments(parser)
     parser.set_defaults(topic=f"digest/{uuid.uuid4().hex}")
     parser.add_argument("--workers", type=int, default=3, help="%(default)s")
-    parser.add_argument("--outputs", help="folder for the outputs")
+    parser.add_argument("--outputs", help="output directory")
     options = parser.parse_args()
     if options.outputs:
         return run(options, options.outputs)

@@ -18,7 +18,7 @@ def files(folder: str, count: int | None = None) -> list[str]:
             try:
                 path.encode()
             except UnicodeEncodeError:
-                print(f"left out, its name is no UTF-8: {path!r}", file=sys.stderr)
+                print(f"skipped, the file name is not valid UTF-8: {path!r}", file=sys.stderr)
                 continue
             found.append(path)
             if len(found) == count:
@@ -27,8 +27,8 @@ def files(folder: str, count: int | None = None) -> list[str]:
 
 
 def add_arguments(parser) -> None:
-    parser.add_argument("--folder", default="/usr/share/doc", help="files under it (%(default)s)")
-    parser.add_argument("--count", type=int, help="the first COUNT of them (all)")
+    parser.add_argument("--folder", default="/usr/share/doc", help="input directory (%(default)s)")
+    parser.add_argument("--count", type=int, help="process only the first COUNT files")
     add_cluster_arguments(parser)
 
 
@@ -39,4 +39,4 @@ def add_cluster_arguments(parser) -> None:
 
 def add_outputs_argument(parser) -> None:
     parser.add_argument("--outputs", type=pathlib.Path, required=True,
-                        help="folder for the outputs")
+                        help="output directory")

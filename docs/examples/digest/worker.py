@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Takes paths from the topic and writes the SHA-256 of each file.
+"""Consumes paths from the topic and writes the SHA-256 digest of each file.
 
     python3 worker.py --outputs /tmp/digests [--endpoints 127.0.0.1:7502] [--idle 5]
 
@@ -74,7 +74,7 @@ class Worker:
                     return
             except (rukun.Error, StaleFence) as error:
                 # The job is on its way back by now; others are waiting.
-                print(f"{self.name}: {error!r}; going on", file=sys.stderr)
+                print(f"{self.name}: {error!r}; continuing", file=sys.stderr)
                 time.sleep(0.1)
 
 
@@ -82,7 +82,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     add_cluster_arguments(parser)
     add_outputs_argument(parser)
-    parser.add_argument("--idle", type=float, default=3.0, help="seconds (%(default)s)")
+    parser.add_argument("--idle", type=float, default=3.0, help="exit after IDLE idle seconds")
     parser.add_argument("--name", default=f"worker-{os.getpid()}")
     options = parser.parse_args()
     with rukun.Client(options.endpoints, name=options.name, deadline=15) as client:

@@ -13,10 +13,10 @@ import rukun
 def lock(client: rukun.Client) -> None:
     """Only one holder at a time; the fence tells later ones from earlier ones."""
     with client.lock("tour/report", wait=5) as held:
-        print(f"lock   tour/report is held, fence {held.fence}")
+        print(f"lock   acquired tour/report, fencing token {held.fence}")
         held.check()
     with client.lock("tour/report", wait=5) as again:
-        print(f"lock   taken again, and the fence rose to {again.fence}")
+        print(f"lock   acquired again, with the higher fencing token {again.fence}")
 
 
 def queue(client: rukun.Client) -> None:
@@ -42,7 +42,7 @@ def cache(client: rukun.Client) -> None:
     user_id = f"ada-{uuid.uuid4().hex[:8]}"
     first, second = profile(user_id), profile(user_id)
     assert first == second
-    print(f"cache  and again, without computing: {second}")
+    print(f"cache  the second call was a cache hit: {second}")
 
 
 def main() -> None:

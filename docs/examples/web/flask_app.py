@@ -1,4 +1,4 @@
-"""Reports of a shop, made once and kept: Rukun in Flask.
+"""Caches reports and publishes orders with Rukun in Flask.
 
     flask --app flask_app run            # any number of processes, on any number of machines
 """
@@ -12,13 +12,13 @@ import rukun
 from flask import Flask, request
 
 app = Flask(__name__)
-client = rukun.Client(connect=False)  # connects with its first call, anew in each worker
+client = rukun.Client(connect=False)  # Connects on first use in each worker process.
 cache = client.cache("reports")
 
 
 @cache.memoize(ttl=60, name="report")
 def report(shop: str) -> dict[str, Any]:
-    """Computed by one caller in the whole cluster; the others wait for it."""
+    """On a cache miss, one caller in the cluster runs this while the others wait."""
     return {"shop": shop, "made": cache.add(f"made/{shop}", 1)}
 
 
@@ -29,7 +29,7 @@ def show(shop: str) -> dict[str, Any]:
 
 @app.post("/orders/<number>")
 def order(number: str) -> tuple[dict[str, Any], int]:
-    """One at a time for each order; a form that is sent twice is one message."""
+    """Serializes requests per order. The publish ID deduplicates a resubmitted form."""
     with client.lock(f"orders/{number}", wait=5):
         message = client.queue("orders").publish({"number": number, "of": request.get_json()},
                                                  id=f"order-{number}")

@@ -1,0 +1,129 @@
+"""Runs the examples in docs/recipes, and the failure cases that those pages describe."""
+
+import os
+import re
+import sqlite3
+import subprocess
+import sys
+import types
+import uuid
+
+import pytest
+import rukun
+from binding_paths import BUILD, ROOT
+from rukun_cluster import Cluster, wait_until
+
+ENVIRONMENT = os.environ | {"PYTHONPATH": str(BUILD / "bindings/python")}
+
+
+def blocks(page):
+    text = (ROOT / f"docs/recipes/{page}.md").read_text()
+    return re.findall(r"^```python\n(.*?)^```$", text, re.DOTALL | re.MULTILINE)
+
+
+def load(page):
+    module = types.ModuleType("recipe")
+    exec(blocks(page)[0], vars(module))
+    return module
+
+
+def database(recipe):
+    db = sqlite3.connect(":memory:")
+    db.executescript(recipe.SCHEMA)
+    return db
+
+
+@pytest.fixture(scope="module")
+def endpoint():
+    with Cluster(1) as cluster:
+        yield cluster.wait_ready()["n1"].rpc
+
+
+@pytest.fixture
+def client(endpoint):
+    with rukun.Client(endpoint) as made:
+        yield made
+
+
+@pytest.mark.parametrize(("page", "outputs"), [
+    ("singleton-job", ["report sent", "skipped"]),
+    ("idempotent-worker", ["[('ada', 500)]"]),
+    ("fenced-database-write", ["[('DRAFT',)]"]),
+    ("outbox", ["{'order': 1, 'item': 'book'}"])])
+def test_example(endpoint, tmp_path, page, outputs):
+    for expected in outputs:
+        done = subprocess.run([sys.executable, "-B", "-c", blocks(page)[0]], cwd=tmp_path,
+                              env=ENVIRONMENT | {"RUKUN_ENDPOINTS": endpoint},
+                              capture_output=True, text=True, timeout=60, check=False)
+        assert (done.returncode, done.stdout.strip()) == (0, expected), done.stderr
+
+
+def test_testing_example(tmp_path):
+    for block in blocks("testing"):
+        (tmp_path / block.split()[1]).write_text(block)  # The first line names the file.
+    done = subprocess.run([sys.executable, "-B", "-m", "pytest", "-q"], cwd=tmp_path,
+                          env=ENVIRONMENT, capture_output=True, text=True, timeout=60, check=False)
+    assert "3 passed" in done.stdout, done.stdout + done.stderr
+
+
+def test_a_singleton_job_stops_when_it_loses_the_lock(client):
+    recipe, name, ran = load("singleton-job"), uuid.uuid4().hex, []
+    lock = client.lock(name, wait=0)
+    watched = types.SimpleNamespace(lock=lambda name, **options: lock)
+
+    def lose_the_lock(fence):
+        assert not recipe.run_singleton(client, name, [ran.append])
+        client.call("lock.break", resource=name)
+        wait_until(lambda: lock.state == "lost", what="the loss is noticed")
+
+    with pytest.raises(rukun.LockLost):
+        recipe.run_singleton(watched, name, [lose_the_lock, ran.append])
+    assert not ran
+
+
+def test_a_worker_survives_a_crash_before_the_ack_and_a_bad_message(client):
+    recipe, queue = load("idempotent-worker"), client.queue(uuid.uuid4().hex)
+    db = database(recipe)
+    queue.configure(deliveries_max=2, retry_ms=10)
+    queue.publish({"id": "p1", "account": "ada", "cents": 5})
+    [job] = queue.take()
+    recipe.credit(db, job.data)
+    job.nack(0)
+    queue.publish({"id": "p2", "account": "ada"})
+    while not queue.peek(dead=True):
+        recipe.work(db, queue, wait=0.1)
+    assert db.execute("SELECT * FROM accounts").fetchall() == [("ada", 5)]
+    assert db.execute("SELECT * FROM processed").fetchall() == [("p1",)]
+    assert queue.peek() == []
+
+
+@pytest.mark.parametrize("has_successor", [True, False])
+def test_a_fenced_write_after_the_lock_is_lost(client, has_successor):
+    recipe = load("fenced-database-write")
+    db = database(recipe)
+
+    def pause(body):
+        client.call("lock.break", resource="documents/1")
+        if has_successor:
+            recipe.edit(client, db, 1, lambda body: "successor")
+        return "late"
+
+    with pytest.raises(recipe.Superseded if has_successor else rukun.LockLost):
+        recipe.edit(client, db, 1, pause)
+    [(body,)] = db.execute("SELECT body FROM documents")
+    assert body == ("successor" if has_successor else "late")
+
+
+def test_a_relay_that_fails_before_the_delete_publishes_once(client):
+    recipe = load("outbox")
+    db = database(recipe)
+    recipe.place_order(db, "pen")
+    db.execute("CREATE TRIGGER crash BEFORE DELETE ON outbox BEGIN SELECT RAISE(FAIL, 'x'); END")
+    with pytest.raises(sqlite3.IntegrityError):
+        recipe.relay(client, db)
+    db.execute("DROP TRIGGER crash")
+    recipe.relay(client, db)
+    jobs = client.queue("orders").take(max=10)
+    assert [job.data["item"] for job in jobs] == ["pen"]
+    jobs[0].ack()
+    assert db.execute("SELECT * FROM outbox").fetchall() == []
