@@ -1,4 +1,4 @@
-"""What the pages of the languages and README.md show, runs."""
+"""The examples on the page of each language run."""
 
 import os
 import re
@@ -10,7 +10,6 @@ from binding_paths import BUILD, ROOT
 from test_lua_layer import ENVIRONMENT as LUA_ENVIRONMENT
 
 GUIDE = "docs/clients/{language}.md"
-BOTH = pytest.mark.parametrize("document", [GUIDE, "README.md"])
 
 
 def pieces(language, document):
@@ -39,23 +38,15 @@ def test_python(cluster):
     assert out.count("@example.org") == 14
 
 
-def test_python_of_the_readme(cluster):
-    environment = dict(os.environ, PYTHONPATH=str(BUILD / "bindings/python"))
-    out = run([sys.executable, "-B", "-"], cluster, environment, blocks("python", "README.md"))
-    assert "hello" in out
-
-
-@BOTH
-def test_lua(cluster, document):
-    text = blocks("lua", document)
+def test_lua(cluster):
+    text = blocks("lua")
     assert "fence" in run(["lua5.4", "-"], cluster, LUA_ENVIRONMENT, text)
 
 
-@BOTH
 @pytest.mark.parametrize("compiler", ["gcc -std=c11", "g++ -x c++"])
-def test_c(cluster, tmp_path, compiler, document):
+def test_c(cluster, tmp_path, compiler):
     environment = dict(os.environ, LD_LIBRARY_PATH=str(BUILD / "clients/c"))
-    for program in pieces("c", document):
+    for program in pieces("c", GUIDE):
         source = tmp_path / "example.c"
         source.write_text(program)
         subprocess.run([*compiler.split(), "-Wall", "-Wextra", "-Werror", source, "-o",

@@ -1,20 +1,21 @@
-"""The sixty seconds of README.md, each language, against a cluster: what is printed there runs."""
+"""The README's examples run against a cluster. tests/docker runs its Compose section in Docker."""
 
 import os
-import pathlib
 import re
 import subprocess
 
 import pytest
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
+from authority import Authority
+from rukun_cluster import ROOT
+
 README = (ROOT / "README.md").read_text()
 NEEDED = "PYTHONPATH"  # of `./dev env`, which `./dev test` sets
 
 
-def blocks(language):
-    tour = README.split("## Sixty seconds")[1].split("\n## ")[0]
-    return re.findall(rf"```{language}\n(.*?)```", tour, re.DOTALL)
+def blocks(heading, language):
+    section = README.split(f"# {heading}\n")[1].split("\n## ")[0]
+    return re.findall(rf"```{language}\n(.*?)```", section, re.DOTALL)
 
 
 @pytest.fixture(scope="module")
@@ -32,37 +33,36 @@ def run(command, environment, folder, **options):
 
 
 def test_python(environment, tmp_path):
-    (block,) = blocks("python")
-    (tmp_path / "tour.py").write_text(block)
-    out = run(["/usr/bin/python3", "tour.py"], environment, tmp_path)
-    assert "fence" in out and "ada@example.org" in out and "hello" in out
+    (block,) = blocks("Rukun", "python")
+    out = run(["/usr/bin/python3", "-c", block], environment, tmp_path)
+    assert out == "{'to': 'ada@example.org'} paid\n"
 
 
-def test_c(environment, tmp_path):
-    (block,) = blocks("c")
-    (tmp_path / "tour.c").write_text(block)
-    command = re.search(r"\(`(gcc tour.c[^`]*)`\)", README).group(1)
-    run(command.split(), environment, tmp_path)
-    assert "fence" in run(["./tour"], environment, tmp_path)
-
-
-def test_lua(environment, tmp_path):
-    (block,) = blocks("lua")
-    (tmp_path / "tour.lua").write_text(block)
-    out = run(["lua5.4", "tour.lua"], environment, tmp_path)
-    assert "fence" in out and "hello" in out
-
-
-def test_curl_and_shell(environment, cluster, tmp_path):
-    curl, shell = blocks("sh")[-2:]
+def test_curl_and_cli(environment, cluster, tmp_path):
+    (block,) = blocks("Use the local cluster", "sh")
     for number, node in enumerate(cluster, 1):
-        curl = curl.replace(f"localhost:740{number}", node.http)
-    out = run(["bash", "-e", "-c", curl], environment, tmp_path)
-    for text in ('"granted":true', '"code":"held"', '"released":true', '"message":{"n":1}',
-                 '"value":[1,2,3]'):
-        assert text in out.replace(" ", ""), out
-    for name in ("backup.sh", "report"):
-        (tmp_path / name).write_text("#!/bin/sh\necho ran with fence $RUKUN_FENCE\n")
-        (tmp_path / name).chmod(0o755)
-    out = run(["bash", "-e", "-c", shell], environment, tmp_path)
-    assert out.count("ran with fence") == 2 and '{"to":"ada"}' in out and "leader" in out
+        block = block.replace(f"localhost:740{number}", node.http)
+    out = run(["bash", "-ec", block], environment, tmp_path)
+    for text in ('"granted":true', '"code":"held"', '"released":true', "one machine at a time",
+                 '{"to":"ada"}', "n3"):
+        assert text in out, out
+
+
+def test_clients_of_the_compose_section(environment, fresh, tmp_path):
+    """Its CLI, curl and Python lines, and the HTTP guide's, on a node with TLS and a token."""
+    token = "root." + os.urandom(32).hex()
+    (tmp_path / "admin.token").write_text(token)
+    (tmp_path / "admin.token").chmod(0o600)
+    authority = Authority(tmp_path / "ca")
+    flags = [*authority.node("n1").flags, "--admin-token", str(tmp_path / "admin.token")]
+    (node,) = fresh(size=1, flags=flags)  # not awaited: the README says that the CLI waits
+    start, python = blocks("Run with Docker Compose", "sh")
+    clients = start.split("\n}\n")[1] + python.split("\n", 1)[1]
+    clients = clients.replace("127.0.0.1:7401", node.http)
+    clients = clients.replace(".venv/bin/python", "/usr/bin/python3")
+    guide = (ROOT / "docs/clients/http.md").read_text()
+    (curl,) = re.findall(r"^curl .*Bearer.*$", guide, re.MULTILINE)
+    out = run(["bash", "-ec", clients + curl], environment | {
+        "RUKUN_CA": str(authority.ca), "RUKUN_TOKEN": token, "H": f"https://{node.http}",
+        "RUKUN_ENDPOINTS": f"tls://{node.rpc}"}, tmp_path)
+    assert '"found":true,"value":"hello"' in out and out.endswith('hello\n{"found":false}'), out

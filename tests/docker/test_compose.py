@@ -5,6 +5,7 @@ import http.client
 import json
 import os
 import pathlib
+import re
 import shutil
 import ssl
 import subprocess
@@ -191,3 +192,35 @@ def test_with_one_redis(kind):
         assert status == 409
     finally:
         compose("--profile", "redis", "down", "-v", check=False)
+
+
+def test_the_readme(kind, tmp_path):
+    """The README's Compose section, as written, from the first command to the web UI's login."""
+    section = (ROOT / "README.md").read_text().split("## Run with Docker Compose")[1]
+    section = section.split("\n## ")[0].replace("docker compose", " ".join(command))
+    start, python = re.findall(r"```sh\n(.*?)```", section, re.DOTALL)
+    (ui,) = re.findall(r"<(https://\S+/ui)>", section)
+    (stop,) = re.findall(r"`([^`]* -f [^`]* down)`", section)
+    # A copy, because the commands write rukun-ca.pem, .venv and pip's build directory.
+    subprocess.run(["bash", "-c", 'git ls-files -z | tar -c --null -T - | tar -xp -C "$0"',
+                    tmp_path], cwd=ROOT, check=True)
+    environment = {name: value for name, value in os.environ.items()
+                   if not name.startswith("RUKUN_")
+                   and name not in ("PYTHONPATH", "LD_LIBRARY_PATH")}
+    script = f"""{start}{python}
+        curl -fsS --cacert rukun-ca.pem {ui} | grep -ci '<!doctype html>'
+        curl -fsS --cacert rukun-ca.pem {ui}/login -H 'Origin: {ui.removesuffix('/ui')}' \\
+            -H 'Content-Type: application/json' -d '{{"token":"'"$RUKUN_TOKEN"'"}}'
+        {stop} -v"""
+    compose("--profile", "embedded", "--profile", "redis", "down", "-v", check=False)
+    try:
+        done = subprocess.run(["bash", "-ec", script], cwd=tmp_path, text=True,
+                              env=environment | {"COMPOSE_PROJECT_NAME": PROJECT},
+                              stdin=subprocess.DEVNULL, capture_output=True)
+        assert done.returncode == 0, done.stdout[-3000:] + done.stderr[-3000:]
+        assert not compose("ps", "-q", stderr=subprocess.DEVNULL).split()
+    finally:
+        compose("down", "-v", check=False)
+    assert '"found":true,"value":"hello"' in done.stdout  # curl reads what the CLI wrote
+    assert "hello" in done.stdout.splitlines()  # and so does Python
+    assert '"role":"admin"' in done.stdout

@@ -1,0 +1,165 @@
+"""Every number in the tables of docs/reference/limits.md equals its source: a C constant, the
+table of settings, or the range of an API field in the OpenAPI document."""
+
+import functools
+import re
+
+import pytest
+
+from rukun_cluster import ROOT
+
+UNITS = {"KiB": 1 << 10, "MiB": 1 << 20, "s": 1000, "minute": 60_000, "hour": 3_600_000,
+         "day": 86_400_000}
+NUMBER = re.compile(rf"(?<!UTF-)(\d+(?:,\d\d\d)*)(?: ({'|'.join(UNITS)})s?\b)?")
+
+
+@functools.cache
+def source(path):
+    return (ROOT / path).read_text()
+
+
+def evaluate(path, expression):
+    """The value of a C expression whose names are constants of the same file."""
+    expression = re.sub(r"\b[A-Z][A-Z_]+\b", lambda name: str(constant(path, name[0])), expression)
+    return eval(expression.replace("/", "//"), {"__builtins__": {}})
+
+
+def constant(path, name):
+    return evaluate(path, re.search(rf"(?:#define {name} |\b{name} = )(.*?)(?:/\*|[,}}\n])",
+                                    source(path))[1])
+
+
+def constants(path):
+    return lambda *names: [constant(path, name) for name in names]
+
+
+def setting(name):
+    """Default and maximum."""
+    path = "server/rukund/settings.def"
+    found = re.search(rf'^RK_\w+\({name},\s+"[\w-]+",([^,]+),[^,]+,([^,]+),', source(path), re.M)
+    return [evaluate(path, found[1].strip()), evaluate(path, found[2].strip())]
+
+
+def from_constants():
+    request, table = constants("core/api/request.h"), constants("core/api/table.h")
+    queues, caches = constants("core/state/queues.h"), constants("core/state/caches.h")
+    machine, tokens = constants("core/state/machine.h"), constants("core/state/tokens.h")
+    shard, pressure = constants("server/host/shard/shard.h"), "server/host/node/pressure.c"
+    client = constants("clients/c/src/internal.h")
+    return {
+        "Name of a lock": request("RK_NAME_MAX"),
+        "`publish_id`": request("RK_NAME_MAX"),
+        "Message or cache value": setting("max_value_bytes"),
+        "Items in a batch": request("RK_BATCH_MAX"),
+        "All items of one write": [constant("server/host/host.h", "RK_HOST_REQUEST_MAX")],
+        "HTTP body or RPC message": setting("max_body_bytes"),
+        "HTTP request headers": setting("max_header_bytes"),
+        "Nesting of a value": request("RK_DEPTH_MAX"),
+        "Integers in a value": [64],  # test_integers
+        "Request deadline": request("RK_DEADLINE_MAX_MS"),
+        "`wait_ms`": [constant("core/api/http_limits.h", "RK_HTTP_WAIT_MAX_MS"),
+                      *request("RK_DEADLINE_MAX_MS")],
+        "Waiters for one lock": [constant("core/state/locks.h", "RK_LOCK_WAITERS_MAX")],
+        "Holders and waiters": constants("core/state/locks_query.c")(
+            "INFO_HOLDERS_MAX", "INFO_WAITERS_MAX"),
+        "Edges in": [constant("core/state/locks_graph.c", "EDGES_MAX")],
+        "Messages or bytes in a topic": [],
+        "Headers of a message": table("RK_HEADERS_MAX") + request("RK_NAME_MAX")
+        + table("RK_HEADER_VALUE_MAX"),
+        "Nack": table("RK_REASON_MAX"),
+        "Job progress": table("RK_PROGRESS_MAX"),
+        "Size of a consumed batch": queues("RK_CONSUME_BYTES_MAX", "RK_CONSUME_COST_MAX"),
+        "Topics with": [constant("server/redis/queues_internal.h", "RK_STORE_TOPICS_MAX")],
+        "Size of a cache": caches("RK_CACHE_BYTES_MAX", "RK_CACHE_BYTES_MIN"),
+        "Size of one entry": [1, *caches("RK_CACHE_ITEM_DIVISOR")],
+        "Keys being": [constant("server/host/shard/shard_internal.h", "RK_HOST_FILLS_MAX")],
+        "Nodes": [constant("core/state/members.h", "RK_MEMBERS_NODES_MAX")],
+        "Data groups": setting("groups"),
+        "Memory use for publishes": [constant(pressure, "HIGH_PERCENT")],
+        "Memory use for new locks": [constant(pressure, "FULL_PERCENT")],
+        "Minimum free disk space": setting("reserve_bytes")[:1],
+        "RPC connections": setting("max_connections")[:1],
+        "Requests in flight per RPC": setting("max_in_flight")[:1],
+        "Requests in flight per node": shard("RK_HOST_CALLS_MAX"),
+        "Waiting requests": shard("RK_HOST_WAITS_MAX"),
+        "Locks, topics or caches": [constant("server/rukund/events.h", "RK_WISH_NAMES_MAX")],
+        "Clock offset": [constant("server/host/node/node_internal.h", "RK_HOST_CLOCK_MAX_MS")],
+        "Tokens": tokens("RK_TOKENS_MAX"),
+        "Roles": tokens("RK_ROLES_MAX"),
+        "Name of a token": tokens("RK_TOKEN_NAME_MAX"),
+        "Request rate": [],
+        "Unauthenticated connections": setting("max_strangers")[:1],
+        "HTTP body without": [constant("server/rukund/http_login.c", "STRANGER_BODY_MAX")],
+        "Session TTL in the SDKs": constants("clients/c/src/client.c")(
+            "SESSION_TTL_MIN_MS", "SESSION_TTL_MAX_MS"),
+        "Endpoints": client("RK_ENDPOINTS_MAX"),
+        "Calls in flight": client("RK_CALLS_MAX"),
+        "Size of a response": request("RK_ANSWER_MAX"),
+        "Election": [constant("clients/c/src/election.c", "VALUE_MAX")],
+        "Response to an SDK": machine("RK_RETRY_MARGIN_MS"),
+        "Response stored": machine("RK_KEY_MS", "RK_KEY_LEAST_MS", "RK_DEDUP_ROOM"),
+        "Response to a publish": [constant("server/redis/store.h", "RK_STORE_KEEP_MS")],
+        "All stored responses": machine("RK_DEDUP_MAX", "RK_CLIENT_BYTES_MAX"),
+        "Highest fencing token": constants("core/state/fences.h")(
+            "RK_FENCE_IDLE_MS", "RK_FENCE_LEAST_MS", "RK_FENCES_ROOM"),
+        "Records of finished jobs": [constant("core/state/jobs.h", "RK_JOBS_ENDED")],
+        "Events for resuming": [constant("server/host/feed.h", "RK_FEED_EVENTS")],
+        "Audit entries": tokens("RK_NOTES_MAX", "RK_NOTES_MAX"),
+    }
+
+
+def from_fields(document):
+    def field(operation, name, *keywords):
+        body = document["paths"]["/" + operation.replace(".", "/")]["post"]["requestBody"]
+        schema = body["content"]["application/json"]["schema"]["$ref"].rsplit("/", 1)[1]
+        member = document["components"]["schemas"][schema]["properties"][name]
+        return [member[keyword] for keyword in keywords or ["maximum"]]
+
+    def shared(operation, *names):
+        return sorted({field(operation, name)[0] for name in names})
+
+    both = ("minimum", "maximum")
+    return {
+        "Page size": field("queue.list", "limit") + field("queue.find", "limit"),
+        "Lease": field("lock.acquire", "lease_ms", *both),
+        "Session TTL over": field("session.open", "ttl_ms", *both),
+        "`min_hold_ms`": shared("lock.acquire", "min_hold_ms", "max_hold_ms"),
+        "`lock_delay_ms`": field("lock.acquire", "lock_delay_ms"),
+        "Semaphore": field("lock.acquire", "limit"),
+        "Deliveries": [constant("core/state/queues.h", "RK_TOPIC_DELIVERIES_MAX"),
+                       *field("queue.configure", "deliveries_max")],
+        "Visibility": field("queue.consume", "visibility_ms", *both),
+        "`delay_ms`": field("queue.publish", "delay_ms"),
+        "Retry backoff": shared("queue.configure", "retry_ms", "retry_max_ms"),
+        "Deduplication": field("queue.configure", "dedup_ms"),
+        "Message TTL": shared("queue.configure", "ttl_ms", "keep_ms"),
+        "Message priority": field("queue.publish", "priority", *both),
+        "Entry TTL": field("cache.put", "ttl_ms"),
+        "Rules per role": field("role.set", "rules", "maxItems"),
+    }
+
+
+def documented():
+    """For each row: the numbers of its Value and Configurable cells, in bytes or milliseconds."""
+    rows = re.findall(r"^\| (.*?) \| (.*?) \| (.*?) \|", source("docs/reference/limits.md"), re.M)
+    return {name: [int(digits.replace(",", "")) * UNITS.get(unit, 1)
+                   for digits, unit in NUMBER.findall(f"{value} | {configurable}")]
+            for name, value, configurable in rows if name != "Limit"}
+
+
+@pytest.fixture
+def node(fresh):
+    return fresh(size=1).wait_ready()["n1"]
+
+
+def test_values_match_the_source(node):
+    rows = documented()
+    for start, numbers in (from_constants() | from_fields(node.get("/openapi.json").data)).items():
+        (name,) = [name for name in rows if name.startswith(start)]
+        assert rows.pop(name) == numbers, name
+    assert not rows, "these rows are not compared with the source"
+
+
+def test_integers(node):
+    assert node.post("/cache/put", {"key": "a", "value": 2**64 - 1}).status == 200
+    assert node.post("/cache/put", {"key": "a", "value": 2**64})["code"] == "invalid"
