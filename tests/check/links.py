@@ -1,4 +1,4 @@
-"""Links between the pages of the documentation lead to files and headings that are there."""
+"""Documentation links lead to existing files and headings, and the index leads to every page."""
 
 import posixpath
 import re
@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from tree import Finding, Tree
 
+INDEX = "docs/README.md"
 LINK = re.compile(r"\]\(([^()\s]+)\)")
 CODE = re.compile(r"^```.*?^```", re.DOTALL | re.MULTILINE)
 
@@ -19,9 +20,13 @@ def anchors(text: str) -> set[str]:
     return found
 
 
+def resolve(page: str, link: str) -> str:
+    name = link.partition("#")[0]
+    return posixpath.normpath(posixpath.join(posixpath.dirname(page), name)) if name else page
+
+
 def problem(tree: Tree, page: str, link: str) -> str | None:
-    name, _, anchor = link.partition("#")
-    target = posixpath.normpath(posixpath.join(posixpath.dirname(page), name)) if name else page
+    target, anchor = resolve(page, link), link.partition("#")[2]
     if target in tree.paths:
         is_page = target.endswith(".md")
         if anchor and is_page and anchor not in anchors(tree.text(target)):
@@ -31,7 +36,25 @@ def problem(tree: Tree, page: str, link: str) -> str | None:
     return None if is_folder else f"there is no {target}"
 
 
+def unreachable(tree: Tree) -> set[str]:
+    """The pages under docs/ to which no chain of links within docs/ leads from the index."""
+    pages = set(tree.select(".md", under=("docs/",)))
+    if INDEX not in pages:
+        return set()
+    pages.remove(INDEX)
+    pending = [INDEX]
+    while pending:
+        page = pending.pop()
+        targets = {resolve(page, link) for link in LINK.findall(CODE.sub("", tree.text(page)))}
+        found = pages & (targets | {f"{directory}/README.md" for directory in targets})
+        pages -= found
+        pending += found
+    return pages
+
+
 def check_links(tree: Tree) -> Iterator[Finding]:
+    for page in unreachable(tree):
+        yield Finding(page, 1, f"not reachable from {INDEX}; add a link to this page")
     for page in tree.select(".md"):
         text = tree.text(page)
         for match in LINK.finditer(text):

@@ -195,3 +195,17 @@ def test_links(findings):
         "README.md:2: docs/a.md has no heading #one",
         "docs/e.md:1: there is no docs/f.md",
     ]
+
+
+def test_every_page_is_reachable_from_the_index(findings):
+    assert findings(links.check_links, {
+        "README.md": "[outside docs/](docs/c.md)\n",
+        "docs/README.md": "[a](a.md#a) [directory](sub) [up](../README.md)\n```\n[e](e.md)\n```\n",
+        "docs/a.md": "# A\n[index](README.md)\n",
+        "docs/sub/README.md": "[b](b.md)\n",
+        "docs/sub/b.md": "Reached in two steps.\n",
+        "docs/c.md": "[d](d.md)\n",
+        "docs/d.md": "[c](c.md)\n",
+        "docs/e.md": "Linked only in a code block.\n",
+    }) == [f"docs/{name}.md:1: not reachable from docs/README.md; add a link to this page"
+           for name in "cde"]
