@@ -1,4 +1,4 @@
-"""Elections: one leader among those who want to be it."""
+"""Leader election."""
 
 from __future__ import annotations
 
@@ -16,21 +16,20 @@ _VALUE_MAX = 400
 
 
 class Leader(NamedTuple):
-    """Who leads: the value that it campaigned with, and the fence of its leadership."""
+    """The current leader: the value that it campaigned with, and its fencing token."""
 
     value: str
     fence: int
 
 
 class Leadership(Lock):
-    """What `Election.campaign` returns: a lock that is held, with its fence, check() and
-    on_lost. A leader can be frozen in the midst of anything, so send the fence along with
-    what it writes."""
+    """The held lock that `Election.campaign` returns, with fence, check() and on_lost. A leader
+    can pause at any point, so send the fencing token with its writes."""
 
     def resign(self, to: str | None = None) -> None:
-        """Gives it up. to: the value of the candidate that is to lead next; None: the next in
-        line. NotFound: no such candidate; it is kept. After an error with the outcome
-        "unknown" it is lost."""
+        """Gives up the leadership. to: the value of the candidate that leads next, or None for
+        the next in line. Raises NotFound, and keeps the leadership, if no candidate has that
+        value. After an error with the outcome "unknown", the leadership is lost."""
         _rukun.election_resign(self._held(), to)
 
     def __enter__(self) -> Leadership:
@@ -40,7 +39,7 @@ class Leadership(Lock):
 
 
 class Election:
-    """An election; made by `Client.election`."""
+    """An election, created by `Client.election`."""
 
     def __init__(self, client: Client, name: str):
         self._client = client
@@ -60,28 +59,27 @@ class Election:
 
     def campaign(self, value: str = "", *, wait: float | None = None, priority: int = 0,
                  on_lost: Callable[[Lock], object] | None = None) -> Leadership:
-        """Waits, in the order of the candidates, until this one leads:
+        """Waits until this candidate is the leader. Candidates take over in FIFO order.
 
             with client.election("scheduler").campaign("10.0.0.1:80") as leadership:
                 while work():
                     leadership.check()
 
-        wait, priority, on_lost: as of `Client.lock`."""
+        wait, priority, on_lost: see `Client.lock`."""
         leadership = self._candidate(value, wait, priority, on_lost)
         leadership.acquire()
         return leadership
 
     def leader(self) -> Leader | None:
-        """Who leads now; None: nobody."""
+        """Returns the current leader, or None if there is none."""
         try:
             return Leader(*_rukun.election_leader(self._client._handle(), self._name))
         except errors.NotFound:
             return None
 
     def observe(self, wait: float | None = None) -> Generator[Leader, None, None]:
-        """The leader, and each further one as it is elected. It ends when none came for `wait`
-        seconds (None: never). It asks five times a second, so one that led for less may be
-        left out."""
+        """Yields the current leader, then each new one. Stops after `wait` seconds without a
+        new leader (None: never). Polls five times per second, so it can miss a shorter term."""
         fence = 0
         while True:
             try:

@@ -1,4 +1,4 @@
-"""Near caches: copies of entries in this process, which the nodes keep right."""
+"""Near caches: in-process copies of entries, which the nodes invalidate."""
 
 from __future__ import annotations
 
@@ -25,20 +25,20 @@ _NOTHING = object()
 
 @dataclasses.dataclass(frozen=True)
 class Near:
-    """Bounds of a near cache.
+    """Limits of a near cache.
 
-    bytes_max: for keys and values; objects that Python made of them take as much again.
-    stale: seconds that a value may be behind at most. Where no node can say that it is less,
-        each read asks the cluster."""
+    bytes_max: size of the keys and values. The decoded Python objects take as much again.
+    stale: maximum staleness of a value, in seconds. If no node can confirm that the copies are
+        that fresh, every read goes to the cluster."""
 
     bytes_max: int = 64 << 20
     stale: float = 2.0
 
 
 class NearCache(Cache):
-    """A cache with copies in this process; made by `Client.cache(name, near=True)`.
+    """A cache with in-process copies, created by `Client.cache(name, near=True)`.
 
-    For one key it never goes back, and what this client writes it sees at once."""
+    Reads of a key are monotonic, and the client sees its own writes immediately."""
 
     def __init__(self, client: Client, name: str, bounds: Near):
         super().__init__(client, name)
@@ -69,7 +69,7 @@ class NearCache(Cache):
 
     def get(self, key: str, default: Any = None, *, _clock: Any = time.clock_gettime,
             _boot: int = time.CLOCK_BOOTTIME, _unknown: Any = None) -> Any:
-        """The value, at most `Near.stale` seconds behind; `default` if there is none."""
+        """Returns the value, at most `Near.stale` seconds out of date, or `default`."""
         board = self._board  # before _kept, which _open replaces first
         kept = self._kept.get(key)
         if kept is not None and board is not None:
@@ -124,6 +124,6 @@ class NearCache(Cache):
         return {key: value for key, value in found.items() if value is not _NOTHING}
 
     def near_stats(self) -> dict[str, Any]:
-        """Whether hits are served now (`live`), and counters of the copies in the C core."""
+        """Returns whether local copies are in use (`live`), and their counters in librukun."""
         counted: dict[str, Any] = _rukun.near_stats_take(self._open())
         return counted

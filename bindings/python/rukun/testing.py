@@ -7,8 +7,8 @@
         with rukun_client.lock("orders/42"):
             ...
 
-The node is a cluster of its own, on ports that are free, with its data in a temporary folder. It
-ends with the tests, also when their process is killed."""
+The node is a single-node cluster on free ports, with a temporary data directory. It exits with
+the tests, even if their process is killed."""
 
 from __future__ import annotations
 
@@ -89,7 +89,7 @@ class Node:
         return False
 
     def clean(self) -> None:
-        """Begins anew with nothing, at the same addresses. Clients that are open go on."""
+        """Restarts the node without data, at the same addresses. Open clients reconnect."""
         self._end()
         shutil.rmtree(f"{self._folder}/data", ignore_errors=True)
         if not self._start():
@@ -121,7 +121,7 @@ def rukun_node() -> Generator[Node, None, None]:
 
 @pytest.fixture
 def rukun_client(rukun_node: Node) -> Generator[Client, None, None]:
-    """A client of that node, which each test finds empty."""
+    """A client of that node. The node is emptied for each test."""
     if rukun_node.is_used:
         rukun_node.clean()
     rukun_node.is_used = True

@@ -1,4 +1,4 @@
-"""The same as flask_app.py in FastAPI: no call holds up the event loop.
+"""The FastAPI version of flask_app.py. No call blocks the event loop.
 
     uvicorn fastapi_app:app
 """

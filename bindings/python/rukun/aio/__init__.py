@@ -1,4 +1,4 @@
-"""Rukun for asyncio: the names of `rukun`, to be awaited.
+"""Rukun for asyncio: the API of `rukun`, with `await`.
 
     async with await rukun.aio.connect("127.0.0.1:7501") as client:
         async with client.lock("orders/42", wait=5) as lock:
@@ -7,10 +7,9 @@
             async with job:
                 await send(job.data)
 
-The loop never waits, and no thread waits for a call: tens of thousands may be under way at
-once, on any event loop that has add_reader. Cancelling a task ends the call that it waits for,
-and what the call got at the same moment is given back before CancelledError goes on, so no
-lock is left held and no job is left waiting for its timeout."""
+Calls block neither the loop nor a thread, so tens of thousands can be in flight on any event
+loop that supports add_reader. Cancelling a task cancels its call. A lock or message that
+arrived at the same moment is released before CancelledError propagates."""
 
 from __future__ import annotations
 
@@ -32,18 +31,17 @@ __all__ = ["Cache", "Client", "Election", "Job", "Leadership", "Lock", "NearCach
 
 async def connect(endpoints: str | Iterable[str] | None = None, *, waits: int | None = None,
                   calls: int | None = None, **options: Any) -> Client:
-    """A client; the arguments are those of `rukun.Client`, and
+    """Opens a client. Takes the arguments of `rukun.Client`, and:
 
-    waits: how many calls may wait at a time, for a lock or a message: one more is refused
-        with Busy, since to queue it behind the others could be a deadlock. None: as many as
-        memory allows.
-    calls: has no effect any more; it was a number of threads."""
+    waits: how many calls may wait for a lock or a message at once. Further calls raise Busy,
+        because queueing them could deadlock. None: no limit.
+    calls: ignored, and accepted for compatibility."""
     return Client(await in_thread(None, _client.Client, endpoints, undo=_client.Client.close,
                                   **options), waits)
 
 
 class Client:
-    """A client for asyncio; made by `connect`. See `rukun.Client`."""
+    """A client for asyncio, created by `connect`. See `rukun.Client`."""
 
     def __init__(self, inner: _client.Client, waits: int | None = None):
         self._inner = inner
@@ -54,11 +52,11 @@ class Client:
 
     def lock(self, name: str, *, on_lost: Callable[[Lock], object] | None = None,
              cancel_on_lost: bool = False, **options: Any) -> Lock:
-        """As `rukun.Client.lock`.
+        """See `rukun.Client.lock`.
 
-        cancel_on_lost: when the lock is lost the task that holds it is cancelled, and
-            `async with` ends with LockLost.
-        on_lost: called with the Lock, in the loop of that task."""
+        cancel_on_lost: cancels the holding task when the lock is lost. The `async with` block
+            then raises LockLost.
+        on_lost: called with the Lock, in that task's event loop."""
         if options.get("reentrant") and options.get("owner") is None:
             options["owner"] = owner_of_task()  # tasks share threads
         return Lock(self._inner.lock(name, **options), self._calls, on_lost, cancel_on_lost)
@@ -80,8 +78,7 @@ class Client:
         return Queue(self._inner.queue(topic), self._calls)
 
     def cache(self, name: str = "", *, near: bool | _near.Near = False) -> Cache:
-        """As `rukun.Client.cache`. What a near cache has is there without a turn of the
-        loop."""
+        """See `rukun.Client.cache`. A near cache hit does not yield to the event loop."""
         inner = self._inner.cache(name, near=near)
         if isinstance(inner, _near.NearCache):
             return NearCache(inner, self._calls)

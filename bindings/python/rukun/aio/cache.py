@@ -109,7 +109,7 @@ class Cache:
                 wait: float | None = 30, key: Callable[..., str] | None = None,
                 on_error: Callable[[errors.Error], object] | None = None,
                 ) -> Callable[[Callable[P, Awaitable[R]]], Callable[P, Awaitable[R]]]:
-        """As `rukun.Cache.memoize`, for a coroutine function. on_error is called in its loop."""
+        """See `rukun.Cache.memoize`. For coroutine functions; on_error runs in their loop."""
         _cache._check_times(ttl, stale)
 
         def decorate(function: Callable[P, Awaitable[R]]) -> Callable[P, Awaitable[R]]:

@@ -34,8 +34,8 @@ def owner_of_task() -> process.Owner:
 
 
 class Lock:
-    """See `rukun.Lock`. fence, owner, state, left and check() need no network, so they are
-    not awaited."""
+    """See `rukun.Lock`. fence, owner, state, left and check() make no network request, so
+    they are not awaited."""
 
     def __init__(self, inner: _lock.Lock, calls: Calls,
                  on_lost: Callable[[Lock], object] | None = None, cancel_on_lost: bool = False):

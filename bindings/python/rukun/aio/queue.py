@@ -187,8 +187,8 @@ class Queue:
 
     async def consume(self, *, visibility: float | None = None, max: int = 1,
                       wait: float | None = None) -> AsyncGenerator[Job, None]:
-        """As `rukun.Queue.consume`. A loop that is left early keeps its generator until the
-        loop's end: use `contextlib.aclosing` where that matters."""
+        """See `rukun.Queue.consume`. Leaving the loop early does not close the generator at
+        once. Use `contextlib.aclosing` if that matters."""
         seconds = visibility
         if seconds is None and max > 1:
             seconds = await self._visibility()
@@ -242,8 +242,7 @@ class Queue:
     async def run(self, handle: Callable[[Job], Awaitable[Any]], *, concurrency: int = 8,
                   visibility: float | None = None) -> None:
         """Awaits handle(job) for each message, `concurrency` at a time, until the task is
-        cancelled; then handlers that are under way are cancelled, too, and their jobs given
-        back."""
+        cancelled. Running handlers are then cancelled too, and their jobs are requeued."""
         _queue._check_handler(handle, concurrency)
         seconds = await self._visibility() if visibility is None else visibility
         workers = [asyncio.ensure_future(self._work(handle, seconds))
