@@ -335,10 +335,10 @@ const uint64_t *rk_host_applying(const struct rk_host *host);
 RK_MUST_CHECK enum rk_status rk_host_group_hash(struct rk_host *host, uint32_t group,
                                                 uint64_t *applied, uint64_t *out);
 
-/* Counters for /metrics: one table in host_metrics.def (name, help, kind). */
+/* Counters for /metrics: one table in host_metrics.def. */
 struct rk_host_metrics {
-#define RK_HOST_METRIC(field, name, kind, help) uint64_t field;
-#define RK_HOST_METRIC_MS                       RK_HOST_METRIC
+#define RK_HOST_METRIC(field, name) uint64_t field;
+#define RK_HOST_METRIC_MS           RK_HOST_METRIC
 #include "host/host_metrics.def"
 #undef RK_HOST_METRIC_MS
 #undef RK_HOST_METRIC

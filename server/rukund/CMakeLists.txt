@@ -20,7 +20,7 @@ add_library(rk_rukund STATIC
     access.c access_calls.c access_delegate.c access_filter.c access_first.c access_limits.c
     access_mask.c access_names.c access_notes.c access_own.c
     address.c alarm.c answers.c background.c backups.c body_text.c calls.c config.c config_file.c
-    config_names.c config_pages.c
+    config_names.c config_pages.c config_reference.c metrics_catalog.c settings_docs.c
     config_print.c config_tls.c convert.c disk.c documents.c engine_embedded.c engine_redis.c etags.c events.c hide.c http.c
     http_answer.c http_backup.c http_browser.c http_cache.c
     http_call.c http_connection.c http_error.c http_events.c http_fields.c http_head.c http_login.c http_message.c http_page.c

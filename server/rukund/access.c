@@ -257,11 +257,12 @@ void rk_access_refuse(struct rk_access *access, int fd, bool is_certain,
     rk_access_failed(access, fd);
     if (!is_certain)
         rk_reply_problem(reply, RK_OP_NONE, RK_EUNAVAILABLE, NULL,
-                         "this node does not know the token, and can not ask the others");
+                         "cannot verify the token: this node does not know it and cannot "
+                         "reach the leader; retry, or use another node");
     else
-        rk_reply_problem(
-            reply, RK_OP_NONE, RK_EAUTH, NULL,
-            "this token is not known: it was revoked, has ended, or never was");
+        rk_reply_problem(reply, RK_OP_NONE, RK_EAUTH, NULL,
+                         "invalid token: it is unknown, expired or revoked; ask an "
+                         "administrator for a new one");
 }
 
 /* --- changes ------------------------------------------------------------------------- */
@@ -387,7 +388,7 @@ static enum rk_status read_file(struct rk_access *access)
 {
     const char *typed = access->worker->config->admin_token;
     char *path = typed[0] != '\0' ? rk_pem_path(typed, getenv("HOME")) : NULL;
-    char why[RK_PEM_WHY_MAX] = "is to hold one token of 32 to 255 characters";
+    char why[RK_PEM_WHY_MAX] = "must contain exactly one token of 32 to 255 characters";
     struct rk_buf file, token;
     if (path == NULL) return typed[0] == '\0' ? RK_OK : RK_ENOMEM;
     rk_buf_init(&file);
@@ -402,8 +403,9 @@ static enum rk_status read_file(struct rk_access *access)
         rk_access_hash(access->file_hash, rk_buf_slice(&token));
     else
         rk_log_event(&access->worker->log, RK_LOG_ERROR,
-                     "no use of the file of admin-token", RK_LOG_TEXT("file", path),
-                     RK_LOG_TEXT("reason", status == RK_EINVAL ? why : "no memory"));
+                     "cannot load the admin token file (--admin-token-file)",
+                     RK_LOG_TEXT("file", path),
+                     RK_LOG_TEXT("reason", status == RK_EINVAL ? why : "out of memory"));
     if (file.data != NULL) OPENSSL_cleanse(file.data, file.size);
     if (token.data != NULL) OPENSSL_cleanse(token.data, token.size);
     rk_buf_fini(&file);

@@ -15,13 +15,14 @@ static void say_missing(struct rk_reply *reply, enum rk_op op, const struct rk_w
 {
     if (!who->is_known) {
         rk_reply_problem(reply, op, RK_EAUTH, NULL,
-                         "a token is needed: RUKUN_TOKEN, or the header Authorization: "
-                         "Bearer TOKEN");
+                         "authentication required: set RUKUN_TOKEN, or send the header "
+                         "Authorization: Bearer TOKEN");
         return;
     }
     int shown = (int)(name.size < 80 ? name.size : 80);
     rk_reply_problem(reply, op, RK_EDENIED, NULL,
-                     "the token %s has the role %s, which lacks the rule \"%s%s%.*s\"",
+                     "token %s has the role %s, which lacks the rule \"%s%s%.*s\"; add the "
+                     "rule or use another token",
                      who->name, who->role, rk_right_name(right), shown > 0 ? " " : "",
                      shown, (const char *)name.data);
 }
@@ -36,7 +37,8 @@ static bool is_by_ids(const struct rk_request *request)
 
 static bool refuse_memory(struct rk_reply *reply, enum rk_op op)
 {
-    rk_reply_problem(reply, op, RK_ENOMEM, NULL, "no memory for the request");
+    rk_reply_problem(reply, op, RK_ENOMEM, NULL,
+                     "out of memory while reading the request; retry later");
     return false;
 }
 
@@ -176,7 +178,9 @@ static bool check_role(const struct rk_request *request, struct rk_reply *reply)
     rk_rights_fini(&rights);
     if (status == RK_OK) return true;
     rk_reply_problem(reply, request->op, status, "rules", "%s",
-                     status == RK_EINVAL ? error.text : "no memory for the rules");
+                     status == RK_EINVAL
+                         ? error.text
+                         : "out of memory while reading the rules; retry later");
     return false;
 }
 
@@ -198,11 +202,10 @@ static bool check_fields(const struct rk_access *access, const struct rk_request
     for (uint32_t i = 0; i < request->rules.count; i++)
         if (rk_access_has_secret(access, request->rules.items[i])) field = "rules";
     if (field == NULL) return true;
-    rk_reply_problem(
-        reply, request->op, RK_EINVAL, field,
-        "%s contains what looks like the secret of a token; the name of a token "
-        "is the part before the last dot",
-        field);
+    rk_reply_problem(reply, request->op, RK_EINVAL, field,
+                     "%s appears to contain a token secret; pass only the token's name, "
+                     "which is the part before the last dot",
+                     field);
     return false;
 }
 
@@ -213,16 +216,16 @@ bool rk_access_prepare(struct rk_access *access, const struct rk_call *call,
     if (request->op == RK_OP_ROLE_SET) return check_role(request, reply);
     if (request->op == RK_OP_ROLE_DELETE || request->op == RK_OP_TOKEN_REVOKE) return true;
     if (is_lockout(access, request)) {
-        rk_reply_problem(
-            reply, request->op, RK_EINVAL, "role",
-            "the first token has the role admin and does not end: from then on "
-            "calls need one");
+        rk_reply_problem(reply, request->op, RK_EINVAL, "role",
+                         "the first token must have the role admin and no expiry, because "
+                         "creating it enables authentication");
         return false;
     }
     struct rk_limits limits;
     if (rk_limits_parse(&limits, request->limits) != RK_OK) {
-        rk_reply_problem(reply, request->op, RK_EINVAL, "limits",
-                         "limits: calls=N,in_flight=N,connections=N, or some of them");
+        rk_reply_problem(
+            reply, request->op, RK_EINVAL, "limits",
+            "limits: expected one or more of calls=N,in_flight=N,connections=N");
         return false;
     }
     if (request->hash.size > 0) return true;
@@ -232,7 +235,8 @@ bool rk_access_prepare(struct rk_access *access, const struct rk_call *call,
                        : rk_access_secret_make(secret->token, secret->hash, request->name);
     if (status != RK_OK) {
         rk_free(secret);
-        rk_reply_problem(reply, request->op, status, NULL, "no secret can be made");
+        rk_reply_problem(reply, request->op, status, NULL,
+                         "cannot generate a token secret; retry later");
         return false;
     }
     secret->call = call;
@@ -262,8 +266,8 @@ void rk_access_finish(struct rk_access *access, const struct rk_call *call,
     }
     /* The same call came before, with another secret, and that answer was lost. */
     rk_reply_problem(reply, (enum rk_op)call->op, RK_EEXIST, "name",
-                     "an earlier try of this call was done and its answer lost: rotate the "
-                     "token for a secret that is known");
+                     "an earlier attempt of this request succeeded, but the response with "
+                     "the secret was lost; rotate the token to get a new secret");
 }
 
 void rk_access_forget(struct rk_access *access, const struct rk_call *call)

@@ -41,16 +41,15 @@ static bool has_rights(const struct check *check, struct rk_rights *wanted,
     int shown = (int)(prefix.size < 80 ? prefix.size : 80);
     if (status != RK_OK)
         rk_reply_problem(check->reply, check->request->op, status, NULL,
-                         "out of memory for the rules");
+                         "out of memory while reading the rules; retry later");
     else if (!has_all && may_name)
-        rk_reply_problem(
-            check->reply, check->request->op, RK_EDENIED, field,
-            "the token %s cannot grant \"%s%s%.*s\": its role %s lacks that rule",
-            who->name, rk_right_name(op), shown > 0 ? " " : "", shown,
-            shown > 0 ? (const char *)prefix.data : "", who->role);
+        rk_reply_problem(check->reply, check->request->op, RK_EDENIED, field,
+                         "token %s cannot grant \"%s%s%.*s\": its role %s lacks that rule",
+                         who->name, rk_right_name(op), shown > 0 ? " " : "", shown,
+                         shown > 0 ? (const char *)prefix.data : "", who->role);
     else if (!has_all)
         rk_reply_problem(check->reply, check->request->op, RK_EDENIED, field,
-                         "the token %s cannot manage a role, or a token with a role, that "
+                         "token %s cannot manage a role, or a token with a role, that "
                          "allows more than its own role %s",
                          who->name, who->role);
     rk_rights_fini(wanted);
@@ -89,7 +88,7 @@ static bool has_limits(const struct check *check, struct rk_slice text, const ch
         if (rows[i].own == 0 || (rows[i].wanted != 0 && rows[i].wanted <= rows[i].own))
             continue;
         rk_reply_problem(check->reply, check->request->op, RK_EDENIED, field,
-                         "the token %s is limited to %s=%u, and can issue only tokens with "
+                         "token %s is limited to %s=%u, and can issue only tokens with "
                          "that limit or a lower one",
                          check->login->who->name, rows[i].name, rows[i].own);
         return false;
@@ -116,7 +115,7 @@ static bool has_lifetime(const struct check *check, uint64_t life_ms, const char
         left_ms = own.expires_at - now;
     if (life_ms != 0 && life_ms <= left_ms) return true;
     rk_reply_problem(check->reply, check->request->op, RK_EDENIED, field,
-                     "the token %s expires in %" PRIu64
+                     "token %s expires in %" PRIu64
                      " ms, and cannot issue a secret that is valid for longer",
                      check->login->who->name, left_ms);
     return false;
@@ -137,7 +136,8 @@ static bool may_do(const struct check *check)
                             : rk_machine_token(check->machine, request->name, &token);
     if (!exists) { /* not left to the leader, where it may exist by then */
         rk_reply_problem(check->reply, request->op, RK_ENOENT, is_create ? "role" : "name",
-                         "there is no such %s", is_create ? "role" : "token");
+                         "the %s does not exist; check its name",
+                         is_create ? "role" : "token");
         return false;
     }
     if (is_create)
@@ -185,7 +185,8 @@ static void on_settled(struct rk_doubt *barrier)
     rk_list_remove(&delegation->link); /* the call may end below */
     if (!is_current)
         rk_reply_problem(&reply, request->op, RK_EUNAVAILABLE, NULL,
-                         "cannot check permissions: node %s did not reach a majority",
+                         "cannot check permissions: node %s cannot reach a majority; "
+                         "retry, or use another node",
                          worker->config->name);
     if (is_current && may_do(&check))
         worker->engine->call(worker, number, request);
@@ -235,7 +236,8 @@ void rk_access_delegate(struct rk_access *access, struct rk_call *call,
     if (status != RK_OK) {
         struct rk_reply reply;
         if (delegation != NULL) delegation_free(delegation);
-        rk_reply_problem(&reply, request->op, status, NULL, "cannot copy the request");
+        rk_reply_problem(&reply, request->op, status, NULL,
+                         "cannot copy the request for the permission check; retry later");
         rk_calls_answer(access->worker, call->number, &reply);
         return;
     }

@@ -55,7 +55,8 @@ static bool filter_edges(struct rk_arena *arena, const struct rk_call *call,
             edges[count++] = reply->edges[i];
     if (reply->status == RK_EDEADLOCK && count < reply->edge_count)
         (void)snprintf(reply->text, sizeof(reply->text),
-                       "waiting closes a cycle through locks that this token may not see");
+                       "deadlock detected; the cycle includes locks that this token has no "
+                       "permission to see");
     reply->edges = edges;
     reply->edge_count = count;
     return true;
@@ -127,7 +128,7 @@ void rk_access_filter(struct rk_access *access, const struct rk_call *call,
         (reply->listed_count > 0 && !filter_listed(arena, call, reply)) ||
         (reply->topic_count > 0 && !filter_topics(arena, call, reply)))
         rk_reply_problem(reply, (enum rk_op)call->op, RK_ENOMEM, NULL,
-                         "out of memory for the response");
+                         "out of memory while building the response; retry later");
     else if (reply->status == RK_OK && reply->after.size == 0)
         reply->after = rk_access_next_page(access, call);
 }

@@ -34,8 +34,7 @@ static void on_done(struct rk_call *call, const struct rk_reply *reply)
     path_of(access, path);
     if (reply->status == RK_OK) {
         rk_log_event(&access->worker->log, RK_LOG_INFO,
-                     "the first token of the cluster was made: it administers",
-                     RK_LOG_TEXT("file", path));
+                     "created the cluster's first admin token", RK_LOG_TEXT("file", path));
     } else if (reply->status != RK_EUNKNOWN) {
         (void)unlink(path);
     }
@@ -63,8 +62,8 @@ bool rk_access_first_run(struct rk_access *access)
     if (rk_access_secret_make(token, hash, RK_SLICE_LITERAL("admin")) != RK_OK ||
         !write_file(path, token)) {
         rk_log_event(&access->worker->log, RK_LOG_ERROR,
-                     "the first token can not be written", RK_LOG_TEXT("file", path),
-                     RK_LOG_TEXT("reason", strerror(errno)));
+                     "cannot write the first admin token to its file",
+                     RK_LOG_TEXT("file", path), RK_LOG_TEXT("reason", strerror(errno)));
         return false;
     }
     struct rk_request request;

@@ -109,8 +109,10 @@ static bool is_free(uint8_t op)
 static bool refuse(struct rk_reply *reply, const struct rk_who *who, const char *what,
                    uint32_t limit, uint64_t again_ms)
 {
-    rk_reply_problem(reply, RK_OP_NONE, RK_EBUSY, NULL,
-                     "the token %s has %u %s at this node", who->name, limit, what);
+    rk_reply_problem(
+        reply, RK_OP_NONE, RK_EBUSY, NULL,
+        "token %s reached its limit of %u %s on this node; retry later, or raise the limit",
+        who->name, limit, what);
     reply->retry_after_ms = again_ms;
     return false;
 }
@@ -121,7 +123,7 @@ static bool charge(struct rk_who *who, uint64_t now_us, struct rk_reply *reply)
     if (who->limits.calls == 0) return true;
     if (who->next_us < now_us) who->next_us = now_us;
     if (who->next_us - now_us > BURST_US)
-        return refuse(reply, who, "calls a second", who->limits.calls,
+        return refuse(reply, who, "requests per second", who->limits.calls,
                       (who->next_us - now_us - BURST_US) / 1000 + 1);
     who->next_us += 1000000 / who->limits.calls + 1;
     return true;
@@ -140,7 +142,7 @@ bool rk_access_admit(const struct rk_access *access, struct rk_call *call,
     (void)access;
     if ((who->limits.calls | most) == 0 || is_free(call->op)) return true;
     bool is_admitted = most != 0 && who->in_flight >= most
-                           ? refuse(reply, who, "calls under way", most, BUSY_AGAIN_MS)
+                           ? refuse(reply, who, "requests in flight", most, BUSY_AGAIN_MS)
                            : charge(who, call->started_us, reply);
     if (!is_admitted) {
         reply->op = (enum rk_op)call->op;

@@ -108,8 +108,8 @@ static enum rk_status topic_of(const struct rk_host *host, struct rk_slice text,
 void rk_access_refuse_id(struct rk_reply *reply, enum rk_op op, const struct rk_who *who)
 {
     rk_reply_problem(reply, op, RK_EDENIED, "id",
-                     "the token %s has the role %s, which lacks the rule \"%s\" for the "
-                     "topic of the message",
+                     "token %s has the role %s, which lacks the rule \"%s\" for the "
+                     "message's topic; add the rule or use another token",
                      who->name, who->role, rk_right_name(op));
 }
 
@@ -123,7 +123,7 @@ bool rk_access_allows_ids(const struct rk_access *access, const struct rk_login 
         enum rk_status status = topic_of(worker->host, request->ids.items[i], &topic);
         if (status == RK_EBUSY) {
             rk_reply_problem(reply, request->op, RK_EUNAVAILABLE, "id",
-                             "this node has not heard of the message yet");
+                             "the message has not been replicated to this node yet; retry");
             return false;
         }
         if (status == RK_OK && !rk_scope_has_topic(request->scope, topic)) {

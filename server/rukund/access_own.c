@@ -103,6 +103,7 @@ bool rk_access_own(const struct rk_access *access, const struct rk_login *login,
         rk_access_own_client(access, login, &request->target_client) &&
         (request->op != RK_OP_SESSION_OPEN || hide_session(access, request)))
         return true;
-    rk_reply_problem(reply, request->op, RK_ENOMEM, NULL, "no memory for the request");
+    rk_reply_problem(reply, request->op, RK_ENOMEM, NULL,
+                     "out of memory while reading the request; retry later");
     return false;
 }

@@ -126,7 +126,7 @@ static enum rk_status finish(const char *from, const char *to,
     struct rk_fs *fs = rk_fs_posix();
     if (fs->sync_dir(fs, dir) == RK_OK) return RK_OK;
     (void)unlink(to); /* it would look like a whole one */
-    return rk_storage_fail(error, RK_EIO, "%s: cannot be synced", dir);
+    return rk_storage_fail(error, RK_EIO, "%s: cannot sync the directory to disk", dir);
 }
 
 enum rk_status rk_backup_file_write(const char *path, struct rk_backup_header header,

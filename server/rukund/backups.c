@@ -274,9 +274,8 @@ int rk_restore_main(int argc, char *const *argv)
         return json_print(&json, "restored", status, &error);
     }
     if (status != RK_OK) return rk_backup_fail(status, &error);
-    (void)printf(
-        "Restored %s into %s, which must be the node's `data` setting. Restore the "
-        "same file on every node, then start them all.\n",
-        given.path, given.data);
+    (void)printf("Restored %s into %s. Use this directory as the node's `data` setting.\n"
+                 "Restore the same file on every node, then start them all.\n",
+                 given.path, given.data);
     return 0;
 }

@@ -112,7 +112,7 @@ static void log_messages(struct rk_worker *worker, const struct rk_call *call,
         trace_put(trace, trace_of(reply->messages[i].headers));
         if (trace[0] == '\0') continue;
         rk_call_subject_put(id, worker->access, reply->messages[i].message_id);
-        rk_log_event(&worker->log, RK_LOG_DEBUG, "message handed out",
+        rk_log_event(&worker->log, RK_LOG_DEBUG, "message delivered",
                      RK_LOG_TEXT("name", call->notes->subject), RK_LOG_TEXT("id", id),
                      RK_LOG_TEXT("traceparent", trace));
     }
@@ -124,7 +124,7 @@ void rk_call_log_end(struct rk_worker *worker, struct rk_call *call,
     struct rk_call_notes *notes = call->notes;
     if (notes == NULL) return;
     const struct rk_who *who = call->login->who;
-    const char *answer = reply == NULL            ? "none: the client left"
+    const char *answer = reply == NULL            ? "none: the client disconnected"
                          : reply->status == RK_OK ? "ok"
                                                   : rk_status_text(reply->status);
     char client[RK_SUBJECT_MAX + 1];

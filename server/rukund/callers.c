@@ -222,21 +222,15 @@ static void print_times(const struct line *line, const struct rk_caller *caller)
 void rk_callers_print(struct rk_buf *out, struct rk_callers *callers, const char *what,
                       uint32_t max)
 {
-    static const char *const rows[][3] = {
-        {"calls_total", "counter", "Answered calls and refused requests"},
-        {"errors_total", "counter",
-         "Those of them that failed, but for what others hold or have changed"},
-        {"call_duration_seconds", "histogram",
-         "Time from a call's arrival to its answer, without calls that were to wait"},
-    };
+    static const char *const rows[] = {"calls_total", "errors_total",
+                                       "call_duration_seconds"};
     struct rk_caller *shown[RK_CALLERS_MAX + 1];
     uint32_t count = choose(callers, shown, max);
     shown[count++] = &callers->rest;
     for (int row = 0; row < 3; row++) {
-        char name[64], help[160];
-        (void)snprintf(name, sizeof(name), "rukun_%s_%s", what, rows[row][0]);
-        (void)snprintf(help, sizeof(help), "%s, by %s", rows[row][2], what);
-        rk_metrics_head(out, name, rows[row][1], help);
+        char name[64];
+        (void)snprintf(name, sizeof(name), "rukun_%s_%s", what, rows[row]);
+        rk_metrics_head(out, name);
         const struct line line = {out, name, what};
         for (uint32_t i = 0; i < count; i++) {
             const struct rk_caller_counts *counts = &shown[i]->told;

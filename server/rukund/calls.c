@@ -170,8 +170,8 @@ static bool answer_here(struct rk_worker *worker, struct rk_call *call,
         reply.document.bytes = rk_buf_slice(&worker->scratch);
         reply.document.encoding = RK_ENCODING_JSON;
     } else if (worker->is_stopping) {
-        rk_reply_problem(&reply, request->op, RK_EUNAVAILABLE, NULL, "node %s is stopping",
-                         worker->config->name);
+        rk_reply_problem(&reply, request->op, RK_EUNAVAILABLE, NULL,
+                         "node %s is stopping; use another node", worker->config->name);
     } else if (rk_host_is_removed(worker->host)) {
         rk_reply_problem(&reply, request->op, RK_EUNAVAILABLE, NULL,
                          "node %s was removed from the cluster; use another node",
@@ -200,9 +200,10 @@ static bool refuse_size(struct rk_worker *worker, struct rk_call *call,
     }
     if (size <= bound) return false;
     struct rk_reply reply;
-    rk_reply_problem(&reply, request->op, RK_ESIZE, field,
-                     "%s: %zu bytes, allowed are %llu", field, size,
-                     (unsigned long long)bound);
+    rk_reply_problem(
+        &reply, request->op, RK_ESIZE, field,
+        "%s: %zu bytes exceeds the limit of %llu (--max-value-bytes); send a smaller value",
+        field, size, (unsigned long long)bound);
     rk_calls_finish(worker, call, &reply);
     return true;
 }
@@ -234,8 +235,10 @@ void rk_calls_start(struct rk_worker *worker, struct rk_call *call, enum rk_door
     enum rk_status status = add(&worker->calls, call);
     if (status != RK_OK) {
         struct rk_reply reply;
-        rk_reply_problem(&reply, request->op, status, NULL, "%u calls are under way",
-                         rk_calls_count(&worker->calls));
+        rk_reply_problem(
+            &reply, request->op, status, NULL,
+            "cannot accept the request with %u requests in flight; retry later",
+            rk_calls_count(&worker->calls));
         rk_calls_finish(worker, call, &reply);
         return;
     }
@@ -304,6 +307,6 @@ void rk_calls_end(struct rk_worker *worker)
     struct rk_calls *calls = &worker->calls;
     for (uint32_t i = 0; i < calls->slot_count; i++) {
         struct rk_call *call = slot_at(calls, i)->call;
-        if (call != NULL) abort_call(worker, call, "ended before the answer");
+        if (call != NULL) abort_call(worker, call, "stopped before the request completed");
     }
 }

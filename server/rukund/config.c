@@ -44,15 +44,10 @@ static enum rk_status unknown_setting(struct loading *loading, const char *name)
                 name, nearest, loading->source);
 }
 
-static bool has_word(const char *words, const char *word)
+/* The name under which the setting was last given. */
+static const char *name_of(const struct loading *loading, const struct rk_setting *row)
 {
-    size_t size = strlen(word);
-    for (const char *at = words; at != NULL; at = strchr(at, '|')) {
-        if (*at == '|') at++;
-        if (strncmp(at, word, size) == 0 && (at[size] == '|' || at[size] == '\0'))
-            return true;
-    }
-    return false;
+    return rk_setting_name(row, loading->config->origins[row - rk_settings].is_standard);
 }
 
 static bool parse_switch(bool *out, const char *text)
@@ -70,11 +65,11 @@ static bool parse_switch(bool *out, const char *text)
 static const char *parse_uint(uint64_t *out, const struct rk_setting *row, const char *text)
 {
     if (strcmp(row->arg, "BYTES") == 0)
-        return rk_size_parse(out, text) == RK_OK ? NULL : "a size, as 64MB or 64MiB";
+        return rk_size_parse(out, text) == RK_OK ? NULL : "a size such as 64MB or 64MiB";
     bool is_seconds = strcmp(row->arg, "S") == 0;
     if (is_seconds || strcmp(row->arg, "MS") == 0) {
         enum rk_status status = rk_duration_parse(out, text, is_seconds ? 1000 : 1);
-        if (status != RK_OK) return "a duration, as 30s or 1h30m";
+        if (status != RK_OK) return "a duration such as 30s or 1h30m";
         if (is_seconds && *out % 1000 != 0) return "a whole number of seconds";
         if (is_seconds) *out /= 1000;
         return NULL;
@@ -92,11 +87,11 @@ static enum rk_status set_uint(struct loading *loading, const struct rk_setting 
     uint64_t number = 0;
     const char *wanted = parse_uint(&number, row, text);
     if (wanted != NULL)
-        return fail(loading, RK_EINVAL, "%s: \"%.64s\" is not %s (%s)", row->name, text,
-                    wanted, loading->source);
+        return fail(loading, RK_EINVAL, "%s: \"%.64s\" is not %s (%s)",
+                    name_of(loading, row), text, wanted, loading->source);
     if (number < row->min || number > row->max)
-        return fail(loading, RK_EINVAL, "%s: %s is not within %llu and %llu (%s)",
-                    row->name, text, (unsigned long long)row->min,
+        return fail(loading, RK_EINVAL, "%s: %s must be between %llu and %llu (%s)",
+                    name_of(loading, row), text, (unsigned long long)row->min,
                     (unsigned long long)row->max, loading->source);
     *field = number;
     return RK_OK;
@@ -132,14 +127,14 @@ static enum rk_status set_text(struct loading *loading, const struct rk_setting 
                                char **field, const char *text)
 {
     char *copy = rk_strdup(text);
-    if (copy == NULL) return fail(loading, RK_ENOMEM, "no memory for the settings");
+    if (copy == NULL) return fail(loading, RK_ENOMEM, "out of memory");
     char *value = is_list(row->name) ? list_trim(copy) : copy;
     if (row->kind == RK_SETTING_TEXT && !is_plain(value)) {
         rk_free(copy);
         return fail(loading, RK_EINVAL,
-                    "%s: no control character, blank at an end or both kinds of quotes are "
-                    "allowed (%s)",
-                    row->name, loading->source);
+                    "%s: the value must not contain control characters or both kinds of "
+                    "quotes, or start or end with a space (%s)",
+                    name_of(loading, row), loading->source);
     }
     memmove(copy, value, strlen(value) + 1);
     rk_free(*field);
@@ -147,23 +142,34 @@ static enum rk_status set_text(struct loading *loading, const struct rk_setting 
     return RK_OK;
 }
 
+/* Stores the word of the released name, whichever name was given. */
+static enum rk_status set_choice(struct loading *loading, const struct rk_setting *row,
+                                 char **field, const char *text)
+{
+    const char *words =
+        rk_setting_words(row, loading->config->origins[row - rk_settings].is_standard);
+    struct rk_slice word = rk_setting_translate(text, words, row->words);
+    char stored[RK_SETTING_NAME_SIZE];
+    if (word.size == 0)
+        return fail(loading, RK_EINVAL, "%s: \"%.64s\" must be one of %s (%s)",
+                    name_of(loading, row), text, words, loading->source);
+    (void)snprintf(stored, sizeof(stored), "%.*s", (int)word.size, (const char *)word.data);
+    return set_text(loading, row, field, stored);
+}
+
 static enum rk_status set_value(struct loading *loading, const struct rk_setting *row,
                                 const char *text)
 {
     char *base = (char *)loading->config;
     void *field = base + row->offset;
-    loading->config->sources[row - rk_settings] = loading->source;
+    loading->config->origins[row - rk_settings].source = loading->source;
     switch (row->kind) {
     case RK_SETTING_UINT: return set_uint(loading, row, field, text);
     case RK_SETTING_SWITCH:
         if (parse_switch(field, text)) return RK_OK;
-        return fail(loading, RK_EINVAL, "%s: \"%.64s\" is neither on nor off (%s)",
-                    row->name, text, loading->source);
-    case RK_SETTING_CHOICE:
-        if (!has_word(row->words, text))
-            return fail(loading, RK_EINVAL, "%s: \"%.64s\" is none of %s (%s)", row->name,
-                        text, row->words, loading->source);
-        break;
+        return fail(loading, RK_EINVAL, "%s: \"%.64s\" must be on or off (%s)",
+                    name_of(loading, row), text, loading->source);
+    case RK_SETTING_CHOICE: return set_choice(loading, row, field, text);
     case RK_SETTING_TEXT: break;
     }
     return set_text(loading, row, field, text);
@@ -199,22 +205,41 @@ static enum rk_status check_former_folder(struct loading *loading, const char *t
         access(folder, F_OK) == 0)
         return RK_OK;
     return fail(loading, RK_EINVAL,
-                "data: there is a folder named %.200s, with its quotes or remark, from an "
-                "earlier version; rename it to %.200s (%s)",
+                "data: an earlier version included the quotes or comment in the directory "
+                "name; rename %.190s to %.190s (%s)",
                 former, folder, loading->source);
+}
+
+/* Records which of its names a setting was given under. Both in one source are an error,
+ * because the environment has no order that could decide between them. */
+static enum rk_status take_name(struct loading *loading, const struct rk_setting *row,
+                                const char *name)
+{
+    struct rk_config_origin *origin = &loading->config->origins[row - rk_settings];
+    bool is_standard = !rk_setting_is_name(row->name, name);
+    if (origin->is_standard != is_standard && strcmp(origin->source, loading->source) == 0)
+        return fail(loading, RK_EINVAL,
+                    "%s and %s are the same setting; remove one of them (%s)",
+                    rk_setting_name(row, true), row->name, loading->source);
+    origin->is_standard = is_standard;
+    return RK_OK;
 }
 
 /* A value as a person typed it. */
 static enum rk_status take_typed(struct loading *loading, const struct rk_setting *row,
-                                 const char *typed, enum rk_value_place place)
+                                 const char *name, const char *typed,
+                                 enum rk_value_place place)
 {
     char why[RK_CONFIG_WHY_MAX];
+    enum rk_status status = take_name(loading, row, name);
+    if (status != RK_OK) return status;
     char *copy = rk_strdup(typed);
-    if (copy == NULL) return fail(loading, RK_ENOMEM, "no memory for the settings");
+    if (copy == NULL) return fail(loading, RK_ENOMEM, "out of memory");
     char *value = copy;
-    enum rk_status status = rk_value_clean(&value, place, why);
+    status = rk_value_clean(&value, place, why);
     if (status != RK_OK)
-        (void)fail(loading, status, "%s: %s (%s)", row->name, why, loading->source);
+        (void)fail(loading, status, "%s: %s (%s)", name_of(loading, row), why,
+                   loading->source);
     if (status == RK_OK && strcmp(row->name, "data") == 0)
         status = check_former_folder(loading, typed, value);
     if (status == RK_OK) status = set_value(loading, row, value);
@@ -228,10 +253,11 @@ static enum rk_status take_line(void *context, uint32_t line, const char *sectio
     struct loading *loading = context;
     (void)line;
     if (section[0] != '\0' && strcmp(section, "rukund") != 0)
-        return fail(loading, RK_EINVAL, "unknown section [%.64s]", section);
+        return fail(loading, RK_EINVAL, "unknown section [%.64s]; only [rukund] is allowed",
+                    section);
     const struct rk_setting *row = rk_setting_find(name);
     if (row == NULL) return unknown_setting(loading, name);
-    return take_typed(loading, row, value, RK_VALUE_OF_FILE);
+    return take_typed(loading, row, name, value, RK_VALUE_OF_FILE);
 }
 
 static enum rk_status load_file(struct loading *loading, const char *path)
@@ -244,7 +270,7 @@ static enum rk_status load_file(struct loading *loading, const char *path)
     enum rk_status status = rk_config_file_read(path, &reader, &line, why);
     if (status == RK_OK) return RK_OK;
     if (loading->error[0] != '\0') (void)snprintf(why, sizeof(why), "%s", loading->error);
-    if (why[0] == '\0') return fail(loading, status, "no memory for the settings");
+    if (why[0] == '\0') return fail(loading, status, "out of memory");
     if (line == 0) return fail(loading, status, "%.200s: %.280s", path, why);
     return fail(loading, status, "%.200s: line %u: %.280s", path, (unsigned)line, why);
 }
@@ -263,7 +289,8 @@ static enum rk_status load_environment(struct loading *loading, char *const *env
         (void)snprintf(name, sizeof(name), "%.*s", (int)(equals - at), at);
         const struct rk_setting *row = rk_setting_find(name);
         if (row == NULL) continue;
-        enum rk_status status = take_typed(loading, row, equals + 1, RK_VALUE_OF_VARIABLE);
+        enum rk_status status =
+            take_typed(loading, row, name, equals + 1, RK_VALUE_OF_VARIABLE);
         if (status != RK_OK) return status;
     }
     return RK_OK;
@@ -280,6 +307,7 @@ static bool take_action(struct rk_config *config, const char *flag)
         {"--version", RK_CONFIG_VERSION},
         {"--check-config", RK_CONFIG_CHECK},
         {"--print-reference", RK_CONFIG_REFERENCE},
+        {"--print-metrics-reference", RK_CONFIG_METRICS},
         {"--print-man", RK_CONFIG_MAN},
         {"--print-config", RK_CONFIG_FILE},
     };
@@ -301,10 +329,10 @@ static bool is_switch_word(const char *text)
 static enum rk_status fail_stray(struct loading *loading, const char *typed)
 {
     char *shown = rk_strdup(typed);
-    if (shown == NULL) return fail(loading, RK_ENOMEM, "no memory for the settings");
+    if (shown == NULL) return fail(loading, RK_ENOMEM, "out of memory");
     (void)rk_hide_url(shown);
     enum rk_status status =
-        fail(loading, RK_EINVAL, "unexpected argument \"%.64s\"", shown);
+        fail(loading, RK_EINVAL, "unexpected argument \"%.64s\"; see rukund --help", shown);
     rk_free(shown);
     return status;
 }
@@ -356,7 +384,7 @@ static enum rk_status walk_flags(struct loading *loading, int argc, char *const 
         const struct rk_setting *row = rk_setting_find(name);
         if (row == NULL) return unknown_setting(loading, name);
         if (config_path != NULL) continue;
-        status = take_typed(loading, row, value, RK_VALUE_OF_FLAG);
+        status = take_typed(loading, row, name, value, RK_VALUE_OF_FLAG);
         if (status != RK_OK) return status;
     }
     return RK_OK;
@@ -367,12 +395,14 @@ static enum rk_status check_bind(struct loading *loading, const char *name,
 {
     struct rk_address address;
     if (rk_address_parse(&address, text) != RK_OK)
-        return fail(loading, RK_EINVAL, "%s: \"%.200s\" is no host:port", name, text);
+        return fail(loading, RK_EINVAL, "%s: \"%.200s\" is not a valid HOST:PORT address",
+                    name, text);
     if (loading->config->insecure || rk_address_is_loopback(&address)) return RK_OK;
     const char *missing = rk_config_open_needs(loading->config);
     if (missing != NULL)
         return fail(loading, RK_EINVAL,
-                    "%s: %.200s is reached by other machines: give %s, or say --insecure",
+                    "%s: %.200s is reachable from other machines and must be secured: set "
+                    "%s, or pass --insecure",
                     name, text, missing);
     return RK_OK;
 }
@@ -383,9 +413,13 @@ static enum rk_status check_advertised(struct loading *loading, const char *name
     struct rk_address address;
     if (text[0] == '\0') return RK_OK;
     if (rk_address_parse(&address, text) != RK_OK)
-        return fail(loading, RK_EINVAL, "%s: \"%.200s\" is no host:port", name, text);
+        return fail(loading, RK_EINVAL, "%s: \"%.200s\" is not a valid HOST:PORT address",
+                    name, text);
     if (rk_address_is_any(&address) || address.port == 0)
-        return fail(loading, RK_EINVAL, "%s: nobody can connect to %.200s", name, text);
+        return fail(
+            loading, RK_EINVAL,
+            "%s: cannot advertise %.200s; use a specific host and a port other than 0",
+            name, text);
     return RK_OK;
 }
 
@@ -394,19 +428,25 @@ static enum rk_status parse_peer(struct loading *loading, char *item)
     struct rk_config *config = loading->config;
     char *equals = strchr(item, '=');
     if (equals == NULL)
-        return fail(loading, RK_EINVAL, "peers: \"%.200s\" is no NAME=HOST:PORT", item);
+        return fail(loading, RK_EINVAL,
+                    "peers: \"%.200s\" must have the form NAME=HOST:PORT", item);
     *equals = '\0';
     if (!rk_node_name_is_valid(item))
-        return fail(loading, RK_EINVAL, "peers: \"%.80s\" is no name of a node", item);
+        return fail(loading, RK_EINVAL,
+                    "peers: invalid node name \"%.80s\"; use 1 to 64 letters, digits, '.', "
+                    "'_' or '-'",
+                    item);
     if (config->node_count == RK_HOST_PEERS_MAX)
-        return fail(loading, RK_EINVAL, "peers: more than %d", (int)RK_HOST_PEERS_MAX);
+        return fail(loading, RK_EINVAL, "peers: too many nodes; the maximum is %d",
+                    (int)RK_HOST_PEERS_MAX);
     for (uint32_t i = 0; i < config->node_count; i++)
         if (strcmp(config->nodes[i].name, item) == 0)
-            return fail(loading, RK_EINVAL, "peers: %s is named twice", item);
+            return fail(loading, RK_EINVAL, "peers: %s is listed twice", item);
     enum rk_status status = check_advertised(loading, "peers", equals + 1);
     if (status != RK_OK) return status;
     if (equals[1] == '\0')
-        return fail(loading, RK_EINVAL, "peers: %s has no address", item);
+        return fail(loading, RK_EINVAL, "peers: %s has no address; use NAME=HOST:PORT",
+                    item);
     struct rk_config_peer *peer = &config->nodes[config->node_count++];
     memcpy(peer->name, item, strlen(item) + 1);
     memcpy(peer->peer, equals + 1, strlen(equals + 1) + 1);
@@ -418,7 +458,7 @@ static enum rk_status parse_peers(struct loading *loading)
     struct rk_config *config = loading->config;
     bool has_self = config->peers[0] == '\0';
     char *copy = rk_strdup(config->peers);
-    if (copy == NULL) return fail(loading, RK_ENOMEM, "no memory for the settings");
+    if (copy == NULL) return fail(loading, RK_ENOMEM, "out of memory");
     char *rest = copy;
     enum rk_status status = RK_OK;
     for (char *item; status == RK_OK && (item = strsep(&rest, ",; \t\r\n")) != NULL;)
@@ -427,8 +467,10 @@ static enum rk_status parse_peers(struct loading *loading)
     for (uint32_t i = 0; i < config->node_count; i++)
         if (strcmp(config->nodes[i].name, config->name) == 0) has_self = true;
     if (status == RK_OK && !has_self)
-        status = fail(loading, RK_EINVAL, "peers: %s, this node, is not among them",
-                      config->name);
+        status = fail(
+            loading, RK_EINVAL,
+            "peers: the list does not include this node (%s); add it, or correct --name",
+            config->name);
     return status;
 }
 
@@ -439,10 +481,12 @@ static enum rk_status check_engine(struct loading *loading)
     struct rk_redis_url url;
     if (strcmp(config->engine, "redis") != 0) {
         if (config->redis_url[0] == '\0') return RK_OK;
-        return fail(loading, RK_EINVAL, "redis-url: used with --engine redis only");
+        return fail(loading, RK_EINVAL, "redis-url: requires --engine redis");
     }
     if (config->redis_url[0] == '\0')
-        return fail(loading, RK_EINVAL, "redis-url: the redis engine needs one");
+        return fail(
+            loading, RK_EINVAL,
+            "redis-url: required with --engine redis, for example redis://host:6379");
     enum rk_status status = rk_redis_url_parse(&url, config->redis_url, &error);
     if (status != RK_OK) return fail(loading, status, "redis-url: %s", error.text);
     rk_redis_url_fini(&url);
@@ -454,19 +498,20 @@ static enum rk_status check_all(struct loading *loading)
     struct rk_config *config = loading->config;
     if (!rk_node_name_is_valid(config->name))
         return fail(loading, RK_EINVAL,
-                    "name: \"%.80s\" is not 1 to 64 letters, digits, '.', '_' and '-'",
+                    "name: invalid node name \"%.80s\"; use 1 to 64 letters, digits, '.', "
+                    "'_' or '-'",
                     config->name);
     if (config->data[0] == '\0')
-        return fail(loading, RK_EINVAL, "data: no folder is named");
+        return fail(loading, RK_EINVAL,
+                    "data: must not be empty; set it to the data directory");
     /* Files, units and env files leave these as they are: an empty node would start. */
     if ((config->data[0] == '~' || config->data[0] == '$' ||
          strstr(config->data, "/$") != NULL) &&
         access(config->data, F_OK) != 0)
-        return fail(
-            loading, RK_EINVAL,
-            "data: \"%.80s\": ~ and $ are not expanded; write the whole path, or make "
-            "the folder if that is its name",
-            config->data);
+        return fail(loading, RK_EINVAL,
+                    "data: \"%.80s\": ~ and $ are not expanded; use the full path, or "
+                    "create the directory first if the name is meant literally",
+                    config->data);
     const struct {
         const char *name, *text;
     } binds[] = {{"http", config->http}, {"rpc", config->rpc}, {"peer", config->peer}},
@@ -479,14 +524,15 @@ static enum rk_status check_all(struct loading *loading)
         if (status != RK_OK) return status;
     }
     if (config->heartbeat_ms * 3 > config->election_timeout_ms)
-        return fail(loading, RK_EINVAL,
-                    "heartbeat-ms: %llu is more than a third of election-timeout-ms (%llu)",
-                    (unsigned long long)config->heartbeat_ms,
-                    (unsigned long long)config->election_timeout_ms);
+        return fail(
+            loading, RK_EINVAL,
+            "heartbeat-ms: %llu must be at most a third of election-timeout-ms (%llu)",
+            (unsigned long long)config->heartbeat_ms,
+            (unsigned long long)config->election_timeout_ms);
     if (config->memory_bytes != 0 && config->memory_bytes < MEMORY_MIN)
         return fail(loading, RK_EINVAL,
-                    "memory-bytes: %llu is below %u, which a node needs by itself; "
-                    "0 is the default",
+                    "memory-bytes: %llu is below the minimum of %u; raise it, or use 0 for "
+                    "an automatic limit",
                     (unsigned long long)config->memory_bytes, MEMORY_MIN);
     enum rk_status status = rk_config_check_tls(config, loading->error);
     if (status == RK_OK) status = check_engine(loading);
@@ -500,8 +546,8 @@ enum rk_status rk_config_load(struct rk_config *config, int argc, char *const *a
     const char *path = NULL;
     memset(config, 0, sizeof(*config));
     error[0] = '\0';
-    config->sources = rk_calloc(rk_setting_count, sizeof(*config->sources));
-    if (config->sources == NULL) return fail(&loading, RK_ENOMEM, "no memory");
+    config->origins = rk_calloc(rk_setting_count, sizeof(*config->origins));
+    if (config->origins == NULL) return fail(&loading, RK_ENOMEM, "out of memory");
     enum rk_status status = set_defaults(&loading);
     if (status != RK_OK) return status;
 
@@ -528,6 +574,6 @@ void rk_config_fini(struct rk_config *config)
         rk_free(*owned);
         *owned = NULL;
     }
-    rk_free(config->sources);
-    config->sources = NULL;
+    rk_free(config->origins);
+    config->origins = NULL;
 }

@@ -1,7 +1,7 @@
 /* config.h - the settings of a node: settings.def filled from flags, environment and file.
  *
  * A flag wins over the environment, the environment over the file, the file over the
- * default. There is one spelling: --redis-url, `redis-url = ...`, RUKUND_REDIS_URL. */
+ * default. A name is spelt --redis-url, `redis-url = ...`, RUKUND_REDIS_URL. */
 #ifndef RK_RUKUND_CONFIG_H
 #define RK_RUKUND_CONFIG_H
 
@@ -19,6 +19,7 @@ enum rk_config_action {
     RK_CONFIG_VERSION,
     RK_CONFIG_CHECK,     /* --check-config: print the settings and end */
     RK_CONFIG_REFERENCE, /* --print-reference: docs/reference/configuration.md */
+    RK_CONFIG_METRICS,   /* --print-metrics-reference: docs/reference/metrics.md */
     RK_CONFIG_MAN,       /* --print-man: the manual page rukund(8) */
     RK_CONFIG_FILE,      /* --print-config: a file with all defaults, commented out */
 };
@@ -26,6 +27,12 @@ enum rk_config_action {
 struct rk_config_peer {
     char name[RK_NODE_NAME_MAX + 1];
     char peer[RK_ADDRESS_MAX];
+};
+
+/* Where the value of a setting came from. */
+struct rk_config_origin {
+    const char *source; /* "default", "file", "environment" or "flag" */
+    bool is_standard;   /* given under the standard name of RK_ALIAS */
 };
 
 struct rk_config {
@@ -39,7 +46,7 @@ struct rk_config {
 #undef RK_SWITCH
 #undef RK_CHOICE
     enum rk_config_action action;
-    const char **sources; /* a row each: "default", "file", "environment", "flag"; owned */
+    struct rk_config_origin *origins;               /* one per setting; owned */
     struct rk_config_peer nodes[RK_HOST_PEERS_MAX]; /* parsed peers */
     uint32_t node_count;
 };

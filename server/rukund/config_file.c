@@ -43,12 +43,18 @@ static const char *strange_sign(const char *text)
     static const struct {
         const char *bytes, *name;
     } signs[] = {
-        {"\xc2\xa0", "a no-break space"},        {"\xef\xbb\xbf", "a byte-order mark"},
-        {"\xe2\x80\x8b", "a zero-width space"},  {"\xe2\x80\x8e", "a mark of direction"},
-        {"\xe2\x80\x8f", "a mark of direction"}, {"\xe2\x80\xaf", "a no-break space"},
-        {"\xe2\x80\xa8", "a line separator"},    {"\xe2\x81\xa0", "a word joiner"},
-        {"\xe2\x80\x9c", "a typographic quote"}, {"\xe2\x80\x9d", "a typographic quote"},
-        {"\xe2\x80\x9e", "a typographic quote"}, {"\xc2\xab", "a typographic quote"},
+        {"\xc2\xa0", "a no-break space"},
+        {"\xef\xbb\xbf", "a byte-order mark"},
+        {"\xe2\x80\x8b", "a zero-width space"},
+        {"\xe2\x80\x8e", "a text direction mark"},
+        {"\xe2\x80\x8f", "a text direction mark"},
+        {"\xe2\x80\xaf", "a no-break space"},
+        {"\xe2\x80\xa8", "a line separator"},
+        {"\xe2\x81\xa0", "a word joiner"},
+        {"\xe2\x80\x9c", "a typographic quote"},
+        {"\xe2\x80\x9d", "a typographic quote"},
+        {"\xe2\x80\x9e", "a typographic quote"},
+        {"\xc2\xab", "a typographic quote"},
         {"\xc2\xbb", "a typographic quote"},
     };
     for (size_t i = 0; i < sizeof(signs) / sizeof(signs[0]); i++)
@@ -67,12 +73,12 @@ static enum rk_status clean_quoted(char **text, enum rk_value_place place, char 
 {
     char quote = **text;
     char *end = strchr(*text + 1, quote);
-    if (end == NULL) return refuse(why, "begins with a %c that nothing closes", quote);
+    if (end == NULL) return refuse(why, "the opening %c has no closing quote", quote);
     const char *behind = end + 1 + strspn(end + 1, blanks);
     bool is_remark =
         behind > end + 1 && (*behind == '#' || *behind == ';') && place != RK_VALUE_OF_FLAG;
     if (*behind != '\0' && !is_remark)
-        return refuse(why, "has \"%.40s\" behind its quotes", behind);
+        return refuse(why, "unexpected \"%.40s\" after the closing quote", behind);
     *end = '\0';
     (*text)++;
     return RK_OK;
@@ -84,14 +90,15 @@ static enum rk_status clean(char **text, enum rk_value_place place, char *why)
     if (**text == '"' || **text == '\'') return clean_quoted(text, place, why);
     const char *sign = strange_sign(*text);
     if (sign != NULL)
-        return refuse(why, "holds %s; if that is meant, put quotes around the value", sign);
+        return refuse(
+            why, "the value contains %s; remove it, or quote the value to keep it", sign);
     if (place == RK_VALUE_OF_FLAG) return RK_OK;
     char *remark = find_remark(*text, place == RK_VALUE_OF_FILE ? "#;" : "#");
     if (remark == NULL) return RK_OK;
     if (place == RK_VALUE_OF_VARIABLE)
         return refuse(why,
-                      "holds \"%.40s\": leave it out if it is a remark, or put quotes "
-                      "around the value",
+                      "the value contains \"%.40s\"; remove it if it is a comment, or "
+                      "quote the value",
                       remark);
     *remark = '\0';
     *text = trim(*text);
@@ -104,7 +111,7 @@ enum rk_status rk_value_clean(char **text, enum rk_value_place place,
     enum rk_status status = clean(text, place, why);
     if (status == RK_OK && place == RK_VALUE_OF_FILE &&
         !rk_slice_is_utf8(rk_slice_of_string(*text)))
-        return refuse(why, "is not UTF-8; save the file as UTF-8");
+        return refuse(why, "the value is not valid UTF-8; save the file as UTF-8");
     return status;
 }
 
@@ -137,7 +144,7 @@ static enum rk_status load(struct rk_buf *out, const char *path, char *why)
     }
     if (status == RK_OK && ferror(file)) status = refuse(why, "%s", strerror(errno));
     if (status == RK_OK && out->size > RK_CONFIG_FILE_MAX)
-        status = refuse(why, "larger than %d bytes", (int)RK_CONFIG_FILE_MAX);
+        status = refuse(why, "the file is larger than %d bytes", (int)RK_CONFIG_FILE_MAX);
     (void)fclose(file);
     return status;
 }
@@ -146,11 +153,11 @@ static enum rk_status decode(struct rk_buf *text, struct rk_slice file, char *wh
 {
     enum rk_status status = rk_encoding_decode(text, file);
     if (status == RK_EINVAL)
-        return refuse(why, "damaged %s, or none; save it as UTF-8",
+        return refuse(why, "the file is not valid %s; save it as UTF-8",
                       rk_encoding_name(rk_encoding_of(file)));
     if (status != RK_OK) return status;
     if (text->size > 0 && memchr(text->data, 0, text->size) != NULL)
-        return refuse(why, "holds a NUL byte; it is no text file in UTF-8");
+        return refuse(why, "the file contains a NUL byte; save it as UTF-8 text");
     rk_buf_u8(text, 0);
     return rk_buf_check(text);
 }
@@ -176,10 +183,11 @@ static enum rk_status begin_section(struct reading *reading, char *text)
 {
     char *end = strchr(text, ']');
     char *name = text + 1;
-    if (end == NULL) return refuse(reading->why, "has a [ that nothing closes");
+    if (end == NULL) return refuse(reading->why, "the section header has no closing ]");
     char *behind = trim(end + 1);
     if (*behind != '\0' && *behind != '#' && *behind != ';')
-        return refuse(reading->why, "has \"%.40s\" behind its section", behind);
+        return refuse(reading->why, "unexpected \"%.40s\" after the section header",
+                      behind);
     *end = '\0';
     (void)snprintf(reading->section, sizeof(reading->section), "%s", trim(name));
     return RK_OK;
@@ -202,12 +210,13 @@ static enum rk_status read_line(struct reading *reading, char *text)
     if (*text == '[') return begin_section(reading, text);
     char *between = strpbrk(text, "=:");
     if (between == NULL || between == text)
-        return refuse(reading->why, "is not `name = value`");
+        return refuse(reading->why, "expected `name = value`");
     *between = '\0';
     reading->name = trim(text);
     reading->name_line = reading->line;
     const char *strange = strange_sign(reading->name);
-    if (strange != NULL) return refuse(reading->why, "has %s in its name", strange);
+    if (strange != NULL)
+        return refuse(reading->why, "the setting name contains %s; remove it", strange);
     reading->indent = indent;
     rk_buf_reset(&reading->value);
     char *value = between + 1;

@@ -18,7 +18,9 @@ bool rk_setting_is_name(const char *name, const char *typed)
 const struct rk_setting *rk_setting_find(const char *name)
 {
     for (size_t i = 0; i < rk_setting_count; i++)
-        if (rk_setting_is_name(rk_settings[i].name, name)) return &rk_settings[i];
+        if (rk_setting_is_name(rk_settings[i].name, name) ||
+            rk_setting_is_name(rk_setting_name(&rk_settings[i], true), name))
+            return &rk_settings[i];
     return NULL;
 }
 
@@ -50,10 +52,13 @@ const char *rk_setting_nearest(const char *name)
     const char *nearest = NULL;
     unsigned best = 4;
     for (size_t i = 0; i < rk_setting_count; i++) {
-        unsigned distance = edit_distance(name, rk_settings[i].name);
-        if (distance < best) {
-            best = distance;
-            nearest = rk_settings[i].name;
+        for (int is_standard = 0; is_standard <= 1; is_standard++) {
+            const char *candidate = rk_setting_name(&rk_settings[i], is_standard);
+            unsigned distance = edit_distance(name, candidate);
+            if (distance < best) {
+                best = distance;
+                nearest = candidate;
+            }
         }
     }
     return nearest;

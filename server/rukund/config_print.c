@@ -1,39 +1,60 @@
-/* What a person is told of the settings. */
+/* Prints --help and --check-config. */
 #include "rukund/config.h"
 
 #include "base/alloc.h"
 #include "rukund/hide.h"
 #include "rukund/settings.h"
 
-static void print_fallback(struct rk_buf *out, const struct rk_setting *row)
-{
-    if (row->kind == RK_SETTING_UINT)
-        rk_buf_printf(out, "%llu", (unsigned long long)row->fallback_number);
-    else
-        rk_buf_append_string(out, row->fallback);
-}
+static const char usage[] =
+    "usage: rukund [--config FILE] [SETTING]...\n"
+    "       rukund inspect DIR|BACKUP [--batches] [--records] [--group N]\n"
+    "       rukund verify BACKUP [--json]\n"
+    "       rukund restore BACKUP --data DIR [--json]\n"
+    "       rukund recover DIR... --to BACKUP [--before GROUP:INDEX]...\n"
+    "       rukund migrate BACKUP|REDIS-URL --to REDIS-URL|BACKUP [--dry-run]\n"
+    "\n"
+    "Runs one node of Rukun, a distributed lock, queue and cache service.\n"
+    "\n"
+    "Commands:\n"
+    "  inspect   Print the contents of a data directory or a backup\n"
+    "  verify    Check that a backup is complete and valid\n"
+    "  restore   Create a node's data directory from a backup\n"
+    "  recover   Build a backup from the data directories of stopped nodes\n"
+    "  migrate   Copy data between a backup and Redis\n"
+    "\n"
+    "Options:\n"
+    "  --config FILE    Read settings from FILE (or set RUKUND_CONFIG)\n"
+    "  --check-config   Validate and print the effective settings, then exit\n"
+    "  --print-config   Print an example configuration file\n"
+    "  --version        Print the version\n"
+    "  -h, --help       Print this help\n"
+    "\n"
+    "Each setting is a flag (--log-level debug), an environment variable\n"
+    "(RUKUND_LOG_LEVEL=debug) and a key in the file (log-level = debug), in that\n"
+    "order of precedence. Write a SIZE as 64MiB and a DURATION as 250ms or 1h30m.\n";
 
 void rk_config_print_help(struct rk_buf *out)
 {
-    rk_buf_append_string(
-        out, "usage: rukund [--name NAME] [--data DIR] [--peers NAME=ADDR,...] [settings]\n"
-             "       rukund inspect DIR|BACKUP [--batches] [--records] [--group N]\n"
-             "       rukund verify BACKUP [--json]\n"
-             "       rukund restore BACKUP --data DIR [--json]\n"
-             "       rukund recover DIR... --to BACKUP [--before GROUP:INDEX]...\n"
-             "       rukund migrate BACKUP|REDIS-URL --to REDIS-URL|BACKUP\n\n"
-             "A node of Rukun: locks, queues and caches. Every setting is a flag, a line\n"
-             "`name = value` of the file and a variable RUKUND_NAME.\n\n");
+    static const char indent[] = "      ";
+    rk_buf_append_string(out, usage);
     for (size_t i = 0; i < rk_setting_count; i++) {
-        rk_buf_printf(out, "  --%s %s\n      %s [", rk_settings[i].name, rk_settings[i].arg,
-                      rk_settings[i].help);
-        print_fallback(out, &rk_settings[i]);
-        rk_buf_append_string(out, "]\n");
+        const struct rk_setting *row = &rk_settings[i];
+        const char *topic = rk_setting_topic(row);
+        if (topic != NULL) rk_buf_printf(out, "\n%s:\n", topic);
+        rk_buf_printf(out, "  --%s %s", rk_setting_name(row, true),
+                      rk_setting_argument(row));
+        if (rk_setting_has_default(row)) {
+            rk_buf_append_string(out, " (default: ");
+            rk_setting_print_default(out, row);
+            rk_buf_append_string(out, ")");
+        }
+        rk_buf_append_string(out, "\n");
+        rk_setting_print_help(out, row, indent);
+        if (!rk_setting_has_alias(row)) continue;
+        rk_buf_append_string(out, indent);
+        rk_setting_print_alias(out, row, "--");
+        rk_buf_append_string(out, "\n");
     }
-    rk_buf_append_string(out,
-                         "  --config FILE\n      Read settings from an INI file\n"
-                         "  --check-config\n      Print the settings in force and end\n"
-                         "  --version\n  --help\n");
 }
 
 /* What a reader of the file takes for the same text. */
@@ -61,72 +82,22 @@ void rk_config_print(struct rk_buf *out, const struct rk_config *config, bool ha
         const char *base = (const char *)config;
         const void *field = base + rk_settings[i].offset;
         bool is_hidden = false;
-        rk_buf_printf(out, "%s = ", rk_settings[i].name);
+        const struct rk_config_origin *origin = &config->origins[i];
+        rk_buf_printf(out, "%s = ", rk_setting_name(&rk_settings[i], origin->is_standard));
         if (rk_settings[i].kind == RK_SETTING_UINT)
             rk_buf_printf(out, "%llu", (unsigned long long)*(const uint64_t *)field);
         else if (rk_settings[i].kind == RK_SETTING_SWITCH)
             rk_buf_append_string(out, *(const bool *)field ? "on" : "off");
+        else if (rk_settings[i].kind == RK_SETTING_CHOICE)
+            rk_buf_append_slice(
+                out, rk_setting_translate(
+                         *(char *const *)field, rk_settings[i].words,
+                         rk_setting_words(&rk_settings[i], origin->is_standard)));
         else if (has_secrets)
             print_text(out, *(char *const *)field);
         else
             is_hidden = print_hidden(out, *(char *const *)field);
-        rk_buf_printf(out, " ; %s%s\n", config->sources[i],
-                      is_hidden ? ", without its password" : "");
-    }
-}
-
-static void print_variable(struct rk_buf *out, const char *name)
-{
-    rk_buf_append_string(out, "RUKUND_");
-    for (; *name != '\0'; name++)
-        rk_buf_u8(out, (uint8_t)(*name == '-' ? '_' : *name - 'a' + 'A'));
-}
-
-void rk_config_print_reference(struct rk_buf *out)
-{
-    rk_buf_append_string(
-        out,
-        "# Settings of rukund\n\n"
-        "Printed by `rukund --print-reference`. A flag wins over the environment, the\n"
-        "environment over the file (`--config FILE` or `RUKUND_CONFIG`), the file over "
-        "the\n"
-        "default. `rukund --check-config` prints what is in force and where it came from, "
-        "as\n"
-        "a file that says the same. A password in `redis-url` is in it only when it is "
-        "written\n"
-        "to an empty file, which others than its owner can not read any more; a terminal, "
-        "a\n"
-        "pipe or a log gets stars.\n\n"
-        "The file has lines `name = value`, and may have a section `[rukund]`. `#` and "
-        "`;`\n"
-        "begin a remark, at the start of a line or after a blank. Quotes around a value "
-        "are\n"
-        "no part of it; within them `#` and `;` are. Commas or blanks stand between\n"
-        "`peers`, which may go on in lines that stand further in. UTF-8 and UTF-16 are\n"
-        "read. A variable may have quotes around its value, as Docker's `--env-file`\n"
-        "leaves them. What is not understood, an unknown name included, is refused with\n"
-        "its line. An unknown `RUKUND_` variable is ignored with a warning.\n\n"
-        "A size is a number of bytes, or one with a unit: `64MB` (millions), `64MiB`. A "
-        "time\n"
-        "is a number in the unit that stands in its name, or one with its own: `250ms`,\n"
-        "`30s`, `1h30m`.\n\n"
-        "| flag | variable | value | default | meaning |\n|---|---|---|---|---|\n");
-    for (size_t i = 0; i < rk_setting_count; i++) {
-        const struct rk_setting *row = &rk_settings[i];
-        rk_buf_printf(out, "| `--%s` | `", row->name);
-        print_variable(out, row->name);
-        rk_buf_append_string(out, "` | ");
-        if (row->kind == RK_SETTING_UINT)
-            rk_buf_printf(out, "%s, %llu to %llu", row->arg, (unsigned long long)row->min,
-                          (unsigned long long)row->max);
-        for (const char *at = row->arg; row->kind != RK_SETTING_UINT && *at != '\0'; at++)
-            rk_buf_append_string(out, *at == '|' ? " or " : (char[]){*at, '\0'});
-        rk_buf_append_string(out, " | ");
-        if (row->kind == RK_SETTING_UINT || row->fallback[0] != '\0') {
-            rk_buf_append_string(out, "`");
-            print_fallback(out, row);
-            rk_buf_append_string(out, "`");
-        }
-        rk_buf_printf(out, " | %s |\n", row->help);
+        rk_buf_printf(out, " ; %s%s\n", origin->source,
+                      is_hidden ? ", password hidden" : "");
     }
 }

@@ -68,9 +68,9 @@ static void report_if_repeated(uint64_t entry)
                    watch.data, group, index);
     rk_log_event(
         &watch.log, RK_LOG_ERROR,
-        "the node died twice while applying the same log entry; if a newer version "
-        "or more memory does not help, stop all nodes, build a backup with this "
-        "command and restore it (see \"Recovering from a crash loop\" in the docs)",
+        "the node crashed twice while applying the same log entry; if a newer version or "
+        "more memory does not help, stop all nodes, build a backup with this command and "
+        "restore it (see \"Recovering from a crash loop\" in the docs)",
         RK_LOG_NUMBER("group", group), RK_LOG_NUMBER("index", index),
         RK_LOG_TEXT("command", command));
 }

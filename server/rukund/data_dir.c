@@ -87,11 +87,10 @@ static bool has_suffix(const char *name, const char *suffix)
 
 static enum rk_status unreadable(const struct search *search, const char *path)
 {
-    return rk_storage_fail(
-        search->error, RK_EEXIST,
-        "%s is not readable and may hold a backup or a node's data: make "
-        "it readable, or move it out of the data directory",
-        path);
+    return rk_storage_fail(search->error, RK_EEXIST,
+                           "%s is not readable and may contain a backup or a node's data: "
+                           "make it readable, or move it out of the data directory",
+                           path);
 }
 
 static enum rk_status file_check(const struct search *search, const char *dir,
@@ -108,8 +107,8 @@ static enum rk_status file_check(const struct search *search, const char *dir,
     if (!rk_backup_is_one(rk_fs_posix(), path)) return RK_OK;
     return rk_storage_fail(
         search->error, RK_EEXIST,
-        "%s is a backup that is not restored into this directory: move it "
-        "elsewhere, and to start from it run: rukund restore FILE --data %s",
+        "%s is a backup that has not been restored into this directory: move it elsewhere; "
+        "to start from it, run: rukund restore FILE --data %s",
         path, search->data);
 }
 
@@ -144,8 +143,8 @@ enum rk_status rk_data_dir_check_start(const char *data, struct rk_storage_error
     if (has_file(data, "backup") || has_file(data, "backup.tmp")) return RK_OK;
     if (outer_find(outer, data))
         return rk_storage_fail(error, RK_EEXIST,
-                               "%s holds a node's data or a restored backup: set --data to "
-                               "it, or to a directory outside it",
+                               "%s contains a node's data or a restored backup: set --data "
+                               "to it, or to a directory outside it",
                                outer);
     if (rk_fs_join(search.own_log, data, "wal") != RK_OK) return RK_OK;
     return dir_check(&search, data, 0);
@@ -187,11 +186,10 @@ enum rk_status rk_data_dir_check_restore(const char *data, struct rk_storage_err
 {
     char outer[PATH_MAX];
     if (!outer_find(outer, data)) return RK_OK;
-    return rk_storage_fail(
-        error, RK_EEXIST,
-        "%s is inside the data directory %s, whose node would ignore the "
-        "backup: move that directory away and restore in its place",
-        data, outer);
+    return rk_storage_fail(error, RK_EEXIST,
+                           "%s is inside the data directory %s, whose node would ignore "
+                           "the backup: move that directory away and restore to its path",
+                           data, outer);
 }
 
 static bool is_inside(const char *path, const char *dir)

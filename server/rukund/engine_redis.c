@@ -63,7 +63,8 @@ static void on_state(void *context, bool is_up)
         rk_log_event(&engine->worker->log, RK_LOG_INFO, "connected to Redis",
                      RK_LOG_TEXT("url", text));
     else
-        rk_log_event(&engine->worker->log, RK_LOG_WARN, "Redis is away: calls wait for it",
+        rk_log_event(&engine->worker->log, RK_LOG_WARN,
+                     "Redis is unreachable; requests wait until it reconnects",
                      RK_LOG_TEXT("url", text),
                      RK_LOG_TEXT("reason", rk_redis_reason(engine->redis)));
 }
@@ -77,8 +78,8 @@ static void check_policy(struct rk_redis_engine *engine)
         if (server != NULL && server->policy[0] != '\0' &&
             strcmp(server->policy, "noeviction") != 0)
             (void)snprintf(why, sizeof(why),
-                           "Redis at %s has maxmemory-policy %s, which forgets what it "
-                           "holds; set it to noeviction",
+                           "Redis at %s has maxmemory-policy %s, which can evict data; set "
+                           "it to noeviction",
                            server->address, server->policy);
     }
     /* A master that can not be asked now is taken for what it was. */
@@ -89,7 +90,7 @@ static void check_policy(struct rk_redis_engine *engine)
         rk_log_line(&engine->worker->log, RK_LOG_ERROR, why);
     else
         rk_log_line(&engine->worker->log, RK_LOG_INFO,
-                    "maxmemory-policy is noeviction now: calls are taken again");
+                    "maxmemory-policy is now noeviction; accepting requests again");
 }
 
 static void on_facts(void *context)
@@ -105,9 +106,10 @@ static void on_server(void *context, const struct rk_redis_server *server)
 {
     struct rk_redis_engine *engine = context;
     if (server->policy[0] == '\0')
-        rk_log_event(&engine->worker->log, RK_LOG_WARN,
-                     "maxmemory-policy may not be read; it must be noeviction",
-                     RK_LOG_TEXT("server", server->address));
+        rk_log_event(
+            &engine->worker->log, RK_LOG_WARN,
+            "cannot read maxmemory-policy from Redis; make sure that it is noeviction",
+            RK_LOG_TEXT("server", server->address));
     /* It may be another Redis than before: the copies go, and calls wait until it is known
      * whose data it holds. */
     rk_redis_caches_history(engine->caches, 0);
@@ -301,7 +303,8 @@ static void call(struct rk_worker *worker, uint64_t number,
         rk_host_call(worker->host, number, request);
     } else if (why != NULL) {
         char text[256];
-        (void)snprintf(text, sizeof(text), "%s: not with the redis engine: %s", field, why);
+        (void)snprintf(text, sizeof(text), "%s: not supported by the Redis engine: %s",
+                       field, why);
         refuse(worker, number, request->op, RK_EUNSUPPORTED, field, text);
     } else if (refusal[0] != '\0') {
         refuse(worker, number, request->op, RK_EUNAVAILABLE, NULL, refusal);
@@ -327,7 +330,9 @@ static const char *reason(struct rk_worker *worker)
     const char *refusal = refusal_of(engine);
     if (!rk_redis_is_up(engine->redis)) return rk_redis_reason(engine->redis);
     if (refusal[0] != '\0') return refusal;
-    return is_known(engine) ? "" : "Redis has not said yet whose data it holds";
+    return is_known(engine) ? ""
+                            : "the node has not yet verified that the data in Redis "
+                              "belongs to this cluster";
 }
 
 /* Cache writes are rejected from 90% of maxmemory on, see cache_headroom.lua. */
@@ -462,7 +467,7 @@ static enum rk_status open_engine(struct rk_worker *worker)
     if (status == RK_OK) status = open_store(engine);
     if (status == RK_OK) status = open_locks(engine);
     if (status != RK_OK)
-        rk_log_event(&worker->log, RK_LOG_ERROR, "the redis engine can not start",
+        rk_log_event(&worker->log, RK_LOG_ERROR, "cannot start the Redis engine",
                      RK_LOG_TEXT("reason", error.text),
                      RK_LOG_TEXT("code", rk_status_text(status)));
     return status;

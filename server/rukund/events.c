@@ -216,9 +216,10 @@ static enum rk_status listen_for_wish(struct rk_events *events,
 const char *rk_events_refusal(enum rk_status status)
 {
     if (status == RK_ERANGE)
-        return "a name has 1 to 1024 bytes, and there are 1024 of a kind at most";
+        return "a subscription accepts at most 1024 names of each kind, each 1 to 1024 "
+               "bytes long";
     if (status == RK_EUNSUPPORTED)
-        return "lock, session, owner: nothing is told of them with the redis engine";
+        return "lock, session and owner events are not available with the Redis engine";
     return "this node is not a member of a running cluster; use another node";
 }
 

@@ -53,7 +53,7 @@ static const char *reason_of(int code)
         {422, "Unprocessable Content"},
         {429, "Too Many Requests"},
         {500, "Internal Server Error"},
-        {501, "Not Offered"},
+        {501, "Not Supported"},
         {503, "Service Unavailable"},
         {504, "Gateway Timeout"},
         {507, "Insufficient Storage"},
@@ -166,7 +166,7 @@ static const char *name_of(enum evhttp_cmd_type method)
     case EVHTTP_REQ_HEAD: return "HEAD";
     case EVHTTP_REQ_PUT: return "PUT";
     case EVHTTP_REQ_DELETE: return "DELETE";
-    default: return "no such method";
+    default: return "unsupported HTTP method";
     }
 }
 
@@ -182,8 +182,8 @@ bool rk_http_allow(struct http_request *in, const char *allow)
     if (in->method == EVHTTP_REQ_OPTIONS)
         rk_http_send(in->request, 204, NULL, RK_SLICE_EMPTY);
     else
-        rk_http_problem(in, RK_EMETHOD, NULL, "%.200s is served by %s only", in->path,
-                        allow);
+        rk_http_problem(in, RK_EMETHOD, NULL, "method not allowed for %.200s; use %s",
+                        in->path, allow);
     return false;
 }
 
@@ -196,7 +196,7 @@ bool rk_http_is_plain(struct http_request *in)
     (void)evhttp_add_header(evhttp_request_get_output_headers(in->request),
                             "Accept-Encoding", "identity");
     rk_http_problem(in, RK_EMEDIA, "Content-Encoding",
-                    "Content-Encoding: %.40s is not taken; send the body as it is",
+                    "Content-Encoding: %.40s is not supported; send the body uncompressed",
                     encoding);
     return false;
 }
@@ -204,7 +204,7 @@ bool rk_http_is_plain(struct http_request *in)
 static void refuse_path(struct http_request *in)
 {
     const struct rk_op_info *near = rk_op_near(rk_slice_of_string(in->path));
-    rk_http_problem(in, RK_ENOENT, NULL, "there is nothing at %.120s%s%s%s", in->path,
+    rk_http_problem(in, RK_ENOENT, NULL, "no endpoint at %.120s%s%s%s", in->path,
                     near != NULL ? "; did you mean " : "", near != NULL ? near->path : "",
                     near != NULL ? "?" : "");
 }
@@ -225,7 +225,8 @@ static void serve(struct http_request *in)
         in->answer = rk_media_json;
     if (strcmp(in->path, "*") == 0) {
         if (rk_http_allow(in, "GET, HEAD, POST, PUT, DELETE"))
-            rk_http_problem(in, RK_ENOENT, NULL, "* is for OPTIONS");
+            rk_http_problem(in, RK_ENOENT, NULL,
+                            "the request target * is valid only with OPTIONS");
         return;
     }
     if (!rk_http_check_browser(in)) return;
@@ -234,7 +235,8 @@ static void serve(struct http_request *in)
         return;
     rk_arena_reset(arena);
     if (query != NULL && !rk_http_parameters(arena, &in->parameters, query)) {
-        rk_http_problem(in, RK_EINVAL, NULL, "the query is badly escaped");
+        rk_http_problem(in, RK_EINVAL, NULL,
+                        "the query string has invalid percent-encoding");
         return;
     }
     if (rk_http_events(in) || rk_http_operation(in) || rk_http_raw(in)) return;
@@ -288,7 +290,8 @@ static bool check_length(struct http_request *in)
     if (is_doubtful)
         rk_http_problem(in, RK_EINVAL,
                         coding != NULL ? "Transfer-Encoding" : "Content-Length",
-                        "the body has one Content-Length, or is chunked and nothing else");
+                        "invalid body framing: send either one Content-Length header or "
+                        "Transfer-Encoding: chunked");
     return !is_doubtful;
 }
 

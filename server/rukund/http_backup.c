@@ -34,7 +34,8 @@ static void on_closed(struct evhttp_connection *connection, void *context)
     struct http_backup *backup = context;
     struct evhttp_request *request = backup->in.request;
     (void)connection;
-    rk_log_line(&backup->http->worker->log, RK_LOG_WARN, "backup failed: its reader left");
+    rk_log_line(&backup->http->worker->log, RK_LOG_WARN,
+                "backup failed: the client disconnected");
     bool is_ours = evhttp_request_get_connection(request) == NULL;
     backup_free(backup);
     if (is_ours) evhttp_request_free(request);
@@ -77,7 +78,8 @@ static void fail(struct http_backup *backup, enum rk_status status, const char *
 static void on_logged_out(struct rk_login *login)
 {
     fail(RK_CONTAINER(login, struct http_backup, in.login), RK_EAUTH,
-         "the token was revoked, has expired, or has different permissions now");
+         "the token was revoked, has expired or had its permissions changed; authenticate "
+         "again");
 }
 
 static void send_piece(struct http_backup *backup, struct rk_slice bytes, bool is_done)
@@ -87,7 +89,7 @@ static void send_piece(struct http_backup *backup, struct rk_slice bytes, bool i
     struct evbuffer *piece = evbuffer_new();
     if (piece == NULL || evbuffer_add(piece, bytes.data, bytes.size) != 0) {
         if (piece != NULL) evbuffer_free(piece);
-        fail(backup, RK_ENOMEM, "no memory for a piece");
+        fail(backup, RK_ENOMEM, "out of memory while creating the backup; retry later");
         return;
     }
     if (!backup->has_begun) {
@@ -135,16 +137,20 @@ static void begin(struct http_request *in)
     }
     struct http_backup *backup = rk_calloc(1, sizeof(*backup));
     if (backup == NULL) {
-        rk_http_problem(in, RK_ENOMEM, NULL, "no memory for a backup");
+        rk_http_problem(in, RK_ENOMEM, NULL,
+                        "out of memory while creating the backup; retry later");
         return;
     }
     rk_worker_touch(http->worker);
     enum rk_status status = rk_host_backup_begin(http->worker->host, "rukund " RK_VERSION);
     if (status != RK_OK) {
         rk_free(backup);
-        rk_http_problem(in, status, NULL, "%s",
-                        status == RK_EBUSY ? "a backup is being read from this node already"
-                                           : "the node serves no groups");
+        rk_http_problem(
+            in, status, NULL, "%s",
+            status == RK_EBUSY
+                ? "a backup is already in progress on this node; wait for it, or use "
+                  "another node"
+                : "this node is not a member of a running cluster; use another node");
         return;
     }
     backup->http = http;
@@ -162,8 +168,9 @@ bool rk_http_backup(struct http_request *in)
     if (strcmp(in->path, "/snapshot") != 0) return false;
     if (!rk_http_allow(in, "GET, HEAD") || !rk_http_may(in, RK_RIGHT_BACKUP)) return true;
     if (in->http->worker->engine != &rk_engine_embedded)
-        rk_http_problem(in, RK_EUNSUPPORTED, NULL,
-                        "the state is not held by the nodes: back up what holds it");
+        rk_http_problem(
+            in, RK_EUNSUPPORTED, NULL,
+            "with the Redis engine the data is stored in Redis; back up Redis instead");
     else
         begin(in);
     return true;

@@ -54,7 +54,7 @@ static bool check_tags(struct http_request *in, const char *name)
         if (strcasecmp(header->key, name) != 0 || rk_etags_check(header->value) == RK_OK)
             continue;
         rk_http_problem(in, RK_EINVAL, name,
-                        "%s: \"%.80s\" is neither * nor a list of tags in quotes", name,
+                        "%s: \"%.80s\" must be * or a list of quoted ETags", name,
                         header->value);
         return false;
     }
@@ -73,9 +73,11 @@ static const char *find_obstacle(struct evhttp_request *request, uint64_t versio
 static void refuse_version(struct http_request *in, const char *header, uint64_t version)
 {
     if (version == 0)
-        rk_http_problem(in, RK_EVERSION, header, "%s: there is no entry", header);
+        rk_http_problem(in, RK_EVERSION, header,
+                        "%s: precondition failed: the entry does not exist", header);
     else
-        rk_http_problem(in, RK_EVERSION, header, "%s: the entry has version %llu", header,
+        rk_http_problem(in, RK_EVERSION, header,
+                        "%s: precondition failed: the entry has version %llu", header,
                         (unsigned long long)version);
 }
 
@@ -106,7 +108,8 @@ static void try_again(struct http_call *call, bool has_version, uint64_t version
     if (retry != NULL) retry->event = event_new(http->worker->base, -1, 0, on_retry, retry);
     if (retry == NULL || retry->event == NULL) {
         rk_free(retry);
-        rk_http_problem(&in, RK_ENOMEM, NULL, "no memory for the request");
+        rk_http_problem(&in, RK_ENOMEM, NULL,
+                        "out of memory while reading the request; retry later");
         return;
     }
     retry->in = in;
@@ -145,9 +148,10 @@ static void reply_written(struct http_call *call, const struct rk_reply *reply)
         rk_http_problem(&in, RK_EVERSION,
                         rk_http_header(call->request, "If-Match") != NULL ? "If-Match"
                                                                           : "If-None-Match",
-                        "the entry has another version");
+                        "precondition failed: the entry has a different version");
     else if (call->attempt >= ATTEMPTS_MAX)
-        rk_http_problem(&in, RK_EBUSY, NULL, "the entry changes all the time");
+        rk_http_problem(&in, RK_EBUSY, NULL,
+                        "the entry kept changing during the conditional request; retry");
     else
         try_again(call, false, 0);
 }
@@ -158,7 +162,7 @@ static void reply_entry(struct http_call *call, const struct rk_reply *reply)
     if (!reply->found) {
         struct rk_reply problem;
         rk_reply_problem(&problem, reply->op, RK_ENOENT, "key",
-                         "the cache has no such key");
+                         "key not found in the cache");
         problem.position_group = reply->position_group;
         problem.position_index = reply->position_index;
         problem.position_history = reply->position_history;
@@ -217,8 +221,9 @@ static bool take_conditions(struct http_raw *raw)
         return true;
     }
     if (RK_HAS(request, IF_VERSION)) {
-        rk_http_problem(in, RK_EINVAL, "Rukun-If-Version",
-                        "given beside If-Match or If-None-Match");
+        rk_http_problem(
+            in, RK_EINVAL, "Rukun-If-Version",
+            "Rukun-If-Version cannot be combined with If-Match or If-None-Match");
         return false;
     }
     RK_SET(request, IF_VERSION);
@@ -263,13 +268,14 @@ static bool take_key(struct http_raw *raw, const char *path)
     struct rk_request *request = raw->request;
     const char *slash = strchr(path, '/');
     if (slash == NULL || slash == path) {
-        rk_http_problem(raw->in, RK_ENOENT, NULL, "the path is /raw/cache/<cache>/<key>");
+        rk_http_problem(raw->in, RK_ENOENT, NULL,
+                        "the path must have the form /raw/cache/<cache>/<key>");
         return false;
     }
     if (!rk_http_decode(arena, &request->cache, rk_slice_of(path, (size_t)(slash - path)),
                         false) ||
         !rk_http_decode(arena, &request->key, rk_slice_of_string(slash + 1), false)) {
-        rk_http_problem(raw->in, RK_EINVAL, "key", "the path is badly escaped");
+        rk_http_problem(raw->in, RK_EINVAL, "key", "the path has invalid percent-encoding");
         return false;
     }
     RK_SET(request, KEY);
@@ -298,8 +304,9 @@ void rk_http_cache(struct http_raw *raw, const char *path)
     }
     /* As curl -C sends the rest of a file: stored alone it would pass for the whole. */
     if (is_put && rk_http_header(in->request, "Content-Range") != NULL) {
-        rk_http_problem(in, RK_EINVAL, "Content-Range",
-                        "Content-Range: a part of a value is not taken; send all of it");
+        rk_http_problem(
+            in, RK_EINVAL, "Content-Range",
+            "Content-Range: partial writes are not supported; send the whole value");
         return;
     }
     if (is_put && !rk_http_raw_value(raw, &request->value, "value")) return;

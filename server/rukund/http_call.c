@@ -74,7 +74,8 @@ static void on_logged_out(struct rk_login *login)
     if (call->closed == NULL) return; /* it is answered soon */
     rk_calls_drop(call->http->worker, &call->call);
     rk_reply_problem(&reply, RK_OP_NONE, RK_EAUTH, NULL,
-                     "the token was revoked, has ended, or allows something else now");
+                     "the token was revoked, has expired or had its permissions changed; "
+                     "authenticate again");
     on_done(&call->call, &reply);
 }
 
@@ -105,18 +106,21 @@ static bool take_idempotency_key(struct http_request *in, struct rk_request *req
     struct rk_slice text = rk_slice_of_string(key);
     request->is_kept = true;
     if (text.size == 0 || text.size > RK_NAME_MAX) {
-        rk_http_problem(in, RK_ERANGE, "Idempotency-Key", "%zu bytes, allowed are 1 to %d",
+        rk_http_problem(in, RK_ERANGE, "Idempotency-Key",
+                        "Idempotency-Key: the key has %zu bytes; it must have 1 to %d",
                         text.size, (int)RK_NAME_MAX);
         return false;
     }
     if (!rk_slice_is_utf8(text)) {
-        rk_http_problem(in, RK_EINVAL, "Idempotency-Key", "not well-formed UTF-8");
+        rk_http_problem(in, RK_EINVAL, "Idempotency-Key",
+                        "Idempotency-Key: the key is not valid UTF-8");
         return false;
     }
     if (split_key(request, key)) return true;
     char *client = rk_arena_alloc(&in->http->worker->arena, CLIENT_MAX + 1);
     if (client == NULL) {
-        rk_http_problem(in, RK_ENOMEM, NULL, "no memory for the request");
+        rk_http_problem(in, RK_ENOMEM, NULL,
+                        "out of memory while reading the request; retry later");
         return false;
     }
     int size = text.size + 4 <= CLIENT_MAX
@@ -141,15 +145,17 @@ static bool take_headers(struct http_request *in, struct rk_request *request)
         (!take_number(deadline, &request->deadline_ms) || request->deadline_ms == 0 ||
          request->deadline_ms > RK_DEADLINE_MAX_MS)) {
         rk_http_problem(in, RK_ERANGE, "Rukun-Deadline-Ms",
-                        "\"%.40s\" is no number from 1 to %d", deadline,
-                        RK_DEADLINE_MAX_MS);
+                        "Rukun-Deadline-Ms: \"%.40s\" must be a number from 1 to %d",
+                        deadline, RK_DEADLINE_MAX_MS);
         return false;
     }
     if (position != NULL &&
         rk_position_parse(&request->position, rk_slice_of_string(position),
                           &in->http->worker->arena) != RK_OK) {
         rk_http_problem(in, RK_EINVAL, "Rukun-Position",
-                        "\"%.80s\" is no <history>:<group>=<index>,...", position);
+                        "Rukun-Position: \"%.80s\" is not a valid read position; pass it "
+                        "exactly as a response returned it",
+                        position);
         return false;
     }
     if (forward != NULL) {
@@ -157,7 +163,7 @@ static bool take_headers(struct http_request *in, struct rk_request *request)
         bool is_off = strcasecmp(forward, "off") == 0 || strcasecmp(forward, "false") == 0;
         if (!is_on && !is_off) {
             rk_http_problem(in, RK_EINVAL, "Rukun-Forward",
-                            "\"%.40s\" is neither on nor off", forward);
+                            "Rukun-Forward: \"%.40s\" must be on or off", forward);
             return false;
         }
         request->forward = is_on;
@@ -181,15 +187,17 @@ void rk_http_start(struct http_request *in, struct rk_request *request,
 {
     struct rk_http *http = in->http;
     if (request->wait_ms > RK_HTTP_WAIT_MAX_MS || request->fill_ms > RK_HTTP_WAIT_MAX_MS) {
-        rk_http_problem(in, RK_ERANGE,
-                        request->wait_ms > RK_HTTP_WAIT_MAX_MS ? "wait_ms" : "fill_ms",
-                        "at most %d over HTTP", (int)RK_HTTP_WAIT_MAX_MS);
+        rk_http_problem(
+            in, RK_ERANGE, request->wait_ms > RK_HTTP_WAIT_MAX_MS ? "wait_ms" : "fill_ms",
+            "the wait must be at most %d ms over HTTP; repeat the request to wait longer",
+            (int)RK_HTTP_WAIT_MAX_MS);
         return;
     }
     if (!take_headers(in, request) || !rk_http_fields_check(in)) return;
     struct http_call *call = rk_calloc(1, sizeof(*call));
     if (call == NULL) {
-        rk_http_problem(in, RK_ENOMEM, NULL, "no memory for the request");
+        rk_http_problem(in, RK_ENOMEM, NULL,
+                        "out of memory while reading the request; retry later");
         return;
     }
     call->call.done = on_done;
@@ -226,17 +234,18 @@ bool rk_http_operation(struct http_request *in)
     const char *type = rk_http_header(in->request, "Content-Type");
     if (rk_media_of_body(&asked, type, rk_http_header(in->request, "Origin"), body) !=
         RK_OK) {
-        rk_http_problem(
-            in, RK_EMEDIA, "Content-Type",
-            "%.80s is not taken; send application/json or application/vnd.msgpack. "
-            "Without a type JSON has to begin with {",
-            type != NULL ? type : "a body without type");
+        rk_http_problem(in, RK_EMEDIA, "Content-Type",
+                        "%.80s is not supported; send Content-Type: application/json or "
+                        "application/vnd.msgpack (without a Content-Type, a JSON body must "
+                        "start with {)",
+                        type != NULL ? type : "a body without Content-Type");
         return true;
     }
     if (rk_media_of_accept(&in->answer, rk_http_header(in->request, "Accept"), &asked) !=
         RK_OK) {
-        rk_http_problem(in, RK_ECONVERT, "Accept",
-                        "answers are application/json or application/vnd.msgpack");
+        rk_http_problem(
+            in, RK_ECONVERT, "Accept",
+            "the Accept header must allow application/json or application/vnd.msgpack");
         return true;
     }
     if (body.size == 0 && asked.encoding == RK_ENCODING_JSON && type == NULL)

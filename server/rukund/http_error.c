@@ -22,22 +22,22 @@ static enum rk_status problem_of(struct rk_reply *reply, struct http_connection 
         if (rk_http_refuse_body(connection, reply)) return reply->status;
         status = RK_ESIZE;
         rk_reply_problem(reply, RK_OP_NONE, status, "Content-Length",
-                         "the body is larger than %llu bytes, the most that this node "
-                         "takes, or its chunks are malformed",
+                         "the request body is larger than %llu bytes (--max-body-bytes), "
+                         "or its chunked encoding is malformed",
                          (unsigned long long)config->max_body_bytes);
         break;
     case 417:
         rk_reply_problem(reply, RK_OP_NONE, status, "Expect",
-                         "only 100-continue can be expected");
+                         "the Expect header supports only 100-continue");
         break;
     case 501:
         status = RK_EMETHOD;
-        rk_reply_problem(reply, RK_OP_NONE, status, NULL, "no such method");
+        rk_reply_problem(reply, RK_OP_NONE, status, NULL, "unsupported HTTP method");
         break;
     default:
         rk_reply_problem(reply, RK_OP_NONE, status, NULL,
-                         "the request line or a header is malformed, or all together have "
-                         "more than %llu bytes",
+                         "the request line or a header is malformed, or the headers exceed "
+                         "%llu bytes (--max-header-bytes)",
                          (unsigned long long)config->max_header_bytes);
     }
     return status;

@@ -232,7 +232,8 @@ static bool read_wish(struct http_request *in, struct rk_event_wish *wish)
     in->has_lists = true;
     if (!read_names(in, &wish->caches, "cache") ||
         !read_names(in, &wish->topics, "topic") || !read_names(in, &wish->locks, "lock")) {
-        rk_http_problem(in, RK_ENOMEM, NULL, "no memory for the request");
+        rk_http_problem(in, RK_ENOMEM, NULL,
+                        "out of memory while reading the request; retry later");
         return false;
     }
     if (!rk_http_fields_check(in)) return false;
@@ -243,7 +244,9 @@ static bool read_wish(struct http_request *in, struct rk_event_wish *wish)
     if (position != NULL && rk_position_parse(&wish->after, rk_slice_of_string(position),
                                               &in->http->worker->arena) != RK_OK) {
         rk_http_problem(in, RK_EINVAL, position == last ? "Last-Event-ID" : "position",
-                        "\"%.60s\" is no position", position);
+                        "\"%.60s\" is not a valid read position; pass it exactly as a "
+                        "response or event returned it",
+                        position);
         return false;
     }
     return true;
@@ -270,7 +273,8 @@ static void begin(struct http_request *in, const struct rk_event_wish *wish)
     struct rk_event_start start;
     struct rk_reply refusal;
     if (stream == NULL) {
-        rk_http_problem(in, RK_ENOMEM, NULL, "no memory for a stream");
+        rk_http_problem(in, RK_ENOMEM, NULL,
+                        "out of memory while opening the event stream; retry later");
         return;
     }
     stream->http = http;
@@ -312,7 +316,8 @@ static void begin(struct http_request *in, const struct rk_event_wish *wish)
         rk_http_problem(in, status, NULL, "%s", rk_events_refusal(status));
     else if (is_empty)
         rk_http_problem(in, RK_EINVAL, NULL,
-                        "say of what: cache=, topic=, lock=, session= or owner=");
+                        "no subscription given; add at least one of cache=, topic=, lock=, "
+                        "session= or owner=");
     else
         send_headers(in);
 }
@@ -323,10 +328,9 @@ bool rk_http_events(struct http_request *in)
     if (strcmp(in->path, "/events") != 0) return false;
     if (!rk_http_allow(in, "GET, HEAD")) return true;
     if (!rk_events_are_here(in->http->worker, RK_PART_DATA))
-        rk_http_problem(
-            in, RK_EUNSUPPORTED, NULL,
-            "no events with a Redis Cluster: its nodes lose messages between them "
-            "without a word");
+        rk_http_problem(in, RK_EUNSUPPORTED, NULL,
+                        "event streams are not supported with Redis Cluster, which can "
+                        "silently drop pub/sub messages between its nodes");
     else if (read_wish(in, &wish))
         begin(in, &wish);
     return true;

@@ -123,9 +123,10 @@ static void refuse_unknown(struct http_request *in, const char *name, bool is_pa
         rk_http_problem(in, RK_EINVAL, plain, "%s: unknown %s; did you mean %s?", plain,
                         kind, best);
     else if (is_parameter && in->has_body_fields)
-        rk_http_problem(in, RK_EINVAL, plain,
-                        "%s: unknown parameter; the fields of this call go into its body",
-                        plain);
+        rk_http_problem(
+            in, RK_EINVAL, plain,
+            "%s: unknown parameter; send the fields of this operation in the request body",
+            plain);
     else
         rk_http_problem(in, RK_EINVAL, plain, "%s: unknown %s", plain, kind);
 }
@@ -142,7 +143,7 @@ static bool is_asked(const struct http_request *in, const char *name, bool is_pa
 
 static bool refuse_twice(struct http_request *in, const char *name)
 {
-    rk_http_problem(in, RK_EINVAL, name, "%.80s: given twice", name);
+    rk_http_problem(in, RK_EINVAL, name, "%.80s: given twice; send it only once", name);
     return false;
 }
 

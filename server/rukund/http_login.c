@@ -213,8 +213,8 @@ static bool check_page(struct http_request *in)
 {
     if (is_from_page(in)) return true;
     rk_http_problem(in, RK_EDENIED, "Origin",
-                    "a login of the page /ui is good for that page alone; programs send "
-                    "Authorization: Bearer TOKEN");
+                    "the login cookie is valid only for the web UI; other clients must "
+                    "send Authorization: Bearer TOKEN");
     return false;
 }
 
@@ -288,7 +288,8 @@ static bool read_token(struct http_request *in, struct rk_slice *out)
         *out = rk_token_trim(*out);
         if (is_plain(*out)) return true;
     }
-    rk_http_problem(in, RK_EINVAL, "token", "send {\"token\": \"NAME.SECRET\"}");
+    rk_http_problem(in, RK_EINVAL, "token",
+                    "the login request needs the body {\"token\": \"NAME.SECRET\"}");
     return false;
 }
 
@@ -382,7 +383,8 @@ bool rk_http_refuse_body(struct http_connection *connection, struct rk_reply *re
                          reply);
     else
         rk_reply_problem(reply, RK_OP_NONE, RK_EAUTH, NULL,
-                         "a token is needed for a body of more than %d bytes",
+                         "authentication required for a body larger than %d bytes: send "
+                         "the header Authorization: Bearer TOKEN",
                          (int)STRANGER_BODY_MAX);
     return true;
 }

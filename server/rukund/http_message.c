@@ -125,14 +125,15 @@ bool rk_http_message_headers(struct http_raw *raw, struct rk_headers *out)
     in->has_message_headers = true;
     if (encoded != NULL && !rk_http_parameters(arena, &others, encoded)) {
         rk_http_problem(in, RK_EINVAL, "Rukun-Headers",
-                        "Rukun-Headers: not name=value&name=value, percent-encoded");
+                        "Rukun-Headers: expected percent-encoded name=value&name=value");
         return false;
     }
     TAILQ_FOREACH(header, headers, next)
     count++;
     out->items = rk_arena_calloc(arena, count + others.count + 1, sizeof(*out->items));
     if (out->items == NULL) {
-        rk_http_problem(in, RK_ENOMEM, NULL, "no memory for the request");
+        rk_http_problem(in, RK_ENOMEM, NULL,
+                        "out of memory while reading the request; retry later");
         return false;
     }
     TAILQ_FOREACH(header, headers, next)

@@ -91,7 +91,8 @@ static void send_page(struct http_request *in, const struct page *page)
     }
     struct rk_slice body = rk_buf_slice(text);
     if (text->is_failed) {
-        rk_http_problem(in, RK_ENOMEM, NULL, "no memory for %s", page->path);
+        rk_http_problem(in, RK_ENOMEM, NULL,
+                        "out of memory while generating %s; retry later", page->path);
         return;
     }
     if (type == NULL) type = rk_media_json.type;

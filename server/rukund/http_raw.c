@@ -19,7 +19,7 @@ bool rk_http_raw_number(struct http_raw *raw, uint64_t *out, const char *paramet
     if (text[0] >= '0' && text[0] <= '9' && *end == '\0' && errno == 0) return true;
     if (!raw->is_refused)
         rk_http_problem(raw->in, RK_EINVAL, parameter != NULL ? parameter : header,
-                        "%s: \"%.80s\" is no number",
+                        "%s: \"%.80s\" is not a valid number",
                         parameter != NULL ? parameter : header, text);
     raw->is_refused = true;
     return false;
@@ -42,8 +42,10 @@ bool rk_http_raw_value(struct http_raw *raw, struct rk_value *out, const char *f
         *out = (struct rk_value){rk_http_body(raw->in->request, size), RK_ENCODING_RAW};
         return true;
     }
-    rk_http_problem(raw->in, RK_ESIZE, field, "%s: %zu bytes, allowed are %llu", field,
-                    size, (unsigned long long)most);
+    rk_http_problem(
+        raw->in, RK_ESIZE, field,
+        "%s: %zu bytes exceeds the limit of %llu (--max-value-bytes); send a smaller value",
+        field, size, (unsigned long long)most);
     return false;
 }
 
@@ -103,7 +105,8 @@ static void publish(struct http_raw *raw)
         rk_arena_calloc(&raw->in->http->worker->arena, 1, sizeof(*message));
     uint64_t priority = 0;
     if (message == NULL) {
-        rk_http_problem(raw->in, RK_ENOMEM, NULL, "no memory for the request");
+        rk_http_problem(raw->in, RK_ENOMEM, NULL,
+                        "out of memory while reading the request; retry later");
         return;
     }
     if (!rk_http_is_plain(raw->in)) return;
@@ -147,7 +150,8 @@ static bool take_topic(struct http_raw *raw, enum rk_op op, const char *topic)
     rk_request_init(raw->request, op);
     if (!rk_http_decode(&raw->in->http->worker->arena, &raw->request->topic,
                         rk_slice_of_string(topic), false)) {
-        rk_http_problem(raw->in, RK_EINVAL, "topic", "the path is badly escaped");
+        rk_http_problem(raw->in, RK_EINVAL, "topic",
+                        "the path has invalid percent-encoding");
         return false;
     }
     RK_SET(raw->request, TOPIC);
@@ -176,8 +180,9 @@ static void serve_consume(struct http_raw *raw, const char *topic)
 {
     if (!rk_http_allow(raw->in, "POST")) return;
     if (rk_http_body_size(raw->in->request) > 0)
-        rk_http_problem(raw->in, RK_EINVAL, NULL,
-                        "a message is taken without a body; /raw/queue/<topic> publishes");
+        rk_http_problem(
+            raw->in, RK_EINVAL, NULL,
+            "a consume request must not have a body; to publish, use /raw/queue/<topic>");
     else if (take_topic(raw, RK_OP_QUEUE_CONSUME, topic))
         consume(raw);
 }
@@ -201,7 +206,8 @@ bool rk_http_raw(struct http_request *in)
          */
         if (rk_http_header(in->request, "Origin") != NULL)
             rk_http_problem(in, RK_EDENIED, "Origin",
-                            "raw paths are not served to web pages");
+                            "/raw/ paths reject browser requests that have an Origin "
+                            "header; use the JSON API");
         else
             routes[i].serve(&raw, in->path + size);
         return true;

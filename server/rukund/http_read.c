@@ -28,13 +28,13 @@ static enum rk_status read_json(struct rk_request *request, enum rk_op op,
     enum rk_status status = rk_body_text(&body, &encoding, arena);
     if (status == RK_EINVAL)
         (void)snprintf(error->text, sizeof(error->text),
-                       "the body can not be read as %s; JSON is sent as UTF-8", encoding);
+                       "the body is not valid %s; send JSON as UTF-8", encoding);
     if (status != RK_OK) return status;
     status = rk_request_from_json(request, op, body, arena, error);
     size_t used = strlen(error->text);
     if (status == RK_EINVAL && error->field[0] == '\0' && !rk_slice_is_utf8(body))
         (void)snprintf(error->text + used, sizeof(error->text) - used,
-                       "; JSON is sent as UTF-8");
+                       "; send JSON as UTF-8");
     return status;
 }
 
@@ -55,7 +55,8 @@ static void go_on(struct http_request *in, struct rk_request *request,
         rk_http_start(in, request, NULL);
     else
         rk_http_problem(in, status, error->field[0] != '\0' ? error->field : NULL, "%s",
-                        error->text[0] != '\0' ? error->text : "the body is malformed");
+                        error->text[0] != '\0' ? error->text
+                                               : "the request body is malformed");
 }
 
 static void run(struct rk_conversion *conversion)
@@ -131,7 +132,8 @@ void rk_http_read(struct http_request *in, enum rk_op op, enum rk_encoding encod
     struct rk_api_error error = {RK_OK, "", ""};
     if (body.size >= RK_CONVERT_LEAST) {
         if (!read_aside(in, op, encoding))
-            rk_http_problem(in, RK_ENOMEM, NULL, "no memory for the request");
+            rk_http_problem(in, RK_ENOMEM, NULL,
+                            "out of memory while reading the request; retry later");
         return;
     }
     enum rk_status status =

@@ -284,7 +284,7 @@ static void refuse(struct http_connection *connection, int fd)
     struct rk_reply reply;
     rk_secure_refused(worker, "http", NULL, EPROTONOSUPPORT);
     rk_reply_problem(&reply, RK_OP_NONE, RK_EINVAL, NULL, "%s",
-                     "this port takes TLS only: https://");
+                     "this port accepts TLS only: use https://");
     rk_buf_reset(text);
     rk_arena_reset(&worker->reply_arena);
     rk_buf_append_string(text, head);

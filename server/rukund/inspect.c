@@ -22,7 +22,7 @@ static int inspect(const char *data, const struct rk_storage_inspect_options *op
     uint64_t faults = 0;
     if (rk_fs_join(wal, data, "wal") != RK_OK ||
         rk_fs_join(snapshots, data, "snap") != RK_OK) {
-        (void)fprintf(stderr, "rukund: the path is too long\n");
+        (void)fprintf(stderr, "rukund: the path of the data directory is too long\n");
         return 2;
     }
     rk_buf_init(&out);
@@ -34,7 +34,7 @@ static int inspect(const char *data, const struct rk_storage_inspect_options *op
         (void)fprintf(stderr, "rukund: %s: %s\n", rk_status_text(status), error.message);
         return 2;
     }
-    (void)printf("%llu faults\n", (unsigned long long)faults);
+    (void)printf("%llu errors found\n", (unsigned long long)faults);
     return faults > 0 ? 1 : 0;
 }
 

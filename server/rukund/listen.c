@@ -132,7 +132,7 @@ int rk_worker_listen(struct rk_worker *worker, const char *what, const char *tex
         freeaddrinfo(found);
     }
     if (reason != NULL) {
-        rk_log_event(&worker->log, RK_LOG_ERROR, "can not listen", RK_LOG_TEXT("for", what),
+        rk_log_event(&worker->log, RK_LOG_ERROR, "cannot listen", RK_LOG_TEXT("for", what),
                      RK_LOG_TEXT("address", text), RK_LOG_TEXT("reason", reason));
         return -1;
     }
@@ -163,7 +163,8 @@ static bool advertise(struct rk_worker *worker, char out[RK_ADDRESS_MAX], const 
         if (worker->peer_address[0] == '\0' ||
             rk_address_parse(&peer, worker->peer_address) != RK_OK) {
             rk_log_event(&worker->log, RK_LOG_ERROR,
-                         "every address is bound: say which one others can reach",
+                         "cannot advertise a wildcard listen address; set this setting to "
+                         "an address that others can reach",
                          RK_LOG_TEXT("setting", setting));
             return false;
         }

@@ -226,7 +226,7 @@ static bool is_done(struct rk_lock_store *store, const struct rk_redis_result *r
     if (rk_slice_is_equal(word, RK_SLICE_LITERAL("fenced"))) {
         status = RK_EFENCE;
         (void)snprintf(store->text, sizeof(store->text),
-                       "Redis refuses this leader's locks: %s", about);
+                       "Redis rejected this leader's lock writes: %s", about);
     } else if (rk_slice_is_equal(word, RK_SLICE_LITERAL("regress"))) {
         status = RK_EVERSION;
         (void)snprintf(store->text, sizeof(store->text), "%s", about);
@@ -235,13 +235,14 @@ static bool is_done(struct rk_lock_store *store, const struct rk_redis_result *r
         (void)snprintf(store->text, sizeof(store->text), "Redis: %s", about);
     } else if (rk_slice_is_equal(word, RK_SLICE_LITERAL("foreign"))) {
         (void)snprintf(store->text, sizeof(store->text),
-                       "Redis holds the locks of cluster %s; another prefix or database "
-                       "keeps them apart",
+                       "Redis contains the locks of another cluster (%s); use another "
+                       "prefix or database in --redis-url",
                        about);
     } else {
         (void)snprintf(store->text, sizeof(store->text),
-                       "Redis holds locks of format %s; this node knows %d", about,
-                       RK_LOCK_STORE_FORMAT);
+                       "the locks in Redis have format %s, but this node supports format "
+                       "%d; run a matching version of rukund",
+                       about, RK_LOCK_STORE_FORMAT);
     }
     answer(store, status, store->text);
     return false;
@@ -322,7 +323,8 @@ static void claim_answered(void *context, const struct rk_redis_result *result)
         if (is_as_found(store, result->reply))
             answer(store, RK_OK, "");
         else
-            answer(store, RK_EUNAVAILABLE, "Redis changed while locks were read");
+            answer(store, RK_EUNAVAILABLE,
+                   "the data in Redis changed while the locks were being loaded");
         return;
     }
     found_take(store, result->reply);
@@ -346,7 +348,7 @@ static void scan_answered(void *context, const struct rk_redis_result *result)
     }
     if (reply->type != REDIS_REPLY_ARRAY || reply->elements != 2 ||
         reply->element[1]->type != REDIS_REPLY_ARRAY) {
-        answer(store, RK_EPROTO, "Redis: no answer to HSCAN");
+        answer(store, RK_EPROTO, "Redis returned an unexpected reply to HSCAN");
         return;
     }
     for (size_t i = 1; i < reply->element[1]->elements; i += 2)
@@ -484,7 +486,8 @@ static void write_answered(void *context, const struct rk_redis_result *result)
     if (!is_done(store, result)) return;
     store->is_full = number_of(result->reply, 2) != 0;
     if (is_short)
-        answer(store, RK_EUNKNOWN, "fewer replicas than wait= asks for have it");
+        answer(store, RK_EUNKNOWN,
+               "fewer replicas acknowledged the write than wait= in --redis-url requires");
     else if (store->step == STEP_WRITE)
         answer(store, RK_OK, "");
     else

@@ -75,6 +75,7 @@ int main(int argc, char **argv)
         break;
     case RK_CONFIG_HELP: code = print(rk_config_print_help); break;
     case RK_CONFIG_REFERENCE: code = print(rk_config_print_reference); break;
+    case RK_CONFIG_METRICS: code = print(rk_metrics_print_reference); break;
     case RK_CONFIG_MAN: code = print(rk_config_print_man); break;
     case RK_CONFIG_FILE: code = print(rk_config_print_file); break;
     case RK_CONFIG_VERSION:

@@ -75,24 +75,16 @@ void rk_metrics_turn(struct rk_metrics *metrics, uint64_t now_us, uint64_t wall_
     if (cpu_us > metrics->turn_cpu.present_us) metrics->turn_cpu.present_us = cpu_us;
 }
 
-void rk_metrics_head(struct rk_buf *out, const char *name, const char *kind,
-                     const char *help)
+static void print_one(struct rk_buf *out, const char *name, uint64_t value)
 {
-    rk_buf_printf(out, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, kind);
-}
-
-static void print_one(struct rk_buf *out, const char *name, const char *kind,
-                      const char *help, uint64_t value)
-{
-    rk_metrics_head(out, name, kind, help);
+    rk_metrics_head(out, name);
     rk_buf_printf(out, "%s %llu\n", name, (unsigned long long)value);
 }
 
 static void print_calls(struct rk_buf *out, const struct rk_metrics *metrics)
 {
     static const char *const doors[RK_DOOR_COUNT] = {"http", "rpc"};
-    rk_metrics_head(out, "rukun_requests_total", "counter",
-                    "Answered calls by way in, operation and code");
+    rk_metrics_head(out, "rukun_requests_total");
     for (int door = 0; door < RK_DOOR_COUNT; door++)
         for (int op = 0; op < RK_OP_MAX; op++)
             for (int code = 0; code < RK_METRICS_STATUSES; code++) {
@@ -132,8 +124,7 @@ static void print_histogram(struct rk_buf *out, const char *name, const char *la
 static void print_latency(struct rk_buf *out, const struct rk_metrics *metrics)
 {
     static const char name[] = "rukun_request_duration_seconds";
-    rk_metrics_head(out, name, "histogram",
-                    "Time from a call's arrival to its answer, by area");
+    rk_metrics_head(out, name);
     for (int i = 0; i < RK_METRICS_CLASSES; i++) {
         char label[32];
         (void)snprintf(label, sizeof(label), "area=\"%s\"", class_names[i]);
@@ -153,15 +144,12 @@ static void print_turns(struct rk_buf *out, struct rk_metrics *metrics)
     static const char turn[] = "rukun_loop_turn_seconds";
     static const char run[] = "rukun_loop_turn_processor_seconds";
     static const char longest[] = "rukun_loop_turn_longest_seconds";
-    rk_metrics_head(out, turn, "histogram",
-                    "Time of a turn of the event loop, without waiting");
+    rk_metrics_head(out, turn);
     print_histogram(out, turn, NULL, &metrics->turn);
-    rk_metrics_head(out, run, "histogram", "Processor time of a turn of the event loop");
+    rk_metrics_head(out, run);
     print_histogram(out, run, NULL, &metrics->turn_run);
     window_move(metrics, rk_worker_us());
-    rk_metrics_head(
-        out, longest, "gauge",
-        "The longest turn of the last 30 to 60 s, by the clock and by processor time");
+    rk_metrics_head(out, longest);
     rk_buf_printf(out, "%s{of=\"clock\"} %.6f\n%s{of=\"processor\"} %.6f\n", longest,
                   longest_seconds(&metrics->turn_wall), longest,
                   longest_seconds(&metrics->turn_cpu));
@@ -170,16 +158,13 @@ static void print_turns(struct rk_buf *out, struct rk_metrics *metrics)
 static void print_groups(struct rk_buf *out, const struct rk_host_status *status)
 {
     enum column { LEADER, TERM, COMMIT, APPLIED, BYTES, OBJECTS, COLUMN_COUNT };
-    static const char *const rows[COLUMN_COUNT][2] = {
-        [LEADER] = {"rukun_group_leader", "1 where this node leads the group"},
-        [TERM] = {"rukun_group_term", "Raft term of the group"},
-        [COMMIT] = {"rukun_group_commit_index", "Last committed index of the group"},
-        [APPLIED] = {"rukun_group_applied_index", "Last applied index of the group"},
-        [BYTES] = {"rukun_group_state_bytes", "Logical bytes of the group's state"},
-        [OBJECTS] = {"rukun_group_state_objects", "Objects in the group's state"},
+    static const char *const names[COLUMN_COUNT] = {
+        [LEADER] = "rukun_group_leader",       [TERM] = "rukun_group_term",
+        [COMMIT] = "rukun_group_commit_index", [APPLIED] = "rukun_group_applied_index",
+        [BYTES] = "rukun_group_state_bytes",   [OBJECTS] = "rukun_group_state_objects",
     };
     for (int column = 0; column < COLUMN_COUNT; column++) {
-        rk_metrics_head(out, rows[column][0], "gauge", rows[column][1]);
+        rk_metrics_head(out, names[column]);
         for (uint32_t i = 0; i < status->group_count; i++) {
             const struct rk_host_group_status *group = &status->groups[i];
             uint64_t value = column == LEADER    ? strcmp(group->role, "leader") == 0
@@ -188,7 +173,7 @@ static void print_groups(struct rk_buf *out, const struct rk_host_status *status
                              : column == APPLIED ? group->applied
                              : column == BYTES   ? group->bytes
                                                  : group->objects;
-            rk_buf_printf(out, "%s{group=\"%u\"} %llu\n", rows[column][0], group->id,
+            rk_buf_printf(out, "%s{group=\"%u\"} %llu\n", names[column], group->id,
                           (unsigned long long)value);
         }
     }
@@ -232,18 +217,13 @@ static void print_process(struct rk_buf *out)
     struct rlimit limit;
     memory_pages(&total, &resident);
     uint64_t page = (uint64_t)sysconf(_SC_PAGESIZE);
-    print_one(out, "process_virtual_memory_bytes", "gauge", "Virtual memory in bytes",
-              total * page);
-    print_one(out, "process_resident_memory_bytes", "gauge", "Resident memory in bytes",
-              resident * page);
-    print_one(out, "process_open_fds", "gauge", "Open file descriptors",
-              open_descriptors());
+    print_one(out, "process_virtual_memory_bytes", total * page);
+    print_one(out, "process_resident_memory_bytes", resident * page);
+    print_one(out, "process_open_fds", open_descriptors());
     if (getrlimit(RLIMIT_NOFILE, &limit) == 0)
-        print_one(out, "process_max_fds", "gauge", "Most file descriptors that may be open",
-                  limit.rlim_cur);
+        print_one(out, "process_max_fds", limit.rlim_cur);
     if (getrusage(RUSAGE_SELF, &usage) == 0) {
-        rk_metrics_head(out, "process_cpu_seconds_total", "counter",
-                        "Processor time in seconds");
+        rk_metrics_head(out, "process_cpu_seconds_total");
         rk_buf_printf(out, "process_cpu_seconds_total %.3f\n",
                       (double)(usage.ru_utime.tv_sec + usage.ru_stime.tv_sec) +
                           (double)(usage.ru_utime.tv_usec + usage.ru_stime.tv_usec) / 1e6);
@@ -252,26 +232,19 @@ static void print_process(struct rk_buf *out)
 
 static void print_memory(struct rk_buf *out, const struct rk_memory *memory)
 {
-    print_one(out, "rukun_memory_used_bytes", "gauge",
-              "Memory in use, by the bound that is nearest", memory->used);
-    print_one(out, "rukun_memory_bound_bytes", "gauge", "That bound", memory->bound);
-    print_one(out, "rukun_memory_level", "gauge",
-              "1: messages and cache entries are refused for want of memory; 2: all that "
-              "grows",
-              memory->level);
+    print_one(out, "rukun_memory_used_bytes", memory->used);
+    print_one(out, "rukun_memory_bound_bytes", memory->bound);
+    print_one(out, "rukun_memory_level", memory->level);
 }
 
 static void print_disk(struct rk_buf *out, const struct rk_worker *worker)
 {
     struct rk_fs_space space;
     rk_disk_space(worker->disk, &space);
-    print_one(out, "rukun_disk_bound_bytes", "gauge",
-              "With less free space growth is refused", rk_worker_disk_bound(worker));
+    print_one(out, "rukun_disk_bound_bytes", rk_worker_disk_bound(worker));
     if (space.total_bytes == 0) return; /* not looked at yet */
-    print_one(out, "rukun_disk_free_bytes", "gauge",
-              "Free space of the disk that has the data", space.free_bytes);
-    print_one(out, "rukun_disk_size_bytes", "gauge", "Size of that disk",
-              space.total_bytes);
+    print_one(out, "rukun_disk_free_bytes", space.free_bytes);
+    print_one(out, "rukun_disk_size_bytes", space.total_bytes);
 }
 
 void rk_metrics_print(struct rk_buf *out, struct rk_worker *worker)
@@ -279,49 +252,33 @@ void rk_metrics_print(struct rk_buf *out, struct rk_worker *worker)
     struct rk_metrics *metrics = &worker->metrics;
     struct rk_host_status status;
     worker->engine->status(worker, &status);
-    rk_metrics_head(out, "rukun_build_info", "gauge", "Version of rukund, always 1");
+    rk_metrics_head(out, "rukun_build_info");
     rk_buf_printf(out, "rukun_build_info{version=\"%s\",engine=\"%s\"} 1\n", RK_VERSION,
                   worker->engine->name);
-    print_one(out, "rukun_quorum", "gauge",
-              "1 while every group has a leader confirmed by a majority",
-              status.has_quorum);
-    print_one(out, "rukun_disk_full", "gauge", "1 while growth is refused for want of disk",
-              rk_disk_is_full(worker->disk));
+    print_one(out, "rukun_quorum", status.has_quorum);
+    print_one(out, "rukun_disk_full", rk_disk_is_full(worker->disk));
     print_disk(out, worker);
     print_memory(out, &worker->memory);
-    print_one(
-        out, "rukun_answers_held_bytes", "gauge",
-        "Values that no cache has any more, held for readers who are slow to take them",
-        worker->answers.left_size);
-    print_one(out, "rukun_slow_readers_cut_total", "counter",
-              "Connections ended because too much was held for them",
+    print_one(out, "rukun_answers_held_bytes", worker->answers.left_size);
+    print_one(out, "rukun_slow_readers_cut_total",
               worker->answers.cut_count + worker->buffers.cut_count);
-    print_one(out, "rukun_connection_buffers_bytes", "gauge",
-              "Large requests that are being read, and answers that wait for their clients",
-              worker->buffers.size);
-    print_one(out, "rukun_connection_buffers_limit_bytes", "gauge",
-              "Above it connections are ended; above a quarter large requests take turns",
-              worker->buffers.limit);
-#define RK_METRIC(field, name, kind, help) print_one(out, name, kind, help, metrics->field);
+    print_one(out, "rukun_connection_buffers_bytes", worker->buffers.size);
+    print_one(out, "rukun_connection_buffers_limit_bytes", worker->buffers.limit);
+#define RK_METRIC(field, name) print_one(out, name, metrics->field);
 #include "rukund/metrics.def"
 #undef RK_METRIC
     const struct rk_host_metrics *host = rk_host_metrics(worker->host);
-#define RK_HOST_METRIC(field, name, kind, help)                                            \
-    print_one(out, name, kind, help, host->field);
-#define RK_HOST_METRIC_MS(field, name, kind, help)                                         \
-    rk_metrics_head(out, name, kind, help);                                                \
+#define RK_HOST_METRIC(field, name) print_one(out, name, host->field);
+#define RK_HOST_METRIC_MS(field, name)                                                     \
+    rk_metrics_head(out, name);                                                            \
     rk_buf_printf(out, "%s %.3f\n", name, (double)host->field / 1000);
 #include "host/host_metrics.def"
 #undef RK_HOST_METRIC_MS
 #undef RK_HOST_METRIC
-    print_one(out, "rukun_stream_received_bytes_total", "counter",
-              "Bytes received over RPC and HTTPS and from peers", worker->streams.bytes_in);
-    print_one(out, "rukun_stream_sent_bytes_total", "counter",
-              "Bytes sent over RPC and HTTPS and to peers", worker->streams.bytes_out);
-    print_one(out, "rukun_plain_connections_total", "counter",
-              "Connections with plain text where TLS is spoken, too",
-              worker->streams.plain_count);
-    rk_metrics_head(out, "rukun_log_lines_total", "counter", "Lines logged, by level");
+    print_one(out, "rukun_stream_received_bytes_total", worker->streams.bytes_in);
+    print_one(out, "rukun_stream_sent_bytes_total", worker->streams.bytes_out);
+    print_one(out, "rukun_plain_connections_total", worker->streams.plain_count);
+    rk_metrics_head(out, "rukun_log_lines_total");
     static const char *const levels[] = {"debug", "info", "warn", "error"};
     for (int i = 0; i < 4; i++)
         rk_buf_printf(out, "rukun_log_lines_total{level=\"%s\"} %llu\n", levels[i],

@@ -24,7 +24,7 @@ struct rk_longest {
 };
 
 struct rk_metrics {
-#define RK_METRIC(field, name, kind, help) uint64_t field;
+#define RK_METRIC(field, name) uint64_t field;
 #include "rukund/metrics.def"
 #undef RK_METRIC
     uint64_t calls[RK_DOOR_COUNT][RK_OP_MAX][RK_METRICS_STATUSES];
@@ -41,9 +41,10 @@ void rk_metrics_call(struct rk_metrics *metrics, enum rk_door door, enum rk_op o
  * thread ran in it, which is less where the machine is short of processors. */
 void rk_metrics_turn(struct rk_metrics *metrics, uint64_t now_us, uint64_t wall_us,
                      uint64_t cpu_us);
-/* HELP and TYPE of a metric. */
-void rk_metrics_head(struct rk_buf *out, const char *name, const char *kind,
-                     const char *help);
+/* HELP and TYPE of a metric, from metrics_catalog.def. */
+void rk_metrics_head(struct rk_buf *out, const char *name);
+/* docs/reference/metrics.md */
+void rk_metrics_print_reference(struct rk_buf *out);
 /* A name as the value of a label: it may hold anything. */
 void rk_metrics_label(struct rk_buf *out, struct rk_slice name);
 /* The whole text of /metrics. */

@@ -35,7 +35,6 @@ static uint64_t field(const void *base, size_t offset)
 
 struct row {
     const char *name;
-    const char *help;
     size_t offset;
     bool is_counter;
 };
@@ -44,33 +43,25 @@ struct row {
 
 #define TOPIC(member) offsetof(struct rk_topic_stats, member)
 static const struct row topic_rows[] = {
-    {"rukun_topic_ready_messages", "Messages that wait to be handed out", TOPIC(ready),
-     false},
-    {"rukun_topic_in_flight_messages", "Messages handed out and not settled yet",
-     TOPIC(in_flight), false},
-    {"rukun_topic_delayed_messages", "Messages that are to wait: delayed, or to be retried",
-     TOPIC(delayed), false},
-    {"rukun_topic_dead_messages", "Dead letters of the topic", TOPIC(dead), false},
-    {"rukun_topic_bytes", "Logical bytes of the topic's messages", TOPIC(bytes), false},
-    {"rukun_topic_published_total", "Messages published", TOPIC(published), true},
-    {"rukun_topic_delivered_total", "Deliveries", TOPIC(delivered), true},
-    {"rukun_topic_acked_total", "Messages that are done", TOPIC(acked), true},
-    {"rukun_topic_failed_total", "Deliveries that failed or timed out", TOPIC(failed),
-     true},
-    {"rukun_topic_expired_total", "Messages whose time to live ran out", TOPIC(expired),
-     true},
+    {"rukun_topic_ready_messages", TOPIC(ready), false},
+    {"rukun_topic_in_flight_messages", TOPIC(in_flight), false},
+    {"rukun_topic_delayed_messages", TOPIC(delayed), false},
+    {"rukun_topic_dead_messages", TOPIC(dead), false},
+    {"rukun_topic_bytes", TOPIC(bytes), false},
+    {"rukun_topic_published_total", TOPIC(published), true},
+    {"rukun_topic_delivered_total", TOPIC(delivered), true},
+    {"rukun_topic_acked_total", TOPIC(acked), true},
+    {"rukun_topic_failed_total", TOPIC(failed), true},
+    {"rukun_topic_expired_total", TOPIC(expired), true},
 };
 
 /* The same counters over all topics, so that what leaves the list is not lost. */
 static const struct row all_rows[] = {
-    {"rukun_queue_published_total", "Messages published, all topics", TOPIC(published),
-     true},
-    {"rukun_queue_delivered_total", "Deliveries, all topics", TOPIC(delivered), true},
-    {"rukun_queue_acked_total", "Messages that are done, all topics", TOPIC(acked), true},
-    {"rukun_queue_failed_total", "Deliveries that failed or timed out, all topics",
-     TOPIC(failed), true},
-    {"rukun_queue_expired_total", "Messages whose time to live ran out, all topics",
-     TOPIC(expired), true},
+    {"rukun_queue_published_total", TOPIC(published), true},
+    {"rukun_queue_delivered_total", TOPIC(delivered), true},
+    {"rukun_queue_acked_total", TOPIC(acked), true},
+    {"rukun_queue_failed_total", TOPIC(failed), true},
+    {"rukun_queue_expired_total", TOPIC(expired), true},
 };
 #undef TOPIC
 
@@ -78,7 +69,7 @@ static void print_topic_row(struct rk_buf *out, const struct rk_figures *figures
                             const struct row *row)
 {
     uint64_t rest = field(&figures->topic_totals, row->offset);
-    rk_metrics_head(out, row->name, row->is_counter ? "counter" : "gauge", row->help);
+    rk_metrics_head(out, row->name);
     for (uint32_t i = 0; i < figures->topic_count; i++) {
         uint64_t value = field(&figures->topics[i].stats, row->offset);
         named(out, row->name, "{topic=\"", figures->topics[i].name);
@@ -93,25 +84,22 @@ static void print_topics(struct rk_buf *out, const struct rk_figures *figures)
 {
     static const char oldest[] = "rukun_topic_oldest_ready_seconds";
     static const char paused[] = "rukun_topic_paused";
-    rk_metrics_head(out, "rukun_topics", "gauge",
-                    "Topics in the groups that this node leads");
+    rk_metrics_head(out, "rukun_topics");
     rk_buf_printf(out, "rukun_topics %llu\n", (number)figures->topics_all);
     for (size_t i = 0; i < sizeof(topic_rows) / sizeof(topic_rows[0]); i++)
         print_topic_row(out, figures, &topic_rows[i]);
-    rk_metrics_head(out, oldest, "gauge",
-                    "For so long a message could have been handed out and nobody took it");
+    rk_metrics_head(out, oldest);
     for (uint32_t i = 0; i < figures->topic_count; i++) {
         named(out, oldest, "{topic=\"", figures->topics[i].name);
         rk_buf_printf(out, "%.3f\n", (double)figures->topics[i].oldest_ms / 1000);
     }
-    rk_metrics_head(out, paused, "gauge",
-                    "1 while nothing is handed out since somebody said so");
+    rk_metrics_head(out, paused);
     for (uint32_t i = 0; i < figures->topic_count; i++) {
         named(out, paused, "{topic=\"", figures->topics[i].name);
         rk_buf_printf(out, "%d\n", figures->topics[i].stats.paused);
     }
     for (size_t i = 0; i < sizeof(all_rows) / sizeof(all_rows[0]); i++) {
-        rk_metrics_head(out, all_rows[i].name, "counter", all_rows[i].help);
+        rk_metrics_head(out, all_rows[i].name);
         rk_buf_printf(out, "%s %llu\n", all_rows[i].name,
                       (number)field(&figures->topic_totals, all_rows[i].offset));
     }
@@ -121,19 +109,14 @@ static void print_topics(struct rk_buf *out, const struct rk_figures *figures)
 
 #define CACHE(member) offsetof(struct rk_cache_line, member)
 static const struct row cache_rows[] = {
-    {"rukun_cache_entries", "Entries of the cache", CACHE(stats.entries), false},
-    {"rukun_cache_bytes", "Logical bytes of the cache", CACHE(stats.bytes), false},
-    {"rukun_cache_bound_bytes", "Above it entries are evicted", CACHE(stats.bytes_max),
-     false},
-    {"rukun_cache_hits_total", "Reads at this node that found an entry", CACHE(stats.hits),
-     true},
-    {"rukun_cache_misses_total", "Reads at this node that found none", CACHE(stats.misses),
-     true},
-    {"rukun_cache_fills_total", "Entries put with a fill token", CACHE(fills), true},
-    {"rukun_cache_evicted_total", "Entries that went for want of room",
-     CACHE(stats.evicted), true},
-    {"rukun_cache_expired_total", "Entries whose time to live ran out",
-     CACHE(stats.expired), true},
+    {"rukun_cache_entries", CACHE(stats.entries), false},
+    {"rukun_cache_bytes", CACHE(stats.bytes), false},
+    {"rukun_cache_bound_bytes", CACHE(stats.bytes_max), false},
+    {"rukun_cache_hits_total", CACHE(stats.hits), true},
+    {"rukun_cache_misses_total", CACHE(stats.misses), true},
+    {"rukun_cache_fills_total", CACHE(fills), true},
+    {"rukun_cache_evicted_total", CACHE(stats.evicted), true},
+    {"rukun_cache_expired_total", CACHE(stats.expired), true},
 };
 #undef CACHE
 
@@ -141,7 +124,7 @@ static void print_caches(struct rk_buf *out, const struct rk_figures *figures)
 {
     for (size_t i = 0; i < sizeof(cache_rows) / sizeof(cache_rows[0]); i++) {
         const struct row *row = &cache_rows[i];
-        rk_metrics_head(out, row->name, row->is_counter ? "counter" : "gauge", row->help);
+        rk_metrics_head(out, row->name);
         for (uint32_t k = 0; k < figures->cache_count; k++) {
             named(out, row->name, "{cache=\"", figures->caches[k].name);
             rk_buf_printf(out, "%llu\n", (number)field(&figures->caches[k], row->offset));
@@ -151,11 +134,11 @@ static void print_caches(struct rk_buf *out, const struct rk_figures *figures)
 
 /* --- locks */
 
-static void print_spread(struct rk_buf *out, const char *name, const char *help,
+static void print_spread(struct rk_buf *out, const char *name,
                          const struct rk_spread *spread)
 {
     uint64_t count = 0;
-    rk_metrics_head(out, name, "histogram", help);
+    rk_metrics_head(out, name);
     for (int i = 0; i < RK_SPREAD_BUCKETS; i++) {
         count += spread->counts[i];
         rk_buf_printf(out, "%s_bucket{le=\"%g\"} %llu\n", name,
@@ -171,28 +154,23 @@ static void print_locks(struct rk_buf *out, const struct rk_figures *figures)
     static const char waiters[] = "rukun_lock_waiters";
     const struct rk_lock_totals *totals = &figures->lock_totals;
     const struct {
-        const char *name, *kind, *help;
+        const char *name;
         uint64_t value;
     } rows[] = {
-        {"rukun_locks_held", "gauge", "Grants that are held now", totals->held},
-        {"rukun_locks_waiting", "gauge", "Acquires that wait now", totals->waiting},
-        {"rukun_lock_grants_total", "counter", "Grants", totals->granted},
-        {"rukun_lock_losses_total", "counter", "Grants that ended without a release",
-         totals->lost},
-        {"rukun_lock_deadlocks_total", "counter", "Waits ended since they closed a cycle",
-         totals->deadlocks},
-        {"rukun_lock_wait_timeouts_total", "counter", "Waits that ended without a grant",
-         totals->timeouts},
+        {"rukun_locks_held", totals->held},
+        {"rukun_locks_waiting", totals->waiting},
+        {"rukun_lock_grants_total", totals->granted},
+        {"rukun_lock_losses_total", totals->lost},
+        {"rukun_lock_deadlocks_total", totals->deadlocks},
+        {"rukun_lock_wait_timeouts_total", totals->timeouts},
     };
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-        rk_metrics_head(out, rows[i].name, rows[i].kind, rows[i].help);
+        rk_metrics_head(out, rows[i].name);
         rk_buf_printf(out, "%s %llu\n", rows[i].name, (number)rows[i].value);
     }
-    print_spread(out, "rukun_lock_wait_seconds", "Time that granted acquires had waited",
-                 &totals->waits);
-    print_spread(out, "rukun_lock_hold_seconds", "Time for which locks were held",
-                 &totals->holds);
-    rk_metrics_head(out, waiters, "gauge", "Acquires that wait for the lock");
+    print_spread(out, "rukun_lock_wait_seconds", &totals->waits);
+    print_spread(out, "rukun_lock_hold_seconds", &totals->holds);
+    rk_metrics_head(out, waiters);
     for (uint32_t i = 0; i < figures->lock_count; i++) {
         named(out, waiters, "{lock=\"", figures->locks[i].name);
         rk_buf_printf(out, "%llu\n", (number)figures->locks[i].waiter_count);

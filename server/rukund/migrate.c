@@ -17,8 +17,10 @@
 static const char usage_text[] =
     "usage: rukund migrate FILE --to REDIS-URL [--dry-run] [-o json]\n"
     "       rukund migrate REDIS-URL --to FILE [--groups N] [--dry-run] [-o json]\n"
-    "FILE is a backup (rukun snapshot save, restore). To Redis: the prefix or database is "
-    "empty. From Redis: all nodes are stopped, and there is no such file yet.\n";
+    "\n"
+    "Copies data between a backup (see rukun snapshot save) and Redis.\n"
+    "To Redis: the target prefix or database must be empty.\n"
+    "From Redis: stop all nodes first. FILE must not exist.\n";
 
 struct move {
     const char *from, *to;
@@ -79,10 +81,10 @@ static void print_ended(const struct move *move)
     static const struct {
         const char *kind, *text;
     } rows[] = {
-        {"session", "sessions: clients open new ones"},
-        {"lock", "locks, with who holds them and waits: clients acquire anew"},
-        {"answer", "answers to clients' requests, for repeats"},
-        {"job", "histories of jobs (keep_ms): those of other ids begin"},
+        {"session", "sessions (clients open new ones)"},
+        {"lock", "locks, with their holders and waiters (clients must acquire them again)"},
+        {"answer", "idempotency records"},
+        {"job", "job histories (keep_ms)"},
     };
     for (size_t row = 0; row < sizeof(rows) / sizeof(rows[0]); row++)
         for (int i = 0; i < RK_RESTORE_KINDS; i++)
@@ -98,7 +100,7 @@ static void print_moved(const struct move *move)
         print_json(move, stats->taken, move->fence);
         return;
     }
-    (void)printf(move->is_dry ? "would be moved:\n" : "moved:\n");
+    (void)printf(move->is_dry ? "would be migrated:\n" : "migrated:\n");
     for (int i = 0; i < RK_CONTENT_KINDS; i++) {
         if (i == RK_CONTENT_MESSAGE)
             (void)printf("  %" PRIu64 " %s (%" PRIu64 " delayed, %" PRIu64
@@ -109,12 +111,12 @@ static void print_moved(const struct move *move)
             (void)printf("  %" PRIu64 " %s\n", stats->taken[i],
                          rk_import_kind((enum rk_content_kind)i));
     }
-    (void)printf("stays behind:\n");
+    (void)printf("not migrated:\n");
     for (int i = 0; i < RK_IMPORT_LEFTS; i++)
         print_count(stats->left[i], rk_import_why((enum rk_import_left)i));
     print_ended(move);
-    (void)printf("start the nodes with --fence-floor %" PRIu64
-                 ", so that fences of locks go on above the old ones\n",
+    (void)printf("start the nodes with --min-fencing-token %" PRIu64
+                 " so that fencing tokens keep increasing\n",
                  move->fence);
     if (!move->is_dry) (void)printf("done\n");
 }
@@ -172,20 +174,20 @@ static void print_written(const struct move *move, const struct rk_migrate_file 
         print_json(move, file->taken, 0);
         return;
     }
-    (void)printf(move->is_dry ? "would be moved:\n" : "moved:\n");
+    (void)printf(move->is_dry ? "would be migrated:\n" : "migrated:\n");
     for (int i = 0; i < RK_CONTENT_KINDS; i++)
         (void)printf("  %" PRIu64 " %s\n", file->taken[i],
                      rk_import_kind((enum rk_content_kind)i));
-    (void)printf("  %" PRIu64 " records of sessions and locks, which end at the restore\n",
+    (void)printf("  %" PRIu64
+                 " session and lock records (they expire when the backup is restored)\n",
                  file->record_count);
-    (void)printf("stays behind:\n");
-    print_count(stats->answers, "clients' answers to requests, for repeats");
-    print_count(stats->jobs, "histories of jobs (keep_ms): those of other ids begin");
-    print_count(stats->broken, "keys that are not what the engine writes");
+    (void)printf("not migrated:\n");
+    print_count(stats->answers, "idempotency records");
+    print_count(stats->jobs, "job histories (keep_ms)");
+    print_count(stats->broken, "keys that were not written by Rukun or are malformed");
     if (!move->is_dry)
-        (void)printf(
-            "written to %s; begin with it: rukun snapshot restore FILE --data DIR\n",
-            move->to);
+        (void)printf("wrote %s; restore it with: rukun snapshot restore FILE --data DIR\n",
+                     move->to);
 }
 
 static enum rk_status to_file(struct move *move, struct rk_storage_error *error)
@@ -195,7 +197,8 @@ static enum rk_status to_file(struct move *move, struct rk_storage_error *error)
     struct rk_export *export = NULL;
     struct rk_export_io io = {NULL, rk_migrate_file_take, rk_migrate_file_record};
     if (access(move->to, F_OK) == 0)
-        return rk_storage_fail(error, RK_EEXIST, "%s: there is such a file", move->to);
+        return rk_storage_fail(error, RK_EEXIST,
+                               "%s already exists; choose another file name", move->to);
     enum rk_status status = rk_migrate_file_new(&file, (uint32_t)move->groups);
     if (status != RK_OK) return rk_storage_fail(error, status, "out of memory");
     io.context = file;
@@ -267,7 +270,7 @@ int rk_migrate_main(int argc, char *const *argv)
         return 2;
     }
     if (move.groups == 0 || move.groups > RK_HOST_GROUPS_MAX) {
-        (void)fprintf(stderr, "rukund: groups: must be a number from 1 to %d\n",
+        (void)fprintf(stderr, "rukund: --groups must be a number from 1 to %d\n",
                       RK_HOST_GROUPS_MAX);
         return 2;
     }

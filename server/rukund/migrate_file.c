@@ -182,7 +182,7 @@ static enum rk_status locks_load(struct rk_migrate_file *file,
     if (status == RK_OK) status = rk_machine_restore_finish(file->machines[0], 1);
     if (status == RK_OK) return RK_OK;
     return rk_storage_fail(error, status == RK_EPROTO ? RK_ECORRUPT : status,
-                           "the records of locks do not load: %s", rk_status_text(status));
+                           "cannot load the lock records: %s", rk_status_text(status));
 }
 
 /* --- the file ------------------------------------------------------------------------- */

@@ -94,7 +94,7 @@ static void log_reason(struct peer_out *out)
 {
     if (out->link != RK_LINK_CONTROL || strcmp(out->reason, out->logged) == 0) return;
     memcpy(out->logged, out->reason, sizeof(out->logged));
-    rk_log_event(&out->peers->worker->log, RK_LOG_WARN, "peer not reached",
+    rk_log_event(&out->peers->worker->log, RK_LOG_WARN, "cannot connect to peer",
                  RK_LOG_TEXT("peer", out->node.name),
                  RK_LOG_TEXT("address", out->node.peer),
                  RK_LOG_TEXT("reason", out->reason));
@@ -119,7 +119,7 @@ static void end(struct peer_out *out, bool is_ours)
         worker->metrics.peer_link_losses++;
         out->attempts = 0;
         out->backoff_ms = 0;
-        rk_log_event(&worker->log, RK_LOG_INFO, "peer link lost",
+        rk_log_event(&worker->log, RK_LOG_INFO, "peer connection lost",
                      RK_LOG_TEXT("peer", out->node.name),
                      RK_LOG_TEXT("link", rk_peer_link_name(out->link)),
                      RK_LOG_TEXT("reason", out->reason));
@@ -186,7 +186,7 @@ static size_t on_answer(struct rk_stream *stream, struct rk_slice in)
     struct rk_slice payload;
     size_t used = 0;
     if (out->state != OUT_GREETING) {
-        fail(out, "unexpected bytes");
+        fail(out, "the peer sent unexpected data");
         return 0;
     }
     enum rk_status status = rk_peer_unframe(&payload, &used, in, RK_PEERS_HELLO_MAX);
@@ -196,11 +196,11 @@ static size_t on_answer(struct rk_stream *stream, struct rk_slice in)
     uint8_t code = status == RK_OK ? rk_read_u8(&reader) : 1;
     struct rk_slice text = status == RK_OK ? rk_read_blob(&reader) : RK_SLICE_EMPTY;
     if (status != RK_OK || reader.is_failed) {
-        fail(out, "what answers is no node of rukun");
+        fail(out, "the address does not belong to a Rukun peer port");
         return 0;
     }
     if (code != 0) {
-        fail(out, "refused: %.*s", (int)(text.size < 128 ? text.size : 128),
+        fail(out, "rejected by the peer: %.*s", (int)(text.size < 128 ? text.size : 128),
              (const char *)text.data);
         return 0;
     }
@@ -211,11 +211,11 @@ static size_t on_answer(struct rk_stream *stream, struct rk_slice in)
     out->logged[0] = '\0';
     worker->metrics.peer_links_up++;
     if (out->is_plain) worker->metrics.peer_links_plain++;
-    rk_log_event(&worker->log, RK_LOG_INFO, "peer link up",
+    rk_log_event(&worker->log, RK_LOG_INFO, "peer connection established",
                  RK_LOG_TEXT("peer", out->node.name),
                  RK_LOG_TEXT("link", rk_peer_link_name(out->link)));
     if (out->is_plain && out->link == RK_LINK_CONTROL)
-        rk_log_event(&worker->log, RK_LOG_WARN, "peer reached without TLS",
+        rk_log_event(&worker->log, RK_LOG_WARN, "connected to peer without TLS",
                      RK_LOG_TEXT("peer", out->node.name),
                      RK_LOG_TEXT("reason", out->tls_reason));
     rk_worker_touch(worker);
@@ -249,7 +249,7 @@ static void on_gone(struct rk_stream *stream, int error_number)
         (void)snprintf(reason, sizeof(reason), "%s", strerror(error_number));
     else if (out->state == OUT_GREETING && stream->tls == NULL)
         (void)snprintf(reason, sizeof(reason),
-                       "closed by the peer without a word: it may take TLS only");
+                       "closed by the peer during the handshake; it may require TLS");
     if (try_plain(out, reason)) return;
     if (out->is_plain && out->state == OUT_GREETING)
         fail(out, "%.70s; without TLS: %.70s", out->tls_reason, reason);
@@ -273,14 +273,14 @@ static void on_connected(evutil_socket_t fd, short what, void *context)
     }
     rk_socket_tune(fd, (unsigned)worker->config->election_timeout_ms * 3);
     if (rk_stream_open(&out->stream, &worker->streams, fd, &out_handler) != RK_OK) {
-        fail_here(out, "no memory");
+        fail_here(out, "out of memory");
         return;
     }
     out->fd = -1; /* the stream's now */
     struct rk_tls *tls = out->is_plain ? NULL : worker->secure.tls;
     if (tls != NULL &&
         rk_stream_secure(&out->stream, tls, RK_TLS_CALLS_PEER, out->node.name) != RK_OK) {
-        fail_here(out, "no memory");
+        fail_here(out, "out of memory");
         return;
     }
     event_free(out->connect);
@@ -298,7 +298,7 @@ static void connect_to(struct peer_out *out, const struct evutil_addrinfo *addre
     while (pick-- > 0)
         addresses = addresses->ai_next;
     if (addresses == NULL) {
-        fail(out, "the name has no address");
+        fail(out, "the host name does not resolve to an address");
         return;
     }
     out->state = OUT_CONNECTING;
@@ -315,7 +315,7 @@ static void connect_to(struct peer_out *out, const struct evutil_addrinfo *addre
     out->connect =
         event_new(out->peers->worker->base, out->fd, EV_WRITE, on_connected, out);
     if (out->connect == NULL || event_add(out->connect, NULL) != 0)
-        fail_here(out, "no memory");
+        fail_here(out, "out of memory");
 }
 
 static void on_resolved(int result, struct evutil_addrinfo *addresses, void *context)
@@ -340,7 +340,7 @@ static void start(struct peer_out *out)
      * were told of by --peers is where that says. */
     bool is_other = out->configured[0] != '\0' && (out->attempts & 1) != 0;
     if (rk_address_parse(&address, is_other ? out->configured : out->node.peer) != RK_OK) {
-        fail_here(out, "no address is known");
+        fail_here(out, "the peer's address is unknown");
         return;
     }
     (void)snprintf(port, sizeof(port), "%u", (unsigned)address.port);
@@ -357,7 +357,7 @@ static void start(struct peer_out *out)
     hints.ai_flags = 0;
     out->state = OUT_RESOLVING;
     if (worker->dns == NULL) {
-        fail_here(out, "no name service");
+        fail_here(out, "cannot start the DNS lookup");
         return;
     }
     /* Names are looked up at each attempt, the hosts file too: containers move. */
@@ -377,7 +377,7 @@ static void on_timer(evutil_socket_t fd, short what, void *context)
     if (out->state == OUT_WAITING)
         start(out);
     else if (out->state != OUT_UP)
-        fail(out, "no answer within %d ms", (int)ATTEMPT_MS);
+        fail(out, "no response within %d ms", (int)ATTEMPT_MS);
 }
 
 /* --- who is connected ---------------------------------------------------------------- */

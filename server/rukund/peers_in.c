@@ -63,21 +63,27 @@ static void greet(struct peer_in *in, struct rk_slice payload)
         in->name[name.size] = '\0';
     }
     if (magic == PEER_MAGIC && version != PEER_VERSION)
-        (void)snprintf(text, sizeof(text),
-                       "version %u of the peer protocol is not spoken, only %d",
-                       (unsigned)version, (int)PEER_VERSION);
+        (void)snprintf(
+            text, sizeof(text),
+            "peer protocol version %u is not supported; this node uses version %d",
+            (unsigned)version, (int)PEER_VERSION);
     else if (magic != PEER_MAGIC || rk_reader_check(&reader, false) != RK_OK ||
              link >= RK_LINK_COUNT || !rk_node_name_is_valid(in->name))
-        (void)snprintf(text, sizeof(text), "malformed hello");
+        (void)snprintf(text, sizeof(text), "malformed peer handshake");
     else if (!rk_slice_is_equal(to, rk_slice_of_string(config->name)))
-        (void)snprintf(text, sizeof(text), "this is node %s", config->name);
+        (void)snprintf(text, sizeof(text),
+                       "wrong address: it belongs to node %s; check --peers", config->name);
     else if (strcmp(in->name, config->name) == 0)
-        (void)snprintf(text, sizeof(text), "two nodes are called %s", config->name);
+        (void)snprintf(text, sizeof(text),
+                       "two nodes are named %s; give each its own --name", config->name);
     else if (cluster.size > 0 && own_cluster.size > 0 &&
              !rk_slice_is_equal(cluster, own_cluster))
-        (void)snprintf(text, sizeof(text), "this is cluster %.64s", config->cluster);
+        (void)snprintf(text, sizeof(text),
+                       "cluster name mismatch: the receiving node has --cluster %.64s",
+                       config->cluster);
     else if (in->stream.tls != NULL && !rk_tls_names(in->stream.tls, in->name))
-        (void)snprintf(text, sizeof(text), "the certificate is not one of node %s",
+        (void)snprintf(text, sizeof(text),
+                       "the certificate does not contain the node name %s as a DNS name",
                        in->name);
     else if (!rk_slice_is_equal(engine, own_engine))
         (void)snprintf(text, sizeof(text),
@@ -91,7 +97,7 @@ static void greet(struct peer_in *in, struct rk_slice payload)
         return;
     }
     in->peers->worker->metrics.peers_refused++;
-    rk_log_event(&in->peers->worker->log, RK_LOG_WARN, "peer refused",
+    rk_log_event(&in->peers->worker->log, RK_LOG_WARN, "peer connection rejected",
                  RK_LOG_TEXT("peer", in->name), RK_LOG_TEXT("reason", text));
 }
 
@@ -126,7 +132,7 @@ static size_t on_frames(struct rk_stream *stream, struct rk_slice input)
             break;
         }
         if (status != RK_OK) {
-            rk_log_event(&worker->log, RK_LOG_WARN, "peer sent a bad frame",
+            rk_log_event(&worker->log, RK_LOG_WARN, "peer sent an invalid frame",
                          RK_LOG_TEXT("peer", in->name),
                          RK_LOG_TEXT("reason", rk_status_text(status)));
             /* on_gone closes it: the stream is looked at after this. */

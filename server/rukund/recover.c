@@ -82,7 +82,7 @@ static enum rk_status group_report(const struct recovery *recovery, uint32_t gro
     enum rk_status status =
         rk_replay_count(recovery->replays[dir], counts, group, before, error);
     if (status != RK_OK) return status;
-    (void)printf("  left out: entries %" PRIu64 " to %" PRIu64, before, log.last_index);
+    (void)printf("  omitted: entries %" PRIu64 " to %" PRIu64, before, log.last_index);
     for (int op = 0; op < RK_OP_MAX; op++) {
         if (counts[op] == 0) continue;
         (void)printf(", %" PRIu64 " %s", counts[op],
@@ -130,13 +130,13 @@ static enum rk_status backup_write(struct recovery *recovery,
     for (uint32_t group = 0; status == RK_OK && group < header.group_count; group++)
         status = group_report(recovery, group, error);
     if (status != RK_OK) return status;
-    (void)printf("Wrote and verified %s. Restore it on every node: rukund restore %s "
-                 "--data DIR\n"
-                 "Writes that only other nodes stored are not in it, unless you passed the "
-                 "directories of a majority.\n"
-                 "With the Redis engine, queues, caches and locks are in Redis and not in "
-                 "this backup.\n",
-                 recovery->path, recovery->path);
+    (void)printf(
+        "Wrote and verified %s. Restore it on every node: rukund restore %s --data DIR\n"
+        "Unless you passed the directories of a majority, writes stored only on other "
+        "nodes are missing.\n"
+        "With the Redis engine, queues, caches and locks are in Redis and not in this "
+        "backup.\n",
+        recovery->path, recovery->path);
     return RK_OK;
 }
 
@@ -168,14 +168,15 @@ static int attempts_run(struct recovery *recovery)
             return child_run(recovery);
         }
         if (child < 0 || waitpid(child, &status, 0) < 0) {
-            perror("rukund: cannot run the replay");
+            perror("rukund: cannot start the log replay");
             return 2;
         }
         uint64_t entry = *recovery->applying;
         int number = WIFSIGNALED(status) ? WTERMSIG(status) : 0;
         if (number != 0) {
             (void)unlink(part);
-            (void)fprintf(stderr, "rukund: the replay died: %s\n", strsignal(number));
+            (void)fprintf(stderr, "rukund: the log replay crashed: %s\n",
+                          strsignal(number));
         }
         if (number == SIGINT || number == SIGTERM || number == SIGHUP) return 2;
         if (entry == 0) return number != 0 ? 2 : WEXITSTATUS(status);
@@ -243,7 +244,8 @@ int rk_recover_main(int argc, char *const *argv)
         return 2;
     }
     if (access(recovery.path, F_OK) == 0) {
-        (void)fprintf(stderr, "rukund: %s already exists\n", recovery.path);
+        (void)fprintf(stderr, "rukund: %s already exists; choose another file name\n",
+                      recovery.path);
         return 1;
     }
     if (!dirs_lock(&recovery)) return 1;

@@ -24,8 +24,9 @@ static void disk_look(struct rk_worker *worker)
     worker->is_full = is_full;
     rk_disk_space(worker->disk, &space);
     rk_log_event(&worker->log, RK_LOG_WARN,
-                 is_full ? "the disk is full: what grows is refused"
-                         : "the disk has room again",
+                 is_full
+                     ? "disk is full; rejecting writes that add data until space is freed"
+                     : "disk space is available again; accepting all writes",
                  RK_LOG_NUMBER("free", space.free_bytes),
                  RK_LOG_NUMBER("bound", rk_worker_disk_bound(worker)));
     rk_host_set_level(worker->host, RK_ROOM_DISK, is_full ? RK_LEVEL_FULL : RK_LEVEL_CALM);
@@ -51,11 +52,11 @@ static void buffers_look(struct rk_worker *worker)
     if (buffers->cut_count == worker->cuts_said ||
         worker->turn_us - worker->cuts_said_us < SAY_US)
         return;
-    rk_log_event(
-        &worker->log, RK_LOG_WARN,
-        "connections were ended: their requests and answers fill the memory (memory-bytes)",
-        RK_LOG_NUMBER("ended", buffers->cut_count - worker->cuts_said),
-        RK_LOG_NUMBER("limit", buffers->limit));
+    rk_log_event(&worker->log, RK_LOG_WARN,
+                 "closed connections because their buffers exceeded the limit; check for "
+                 "slow clients, or raise --memory-bytes",
+                 RK_LOG_NUMBER("ended", buffers->cut_count - worker->cuts_said),
+                 RK_LOG_NUMBER("limit", buffers->limit));
     worker->cuts_said = buffers->cut_count;
     worker->cuts_said_us = worker->turn_us;
 }
@@ -63,10 +64,11 @@ static void buffers_look(struct rk_worker *worker)
 static void memory_look(struct rk_worker *worker)
 {
     static const char *const said[] = {
-        [RK_LEVEL_CALM] = "memory has room again",
-        [RK_LEVEL_HIGH] =
-            "memory is near its bound: messages and cache entries are refused",
-        [RK_LEVEL_FULL] = "memory is at its bound: what grows is refused",
+        [RK_LEVEL_CALM] = "memory usage is back to normal; accepting all writes",
+        [RK_LEVEL_HIGH] = "memory is near the limit (--memory-bytes); rejecting new "
+                          "messages and cache entries",
+        [RK_LEVEL_FULL] =
+            "memory is at the limit (--memory-bytes); rejecting all writes that add data",
     };
     struct rk_memory *memory = &worker->memory;
     rk_alloc_cool(worker->turn_us / 1000);

@@ -224,7 +224,7 @@ void rk_rpc_start(struct rpc_connection *connection, const struct rk_rpc_message
     if (asked->info == NULL) {
         if (take_other(connection, message)) return;
         rk_rpc_refuse(connection, message, RK_OP_NONE, RK_ENOENT, NULL,
-                      "there is no call %.*s",
+                      "unknown method \"%.*s\"",
                       (int)(message->method.size < 64 ? message->method.size : 64),
                       (const char *)message->method.data);
         return;
@@ -245,7 +245,7 @@ void rk_rpc_start(struct rpc_connection *connection, const struct rk_rpc_message
     struct rpc_call *call = new_call(rpc);
     if (call == NULL) {
         rk_rpc_refuse(connection, message, asked->info->op, RK_ENOMEM, NULL,
-                      "no memory for the call");
+                      "out of memory while reading the request; retry later");
         return;
     }
     call->call.done = on_done;
@@ -275,7 +275,8 @@ static void start(struct rpc_connection *connection, const struct rk_rpc_message
 void rk_rpc_refuse_message(struct rpc_connection *connection)
 {
     rk_rpc_refuse(connection, NULL, RK_OP_NONE, RK_EINVAL, NULL,
-                  "what came is no msgpack-rpc request");
+                  "the data received is not a msgpack-rpc request; check that the client "
+                  "uses the right port");
     rk_rpc_begin_close(connection, RK_RPC_LINGER_MS);
 }
 
@@ -302,7 +303,8 @@ static size_t take_message(struct rpc_connection *connection, struct rk_slice in
     connection->scan = (struct rk_msgpack_scan){0};
     if (status == RK_ESIZE) {
         rk_rpc_refuse(connection, NULL, RK_OP_NONE, RK_ESIZE, NULL,
-                      "a message is above %llu bytes", (unsigned long long)most);
+                      "the RPC message exceeds the limit of %llu bytes (--max-body-bytes)",
+                      (unsigned long long)most);
         rk_rpc_begin_close(connection, RK_RPC_LINGER_MS);
         return 0;
     }
@@ -352,7 +354,7 @@ static void on_gone(struct rk_stream *stream, int error_number)
     rk_secure_refused(worker, "rpc", stream, error_number);
     if (error_number == EPROTONOSUPPORT) {
         rk_rpc_refuse(connection, NULL, RK_OP_NONE, RK_EPROTO, NULL,
-                      "this port takes TLS only: tls://");
+                      "this port accepts TLS only: use tls://");
         rk_rpc_begin_close(connection, RK_RPC_LINGER_MS);
         return;
     }

@@ -107,14 +107,15 @@ void rk_rpc_greet(struct rpc_connection *connection, const struct rk_rpc_message
     if (!rk_slice_is_equal(message->method, RK_SLICE_LITERAL("hello")) ||
         message->kind != RK_RPC_REQUEST) {
         rk_rpc_refuse(connection, message, RK_OP_NONE, RK_EPROTO, NULL,
-                      "the first call is hello");
+                      "the first request on a connection must be hello");
         rk_rpc_begin_close(connection, RK_RPC_LINGER_MS);
         return;
     }
     if (!rk_rpc_map_find(message->params, "protocol", &protocol) || protocol.size != 1 ||
         protocol.data[0] != RK_RPC_PROTOCOL) {
         rk_rpc_refuse(connection, message, RK_OP_NONE, RK_EPROTO, "protocol",
-                      "protocol %d is spoken here", (int)RK_RPC_PROTOCOL);
+                      "unsupported RPC protocol version; send protocol %d in hello",
+                      (int)RK_RPC_PROTOCOL);
         rk_rpc_begin_close(connection, RK_RPC_LINGER_MS);
         return;
     }

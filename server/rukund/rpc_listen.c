@@ -46,8 +46,8 @@ static void listen_for(struct rpc_connection *connection, struct rk_rpc_stream *
     enum rk_status status =
         rk_rpc_read_wish(&wish, message->params, &worker->arena, &field);
     if (status != RK_OK) {
-        rk_rpc_refuse(connection, message, RK_OP_NONE, status, field, "%s: malformed",
-                      field);
+        rk_rpc_refuse(connection, message, RK_OP_NONE, status, field,
+                      "%s: malformed value in the event subscription", field);
         return;
     }
     /* Like a keepalive, watching one's own locks is never rejected for a rate limit. */
@@ -63,7 +63,7 @@ static void listen_for(struct rpc_connection *connection, struct rk_rpc_stream *
         struct rk_rpc_message old = {.kind = RK_RPC_REQUEST, .id = stream->asked};
         stream->is_asked = false;
         rk_rpc_refuse(connection, &old, RK_OP_NONE, RK_EINVAL, NULL,
-                      "something else is listened for now");
+                      "the subscription was replaced by a newer events request");
     }
     stream->listener.login = &connection->login;
     stream->listener.told = on_event;
@@ -96,7 +96,7 @@ bool rk_rpc_take_events(struct rpc_connection *connection,
     rk_arena_reset(&worker->arena);
     if (rk_rpc_read_stream(&number, message->params) != RK_OK) {
         rk_rpc_refuse(connection, message, RK_OP_NONE, RK_EINVAL, "stream",
-                      "stream: 0 or 1");
+                      "stream: must be 0 or 1");
         return true;
     }
     struct rk_rpc_stream *stream = &connection->streams[number];
@@ -104,8 +104,11 @@ bool rk_rpc_take_events(struct rpc_connection *connection,
     if (!is_question) {
         listen_for(connection, stream, message);
     } else if (stream->is_asked || stream->listener.name_count == 0) {
-        rk_rpc_refuse(connection, message, RK_OP_NONE, RK_EINVAL, NULL,
-                      stream->is_asked ? "asked already" : "nothing is listened for");
+        rk_rpc_refuse(
+            connection, message, RK_OP_NONE, RK_EINVAL, NULL,
+            stream->is_asked
+                ? "an events.complete request is already pending on this stream"
+                : "this stream has no subscription; send an events request first");
     } else {
         stream->is_asked = message->kind == RK_RPC_REQUEST;
         stream->asked = message->id;

@@ -163,8 +163,9 @@ bool rk_search_answer(struct rk_worker *worker, const struct rk_request *request
     if (status != RK_OK)
         rk_reply_problem(reply, request->op, status, NULL,
                          status == RK_ENOMEM
-                             ? "no memory for the answer"
-                             : "after or below is none that an answer gave");
+                             ? "out of memory while building the response; retry later"
+                             : "invalid cursor: pass \"after\" or \"below\" exactly as the "
+                               "previous response returned it");
     reply->document.bytes = rk_buf_slice(out);
     reply->document.encoding = status == RK_OK ? RK_ENCODING_JSON : RK_ENCODING_NONE;
     return true;

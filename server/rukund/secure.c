@@ -37,7 +37,8 @@ static void tell_end(struct rk_worker *worker)
     if (now < worker->secure.warn_at) return;
     worker->secure.warn_at = now + AGAIN_SECONDS;
     rk_log_event(&worker->log, RK_LOG_WARN,
-                 end > now ? "the certificate ends soon" : "the certificate has ended",
+                 end > now ? "TLS certificate expires soon; renew it"
+                           : "TLS certificate has expired; renew it",
                  RK_LOG_TEXT("certificate", life.file),
                  RK_LOG_NUMBER("hours", end > now ? (uint64_t)(end - now) / 3600 : 0));
 }
@@ -52,10 +53,10 @@ static void on_timer(evutil_socket_t fd, short what, void *context)
     (void)what;
     if (rk_tls_refresh(secure->tls, &is_new, error) != RK_OK)
         rk_log_event(&worker->log, RK_LOG_ERROR,
-                     "the former certificates stay in use: the new files are no good",
+                     "cannot load the new TLS files; keeping the previous certificates",
                      RK_LOG_TEXT("reason", error));
     if (is_new) {
-        rk_log_event(&worker->log, RK_LOG_INFO, "certificates were read again",
+        rk_log_event(&worker->log, RK_LOG_INFO, "TLS certificates reloaded",
                      RK_LOG_TEXT("certificate", worker->config->tls_cert));
         note_life(worker);
     }
@@ -89,8 +90,9 @@ bool rk_secure_open(struct rk_worker *worker)
     };
     secure->timer = event_new(worker->base, -1, 0, on_timer, worker);
     if (secure->timer == NULL || rk_tls_new(&secure->tls, &files, error) != RK_OK) {
-        rk_log_event(&worker->log, RK_LOG_ERROR, "no TLS is possible",
-                     RK_LOG_TEXT("reason", secure->timer != NULL ? error : "no memory"));
+        rk_log_event(
+            &worker->log, RK_LOG_ERROR, "cannot set up TLS",
+            RK_LOG_TEXT("reason", secure->timer != NULL ? error : "out of memory"));
         return false;
     }
     bool takes_plain = mode == RK_CONFIG_TLS_PREFER;
@@ -118,13 +120,13 @@ void rk_secure_refused(struct rk_worker *worker, const char *door,
                        const struct rk_stream *stream, int error_number)
 {
     bool is_plain = error_number == EPROTONOSUPPORT;
-    const char *reason = "plain text came, and TLS is taken only";
+    const char *reason = "the client sent plaintext, but this port requires TLS";
     if (!is_plain && (error_number != EPROTO || stream->tls == NULL)) return;
     if (!is_plain) reason = rk_tls_reason(stream->tls);
     worker->metrics.tls_refused++;
     uint64_t now_us = rk_worker_us();
     if (now_us < worker->secure.quiet_until_us[is_plain]) return;
     worker->secure.quiet_until_us[is_plain] = now_us + QUIET_US;
-    rk_log_event(&worker->log, RK_LOG_WARN, "connection refused", RK_LOG_TEXT("door", door),
-                 RK_LOG_TEXT("reason", reason));
+    rk_log_event(&worker->log, RK_LOG_WARN, "connection rejected",
+                 RK_LOG_TEXT("door", door), RK_LOG_TEXT("reason", reason));
 }

@@ -2,6 +2,8 @@
 #ifndef RK_RUKUND_SETTINGS_H
 #define RK_RUKUND_SETTINGS_H
 
+#include "base/bytes.h"
+
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -30,6 +32,30 @@ extern const struct rk_setting rk_settings[];
 extern const uint32_t rk_setting_count;
 
 enum { RK_SETTING_NAME_SIZE = 64 };
+
+/* A setting with an alias has a standard name besides the released one in its row, and may
+ * have other words under that name. */
+bool rk_setting_has_alias(const struct rk_setting *row);
+const char *rk_setting_name(const struct rk_setting *row, bool is_standard);
+const char *rk_setting_words(const struct rk_setting *row, bool is_standard);
+/* The word of the list `to` at the position of `word` in the list `from`; empty if absent.
+ */
+struct rk_slice rk_setting_translate(const char *word, const char *from, const char *to);
+
+/* settings_docs.c */
+const char *rk_setting_topic(const struct rk_setting *row); /* NULL unless it starts one */
+const char *rk_setting_argument(const struct rk_setting *row);
+bool rk_setting_has_default(const struct rk_setting *row);
+void rk_setting_print_default(struct rk_buf *out, const struct rk_setting *row);
+/* With the largest unit that divides it. */
+void rk_setting_print_number(struct rk_buf *out, const struct rk_setting *row,
+                             uint64_t number);
+/* Wrapped to 80 columns, with the prefix on each line. */
+void rk_setting_print_help(struct rk_buf *out, const struct rk_setting *row,
+                           const char *prefix);
+/* The released name, after the prefix. */
+void rk_setting_print_alias(struct rk_buf *out, const struct rk_setting *row,
+                            const char *prefix);
 
 /* config_names.c. A typed name may be spelt as in a file, a flag or a variable. */
 bool rk_setting_is_name(const char *name, const char *typed);

@@ -161,7 +161,8 @@ static void write_words(struct rk_worker *worker, enum rk_door door)
     struct rk_reply reply;
     enum rk_status status;
     rk_reply_problem(&reply, RK_OP_NONE, RK_EBUSY, NULL,
-                     "too many connections of this address have not logged in");
+                     "too many unauthenticated connections from this address; authenticate "
+                     "or close some, then retry");
     reply.retry_after_ms = REFUSED_AGAIN_MS;
     rk_buf_reset(out);
     rk_arena_reset(&worker->reply_arena);
@@ -224,7 +225,8 @@ static void note(struct rk_strangers *strangers, int fd)
         (void)getnameinfo((struct sockaddr *)&address, size, host, sizeof(host), NULL, 0,
                           NI_NUMERICHOST);
     rk_log_event(&worker->log, RK_LOG_WARN,
-                 "connections refused: too many of their address have not logged in",
+                 "rejecting connections: too many unauthenticated connections from one "
+                 "address (--max-unauthenticated-connections)",
                  RK_LOG_TEXT("address", host),
                  RK_LOG_NUMBER("max-strangers", worker->config->max_strangers));
 }

@@ -239,7 +239,7 @@ static enum rk_status load(struct rk_tls *tls, char error[RK_TLS_ERROR_MAX])
     SSL_CTX *roles[RK_TLS_ROLES] = {NULL};
     enum rk_status status = RK_OK;
     look(tls->seen, &tls->files); /* before: what changes meanwhile is read once more */
-    (void)snprintf(error, RK_TLS_ERROR_MAX, "no memory");
+    (void)snprintf(error, RK_TLS_ERROR_MAX, "out of memory");
     ERR_clear_error();
     for (int i = 0; i < RK_TLS_ROLES && status == RK_OK; i++)
         status = role_new(&roles[i], (enum rk_tls_role)i, &tls->files, error);
@@ -264,7 +264,7 @@ enum rk_status rk_tls_new(struct rk_tls **out, const struct rk_tls_files *files,
                           char error[RK_TLS_ERROR_MAX])
 {
     struct rk_tls *tls = rk_calloc(1, sizeof(*tls));
-    (void)snprintf(error, RK_TLS_ERROR_MAX, "no memory");
+    (void)snprintf(error, RK_TLS_ERROR_MAX, "out of memory");
     if (tls == NULL) return RK_ENOMEM;
     rk_list_init(&tls->links);
     rk_list_init(&tls->review);

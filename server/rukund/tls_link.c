@@ -123,7 +123,7 @@ static void note_reason(struct rk_tls_link *link, int error_number)
     const char *reason = code != 0 ? ERR_reason_error_string(code) : NULL;
     if (verdict != X509_V_OK)
         (void)snprintf(link->reason, sizeof(link->reason),
-                       "the certificate shown is not accepted: %s",
+                       "certificate verification failed: %s",
                        X509_verify_cert_error_string(verdict));
     else if (reason != NULL)
         (void)snprintf(link->reason, sizeof(link->reason), "TLS: %s", reason);

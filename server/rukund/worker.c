@@ -104,8 +104,9 @@ static void say_replace(struct rk_worker *worker)
     (void)snprintf(command, sizeof(command), "rukun cluster replace %s",
                    worker->config->name);
     rk_log_event(&worker->log, RK_LOG_ERROR,
-                 "the data are damaged: this node can not vote with them; move the folder "
-                 "away, replace the node from another one, start it with an empty folder",
+                 "the node's data is corrupt, so the node cannot vote; move the data "
+                 "directory away, run this command against another node, then start this "
+                 "node with an empty directory",
                  RK_LOG_TEXT("data", worker->config->data),
                  RK_LOG_TEXT("command", command));
 }
@@ -113,7 +114,7 @@ static void say_replace(struct rk_worker *worker)
 static void io_fatal(void *context, enum rk_status status, const char *text)
 {
     struct rk_worker *worker = context;
-    rk_log_event(&worker->log, RK_LOG_ERROR, "the node can not go on",
+    rk_log_event(&worker->log, RK_LOG_ERROR, "fatal error; the node is exiting",
                  RK_LOG_TEXT("reason", text), RK_LOG_TEXT("code", rk_status_text(status)));
     if (status == RK_ECORRUPT) say_replace(worker);
     /* An entry of a newer version needs an upgrade, not a recovery. */
@@ -126,7 +127,7 @@ static void on_written(void *context, enum rk_status status, const char *text)
 {
     struct rk_worker *worker = context;
     if (status != RK_OK)
-        rk_log_event(&worker->log, RK_LOG_ERROR, "the log was not written",
+        rk_log_event(&worker->log, RK_LOG_ERROR, "cannot write the write-ahead log",
                      RK_LOG_TEXT("reason", text),
                      RK_LOG_TEXT("code", rk_status_text(status)));
     rk_worker_touch(worker);
@@ -137,9 +138,10 @@ static void on_reserve(void *context, enum rk_status status, const char *text)
 {
     struct rk_worker *worker = context;
     if (status == RK_OK)
-        rk_log_line(&worker->log, RK_LOG_INFO, "the disk reserve can be kept again");
+        rk_log_line(&worker->log, RK_LOG_INFO, "disk reserve restored");
     else
-        rk_log_event(&worker->log, RK_LOG_WARN, "the disk reserve can not be kept",
+        rk_log_event(&worker->log, RK_LOG_WARN,
+                     "cannot allocate the disk reserve (--disk-reserve-bytes)",
                      RK_LOG_TEXT("reason", text),
                      RK_LOG_TEXT("code", rk_status_text(status)));
 }
@@ -162,7 +164,8 @@ static void on_signal(evutil_socket_t number, short what, void *context)
     struct rk_worker *worker = context;
     (void)what;
     if (worker->is_stopping) {
-        rk_log_line(&worker->log, RK_LOG_WARN, "asked again to stop: stopping at once");
+        rk_log_line(&worker->log, RK_LOG_WARN,
+                    "received a second stop signal; exiting immediately");
         worker->is_over = true;
         return;
     }
@@ -264,7 +267,7 @@ static enum rk_status open_host(struct rk_worker *worker)
     char error[256] = "";
     enum rk_status status = rk_host_open(&worker->host, &options, &io, error);
     if (status != RK_OK)
-        rk_log_event(&worker->log, RK_LOG_ERROR, "can not open the data",
+        rk_log_event(&worker->log, RK_LOG_ERROR, "cannot open the data directory",
                      RK_LOG_TEXT("data", config->data), RK_LOG_TEXT("reason", error),
                      RK_LOG_TEXT("code", rk_status_text(status)));
     if (status == RK_ECORRUPT) say_replace(worker);
@@ -315,7 +318,9 @@ static bool may_start_empty(struct rk_worker *worker)
 {
     struct rk_storage_error error = {""};
     if (rk_data_dir_check_start(worker->config->data, &error) == RK_OK) return true;
-    rk_log_event(&worker->log, RK_LOG_ERROR, "refusing to start empty beside existing data",
+    rk_log_event(&worker->log, RK_LOG_ERROR,
+                 "cannot start as an empty node: found existing data in or around the data "
+                 "directory",
                  RK_LOG_TEXT("data", worker->config->data),
                  RK_LOG_TEXT("reason", error.message));
     return false;
@@ -327,7 +332,7 @@ static bool has_same_engine(struct rk_worker *worker)
     struct rk_storage_error error = {""};
     if (rk_data_dir_check_engine(config->data, config->engine, &error) == RK_OK)
         return true;
-    rk_log_event(&worker->log, RK_LOG_ERROR, "refusing to start with another engine",
+    rk_log_event(&worker->log, RK_LOG_ERROR, "cannot start with a different storage engine",
                  RK_LOG_TEXT("data", config->data), RK_LOG_TEXT("reason", error.message));
     return false;
 }

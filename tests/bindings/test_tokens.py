@@ -66,12 +66,12 @@ def lua(cluster, token):
 def test_the_same_words(guarded, ask):
     began = time.monotonic()
     wrong = ask(guarded, "root.wrong")
-    assert wrong.startswith("unauthorized: ") and "this token is not known" in wrong
+    assert wrong.startswith("unauthorized: ") and "invalid token: it is unknown" in wrong
     missing = ask(guarded, "")
-    assert missing.startswith("unauthorized: ") and "a token is needed" in missing
+    assert missing.startswith("unauthorized: ") and "authentication required" in missing
     denied = ask(guarded, guarded.app)
-    assert denied == ('forbidden: the token app has the role app, which lacks the rule '
-                      '"token.list"')
+    assert denied == ('forbidden: token app has the role app, which lacks the rule '
+                      '"token.list"; add the rule or use another token')
     assert time.monotonic() - began < 5
 
 

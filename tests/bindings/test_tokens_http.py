@@ -38,8 +38,9 @@ def guarded(request, tmp_path_factory):
 def test_the_token_is_sent(guarded, ask):
     assert "unauthorized" not in (said := ask(guarded, guarded.token)) and "connect" not in said
     # At the deadline the code would be another one.
-    for token, cause in (("root.wrong", "this token is not known"), ("", "a token is needed"),
-                         ("root.a\r\nb", "this token is not known")):
+    for token, cause in (("root.wrong", "invalid token: it is unknown"),
+                         ("", "authentication required"),
+                         ("root.a\r\nb", "invalid token: it is unknown")):
         said = ask(guarded, token)
         assert said.startswith("unauthorized: ") and cause in said, said
 
@@ -51,6 +52,6 @@ def test_snapshot_save(guarded, tmp_path):
             env=os.environ | {"RUKUN_TOKEN": token}, capture_output=True, text=True, timeout=60)
 
     for words in (["--endpoints", guarded.url], ["--http", guarded.url]):
-        assert "a token is needed" in save("", *words).stderr
+        assert "authentication required" in save("", *words).stderr
         done = save(guarded.token, *words)
         assert done.returncode == 0 or "not offered" in done.stderr.lower(), done

@@ -193,7 +193,7 @@ def test_value_bound_is_a_setting(fresh):
         assert at.post("/queue/publish", {"topic": "large", "data": largest}).status == 200
     refusal = problem(cluster["n3"].post("/cache/put", {"k": "a", "v": "x" * 1024}), 413,
                       "too_large", "value")
-    assert "allowed are 1024" in refusal["detail"]
+    assert "exceeds the limit of 1024" in refusal["detail"]
     assert cluster["n3"].post("/cache/get", {"k": "large"})["value"] == largest
     for _ in range(2):
         job = cluster["n3"].post("/queue/consume", {"topic": "large"})

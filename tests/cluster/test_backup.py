@@ -258,7 +258,7 @@ def test_a_slow_or_absent_reader_harms_nobody(fresh):
             ok(node, "/cache/put", k=f"k{i}", v=i)
         assert time.monotonic() - began < 10 * SLOW
     wait_until(lambda: node.get("/snapshot").status == 200, what="the next one is served")
-    assert "its reader left" in node.log_text()
+    assert "the client disconnected" in node.log_text()
     assert node.metric("rukun_backups_total") == 1
     assert node.post("/snapshot", {}).status == 405
 
@@ -268,7 +268,7 @@ def test_another_engine_has_no_backups(fresh, saved):
     cluster = fresh(size=1, flags=flags)
     wait_until(lambda: state(cluster["n1"]) == "running", what="the node serves")
     answer = cluster["n1"].get("/snapshot")
-    assert answer.status == 501 and "back up what holds it" in answer["detail"]
+    assert answer.status == 501 and "back up Redis instead" in answer["detail"]
     other = fresh(size=1, flags=flags, start=False)
     prepare(other, saved)
     other.start()

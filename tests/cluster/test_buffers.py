@@ -69,7 +69,7 @@ def others_are_served(node, door):
     assert call(node, door, "cache.get", key="other")["value"] == LARGE
     assert resident(node) < BOUND
     assert node.metric("rukun_slow_readers_cut_total") > 0
-    assert "connections were ended" in node.log_text()
+    assert "closed connections because their buffers" in node.log_text()
 
 
 def leave(node, socks):

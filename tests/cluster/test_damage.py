@@ -135,7 +135,7 @@ def refused(run, node, place):
     assert faults.wait_ended(node) == 1
     said = node.log_text()[said:]
     assert str(path) in said and text in said, said
-    assert "code=corrupt" in said and "the data are damaged" in said, said
+    assert "code=corrupt" in said and "the node's data is corrupt" in said, said
     faulty = inspect(node, 1)
     assert re.search(rf"^FAULT {re.escape(str(path))}: {text}", faulty, re.M), faulty
 

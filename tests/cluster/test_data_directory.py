@@ -40,7 +40,8 @@ def check_refused(node, path):
     node.start()
     assert node.process.wait(20 * SLOW) == 1
     node.process = None
-    assert re.search(f"refusing to start empty.*reason=\"{re.escape(str(path))}", node.log_text())
+    assert re.search(f"cannot start as an empty node.*reason=\"{re.escape(str(path))}",
+                     node.log_text())
     assert sorted(node.data.glob("*")) == before
 
 

@@ -107,14 +107,14 @@ def test_tokens(fresh, tmp_path):
     n1, n2 = cluster
     n1.start()
     doctor(n1.rpc, 1, f"node n2 ({n2.peer}) is missing", RUKUN_TOKEN=token)
-    doctor(n1.rpc, 1, "a token is needed", RUKUN_TOKEN="")
+    doctor(n1.rpc, 1, "authentication required", RUKUN_TOKEN="")
     n2.start()
     cluster.wait_ready()
     for endpoint in (n1.rpc, f"http://{n1.http}"):
         doctor(endpoint, 0, "nothing is wrong", RUKUN_TOKEN=token)
         expect(TOP, endpoint, 0, "n2 up", "TOPIC", RUKUN_TOKEN=token)
         for words in (["doctor"], TOP):
-            expect(words, endpoint, 1, "this token is not known", RUKUN_TOKEN="root.wrong")
+            expect(words, endpoint, 1, "invalid token: it is unknown", RUKUN_TOKEN="root.wrong")
 
 
 def test_redis_is_down(fresh):

@@ -105,7 +105,7 @@ def test_what_is_no_wish_is_refused(cluster):
         ):
             with pytest.raises(RpcError):
                 rpc.call("events", **wrong)
-        with pytest.raises(RpcError, match="1024 of a kind"):
+        with pytest.raises(RpcError, match="1024 names of each kind"):
             rpc.call("events", topics=[f"t{number}" for number in range(1025)])
         with pytest.raises(RpcError):
             rpc.call("events.complete", stream=1)

@@ -83,13 +83,13 @@ def test_reserve_that_can_not_be_kept():
     with cluster:
         cluster.start()
         cluster.wait_ready()
-        wait_until(lambda: "the disk reserve can not be kept" in node.log_text(), 10, "it is said")
+        wait_until(lambda: "cannot allocate the disk reserve" in node.log_text(), 10, "it is said")
         assert node.post("/cache/put", {"k": "a", "v": 1}).status == 200
         assert node.metric("rukun_disk_full") == 0
         in_the_way.rmdir()
-        wait_until(lambda: "the disk reserve can be kept again" in node.log_text(), 10, "and when not")
+        wait_until(lambda: "disk reserve restored" in node.log_text(), 10, "and when not")
         assert in_the_way.is_file()
-        assert node.log_text().count("the disk reserve can") == 2
+        assert node.log_text().count("disk reserve ") == 2
 
 
 def test_full_disk_then_kill(disks):

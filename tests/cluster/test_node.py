@@ -47,7 +47,7 @@ def test_check_config(tmp_path):
     (["--nmae", "x"], 'did you mean "name"'),
     (["--http", "0.0.0.0:7400"], "--insecure"),
     (["--engine", "redis"], "redis"),
-    (["--peers", "other=127.0.0.1:1"], "is not among them"),
+    (["--peers", "other=127.0.0.1:1"], "does not include this node"),
 ])
 def test_wrong_settings(flags, text):
     done = run(*flags)
@@ -73,7 +73,7 @@ def test_port_in_use(tmp_path):
         done = run("--data", str(tmp_path / "d"), "--http", f"127.0.0.1:{port}", "--rpc",
                    "127.0.0.1:0", "--peer", "127.0.0.1:0")
     assert done.returncode == 1
-    assert "can not listen" in done.stderr and str(port) in done.stderr
+    assert "cannot listen" in done.stderr and str(port) in done.stderr
 
 
 def test_folder_in_use(fresh):
@@ -83,7 +83,7 @@ def test_folder_in_use(fresh):
     done = run("--data", str(cluster["n1"].data), "--http", f"127.0.0.1:{ports[0]}", "--rpc",
                f"127.0.0.1:{ports[1]}", "--peer", f"127.0.0.1:{ports[2]}")
     assert done.returncode == 1
-    assert "can not open the data" in done.stderr
+    assert "cannot open the data directory" in done.stderr
 
 
 def test_json_log(fresh):
@@ -286,7 +286,7 @@ def test_other_cluster_name_is_refused(fresh):
         node.extra = ["--cluster", "red"]
     cluster["n3"].extra = ["--cluster", "blue"]
     cluster.start()
-    wait_until(lambda: "the cluster is named" in cluster["n3"].log_text(), 10, "n3 is refused")
+    wait_until(lambda: "cluster name mismatch" in cluster["n3"].log_text(), 10, "n3 is refused")
     assert not cluster["n1"].is_ready()
 
 

@@ -92,7 +92,7 @@ def test_the_logged_command_recovers_the_data(fresh, tmp_path, kind):
     said = shell(line["command"], tmp_path)
     assert digests(node.data) == before
     assert f"group {line['group']}: INCOMPLETE up to entry {line['index'] - 1}," in said
-    assert re.search(rf"left out: entries {line['index']} to .* 1 queue.publish", said)
+    assert re.search(rf"omitted: entries {line['index']} to .* 1 queue.publish", said)
     assert said.count(": complete") == 2 and "trying again" not in said
     check_filled(restored(fresh, tmp_path / "rukun-recovered.backup"))
     assert "already exists" in shell(line["command"], tmp_path, code=1)
@@ -121,7 +121,7 @@ def test_each_group_comes_from_the_newest_log(fresh, tmp_path):
     assert "no group 3" in shell(f"rukund recover {dirs} --before 3:9 --to b", tmp_path, 2)
     assert "data directory?" in shell("rukund recover . --to b", tmp_path, 2)
     assert list(tmp_path.iterdir()) == []
-    assert "left out" not in shell(f"rukund recover {dirs} {cluster['n2'].data} --to b", tmp_path)
+    assert "omitted" not in shell(f"rukund recover {dirs} {cluster['n2'].data} --to b", tmp_path)
     node = restored(fresh, tmp_path / "b", size=3)
     check_filled(node)
     assert ok(node, "/cache/get", k="late")["value"] == 2
@@ -157,9 +157,9 @@ def test_with_redis_the_backup_brings_the_roles(fresh, tmp_path):
         shell(advice(node)[0]["command"], tmp_path)
         rukun("migrate", old, "--to", tmp_path / "redis.backup")
         said = rukun("migrate", tmp_path / "redis.backup", "--to", new)
-        floor = re.search(r"--fence-floor (\d+)", said)[1]
+        floor = re.search(r"--min-fencing-token (\d+)", said)[1]
         node = restored(fresh, tmp_path / "rukun-recovered.backup",
-                        flags=[*flags, new, "--fence-floor", floor])
+                        flags=[*flags, new, "--min-fencing-token", floor])
         check_filled(node)
         roles = {role["name"] for role in ok(node, "/role/list")["roles"]}
         assert "kept" in roles and "bad" not in roles

@@ -365,7 +365,8 @@ def test_limits(guarded):
     codes = [node.post("/cache/get", {"key": "k"}, headers=paced) for _ in range(60)]
     refused = [answer for answer in codes if answer.status != 200]
     assert refused and all(answer.status == 429 for answer in refused)
-    assert refused[0].headers["Retry-After"] == "1" and "20 calls a second" in refused[0]["detail"]
+    assert refused[0].headers["Retry-After"] == "1"
+    assert "20 requests per second" in refused[0]["detail"]
     assert node.post("/session/open", {}, headers=headers).status == 200
     wait_until(lambda: node.post("/cache/get", {"key": "k"}, headers=paced).status == 200,
                what="the next second")

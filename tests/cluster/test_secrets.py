@@ -45,7 +45,7 @@ def test_settings_that_are_shown(tmp_path):
     command = [*flags(tmp_path), *store(), "--check-config"]
     shown = subprocess.run(command, capture_output=True, text=True, check=True).stdout
     assert "ada:********@127.0.0.1" in shown and not has_secret(shown)
-    assert "; flag, without its password" in shown
+    assert "; flag, password hidden" in shown
     own, other = pty.openpty()
     with subprocess.Popen(command, stdout=other) as process:
         os.close(other)

@@ -148,7 +148,7 @@ def test_one_address_gets_so_many(node):
     # Neither others nor this machine notice, and the log does not say it each time.
     for address in other, "127.0.0.1":
         assert ask_rpc(node, address) == "ok" and ask_http(node, address)[0] == 200
-    assert 0 < node.log_text().count("too many of their address") < refused(node)
+    assert 0 < node.log_text().count("too many unauthenticated connections") < refused(node)
     for sock in silent:
         sock.close()
     wait_until(lambda: ask_rpc(node, guest) == "ok", what="the places of those that left")
@@ -165,7 +165,7 @@ def test_who_has_logged_in_is_not_counted(node):
     # From its own address the node takes strangers as from any other.
     silent = [dial(node.rpc, NODE) for _ in range(MOST)]
     try:
-        with pytest.raises(rukun.CannotConnect, match="too many (unauthenticated )?connections"):
+        with pytest.raises(rukun.CannotConnect, match="too many unauthenticated connections"):
             rukun.Client(endpoint, token=TOKEN, deadline=0.5, **more)
         for client in clients:
             client.cache().put("k", 1)

@@ -118,14 +118,14 @@ def test_clients_speak_to_it(node, authority, monkeypatch, tmp_path):
 
 def test_plain_text_is_told_so(node):
     answer = node.get("/readyz")
-    assert answer.status == 400 and "TLS only: https://" in answer["detail"]
+    assert answer.status == 400 and "TLS only: use https://" in answer["detail"]
     with socket.create_connection(node.rpc.split(":"), timeout=10) as sock:
         sock.sendall(msgpack.packb([0, 1, "hello", [{"protocol": 1}]]))
-        assert b"TLS only: tls://" in sock.recv(1000)
+        assert b"TLS only: use tls://" in sock.recv(1000)
     for endpoint in (f"tcp://{node.rpc}", f"http://{node.http}"):
         with pytest.raises(rukun.CannotConnect, match="the port requires TLS"):
             rukun.Client(endpoint, deadline=0.5)
-    assert "plain text came" in node.log_text()
+    assert "the client sent plaintext" in node.log_text()
 
 
 def test_tls_at_a_plain_port_is_told_so(authority):
@@ -177,7 +177,7 @@ def test_certificates_of_clients_are_checked(node, authority, stranger):
 
 def test_the_end_of_a_list_is_told(node, authority):
     """With it all certificates of clients and nodes would be refused."""
-    assert "ends soon" not in node.log_text()
+    assert "expires soon" not in node.log_text()
     try:
         authority.list_revoked(begin=-36000, end=3000)
         wait_until(lambda: f"ends soon certificate={authority.crl}" in
@@ -223,7 +223,7 @@ def test_new_files_are_read_and_nothing_is_lost(node, authority):
                     node.shown.replace_by(authority.node("n1"))
                     seen.add(wait_until(lambda: {serial()} - seen, what="a new one").pop())
                 node.shown.cert.write_text("no certificate")
-                wait_until(lambda: "the new files are no good" in node.log_text(), what="a word")
+                wait_until(lambda: "cannot load the new TLS files" in node.log_text(), what="a word")
                 assert serial() in seen
                 node.shown.replace_by(authority.node("n1"))
                 wait_until(lambda: serial() not in seen, what="a good one again")
@@ -258,9 +258,9 @@ def test_files_as_people_save_them(node, authority, tmp_path, monkeypatch):
     shown = authority.node("n1")
     shown.cert.write_bytes((clean + shown.cert.read_text()).encode("utf-16"))
     shown.key.write_bytes(b"\xef\xbb\xbf" + openssl("ec", "-in", shown.key))
-    before = node.log_text().count("were read again")
+    before = node.log_text().count("certificates reloaded")
     node.shown.replace_by(shown)
-    wait_until(lambda: node.log_text().count("were read again") > before, what="the new files")
+    wait_until(lambda: node.log_text().count("certificates reloaded") > before, what="the new files")
     assert call(node, authority) == ""
 
 

@@ -96,7 +96,7 @@ def test_nodes_prove_who_they_are(authority, tmp_path):
         n3.stop()
         secure(n3, authority.node("n2"))
         n3.start()
-        wait_until(lambda: "the certificate is not one of node n3" in n1.log_text(),
+        wait_until(lambda: "does not contain the node name n3" in n1.log_text(),
                    what="n1 refuses it")
         wait_until(lambda: "not accepted: hostname mismatch" in n1.log_text().lower(),
                    what="n1 does not call it")
@@ -171,7 +171,7 @@ def test_the_authority_changes_under_load(tmp_path):
                        capture_output=True)
 
     def wait_for_files(count):
-        wait_until(lambda: all(node.log_text().count("certificates were read again") >= count
+        wait_until(lambda: all(node.log_text().count("certificates reloaded") >= count
                                for node in cluster), what="all nodes have read the files")
     with Cluster(3, start=False) as cluster:
         for node in cluster:

@@ -80,7 +80,7 @@ def test_sessions_end_with_their_ca(fresh, tmp_path):
     removed = callers(node, root, other.node("n2"))
     assert {caller.call() for caller in removed} == {"accepted"}
     bundle.write_text(root.ca.read_text())
-    wait_until(lambda: "certificates were read again" in node.log_text(), what="a reload")
+    wait_until(lambda: "certificates reloaded" in node.log_text(), what="a reload")
     assert {caller.call() for caller in removed} == {"rejected"}
 
 

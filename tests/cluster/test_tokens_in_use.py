@@ -58,7 +58,7 @@ def test_all_that_a_token_has_open_ends(cluster):
     # It is a stranger again, who gets little room.
     calls.send("POST", "/cache/put", large)
     status, said = calls.answer()
-    assert status == 401 and b"this token is not known" in said
+    assert status == 401 and b"invalid token: it is unknown" in said
 
 
 def test_a_large_body_with_a_new_token(cluster):
@@ -75,7 +75,7 @@ def test_large_bodies_of_strangers(cluster):
     large = json.dumps({"key": "k", "value": "x" * 100_000})
     nobody = Open(cluster["n1"], None, "POST", "/cache/put", {"value": large})
     status, said = nobody.answer()
-    assert status == 401 and b"a token is needed for a body of more than 65536 bytes" in said
+    assert status == 401 and b"authentication required for a body larger than 65536 bytes" in said
     failures = cluster["n1"].metric("rukun_login_failures_total")
     began = time.monotonic()
     for _ in range(8):
@@ -156,7 +156,7 @@ def test_secrets_change_under_load(cluster):
             second.go_on()
             admin(cluster, "token.rotate", name="loaded", ttl_ms=60000)
             wait_until(lambda: first.failures, what="the end of the first secret")
-            assert "this token is not known" in str(first.failures[0])
+            assert "invalid token: it is unknown" in str(first.failures[0])
             second.go_on()
         finally:
             second.end()

@@ -37,7 +37,7 @@ def lines_of(node, message):
 
 
 def test_the_log_says_the_trace(fresh):
-    """Of each call with --log-level debug, of each message handed out, and of what is audited."""
+    """Of each call with --log-level debug, of each message delivered, and of what is audited."""
     flags = ["--log-format", "json", "--log-level", "debug"]
     node = fresh(size=1, flags=flags).wait_ready()["n1"]
     assert node.post("/queue/publish", {"topic": "plain", "data": 1}).status == 200
@@ -56,8 +56,8 @@ def test_the_log_says_the_trace(fresh):
                     ("lock.info", "r", "ok", None),
                     ("queue.publish", "t", "ok", own["traceparent"]),
                     ("queue.consume", "t", "ok", None),
-                    ("queue.consume", "t", "none: the client left", None)]
-    assert [line["traceparent"] for line in lines_of(node, "message handed out")] == [
+                    ("queue.consume", "t", "none: the client disconnected", None)]
+    assert [line["traceparent"] for line in lines_of(node, "message delivered")] == [
         PARENT, own["traceparent"]]
     made = []
 

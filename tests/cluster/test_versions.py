@@ -111,9 +111,9 @@ def test_another_version_of_the_peer_protocol_is_refused(fresh):
     assert node.metric("rukun_peer_connections_refused_total") == 0
     code, text = greet(node, 2)
     assert code != 0
-    assert text == "version 2 of the peer protocol is not spoken, only 1"
+    assert text == "peer protocol version 2 is not supported; this node uses version 1"
     assert node.metric("rukun_peer_connections_refused_total") == 1
-    wait_until(lambda: "peer refused" in node.log_text(), what="the line in the log")
-    line = next(line for line in node.log_text().splitlines() if "peer refused" in line)
+    wait_until(lambda: "peer connection rejected" in node.log_text(), what="the line in the log")
+    line = next(line for line in node.log_text().splitlines() if "peer connection rejected" in line)
     assert f'peer=n2 reason="{text}"' in line
     assert greet(node, 1)[0] == 0  # the version was the reason

@@ -76,6 +76,21 @@ def test_a_setting_arrives_as_meant(render, name, typed, meant):
     assert settings[name.replace("_", "-")] == meant
 
 
+def test_both_names_of_a_setting(render, template):
+    for released, standard in (("max-strangers: 7", "max-unauthenticated-connections: 7"),
+                               ("tls-clients: named", "tls-client-auth: required"),
+                               ("open-metrics: true", "public_metrics: true")):
+        name = released.split(":")[0]
+        one, other = (settings_of(render(f"{{{SECURED}, settings: {{{line}}}}}"))
+                      for line in (released, standard))
+        assert one == other and one[name] != settings_of(render(f"{{{SECURED}}}"))[name]
+        done = template(f"{{{SECURED}, settings: {{{released}, {standard}}}}}")
+        assert done.returncode != 0 and "are the same setting" in done.stderr
+    for line, cause in (("tls-client-auth: named", "one of optional, required"),
+                        ("admin-token-file: /x", "the chart sets this")):
+        assert cause in template(f"settings: {{{line}}}").stderr
+
+
 @pytest.mark.parametrize("name", ["reserve-bytes", "redis-hold-ms", "verify-seconds", "groups"])
 def test_the_chart_and_rukund_accept_the_same_numbers(template, name):
     for text in ("0", "5", "65", "-1", "1.5", "5x", "", "2Gi", "64 MB", "2TiB", "1500ms", "2 min",

@@ -520,7 +520,7 @@ def test_a_policy_that_may_not_be_read_is_warned_of(store):
         with Cluster(size=1, flags=["--engine", "redis", "--redis-url", url]) as cluster:
             cluster.wait_ready()
             assert_taken(cluster["n1"], ["/cache/put", "/queue/publish", "/lock/acquire"])
-            assert "maxmemory-policy may not be read" in cluster["n1"].log_text()
+            assert "cannot read maxmemory-policy" in cluster["n1"].log_text()
             assert durability(cluster["n1"]) == ("0", "unknown", "unknown")
 
 

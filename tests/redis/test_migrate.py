@@ -180,9 +180,9 @@ def test_a_backup_goes_to_a_cluster(saved, tmp_path):
 
 def test_a_dry_run_writes_nothing(redis, saved):
     said = rukun("migrate", saved[0], "--to", url_of(redis), "--dry-run")
-    assert "would be moved" in said and "stays behind" in said
+    assert "would be migrated" in said and "not migrated" in said
     assert "1 locks" in said
-    floor = int(said.split("--fence-floor ")[1].split(",")[0])
+    floor = int(said.split("--min-fencing-token ")[1].split()[0])
     assert floor > saved[3]
     assert redis("DBSIZE") == 0
 
@@ -249,12 +249,12 @@ def check_back(redis, folder):
         shown = content(old["n1"])
         assert "n1 is connected" in rukun("migrate", url, "--to", backup, code=1)
     unlist(redis, "work/dead")
-    assert "would be moved" in rukun("migrate", url, "--to", backup, "--dry-run")
+    assert "would be migrated" in rukun("migrate", url, "--to", backup, "--dry-run")
     assert not backup.exists()
     said = rukun("migrate", url, "--to", backup, "--groups", "4")
     assert "10 topics" in said and list(folder.glob("backup*")) == [backup], said
     assert "sound" in rukun("snapshot", "verify", backup)
-    assert "there is such a file" in rukun("migrate", url, "--to", backup, code=1)
+    assert "already exists" in rukun("migrate", url, "--to", backup, code=1)
     with Redis() as other:
         rukun("migrate", backup, "--to", url_of(other))
         assert sorted((line[0][2], *line[5:7])
@@ -329,7 +329,7 @@ def test_histories_of_jobs_end_with_their_ids(redis, tmp_path):
         node = old.wait_ready()["n1"]
         ok(node, "/queue/configure", topic="t", keep_ms=HOUR)
         do_job(node, "t")
-    assert "1 histories of jobs (keep_ms)" in rukun("migrate", url_of(redis), "--to", tmp_path / "f")
+    assert "1 job histories (keep_ms)" in rukun("migrate", url_of(redis), "--to", tmp_path / "f")
 
 
 def test_each_setting_there_and_back(redis, tmp_path):
@@ -346,7 +346,7 @@ def test_each_setting_there_and_back(redis, tmp_path):
         do_job(node, "t")
         rukun("snapshot", "save", tmp_path / "first", cluster=old)
     said = rukun("migrate", tmp_path / "first", "--to", url_of(redis))
-    assert "1 histories of jobs (keep_ms)" in said
+    assert "1 job histories (keep_ms)" in said
     rukun("migrate", url_of(redis), "--to", tmp_path / "second", "--groups", "3")
     rukun("migrate", tmp_path / "second", "--to", url_of(redis, "n:"))
     first, second = (redis("HGETALL", f"{prefix}:cache:carried") for prefix in "mn")

@@ -89,8 +89,8 @@ static void peers_however_they_are_listed(void **state)
         assert_string_equal(config.nodes[2].peer, "h:3");
         rk_config_fini(&config);
     }
-    expect_error(FLAGS("--peers", "n1 = h:1"), "no NAME=HOST:PORT");
-    expect_error(FLAGS("--peers", "n1=h:1|n2=h:2"), "no host:port");
+    expect_error(FLAGS("--peers", "n1 = h:1"), "must have the form NAME=HOST:PORT");
+    expect_error(FLAGS("--peers", "n1=h:1|n2=h:2"), "not a valid HOST:PORT");
 }
 
 static void takes_sizes_and_times_with_units(void **state)
@@ -113,10 +113,11 @@ static void takes_sizes_and_times_with_units(void **state)
     assert_int_equal(config.heartbeat_ms, 50);
     assert_int_equal(config.verify_seconds, 7200);
     rk_config_fini(&config);
-    expect_error(FLAGS("--memory-bytes", "64M"), "\"64M\" is not a size, as 64MB or 64MiB");
+    expect_error(FLAGS("--memory-bytes", "64M"),
+                 "\"64M\" is not a size such as 64MB or 64MiB");
     expect_error(FLAGS("--memory-bytes", "1h"), "is not a size");
     expect_error(FLAGS("--heartbeat-ms", "1h30"), "\"1h30\" is not a duration");
-    expect_error(FLAGS("--heartbeat-ms", "1h"), "1h is not within 5 and 10000");
+    expect_error(FLAGS("--heartbeat-ms", "1h"), "1h must be between 5 and 10000");
     expect_error(FLAGS("--verify-seconds", "1500ms"), "is not a whole number of seconds");
     expect_error(FLAGS("--max-connections", "10k"), "\"10k\" is not a number");
 }
@@ -163,12 +164,12 @@ static void names_what_is_wrong(void **state)
     expect_error(FLAGS("stray"), "unexpected argument \"stray\"");
     expect_error(FLAGS("--name"), "--name needs a value");
     expect_error(FLAGS("--name", "a b"), "name:");
-    expect_error(FLAGS("--groups", "0"), "groups: 0 is not within 1 and 64");
+    expect_error(FLAGS("--groups", "0"), "groups: 0 must be between 1 and 64");
     expect_error(FLAGS("--groups", "-1"), "groups:");
     expect_error(FLAGS("--groups", "99999999999999999999"), "groups:");
     expect_error(FLAGS("--forward", "maybe"), "unexpected argument");
-    expect_error(FLAGS("--forward=maybe"), "neither on nor off");
-    expect_error(FLAGS("--log-level", "inf"), "none of debug|info|warn|error");
+    expect_error(FLAGS("--forward=maybe"), "must be on or off");
+    expect_error(FLAGS("--log-level", "inf"), "one of debug|info|warn|error");
     expect_error(FLAGS("--http", "here"), "http:");
     expect_error(FLAGS("--http", "0.0.0.0:1"), "--insecure");
     expect_error(FLAGS("--http", "0.0.0.0:1", "--tls-cert", "c", "--tls-key", "k"),
@@ -182,16 +183,16 @@ static void names_what_is_wrong(void **state)
     expect_error(FLAGS("--tls", "require"), "tls-cert");
     expect_error(FLAGS("--tls-cert", "c", "--tls-key", "k", "--peers", "n1=a:1,n2=b:1"),
                  "tls-ca");
-    expect_error(FLAGS("--advertise-http", "0.0.0.0:1"), "nobody can connect");
-    expect_error(FLAGS("--peers", "n2=h:1"), "n1, this node, is not among them");
-    expect_error(FLAGS("--peers", "n1=h:1,n1=h:2"), "named twice");
-    expect_error(FLAGS("--peers", "n1=0.0.0.0:1"), "nobody can connect");
-    expect_error(FLAGS("--peers", "n1"), "no NAME=HOST:PORT");
+    expect_error(FLAGS("--advertise-http", "0.0.0.0:1"), "cannot advertise");
+    expect_error(FLAGS("--peers", "n2=h:1"), "does not include this node (n1)");
+    expect_error(FLAGS("--peers", "n1=h:1,n1=h:2"), "listed twice");
+    expect_error(FLAGS("--peers", "n1=0.0.0.0:1"), "cannot advertise");
+    expect_error(FLAGS("--peers", "n1"), "must have the form NAME=HOST:PORT");
     expect_error(FLAGS("--heartbeat-ms", "400"), "third of election-timeout-ms");
-    expect_error(FLAGS("--engine", "redis"), "the redis engine needs one");
+    expect_error(FLAGS("--engine", "redis"), "required with --engine redis");
     expect_error(FLAGS("--engine", "redis", "--redis-url", "http://x"), "redis-url");
     expect_error(FLAGS("--engine", "redis", "--redis-url", "redis://x:99999"), "redis-url");
-    expect_error(FLAGS("--engine", "etcd"), "none of embedded|redis");
+    expect_error(FLAGS("--engine", "etcd"), "one of embedded|redis");
 }
 
 static void prints_what_is_in_force(void **state)

@@ -148,17 +148,17 @@ static void refuses_with_the_line(void **state)
     static const struct {
         const char *typed, *part;
     } rows[] = {
-        {"name = n1\ndata = \"/srv", "line 2: data: begins with a \" that nothing closes"},
-        {"data = \"/srv\" /x", "line 1: data: has \"/x\" behind its quotes"},
+        {"name = n1\ndata = \"/srv", "line 2: data: the opening \" has no closing quote"},
+        {"data = \"/srv\" /x", "line 1: data: unexpected \"/x\" after the closing quote"},
         {"\n\ndata = \xe2\x80\x9c/srv\xe2\x80\x9d",
-         "line 3: data: holds a typographic quote"},
-        {"data = /srv\xc2\xa0", "line 1: data: holds a no-break space"},
-        {"name\xc2\xa0= n1", "line 1: has a no-break space in its name"},
-        {"data = /srv/\xe4", "line 1: data: is not UTF-8"},
-        {"data", "line 1: is not `name = value`"},
-        {"= x", "line 1: is not `name = value`"},
+         "line 3: data: the value contains a typographic quote"},
+        {"data = /srv\xc2\xa0", "line 1: data: the value contains a no-break space"},
+        {"name\xc2\xa0= n1", "line 1: the setting name contains a no-break space"},
+        {"data = /srv/\xe4", "line 1: data: the value is not valid UTF-8"},
+        {"data", "line 1: expected `name = value`"},
+        {"= x", "line 1: expected `name = value`"},
         {"name = n1\ngroups = 9x", "line 2: groups: \"9x\" is not a number"},
-        {"[rukund\n", "line 1: has a [ that nothing closes"},
+        {"[rukund\n", "line 1: the section header has no closing ]"},
         {"name = n1\n[rukun]\nname = n1\n", "line 3: unknown section [rukun]"},
         {"grups = 9", "line 1: unknown setting \"grups\"; did you mean \"groups\"?"},
     };
@@ -198,7 +198,7 @@ static void reads_variables_and_flags(void **state)
         rk_config_fini(&config);
     }
     assert_int_equal(load_variable(&config, "RUKUND_DATA=/srv/rukun # disk"), RK_EINVAL);
-    assert_non_null(strstr(error, "data: holds \"# disk\""));
+    assert_non_null(strstr(error, "data: the value contains \"# disk\""));
     rk_config_fini(&config);
     static const char *const flags[] = {"--data=/srv/a #1", "--data='/srv/a #1'",
                                         "--data=\"/srv/a #1\" "};
@@ -220,7 +220,7 @@ static void finds_data_in_a_quoted_folder(void **state)
     assert_int_equal(chdir(folder), 0);
     assert_int_equal(mkdir("\"node\"", 0700), 0);
     assert_int_equal(load_file(&config, "data = \"node\"", 13), RK_EINVAL);
-    assert_non_null(strstr(error, "rename it to node"));
+    assert_non_null(strstr(error, "rename \"node\" to node"));
     rk_config_fini(&config);
     assert_int_equal(rename("\"node\"", "node"), 0);
     assert_int_equal(load_file(&config, "data = \"node\"", 13), RK_OK);

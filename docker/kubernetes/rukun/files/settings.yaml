@@ -4,46 +4,46 @@ data: {"kind": "text"}
 http: {"kind": "text"}
 rpc: {"kind": "text"}
 peer: {"kind": "text"}
-peers: {"kind": "text"}
-bootstrap-wait-ms: {"kind": "uint", "default": "0", "min": "0", "max": "3600000", "unit": "MS"}
-cluster: {"kind": "text"}
-groups: {"kind": "uint", "default": "9", "min": "1", "max": "64", "unit": "N"}
-engine: {"kind": "choice", "words": ["embedded", "redis"]}
-redis-url: {"kind": "text"}
-lru-bytes: {"kind": "uint", "default": "67108864", "min": "0", "max": "1099511627776", "unit": "BYTES"}
-redis-hold-ms: {"kind": "uint", "default": "30000", "min": "0", "max": "86400000", "unit": "MS"}
 advertise-http: {"kind": "text"}
 advertise-rpc: {"kind": "text"}
 advertise-peer: {"kind": "text"}
-forward: {"kind": "switch"}
+peers: {"kind": "text"}
+cluster: {"kind": "text"}
+groups: {"kind": "uint", "default": "9", "min": "1", "max": "64", "unit": "N"}
+bootstrap-wait-ms: {"kind": "uint", "default": "0", "min": "0", "max": "3600000", "unit": "MS"}
 election-timeout-ms: {"kind": "uint", "default": "1000", "min": "50", "max": "60000", "unit": "MS"}
 heartbeat-ms: {"kind": "uint", "default": "100", "min": "5", "max": "10000", "unit": "MS"}
-fence-floor: {"kind": "uint", "default": "0", "min": "0", "max": "9007199254740991", "unit": "N"}
-snapshot-bytes: {"kind": "uint", "default": "0", "min": "0", "max": "1099511627776", "unit": "BYTES"}
-verify-seconds: {"kind": "uint", "default": "3600", "min": "0", "max": "31536000", "unit": "S"}
-reserve-bytes: {"kind": "uint", "default": "33554432", "min": "0", "max": "1099511627776", "unit": "BYTES"}
+forward: {"kind": "switch"}
+fence-floor: {"kind": "uint", "default": "0", "min": "0", "max": "9007199254740991", "unit": "N", "alias": "min-fencing-token"}
 memory-bytes: {"kind": "uint", "default": "0", "min": "0", "max": "1099511627776", "unit": "BYTES"}
+reserve-bytes: {"kind": "uint", "default": "33554432", "min": "0", "max": "1099511627776", "unit": "BYTES", "alias": "disk-reserve-bytes"}
+snapshot-bytes: {"kind": "uint", "default": "0", "min": "0", "max": "1099511627776", "unit": "BYTES", "alias": "snapshot-threshold-bytes"}
+verify-seconds: {"kind": "uint", "default": "3600", "min": "0", "max": "31536000", "unit": "S", "alias": "snapshot-verify-seconds"}
 max-body-bytes: {"kind": "uint", "default": "8388608", "min": "65536", "max": "16777216", "unit": "BYTES"}
 max-value-bytes: {"kind": "uint", "default": "1048576", "min": "1024", "max": "3145728", "unit": "BYTES"}
 max-header-bytes: {"kind": "uint", "default": "16384", "min": "1024", "max": "1048576", "unit": "BYTES"}
 max-connections: {"kind": "uint", "default": "10000", "min": "10", "max": "1000000", "unit": "N"}
 max-in-flight: {"kind": "uint", "default": "1024", "min": "1", "max": "65536", "unit": "N"}
-tokens: {"kind": "choice", "words": ["auto", "optional", "required"]}
-max-strangers: {"kind": "uint", "default": "256", "min": "0", "max": "1000000", "unit": "N"}
-admin-token: {"kind": "text"}
+tokens: {"kind": "choice", "words": ["auto", "optional", "required"], "alias": "auth-mode"}
+admin-token: {"kind": "text", "alias": "admin-token-file"}
+max-strangers: {"kind": "uint", "default": "256", "min": "0", "max": "1000000", "unit": "N", "alias": "max-unauthenticated-connections"}
 allowed-hosts: {"kind": "text"}
-open-metrics: {"kind": "switch"}
-metrics-names: {"kind": "uint", "default": "100", "min": "0", "max": "1000", "unit": "N"}
-metrics-clients: {"kind": "uint", "default": "50", "min": "0", "max": "1000", "unit": "N"}
-log-level: {"kind": "choice", "words": ["debug", "info", "warn", "error"]}
-log-format: {"kind": "choice", "words": ["text", "json"]}
+insecure: {"kind": "switch"}
+tls: {"kind": "choice", "words": ["auto", "off", "prefer", "require"]}
 tls-cert: {"kind": "text"}
 tls-key: {"kind": "text"}
 tls-ca: {"kind": "text"}
 tls-crl: {"kind": "text"}
+tls-clients: {"kind": "choice", "words": ["any", "named"], "alias": "tls-client-auth", "aliasWords": ["optional", "required"]}
 tls-peer-cert: {"kind": "text"}
 tls-peer-key: {"kind": "text"}
 tls-peer-ca: {"kind": "text"}
-tls: {"kind": "choice", "words": ["auto", "off", "prefer", "require"]}
-tls-clients: {"kind": "choice", "words": ["any", "named"]}
-insecure: {"kind": "switch"}
+engine: {"kind": "choice", "words": ["embedded", "redis"]}
+redis-url: {"kind": "text"}
+lru-bytes: {"kind": "uint", "default": "67108864", "min": "0", "max": "1099511627776", "unit": "BYTES", "alias": "redis-local-cache-bytes"}
+redis-hold-ms: {"kind": "uint", "default": "30000", "min": "0", "max": "86400000", "unit": "MS", "alias": "redis-lock-grace-ms"}
+log-level: {"kind": "choice", "words": ["debug", "info", "warn", "error"]}
+log-format: {"kind": "choice", "words": ["text", "json"]}
+open-metrics: {"kind": "switch", "alias": "public-metrics"}
+metrics-names: {"kind": "uint", "default": "100", "min": "0", "max": "1000", "unit": "N", "alias": "metrics-max-names"}
+metrics-clients: {"kind": "uint", "default": "50", "min": "0", "max": "1000", "unit": "N", "alias": "metrics-max-clients"}

@@ -64,12 +64,17 @@ that follow from other values. A mistake fails here instead of in a pod that can
 {{- $text }}
 {{- end }}
 
-{{- /* .Values.settings as YAML, with checked names and values. */}}
+{{- /* .Values.settings as YAML, with checked names and values. A setting that has two names is
+stored under the released one, which every version of rukund accepts. */}}
 {{- define "rukun.givenSettings" -}}
 {{- $table := .Files.Get "files/settings.yaml" | fromYaml }}
+{{- $released := dict }}
+{{- range $name, $row := $table }}{{ if $row.alias }}{{ $_ := set $released $row.alias $name }}{{ end }}{{ end }}
 {{- $given := dict }}
+{{- $givenAs := dict }}
 {{- range $typed, $value := .Values.settings }}
-  {{- $name := $typed | lower | replace "_" "-" }}
+  {{- $spelt := $typed | lower | replace "_" "-" }}
+  {{- $name := get $released $spelt | default $spelt }}
   {{- if not (hasKey $table $name) }}
     {{- fail (printf "settings.%s: rukund has no such setting; see docs/reference/configuration.md" $typed) }}
   {{- end }}
@@ -77,7 +82,17 @@ that follow from other values. A mistake fails here instead of in a pod that can
     {{- fail (printf "settings.%s: the chart sets this; remove it (certificates go in tls, the token in adminTokenSecret)" $typed) }}
   {{- end }}
   {{- if not (kindIs "invalid" $value) }}
-    {{- $_ := set $given $name (include "rukun.setting" (list $name (get $table $name) (include "rukun.text" $value))) }}
+    {{- $row := get $table $name }}
+    {{- if ne (get $givenAs $name | default $spelt) $spelt }}
+      {{- fail (printf "settings.%s and settings.%s are the same setting; remove one of them" $row.alias $name) }}
+    {{- end }}
+    {{- $_ := set $givenAs $name $spelt }}
+    {{- $text := include "rukun.text" $value }}
+    {{- if and (ne $spelt $name) $row.aliasWords }}
+      {{- $word := include "rukun.setting" (list $spelt (dict "kind" "choice" "words" $row.aliasWords) $text) }}
+      {{- range $i, $one := $row.aliasWords }}{{ if eq $one $word }}{{ $text = index $row.words $i }}{{ end }}{{ end }}
+    {{- end }}
+    {{- $_ := set $given $name (include "rukun.setting" (list $spelt $row $text)) }}
   {{- end }}
 {{- end }}
 {{- toYaml $given }}
