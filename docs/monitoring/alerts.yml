@@ -1,6 +1,6 @@
-# Alert rules for Prometheus, in the order in which they should wake somebody. What to do then
-# stands in docs/operations/monitoring.md. `severity: page` is for the night, `ticket` for the morning.
-# On Kubernetes, `namespace` and `service` tell the clusters of one job apart.
+# Prometheus alert rules for Rukun. docs/operations/monitoring.md explains each alert.
+# `severity: page` needs immediate attention. `severity: ticket` can wait for working hours.
+# On Kubernetes, the labels `namespace` and `service` distinguish clusters that share a job.
 groups:
   - name: rukun
     rules:
@@ -9,40 +9,60 @@ groups:
         for: 30s
         labels: {severity: page}
         annotations:
-          summary: "Rukun: no node sees a quorum, calls are not answered"
+          summary: "Rukun cluster has no quorum"
+          description: >-
+            No node reports a quorum, so some or all requests fail. Start the nodes that are down,
+            or replace lost ones.
       - alert: RukunNodeDown
         expr: up{job="rukun"} == 0
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "Rukun: {{ $labels.instance }} does not answer"
+          summary: "Rukun node {{ $labels.instance }} is down"
+          description: >-
+            Prometheus cannot scrape the node. Check its log and restart it before another node
+            fails.
       - alert: RukunDataDamaged
         expr: rukun_data_damaged == 1
         labels: {severity: page}
         annotations:
-          summary: "Rukun: data of {{ $labels.instance }} failed a checksum; the node has to be replaced"
+          summary: "Rukun node {{ $labels.instance }} has corrupt data"
+          description: >-
+            The node's data failed a checksum, so it no longer votes or leads. Replace it with the
+            command shown at /raft/state.
       - alert: RukunDiskNearlyFull
         expr: rukun_disk_free_bytes / rukun_disk_size_bytes < 0.1 or rukun_disk_full == 1
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "Rukun: the disk of {{ $labels.instance }} is nearly full; then growth is refused"
+          summary: "Rukun node {{ $labels.instance }} is low on disk space"
+          description: >-
+            The cluster rejects writes that add data while a node's data disk is full. Free up
+            space, enlarge the disk or purge unused topics.
       - alert: RukunMemoryNearBound
         expr: rukun_memory_used_bytes / rukun_memory_bound_bytes > 0.75
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "Rukun: {{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory; growth is refused"
+          summary: "Rukun node {{ $labels.instance }} is at {{ $value | humanizePercentage }} of its memory limit"
+          description: >-
+            From 80%, the cluster rejects publishes and cache writes until usage falls below 75%.
+            Consume or purge large topics, or add memory.
       - alert: RukunSnapshotFailed
         expr: increase(rukun_snapshot_failures_total[10m]) > 0
         labels: {severity: page}
         annotations:
-          summary: "Rukun: a snapshot failed on {{ $labels.instance }}; its log grows until one succeeds"
+          summary: "Rukun node {{ $labels.instance }} failed to write or load a snapshot"
+          description: >-
+            The Raft log grows until a snapshot succeeds. Find the cause in the node's log, and
+            free up disk space or memory.
       - alert: RukunBackupFailed
         expr: increase(rukun_backup_failures_total[1h]) > 0
         labels: {severity: ticket}
         annotations:
-          summary: "Rukun: a backup from {{ $labels.instance }} failed"
+          summary: "Rukun backup from node {{ $labels.instance }} failed"
+          description: >-
+            Search the node's log for "backup failed", fix the cause and back up again.
       - alert: RukunBacklogOld
         expr: >-
           max by (job, namespace, service, topic) (rukun_topic_oldest_ready_seconds) > 300
@@ -50,7 +70,9 @@ groups:
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "Rukun: a message of {{ $labels.topic }} waits for {{ $value | humanizeDuration }}"
+          summary: "Rukun topic {{ $labels.topic }} has a message waiting for {{ $value | humanizeDuration }}"
+          description: >-
+            Consumers are missing or too slow. Start or add consumers.
       - alert: RukunBacklogGrows
         expr: >-
           sum by (job, namespace, service, topic) (rukun_topic_ready_messages) > 1000
@@ -58,19 +80,30 @@ groups:
         for: 2m
         labels: {severity: ticket}
         annotations:
-          summary: "Rukun: {{ $labels.topic }} gets more than is taken, {{ $value }} messages wait"
+          summary: "Rukun topic {{ $labels.topic }} has a growing backlog of {{ $value }} messages"
+          description: >-
+            Messages are published faster than they are consumed. Add consumers, and check whether
+            the topic is paused.
       - alert: RukunDeadLetters
         expr: sum by (job, namespace, service, topic) (delta(rukun_topic_dead_messages[5m])) > 0
         labels: {severity: ticket}
         annotations:
-          summary: "Rukun: messages of {{ $labels.topic }} become dead letters"
+          summary: "Rukun topic {{ $labels.topic }} has new dead letters"
+          description: >-
+            Inspect them with "rukun queue peek TOPIC --dead", fix the consumer, then run "rukun
+            queue redrive TOPIC".
       - alert: RukunLocksLost
         expr: sum by (job, namespace, service) (increase(rukun_lock_losses_total[10m])) > 0
         labels: {severity: ticket}
         annotations:
-          summary: "Rukun: locks ended without a release"
+          summary: "Rukun locks were lost without being released"
+          description: >-
+            Look for clients that crashed or paused, and for leases that are too short.
       - alert: RukunDeadlocks
         expr: sum by (job, namespace, service) (increase(rukun_lock_deadlocks_total[10m])) > 0
         labels: {severity: ticket}
         annotations:
-          summary: "Rukun: programs wait for each other's locks"
+          summary: "Rukun detected a deadlock"
+          description: >-
+            Clients acquire the same locks in different orders. The error returned to the client
+            lists the cycle.

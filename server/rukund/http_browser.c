@@ -1,6 +1,6 @@
 /* Keeps web pages of other sites away from the HTTP API: cross-site requests, and DNS
  * rebinding against a node that requires no token. Clients that are not browsers are not
- * affected, whatever host name they use. docs/operations/tls.md has the rules. */
+ * affected, whatever host name they use. docs/operations/web-ui.md has the rules. */
 #include "rukund/http_internal.h"
 
 #include "rukund/address.h"

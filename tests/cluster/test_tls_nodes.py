@@ -104,10 +104,10 @@ def test_nodes_prove_who_they_are(authority, tmp_path):
 
 def test_the_manual_for_three_machines(tmp_path):
     """Its own lines; the machines are three addresses on loopback."""
-    text = (ROOT / "docs/operations/tls.md").read_text().split("## Three machines")[1]
+    text = (ROOT / "docs/operations/tls.md").read_text().split("## Set up TLS for three nodes")[1]
     text = text.replace("10.0.0.", "127.7.4.")
-    make, use = re.findall(r"```sh\n(.*?)```", text, re.DOTALL)[:2]
-    settings = re.search(r"```\n(name = .*?)```", text, re.DOTALL)[1]
+    make, use, use_mtls = re.findall(r"```sh\n(.*?)```", text, re.DOTALL)
+    settings = re.search(r"```ini\n(name = .*?)```", text, re.DOTALL)[1]
     environment = os.environ | {"PATH": f"{TOOL.parent}:{os.environ['PATH']}"}
 
     def run(script, **options):
@@ -131,7 +131,8 @@ def test_the_manual_for_three_machines(tmp_path):
         # Who types this comes later than the last step of a birth, from which on there are tokens.
         wait_until(lambda: all("group 0: using machine version" in path.read_text()
                                for path in tmp_path.glob("n?.log")), what="the cluster is born")
-        answer = run(use.replace("curl ", "curl --silent --show-error --fail "), timeout=60)
+        use = use.replace("curl ", "curl --silent --show-error --fail ")
+        answer = run(use + use_mtls, timeout=60)
         assert "n3" in answer and '"status":"ok"' in answer
     finally:
         for node in nodes:
