@@ -180,7 +180,7 @@ def test_the_end_of_a_list_is_told(node, authority):
     assert "expires soon" not in node.log_text()
     try:
         authority.list_revoked(begin=-36000, end=3000)
-        wait_until(lambda: f"ends soon certificate={authority.crl}" in
+        wait_until(lambda: f"expires soon; renew it certificate={authority.crl}" in
                    node.log_text().replace('"', ""), what="a warning")
         end = metric(node, context_of(authority), "rukun_tls_certificate_end_seconds")
         assert 0 < end - time.time() < 3000
@@ -223,7 +223,7 @@ def test_new_files_are_read_and_nothing_is_lost(node, authority):
                     node.shown.replace_by(authority.node("n1"))
                     seen.add(wait_until(lambda: {serial()} - seen, what="a new one").pop())
                 node.shown.cert.write_text("no certificate")
-                wait_until(lambda: "cannot load the new TLS files" in node.log_text(), what="a word")
+                wait_until(lambda: "cannot load the new TLS" in node.log_text(), what="a word")
                 assert serial() in seen
                 node.shown.replace_by(authority.node("n1"))
                 wait_until(lambda: serial() not in seen, what="a good one again")
@@ -260,7 +260,7 @@ def test_files_as_people_save_them(node, authority, tmp_path, monkeypatch):
     shown.key.write_bytes(b"\xef\xbb\xbf" + openssl("ec", "-in", shown.key))
     before = node.log_text().count("certificates reloaded")
     node.shown.replace_by(shown)
-    wait_until(lambda: node.log_text().count("certificates reloaded") > before, what="the new files")
+    wait_until(lambda: node.log_text().count("certificates reloaded") > before, what="a reload")
     assert call(node, authority) == ""
 
 
