@@ -3,7 +3,10 @@
  * A call is one atomic script for each topic or key, run from whichever node was asked; its
  * answer is that of the embedded engine. What is asked again under the same client and seq
  * gets the same answer. Redis away: calls wait for it until their deadlines. Loop thread
- * only. */
+ * only.
+ *
+ * Errors that the embedded engine also has use its stored texts, in C and in the scripts.
+ * The node rewords them on output: see state/error_texts.def. */
 #ifndef RK_REDIS_STORE_H
 #define RK_REDIS_STORE_H
 

@@ -229,7 +229,7 @@ def test_all_nodes_begin_from_the_same_or_none(fresh, saved):
     cluster.start()
     wait_until(lambda: all("refused: " in state for state in refusals(cluster)),
                what="every node says that the backup is missing somewhere")
-    assert "this node has none: run rukund restore here" in refusals(cluster)[2]
+    assert "this node has none; run rukund restore here" in refusals(cluster)[2]
     assert not any(node.is_ready() for node in cluster)
     assert "node n3 has none" in cluster["n1"].post("/cache/get", {"k": "k1"})["detail"]
     cluster["n3"].kill()

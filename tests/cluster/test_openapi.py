@@ -202,7 +202,7 @@ def test_the_stated_limits_are_the_real_ones(api):
                 if answer.status == 501:
                     continue
                 is_rejected = answer.status in (400, 413, 422) and re.search(
-                    r"out of bounds|allowed|at most|one of|letters|SHA-256|64-bit|bytes long",
+                    r"out of bounds|allowed|at most|one of|letters|SHA-256|64[ -]bit|bytes long",
                     answer["detail"]) is not None
                 assert is_rejected != is_in, (operation, name, str(value)[:80], answer)
     assert len(checked) > 90

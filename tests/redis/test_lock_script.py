@@ -56,7 +56,7 @@ def test_a_claim_tells_what_is_there(run, server):
     assert run("write", 0, 0, 1, 111, 9, "P", "1:0", "meta", "P", "11:4", "lock", *VIEW) == ["ok"]
     assert server("LRANGE", "p/{lock}:a%3Ab:waiters", 0, -1) == ["bob", "carol"]
     assert run("claim", 5, term=6) == ["ok", "1", "111", "9", 2, ""]
-    assert run("claim", term=5) == ["fenced", "term 6 has it"]
+    assert run("claim", term=5) == ["fenced", "claimed by the leader of term 6"]
     assert run("write", 1, 111, 2, 222, 10, "P", "1:0", "x")[0] == "fenced"
     assert records(server) == {"1:0": "meta", "11:4": "lock"}
     # Another history is above any term.
@@ -92,7 +92,7 @@ def test_a_loss_is_told_until_a_batch_is_written(run, server):
         server("EVAL", "redis.call('RESTORE', KEYS[1], 0, ARGV[1])", 1, KEYS[key],
                old[key].encode("utf-8", "surrogateescape"))
     for term in (20, 20, 21):
-        assert "older" in loss(run("claim", 13, term=term)), term
+        assert "predates" in loss(run("claim", 13, term=term)), term
     run("write", 1, 111, 2, 555, 9, "P", "1:0", "meta", term=21)
     assert loss(run("claim", 21, term=22)) == ""
 
