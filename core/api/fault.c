@@ -57,6 +57,18 @@ static void plain_name(char out[static 41], struct rk_slice name)
     out[size] = '\0';
 }
 
+const char *rk_fault_quote(char out[static RK_FAULT_QUOTE_SIZE], struct rk_slice text)
+{
+    enum { SHORTEST_TOKEN = 32 };
+    char plain[41];
+    plain_name(plain, text);
+    if (text.size < SHORTEST_TOKEN)
+        (void)snprintf(out, RK_FAULT_QUOTE_SIZE, "\"%s\"", plain);
+    else
+        (void)snprintf(out, RK_FAULT_QUOTE_SIZE, "a string of %zu bytes", text.size);
+    return out;
+}
+
 enum rk_status rk_fault_unknown(const struct rk_place *place, struct rk_slice name,
                                 const struct rk_rules *lists, size_t list_count)
 {

@@ -95,9 +95,10 @@ static void note_huge(struct rk_api_error *error, struct rk_slice text,
         line += *at == '\n';
     }
     snprintf(error->text, sizeof(error->text),
-             "JSON, line %zu, column %zu: %.*s%s is an integer above 64 bits", line, column,
-             (int)(number.size < 60 ? number.size : 60), (const char *)number.data,
-             number.size < 60 ? "" : "...");
+             "JSON, line %zu, column %zu: %.*s%s is an integer that does not fit in 64 "
+             "bits; send it as a string",
+             line, column, (int)(number.size < 60 ? number.size : 60),
+             (const char *)number.data, number.size < 60 ? "" : "...");
 }
 
 static void note_fault(struct rk_api_error *error, struct rk_slice text)
@@ -105,8 +106,8 @@ static void note_fault(struct rk_api_error *error, struct rk_slice text)
     const size_t flags = JSON_REJECT_DUPLICATES | JSON_DECODE_ANY | JSON_ALLOW_NUL;
     json_error_t fault;
     if (is_too_deep(text)) {
-        snprintf(error->text, sizeof(error->text), "JSON nests deeper than %d levels",
-                 RK_DEPTH_MAX);
+        snprintf(error->text, sizeof(error->text),
+                 "JSON is nested deeper than the limit of %d levels", RK_DEPTH_MAX);
         return;
     }
     const char *bytes = text.size == 0 ? "" : (const char *)text.data;
@@ -120,7 +121,7 @@ static void note_fault(struct rk_api_error *error, struct rk_slice text)
         root = json_loadb(bytes, text.size, flags | JSON_DECODE_INT_AS_REAL, &fault);
     }
     if (root != NULL)
-        snprintf(error->text, sizeof(error->text), "JSON that can not be read");
+        snprintf(error->text, sizeof(error->text), "invalid JSON");
     else
         snprintf(error->text, sizeof(error->text), "JSON, line %d, column %d: %.150s",
                  fault.line, fault.column, fault.text);
@@ -203,7 +204,7 @@ enum rk_status rk_in_open_json(struct rk_in *out, struct rk_json *json,
     if (status == RK_EINVAL)
         note_fault(error, text);
     else
-        snprintf(error->text, sizeof(error->text), "JSON: out of memory");
+        snprintf(error->text, sizeof(error->text), "out of memory while parsing JSON");
     return status;
 }
 
@@ -270,7 +271,7 @@ const char *rk_in_type_text(enum rk_in_type type)
     case RK_IN_BOOL: return "a boolean";
     case RK_IN_UINT:
     case RK_IN_NEGATIVE: return "an integer";
-    case RK_IN_REAL: return "a real number";
+    case RK_IN_REAL: return "a floating-point number";
     case RK_IN_TEXT: return "a string";
     case RK_IN_BYTES: return "binary";
     case RK_IN_EXT: return "a msgpack extension";

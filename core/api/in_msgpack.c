@@ -205,13 +205,15 @@ enum rk_status rk_in_open_msgpack(struct rk_in *out, struct rk_slice bytes,
     size_t size = 0;
     enum rk_status status = rk_msgpack_measure(bytes, &size);
     if (status == RK_OK && size != bytes.size) {
-        note(error, RK_EINVAL, "bytes follow the msgpack body");
+        note(error, RK_EINVAL, "invalid msgpack: extra bytes follow the first object");
         return RK_EINVAL;
     }
     if (status != RK_OK) {
-        note(error, RK_EINVAL,
-             status == RK_EBUSY ? "the msgpack body ends too early"
-                                : "the body is not msgpack, too deep or too large");
+        note(
+            error, RK_EINVAL,
+            status == RK_EBUSY
+                ? "invalid msgpack: the body is truncated"
+                : "invalid msgpack: the body is malformed, too deeply nested or too large");
         return RK_EINVAL;
     }
     status = rk_in_head(out, bytes.data, bytes.size);

@@ -326,8 +326,8 @@ static enum rk_status check_answer(struct rk_out *out, enum rk_op op, size_t sta
     const char *end = strchr(out->place, ':');
     size_t size = end == NULL ? strlen(out->place) : (size_t)(end - out->place);
     refusal.field = rk_slice_of(out->place, size);
-    snprintf(refusal.text, sizeof(refusal.text), "%s; ask for %s instead", out->place,
-             out->is_msgpack ? "JSON" : "msgpack");
+    snprintf(refusal.text, sizeof(refusal.text), "%s; request the response as %s instead",
+             out->place, out->is_msgpack ? "JSON" : "msgpack");
     write_problem(out, &refusal);
     return rk_buf_check(buf) == RK_OK ? RK_ECONVERT : RK_ENOMEM;
 }

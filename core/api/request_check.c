@@ -103,14 +103,15 @@ enum rk_status rk_check_number(const struct rk_place *place,
         char text[32];
         snprintf(text, sizeof(text), fits ? "%" PRId64 : "%" PRIu64, number);
         return rk_fault(place, RK_ERANGE, info->name,
-                        "%s is out of bounds, %" PRId64 " to %" PRId64, text, min, max);
+                        "%s is outside the allowed range of %" PRId64 " to %" PRId64, text,
+                        min, max);
     }
     if (!is_negative && number >= rule->min && number <= rule->max) return RK_OK;
     char text[32];
     snprintf(text, sizeof(text), is_negative ? "%" PRId64 : "%" PRIu64, number);
     return rk_fault(place, RK_ERANGE, info->name,
-                    "%s is out of bounds, %" PRIu64 " to %" PRIu64, text, rule->min,
-                    rule->max);
+                    "%s is outside the allowed range of %" PRIu64 " to %" PRIu64, text,
+                    rule->min, rule->max);
 }
 
 static enum rk_status check_count(const struct rk_place *place,
@@ -119,8 +120,9 @@ static enum rk_status check_count(const struct rk_place *place,
 {
     if (count >= rule->min && count <= rule->max) return RK_OK;
     return rk_fault(place, RK_ERANGE, rk_rule_info(rule)->name,
-                    "%" PRIu64 " %s, allowed are %" PRIu64 " to %" PRIu64, count, unit,
-                    rule->min, rule->max);
+                    "%" PRIu64 " %s given, but the allowed range is %" PRIu64
+                    " to %" PRIu64,
+                    count, unit, rule->min, rule->max);
 }
 
 enum rk_status rk_check_text(const struct rk_place *place, const struct rk_field_rule *rule,
@@ -130,9 +132,10 @@ enum rk_status rk_check_text(const struct rk_place *place, const struct rk_field
     enum rk_status status = check_count(place, rule, text.size, "bytes");
     if (status != RK_OK) return status;
     if (!rk_slice_is_utf8(text))
-        return rk_fault(place, RK_EINVAL, info->name, "not well-formed UTF-8 without NUL");
+        return rk_fault(place, RK_EINVAL, info->name,
+                        "must be valid UTF-8 without NUL bytes");
     if (info->words == NULL || rk_field_word(info, text) >= 0) return RK_OK;
-    return rk_fault_words(place, info);
+    return rk_fault_words(place, info, text);
 }
 
 int rk_field_word(const struct rk_field_info *info, struct rk_slice text)
@@ -144,16 +147,17 @@ int rk_field_word(const struct rk_field_info *info, struct rk_slice text)
 }
 
 enum rk_status rk_fault_words(const struct rk_place *place,
-                              const struct rk_field_info *info)
+                              const struct rk_field_info *info, struct rk_slice given)
 {
-    char list[80] = "";
+    char list[80] = "", quoted[RK_FAULT_QUOTE_SIZE];
     size_t used = 0;
     for (int i = 0; info->words[i] != NULL && used < sizeof(list); i++) {
         if (info->words[i][0] == '\0') continue;
         used += (size_t)snprintf(list + used, sizeof(list) - used, "%s%s",
                                  used == 0 ? "" : ", ", info->words[i]);
     }
-    return rk_fault(place, RK_ERANGE, info->name, "must be one of %s", list);
+    return rk_fault(place, RK_ERANGE, info->name, "must be one of %s, not %s", list,
+                    rk_fault_quote(quoted, given));
 }
 
 static uint32_t word_count(const struct rk_field_info *info)
@@ -177,9 +181,10 @@ static enum rk_status check_strings(const struct rk_place *place,
         char item[40];
         snprintf(item, sizeof(item), "%s[%u]", name, i);
         if (!is_sized)
-            return rk_fault(place, RK_ERANGE, item, "%zu bytes, allowed are 1 to %d",
-                            text.size, RK_NAME_MAX);
-        return rk_fault(place, RK_EINVAL, item, "not well-formed UTF-8 without NUL");
+            return rk_fault(place, RK_ERANGE, item,
+                            "%zu bytes given, but the allowed range is 1 to %d", text.size,
+                            RK_NAME_MAX);
+        return rk_fault(place, RK_EINVAL, item, "must be valid UTF-8 without NUL bytes");
     }
     return status;
 }
@@ -193,16 +198,17 @@ static enum rk_status check_headers(const struct rk_place *place,
         struct rk_slice name = headers->items[i].name, value = headers->items[i].value;
         if (name.size < 1 || name.size > RK_NAME_MAX || value.size > RK_HEADER_VALUE_MAX)
             return rk_fault(place, RK_ERANGE, "headers",
-                            "header %u has a name of %zu and a value of %zu bytes, allowed "
-                            "are 1 to %d and 0 to %d",
+                            "header %u has a %zu-byte name and a %zu-byte value, but the "
+                            "allowed sizes are 1 to %d and 0 to %d bytes",
                             i, name.size, value.size, RK_NAME_MAX, RK_HEADER_VALUE_MAX);
         if (!rk_slice_is_utf8(name) || !rk_slice_is_utf8(value))
             return rk_fault(place, RK_EINVAL, "headers",
-                            "header %u is not well-formed UTF-8 without NUL", i);
+                            "header %u must be valid UTF-8 without NUL bytes", i);
         for (uint32_t j = 0; j < i; j++)
             if (rk_slice_is_equal(name, headers->items[j].name))
-                return rk_fault(place, RK_EINVAL, "headers",
-                                "headers %u and %u have the same name", j, i);
+                return rk_fault(
+                    place, RK_EINVAL, "headers",
+                    "headers %u and %u have the same name; names must be unique", j, i);
     }
     return status;
 }
@@ -225,8 +231,7 @@ static enum rk_status check_time(const struct rk_place *place, uint64_t time)
     for (size_t i = 0; i < sizeof(units) / sizeof(units[0]); i++)
         if (time >= units[i].from && time < units[i].to)
             return rk_fault(place, RK_ERANGE, "deliver_at",
-                            "%" PRIu64
-                            " is a time in %s; milliseconds since 1970 are meant",
+                            "%" PRIu64 " looks like a Unix time in %s; pass milliseconds",
                             time, units[i].unit);
     return RK_OK;
 }
@@ -261,16 +266,18 @@ static enum rk_status check_value(const struct rk_place *place,
 {
     const char *name = rk_rule_info(rule)->name;
     if (value->encoding > RK_ENCODING_RAW || value->encoding == RK_ENCODING_NONE)
-        return rk_fault(place, RK_EINVAL, name, "no value");
+        return rk_fault(place, RK_EINVAL, name,
+                        "the value has no encoding; set it to JSON, msgpack or raw");
     if (value->bytes.size > rule->max)
-        return rk_fault(place, RK_ESIZE, name, "%zu bytes, allowed are %" PRIu64,
+        return rk_fault(place, RK_ESIZE, name,
+                        "%zu bytes given, but at most %" PRIu64 " are allowed",
                         value->bytes.size, rule->max);
     /* Each level has a byte at least; whoever reads JSON looks at its depth himself. */
     bool may_be_deep =
         value->encoding == RK_ENCODING_MSGPACK && value->bytes.size > RK_DEPTH_MAX;
     if (!may_be_deep || rk_msgpack_depth(value->bytes) <= RK_DEPTH_MAX) return RK_OK;
     return rk_fault(place, RK_EINVAL, name,
-                    "not one msgpack object, or it nests deeper than %d levels",
+                    "must be a single msgpack object, nested no deeper than %d levels",
                     RK_DEPTH_MAX);
 }
 
@@ -297,7 +304,7 @@ static enum rk_status check_field(const struct rk_place *place,
     case RK_KIND_BOOL: return RK_OK;
     case RK_KIND_WORD:
         if (rk_field_number(info, base) < word_count(info)) return RK_OK;
-        return rk_fault_words(place, info);
+        return rk_fault_words(place, info, RK_SLICE_LITERAL("?"));
     default: {
         uint64_t number = rk_field_number(info, base);
         bool is_signed = info->kind == RK_KIND_I64 || info->kind == RK_KIND_I32;
@@ -319,7 +326,8 @@ static enum rk_status check_rules(const struct rk_place *place, struct rk_rules 
             continue;
         }
         if ((rule->flags & RK_RULE_REQUIRED) != 0)
-            return rk_fault(place, RK_EINVAL, rk_rule_info(rule)->name, "missing");
+            return rk_fault(place, RK_EINVAL, rk_rule_info(rule)->name,
+                            "required field is missing");
         /* forward, the one flag whose default is true, begins so: see rk_request_init. */
         const struct rk_field_info *info = rk_rule_info(rule);
         if (rule->fallback != 0 && info->kind != RK_KIND_BOOL)
@@ -394,8 +402,11 @@ static enum rk_status check_one_of(const struct rk_place *place,
     if (known == 0 || given == 1) return RK_OK;
     /* In C the plural may be filled beside the single form that it stands for. */
     if (given == 2 && !request->is_bulk) return RK_OK;
-    if (given > 1) return rk_fault(place, RK_EINVAL, names[1], "given beside %s", names[0]);
-    return rk_fault(place, RK_EINVAL, names[0], "missing; or give %s", names[1]);
+    if (given > 1)
+        return rk_fault(place, RK_EINVAL, names[1],
+                        "cannot be combined with %s; pass only one of them", names[0]);
+    return rk_fault(place, RK_EINVAL, names[0], "required field is missing; pass %s or %s",
+                    names[0], names[1]);
 }
 
 /* Finds a resource that is named twice by way of a table on the stack. */
@@ -416,7 +427,10 @@ static enum rk_status check_duplicates(const struct rk_place *place,
             struct rk_place item = *place;
             item.list = "resources";
             item.index = i;
-            return rk_fault(&item, RK_EINVAL, "resource", "named twice");
+            char quoted[RK_FAULT_QUOTE_SIZE];
+            return rk_fault(&item, RK_EINVAL, "resource",
+                            "%s is a duplicate; list each lock once",
+                            rk_fault_quote(quoted, name));
         }
         slots[at] = (uint16_t)(i + 1);
     }
@@ -430,25 +444,29 @@ static enum rk_status check_together(const struct rk_place *place,
     if (request->op == RK_OP_CACHE_PUT && request->soft_ttl_ms > request->ttl_ms &&
         request->ttl_ms != 0)
         return rk_fault(place, RK_ERANGE, "soft_ttl_ms",
-                        "%" PRIu64 " is above ttl_ms, %" PRIu64, request->soft_ttl_ms,
-                        request->ttl_ms);
+                        "%" PRIu64 " must not be greater than ttl_ms (%" PRIu64 ")",
+                        request->soft_ttl_ms, request->ttl_ms);
     if (request->op == RK_OP_CACHE_DELETE && request->is_bulk &&
         RK_HAS(request, IF_VERSION))
-        return rk_fault(place, RK_EINVAL, "if_version", "goes with key, not with keys");
+        return rk_fault(place, RK_EINVAL, "if_version",
+                        "cannot be combined with keys; pass a single key");
     if (request->op == RK_OP_LOCK_ACQUIRE && request->is_bulk && RK_HAS(request, MODE))
-        return rk_fault(place, RK_EINVAL, "mode", "belongs to the items of resources");
+        return rk_fault(
+            place, RK_EINVAL, "mode",
+            "cannot be combined with resources; set it in each item of resources");
     if (request->op == RK_OP_LOCK_ACQUIRE && request->max_hold_ms != 0 &&
         request->max_hold_ms < request->min_hold_ms)
         return rk_fault(place, RK_ERANGE, "max_hold_ms",
-                        "%" PRIu64 " is below min_hold_ms, %" PRIu64, request->max_hold_ms,
-                        request->min_hold_ms);
+                        "%" PRIu64 " must not be less than min_hold_ms (%" PRIu64 ")",
+                        request->max_hold_ms, request->min_hold_ms);
     return check_duplicates(place, request);
 }
 
 enum rk_status rk_request_check_at(const struct rk_place *place, struct rk_request *request)
 {
     const struct rk_op_info *info = rk_op_info(request->op);
-    if (info == NULL) return rk_fault(place, RK_EINVAL, "op", "no such operation");
+    if (info == NULL)
+        return rk_fault(place, RK_EINVAL, "op", "unknown operation %d", (int)request->op);
     enum rk_status status = check_one_of(place, info, request);
     if (status != RK_OK) return status;
 

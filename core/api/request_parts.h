@@ -19,7 +19,7 @@ int rk_field_word(const struct rk_field_info *info, struct rk_slice text);
 enum rk_status rk_request_check_at(const struct rk_place *place,
                                    struct rk_request *request);
 enum rk_status rk_fault_words(const struct rk_place *place,
-                              const struct rk_field_info *info);
+                              const struct rk_field_info *info, struct rk_slice given);
 enum rk_status rk_check_number(const struct rk_place *place,
                                const struct rk_field_rule *rule, bool is_negative,
                                uint64_t number);

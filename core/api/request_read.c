@@ -17,7 +17,7 @@ struct read {
 
 static enum rk_status no_memory(const struct read *read)
 {
-    return rk_fault(&read->place, RK_ENOMEM, "", "no memory for the request");
+    return rk_fault(&read->place, RK_ENOMEM, "", "out of memory while reading the request");
 }
 
 static enum rk_status wrong_type(const struct read *read, const char *name,
@@ -77,7 +77,7 @@ static enum rk_status read_word(struct read *read, const struct rk_field_info *i
 {
     if (in->type != RK_IN_TEXT) return wrong_type(read, info->name, "a string", in);
     int word = rk_field_word(info, in->text);
-    if (word < 0) return rk_fault_words(&read->place, info);
+    if (word < 0) return rk_fault_words(&read->place, info, in->text);
     rk_field_set_number(info, base, (uint64_t)word);
     return RK_OK;
 }
@@ -103,18 +103,20 @@ static enum rk_status read_data(struct read *read, const struct rk_in *in,
         out->encoding == RK_ENCODING_MSGPACK ? rk_msgpack_check_keys(out->bytes) : RK_OK;
     if (status == RK_OK) return RK_OK;
     if (status == RK_ENOMEM) return no_memory(read);
-    return rk_fault(&read->place, RK_EINVAL, "data", "a map has the same key twice");
+    return rk_fault(&read->place, RK_EINVAL, "data",
+                    "a map has a duplicate key; keys must be unique");
 }
 
 static enum rk_status read_base64(struct read *read, const struct rk_field_info *info,
                                   const struct rk_in *in, struct rk_value *out)
 {
-    if (in->type != RK_IN_TEXT)
-        return wrong_type(read, info->name, "base64 in a string", in);
+    if (in->type != RK_IN_TEXT) return wrong_type(read, info->name, "a base64 string", in);
     struct rk_slice bytes;
     enum rk_status status = rk_base64_decode(&bytes, in->text, read->arena);
     if (status == RK_ENOMEM) return no_memory(read);
-    if (status != RK_OK) return rk_fault(&read->place, RK_EINVAL, info->name, "not base64");
+    if (status != RK_OK)
+        return rk_fault(&read->place, RK_EINVAL, info->name,
+                        "%s_base64 is not valid base64", info->name);
     *out = (struct rk_value){bytes, RK_ENCODING_RAW};
     return RK_OK;
 }
@@ -123,7 +125,8 @@ static enum rk_status read_base64(struct read *read, const struct rk_field_info 
 static enum rk_status read_json(struct read *read, const struct rk_field_info *info,
                                 const struct rk_in *in, struct rk_value *out)
 {
-    if (in->type != RK_IN_TEXT) return wrong_type(read, info->name, "JSON in a string", in);
+    if (in->type != RK_IN_TEXT)
+        return wrong_type(read, info->name, "a string that contains JSON", in);
     struct rk_api_error problem;
     *out = (struct rk_value){in->text, RK_ENCODING_JSON};
     enum rk_status status = rk_value_check(*out, &problem);
@@ -140,9 +143,9 @@ static enum rk_status check_list(struct read *read, const struct rk_field_rule *
     const char *name = rk_rule_info(rule)->name;
     if (in->type != RK_IN_ARRAY) return wrong_type(read, name, "an array", in);
     if (in->count >= rule->min && in->count <= rule->max) return RK_OK;
-    return rk_fault(&read->place, RK_ERANGE, name, "%u items, allowed are %llu to %llu",
-                    in->count, (unsigned long long)rule->min,
-                    (unsigned long long)rule->max);
+    return rk_fault(&read->place, RK_ERANGE, name,
+                    "%u items given, but the allowed range is %llu to %llu", in->count,
+                    (unsigned long long)rule->min, (unsigned long long)rule->max);
 }
 
 static enum rk_status read_strings(struct read *read, const struct rk_field_rule *rule,
@@ -172,8 +175,9 @@ static enum rk_status read_headers(struct read *read, const struct rk_field_rule
     const char *name = rk_rule_info(rule)->name;
     if (in->type != RK_IN_MAP) return wrong_type(read, name, "an object", in);
     if (in->count > rule->max)
-        return rk_fault(&read->place, RK_ERANGE, name, "%u headers, allowed are 0 to %llu",
-                        in->count, (unsigned long long)rule->max);
+        return rk_fault(&read->place, RK_ERANGE, name,
+                        "%u headers given, but at most %llu are allowed", in->count,
+                        (unsigned long long)rule->max);
     out->items = rk_arena_calloc(read->arena, in->count, sizeof(*out->items));
     if (out->items == NULL && in->count > 0) return no_memory(read);
     struct rk_in_walk walk;
@@ -182,7 +186,7 @@ static enum rk_status read_headers(struct read *read, const struct rk_field_rule
     rk_in_walk_init(&walk, in);
     while (status == RK_OK && rk_in_next(&walk, &key_in.text, &item)) {
         if (walk.is_bad_key)
-            return rk_fault(&read->place, RK_EINVAL, name, "a name is not a string");
+            return rk_fault(&read->place, RK_EINVAL, name, "header names must be strings");
         struct rk_header *header = &out->items[out->count++];
         status = read_text(read, name, &key_in, &header->name);
         if (status == RK_OK) status = read_text(read, name, &item, &header->value);
@@ -237,7 +241,7 @@ static enum rk_status read_unique(struct read *read, const struct rk_in *in, voi
     read->place.sub = "unique";
     enum rk_status status = read_object(read, in, lists, message);
     if (status == RK_OK && ((struct rk_message_in *)message)->unique_key.data == NULL)
-        status = rk_fault(&read->place, RK_EINVAL, "key", "missing");
+        status = rk_fault(&read->place, RK_EINVAL, "key", "required field is missing");
     read->place.sub = NULL;
     read->seen = outer_seen;
     return status;
@@ -250,8 +254,11 @@ static enum rk_status read_position(struct read *read, const char *name,
     enum rk_status status = rk_position_parse(out, in->text, read->arena);
     if (status == RK_ENOMEM) return no_memory(read);
     if (status == RK_OK) return RK_OK;
+    char quoted[RK_FAULT_QUOTE_SIZE];
     return rk_fault(&read->place, RK_EINVAL, name,
-                    "must be <history hex>:<group>=<index>,... as a reply gave it");
+                    "%s is not a read position; pass it exactly as a response returned it "
+                    "(<history>:<group>=<index>,...)",
+                    rk_fault_quote(quoted, in->text));
 }
 
 static enum rk_status read_field(struct read *read, const struct rk_field_rule *rule,
@@ -331,7 +338,7 @@ static enum rk_status read_object(struct read *read, const struct rk_in *in,
     rk_in_walk_init(&walk, in);
     while (rk_in_next(&walk, &key, &value)) {
         if (walk.is_bad_key)
-            return rk_fault(&read->place, RK_EINVAL, "", "a field's name is not a string");
+            return rk_fault(&read->place, RK_EINVAL, "", "field names must be strings");
         uint32_t place;
         bool is_text;
         const struct rk_field_rule *rule =
@@ -339,7 +346,8 @@ static enum rk_status read_object(struct read *read, const struct rk_in *in,
         if (rule == NULL) return rk_fault_unknown(&read->place, key, lists, LISTS);
         const struct rk_field_info *info = rk_rule_info(rule);
         if ((read->seen >> place & 1) != 0)
-            return rk_fault(&read->place, RK_EINVAL, info->name, "given twice");
+            return rk_fault(&read->place, RK_EINVAL, info->name,
+                            "given twice; pass it once, under one of its names");
         read->seen |= UINT64_C(1) << place;
 
         bool is_item = rk_field_owner(rule->field) != RK_OWNER_REQUEST;
@@ -366,11 +374,13 @@ static enum rk_status take_single(struct read *read, const struct rk_op_info *in
             first = rk_rule_info(&info->rules[i]);
     }
     if (read->out->is_bulk && first != NULL)
-        return rk_fault(&read->place, RK_EINVAL, first->name,
-                        "belongs to the items of messages");
+        return rk_fault(
+            &read->place, RK_EINVAL, first->name,
+            "cannot be combined with messages; set it in each item of messages");
     if (read->out->is_bulk) return RK_OK;
     if (read->single->data.encoding == RK_ENCODING_NONE)
-        return rk_fault(&read->place, RK_EINVAL, "data", "missing; or give messages");
+        return rk_fault(&read->place, RK_EINVAL, "data",
+                        "required field is missing; pass data or messages");
     read->out->messages = read->single;
     read->out->message_count = 1;
     RK_SET(read->out, MESSAGES);
@@ -441,7 +451,7 @@ static const struct rk_op_info *begin(struct rk_request *out, enum rk_op op,
     const struct rk_op_info *info = rk_op_info(op);
     if (info != NULL && !info->is_internal) return info;
     struct rk_place place = {.error = error};
-    (void)rk_fault(&place, RK_EINVAL, "op", "no such operation");
+    (void)rk_fault(&place, RK_EINVAL, "op", "unknown operation %d", (int)op);
     return NULL;
 }
 

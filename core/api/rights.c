@@ -144,12 +144,13 @@ static enum rk_status check_prefix(const struct rk_place *place, struct rk_slice
     int shown = (int)(rule.size < 80 ? rule.size : 80);
     if (prefix.size > 0 && prefix.data[prefix.size - 1] == '*')
         return rk_fault(place, RK_EINVAL, "rules",
-                        "\"%.*s\": a prefix stands for all names that begin so, without *",
-                        shown, (const char *)rule.data);
-    if (has_second_rule(prefix))
-        return rk_fault(place, RK_EINVAL, "rules",
-                        "\"%.*s\": these are several rules; give each by itself", shown,
+                        "\"%.*s\": a prefix is not a pattern; write it without *", shown,
                         (const char *)rule.data);
+    if (has_second_rule(prefix))
+        return rk_fault(
+            place, RK_EINVAL, "rules",
+            "\"%.*s\": found several rules in one string; pass each rule separately", shown,
+            (const char *)rule.data);
     return RK_OK;
 }
 
@@ -178,14 +179,16 @@ enum rk_status rk_rights_add(struct rk_rights *rights, struct rk_slice rule,
     }
     int shown = (int)(rule.size < 80 ? rule.size : 80);
     if (!is_known || (blank != NULL && prefix.size == 0))
-        return rk_fault(&place, RK_EINVAL, "rules",
-                        "\"%.*s\" is no rule: an operation, lock.info, or an area, lock.*, "
-                        "and, after one blank, a prefix of names",
-                        shown, (const char *)rule.data);
+        return rk_fault(
+            &place, RK_EINVAL, "rules",
+            "\"%.*s\" is not a valid rule: use an operation (lock.info), an area (lock.*) "
+            "or *, optionally followed by a space and a name prefix",
+            shown, (const char *)rule.data);
     if (!has_some)
-        return rk_fault(&place, RK_EINVAL, "rules",
-                        "\"%.*s\": only locks, topics and cache entries have names", shown,
-                        (const char *)rule.data);
+        return rk_fault(
+            &place, RK_EINVAL, "rules",
+            "\"%.*s\": only lock, queue and cache rules accept a prefix; remove the prefix",
+            shown, (const char *)rule.data);
     add_company(rights, ops);
     if (blank != NULL) return add_prefixed(rights, ops, prefix);
     for (int i = 0; i < RK_RIGHT_WORDS; i++)

@@ -60,9 +60,9 @@ static enum rk_status write_map(struct rk_out *out, const struct rk_in *in,
     }
     rk_in_walk_init(&walk, in);
     while (status == RK_OK && rk_in_next(&walk, &key, &item)) {
-        if (walk.is_bad_key) return refuse(path, "a key is not a string");
+        if (walk.is_bad_key) return refuse(path, "JSON cannot represent a non-string key");
         if (!out->is_msgpack && !rk_slice_is_utf8(key))
-            return refuse(path, "a key is not UTF-8");
+            return refuse(path, "a key is not valid UTF-8");
         rk_out_user_key(out, &map, key);
         status = write_in(out, &item, path);
         if (status != RK_OK) path_add(path, key, 0, true);
@@ -130,15 +130,16 @@ static enum rk_status write_in(struct rk_out *out, const struct rk_in *in,
     case RK_IN_NEGATIVE: rk_out_int(out, (int64_t)in->number); return RK_OK;
     case RK_IN_REAL:
         if (!out->is_msgpack && !isfinite(in->real))
-            return refuse(path, "not a finite number");
+            return refuse(path, "JSON cannot represent NaN or infinity");
         rk_out_real(out, in->real);
         return RK_OK;
     case RK_IN_TEXT:
-        if (!out->is_msgpack && !is_json_text(in->text)) return refuse(path, "not UTF-8");
+        if (!out->is_msgpack && !is_json_text(in->text))
+            return refuse(path, "a string is not valid UTF-8");
         rk_out_text(out, in->text);
         return RK_OK;
-    case RK_IN_BYTES: return refuse(path, "binary within a value");
-    case RK_IN_EXT: return refuse(path, "a msgpack extension");
+    case RK_IN_BYTES: return refuse(path, "JSON cannot represent nested binary data");
+    case RK_IN_EXT: return refuse(path, "JSON cannot represent a msgpack extension");
     case RK_IN_ARRAY: return write_list(out, in, path);
     default: return write_map(out, in, path);
     }
@@ -150,7 +151,7 @@ static enum rk_status msgpack_to_json(struct rk_out *out, struct rk_slice bytes,
     struct rk_api_error error;
     struct rk_in in;
     if (rk_in_open_msgpack(&in, bytes, &error) != RK_OK)
-        return refuse(path, "not well-formed msgpack");
+        return refuse(path, "invalid msgpack");
     if (in.type == RK_IN_BYTES) {
         rk_out_binary(out, in.text);
         return RK_OK;
@@ -165,7 +166,7 @@ static enum rk_status json_to_msgpack(struct rk_out *out, struct rk_slice bytes,
     struct rk_in in;
     struct rk_json root;
     enum rk_status status = rk_in_open_json(&in, &root, bytes, &error);
-    if (status == RK_EINVAL) status = refuse(path, "not well-formed JSON");
+    if (status == RK_EINVAL) status = refuse(path, "invalid JSON");
     if (status == RK_OK) status = write_in(out, &in, path);
     rk_json_close(&root);
     return status;
@@ -213,8 +214,9 @@ enum rk_status rk_value_check(struct rk_value value, struct rk_api_error *error)
     *error = (struct rk_api_error){.status = RK_OK};
     if (value.bytes.size > RK_VALUE_MAX) {
         error->status = RK_ESIZE;
-        snprintf(error->text, sizeof(error->text), "%zu bytes, allowed are %d",
-                 value.bytes.size, RK_VALUE_MAX);
+        snprintf(error->text, sizeof(error->text),
+                 "%zu bytes given, but at most %d are allowed", value.bytes.size,
+                 RK_VALUE_MAX);
         return RK_ESIZE;
     }
     enum rk_status status = RK_OK;

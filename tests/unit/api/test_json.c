@@ -94,7 +94,7 @@ static bool compare(const char *text, size_t size)
     json_t *tree = json_loadb(text, size, flags, &fault);
     /* Those above 63 bits are reals to it, and those above 64 none to us. */
     if (tree == NULL && json_error_code(&fault) == json_error_numeric_overflow &&
-        (status == RK_OK || strstr(error.text, "above 64 bits") == NULL))
+        (status == RK_OK || strstr(error.text, "does not fit in 64 bits") == NULL))
         tree = json_loadb(text, size, flags | JSON_DECODE_INT_AS_REAL, &fault);
     if ((status == RK_OK) != (tree != NULL))
         fail_msg("%s, but jansson: %s: %.*s", status == RK_OK ? "read" : error.text,

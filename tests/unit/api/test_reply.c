@@ -103,18 +103,20 @@ static void test_problem_documents(void **state)
           .holders = &bob,
           .holder_count = 1,
           .retry_after_ms = 1200},
-         "{\"type\":\"urn:rukun:held\",\"title\":\"held\",\"status\":409,\"code\":\"held\","
+         "{\"type\":\"urn:rukun:held\",\"title\":\"lock is "
+         "held\",\"status\":409,\"code\":\"held\","
          "\"retryable\":true,\"outcome\":\"not_done\",\"granted\":false,\"holders\":[{"
          "\"owner\":\"bob\",\"mode\":\"exclusive\"}],\"retry_after_ms\":1200}"},
         {{.op = RK_OP_LOCK_RENEW, .status = RK_EHELD},
-         "{\"type\":\"urn:rukun:held\",\"title\":\"held\",\"status\":409,\"code\":\"held\","
+         "{\"type\":\"urn:rukun:held\",\"title\":\"lock is "
+         "held\",\"status\":409,\"code\":\"held\","
          "\"retryable\":true,\"outcome\":\"not_done\",\"holders\":[]}"},
         {{.op = RK_OP_LOCK_ACQUIRE,
           .status = RK_EDEADLOCK,
           .edges = edges,
           .edge_count = 2,
           .text = "a waits for r1"},
-         "{\"type\":\"urn:rukun:deadlock\",\"title\":\"waiting would close a cycle\","
+         "{\"type\":\"urn:rukun:deadlock\",\"title\":\"deadlock detected\","
          "\"status\":409,\"code\":\"deadlock\",\"retryable\":true,\"outcome\":\"not_done\","
          "\"granted\":false,\"cycle\":[{\"owner\":\"a\",\"resource\":\"r1\",\"by\":\"b\"},"
          "{\"owner\":\"b\",\"resource\":\"r2\",\"by\":\"a\"}],\"detail\":\"a waits for "
@@ -268,7 +270,7 @@ static void test_what_cannot_be_converted(void **state)
                          RK_OK);
         assert_int_equal(back.status, RK_ECONVERT);
         assert_true(rk_slice_is_equal(back.field, rk_slice_of_string(cases[i].field)));
-        assert_non_null(strstr(back.text, "not a finite number"));
+        assert_non_null(strstr(back.text, "JSON cannot represent NaN or infinity"));
         assert_memory_equal(buf.data, "before", 6);
         rk_buf_fini(&buf);
         (void)sample_reply_msgpack(&cases[i].reply, *state);

@@ -219,6 +219,25 @@ static void test_msgpack_values_are_not_copied(void **state)
     assert_int_equal(rk_alloc_take_count(), 0);
 }
 
+static void test_errors_quote_short_values_only(void **state)
+{
+    struct fixture *fixture = *state;
+    static const char *const cases[][2] = {
+        {"{\"mode\":\"write\"}", "mode: must be one of exclusive, shared, not \"write\""},
+        {"{\"mode\":\"root.0123456789abcdef0123456789a\"}",
+         "mode: must be one of exclusive, shared, not a string of 32 bytes"},
+        {"{\"owner\":\"o\",\"resources\":[{\"resource\":\"a\"},{\"resource\":\"a\"}]}",
+         "resources[1].resource: \"a\" is a duplicate; list each lock once"},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        assert_int_not_equal(rk_request_from_json(&fixture->request, RK_OP_LOCK_ACQUIRE,
+                                                  rk_slice_of_string(cases[i][0]),
+                                                  &fixture->arena, &fixture->error),
+                             RK_OK);
+        assert_string_equal(fixture->error.text, cases[i][1]);
+    }
+}
+
 static void test_unknown_fields(void **state)
 {
     struct fixture *fixture = *state;
@@ -407,6 +426,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_msgpack_values_are_not_copied, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(test_unknown_fields, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_errors_quote_short_values_only, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(test_times_in_other_units, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_whole_numbers_as_reals, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_cancel_names_another_call, set_up, tear_down),

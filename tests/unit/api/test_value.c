@@ -98,14 +98,14 @@ static void test_no_such_form(void **state)
         const char *hex;
         const char *place;
     } cases[] = {
-        {"cb7ff8000000000000", ": not a finite number"},
-        {"92c0cb7ff0000000000000", "[1]: not a finite number"},
-        {"81a16191c40100", ".a[0]: binary within a value"},
-        {"81a161d40100", ".a: a msgpack extension"},
-        {"810102", ": a key is not a string"},
-        {"9181c0c0", "[0]: a key is not a string"},
-        {"a1ff", ": not UTF-8"},
-        {"81a1ff01", ": a key is not UTF-8"},
+        {"cb7ff8000000000000", ": JSON cannot represent NaN or infinity"},
+        {"92c0cb7ff0000000000000", "[1]: JSON cannot represent NaN or infinity"},
+        {"81a16191c40100", ".a[0]: JSON cannot represent nested binary data"},
+        {"81a161d40100", ".a: JSON cannot represent a msgpack extension"},
+        {"810102", ": JSON cannot represent a non-string key"},
+        {"9181c0c0", "[0]: JSON cannot represent a non-string key"},
+        {"a1ff", ": a string is not valid UTF-8"},
+        {"81a1ff01", ": a key is not valid UTF-8"},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         struct rk_value in = {body_unhex(cases[i].hex, *state), RK_ENCODING_MSGPACK}, out;
@@ -310,7 +310,7 @@ static void test_json_in_msgpack_is_checked(void **state)
         const char *says;
     } cases[] = {
         {"82a36b6579a16baa76616c75655f6a736f6ea25b31", "']' expected"},
-        {"82a36b6579a16baa76616c75655f6a736f6e05", "JSON in a string"},
+        {"82a36b6579a16baa76616c75655f6a736f6e05", "a string that contains JSON"},
         {"83a36b6579a16ba576616c756501aa76616c75655f6a736f6ea131", "given twice"},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
