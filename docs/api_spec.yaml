@@ -3,7 +3,7 @@ openapi: "3.1.0"
 info:
   title: "Rukun"
   version: "1"
-  description: "Distributed locks, queues and caches. Any node serves any request. Every path is also served under /v1. Credentials are required once the cluster has a token. String length limits count bytes of UTF-8, and names must not contain NUL. A request body is limited by the node's --max-body-bytes, 8 MiB by default. Later versions may add members to responses."
+  description: "Distributed locks, queues and caches. Any node serves any request. Every path is also served under /v1. Credentials are required once the cluster has a token. String length limits count bytes of UTF-8, and names must not contain NUL. A request body is limited by the node's --max-body-bytes, 8 MiB by default. Later versions may add fields to responses."
 security:
   -
     token: []
@@ -14,7 +14,8 @@ paths:
   /session/open:
     post:
       operationId: "session.open"
-      summary: "Opens a session: a lease that the client keeps alive."
+      summary: "Open a session"
+      description: "Opens a session: one lease that covers any number of locks. Renew it with `session.keepalive`. When the session expires or is closed, its locks are released.\n\nPermission: `session.open` or `lock.acquire`. Built-in roles: `admin`, `app`."
       tags:
         - "session"
       parameters:
@@ -32,6 +33,8 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/session.open"
+            example:
+              ttl_ms: 60000
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/session.open"
@@ -47,6 +50,9 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/session.open.reply"
+              example:
+                session: "s4-8k2m0c7hx3vd"
+                ttl_ms: 60000
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/session.open.reply"
@@ -55,7 +61,8 @@ paths:
   /session/keepalive:
     post:
       operationId: "session.keepalive"
-      summary: "Starts the session's time anew, confirmed by a majority."
+      summary: "Keep a session alive"
+      description: "Restarts the TTL of a session. The leader confirms the renewal with a majority of nodes. Fails with `session_expired` if the session has expired or was closed.\n\nPermission: `session.keepalive` or `lock.acquire`. Built-in roles: `admin`, `app`."
       tags:
         - "session"
       parameters:
@@ -73,6 +80,8 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/session.keepalive"
+            example:
+              session: "s4-8k2m0c7hx3vd"
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/session.keepalive"
@@ -88,6 +97,9 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/session.keepalive.reply"
+              example:
+                ok: true
+                ttl_ms: 60000
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/session.keepalive.reply"
@@ -96,7 +108,8 @@ paths:
   /session/close:
     post:
       operationId: "session.close"
-      summary: "Ends a session and releases its locks."
+      summary: "Close a session"
+      description: "Closes a session, releases its locks and cancels its waiting requests. Fails with `session_expired` if the session has expired or was already closed.\n\nPermission: `session.close` or `lock.acquire`. Built-in roles: `admin`, `app`."
       tags:
         - "session"
       parameters:
@@ -114,6 +127,8 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/session.close"
+            example:
+              session: "s4-8k2m0c7hx3vd"
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/session.close"
@@ -129,6 +144,8 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/session.close.reply"
+              example:
+                closed: true
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/session.close.reply"
@@ -137,7 +154,8 @@ paths:
   /session/list:
     post:
       operationId: "session.list"
-      summary: "Lists sessions by their ids."
+      summary: "List sessions"
+      description: "Lists open sessions, sorted by ID.\n\nPermission: `session.list`. Built-in roles: `admin`, `observer`."
       tags:
         - "session"
       parameters:
@@ -155,6 +173,7 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/session.list"
+            example: {}
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/session.list"
@@ -170,6 +189,12 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/session.list.reply"
+              example:
+                sessions:
+                  -
+                    session: "s4-8k2m0c7hx3vd"
+                    ttl_ms: 60000
+                    locks: 0
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/session.list.reply"
@@ -178,7 +203,8 @@ paths:
   /lock/acquire:
     post:
       operationId: "lock.acquire"
-      summary: "Takes one lock, or several all or nothing; waits up to wait_ms. With fence only for who holds it under that one: so shared becomes exclusive."
+      summary: "Acquire a lock"
+      description: "Acquires one lock, or several locks atomically. If a lock is not available, the request fails with `held`, or waits in FIFO order for up to `wait_ms` and then fails with `wait_timeout`. A wait that would cause a deadlock fails with `deadlock`.\n\nIf the owner already holds the lock, the request restarts the lease and returns the same fencing token. If it holds the lock in shared mode and requests exclusive mode, the lock is upgraded and gets a new fencing token.\n\nPermission: `lock.acquire`. Built-in roles: `admin`, `app`."
       tags:
         - "lock"
       parameters:
@@ -196,6 +222,10 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/lock.acquire.request"
+            example:
+              resource: "orders/42"
+              owner: "worker-1"
+              lease_ms: 60000
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/lock.acquire.request"
@@ -211,6 +241,10 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/lock.acquire.reply"
+              example:
+                granted: true
+                fence: 228114529517569
+                lease_ms: 60000
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/lock.acquire.reply"
@@ -219,7 +253,8 @@ paths:
   /lock/renew:
     post:
       operationId: "lock.renew"
-      summary: "Starts the lease of a held lock anew."
+      summary: "Renew a lock"
+      description: "Restarts the lease of a held lock. The fencing token does not change. Fails with `not_owner` if the owner no longer holds the lock.\n\nPermission: `lock.renew`. Built-in roles: `admin`, `app`."
       tags:
         - "lock"
       parameters:
@@ -237,6 +272,10 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/lock.renew.request"
+            example:
+              resource: "orders/42"
+              owner: "worker-1"
+              fence: 228114529517569
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/lock.renew.request"
@@ -252,6 +291,9 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/lock.renew.reply"
+              example:
+                renewed: true
+                lease_ms: 60000
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/lock.renew.reply"
@@ -260,7 +302,8 @@ paths:
   /lock/release:
     post:
       operationId: "lock.release"
-      summary: "Gives a lock back; never touches a successor. With `to` the waiter with that owner gets it, whoever came before; if nobody has that name, it is kept."
+      summary: "Release a lock"
+      description: "Releases a lock, together with any locks that were acquired in the same request. For a reentrant lock, it decrements the hold count. Fails with `not_owner` if the owner no longer holds the lock, so a late release never affects another owner.\n\nPermission: `lock.release`. Built-in roles: `admin`, `app`."
       tags:
         - "lock"
       parameters:
@@ -278,6 +321,9 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/lock.release"
+            example:
+              resource: "orders/42"
+              owner: "worker-1"
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/lock.release"
@@ -293,6 +339,8 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/lock.release.reply"
+              example:
+                released: true
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/lock.release.reply"
@@ -301,7 +349,8 @@ paths:
   /lock/cancel:
     post:
       operationId: "lock.cancel"
-      summary: "Ends a wait for a lock, or tells that it was granted already."
+      summary: "Cancel a waiting acquire"
+      description: "Cancels the `lock.acquire` request that has the given request ID. That request fails with `cancelled`, even if it arrives later. If the lock was already granted, the response reports this and the lock stays held.\n\nPermission: `lock.cancel` or `lock.acquire`. Built-in roles: `admin`, `app`."
       tags:
         - "lock"
       parameters:
@@ -319,6 +368,9 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/lock.cancel"
+            example:
+              client: "worker-3"
+              seq: 7
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/lock.cancel"
@@ -334,6 +386,8 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/lock.cancel.reply"
+              example:
+                cancelled: true
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/lock.cancel.reply"
@@ -342,7 +396,8 @@ paths:
   /lock/check:
     post:
       operationId: "lock.check"
-      summary: "Tells whether the owner holds the lock."
+      summary: "Check whether a lock is held"
+      description: "Reports whether an owner holds a lock. The lock can expire right after the check, so protect writes with the fencing token.\n\nPermission: `lock.check`. Built-in roles: `admin`, `app`, `observer`."
       tags:
         - "lock"
       parameters:
@@ -360,6 +415,9 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/lock.check"
+            example:
+              resource: "orders/42"
+              owner: "worker-1"
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/lock.check"
@@ -375,6 +433,8 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/lock.check.reply"
+              example:
+                held: true
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/lock.check.reply"
@@ -383,7 +443,8 @@ paths:
   /lock/info:
     post:
       operationId: "lock.info"
-      summary: "Holders and waiters of a lock."
+      summary: "Show the holders and waiters of a lock"
+      description: "Returns up to 1000 holders and 1000 waiters. Both lists are empty for a lock that is not in use.\n\nPermission: `lock.info`. Built-in roles: `admin`, `app`, `observer`."
       tags:
         - "lock"
       parameters:
@@ -401,6 +462,8 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/lock.info"
+            example:
+              resource: "orders/42"
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/lock.info"
@@ -416,6 +479,21 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/lock.info.reply"
+              example:
+                resource: "orders/42"
+                mode: "exclusive"
+                holders:
+                  -
+                    owner: "worker-1"
+                    mode: "exclusive"
+                    fence: 228114529517569
+                    lease_left_ms: 58200
+                    count: 1
+                waiters:
+                  -
+                    owner: "worker-2"
+                    mode: "exclusive"
+                    waited_ms: 1500
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/lock.info.reply"
@@ -424,7 +502,8 @@ paths:
   /lock/list:
     post:
       operationId: "lock.list"
-      summary: "Lists locks."
+      summary: "List locks"
+      description: "Lists the locks that are in use, sorted by name.\n\nPermission: `lock.list`. Built-in roles: `admin`, `app`, `observer`."
       tags:
         - "lock"
       parameters:
@@ -442,6 +521,8 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/lock.list"
+            example:
+              prefix: "orders/"
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/lock.list"
@@ -457,6 +538,14 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/lock.list.reply"
+              example:
+                locks:
+                  -
+                    resource: "orders/42"
+                    mode: "exclusive"
+                    fence: 228114529517569
+                    holders: 1
+                    waiters: 1
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/lock.list.reply"
@@ -465,7 +554,8 @@ paths:
   /lock/break:
     post:
       operationId: "lock.break"
-      summary: "Takes a lock away from its holders; their sessions are told."
+      summary: "Force-release a lock"
+      description: "Takes a lock away from its holders, who get a `lock.lost` event. A holder may keep working until it notices, so only fencing tokens make this safe. The holder's `lock_delay_ms` applies.\n\nPermission: `lock.break`. Built-in roles: `admin`, `app`. Recorded in the audit log."
       tags:
         - "lock"
       parameters:
@@ -483,6 +573,8 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/lock.break"
+            example:
+              resource: "orders/42"
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/lock.break"
@@ -498,6 +590,8 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/lock.break.reply"
+              example:
+                released: true
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/lock.break.reply"
@@ -506,7 +600,8 @@ paths:
   /lock/graph:
     post:
       operationId: "lock.graph"
-      summary: "Who waits for whom."
+      summary: "Show the wait-for graph"
+      description: "Returns which owners are waiting for which other owners, as up to 10000 edges.\n\nPermission: `lock.graph`. Built-in roles: `admin`, `app`, `observer`."
       tags:
         - "lock"
       parameters:
@@ -524,6 +619,7 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/lock.graph"
+            example: {}
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/lock.graph"
@@ -539,6 +635,12 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/lock.graph.reply"
+              example:
+                edges:
+                  -
+                    owner: "worker-2"
+                    resource: "orders/42"
+                    by: "worker-1"
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/lock.graph.reply"
@@ -547,7 +649,8 @@ paths:
   /lock/top:
     post:
       operationId: "lock.top"
-      summary: "The locks for which most wait, and none for which nobody does."
+      summary: "List the most contended locks"
+      description: "Lists locks by number of waiters, highest first. Locks without waiters are omitted.\n\nPermission: `lock.top`. Built-in roles: `admin`, `app`, `observer`."
       tags:
         - "lock"
       parameters:
@@ -565,6 +668,8 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/lock.top"
+            example:
+              limit: 10
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/lock.top"
@@ -580,6 +685,14 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/lock.top.reply"
+              example:
+                locks:
+                  -
+                    resource: "orders/42"
+                    mode: "exclusive"
+                    fence: 228114529517569
+                    holders: 1
+                    waiters: 1
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/lock.top.reply"
@@ -588,7 +701,8 @@ paths:
   /queue/publish:
     post:
       operationId: "queue.publish"
-      summary: "Puts one message or several into a topic."
+      summary: "Publish messages"
+      description: "Adds one message or a batch to a topic, and creates the topic if necessary. Fails with `busy` if the topic has reached its `messages_max` or `bytes_max`.\n\nPermission: `queue.publish`. Built-in roles: `admin`, `app`."
       tags:
         - "queue"
       parameters:
@@ -610,6 +724,10 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/queue.publish"
+            example:
+              topic: "mail"
+              data:
+                to: "ada@example.com"
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/queue.publish"
@@ -625,6 +743,9 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/queue.publish.reply"
+              example:
+                ok: true
+                id: "mag7rrqpt4kjmdof34ahahox4oi"
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/queue.publish.reply"
@@ -633,7 +754,8 @@ paths:
   /queue/consume:
     post:
       operationId: "queue.consume"
-      summary: "Hands out ready messages; each is to be acknowledged by its delivery id."
+      summary: "Receive messages"
+      description: "Delivers ready messages and hides them from other consumers for the visibility timeout. A message that is not acknowledged in that time is redelivered. If no message is ready, or the topic is paused or does not exist, the response is `{\"message\": null}`, or `{\"messages\": []}` with `max`.\n\nPermission: `queue.consume`. Built-in roles: `admin`, `app`."
       tags:
         - "queue"
       parameters:
@@ -651,6 +773,10 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/queue.consume.request"
+            example:
+              topic: "mail"
+              consumer: "worker-1"
+              wait_ms: 20000
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/queue.consume.request"
@@ -666,6 +792,12 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/queue.consume.response"
+              example:
+                id: "dag7rrqpt4kjmdof34ahagakfoytq"
+                message_id: "mag7rrqpt4kjmdof34ahahox4oi"
+                message:
+                  to: "ada@example.com"
+                attempt: 1
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/queue.consume.response"
@@ -674,7 +806,8 @@ paths:
   /queue/ack:
     post:
       operationId: "queue.ack"
-      summary: "Ends deliveries: their messages are done."
+      summary: "Acknowledge messages"
+      description: "Marks deliveries as processed and removes their messages. An ack after the visibility timeout still succeeds until the message is redelivered. After that it fails with `stale_delivery`. If the message no longer exists, it fails with `gone`.\n\nPermission: `queue.ack`. Built-in roles: `admin`, `app`."
       tags:
         - "queue"
       parameters:
@@ -692,6 +825,9 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/queue.ack"
+            example:
+              id: "dag7rrqpt4kjmdof34ahagakfoytq"
+              value: "sent"
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/queue.ack"
@@ -707,6 +843,8 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/queue.ack.reply"
+              example:
+                ack: true
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/queue.ack.reply"
@@ -715,7 +853,8 @@ paths:
   /queue/nack:
     post:
       operationId: "queue.nack"
-      summary: "Gives deliveries back as failed, with a delay or as dead letters."
+      summary: "Report failed deliveries"
+      description: "Marks deliveries as failed. Each message is redelivered after a delay. A message that has reached the topic's `deliveries_max` moves to the dead-letter queue `<topic>/dead`.\n\nPermission: `queue.nack`. Built-in roles: `admin`, `app`."
       tags:
         - "queue"
       parameters:
@@ -733,6 +872,10 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/queue.nack"
+            example:
+              id: "dag7rrqpt4kjmdof34ahagakfoytq"
+              dead: true
+              reason: "unknown recipient"
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/queue.nack"
@@ -748,6 +891,8 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/queue.nack.reply"
+              example:
+                ok: true
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/queue.nack.reply"
@@ -756,7 +901,8 @@ paths:
   /queue/extend:
     post:
       operationId: "queue.extend"
-      summary: "Starts the visibility timeout of deliveries anew."
+      summary: "Extend the visibility timeout"
+      description: "Restarts the visibility timeout of deliveries, so that a long job is not redelivered.\n\nPermission: `queue.extend`. Built-in roles: `admin`, `app`."
       tags:
         - "queue"
       parameters:
@@ -774,6 +920,9 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/queue.extend"
+            example:
+              id: "dag7rrqpt4kjmdof34ahagakfoytq"
+              visibility_ms: 120000
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/queue.extend"
@@ -789,6 +938,9 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/queue.extend.reply"
+              example:
+                ok: true
+                visibility_ms: 120000
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/queue.extend.reply"
@@ -797,7 +949,8 @@ paths:
   /queue/peek:
     post:
       operationId: "queue.peek"
-      summary: "Shows messages without handing them out."
+      summary: "Browse messages"
+      description: "Returns messages in publish order without delivering them. Large messages can make a page shorter than `limit`. Fails with `not_found` if the topic does not exist, and with `gone` if the message that `after` refers to was removed.\n\nPermission: `queue.peek`. Built-in roles: `admin`, `app`, `observer`."
       tags:
         - "queue"
       parameters:
@@ -815,6 +968,9 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/queue.peek"
+            example:
+              topic: "mail"
+              limit: 10
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/queue.peek"
@@ -830,6 +986,15 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/queue.peek.response"
+              example:
+                messages:
+                  -
+                    id: "mag7rrqpt4kjmdof34ahahox4oi"
+                    message_id: "mag7rrqpt4kjmdof34ahahox4oi"
+                    message:
+                      to: "ada@example.com"
+                    state: "ready"
+                    attempt: 0
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/queue.peek.response"
@@ -838,7 +1003,8 @@ paths:
   /queue/info:
     post:
       operationId: "queue.info"
-      summary: "State and settings of a topic."
+      summary: "Show the state and settings of a topic"
+      description: "Returns the message counts of a topic and the settings that `queue.configure` changes. Fails with `not_found` if the topic does not exist.\n\nPermission: `queue.info`. Built-in roles: `admin`, `app`, `observer`."
       tags:
         - "queue"
       parameters:
@@ -856,6 +1022,8 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/queue.info"
+            example:
+              topic: "mail"
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/queue.info"
@@ -871,6 +1039,23 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/queue.info.reply"
+              example:
+                topic: "mail"
+                ready: 1
+                delayed: 0
+                in_flight: 0
+                dead: 0
+                bytes: 352
+                paused: false
+                visibility_ms: 60000
+                deliveries_max: 5
+                retry_ms: 1000
+                retry_max_ms: 300000
+                dedup_ms: 300000
+                ttl_ms: 0
+                messages_max: 0
+                bytes_max: 0
+                keep_ms: 3600000
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/queue.info.reply"
@@ -879,7 +1064,8 @@ paths:
   /queue/delete:
     post:
       operationId: "queue.delete"
-      summary: "Removes messages, by message or delivery id, whatever their state."
+      summary: "Delete messages"
+      description: "Deletes messages in any state, including in-flight and dead-lettered ones. Fails with `gone` if the message no longer exists.\n\nPermission: `queue.delete`. Built-in roles: `admin`, `app`."
       tags:
         - "queue"
       parameters:
@@ -897,6 +1083,8 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/queue.delete"
+            example:
+              id: "mag7rrqpt4kjmdof34ahahox4oi"
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/queue.delete"
@@ -912,6 +1100,8 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/queue.delete.reply"
+              example:
+                deleted: true
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/queue.delete.reply"
@@ -920,7 +1110,8 @@ paths:
   /queue/list:
     post:
       operationId: "queue.list"
-      summary: "Lists topics."
+      summary: "List topics"
+      description: "Lists topics, sorted by name. A dead-letter queue appears as the topic `<topic>/dead`.\n\nPermission: `queue.list`. Built-in roles: `admin`, `app`, `observer`."
       tags:
         - "queue"
       parameters:
@@ -938,6 +1129,7 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/queue.list"
+            example: {}
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/queue.list"
@@ -953,6 +1145,11 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/queue.list.reply"
+              example:
+                topics:
+                  -
+                    topic: "mail"
+                    messages: 1
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/queue.list.reply"
@@ -961,7 +1158,8 @@ paths:
   /queue/stats:
     post:
       operationId: "queue.stats"
-      summary: "Counters of a topic, or of all together."
+      summary: "Show queue statistics"
+      description: "Returns the counters of one topic, or the totals of all topics. Fails with `not_found` if the topic does not exist.\n\nPermission: `queue.stats`. Built-in roles: `admin`, `app`, `observer`."
       tags:
         - "queue"
       parameters:
@@ -979,6 +1177,8 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/queue.stats"
+            example:
+              topic: "mail"
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/queue.stats"
@@ -994,6 +1194,19 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/queue.stats.reply"
+              example:
+                topic: "mail"
+                ready: 1
+                delayed: 0
+                in_flight: 0
+                dead: 0
+                bytes: 352
+                published: 1
+                delivered: 0
+                acked: 0
+                failed: 0
+                expired: 0
+                durability: "fsync on a majority"
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/queue.stats.reply"
@@ -1002,7 +1215,8 @@ paths:
   /queue/configure:
     post:
       operationId: "queue.configure"
-      summary: "Changes the settings that are given."
+      summary: "Configure a topic"
+      description: "Changes the settings of a topic, and creates the topic if necessary. Omitted settings keep their current values. The defaults are the values of a new topic.\n\nPermission: `queue.configure`. Built-in roles: `admin`, `app`. Recorded in the audit log."
       tags:
         - "queue"
       parameters:
@@ -1020,6 +1234,11 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/queue.configure"
+            example:
+              topic: "mail"
+              visibility_ms: 60000
+              deliveries_max: 5
+              keep_ms: 3600000
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/queue.configure"
@@ -1035,6 +1254,8 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/queue.configure.reply"
+              example:
+                ok: true
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/queue.configure.reply"
@@ -1043,7 +1264,8 @@ paths:
   /queue/pause:
     post:
       operationId: "queue.pause"
-      summary: "Stops handing out; publishing goes on."
+      summary: "Pause a topic"
+      description: "Stops delivery from a topic, and creates the topic if necessary. Publishing and acknowledging still work.\n\nPermission: `queue.pause`. Built-in roles: `admin`, `app`. Recorded in the audit log."
       tags:
         - "queue"
       parameters:
@@ -1061,6 +1283,8 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/queue.pause"
+            example:
+              topic: "mail"
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/queue.pause"
@@ -1076,6 +1300,8 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/queue.pause.reply"
+              example:
+                ok: true
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/queue.pause.reply"
@@ -1084,7 +1310,8 @@ paths:
   /queue/resume:
     post:
       operationId: "queue.resume"
-      summary: "Hands out again."
+      summary: "Resume a topic"
+      description: "Resumes delivery from a paused topic. Fails with `not_found` if the topic does not exist.\n\nPermission: `queue.resume`. Built-in roles: `admin`, `app`. Recorded in the audit log."
       tags:
         - "queue"
       parameters:
@@ -1102,6 +1329,8 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/queue.resume"
+            example:
+              topic: "mail"
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/queue.resume"
@@ -1117,6 +1346,8 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/queue.resume.reply"
+              example:
+                ok: true
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/queue.resume.reply"
@@ -1125,7 +1356,8 @@ paths:
   /queue/purge:
     post:
       operationId: "queue.purge"
-      summary: "Removes all messages of a topic."
+      summary: "Delete all messages of a topic"
+      description: "Deletes all ready, delayed and in-flight messages. The topic keeps its settings and its dead-letter queue.\n\nPermission: `queue.purge`. Built-in roles: `admin`, `app`. Recorded in the audit log."
       tags:
         - "queue"
       parameters:
@@ -1143,6 +1375,8 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/queue.purge"
+            example:
+              topic: "mail"
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/queue.purge"
@@ -1158,6 +1392,9 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/queue.purge.reply"
+              example:
+                ok: true
+                count: 1
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/queue.purge.reply"
@@ -1166,7 +1403,8 @@ paths:
   /queue/redrive:
     post:
       operationId: "queue.redrive"
-      summary: "Puts dead letters back into their topic, or into one with the same `{tag}`. With ids only those, and of the topic's own messages those that wait for their time: they are ready at once."
+      summary: "Requeue dead-lettered messages"
+      description: "Moves messages from a dead-letter queue back to a topic, oldest first, and gives them a new set of `deliveries_max` attempts. It skips in-flight messages and stops when the destination is full.\n\nPermission: `queue.redrive`. Built-in roles: `admin`, `app`."
       tags:
         - "queue"
       parameters:
@@ -1184,6 +1422,8 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/queue.redrive"
+            example:
+              topic: "mail"
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/queue.redrive"
@@ -1199,6 +1439,9 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/queue.redrive.reply"
+              example:
+                ok: true
+                count: 1
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/queue.redrive.reply"
@@ -1207,7 +1450,8 @@ paths:
   /queue/drop:
     post:
       operationId: "queue.drop"
-      summary: "Deletes a topic with its messages, dead letters and settings."
+      summary: "Delete a topic"
+      description: "Deletes a topic with its messages, dead-letter queue, job history and settings. It also succeeds if the topic does not exist.\n\nPermission: `queue.drop`. Built-in roles: `admin`, `app`. Recorded in the audit log."
       tags:
         - "queue"
       parameters:
@@ -1225,6 +1469,8 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/queue.drop"
+            example:
+              topic: "mail"
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/queue.drop"
@@ -1240,6 +1486,9 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/queue.drop.reply"
+              example:
+                ok: true
+                count: 1
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/queue.drop.reply"
@@ -1248,7 +1497,8 @@ paths:
   /queue/top:
     post:
       operationId: "queue.top"
-      summary: "Topics with all their numbers: those that hold most, then those with most traffic."
+      summary: "List the largest topics"
+      description: "Lists topics with their statistics: first the topics with the largest backlog, then those with the most traffic.\n\nPermission: `queue.top`. Built-in roles: `admin`, `app`, `observer`."
       tags:
         - "queue"
       parameters:
@@ -1266,6 +1516,8 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/queue.top"
+            example:
+              limit: 10
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/queue.top"
@@ -1281,6 +1533,22 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/queue.top.reply"
+              example:
+                topics:
+                  -
+                    topic: "mail"
+                    ready: 1
+                    delayed: 0
+                    in_flight: 0
+                    dead: 0
+                    bytes: 352
+                    oldest_ms: 1200
+                    published: 1
+                    delivered: 0
+                    acked: 0
+                    failed: 0
+                    expired: 0
+                    paused: false
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/queue.top.reply"
@@ -1289,7 +1557,8 @@ paths:
   /queue/table:
     post:
       operationId: "queue.table"
-      summary: "Topics with all their numbers, by name."
+      summary: "List topics with statistics"
+      description: "Lists topics with their statistics, sorted by name.\n\nPermission: `queue.table`. Built-in roles: `admin`, `app`, `observer`."
       tags:
         - "queue"
       parameters:
@@ -1307,6 +1576,8 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/queue.table"
+            example:
+              prefix: "mail"
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/queue.table"
@@ -1322,6 +1593,22 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/queue.table.reply"
+              example:
+                topics:
+                  -
+                    topic: "mail"
+                    ready: 1
+                    delayed: 0
+                    in_flight: 0
+                    dead: 0
+                    bytes: 352
+                    oldest_ms: 1200
+                    published: 1
+                    delivered: 0
+                    acked: 0
+                    failed: 0
+                    expired: 0
+                    paused: false
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/queue.table.reply"
@@ -1330,7 +1617,8 @@ paths:
   /queue/job:
     post:
       operationId: "queue.job"
-      summary: "What became of a message, by its id or a delivery's: also after its end where the topic has keep_ms, and then with who had it."
+      summary: "Show the status of a message"
+      description: "Returns the state of one message. If the topic has `keep_ms` set, the response includes the consumer, progress, result and failed attempts, and it stays available for that long after the job ends. Fails with `not_found` if there is no message and no record.\n\nPermission: `queue.job`. Built-in roles: `admin`, `app`, `observer`."
       tags:
         - "queue"
       parameters:
@@ -1348,6 +1636,8 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/queue.job"
+            example:
+              id: "mag7rrqpt4kjmdof34ahahox4oi"
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/queue.job"
@@ -1363,6 +1653,18 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/queue.job.reply"
+              example:
+                topic: "mail"
+                state: "done"
+                attempts: 1
+                failures: 0
+                published_at: 1797784937282
+                consumer: "worker-1"
+                taken_at: 1797784937310
+                ended_at: 1797784938055
+                progress:
+                  percent: 50
+                result: "sent"
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/queue.job.reply"
@@ -1371,7 +1673,8 @@ paths:
   /queue/progress:
     post:
       operationId: "queue.progress"
-      summary: "Says how far a delivery is; queue.job shows it where the topic has keep_ms."
+      summary: "Report the progress of a job"
+      description: "Records a progress value for `queue.job` to return. The value is stored only if the topic has `keep_ms` set. This does not extend the visibility timeout.\n\nPermission: `queue.progress`. Built-in roles: `admin`, `app`."
       tags:
         - "queue"
       parameters:
@@ -1389,6 +1692,10 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/queue.progress"
+            example:
+              id: "dag7rrqpt4kjmdof34ahagakfoytq"
+              value:
+                percent: 50
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/queue.progress"
@@ -1404,6 +1711,8 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/queue.progress.reply"
+              example:
+                ok: true
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/queue.progress.reply"
@@ -1412,7 +1721,8 @@ paths:
   /cache/get:
     post:
       operationId: "cache.get"
-      summary: "Reads entries; with fill_ms one caller gets the right to fill a miss."
+      summary: "Read entries"
+      description: "Reads one entry or several. A missing key is not an error.\n\nWith `fill_ms`, a read of a single key prevents a cache stampede. If the entry is missing or stale, one client gets a fill token and computes the value. Other clients get the stale value, or wait up to `wait_ms` for the new one.\n\nPermission: `cache.get`. Built-in roles: `admin`, `app`, `observer`."
       tags:
         - "cache"
       parameters:
@@ -1430,6 +1740,9 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/cache.get.request"
+            example:
+              cache: "users"
+              key: "42"
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/cache.get.request"
@@ -1445,6 +1758,12 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/cache.get.reply"
+              example:
+                found: true
+                value:
+                  name: "Ada"
+                version: 7
+                ttl_ms: 598200
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/cache.get.reply"
@@ -1453,7 +1772,8 @@ paths:
   /cache/put:
     post:
       operationId: "cache.put"
-      summary: "Stores an entry."
+      summary: "Store an entry"
+      description: "Creates or replaces an entry, and creates the cache if necessary. A full cache evicts other entries. An entry that is larger than one eighth of a data group's share of the cache fails with `too_large`.\n\nPermission: `cache.put`. Built-in roles: `admin`, `app`."
       tags:
         - "cache"
       parameters:
@@ -1471,6 +1791,12 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/cache.put"
+            example:
+              cache: "users"
+              key: "42"
+              value:
+                name: "Ada"
+              ttl_ms: 600000
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/cache.put"
@@ -1486,6 +1812,9 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/cache.put.reply"
+              example:
+                ok: true
+                version: 7
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/cache.put.reply"
@@ -1494,7 +1823,8 @@ paths:
   /cache/delete:
     post:
       operationId: "cache.delete"
-      summary: "Removes entries."
+      summary: "Delete entries"
+      description: "Deletes one entry or several, and invalidates their fill tokens. A missing key is not an error.\n\nPermission: `cache.delete`. Built-in roles: `admin`, `app`."
       tags:
         - "cache"
       parameters:
@@ -1512,6 +1842,9 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/cache.delete"
+            example:
+              cache: "users"
+              key: "42"
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/cache.delete"
@@ -1527,6 +1860,9 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/cache.delete.reply"
+              example:
+                deleted: true
+                version: 9
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/cache.delete.reply"
@@ -1535,7 +1871,8 @@ paths:
   /cache/touch:
     post:
       operationId: "cache.touch"
-      summary: "Starts an entry's life anew."
+      summary: "Set the TTL of an entry"
+      description: "Sets a new TTL. The value, the version and the soft TTL do not change.\n\nPermission: `cache.touch`. Built-in roles: `admin`, `app`."
       tags:
         - "cache"
       parameters:
@@ -1553,6 +1890,10 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/cache.touch"
+            example:
+              cache: "users"
+              key: "42"
+              ttl_ms: 3600000
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/cache.touch"
@@ -1568,6 +1909,8 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/cache.touch.reply"
+              example:
+                touched: true
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/cache.touch.reply"
@@ -1576,7 +1919,8 @@ paths:
   /cache/add:
     post:
       operationId: "cache.add"
-      summary: "Adds to a counter; ttl_ms counts at its creation only."
+      summary: "Increment a counter"
+      description: "Atomically adds to a signed 64-bit integer, and creates the entry if necessary. Fails with `not_acceptable` if the entry is not an integer, and with `out_of_bounds` on overflow.\n\nPermission: `cache.add`. Built-in roles: `admin`, `app`."
       tags:
         - "cache"
       parameters:
@@ -1594,6 +1938,10 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/cache.add"
+            example:
+              key: "visits"
+              delta: 1
+              ttl_ms: 60000
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/cache.add"
@@ -1609,6 +1957,9 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/cache.add.reply"
+              example:
+                value: 1
+                version: 12
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/cache.add.reply"
@@ -1617,7 +1968,8 @@ paths:
   /cache/invalidate:
     post:
       operationId: "cache.invalidate"
-      summary: "Removes all entries of a cache, or those whose keys begin with prefix."
+      summary: "Clear a cache"
+      description: "Deletes all entries of a cache, or those with a key prefix. The cache keeps its settings.\n\nPermission: `cache.invalidate`. Built-in roles: `admin`, `app`."
       tags:
         - "cache"
       parameters:
@@ -1635,6 +1987,9 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/cache.invalidate"
+            example:
+              cache: "users"
+              prefix: "4"
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/cache.invalidate"
@@ -1650,6 +2005,9 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/cache.invalidate.reply"
+              example:
+                ok: true
+                count: 1
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/cache.invalidate.reply"
@@ -1658,7 +2016,8 @@ paths:
   /cache/configure:
     post:
       operationId: "cache.configure"
-      summary: "Changes the settings that are given."
+      summary: "Configure a cache"
+      description: "Changes the settings of a cache, and creates the cache if necessary. Omitted settings keep their current values. The defaults are the values of a new cache.\n\nPermission: `cache.configure`. Built-in roles: `admin`, `app`. Recorded in the audit log."
       tags:
         - "cache"
       parameters:
@@ -1676,6 +2035,10 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/cache.configure"
+            example:
+              cache: "users"
+              bytes_max: 94371840
+              ttl_ms: 3600000
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/cache.configure"
@@ -1691,6 +2054,8 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/cache.configure.reply"
+              example:
+                ok: true
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/cache.configure.reply"
@@ -1699,7 +2064,8 @@ paths:
   /cache/stats:
     post:
       operationId: "cache.stats"
-      summary: "Counters of a cache, or of all together."
+      summary: "Show cache statistics"
+      description: "Returns the counters of one cache, or the totals of all caches. All counters are 0 for a cache that does not exist.\n\nPermission: `cache.stats`. Built-in roles: `admin`, `app`, `observer`."
       tags:
         - "cache"
       parameters:
@@ -1717,6 +2083,8 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/cache.stats"
+            example:
+              cache: "users"
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/cache.stats"
@@ -1732,6 +2100,15 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/cache.stats.reply"
+              example:
+                entries: 1
+                bytes: 352
+                bytes_max: 94371840
+                hits: 1
+                misses: 0
+                evicted: 0
+                expired: 0
+                durability: "fsync on a majority"
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/cache.stats.reply"
@@ -1740,7 +2117,8 @@ paths:
   /cache/drop:
     post:
       operationId: "cache.drop"
-      summary: "Deletes a cache with its entries and settings."
+      summary: "Delete a cache"
+      description: "Deletes a cache with its entries and settings.\n\nPermission: `cache.drop`. Built-in roles: `admin`, `app`. Recorded in the audit log."
       tags:
         - "cache"
       parameters:
@@ -1758,6 +2136,8 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/cache.drop"
+            example:
+              cache: "users"
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/cache.drop"
@@ -1773,6 +2153,9 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/cache.drop.reply"
+              example:
+                ok: true
+                count: 1
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/cache.drop.reply"
@@ -1781,7 +2164,8 @@ paths:
   /cache/top:
     post:
       operationId: "cache.top"
-      summary: "Caches with their counters, the largest first."
+      summary: "List the largest caches"
+      description: "Lists caches with their statistics, largest first.\n\nPermission: `cache.top`. Built-in roles: `admin`, `app`, `observer`."
       tags:
         - "cache"
       parameters:
@@ -1799,6 +2183,8 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/cache.top"
+            example:
+              limit: 10
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/cache.top"
@@ -1814,6 +2200,18 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/cache.top.reply"
+              example:
+                caches:
+                  -
+                    cache: "users"
+                    entries: 1
+                    bytes: 352
+                    bytes_max: 94371840
+                    hits: 1
+                    misses: 0
+                    fills: 0
+                    evicted: 0
+                    expired: 0
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/cache.top.reply"
@@ -1822,7 +2220,8 @@ paths:
   /cluster/info:
     post:
       operationId: "cluster.info"
-      summary: "Nodes, groups with their leaders, and the slot map."
+      summary: "Show the cluster"
+      description: "Returns the nodes, the Raft groups with their leaders, and the slot map, as the responding node sees them. The example shows one node with one data group.\n\nPermission: any valid token."
       tags:
         - "cluster"
       parameters:
@@ -1840,6 +2239,7 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/cluster.info"
+            example: {}
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/cluster.info"
@@ -1855,6 +2255,49 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/cluster.info.response"
+              example:
+                cluster: "a787fe1a6ba2cf12c626ed6488c4a1b2"
+                history: "3d006a98538caa4b"
+                map_version: 1
+                engine: "embedded"
+                durability: "fsync on a majority"
+                version: "0.2.0"
+                members_version: 1
+                reconciled: true
+                nodes:
+                  -
+                    name: "n1"
+                    number: 1
+                    http: "10.0.0.1:7400"
+                    rpc: "10.0.0.1:7500"
+                    peer: "10.0.0.1:7600"
+                    role: "voter"
+                    up: true
+                    damaged: false
+                    memory: "calm"
+                    disk: "calm"
+                    memory_used: 1421312
+                    memory_bound: 4294967296
+                    disk_free: 77892952064
+                    disk_size: 270553174016
+                    disk_bound: 33554432
+                    behind: 0
+                    knows_version: 6
+                    clock_ms: 0
+                groups:
+                  -
+                    id: 0
+                    leader: "n1"
+                    term: 1
+                  -
+                    id: 1
+                    leader: "n1"
+                    term: 1
+                slots:
+                  -
+                    - 0
+                    - 4095
+                    - 1
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/cluster.info.response"
@@ -1863,7 +2306,8 @@ paths:
   /cluster/add:
     post:
       operationId: "cluster.add"
-      summary: "Adds a node as a learner."
+      summary: "Add a node"
+      description: "Adds a node as a learner, which replicates data but does not vote. Start the node with an empty data directory, and call `cluster.promote` to make it a voter. A cluster has at most 7 nodes.\n\nPermission: `cluster.add`. Built-in roles: `admin`. Recorded in the audit log."
       tags:
         - "cluster"
       parameters:
@@ -1881,6 +2325,9 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/cluster.add"
+            example:
+              name: "n4"
+              peer: "10.0.0.4:7600"
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/cluster.add"
@@ -1896,6 +2343,8 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/cluster.add.reply"
+              example:
+                ok: true
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/cluster.add.reply"
@@ -1904,7 +2353,8 @@ paths:
   /cluster/promote:
     post:
       operationId: "cluster.promote"
-      summary: "Makes a learner a voter."
+      summary: "Promote a learner"
+      description: "Makes a learner a voter as soon as it has caught up. It has no effect on a voter.\n\nPermission: `cluster.promote`. Built-in roles: `admin`. Recorded in the audit log."
       tags:
         - "cluster"
       parameters:
@@ -1922,6 +2372,8 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/cluster.promote"
+            example:
+              name: "n4"
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/cluster.promote"
@@ -1937,6 +2389,8 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/cluster.promote.reply"
+              example:
+                ok: true
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/cluster.promote.reply"
@@ -1945,7 +2399,8 @@ paths:
   /cluster/remove:
     post:
       operationId: "cluster.remove"
-      summary: "Removes a node."
+      summary: "Remove a node"
+      description: "Removes a node. The node transfers its leaderships, leaves every group and stops serving requests. The last voter cannot be removed.\n\nPermission: `cluster.remove`. Built-in roles: `admin`. Recorded in the audit log."
       tags:
         - "cluster"
       parameters:
@@ -1963,6 +2418,8 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/cluster.remove"
+            example:
+              name: "n4"
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/cluster.remove"
@@ -1978,6 +2435,8 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/cluster.remove.reply"
+              example:
+                ok: true
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/cluster.remove.reply"
@@ -1986,7 +2445,8 @@ paths:
   /cluster/replace:
     post:
       operationId: "cluster.replace"
-      summary: "Gives a node that lost its data a new number under its old name."
+      summary: "Replace a node that lost its data"
+      description: "Allows a node to rejoin under its old name with an empty data directory and a new Raft ID. The old node stops voting immediately, so the request is rejected unless the other voters form a majority.\n\nPermission: `cluster.replace`. Built-in roles: `admin`. Recorded in the audit log."
       tags:
         - "cluster"
       parameters:
@@ -2004,6 +2464,8 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/cluster.replace"
+            example:
+              name: "n4"
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/cluster.replace"
@@ -2019,6 +2481,8 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/cluster.replace.reply"
+              example:
+                ok: true
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/cluster.replace.reply"
@@ -2027,7 +2491,8 @@ paths:
   /cluster/transfer:
     post:
       operationId: "cluster.transfer"
-      summary: "Hands the leadership of groups over."
+      summary: "Transfer leadership"
+      description: "Transfers the leadership of one Raft group or of all groups. Automatic balancing leaves the new leader in place for ten minutes.\n\nPermission: `cluster.transfer`. Built-in roles: `admin`. Recorded in the audit log."
       tags:
         - "cluster"
       parameters:
@@ -2045,6 +2510,9 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/cluster.transfer"
+            example:
+              group: 1
+              to: "n1"
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/cluster.transfer"
@@ -2060,6 +2528,8 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/cluster.transfer.reply"
+              example:
+                ok: true
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/cluster.transfer.reply"
@@ -2068,7 +2538,8 @@ paths:
   /token/create:
     post:
       operationId: "token.create"
-      summary: "Makes a token with a role. Its secret is told here, once, and kept nowhere."
+      summary: "Create a token"
+      description: "Creates an access token with a role. The first token must have the role `admin` and no expiry, and by default it turns authentication on. The new token cannot have more permissions, higher limits or a later expiry than the caller's. A cluster has at most 10000 tokens.\n\nPermission: `token.create`. Built-in roles: `admin`. Recorded in the audit log."
       tags:
         - "token"
       parameters:
@@ -2086,6 +2557,10 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/token.create"
+            example:
+              name: "shop"
+              role: "app"
+              limits: "calls=500"
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/token.create"
@@ -2101,6 +2576,9 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/token.create.reply"
+              example:
+                token: "shop.exampleexampleexampleexampleexampleexampleexample234"
+                hash: "93affcf390c0b87eae58be8ac08f0ea316a25a3f5eb2894f7dd30d5b286c4cd0"
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/token.create.reply"
@@ -2109,7 +2587,8 @@ paths:
   /token/list:
     post:
       operationId: "token.list"
-      summary: "Lists tokens, without their secrets."
+      summary: "List tokens"
+      description: "Lists tokens without their secrets, sorted by name.\n\nPermission: `token.list`. Built-in roles: `admin`."
       tags:
         - "token"
       parameters:
@@ -2127,6 +2606,8 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/token.list"
+            example:
+              prefix: "shop"
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/token.list"
@@ -2142,6 +2623,13 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/token.list.reply"
+              example:
+                tokens:
+                  -
+                    name: "shop"
+                    role: "app"
+                    created_at: 1797784937282
+                    limits: "calls=500"
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/token.list.reply"
@@ -2150,7 +2638,8 @@ paths:
   /token/rotate:
     post:
       operationId: "token.rotate"
-      summary: "Gives a token a new secret; the former one is good for ttl_ms more."
+      summary: "Rotate a token"
+      description: "Gives a token a new secret and restarts its lifetime. The previous secret stays valid for a grace period. The token cannot have more permissions, higher limits or a later expiry than the caller's.\n\nPermission: `token.rotate`. Built-in roles: `admin`. Recorded in the audit log."
       tags:
         - "token"
       parameters:
@@ -2168,6 +2657,9 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/token.rotate"
+            example:
+              name: "shop"
+              ttl_ms: 3600000
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/token.rotate"
@@ -2183,6 +2675,9 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/token.rotate.reply"
+              example:
+                token: "shop.exampleexampleexampleexampleexampleexampleexample567"
+                hash: "c43cf90f75e247c524d154a59cff949a17eca990459b93bb3884a2b84215531a"
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/token.rotate.reply"
@@ -2191,7 +2686,8 @@ paths:
   /token/revoke:
     post:
       operationId: "token.revoke"
-      summary: "Ends a token, and every connection that was opened with it."
+      summary: "Revoke a token"
+      description: "Deletes a token and closes the connections that use it. The caller must have every permission of the token. The last `admin` token without an expiry cannot be revoked.\n\nPermission: `token.revoke`. Built-in roles: `admin`. Recorded in the audit log."
       tags:
         - "token"
       parameters:
@@ -2209,6 +2705,8 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/token.revoke"
+            example:
+              name: "shop"
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/token.revoke"
@@ -2224,6 +2722,8 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/token.revoke.reply"
+              example:
+                ok: true
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/token.revoke.reply"
@@ -2232,7 +2732,8 @@ paths:
   /role/set:
     post:
       operationId: "role.set"
-      summary: "Makes a role or changes it, at once also for those who are connected."
+      summary: "Create or replace a role"
+      description: "Sets the rules of a role. A change applies immediately and closes the connections of the role's tokens. The caller must have every permission of the role, before and after the change. Built-in roles cannot be changed. A cluster has at most 1000 roles.\n\nPermission: `role.set`. Built-in roles: `admin`. Recorded in the audit log."
       tags:
         - "role"
       parameters:
@@ -2250,6 +2751,11 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/role.set"
+            example:
+              name: "mailer"
+              rules:
+                - "queue.* mail"
+                - "cache.get users/"
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/role.set"
@@ -2265,6 +2771,8 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/role.set.reply"
+              example:
+                ok: true
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/role.set.reply"
@@ -2273,7 +2781,8 @@ paths:
   /role/list:
     post:
       operationId: "role.list"
-      summary: "Lists the roles that were made by role.set."
+      summary: "List roles"
+      description: "Lists custom roles, sorted by name. The built-in roles are not included.\n\nPermission: `role.list`. Built-in roles: `admin`."
       tags:
         - "role"
       parameters:
@@ -2291,6 +2800,7 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/role.list"
+            example: {}
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/role.list"
@@ -2306,6 +2816,13 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/role.list.reply"
+              example:
+                roles:
+                  -
+                    name: "mailer"
+                    rules:
+                      - "queue.* mail"
+                      - "cache.get users/"
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/role.list.reply"
@@ -2314,7 +2831,8 @@ paths:
   /role/delete:
     post:
       operationId: "role.delete"
-      summary: "Removes a role that no token has."
+      summary: "Delete a role"
+      description: "Deletes a custom role. The request is rejected while a token has the role. The caller must have every permission of the role.\n\nPermission: `role.delete`. Built-in roles: `admin`. Recorded in the audit log."
       tags:
         - "role"
       parameters:
@@ -2332,6 +2850,8 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/role.delete"
+            example:
+              name: "mailer"
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/role.delete"
@@ -2347,6 +2867,8 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/role.delete.reply"
+              example:
+                ok: true
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/role.delete.reply"
@@ -2355,7 +2877,8 @@ paths:
   /audit/list:
     post:
       operationId: "audit.list"
-      summary: "Who did what to whom, the latest first; prefix is of operations."
+      summary: "Read the audit log"
+      description: "Lists audit entries, newest first. Auditing starts when authentication is enabled.\n\nPermission: `audit.list`. Built-in roles: `admin`."
       tags:
         - "audit"
       parameters:
@@ -2373,6 +2896,8 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/audit.list"
+            example:
+              prefix: "lock."
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/audit.list"
@@ -2388,6 +2913,14 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/audit.list.reply"
+              example:
+                notes:
+                  -
+                    at: 1797784937282
+                    token: "root"
+                    operation: "lock.break"
+                    name: "orders/42"
+                    from: "10.0.0.7:51872"
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/audit.list.reply"
@@ -2396,7 +2929,8 @@ paths:
   /queue/return:
     post:
       operationId: "queue.return"
-      summary: "Gives deliveries back as if they had not been: neither failed nor counted."
+      summary: "Requeue unprocessed messages"
+      description: "Makes delivered messages ready again immediately. The delivery counts neither as a failure nor toward `deliveries_max`. Use it for prefetched messages when a consumer shuts down.\n\nPermission: `queue.return`. Built-in roles: `admin`, `app`."
       tags:
         - "queue"
       parameters:
@@ -2414,6 +2948,9 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/queue.return"
+            example:
+              ids:
+                - "dag7rrqpt4kjmdof34ahagakfoytq"
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/queue.return"
@@ -2429,6 +2966,12 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/queue.return.reply"
+              example:
+                ok: true
+                results:
+                  -
+                    id: "dag7rrqpt4kjmdof34ahagakfoytq"
+                    ok: true
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/queue.return.reply"
@@ -2437,7 +2980,8 @@ paths:
   /queue/find:
     post:
       operationId: "queue.find"
-      summary: "Topics by a part of their names, the largest first, with their counters: a search in steps, see docs/clients/http.md."
+      summary: "Search topics"
+      description: "Searches topics by name and ranks the matches. The node uses its local state, which can lag behind the leader. Each request scans only part of the topics: repeat it with `after` until the response has none, then merge the results.\n\nPermission: `queue.find`. Built-in roles: `admin`, `app`, `observer`."
       tags:
         - "queue"
       parameters:
@@ -2455,6 +2999,9 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/queue.find"
+            example:
+              contains: "mai"
+              sort: "ready"
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/queue.find"
@@ -2470,6 +3017,21 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/queue.find.response"
+              example:
+                topics:
+                  -
+                    topic: "mail"
+                    ready: 1
+                    in_flight: 0
+                    delayed: 0
+                    dead: 0
+                    bytes: 352
+                    published: 1
+                    acked: 0
+                    failed: 0
+                    paused: false
+                    below: "1:mail"
+                matched: 1
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/queue.find.response"
@@ -2478,7 +3040,8 @@ paths:
   /cache/list:
     post:
       operationId: "cache.list"
-      summary: "Caches with their counters, in the order of names."
+      summary: "List caches"
+      description: "Lists caches with their statistics, sorted by name. The node uses its local state, which can lag behind the leader. Repeat the request with `after` until the response has none.\n\nPermission: `cache.list`. Built-in roles: `admin`, `app`, `observer`."
       tags:
         - "cache"
       parameters:
@@ -2496,6 +3059,7 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/cache.list"
+            example: {}
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/cache.list"
@@ -2511,6 +3075,17 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/cache.list.response"
+              example:
+                caches:
+                  -
+                    cache: "users"
+                    entries: 1
+                    bytes: 352
+                    bytes_max: 94371840
+                    hits: 1
+                    misses: 0
+                    evicted: 0
+                    expired: 0
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/cache.list.response"
@@ -2519,7 +3094,8 @@ paths:
   /cache/find:
     post:
       operationId: "cache.find"
-      summary: "Keys of a cache by a part of them, in no order: a search in steps."
+      summary: "Search the keys of a cache"
+      description: "Scans keys in no particular order. The node uses its local state, which can lag behind the leader. Each request scans only part of the cache: repeat it with `after` until the response has none. A key can appear twice if the cache grows during the scan.\n\nPermission: `cache.find`. Built-in roles: `admin`, `app`, `observer`."
       tags:
         - "cache"
       parameters:
@@ -2537,6 +3113,9 @@ paths:
           application/json:
             schema:
               "$ref": "#/components/schemas/cache.find"
+            example:
+              cache: "users"
+              prefix: "4"
           application/vnd.msgpack:
             schema:
               "$ref": "#/components/schemas/cache.find"
@@ -2552,6 +3131,13 @@ paths:
             application/json:
               schema:
                 "$ref": "#/components/schemas/cache.find.response"
+              example:
+                keys:
+                  -
+                    key: "42"
+                    version: 7
+                    size: 15
+                    ttl_ms: 598200
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/cache.find.response"
@@ -2576,7 +3162,7 @@ paths:
         -
           name: "Rukun-Priority"
           in: "header"
-          description: "9 comes first, 0 last."
+          description: "Messages with a higher priority are delivered first. Default: 0."
           schema:
             type: "integer"
             format: "int64"
@@ -2585,7 +3171,7 @@ paths:
         -
           name: "Rukun-Delay-Ms"
           in: "header"
-          description: "Time before the message is ready."
+          description: "Milliseconds before the message can be delivered. Ignored if `deliver_at` is set. Default: 0."
           schema:
             type: "integer"
             format: "int64"
@@ -2594,7 +3180,7 @@ paths:
         -
           name: "Rukun-Deliver-At"
           in: "header"
-          description: "Earliest delivery, in milliseconds since 1970; 0: at once. A value that looks like a time in seconds or microseconds is rejected."
+          description: "Earliest delivery time, in Unix milliseconds. 0 means unset. A value that looks like seconds or microseconds is rejected. Default: 0."
           schema:
             type: "integer"
             format: "int64"
@@ -2603,7 +3189,7 @@ paths:
         -
           name: "Rukun-Ttl-Ms"
           in: "header"
-          description: "The message expires so long after publishing; 0: the topic's."
+          description: "The message expires this many milliseconds after it is published. 0 selects the default. Default: the topic's `ttl_ms`."
           schema:
             type: "integer"
             format: "int64"
@@ -2612,7 +3198,7 @@ paths:
         -
           name: "Rukun-Publish-Id"
           in: "header"
-          description: "A repeat within the topic's dedup window gives the first one's id."
+          description: "Deduplication ID. Publishing it again within the topic's `dedup_ms` stores nothing and returns the ID of the first message."
           schema:
             type: "string"
             minLength: 1
@@ -2620,7 +3206,7 @@ paths:
         -
           name: "Rukun-Group"
           in: "header"
-          description: "Ordering group: at most one message of it is in flight."
+          description: "Ordering group. At most one message of a group is in flight at a time."
           schema:
             type: "string"
             minLength: 1
@@ -2686,7 +3272,7 @@ paths:
         -
           name: "Rukun-Priority"
           in: "header"
-          description: "9 comes first, 0 last."
+          description: "Messages with a higher priority are delivered first. Default: 0."
           schema:
             type: "integer"
             format: "int64"
@@ -2695,7 +3281,7 @@ paths:
         -
           name: "Rukun-Delay-Ms"
           in: "header"
-          description: "Time before the message is ready."
+          description: "Milliseconds before the message can be delivered. Ignored if `deliver_at` is set. Default: 0."
           schema:
             type: "integer"
             format: "int64"
@@ -2704,7 +3290,7 @@ paths:
         -
           name: "Rukun-Deliver-At"
           in: "header"
-          description: "Earliest delivery, in milliseconds since 1970; 0: at once. A value that looks like a time in seconds or microseconds is rejected."
+          description: "Earliest delivery time, in Unix milliseconds. 0 means unset. A value that looks like seconds or microseconds is rejected. Default: 0."
           schema:
             type: "integer"
             format: "int64"
@@ -2713,7 +3299,7 @@ paths:
         -
           name: "Rukun-Ttl-Ms"
           in: "header"
-          description: "The message expires so long after publishing; 0: the topic's."
+          description: "The message expires this many milliseconds after it is published. 0 selects the default. Default: the topic's `ttl_ms`."
           schema:
             type: "integer"
             format: "int64"
@@ -2722,7 +3308,7 @@ paths:
         -
           name: "Rukun-Publish-Id"
           in: "header"
-          description: "A repeat within the topic's dedup window gives the first one's id."
+          description: "Deduplication ID. Publishing it again within the topic's `dedup_ms` stores nothing and returns the ID of the first message."
           schema:
             type: "string"
             minLength: 1
@@ -2730,7 +3316,7 @@ paths:
         -
           name: "Rukun-Group"
           in: "header"
-          description: "Ordering group: at most one message of it is in flight."
+          description: "Ordering group. At most one message of a group is in flight at a time."
           schema:
             type: "string"
             minLength: 1
@@ -2787,7 +3373,7 @@ paths:
         -
           name: "topic"
           in: "path"
-          description: "Name of the topic."
+          description: "Name of the topic. Use `<topic>/dead` to consume its dead-letter queue."
           required: true
           schema:
             type: "string"
@@ -2796,7 +3382,7 @@ paths:
         -
           name: "wait_ms"
           in: "query"
-          description: "How long to wait; 0 answers at once."
+          description: "Milliseconds to wait for a message (long polling). 0 does not wait. Default: 0."
           schema:
             type: "integer"
             format: "int64"
@@ -2805,7 +3391,7 @@ paths:
         -
           name: "visibility_ms"
           in: "query"
-          description: "Milliseconds until an unacknowledged message is redelivered. If omitted, the topic's setting applies."
+          description: "Visibility timeout of this delivery in milliseconds. Default: the topic's `visibility_ms`."
           schema:
             type: "integer"
             format: "int64"
@@ -2814,7 +3400,7 @@ paths:
         -
           name: "consumer"
           in: "query"
-          description: "Who consumes, for lists and logs."
+          description: "Name of the consumer, which `queue.job` reports. Default: the client ID."
           schema:
             type: "string"
             minLength: 1
@@ -2884,7 +3470,7 @@ paths:
         -
           name: "topic"
           in: "path"
-          description: "Name of the topic."
+          description: "Name of the topic. The ID alone identifies the message."
           required: true
           schema:
             type: "string"
@@ -2893,7 +3479,7 @@ paths:
         -
           name: "id"
           in: "query"
-          description: "Id of a delivery or, where said, of a message."
+          description: "Delivery ID."
           required: true
           schema:
             type: "string"
@@ -2934,7 +3520,7 @@ paths:
         -
           name: "topic"
           in: "path"
-          description: "Name of the topic."
+          description: "Name of the topic. Use `<topic>/dead` to consume its dead-letter queue."
           required: true
           schema:
             type: "string"
@@ -2943,7 +3529,7 @@ paths:
         -
           name: "wait_ms"
           in: "query"
-          description: "How long to wait; 0 answers at once."
+          description: "Milliseconds to wait for a message (long polling). 0 does not wait. Default: 0."
           schema:
             type: "integer"
             format: "int64"
@@ -2952,7 +3538,7 @@ paths:
         -
           name: "visibility_ms"
           in: "query"
-          description: "Milliseconds until an unacknowledged message is redelivered. If omitted, the topic's setting applies."
+          description: "Visibility timeout of this delivery in milliseconds. Default: the topic's `visibility_ms`."
           schema:
             type: "integer"
             format: "int64"
@@ -2961,7 +3547,7 @@ paths:
         -
           name: "consumer"
           in: "query"
-          description: "Who consumes, for lists and logs."
+          description: "Name of the consumer, which `queue.job` reports. Default: the client ID."
           schema:
             type: "string"
             minLength: 1
@@ -3060,7 +3646,7 @@ paths:
         -
           name: "Rukun-If-Version"
           in: "header"
-          description: "Only if the entry has this version; 0: only if there is none."
+          description: "Compare-and-set: fail with `version_mismatch` unless the entry has this version. 0 requires that the entry does not exist."
           schema:
             type: "integer"
             format: "int64"
@@ -3069,7 +3655,7 @@ paths:
         -
           name: "Rukun-Ttl-Ms"
           in: "header"
-          description: "Life in milliseconds; of token.rotate: that of the former secret."
+          description: "Time to live of the entry in milliseconds. Default: the cache's `ttl_ms`."
           schema:
             type: "integer"
             format: "int64"
@@ -3078,7 +3664,7 @@ paths:
         -
           name: "Rukun-Soft-Ttl-Ms"
           in: "header"
-          description: "Milliseconds until the entry is stale and one caller refreshes it. At most `ttl_ms`."
+          description: "Milliseconds until the entry becomes stale. A stale entry is still returned while one client refreshes it. It must not exceed `ttl_ms`."
           schema:
             type: "integer"
             format: "int64"
@@ -3087,7 +3673,7 @@ paths:
         -
           name: "Rukun-Fill-Token"
           in: "header"
-          description: "Right to put a missing key, from cache.get; given to cache.get it goes back, and the next one fills."
+          description: "Fill token from `cache.get`. The request fails with `void_token` if the key was written, deleted or invalidated after the token was issued."
           schema:
             type: "string"
             minLength: 1
@@ -3095,7 +3681,7 @@ paths:
         -
           name: "Rukun-Fence"
           in: "header"
-          description: "Fence of a grant. Lower than the highest seen: refused."
+          description: "Fencing token of a lock. The request fails with `stale_fence` if a higher token has been seen under the same `fence_name`."
           schema:
             type: "integer"
             format: "int64"
@@ -3104,7 +3690,7 @@ paths:
         -
           name: "Rukun-Fence-Name"
           in: "header"
-          description: "Whose fences are compared: usually the lock's name. It covers the keys or topics of one group: surely those with a common {tag}."
+          description: "Name under which fencing tokens are compared, usually the name of the lock. It covers the keys of this cache in one data group. Keys with the same `{tag}` are always in the same group. Default: one name per key."
           schema:
             type: "string"
             minLength: 1
@@ -3183,7 +3769,7 @@ paths:
         -
           name: "Rukun-If-Version"
           in: "header"
-          description: "Only if the entry has this version; 0: only if there is none."
+          description: "Compare-and-set: fail with `version_mismatch` unless the entry has this version. 0 requires that the entry does not exist."
           schema:
             type: "integer"
             format: "int64"
@@ -3192,7 +3778,7 @@ paths:
         -
           name: "Rukun-Ttl-Ms"
           in: "header"
-          description: "Life in milliseconds; of token.rotate: that of the former secret."
+          description: "Time to live of the entry in milliseconds. Default: the cache's `ttl_ms`."
           schema:
             type: "integer"
             format: "int64"
@@ -3201,7 +3787,7 @@ paths:
         -
           name: "Rukun-Soft-Ttl-Ms"
           in: "header"
-          description: "Milliseconds until the entry is stale and one caller refreshes it. At most `ttl_ms`."
+          description: "Milliseconds until the entry becomes stale. A stale entry is still returned while one client refreshes it. It must not exceed `ttl_ms`."
           schema:
             type: "integer"
             format: "int64"
@@ -3210,7 +3796,7 @@ paths:
         -
           name: "Rukun-Fill-Token"
           in: "header"
-          description: "Right to put a missing key, from cache.get; given to cache.get it goes back, and the next one fills."
+          description: "Fill token from `cache.get`. The request fails with `void_token` if the key was written, deleted or invalidated after the token was issued."
           schema:
             type: "string"
             minLength: 1
@@ -3218,7 +3804,7 @@ paths:
         -
           name: "Rukun-Fence"
           in: "header"
-          description: "Fence of a grant. Lower than the highest seen: refused."
+          description: "Fencing token of a lock. The request fails with `stale_fence` if a higher token has been seen under the same `fence_name`."
           schema:
             type: "integer"
             format: "int64"
@@ -3227,7 +3813,7 @@ paths:
         -
           name: "Rukun-Fence-Name"
           in: "header"
-          description: "Whose fences are compared: usually the lock's name. It covers the keys or topics of one group: surely those with a common {tag}."
+          description: "Name under which fencing tokens are compared, usually the name of the lock. It covers the keys of this cache in one data group. Keys with the same `{tag}` are always in the same group. Default: one name per key."
           schema:
             type: "string"
             minLength: 1
@@ -3285,7 +3871,7 @@ paths:
         -
           name: "key"
           in: "path"
-          description: "Key of the entry."
+          description: "Key to read."
           required: true
           schema:
             type: "string"
@@ -3379,7 +3965,7 @@ paths:
         -
           name: "key"
           in: "path"
-          description: "Key of the entry."
+          description: "Key to read."
           required: true
           schema:
             type: "string"
@@ -3464,7 +4050,7 @@ paths:
         -
           name: "key"
           in: "path"
-          description: "Key of the entry."
+          description: "Key to delete."
           required: true
           schema:
             type: "string"
@@ -3485,7 +4071,7 @@ paths:
         -
           name: "Rukun-If-Version"
           in: "header"
-          description: "Only if the entry has this version; 0: only if there is none."
+          description: "Fail with `version_mismatch` unless the entry has this version. 0 requires that the entry does not exist. Not allowed with `keys`."
           schema:
             type: "integer"
             format: "int64"
@@ -3501,7 +4087,7 @@ paths:
           "$ref": "#/components/parameters/Rukun-Forward"
       responses:
         "200":
-          description: "The entry does not exist any more."
+          description: "The entry was deleted or did not exist."
           headers:
             Rukun-Position:
               description: "Read position of this response."
@@ -3722,7 +4308,7 @@ paths:
   /metrics:
     get:
       operationId: "node.metrics"
-      summary: "Returns Prometheus metrics. Needs no credentials with --open-metrics on."
+      summary: "Returns Prometheus metrics. Needs no credentials with --public-metrics on."
       tags:
         - "node"
       responses:
@@ -3761,7 +4347,7 @@ paths:
       security: []
       responses:
         "200":
-          description: "The page."
+          description: "The web UI."
           content:
             text/html:
               schema:
@@ -3777,7 +4363,7 @@ paths:
       security: []
       responses:
         "200":
-          description: "The page."
+          description: "The web UI."
           content:
             text/html:
               schema:
@@ -3855,43 +4441,46 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       description: "The fields that every operation accepts."
     Problem:
       type: "object"
-      description: "RFC 9457. What went wrong, and whether anything was done."
+      description: "An error, as an RFC 9457 problem document."
       properties:
         type:
           type: "string"
+          description: "`urn:rukun:` followed by the code."
         title:
           type: "string"
+          description: "Short description of the code. The wording can change between versions."
         status:
           type: "integer"
+          description: "HTTP status."
         code:
           type: "string"
           enum:
@@ -3933,27 +4522,36 @@ components:
             - "paused"
             - "unsupported"
             - "lost"
+          description: "Stable error code for programs to check."
         retryable:
           type: "boolean"
+          description: "Whether the same request can succeed later."
         outcome:
           type: "string"
           enum:
             - "not_done"
             - "unknown"
+          description: "`not_done` if the request had no effect, `unknown` if it may have been applied."
         granted:
           type: "boolean"
+          description: "False when `lock.acquire` fails with `held`, `wait_timeout` or `deadlock`."
         detail:
           type: "string"
+          description: "What failed in this request. The wording can change between versions."
         field:
           type: "string"
+          description: "The request field or header that caused the error."
         version:
           type: "integer"
           format: "int64"
+          description: "Current version of the cache entry, after a failed conditional write."
         leader:
           type: "string"
+          description: "Address of the leader, with `not_leader`."
         retry_after_ms:
           type: "integer"
           format: "int64"
+          description: "Suggested delay before a retry, in milliseconds."
         holders:
           type: "array"
           items:
@@ -3961,16 +4559,17 @@ components:
             properties:
               owner:
                 type: "string"
-                description: "The owner given at acquiring."
+                description: "Owner name of the holder."
               mode:
                 type: "string"
                 enum:
                   - "exclusive"
                   - "shared"
-                description: "exclusive or shared."
+                description: "`exclusive` or `shared`."
             required:
               - "owner"
               - "mode"
+          description: "The holders of the lock, each with `owner` and `mode`."
         cycle:
           type: "array"
           items:
@@ -3978,17 +4577,18 @@ components:
             properties:
               owner:
                 type: "string"
-                description: "The owner given at acquiring."
+                description: "The waiting owner."
               resource:
                 type: "string"
-                description: "Name of the lock."
+                description: "The lock that it is waiting for."
               by:
                 type: "string"
-                description: "Who holds it, or stands before the waiter."
+                description: "The blocking owner: a holder, or a waiter earlier in the queue."
             required:
               - "owner"
               - "resource"
               - "by"
+          description: "The deadlock cycle. In each item, `owner` waits for `resource` and is blocked by `by`."
       required:
         - "type"
         - "title"
@@ -4004,42 +4604,42 @@ components:
           format: "int64"
           minimum: 500
           maximum: 86400000
-          description: "Life in milliseconds; of token.rotate: that of the former secret."
+          description: "The session expires after this many milliseconds without a keepalive."
           default: 10000
         name:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Name of a session, for who reads its record, or of a node, a token, a role."
+          description: "A label that is stored with the session. No operation returns it."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
     session.open.reply:
@@ -4047,11 +4647,11 @@ components:
       properties:
         session:
           type: "string"
-          description: "Id of the session."
+          description: "Session ID. Keep it private: the ID is enough to close the session."
         ttl_ms:
           type: "integer"
           format: "int64"
-          description: "Time to live."
+          description: "TTL of the session in milliseconds."
       required:
         - "session"
         - "ttl_ms"
@@ -4062,36 +4662,36 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Session id from session.open. Locks taken with it live as long as it does."
+          description: "ID of the session to renew."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
       required:
@@ -4101,11 +4701,11 @@ components:
       properties:
         ok:
           type: "boolean"
-          description: "Done; in the plural form: all of them."
+          description: "Always true."
         ttl_ms:
           type: "integer"
           format: "int64"
-          description: "Time to live."
+          description: "TTL of the session in milliseconds. Count it from when you sent the request."
       required:
         - "ok"
     session.close:
@@ -4115,36 +4715,36 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Session id from session.open. Locks taken with it live as long as it does."
+          description: "ID of the session to close."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
       required:
@@ -4154,7 +4754,7 @@ components:
       properties:
         closed:
           type: "boolean"
-          description: "The session is closed, its locks are free."
+          description: "Always true."
       required:
         - "closed"
     session.list:
@@ -4164,48 +4764,48 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Only names that begin so."
+          description: "Return only sessions whose ID starts with this prefix."
         limit:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 1000
-          description: "Most lines in the answer; of a lock: how many may hold it (a semaphore)."
+          description: "Maximum number of sessions to return."
           default: 100
         after:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Continue after this one: `after` of the last answer."
+          description: "Cursor: the `after` value of the previous response."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
     session.list.reply:
@@ -4218,23 +4818,23 @@ components:
             properties:
               session:
                 type: "string"
-                description: "Id of the session."
+                description: "Session ID. It is cut off at its dash unless the caller has the `lock.break` permission for all names."
               ttl_ms:
                 type: "integer"
                 format: "int64"
-                description: "Time to live."
+                description: "Configured TTL in milliseconds, not the remaining time."
               locks:
                 type: "integer"
                 format: "int64"
-                description: "One line a lock; of a session: how many it holds."
+                description: "Number of grants that the session holds. Locks that were acquired together count as one grant."
             required:
               - "session"
               - "ttl_ms"
               - "locks"
-          description: "One line a session."
+          description: "The sessions."
         after:
           type: "string"
-          description: "Pass it as after for the next page; absent at the end."
+          description: "Cursor for the next page: pass it as `after`. Absent on the last page."
       required:
         - "sessions"
     lock.acquire:
@@ -4256,41 +4856,41 @@ components:
                 type: "string"
                 minLength: 1
                 maxLength: 512
-                description: "Name of the lock."
+                description: "Name of the lock. Each name may appear once."
               mode:
                 type: "string"
                 enum:
                   - "exclusive"
                   - "shared"
-                description: "Exclusive, or shared with other shared holders."
+                description: "Mode for this lock."
                 default: "exclusive"
             additionalProperties: false
             required:
               - "resource"
-          description: "Several locks at once, all or nothing, under one fence."
+          description: "Locks to acquire together, under one fencing token. Either all are granted or none."
         owner:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Who holds or waits for a lock; within a session when one is given."
+          description: "Name that identifies the holder. Requests with the same owner and session count as the same holder, so give each worker its own name."
         mode:
           type: "string"
           enum:
             - "exclusive"
             - "shared"
-          description: "Lock mode; exclusive if omitted. Not allowed with `resources`, whose items each have a mode."
+          description: "An exclusive lock has one holder, and a shared lock can have many. Not allowed with `resources`. Default: `exclusive`."
           default: "exclusive"
         session:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Session id from session.open. Locks taken with it live as long as it does."
+          description: "Session ID. The lock is held until it is released or the session ends."
         lease_ms:
           type: "integer"
           format: "int64"
           minimum: 100
           maximum: 86400000
-          description: "Lease in milliseconds from the grant. Not allowed with `session`. If both are omitted, the lease is 30000."
+          description: "The lock expires this many milliseconds after the grant unless it is renewed. Not allowed with `session`. Default: 30000."
           default: 30000
         ttl_ms:
           description: "Alias of `lease_ms`, with the same type and limits."
@@ -4299,81 +4899,81 @@ components:
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "How long to wait; 0 answers at once."
+          description: "Milliseconds to wait for the lock. 0 does not wait. Default: 0."
         min_hold_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 604800000
-          description: "An earlier release keeps the resource closed until then."
+          description: "If the lock is released early, it stays unavailable until this many milliseconds after the grant. Default: 0."
         max_hold_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 604800000
-          description: "Longest hold in milliseconds, renewals included; 0: no limit. At least `min_hold_ms`."
+          description: "The holder loses the lock this many milliseconds after the grant, even if it renews. 0 means no limit. Otherwise it must be at least `min_hold_ms`. Default: 0."
         lock_delay_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 86400000
-          description: "How long the resource stays closed after an involuntary loss."
+          description: "Milliseconds for which the lock stays unavailable if the holder loses it without releasing it, for example when the lease expires. Default: 0."
         priority:
           type: "integer"
           format: "int64"
           minimum: -1000
           maximum: 1000
-          description: "Of a waiter: the lowest one is the victim of a deadlock."
+          description: "Deadlock priority: the waiter with the lowest value in a cycle gets the `deadlock` error. It does not change the order of waiters. Default: 0."
         reentrant:
           type: "boolean"
-          description: "Count repeated grants to one holder; as many releases free it."
+          description: "If the owner already holds the lock, increment its hold count. Each acquire then needs its own release."
           default: false
         limit:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 1000000
-          description: "Most lines in the answer; of a lock: how many may hold it (a semaphore)."
+          description: "Makes the lock a semaphore with this many permits. The latest request sets the number. Not allowed with shared mode or with several locks."
         fence:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Fence of a grant. Lower than the highest seen: refused."
+          description: "Succeed only if the owner still holds the lock with this fencing token, otherwise fail with `not_owner`. Use it to upgrade a shared lock safely."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
       required:
         - "owner"
-      description: "Use `lock.acquire.request`. This schema keeps the errors that it was released with, and no route uses it."
+      description: "Deprecated: use `lock.acquire.request`. This schema is inaccurate and is kept only for compatibility. No route uses it."
       allOf:
         -
           oneOf:
@@ -4389,15 +4989,15 @@ components:
       properties:
         granted:
           type: "boolean"
-          description: "The lock is held."
+          description: "Always true."
         fence:
           type: "integer"
           format: "int64"
-          description: "A number that grows with every grant; send it along with writes."
+          description: "Fencing token. It increases with every grant. Send it with each write that the lock protects."
         lease_ms:
           type: "integer"
           format: "int64"
-          description: "The lease; count it from when the request was sent."
+          description: "Length of the lease in milliseconds. Count it from when you sent the request."
       required:
         - "granted"
         - "fence"
@@ -4414,24 +5014,24 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Who holds or waits for a lock; within a session when one is given."
+          description: "Owner name that was passed to `lock.acquire`."
         session:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Session id from session.open. Locks taken with it live as long as it does."
+          description: "Match only a lock that is held in this session."
         fence:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Fence of a grant. Lower than the highest seen: refused."
+          description: "Match only the grant with this fencing token."
         lease_ms:
           type: "integer"
           format: "int64"
           minimum: 100
           maximum: 86400000
-          description: "New lease in milliseconds. If omitted, the lock keeps the length of its lease. Not allowed for a lock that belongs to a session."
+          description: "New length of the lease in milliseconds. Not allowed for a lock that belongs to a session. Default: the current length."
           default: 30000
         ttl_ms:
           description: "Alias of `lease_ms`, with the same type and limits."
@@ -4439,48 +5039,48 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
       required:
         - "resource"
         - "owner"
       deprecated: true
-      description: "Use `lock.renew.request`. This schema keeps the errors that it was released with, and no route uses it."
+      description: "Deprecated: use `lock.renew.request`. This schema is inaccurate and is kept only for compatibility. No route uses it."
     lock.renew.reply:
       type: "object"
       properties:
         renewed:
           type: "boolean"
-          description: "The lease starts anew."
+          description: "Always true."
         lease_ms:
           type: "integer"
           format: "int64"
-          description: "The lease; count it from when the request was sent."
+          description: "Length of the renewed lease in milliseconds. Count it from when you sent the request."
       required:
         - "renewed"
         - "lease_ms"
@@ -4496,52 +5096,52 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Who holds or waits for a lock; within a session when one is given."
+          description: "Owner name that was passed to `lock.acquire`."
         session:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Session id from session.open. Locks taken with it live as long as it does."
+          description: "Match only a lock that is held in this session."
         fence:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Fence of a grant. Lower than the highest seen: refused."
+          description: "Match only the grant with this fencing token."
         to:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Where to: a node's name, or a topic."
+          description: "Owner name of the waiter that gets the lock next, ahead of earlier waiters. If no such owner is waiting, the request fails with `not_found` and the lock stays held."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
       required:
@@ -4552,7 +5152,7 @@ components:
       properties:
         released:
           type: "boolean"
-          description: "The lock is free of this owner."
+          description: "Always true."
       required:
         - "released"
     lock.cancel:
@@ -4562,31 +5162,31 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Client id of the call to cancel."
+          description: "The `client` field of the request to cancel."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Request number of the call to cancel."
+          description: "The `seq` field of the request to cancel."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
       required:
@@ -4597,14 +5197,14 @@ components:
       properties:
         cancelled:
           type: "boolean"
-          description: "false: the call was answered before."
+          description: "False if the request had already completed."
         granted:
           type: "boolean"
-          description: "The lock is held."
+          description: "Present and true if the lock was granted before the cancellation."
         fence:
           type: "integer"
           format: "int64"
-          description: "A number that grows with every grant; send it along with writes."
+          description: "Fencing token of that grant. Present with `granted`."
       required:
         - "cancelled"
     lock.check:
@@ -4619,47 +5219,47 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Who holds or waits for a lock; within a session when one is given."
+          description: "Owner name that was passed to `lock.acquire`."
         session:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Session id from session.open. Locks taken with it live as long as it does."
+          description: "Match only a lock that is held in this session."
         fence:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Fence of a grant. Lower than the highest seen: refused."
+          description: "Match only the grant with this fencing token."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
       required:
@@ -4685,31 +5285,31 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
       required:
@@ -4725,7 +5325,7 @@ components:
           enum:
             - "exclusive"
             - "shared"
-          description: "exclusive or shared."
+          description: "`exclusive` or `shared`. Absent if the lock has no holder."
         holders:
           type: "array"
           items:
@@ -4733,33 +5333,33 @@ components:
             properties:
               owner:
                 type: "string"
-                description: "The owner given at acquiring."
+                description: "Owner name of the holder."
               mode:
                 type: "string"
                 enum:
                   - "exclusive"
                   - "shared"
-                description: "exclusive or shared."
+                description: "`exclusive` or `shared`."
               fence:
                 type: "integer"
                 format: "int64"
-                description: "A number that grows with every grant; send it along with writes."
+                description: "Fencing token of the grant."
               session:
                 type: "string"
-                description: "Id of the session."
+                description: "ID of the holder's session, if it has one. Shown only to callers with the `lock.break` permission for all names."
               lease_left_ms:
                 type: "integer"
                 format: "int64"
-                description: "Time left, counted by the leader."
+                description: "Milliseconds until the lock expires, by the leader's clock."
               count:
                 type: "integer"
                 format: "int64"
-                description: "How many; of a holder: how often it holds the lock."
+                description: "Hold count. It is above 1 after reentrant acquires."
             required:
               - "owner"
               - "mode"
               - "fence"
-          description: "Who holds the lock; in lists: how many."
+          description: "The current holders."
         waiters:
           type: "array"
           items:
@@ -4767,26 +5367,26 @@ components:
             properties:
               owner:
                 type: "string"
-                description: "The owner given at acquiring."
+                description: "Owner name of the waiter."
               mode:
                 type: "string"
                 enum:
                   - "exclusive"
                   - "shared"
-                description: "exclusive or shared."
+                description: "Requested mode: `exclusive` or `shared`."
               waited_ms:
                 type: "integer"
                 format: "int64"
-                description: "How long it has waited, counted by the leader."
+                description: "Milliseconds spent waiting so far."
               priority:
                 type: "integer"
                 format: "int64"
-                description: "The priority given."
+                description: "Deadlock priority. Absent if 0."
             required:
               - "owner"
               - "mode"
               - "waited_ms"
-          description: "Who waits, first come first; in lists: how many."
+          description: "The waiting requests, in queue order."
       required:
         - "resource"
         - "holders"
@@ -4798,48 +5398,48 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Only names that begin so."
+          description: "Return only locks whose name starts with this prefix."
         limit:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 1000
-          description: "Most lines in the answer; of a lock: how many may hold it (a semaphore)."
+          description: "Maximum number of locks to return."
           default: 100
         after:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Continue after this one: `after` of the last answer."
+          description: "Cursor: the `after` value of the previous response."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
     lock.list.reply:
@@ -4858,29 +5458,29 @@ components:
                 enum:
                   - "exclusive"
                   - "shared"
-                description: "exclusive or shared."
+                description: "`exclusive` or `shared`."
               fence:
                 type: "integer"
                 format: "int64"
-                description: "A number that grows with every grant; send it along with writes."
+                description: "Fencing token of the latest grant."
               holders:
                 type: "integer"
                 format: "int64"
-                description: "Who holds the lock; in lists: how many."
+                description: "Number of holders."
               waiters:
                 type: "integer"
                 format: "int64"
-                description: "Who waits, first come first; in lists: how many."
+                description: "Number of waiters."
             required:
               - "resource"
               - "mode"
               - "fence"
               - "holders"
               - "waiters"
-          description: "One line a lock; of a session: how many it holds."
+          description: "The locks."
         after:
           type: "string"
-          description: "Pass it as after for the next page; absent at the end."
+          description: "Cursor for the next page: pass it as `after`. Absent on the last page."
       required:
         - "locks"
     lock.break:
@@ -4896,36 +5496,36 @@ components:
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Fence of a grant. Lower than the highest seen: refused."
+          description: "Break only the grant with this fencing token. Default: all holders."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
       required:
@@ -4935,7 +5535,7 @@ components:
       properties:
         released:
           type: "boolean"
-          description: "The lock is free of this owner."
+          description: "False if there was no matching holder."
       required:
         - "released"
     lock.graph:
@@ -4945,31 +5545,31 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
     lock.graph.reply:
@@ -4982,18 +5582,18 @@ components:
             properties:
               owner:
                 type: "string"
-                description: "The owner given at acquiring."
+                description: "The waiting owner."
               resource:
                 type: "string"
-                description: "Name of the lock."
+                description: "The lock that it is waiting for."
               by:
                 type: "string"
-                description: "Who holds it, or stands before the waiter."
+                description: "The blocking owner: a holder, or a waiter earlier in the queue."
             required:
               - "owner"
               - "resource"
               - "by"
-          description: "Who waits for what, held by whom."
+          description: "One edge for each waiter and each owner that blocks it."
       required:
         - "edges"
     lock.top:
@@ -5004,37 +5604,37 @@ components:
           format: "int64"
           minimum: 1
           maximum: 1000
-          description: "Most lines in the answer; of a lock: how many may hold it (a semaphore)."
+          description: "Maximum number of locks to return."
           default: 100
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
     lock.top.reply:
@@ -5053,26 +5653,26 @@ components:
                 enum:
                   - "exclusive"
                   - "shared"
-                description: "exclusive or shared."
+                description: "`exclusive` or `shared`."
               fence:
                 type: "integer"
                 format: "int64"
-                description: "A number that grows with every grant; send it along with writes."
+                description: "Fencing token of the latest grant."
               holders:
                 type: "integer"
                 format: "int64"
-                description: "Who holds the lock; in lists: how many."
+                description: "Number of holders."
               waiters:
                 type: "integer"
                 format: "int64"
-                description: "Who waits, first come first; in lists: how many."
+                description: "Number of waiters."
             required:
               - "resource"
               - "mode"
               - "fence"
               - "holders"
               - "waiters"
-          description: "One line a lock; of a session: how many it holds."
+          description: "The locks."
       required:
         - "locks"
     queue.publish:
@@ -5084,7 +5684,7 @@ components:
           maxLength: 512
           description: "Name of the topic."
         data:
-          description: "The message; kept as the bytes and the encoding that it came in. At most 3145728 bytes, or the node's --max-value-bytes (1 MiB by default) if that is less."
+          description: "Message body: any JSON or msgpack value. At most 3145728 bytes, or the node's --max-value-bytes (1 MiB by default) if that is less."
         data_base64:
           type: "string"
           contentEncoding: "base64"
@@ -5100,7 +5700,7 @@ components:
             type: "object"
             properties:
               data:
-                description: "The message; kept as the bytes and the encoding that it came in. At most 3145728 bytes, or the node's --max-value-bytes (1 MiB by default) if that is less."
+                description: "Message body: any JSON or msgpack value. At most 3145728 bytes, or the node's --max-value-bytes (1 MiB by default) if that is less."
               data_base64:
                 type: "string"
                 contentEncoding: "base64"
@@ -5112,7 +5712,7 @@ components:
                 type: "string"
                 minLength: 1
                 maxLength: 512
-                description: "A repeat within the topic's dedup window gives the first one's id."
+                description: "Deduplication ID. Publishing it again within the topic's `dedup_ms` stores nothing and returns the ID of the first message."
               unique:
                 type: "object"
                 properties:
@@ -5120,48 +5720,48 @@ components:
                     type: "string"
                     minLength: 1
                     maxLength: 512
-                    description: "The key."
+                    description: "Uniqueness key within the topic."
                   scope:
                     type: "string"
                     enum:
                       - "queued"
                       - "acked"
                       - "window"
-                    description: "How long the key stands."
+                    description: "How long the key is reserved. `queued`: until the first delivery. `acked`: until the message is acknowledged, removed or dead-lettered. `window`: for the topic's `dedup_ms`."
                     default: "queued"
                 additionalProperties: false
                 required:
                   - "key"
-                description: "At most one message with this key, while queued, until acked, or in the dedup window; the first one's id is returned."
+                description: "Allows only one message with a given key at a time. A duplicate is not stored, and the response has the ID of the existing message."
               delay_ms:
                 type: "integer"
                 format: "int64"
                 minimum: 0
                 maximum: 2592000000
-                description: "Time before the message is ready."
+                description: "Milliseconds before the message can be delivered. Ignored if `deliver_at` is set. Default: 0."
               deliver_at:
                 type: "integer"
                 format: "int64"
                 minimum: 0
                 maximum: 9007199254740991
-                description: "Earliest delivery, in milliseconds since 1970; 0: at once. A value that looks like a time in seconds or microseconds is rejected."
+                description: "Earliest delivery time, in Unix milliseconds. 0 means unset. A value that looks like seconds or microseconds is rejected. Default: 0."
               priority:
                 type: "integer"
                 format: "int64"
                 minimum: 0
                 maximum: 9
-                description: "9 comes first, 0 last."
+                description: "Messages with a higher priority are delivered first. Default: 0."
               group:
                 type: "string"
                 minLength: 1
                 maxLength: 512
-                description: "Ordering group: at most one message of it is in flight."
+                description: "Ordering group. At most one message of a group is in flight at a time."
               ttl_ms:
                 type: "integer"
                 format: "int64"
                 minimum: 0
                 maximum: 31536000000
-                description: "The message expires so long after publishing; 0: the topic's."
+                description: "The message expires this many milliseconds after it is published. 0 selects the default. Default: the topic's `ttl_ms`."
               headers:
                 type: "object"
                 maxProperties: 64
@@ -5173,7 +5773,7 @@ components:
                   type: "string"
                   minLength: 0
                   maxLength: 4096
-                description: "Names and texts that travel with the message."
+                description: "String headers that are delivered with the message. A name has up to 512 bytes and a value up to 4096."
             additionalProperties: false
             allOf:
               -
@@ -5187,12 +5787,12 @@ components:
                   -
                     required:
                       - "data_json"
-          description: "Several messages in one call; all are stored or none."
+          description: "A batch, which is stored completely or not at all. Each item has `data` and may have `publish_id`, `unique`, `delay_ms`, `deliver_at`, `priority`, `group`, `ttl_ms` and `headers`. These fields are then not allowed at the top level."
         publish_id:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "A repeat within the topic's dedup window gives the first one's id."
+          description: "Deduplication ID. Publishing it again within the topic's `dedup_ms` stores nothing and returns the ID of the first message."
         unique:
           type: "object"
           properties:
@@ -5200,48 +5800,48 @@ components:
               type: "string"
               minLength: 1
               maxLength: 512
-              description: "The key."
+              description: "Uniqueness key within the topic."
             scope:
               type: "string"
               enum:
                 - "queued"
                 - "acked"
                 - "window"
-              description: "How long the key stands."
+              description: "How long the key is reserved. `queued`: until the first delivery. `acked`: until the message is acknowledged, removed or dead-lettered. `window`: for the topic's `dedup_ms`."
               default: "queued"
           additionalProperties: false
           required:
             - "key"
-          description: "At most one message with this key, while queued, until acked, or in the dedup window; the first one's id is returned."
+          description: "Allows only one message with a given key at a time. A duplicate is not stored, and the response has the ID of the existing message."
         delay_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 2592000000
-          description: "Time before the message is ready."
+          description: "Milliseconds before the message can be delivered. Ignored if `deliver_at` is set. Default: 0."
         deliver_at:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Earliest delivery, in milliseconds since 1970; 0: at once. A value that looks like a time in seconds or microseconds is rejected."
+          description: "Earliest delivery time, in Unix milliseconds. 0 means unset. A value that looks like seconds or microseconds is rejected. Default: 0."
         priority:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9
-          description: "9 comes first, 0 last."
+          description: "Messages with a higher priority are delivered first. Default: 0."
         group:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Ordering group: at most one message of it is in flight."
+          description: "Ordering group. At most one message of a group is in flight at a time."
         ttl_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 31536000000
-          description: "The message expires so long after publishing; 0: the topic's."
+          description: "The message expires this many milliseconds after it is published. 0 selects the default. Default: the topic's `ttl_ms`."
         headers:
           type: "object"
           maxProperties: 64
@@ -5253,52 +5853,52 @@ components:
             type: "string"
             minLength: 0
             maxLength: 4096
-          description: "Names and texts that travel with the message."
+          description: "String headers that are delivered with the message. A name has up to 512 bytes and a value up to 4096."
         fence:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Fence of a grant. Lower than the highest seen: refused."
+          description: "Fencing token of a lock. The request fails with `stale_fence` if the topic has seen a higher token under the same `fence_name`."
         fence_name:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Whose fences are compared: usually the lock's name. It covers the keys or topics of one group: surely those with a common {tag}."
+          description: "Name under which fencing tokens are compared, usually the name of the lock. Default: one name for the topic."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
       required:
         - "topic"
-      description: "Exactly one of data and messages is given."
+      description: "Pass exactly one of `data` and `messages`."
       allOf:
         -
           oneOf:
@@ -5319,15 +5919,15 @@ components:
       properties:
         ok:
           type: "boolean"
-          description: "Done; in the plural form: all of them."
+          description: "Always true."
         id:
           type: "string"
-          description: "Of a delivery: what ack takes; of publish: the message."
+          description: "Message ID. Present if the request had `data`."
         ids:
           type: "array"
           items:
             type: "string"
-          description: "Message ids, in the order given."
+          description: "Message IDs in request order. Present if the request had `messages`."
       required:
         - "ok"
     queue.consume:
@@ -5337,78 +5937,78 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Name of the topic."
+          description: "Name of the topic. Use `<topic>/dead` to consume its dead-letter queue."
         consumer:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Who consumes, for lists and logs."
+          description: "Name of the consumer, which `queue.job` reports. Default: the client ID."
         max:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 1000
-          description: "Return up to this many messages, as the list `messages`. If omitted, the response is a single message."
+          description: "Return a batch of up to this many messages in `messages`. After its first message, a batch is limited to 1 MiB of bodies, or 4 MiB including headers. Without `max`, the response is a single message."
           default: 1
         wait_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "How long to wait; 0 answers at once."
+          description: "Milliseconds to wait for a message (long polling). 0 does not wait. Default: 0."
         visibility_ms:
           type: "integer"
           format: "int64"
           minimum: 100
           maximum: 86400000
-          description: "Milliseconds until an unacknowledged message is redelivered. If omitted, the topic's setting applies."
+          description: "Visibility timeout of this delivery in milliseconds. Default: the topic's `visibility_ms`."
           default: 30000
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
       required:
         - "topic"
       deprecated: true
-      description: "Use `queue.consume.request`. This schema keeps the errors that it was released with, and no route uses it."
+      description: "Deprecated: use `queue.consume.request`. This schema is inaccurate and is kept only for compatibility. No route uses it."
     queue.consume.reply:
       type: "object"
       properties:
         id:
           type: "string"
-          description: "Of a delivery: what ack takes; of publish: the message."
+          description: "Delivery ID. Pass it to `queue.ack`, `queue.nack` or `queue.extend`."
         message_id:
           type: "string"
-          description: "The message, the same over all its deliveries."
+          description: "Message ID. It is the same for every delivery."
         message:
-          description: "The data; null when no message is ready."
+          description: "Message body. It is null, and `id` is absent, if no message was delivered."
         message_base64:
           type: "string"
           contentEncoding: "base64"
@@ -5416,19 +6016,19 @@ components:
         attempt:
           type: "integer"
           format: "int64"
-          description: "1 at the first delivery."
+          description: "Delivery number, starting at 1."
         priority:
           type: "integer"
           format: "int64"
-          description: "The priority given."
+          description: "Priority of the message. Absent if 0."
         group:
           type: "string"
-          description: "Ordering group."
+          description: "Ordering group, if the message has one."
         headers:
           type: "object"
           additionalProperties:
             type: "string"
-          description: "Names and texts given at publishing."
+          description: "Message headers, if there are any."
         messages:
           type: "array"
           items:
@@ -5436,12 +6036,12 @@ components:
             properties:
               id:
                 type: "string"
-                description: "Of a delivery: what ack takes; of publish: the message."
+                description: "Delivery ID. Pass it to `queue.ack`, `queue.nack` or `queue.extend`."
               message_id:
                 type: "string"
-                description: "The message, the same over all its deliveries."
+                description: "Message ID. It is the same for every delivery."
               message:
-                description: "The data; null when no message is ready."
+                description: "Message body."
               message_base64:
                 type: "string"
                 contentEncoding: "base64"
@@ -5449,19 +6049,19 @@ components:
               attempt:
                 type: "integer"
                 format: "int64"
-                description: "1 at the first delivery."
+                description: "Delivery number, starting at 1."
               priority:
                 type: "integer"
                 format: "int64"
-                description: "The priority given."
+                description: "Priority of the message. Absent if 0."
               group:
                 type: "string"
-                description: "Ordering group."
+                description: "Ordering group, if the message has one."
               headers:
                 type: "object"
                 additionalProperties:
                   type: "string"
-                description: "Names and texts given at publishing."
+                description: "Message headers, if there are any."
             required:
               - "id"
               - "message_id"
@@ -5476,9 +6076,9 @@ components:
                   -
                     required:
                       - "message_base64"
-          description: "One line a message; in lists: how many."
+          description: "The deliveries. With `max`, this is the only field of the response."
       deprecated: true
-      description: "Use `queue.consume.response`. This schema keeps the errors that it was released with, and no route uses it."
+      description: "Deprecated: use `queue.consume.response`. This schema is inaccurate and is kept only for compatibility. No route uses it."
     queue.ack:
       type: "object"
       properties:
@@ -5486,7 +6086,7 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Id of a delivery or, where said, of a message."
+          description: "Delivery ID."
         ids:
           type: "array"
           minItems: 1
@@ -5495,14 +6095,14 @@ components:
             type: "string"
             minLength: 1
             maxLength: 512
-          description: "Several ids in one call."
+          description: "Delivery IDs. Each one succeeds or fails separately."
         topic:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Name of the topic."
+          description: "Name of the topic. The ID alone identifies the message."
         value:
-          description: "Any value; kept as the bytes and the encoding that it came in. Of ack: the job's result, for topics with keep_ms. At most 3145728 bytes, or the node's --max-value-bytes (1 MiB by default) if that is less."
+          description: "Result of the job. `queue.job` returns it if the topic has `keep_ms` set. At most 3145728 bytes, or the node's --max-value-bytes (1 MiB by default) if that is less."
         v:
           description: "Alias of `value`, with the same type and limits."
         value_base64:
@@ -5516,34 +6116,34 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
-      description: "Exactly one of id and ids is given."
+      description: "Pass exactly one of `id` and `ids`."
       allOf:
         -
           oneOf:
@@ -5558,7 +6158,7 @@ components:
       properties:
         ack:
           type: "boolean"
-          description: "Done; in the plural form: all of them."
+          description: "True if every message was acknowledged."
         results:
           type: "array"
           items:
@@ -5566,17 +6166,17 @@ components:
             properties:
               id:
                 type: "string"
-                description: "Of a delivery: what ack takes; of publish: the message."
+                description: "The ID from the request."
               ack:
                 type: "boolean"
-                description: "Done; in the plural form: all of them."
+                description: "Whether this message was acknowledged."
               code:
                 type: "string"
-                description: "Why not: the code of an error."
+                description: "Error code if this ID failed, for example `gone`."
             required:
               - "id"
               - "ack"
-          description: "One line an id or key, in the order given."
+          description: "One result per ID, in request order. Present if the request had `ids`."
       required:
         - "ack"
     queue.nack:
@@ -5586,7 +6186,7 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Id of a delivery or, where said, of a message."
+          description: "Delivery ID."
         ids:
           type: "array"
           minItems: 1
@@ -5595,59 +6195,59 @@ components:
             type: "string"
             minLength: 1
             maxLength: 512
-          description: "Several ids in one call."
+          description: "Delivery IDs. Each one succeeds or fails separately."
         topic:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Name of the topic."
+          description: "Name of the topic. The ID alone identifies the message."
         delay_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 2592000000
-          description: "Time before the message is ready again; without it the topic's retry policy."
+          description: "Milliseconds before the message is redelivered. 0 makes it ready immediately. Default: the topic's backoff (`retry_ms`)."
         dead:
           type: "boolean"
-          description: "Of nack: make it a dead letter now. Of purge and peek: the dead letters."
+          description: "Move the message to the dead-letter queue without further retries."
           default: false
         reason:
           type: "string"
           minLength: 1
           maxLength: 1024
-          description: "Why it failed. It stays with the message as its header `rukun-reason`."
+          description: "Why processing failed. It is stored in the message header `rukun-reason`."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
-      description: "Exactly one of id and ids is given."
+      description: "Pass exactly one of `id` and `ids`."
       allOf:
         -
           oneOf:
@@ -5662,7 +6262,7 @@ components:
       properties:
         ok:
           type: "boolean"
-          description: "Done; in the plural form: all of them."
+          description: "True if every message was nacked."
         results:
           type: "array"
           items:
@@ -5670,17 +6270,17 @@ components:
             properties:
               id:
                 type: "string"
-                description: "Of a delivery: what ack takes; of publish: the message."
+                description: "The ID from the request."
               ok:
                 type: "boolean"
-                description: "Done; in the plural form: all of them."
+                description: "Whether this message was nacked."
               code:
                 type: "string"
-                description: "Why not: the code of an error."
+                description: "Error code if this ID failed, for example `gone`."
             required:
               - "id"
               - "ok"
-          description: "One line an id or key, in the order given."
+          description: "One result per ID, in request order. Present if the request had `ids`."
       required:
         - "ok"
     queue.extend:
@@ -5690,7 +6290,7 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Id of a delivery or, where said, of a message."
+          description: "Delivery ID."
         ids:
           type: "array"
           minItems: 1
@@ -5699,52 +6299,52 @@ components:
             type: "string"
             minLength: 1
             maxLength: 512
-          description: "Several ids in one call."
+          description: "Delivery IDs. Each one succeeds or fails separately."
         topic:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Name of the topic."
+          description: "Name of the topic. The ID alone identifies the message."
         visibility_ms:
           type: "integer"
           format: "int64"
           minimum: 100
           maximum: 86400000
-          description: "Time before an unacknowledged delivery is handed out again. Consume without it uses the topic's."
+          description: "New timeout in milliseconds from now. It replaces the remaining time."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
       required:
         - "visibility_ms"
-      description: "Exactly one of id and ids is given."
+      description: "Pass exactly one of `id` and `ids`."
       allOf:
         -
           oneOf:
@@ -5759,11 +6359,11 @@ components:
       properties:
         ok:
           type: "boolean"
-          description: "Done; in the plural form: all of them."
+          description: "True if every message was extended."
         visibility_ms:
           type: "integer"
           format: "int64"
-          description: "Time before an unacknowledged delivery is handed out again."
+          description: "The new timeout in milliseconds."
         results:
           type: "array"
           items:
@@ -5771,17 +6371,17 @@ components:
             properties:
               id:
                 type: "string"
-                description: "Of a delivery: what ack takes; of publish: the message."
+                description: "The ID from the request."
               ok:
                 type: "boolean"
-                description: "Done; in the plural form: all of them."
+                description: "Whether this message was extended."
               code:
                 type: "string"
-                description: "Why not: the code of an error."
+                description: "Error code if this ID failed, for example `gone`."
             required:
               - "id"
               - "ok"
-          description: "One line an id or key, in the order given."
+          description: "One result per ID, in request order. Present if the request had `ids`."
       required:
         - "ok"
     queue.peek:
@@ -5796,52 +6396,52 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Id of a delivery or, where said, of a message."
+          description: "Return only the message with this message ID or delivery ID."
         dead:
           type: "boolean"
-          description: "Of nack: make it a dead letter now. Of purge and peek: the dead letters."
+          description: "Browse the topic's dead-letter queue instead."
           default: false
         limit:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 1000
-          description: "Most lines in the answer; of a lock: how many may hold it (a semaphore)."
+          description: "Maximum number of messages to return."
           default: 100
         after:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Continue after this one: `after` of the last answer."
+          description: "Cursor: the `after` value of the previous response."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
       required:
@@ -5856,35 +6456,35 @@ components:
             properties:
               id:
                 type: "string"
-                description: "Of a delivery: what ack takes; of publish: the message."
+                description: "Same as `message_id`. It cannot be used to acknowledge the message."
               message_id:
                 type: "string"
-                description: "The message, the same over all its deliveries."
+                description: "Message ID."
               message:
-                description: "The data; null when no message is ready."
+                description: "Message body."
               message_base64:
                 type: "string"
                 contentEncoding: "base64"
                 description: "Raw bytes in place of `message`. JSON only."
               state:
                 type: "string"
-                description: "ready, delayed, in_flight or dead; of a job also done or removed."
+                description: "`ready`, `delayed`, `in_flight` or `dead`."
               attempt:
                 type: "integer"
                 format: "int64"
-                description: "1 at the first delivery."
+                description: "Number of deliveries so far."
               priority:
                 type: "integer"
                 format: "int64"
-                description: "The priority given."
+                description: "Priority of the message. Absent if 0."
               group:
                 type: "string"
-                description: "Ordering group."
+                description: "Ordering group, if the message has one."
               headers:
                 type: "object"
                 additionalProperties:
                   type: "string"
-                description: "Names and texts given at publishing."
+                description: "Message headers, if there are any."
             required:
               - "message_id"
               - "state"
@@ -5899,14 +6499,14 @@ components:
                   -
                     required:
                       - "message_base64"
-          description: "One line a message; in lists: how many."
+          description: "The messages."
         after:
           type: "string"
-          description: "Pass it as after for the next page; absent at the end."
+          description: "Cursor for the next page: pass it as `after`. Absent on the last page."
       required:
         - "messages"
       deprecated: true
-      description: "Use `queue.peek.response`. This schema keeps the errors that it was released with, and no route uses it."
+      description: "Deprecated: use `queue.peek.response`. This schema is inaccurate and is kept only for compatibility. No route uses it."
     queue.info:
       type: "object"
       properties:
@@ -5919,31 +6519,31 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
       required:
@@ -5957,62 +6557,62 @@ components:
         ready:
           type: "integer"
           format: "int64"
-          description: "Messages that can be handed out."
+          description: "Number of messages waiting for a consumer."
         delayed:
           type: "integer"
           format: "int64"
-          description: "Messages that are not ready yet."
+          description: "Number of messages that are scheduled or waiting for a retry."
         in_flight:
           type: "integer"
           format: "int64"
-          description: "Messages handed out and not acknowledged."
+          description: "Number of messages delivered but not yet acknowledged."
         dead:
           type: "integer"
           format: "int64"
-          description: "Dead letters."
+          description: "Number of messages in the dead-letter queue."
         bytes:
           type: "integer"
           format: "int64"
-          description: "Logical bytes held."
+          description: "Size of the messages in bytes, including per-message overhead."
         paused:
           type: "boolean"
-          description: "Nothing is handed out."
+          description: "Whether delivery is paused."
         visibility_ms:
           type: "integer"
           format: "int64"
-          description: "Time before an unacknowledged delivery is handed out again."
+          description: "Default visibility timeout in milliseconds."
         deliveries_max:
           type: "integer"
           format: "int64"
-          description: "Deliveries before a message becomes a dead letter."
+          description: "Number of deliveries after which a failed message is dead-lettered. 0 for a dead-letter queue, which has no limit."
         retry_ms:
           type: "integer"
           format: "int64"
-          description: "Delay after the first failure."
+          description: "Redelivery delay after the first nack, in milliseconds."
         retry_max_ms:
           type: "integer"
           format: "int64"
-          description: "Longest delay after a failure."
+          description: "Maximum redelivery delay in milliseconds."
         dedup_ms:
           type: "integer"
           format: "int64"
-          description: "How long publish ids are remembered."
+          description: "Deduplication window in milliseconds."
         ttl_ms:
           type: "integer"
           format: "int64"
-          description: "Time to live."
+          description: "Default message TTL in milliseconds. 0 means no expiry."
         messages_max:
           type: "integer"
           format: "int64"
-          description: "Most messages; 0: no bound."
+          description: "Maximum number of messages. 0 means no limit."
         bytes_max:
           type: "integer"
           format: "int64"
-          description: "Their bound; 0: none."
+          description: "Maximum size in bytes. 0 means no limit."
         keep_ms:
           type: "integer"
           format: "int64"
-          description: "How long jobs are kept after their end."
+          description: "Retention of finished jobs in milliseconds. Absent if 0."
       required:
         - "topic"
         - "ready"
@@ -6036,7 +6636,7 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Id of a delivery or, where said, of a message."
+          description: "Message or delivery ID."
         ids:
           type: "array"
           minItems: 1
@@ -6045,44 +6645,44 @@ components:
             type: "string"
             minLength: 1
             maxLength: 512
-          description: "Several ids in one call."
+          description: "Message or delivery IDs. Each one succeeds or fails separately."
         topic:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Name of the topic."
+          description: "Name of the topic. The ID alone identifies the message."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
-      description: "Exactly one of id and ids is given."
+      description: "Pass exactly one of `id` and `ids`."
       allOf:
         -
           oneOf:
@@ -6097,7 +6697,7 @@ components:
       properties:
         deleted:
           type: "boolean"
-          description: "false: there was nothing to delete."
+          description: "True if every message was deleted."
         results:
           type: "array"
           items:
@@ -6105,17 +6705,17 @@ components:
             properties:
               id:
                 type: "string"
-                description: "Of a delivery: what ack takes; of publish: the message."
+                description: "The ID from the request."
               deleted:
                 type: "boolean"
-                description: "false: there was nothing to delete."
+                description: "Whether this message was deleted."
               code:
                 type: "string"
-                description: "Why not: the code of an error."
+                description: "Error code if this ID failed, for example `gone`."
             required:
               - "id"
               - "deleted"
-          description: "One line an id or key, in the order given."
+          description: "One result per ID, in request order. Present if the request had `ids`."
       required:
         - "deleted"
     queue.list:
@@ -6125,48 +6725,48 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Only names that begin so."
+          description: "Return only topics whose name starts with this prefix."
         limit:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 1000
-          description: "Most lines in the answer; of a lock: how many may hold it (a semaphore)."
+          description: "Maximum number of topics to return."
           default: 100
         after:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Continue after this one: `after` of the last answer."
+          description: "Cursor: the `after` value of the previous response."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
     queue.list.reply:
@@ -6183,14 +6783,14 @@ components:
               messages:
                 type: "integer"
                 format: "int64"
-                description: "One line a message; in lists: how many."
+                description: "Number of ready, delayed and in-flight messages."
             required:
               - "topic"
               - "messages"
-          description: "One line a topic."
+          description: "The topics."
         after:
           type: "string"
-          description: "Pass it as after for the next page; absent at the end."
+          description: "Cursor for the next page: pass it as `after`. Absent on the last page."
       required:
         - "topics"
     queue.stats:
@@ -6200,36 +6800,36 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Name of the topic."
+          description: "Name of the topic. Default: all topics."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
     queue.stats.reply:
@@ -6237,50 +6837,50 @@ components:
       properties:
         topic:
           type: "string"
-          description: "Name of the topic."
+          description: "Name of the topic, if the request had one."
         ready:
           type: "integer"
           format: "int64"
-          description: "Messages that can be handed out."
+          description: "Number of messages waiting for a consumer."
         delayed:
           type: "integer"
           format: "int64"
-          description: "Messages that are not ready yet."
+          description: "Number of messages that are scheduled or waiting for a retry."
         in_flight:
           type: "integer"
           format: "int64"
-          description: "Messages handed out and not acknowledged."
+          description: "Number of messages delivered but not yet acknowledged."
         dead:
           type: "integer"
           format: "int64"
-          description: "Dead letters."
+          description: "Number of messages in the dead-letter queue."
         bytes:
           type: "integer"
           format: "int64"
-          description: "Logical bytes held."
+          description: "Size of the messages in bytes, including per-message overhead."
         published:
           type: "integer"
           format: "int64"
-          description: "Messages published."
+          description: "Total number of messages published."
         delivered:
           type: "integer"
           format: "int64"
-          description: "Deliveries handed out."
+          description: "Total number of deliveries, including redeliveries."
         acked:
           type: "integer"
           format: "int64"
-          description: "Messages acknowledged."
+          description: "Total number of messages acknowledged."
         failed:
           type: "integer"
           format: "int64"
-          description: "Deliveries given back or timed out."
+          description: "Total number of deliveries that were nacked or timed out."
         expired:
           type: "integer"
           format: "int64"
-          description: "What reached its time to live."
+          description: "Total number of messages removed because their TTL expired."
         durability:
           type: "string"
-          description: "What an answered write is worth: where it is by then."
+          description: "Where a write is stored when it is acknowledged, for example `fsync on a majority`."
       required:
         - "ready"
         - "delayed"
@@ -6305,84 +6905,84 @@ components:
           format: "int64"
           minimum: 100
           maximum: 86400000
-          description: "Time before an unacknowledged delivery is handed out again. Consume without it uses the topic's."
+          description: "Visibility timeout: milliseconds until an unacknowledged message is redelivered. Default: 30000 for a new topic."
         deliveries_max:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 1000000
-          description: "Deliveries before a message becomes a dead letter."
+          description: "A message that fails after this many deliveries moves to the dead-letter queue. Ignored for a dead-letter queue. Default: 16 for a new topic."
         retry_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 86400000
-          description: "Delay after the first failure; it doubles with each further one."
+          description: "Redelivery delay after the first nack, in milliseconds. It doubles with each further failure. A message that times out is ready again without a delay. Default: 1000 for a new topic."
         retry_max_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 86400000
-          description: "Longest delay after a failure."
+          description: "Maximum redelivery delay in milliseconds. It must be at least `retry_ms`. Default: 300000 for a new topic."
         dedup_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 604800000
-          description: "How long publish ids are remembered."
+          description: "Deduplication window for `publish_id` and the `unique` scope `window`, in milliseconds. Default: 300000 for a new topic."
         ttl_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 31536000000
-          description: "Life in milliseconds; of token.rotate: that of the former secret."
+          description: "TTL in milliseconds for new messages that have none of their own. 0 means no expiry. Default: 0 for a new topic."
         messages_max:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Most messages in the topic; 0: no bound."
+          description: "Maximum number of messages. A publish that would exceed it fails with `busy`. 0 means no limit. Default: 0 for a new topic."
         bytes_max:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Most logical bytes; 0: no bound for a topic, for a cache 64 MiB a data group."
+          description: "Maximum size in bytes, including per-message overhead. A publish that would exceed it fails with `busy`. 0 means no limit. Default: 0 for a new topic."
         keep_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 31536000000
-          description: "How long queue.job tells of a job after its end; 0: nothing is kept."
+          description: "Milliseconds for which `queue.job` can report a finished job. 0 turns job history off. Each data group keeps up to 64 MiB and drops the oldest jobs first. Default: 0 for a new topic."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
       required:
@@ -6392,7 +6992,7 @@ components:
       properties:
         ok:
           type: "boolean"
-          description: "Done; in the plural form: all of them."
+          description: "Always true."
       required:
         - "ok"
     queue.pause:
@@ -6407,31 +7007,31 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
       required:
@@ -6441,7 +7041,7 @@ components:
       properties:
         ok:
           type: "boolean"
-          description: "Done; in the plural form: all of them."
+          description: "Always true."
       required:
         - "ok"
     queue.resume:
@@ -6456,31 +7056,31 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
       required:
@@ -6490,7 +7090,7 @@ components:
       properties:
         ok:
           type: "boolean"
-          description: "Done; in the plural form: all of them."
+          description: "Always true."
       required:
         - "ok"
     queue.purge:
@@ -6503,37 +7103,37 @@ components:
           description: "Name of the topic."
         dead:
           type: "boolean"
-          description: "Of nack: make it a dead letter now. Of purge and peek: the dead letters."
+          description: "Purge the topic's dead-letter queue instead."
           default: false
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
       required:
@@ -6543,11 +7143,11 @@ components:
       properties:
         ok:
           type: "boolean"
-          description: "Done; in the plural form: all of them."
+          description: "Always true."
         count:
           type: "integer"
           format: "int64"
-          description: "How many; of a holder: how often it holds the lock."
+          description: "Number of messages deleted."
       required:
         - "ok"
         - "count"
@@ -6558,18 +7158,18 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Name of the topic."
+          description: "Topic whose dead-letter queue is the source."
         to:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Where to: a node's name, or a topic."
+          description: "Destination topic. Its name must contain the same `{tag}` as the source. Default: the original topic."
         limit:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 1000
-          description: "Most lines in the answer; of a lock: how many may hold it (a semaphore)."
+          description: "Maximum number of messages to move. Ignored with `ids`."
           default: 1000
         ids:
           type: "array"
@@ -6579,36 +7179,36 @@ components:
             type: "string"
             minLength: 1
             maxLength: 512
-          description: "Several ids in one call."
+          description: "Move only these messages. An ID of a delayed message in the topic itself makes that message ready immediately."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
       required:
@@ -6618,11 +7218,11 @@ components:
       properties:
         ok:
           type: "boolean"
-          description: "Done; in the plural form: all of them."
+          description: "Always true."
         count:
           type: "integer"
           format: "int64"
-          description: "How many; of a holder: how often it holds the lock."
+          description: "Number of messages moved or made ready."
       required:
         - "ok"
         - "count"
@@ -6638,31 +7238,31 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
       required:
@@ -6672,11 +7272,11 @@ components:
       properties:
         ok:
           type: "boolean"
-          description: "Done; in the plural form: all of them."
+          description: "Always true."
         count:
           type: "integer"
           format: "int64"
-          description: "How many; of a holder: how often it holds the lock."
+          description: "Number of messages deleted, including dead-lettered ones."
       required:
         - "ok"
         - "count"
@@ -6688,37 +7288,37 @@ components:
           format: "int64"
           minimum: 1
           maximum: 1000
-          description: "Most lines in the answer; of a lock: how many may hold it (a semaphore)."
+          description: "Maximum number of topics to return."
           default: 100
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
     queue.top.reply:
@@ -6735,50 +7335,50 @@ components:
               ready:
                 type: "integer"
                 format: "int64"
-                description: "Messages that can be handed out."
+                description: "Number of messages waiting for a consumer."
               delayed:
                 type: "integer"
                 format: "int64"
-                description: "Messages that are not ready yet."
+                description: "Number of messages that are scheduled or waiting for a retry."
               in_flight:
                 type: "integer"
                 format: "int64"
-                description: "Messages handed out and not acknowledged."
+                description: "Number of messages delivered but not yet acknowledged."
               dead:
                 type: "integer"
                 format: "int64"
-                description: "Dead letters."
+                description: "Number of messages in the dead-letter queue."
               bytes:
                 type: "integer"
                 format: "int64"
-                description: "Logical bytes held."
+                description: "Size of the messages in bytes, including per-message overhead."
               oldest_ms:
                 type: "integer"
                 format: "int64"
-                description: "For so long a message could have been handed out and nobody took it."
+                description: "Milliseconds for which the oldest deliverable message has been waiting for a consumer."
               published:
                 type: "integer"
                 format: "int64"
-                description: "Messages published."
+                description: "Total number of messages published."
               delivered:
                 type: "integer"
                 format: "int64"
-                description: "Deliveries handed out."
+                description: "Total number of deliveries, including redeliveries."
               acked:
                 type: "integer"
                 format: "int64"
-                description: "Messages acknowledged."
+                description: "Total number of messages acknowledged."
               failed:
                 type: "integer"
                 format: "int64"
-                description: "Deliveries given back or timed out."
+                description: "Total number of deliveries that were nacked or timed out."
               expired:
                 type: "integer"
                 format: "int64"
-                description: "What reached its time to live."
+                description: "Total number of messages removed because their TTL expired."
               paused:
                 type: "boolean"
-                description: "Nothing is handed out."
+                description: "Whether delivery is paused."
             required:
               - "topic"
               - "ready"
@@ -6793,7 +7393,7 @@ components:
               - "failed"
               - "expired"
               - "paused"
-          description: "One line a topic."
+          description: "The topics."
       required:
         - "topics"
     queue.table:
@@ -6803,48 +7403,48 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Only names that begin so."
+          description: "Return only topics whose name starts with this prefix."
         limit:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 1000
-          description: "Most lines in the answer; of a lock: how many may hold it (a semaphore)."
+          description: "Maximum number of topics to return."
           default: 100
         after:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Continue after this one: `after` of the last answer."
+          description: "Cursor: the `after` value of the previous response."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
     queue.table.reply:
@@ -6861,50 +7461,50 @@ components:
               ready:
                 type: "integer"
                 format: "int64"
-                description: "Messages that can be handed out."
+                description: "Number of messages waiting for a consumer."
               delayed:
                 type: "integer"
                 format: "int64"
-                description: "Messages that are not ready yet."
+                description: "Number of messages that are scheduled or waiting for a retry."
               in_flight:
                 type: "integer"
                 format: "int64"
-                description: "Messages handed out and not acknowledged."
+                description: "Number of messages delivered but not yet acknowledged."
               dead:
                 type: "integer"
                 format: "int64"
-                description: "Dead letters."
+                description: "Number of messages in the dead-letter queue."
               bytes:
                 type: "integer"
                 format: "int64"
-                description: "Logical bytes held."
+                description: "Size of the messages in bytes, including per-message overhead."
               oldest_ms:
                 type: "integer"
                 format: "int64"
-                description: "For so long a message could have been handed out and nobody took it."
+                description: "Milliseconds for which the oldest deliverable message has been waiting for a consumer."
               published:
                 type: "integer"
                 format: "int64"
-                description: "Messages published."
+                description: "Total number of messages published."
               delivered:
                 type: "integer"
                 format: "int64"
-                description: "Deliveries handed out."
+                description: "Total number of deliveries, including redeliveries."
               acked:
                 type: "integer"
                 format: "int64"
-                description: "Messages acknowledged."
+                description: "Total number of messages acknowledged."
               failed:
                 type: "integer"
                 format: "int64"
-                description: "Deliveries given back or timed out."
+                description: "Total number of deliveries that were nacked or timed out."
               expired:
                 type: "integer"
                 format: "int64"
-                description: "What reached its time to live."
+                description: "Total number of messages removed because their TTL expired."
               paused:
                 type: "boolean"
-                description: "Nothing is handed out."
+                description: "Whether delivery is paused."
             required:
               - "topic"
               - "ready"
@@ -6919,10 +7519,10 @@ components:
               - "failed"
               - "expired"
               - "paused"
-          description: "One line a topic."
+          description: "The topics."
         after:
           type: "string"
-          description: "Pass it as after for the next page; absent at the end."
+          description: "Cursor for the next page: pass it as `after`. Absent on the last page."
       required:
         - "topics"
     queue.job:
@@ -6932,41 +7532,41 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Id of a delivery or, where said, of a message."
+          description: "Message ID or delivery ID."
         topic:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Name of the topic."
+          description: "Fail with `not_found` unless the message belongs to this topic."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
       required:
@@ -6976,44 +7576,44 @@ components:
       properties:
         topic:
           type: "string"
-          description: "Name of the topic."
+          description: "Topic of the message."
         state:
           type: "string"
-          description: "ready, delayed, in_flight or dead; of a job also done or removed."
+          description: "`ready`, `delayed`, `in_flight`, `dead`, `done` (acknowledged) or `removed`."
         attempts:
           type: "integer"
           format: "int64"
-          description: "How often it was handed out."
+          description: "Number of deliveries."
         failures:
           type: "integer"
           format: "int64"
-          description: "How often that failed."
+          description: "Number of deliveries that were nacked or timed out."
         published_at:
           type: "integer"
           format: "int64"
-          description: "When it was published, in milliseconds since 1970."
+          description: "Publish time in Unix milliseconds."
         consumer:
           type: "string"
-          description: "Who has it, or had it last: the name given to consume, or the client's id."
+          description: "Name or client ID of the latest consumer, if recorded."
         taken_at:
           type: "integer"
           format: "int64"
-          description: "When it was handed out, in milliseconds since 1970."
+          description: "Time of the latest delivery in Unix milliseconds, if recorded."
         ended_at:
           type: "integer"
           format: "int64"
-          description: "When it ended, in milliseconds since 1970."
+          description: "Time when the job ended, in Unix milliseconds. Absent until then."
         reason:
           type: "string"
-          description: "Why it failed last."
+          description: "Reason for the latest failure, if one was given."
         progress:
-          description: "What queue.progress said last."
+          description: "Latest value from `queue.progress`, if any."
         progress_base64:
           type: "string"
           contentEncoding: "base64"
           description: "Raw bytes in place of `progress`. JSON only."
         result:
-          description: "What the ack brought."
+          description: "The `value` from `queue.ack`, if any."
         result_base64:
           type: "string"
           contentEncoding: "base64"
@@ -7025,27 +7625,27 @@ components:
             properties:
               consumer:
                 type: "string"
-                description: "Who has it, or had it last: the name given to consume, or the client's id."
+                description: "Name or client ID of the consumer."
               taken_at:
                 type: "integer"
                 format: "int64"
-                description: "When it was handed out, in milliseconds since 1970."
+                description: "Delivery time in Unix milliseconds."
               ended_at:
                 type: "integer"
                 format: "int64"
-                description: "When it ended, in milliseconds since 1970."
+                description: "Failure time in Unix milliseconds."
               end:
                 type: "string"
-                description: "failed or timed_out."
+                description: "`failed` (nacked) or `timed_out`."
               reason:
                 type: "string"
-                description: "Why it failed last."
+                description: "The `reason` from `queue.nack`, if any."
             required:
               - "consumer"
               - "taken_at"
               - "ended_at"
               - "end"
-          description: "The last deliveries that failed."
+          description: "The last 8 failed deliveries. Absent if none are recorded."
       required:
         - "topic"
         - "state"
@@ -7059,7 +7659,7 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Id of a delivery or, where said, of a message."
+          description: "Delivery ID."
         ids:
           type: "array"
           minItems: 1
@@ -7068,14 +7668,14 @@ components:
             type: "string"
             minLength: 1
             maxLength: 512
-          description: "Several ids in one call."
+          description: "Delivery IDs. Each one succeeds or fails separately."
         topic:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Name of the topic."
+          description: "Name of the topic. The ID alone identifies the message."
         value:
-          description: "Any value; kept as the bytes and the encoding that it came in. Of ack: the job's result, for topics with keep_ms. At most 4096 bytes, or the node's --max-value-bytes (1 MiB by default) if that is less."
+          description: "Any value that describes the progress. It replaces the previous one. At most 4096 bytes, or the node's --max-value-bytes (1 MiB by default) if that is less."
         v:
           description: "Alias of `value`, with the same type and limits."
         value_base64:
@@ -7089,34 +7689,34 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
-      description: "Exactly one of id and ids is given."
+      description: "Pass exactly one of `id` and `ids`."
       allOf:
         -
           oneOf:
@@ -7145,7 +7745,7 @@ components:
       properties:
         ok:
           type: "boolean"
-          description: "Done; in the plural form: all of them."
+          description: "True if every message was updated."
         results:
           type: "array"
           items:
@@ -7153,17 +7753,17 @@ components:
             properties:
               id:
                 type: "string"
-                description: "Of a delivery: what ack takes; of publish: the message."
+                description: "The ID from the request."
               ok:
                 type: "boolean"
-                description: "Done; in the plural form: all of them."
+                description: "Whether this message was updated."
               code:
                 type: "string"
-                description: "Why not: the code of an error."
+                description: "Error code if this ID failed, for example `gone`."
             required:
               - "id"
               - "ok"
-          description: "One line an id or key, in the order given."
+          description: "One result per ID, in request order. Present if the request had `ids`."
       required:
         - "ok"
     cache.get:
@@ -7173,7 +7773,7 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Key of the entry."
+          description: "Key to read."
         k:
           description: "Alias of `key`, with the same type and limits."
         keys:
@@ -7184,67 +7784,67 @@ components:
             type: "string"
             minLength: 1
             maxLength: 512
-          description: "Several keys in one call."
+          description: "Keys to read in one request."
         cache:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Name of the cache; without it the one without a name."
+          description: "Name of the cache. Default: `default`."
         consistency:
           type: "string"
           enum:
             - "local"
             - "linearizable"
-          description: "linearizable, or local: whatever the asked node has. Without it: no older than the position, linearizable where there is none."
+          description: "`linearizable` returns the latest acknowledged write. `local` reads the node's own copy, which can be out of date. Default: no older than `position`; linearizable without one."
         fill_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "Take part in filling a missing or stale key: one caller gets a fill token for so long, others the stale value or, within wait_ms, the new one. 0: a plain get."
+          description: "Milliseconds that this client needs to compute the value. After that, the next waiter gets a fill token. 0 is a plain read. Default: 0."
         fill_token:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Right to put a missing key, from cache.get; given to cache.get it goes back, and the next one fills."
+          description: "Releases this fill token without storing a value, so that the next waiter can fill the entry."
         wait_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "How long to wait; 0 answers at once."
+          description: "With `fill_ms`: milliseconds to wait while another client fills a missing entry. Default: 0."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
-      description: "Use `cache.get.request`. This schema keeps the errors that it was released with, and no route uses it."
+      description: "Deprecated: use `cache.get.request`. This schema is inaccurate and is kept only for compatibility. No route uses it."
       allOf:
         -
           oneOf:
@@ -7263,9 +7863,9 @@ components:
       properties:
         found:
           type: "boolean"
-          description: "Whether there is such an entry."
+          description: "Whether the entry exists. Present if the request had `key`."
         value:
-          description: "The value, converted to the encoding of the answer."
+          description: "The value, if found."
         value_base64:
           type: "string"
           contentEncoding: "base64"
@@ -7273,21 +7873,21 @@ components:
         version:
           type: "integer"
           format: "int64"
-          description: "Version of the entry; it grows with every change."
+          description: "Version of the entry, if found. It increases with every write."
         stale:
           type: "boolean"
-          description: "Past its soft life; someone refreshes it."
+          description: "Present and true if the soft TTL has expired."
         ttl_ms:
           type: "integer"
           format: "int64"
-          description: "Time to live."
+          description: "Milliseconds until the entry expires. Absent if it has no TTL."
         soft_ttl_ms:
           type: "integer"
           format: "int64"
-          description: "How long it counts as fresh."
+          description: "Milliseconds until the entry becomes stale. Absent if it has no soft TTL or is already stale."
         fill_token:
           type: "string"
-          description: "The right to put this missing key; others wait for it."
+          description: "Present if this client should compute the value. Pass it to `cache.put`."
         entries:
           type: "array"
           items:
@@ -7295,12 +7895,12 @@ components:
             properties:
               key:
                 type: "string"
-                description: "The key."
+                description: "The key from the request."
               found:
                 type: "boolean"
-                description: "Whether there is such an entry."
+                description: "Whether the entry exists."
               value:
-                description: "The value, converted to the encoding of the answer."
+                description: "The value, if found."
               value_base64:
                 type: "string"
                 contentEncoding: "base64"
@@ -7308,14 +7908,14 @@ components:
               version:
                 type: "integer"
                 format: "int64"
-                description: "Version of the entry; it grows with every change."
+                description: "Version of the entry, if found."
               stale:
                 type: "boolean"
-                description: "Past its soft life; someone refreshes it."
+                description: "Present and true if the soft TTL has expired."
             required:
               - "key"
               - "found"
-          description: "One line a key, in the order asked; of stats: entries held."
+          description: "One item per key, in request order. Present if the request had `keys`."
     cache.put:
       type: "object"
       properties:
@@ -7327,7 +7927,7 @@ components:
         k:
           description: "Alias of `key`, with the same type and limits."
         value:
-          description: "Any value; kept as the bytes and the encoding that it came in. Of ack: the job's result, for topics with keep_ms. At most 3145728 bytes, or the node's --max-value-bytes (1 MiB by default) if that is less."
+          description: "Any JSON or msgpack value. At most 3145728 bytes, or the node's --max-value-bytes (1 MiB by default) if that is less."
         v:
           description: "Alias of `value`, with the same type and limits."
         value_base64:
@@ -7341,74 +7941,74 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Name of the cache; without it the one without a name."
+          description: "Name of the cache. Default: `default`."
         ttl_ms:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 31536000000
-          description: "Life in milliseconds; of token.rotate: that of the former secret."
+          description: "Time to live of the entry in milliseconds. Default: the cache's `ttl_ms`."
         soft_ttl_ms:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 31536000000
-          description: "Milliseconds until the entry is stale and one caller refreshes it. At most `ttl_ms`."
+          description: "Milliseconds until the entry becomes stale. A stale entry is still returned while one client refreshes it. It must not exceed `ttl_ms`."
         if_version:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Only if the entry has this version; 0: only if there is none."
+          description: "Compare-and-set: fail with `version_mismatch` unless the entry has this version. 0 requires that the entry does not exist."
         if_absent:
           type: "boolean"
-          description: "Only if the key has no entry."
+          description: "Fail with `exists` if the entry exists."
           default: false
         fill_token:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Right to put a missing key, from cache.get; given to cache.get it goes back, and the next one fills."
+          description: "Fill token from `cache.get`. The request fails with `void_token` if the key was written, deleted or invalidated after the token was issued."
         fence:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Fence of a grant. Lower than the highest seen: refused."
+          description: "Fencing token of a lock. The request fails with `stale_fence` if a higher token has been seen under the same `fence_name`."
         fence_name:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Whose fences are compared: usually the lock's name. It covers the keys or topics of one group: surely those with a common {tag}."
+          description: "Name under which fencing tokens are compared, usually the name of the lock. It covers the keys of this cache in one data group. Keys with the same `{tag}` are always in the same group. Default: one name per key."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
       allOf:
@@ -7439,11 +8039,11 @@ components:
       properties:
         ok:
           type: "boolean"
-          description: "Done; in the plural form: all of them."
+          description: "Always true."
         version:
           type: "integer"
           format: "int64"
-          description: "Version of the entry; it grows with every change."
+          description: "New version of the entry."
       required:
         - "ok"
         - "version"
@@ -7454,7 +8054,7 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Key of the entry."
+          description: "Key to delete."
         k:
           description: "Alias of `key`, with the same type and limits."
         keys:
@@ -7465,50 +8065,50 @@ components:
             type: "string"
             minLength: 1
             maxLength: 512
-          description: "Several keys in one call."
+          description: "Keys to delete in one request."
         cache:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Name of the cache; without it the one without a name."
+          description: "Name of the cache. Default: `default`."
         if_version:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Only if the entry has this version; 0: only if there is none."
+          description: "Fail with `version_mismatch` unless the entry has this version. 0 requires that the entry does not exist. Not allowed with `keys`."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
-      description: "Exactly one of key and keys is given."
+      description: "Pass exactly one of `key` and `keys`."
       allOf:
         -
           oneOf:
@@ -7526,11 +8126,11 @@ components:
       properties:
         deleted:
           type: "boolean"
-          description: "false: there was nothing to delete."
+          description: "Whether the entry existed. Present if the request had `key`."
         version:
           type: "integer"
           format: "int64"
-          description: "Version of the entry; it grows with every change."
+          description: "Version assigned to the deletion. Present if the request had `key`."
         results:
           type: "array"
           items:
@@ -7538,21 +8138,21 @@ components:
             properties:
               key:
                 type: "string"
-                description: "The key."
+                description: "The key from the request."
               deleted:
                 type: "boolean"
-                description: "false: there was nothing to delete."
+                description: "Whether the entry existed and was deleted."
               version:
                 type: "integer"
                 format: "int64"
-                description: "Version of the entry; it grows with every change."
+                description: "Version assigned to the deletion."
               code:
                 type: "string"
-                description: "Why not: the code of an error."
+                description: "Error code if this key failed."
             required:
               - "key"
               - "deleted"
-          description: "One line an id or key, in the order given."
+          description: "One result per key, in request order. Present if the request had `keys`."
     cache.touch:
       type: "object"
       properties:
@@ -7567,42 +8167,42 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Name of the cache; without it the one without a name."
+          description: "Name of the cache. Default: `default`."
         ttl_ms:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 31536000000
-          description: "Life in milliseconds; of token.rotate: that of the former secret."
+          description: "New TTL in milliseconds from now."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
       required:
@@ -7621,7 +8221,7 @@ components:
       properties:
         touched:
           type: "boolean"
-          description: "false: there is no such entry."
+          description: "False if the entry does not exist."
       required:
         - "touched"
     cache.add:
@@ -7631,61 +8231,61 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Key of the entry."
+          description: "Key of the counter."
         k:
           description: "Alias of `key`, with the same type and limits."
         cache:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Name of the cache; without it the one without a name."
+          description: "Name of the cache. Default: `default`."
         delta:
           type: "integer"
           format: "int64"
           minimum: -9223372036854775808
           maximum: 9223372036854775807
-          description: "What to add."
+          description: "Amount to add. A negative amount decrements the counter."
         initial:
           type: "integer"
           format: "int64"
           minimum: -9223372036854775808
           maximum: 9223372036854775807
-          description: "Value of a missing counter before the addition."
+          description: "Starting value of a new counter, before `delta` is added. Default: 0."
         ttl_ms:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 31536000000
-          description: "Life in milliseconds; of token.rotate: that of the former secret."
+          description: "TTL of a new counter in milliseconds. An existing counter keeps its expiry time. Default: the cache's `ttl_ms`."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
       required:
@@ -7705,11 +8305,11 @@ components:
         value:
           type: "integer"
           format: "int64"
-          description: "The value, converted to the encoding of the answer."
+          description: "Value after the addition."
         version:
           type: "integer"
           format: "int64"
-          description: "Version of the entry; it grows with every change."
+          description: "New version of the entry."
       required:
         - "value"
         - "version"
@@ -7720,41 +8320,41 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Name of the cache; without it the one without a name."
+          description: "Name of the cache. Default: `default`."
         prefix:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Only names that begin so."
+          description: "Delete only entries whose key starts with this prefix. Default: all keys."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
     cache.invalidate.reply:
@@ -7762,11 +8362,11 @@ components:
       properties:
         ok:
           type: "boolean"
-          description: "Done; in the plural form: all of them."
+          description: "Always true."
         count:
           type: "integer"
           format: "int64"
-          description: "How many; of a holder: how often it holds the lock."
+          description: "Number of entries deleted."
       required:
         - "ok"
         - "count"
@@ -7777,54 +8377,54 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Name of the cache; without it the one without a name."
+          description: "Name of the cache. Default: `default`."
         bytes_max:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Most logical bytes; 0: no bound for a topic, for a cache 64 MiB a data group."
+          description: "Size limit in bytes, divided evenly among the data groups. It must be at least 64 KiB per group. 0 restores the default. Embedded engine only. Default: 64 MiB per data group for a new cache."
         policy:
           type: "string"
           enum:
             - "s3fifo"
             - "lru"
-          description: "Which entries go when the cache is full."
+          description: "Eviction policy: S3-FIFO or least recently used. Embedded engine only. Default: `s3fifo` for a new cache."
         ttl_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 31536000000
-          description: "Life in milliseconds; of token.rotate: that of the former secret."
+          description: "TTL in milliseconds for new entries that have none of their own. 0 means no expiry. Default: 0 for a new cache."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
     cache.configure.reply:
@@ -7832,7 +8432,7 @@ components:
       properties:
         ok:
           type: "boolean"
-          description: "Done; in the plural form: all of them."
+          description: "Always true."
       required:
         - "ok"
     cache.stats:
@@ -7842,36 +8442,36 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Name of the cache; without it the one without a name."
+          description: "Name of the cache. Default: all caches."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
     cache.stats.reply:
@@ -7880,34 +8480,34 @@ components:
         entries:
           type: "integer"
           format: "int64"
-          description: "One line a key, in the order asked; of stats: entries held."
+          description: "Number of entries."
         bytes:
           type: "integer"
           format: "int64"
-          description: "Logical bytes held."
+          description: "Size of the entries in bytes, including per-entry overhead."
         bytes_max:
           type: "integer"
           format: "int64"
-          description: "Their bound; 0: none."
+          description: "Size limit in bytes, summed over the data groups in which the cache exists. 0 means no limit."
         hits:
           type: "integer"
           format: "int64"
-          description: "Reads that found an entry."
+          description: "Number of reads that found an entry."
         misses:
           type: "integer"
           format: "int64"
-          description: "Reads that found none."
+          description: "Number of reads that found no entry."
         evicted:
           type: "integer"
           format: "int64"
-          description: "Entries that went for want of room."
+          description: "Number of entries evicted to free memory."
         expired:
           type: "integer"
           format: "int64"
-          description: "What reached its time to live."
+          description: "Number of entries removed because their TTL expired."
         durability:
           type: "string"
-          description: "What an answered write is worth: where it is by then."
+          description: "Where a write is stored when it is acknowledged, for example `fsync on a majority`."
       required:
         - "entries"
         - "bytes"
@@ -7923,36 +8523,36 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Name of the cache; without it the one without a name."
+          description: "Name of the cache."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
       required:
@@ -7962,11 +8562,11 @@ components:
       properties:
         ok:
           type: "boolean"
-          description: "Done; in the plural form: all of them."
+          description: "Always true."
         count:
           type: "integer"
           format: "int64"
-          description: "How many; of a holder: how often it holds the lock."
+          description: "Number of entries deleted."
       required:
         - "ok"
         - "count"
@@ -7978,37 +8578,37 @@ components:
           format: "int64"
           minimum: 1
           maximum: 1000
-          description: "Most lines in the answer; of a lock: how many may hold it (a semaphore)."
+          description: "Maximum number of caches to return."
           default: 100
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
     cache.top.reply:
@@ -8025,35 +8625,35 @@ components:
               entries:
                 type: "integer"
                 format: "int64"
-                description: "One line a key, in the order asked; of stats: entries held."
+                description: "Number of entries."
               bytes:
                 type: "integer"
                 format: "int64"
-                description: "Logical bytes held."
+                description: "Size of the entries in bytes, including per-entry overhead."
               bytes_max:
                 type: "integer"
                 format: "int64"
-                description: "Their bound; 0: none."
+                description: "Size limit in bytes, summed over the data groups in which the cache exists. 0 means no limit."
               hits:
                 type: "integer"
                 format: "int64"
-                description: "Reads that found an entry."
+                description: "Number of reads that found an entry."
               misses:
                 type: "integer"
                 format: "int64"
-                description: "Reads that found none."
+                description: "Number of reads that found no entry."
               fills:
                 type: "integer"
                 format: "int64"
-                description: "Entries put with a fill token, since the nodes started."
+                description: "Number of entries stored with a fill token since the nodes started."
               evicted:
                 type: "integer"
                 format: "int64"
-                description: "Entries that went for want of room."
+                description: "Number of entries evicted to free memory."
               expired:
                 type: "integer"
                 format: "int64"
-                description: "What reached its time to live."
+                description: "Number of entries removed because their TTL expired."
             required:
               - "cache"
               - "entries"
@@ -8064,7 +8664,7 @@ components:
               - "fills"
               - "evicted"
               - "expired"
-          description: "One line a cache."
+          description: "The caches."
       required:
         - "caches"
     cluster.info:
@@ -8074,31 +8674,31 @@ components:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
     cluster.add:
@@ -8109,54 +8709,54 @@ components:
           minLength: 1
           maxLength: 512
           pattern: "^[A-Za-z0-9._-]{1,64}$"
-          description: "Name of the node: up to 64 letters, digits, dots, dashes and underscores."
+          description: "Name of the new node: up to 64 letters, digits, dots, dashes and underscores."
         peer:
           type: "string"
           minLength: 1
           maxLength: 512
           pattern: "^.{1,253}:[0-9]{1,5}$"
-          description: "host:port at which other nodes reach it."
+          description: "`host:port` at which the other nodes reach the new node."
         http:
           type: "string"
           minLength: 1
           maxLength: 512
           pattern: "^.{1,253}:[0-9]{1,5}$"
-          description: "host:port of its HTTP interface."
+          description: "`host:port` of the new node's HTTP listener. Default: reported by the node."
         rpc:
           type: "string"
           minLength: 1
           maxLength: 512
           pattern: "^.{1,253}:[0-9]{1,5}$"
-          description: "host:port of its RPC interface."
+          description: "`host:port` of the new node's RPC listener. Default: reported by the node."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
       required:
@@ -8167,7 +8767,7 @@ components:
       properties:
         ok:
           type: "boolean"
-          description: "Done; in the plural form: all of them."
+          description: "Always true. The change is complete when `cluster.info` reports `reconciled`."
       required:
         - "ok"
     cluster.promote:
@@ -8177,36 +8777,36 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Name of a session, for who reads its record, or of a node, a token, a role."
+          description: "Name of the node to promote."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
       required:
@@ -8216,7 +8816,7 @@ components:
       properties:
         ok:
           type: "boolean"
-          description: "Done; in the plural form: all of them."
+          description: "Always true. The change is complete when `cluster.info` reports `reconciled`."
       required:
         - "ok"
     cluster.remove:
@@ -8226,36 +8826,36 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Name of a session, for who reads its record, or of a node, a token, a role."
+          description: "Name of the node to remove."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
       required:
@@ -8265,7 +8865,7 @@ components:
       properties:
         ok:
           type: "boolean"
-          description: "Done; in the plural form: all of them."
+          description: "Always true. The change is complete when `cluster.info` reports `reconciled`."
       required:
         - "ok"
     cluster.replace:
@@ -8275,54 +8875,54 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Name of a session, for who reads its record, or of a node, a token, a role."
+          description: "Name of the node to replace."
         peer:
           type: "string"
           minLength: 1
           maxLength: 512
           pattern: "^.{1,253}:[0-9]{1,5}$"
-          description: "host:port at which other nodes reach it."
+          description: "New `host:port` at which the other nodes reach it. Default: unchanged."
         http:
           type: "string"
           minLength: 1
           maxLength: 512
           pattern: "^.{1,253}:[0-9]{1,5}$"
-          description: "host:port of its HTTP interface."
+          description: "New `host:port` of its HTTP listener. Default: unchanged."
         rpc:
           type: "string"
           minLength: 1
           maxLength: 512
           pattern: "^.{1,253}:[0-9]{1,5}$"
-          description: "host:port of its RPC interface."
+          description: "New `host:port` of its RPC listener. Default: unchanged."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
       required:
@@ -8332,7 +8932,7 @@ components:
       properties:
         ok:
           type: "boolean"
-          description: "Done; in the plural form: all of them."
+          description: "Always true. The change is complete when `cluster.info` reports `reconciled`."
       required:
         - "ok"
     cluster.transfer:
@@ -8343,41 +8943,41 @@ components:
           format: "int64"
           minimum: 0
           maximum: 65535
-          description: "Number of a group; without it all of them."
+          description: "Raft group: 0 for locks and cluster metadata, or a data group from 1 to `--groups`. Default: all groups."
         to:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Where to: a node's name, or a topic."
+          description: "Name of the voter that becomes the leader. Default: another voter."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
     cluster.transfer.reply:
@@ -8385,7 +8985,7 @@ components:
       properties:
         ok:
           type: "boolean"
-          description: "Done; in the plural form: all of them."
+          description: "Always true."
       required:
         - "ok"
     token.create:
@@ -8401,53 +9001,53 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "What a token allows: admin, observer, app, or a role made by role.set."
+          description: "`admin`, `app`, `observer`, or a role created with `role.set`."
         ttl_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 315360000000
-          description: "Life in milliseconds; of token.rotate: that of the former secret."
+          description: "Lifetime of the token in milliseconds. 0 means no expiry. Default: 0."
         hash:
           type: "string"
           minLength: 1
           maxLength: 64
           pattern: "^[0-9a-f]{64}$"
-          description: "SHA-256, in hex, of a token that was made elsewhere: name, dot, secret. Without it the node makes one and answers with it."
+          description: "SHA-256, in lowercase hex, of a complete token (`NAME.SECRET`) that you generated yourself. Without it, the node generates the secret."
         limits:
           type: "string"
           minLength: 1
           maxLength: 100
-          description: "Of a token, at each node: calls=N a second, in_flight=N at one time, connections=N of RPC and HTTP event streams, with commas between them."
+          description: "Rate limits per node, separated by commas: `calls=N` (requests per second), `in_flight=N` (concurrent requests) and `connections=N` (RPC connections and HTTP event streams)."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
       required:
@@ -8458,14 +9058,14 @@ components:
       properties:
         token:
           type: "string"
-          description: "The token, which nobody can tell again; of a note: its name."
+          description: "The token, as `NAME.SECRET`. Store it now: it cannot be retrieved later. Absent if the request had `hash`."
         hash:
           type: "string"
-          description: "SHA-256 of the token, in hex: all that the cluster keeps."
+          description: "SHA-256 of the token in hex. The cluster stores only this hash."
         ttl_ms:
           type: "integer"
           format: "int64"
-          description: "Time to live."
+          description: "Milliseconds until the token expires. Absent if it never expires."
       required:
         - "hash"
     token.list:
@@ -8475,48 +9075,48 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Only names that begin so."
+          description: "Return only tokens whose name starts with this prefix."
         limit:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 1000
-          description: "Most lines in the answer; of a lock: how many may hold it (a semaphore)."
+          description: "Maximum number of tokens to return."
           default: 100
         after:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Continue after this one: `after` of the last answer."
+          description: "Cursor: the `after` value of the previous response."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
     token.list.reply:
@@ -8529,37 +9129,37 @@ components:
             properties:
               name:
                 type: "string"
-                description: "The name."
+                description: "Name of the token."
               role:
                 type: "string"
-                description: "What it allows."
+                description: "Role of the token."
               created_at:
                 type: "integer"
                 format: "int64"
-                description: "When it was made, in milliseconds since 1970."
+                description: "Creation time in Unix milliseconds."
               rotated_at:
                 type: "integer"
                 format: "int64"
-                description: "When it got its present secret."
+                description: "Time of the latest rotation in Unix milliseconds, if any."
               expires_at:
                 type: "integer"
                 format: "int64"
-                description: "When it ends."
+                description: "Expiry time in Unix milliseconds, if the token expires."
               former_until:
                 type: "integer"
                 format: "int64"
-                description: "Until then the secret before the present one is good, too."
+                description: "End of the previous secret's grace period in Unix milliseconds. Absent outside a grace period."
               limits:
                 type: "string"
-                description: "How much a node takes of it."
+                description: "Rate limits, if the token has any."
             required:
               - "name"
               - "role"
               - "created_at"
-          description: "One line a token."
+          description: "The tokens."
         after:
           type: "string"
-          description: "Pass it as after for the next page; absent at the end."
+          description: "Cursor for the next page: pass it as `after`. Absent on the last page."
       required:
         - "tokens"
     token.rotate:
@@ -8569,49 +9169,49 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Name of a session, for who reads its record, or of a node, a token, a role."
+          description: "Name of the token to rotate."
         ttl_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 31536000000
-          description: "Life in milliseconds; of token.rotate: that of the former secret."
+          description: "Grace period of the previous secret in milliseconds. 0 invalidates it immediately."
           default: 86400000
         hash:
           type: "string"
           minLength: 1
           maxLength: 64
           pattern: "^[0-9a-f]{64}$"
-          description: "SHA-256, in hex, of a token that was made elsewhere: name, dot, secret. Without it the node makes one and answers with it."
+          description: "SHA-256, in lowercase hex, of a complete token (`NAME.SECRET`) that you generated yourself. Without it, the node generates the secret."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
       required:
@@ -8621,14 +9221,14 @@ components:
       properties:
         token:
           type: "string"
-          description: "The token, which nobody can tell again; of a note: its name."
+          description: "The token, as `NAME.SECRET`. Store it now: it cannot be retrieved later. Absent if the request had `hash`."
         hash:
           type: "string"
-          description: "SHA-256 of the token, in hex: all that the cluster keeps."
+          description: "SHA-256 of the token in hex. The cluster stores only this hash."
         ttl_ms:
           type: "integer"
           format: "int64"
-          description: "Time to live."
+          description: "Milliseconds until the token expires. Absent if it never expires."
       required:
         - "hash"
     token.revoke:
@@ -8638,36 +9238,36 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Name of a session, for who reads its record, or of a node, a token, a role."
+          description: "Name of the token to revoke."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
       required:
@@ -8677,7 +9277,7 @@ components:
       properties:
         ok:
           type: "boolean"
-          description: "Done; in the plural form: all of them."
+          description: "Always true."
       required:
         - "ok"
     role.set:
@@ -8697,36 +9297,36 @@ components:
             type: "string"
             minLength: 1
             maxLength: 512
-          description: "Each an operation, `lock.info`, or an area, `lock.*`, and, after a blank, the prefix of the names for which it holds; without one it holds for all."
+          description: "Permissions. A rule is an operation (`lock.info`), an area (`lock.*`) or `*`, optionally followed by a space and a name prefix."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
       required:
@@ -8737,7 +9337,7 @@ components:
       properties:
         ok:
           type: "boolean"
-          description: "Done; in the plural form: all of them."
+          description: "Always true."
       required:
         - "ok"
     role.list:
@@ -8747,48 +9347,48 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Only names that begin so."
+          description: "Return only roles whose name starts with this prefix."
         limit:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 1000
-          description: "Most lines in the answer; of a lock: how many may hold it (a semaphore)."
+          description: "Maximum number of roles to return."
           default: 100
         after:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Continue after this one: `after` of the last answer."
+          description: "Cursor: the `after` value of the previous response."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
     role.list.reply:
@@ -8801,19 +9401,19 @@ components:
             properties:
               name:
                 type: "string"
-                description: "The name."
+                description: "Name of the role."
               rules:
                 type: "array"
                 items:
                   type: "string"
-                description: "What it allows."
+                description: "Rules of the role."
             required:
               - "name"
               - "rules"
-          description: "One line a role."
+          description: "The roles."
         after:
           type: "string"
-          description: "Pass it as after for the next page; absent at the end."
+          description: "Cursor for the next page: pass it as `after`. Absent on the last page."
       required:
         - "roles"
     role.delete:
@@ -8823,36 +9423,36 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Name of a session, for who reads its record, or of a node, a token, a role."
+          description: "Name of the role to delete."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
       required:
@@ -8862,7 +9462,7 @@ components:
       properties:
         ok:
           type: "boolean"
-          description: "Done; in the plural form: all of them."
+          description: "Always true."
       required:
         - "ok"
     audit.list:
@@ -8872,48 +9472,48 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Only names that begin so."
+          description: "Return only entries whose operation starts with this prefix, such as `token.`."
         limit:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 1000
-          description: "Most lines in the answer; of a lock: how many may hold it (a semaphore)."
+          description: "Maximum number of entries to return."
           default: 100
         after:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Continue after this one: `after` of the last answer."
+          description: "Cursor: the `after` value of the previous response."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
     audit.list.reply:
@@ -8927,29 +9527,29 @@ components:
               at:
                 type: "integer"
                 format: "int64"
-                description: "When, in milliseconds since 1970."
+                description: "Time of the operation in Unix milliseconds."
               token:
                 type: "string"
-                description: "The token, which nobody can tell again; of a note: its name."
+                description: "Name of the caller's token."
               operation:
                 type: "string"
-                description: "What was done."
+                description: "Name of the operation."
               name:
                 type: "string"
-                description: "The name."
+                description: "Name of the affected lock, topic, cache, node, token or role."
               from:
                 type: "string"
-                description: "From which address."
+                description: "Network address of the caller."
             required:
               - "at"
               - "token"
               - "operation"
               - "name"
               - "from"
-          description: "One line each, the latest first."
+          description: "The audit entries."
         after:
           type: "string"
-          description: "Pass it as after for the next page; absent at the end."
+          description: "Cursor for the next page: pass it as `after`. Absent on the last page."
       required:
         - "notes"
     queue.return:
@@ -8959,7 +9559,7 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Id of a delivery or, where said, of a message."
+          description: "Delivery ID."
         ids:
           type: "array"
           minItems: 1
@@ -8968,44 +9568,44 @@ components:
             type: "string"
             minLength: 1
             maxLength: 512
-          description: "Several ids in one call."
+          description: "Delivery IDs. Each one succeeds or fails separately."
         topic:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Name of the topic."
+          description: "Name of the topic. The ID alone identifies the message."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
-      description: "Exactly one of id and ids is given."
+      description: "Pass exactly one of `id` and `ids`."
       allOf:
         -
           oneOf:
@@ -9020,7 +9620,7 @@ components:
       properties:
         ok:
           type: "boolean"
-          description: "Done; in the plural form: all of them."
+          description: "True if every message was requeued."
         results:
           type: "array"
           items:
@@ -9028,17 +9628,17 @@ components:
             properties:
               id:
                 type: "string"
-                description: "Of a delivery: what ack takes; of publish: the message."
+                description: "The ID from the request."
               ok:
                 type: "boolean"
-                description: "Done; in the plural form: all of them."
+                description: "Whether this message was requeued."
               code:
                 type: "string"
-                description: "Why not: the code of an error."
+                description: "Error code if this ID failed, for example `gone`."
             required:
               - "id"
               - "ok"
-          description: "One line an id or key, in the order given."
+          description: "One result per ID, in request order. Present if the request had `ids`."
       required:
         - "ok"
     queue.find:
@@ -9048,24 +9648,24 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Only names that begin so."
+          description: "Return only topics whose name starts with this prefix."
         contains:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Only names with this part; the case of ASCII letters does not count."
+          description: "Return only topics whose name contains this text, ignoring ASCII case."
         limit:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 200
-          description: "Most lines in the answer; of a lock: how many may hold it (a semaphore)."
+          description: "Maximum number of topics to return from this part of the scan."
           default: 25
         after:
           type: "string"
           minLength: 1
           maxLength: 544
-          description: "Continue after this one: `after` of the last answer."
+          description: "Scan cursor: the `after` value of the previous response."
         sort:
           type: "string"
           enum:
@@ -9075,42 +9675,42 @@ components:
             - "delayed"
             - "dead"
             - "bytes"
-          description: "name, or what there is most of first."
+          description: "Sort by name in ascending order, or by a counter in descending order."
           default: "name"
         below:
           type: "string"
           minLength: 1
           maxLength: 544
-          description: "Only what stands behind this line, for the next page: its `below`."
+          description: "Return only topics ranked after the topic that has this `below` value. Use it to get the next page of a ranking."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
     cache.list:
@@ -9120,53 +9720,53 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Only names that begin so."
+          description: "Return only caches whose name starts with this prefix."
         contains:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Only names with this part; the case of ASCII letters does not count."
+          description: "Return only caches whose name contains this text, ignoring ASCII case."
         limit:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 200
-          description: "Most lines in the answer; of a lock: how many may hold it (a semaphore)."
+          description: "Maximum number of caches to return."
           default: 25
         after:
           type: "string"
           minLength: 1
           maxLength: 544
-          description: "Continue after this one: `after` of the last answer."
+          description: "Scan cursor: the `after` value of the previous response."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
     cache.find:
@@ -9176,58 +9776,58 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Name of the cache; without it the one without a name."
+          description: "Name of the cache. Default: `default`."
         prefix:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Only names that begin so."
+          description: "Return only keys that start with this prefix."
         contains:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Only names with this part; the case of ASCII letters does not count."
+          description: "Return only keys that contain this text, ignoring ASCII case."
         limit:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 200
-          description: "The step ends once it has found this many keys. The Redis engine finishes its current SCAN page, so it can return more."
+          description: "Stop after finding this many keys. The Redis engine finishes its current SCAN page, so it can return more."
           default: 25
         after:
           type: "string"
           minLength: 1
           maxLength: 544
-          description: "Continue after this one: `after` of the last answer."
+          description: "Scan cursor: the `after` value of the previous response."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
     FoundTopic:
@@ -9239,38 +9839,38 @@ components:
         ready:
           type: "integer"
           format: "int64"
-          description: "Messages that can be handed out."
+          description: "Number of messages waiting for a consumer."
         in_flight:
           type: "integer"
           format: "int64"
-          description: "Messages handed out and not acknowledged."
+          description: "Number of messages delivered but not yet acknowledged."
         delayed:
           type: "integer"
           format: "int64"
-          description: "Messages that are not ready yet."
+          description: "Number of messages that are scheduled or waiting for a retry."
         dead:
           type: "integer"
           format: "int64"
-          description: "Dead letters."
+          description: "Number of messages in the dead-letter queue."
         bytes:
           type: "integer"
           format: "int64"
-          description: "Logical bytes held."
+          description: "Size in bytes, including overhead."
         published:
           type: "integer"
           format: "int64"
-          description: "Messages published."
+          description: "Total number of messages published."
         acked:
           type: "integer"
           format: "int64"
-          description: "Messages acknowledged."
+          description: "Total number of messages acknowledged."
         failed:
           type: "integer"
           format: "int64"
-          description: "Deliveries given back or timed out."
+          description: "Total number of deliveries that were nacked or timed out."
         paused:
           type: "boolean"
-          description: "Nothing is handed out."
+          description: "Whether delivery is paused."
         below:
           type: "string"
           description: "Pass it as `below` to get the topics ranked after this one."
@@ -9293,21 +9893,21 @@ components:
           type: "array"
           items:
             "$ref": "#/components/schemas/FoundTopic"
-          description: "The best matches of this step, in `sort` order."
+          description: "The top matches in this part of the scan, in `sort` order."
         matched:
           type: "integer"
           format: "int64"
-          description: "Number of topics that matched in this step."
+          description: "Number of topics that matched in this part of the scan."
         after:
           type: "string"
-          description: "Pass it as after for the next page; absent at the end."
+          description: "Pass it as `after` to continue. Absent when the scan is done."
         "": {}
       required:
         - "topics"
         - "matched"
         - ""
       deprecated: true
-      description: "Use `queue.find.response`. This schema keeps the errors that it was released with, and no route uses it."
+      description: "Deprecated: use `queue.find.response`. This schema is inaccurate and is kept only for compatibility. No route uses it."
     FoundCache:
       type: "object"
       properties:
@@ -9321,27 +9921,27 @@ components:
         bytes:
           type: "integer"
           format: "int64"
-          description: "Logical bytes held."
+          description: "Size in bytes, including overhead."
         bytes_max:
           type: "integer"
           format: "int64"
-          description: "Size limit in bytes; 0: none."
+          description: "Size limit in bytes. 0 means no limit."
         hits:
           type: "integer"
           format: "int64"
-          description: "Reads that found an entry."
+          description: "Number of reads that found an entry."
         misses:
           type: "integer"
           format: "int64"
-          description: "Reads that found none."
+          description: "Number of reads that found no entry."
         evicted:
           type: "integer"
           format: "int64"
-          description: "Entries that went for want of room."
+          description: "Number of entries evicted to free memory."
         expired:
           type: "integer"
           format: "int64"
-          description: "What reached its time to live."
+          description: "Number of entries removed because their TTL expired."
       required:
         - "cache"
         - "entries"
@@ -9361,23 +9961,23 @@ components:
           description: "The caches, sorted by name."
         after:
           type: "string"
-          description: "Pass it as after for the next page; absent at the end."
+          description: "Pass it as `after` to continue. Absent when the scan is done."
         "": {}
       required:
         - "caches"
         - ""
       deprecated: true
-      description: "Use `cache.list.response`. This schema keeps the errors that it was released with, and no route uses it."
+      description: "Deprecated: use `cache.list.response`. This schema is inaccurate and is kept only for compatibility. No route uses it."
     FoundKey:
       type: "object"
       properties:
         key:
           type: "string"
-          description: "The key."
+          description: "Key of the entry."
         version:
           type: "integer"
           format: "int64"
-          description: "Version of the entry; it grows with every change."
+          description: "Version of the entry."
         size:
           type: "integer"
           format: "int64"
@@ -9385,7 +9985,7 @@ components:
         ttl_ms:
           type: "integer"
           format: "int64"
-          description: "Time to live."
+          description: "Milliseconds until the entry expires, if it has a TTL."
       required:
         - "key"
         - "version"
@@ -9397,16 +9997,16 @@ components:
           type: "array"
           items:
             "$ref": "#/components/schemas/FoundKey"
-          description: "The matches of this step, in no particular order."
+          description: "The matches in this part of the scan, unordered."
         after:
           type: "string"
-          description: "Pass it as after for the next page; absent at the end."
+          description: "Pass it as `after` to continue. Absent when the scan is done."
         "": {}
       required:
         - "keys"
         - ""
       deprecated: true
-      description: "Use `cache.find.response`. This schema keeps the errors that it was released with, and no route uses it."
+      description: "Deprecated: use `cache.find.response`. This schema is inaccurate and is kept only for compatibility. No route uses it."
     ClusterNode:
       type: "object"
       properties:
@@ -9428,7 +10028,7 @@ components:
           description: "Address for connections between nodes."
         role:
           type: "string"
-          description: "Membership state, such as voter, learner or joining."
+          description: "Membership state, such as `voter`, `learner` or `joining`."
         up:
           type: "boolean"
           description: "Whether the responding node can reach it."
@@ -9437,10 +10037,10 @@ components:
           description: "Whether it has found corrupt data."
         memory:
           type: "string"
-          description: "Memory pressure: calm, high or full."
+          description: "Memory pressure: `calm`, `high` or `full`."
         disk:
           type: "string"
-          description: "Disk pressure: calm, high or full."
+          description: "Disk pressure: `calm`, `high` or `full`."
         memory_used:
           type: "integer"
           format: "int64"
@@ -9472,7 +10072,7 @@ components:
         clock_ms:
           type: "integer"
           format: "int64"
-          description: "Offset of its clock from the responding node's."
+          description: "Clock offset from the responding node, in milliseconds."
       required:
         - "name"
         - "number"
@@ -9564,7 +10164,7 @@ components:
         - "slots"
         - ""
       deprecated: true
-      description: "Use `cluster.info.response`. This schema keeps the errors that it was released with, and no route uses it."
+      description: "Deprecated: use `cluster.info.response`. This schema is inaccurate and is kept only for compatibility. No route uses it."
     RaftGroup:
       type: "object"
       properties:
@@ -9678,7 +10278,7 @@ components:
       properties:
         level:
           type: "string"
-          description: "Memory pressure: calm, high or full."
+          description: "Memory pressure: `calm`, `high` or `full`."
         used:
           type: "integer"
           format: "int64"
@@ -9696,7 +10296,7 @@ components:
       properties:
         level:
           type: "string"
-          description: "Disk pressure: calm or full."
+          description: "Disk pressure: `calm` or `full`."
         free:
           type: "integer"
           format: "int64"
@@ -9834,40 +10434,40 @@ components:
                 type: "string"
                 minLength: 1
                 maxLength: 512
-                description: "Name of the lock."
+                description: "Name of the lock. Each name may appear once."
               mode:
                 type: "string"
                 enum:
                   - "exclusive"
                   - "shared"
-                description: "Exclusive, or shared with other shared holders."
+                description: "Mode for this lock."
                 default: "exclusive"
             additionalProperties: false
             required:
               - "resource"
-          description: "Several locks at once, all or nothing, under one fence."
+          description: "Locks to acquire together, under one fencing token. Either all are granted or none."
         owner:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Who holds or waits for a lock; within a session when one is given."
+          description: "Name that identifies the holder. Requests with the same owner and session count as the same holder, so give each worker its own name."
         mode:
           type: "string"
           enum:
             - "exclusive"
             - "shared"
-          description: "Lock mode; exclusive if omitted. Not allowed with `resources`, whose items each have a mode."
+          description: "An exclusive lock has one holder, and a shared lock can have many. Not allowed with `resources`. Default: `exclusive`."
         session:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Session id from session.open. Locks taken with it live as long as it does."
+          description: "Session ID. The lock is held until it is released or the session ends."
         lease_ms:
           type: "integer"
           format: "int64"
           minimum: 100
           maximum: 86400000
-          description: "Lease in milliseconds from the grant. Not allowed with `session`. If both are omitted, the lease is 30000."
+          description: "The lock expires this many milliseconds after the grant unless it is renewed. Not allowed with `session`. Default: 30000."
         ttl_ms:
           description: "Alias of `lease_ms`, with the same type and limits."
         wait_ms:
@@ -9875,81 +10475,81 @@ components:
           format: "int64"
           minimum: 0
           maximum: 60000
-          description: "How long to wait; 0 answers at once."
+          description: "Milliseconds to wait for the lock. 0 does not wait. Default: 0."
         min_hold_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 604800000
-          description: "An earlier release keeps the resource closed until then."
+          description: "If the lock is released early, it stays unavailable until this many milliseconds after the grant. Default: 0."
         max_hold_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 604800000
-          description: "Longest hold in milliseconds, renewals included; 0: no limit. At least `min_hold_ms`."
+          description: "The holder loses the lock this many milliseconds after the grant, even if it renews. 0 means no limit. Otherwise it must be at least `min_hold_ms`. Default: 0."
         lock_delay_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 86400000
-          description: "How long the resource stays closed after an involuntary loss."
+          description: "Milliseconds for which the lock stays unavailable if the holder loses it without releasing it, for example when the lease expires. Default: 0."
         priority:
           type: "integer"
           format: "int64"
           minimum: -1000
           maximum: 1000
-          description: "Of a waiter: the lowest one is the victim of a deadlock."
+          description: "Deadlock priority: the waiter with the lowest value in a cycle gets the `deadlock` error. It does not change the order of waiters. Default: 0."
         reentrant:
           type: "boolean"
-          description: "Count repeated grants to one holder; as many releases free it."
+          description: "If the owner already holds the lock, increment its hold count. Each acquire then needs its own release."
           default: false
         limit:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 1000000
-          description: "Most lines in the answer; of a lock: how many may hold it (a semaphore)."
+          description: "Makes the lock a semaphore with this many permits. The latest request sets the number. Not allowed with shared mode or with several locks."
         fence:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Fence of a grant. Lower than the highest seen: refused."
+          description: "Succeed only if the owner still holds the lock with this fencing token, otherwise fail with `not_owner`. Use it to upgrade a shared lock safely."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
       required:
         - "owner"
-      description: "Exactly one of resource and resources is given."
+      description: "Pass exactly one of `resource` and `resources`."
       allOf:
         -
           oneOf:
@@ -9971,55 +10571,55 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Who holds or waits for a lock; within a session when one is given."
+          description: "Owner name that was passed to `lock.acquire`."
         session:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Session id from session.open. Locks taken with it live as long as it does."
+          description: "Match only a lock that is held in this session."
         fence:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Fence of a grant. Lower than the highest seen: refused."
+          description: "Match only the grant with this fencing token."
         lease_ms:
           type: "integer"
           format: "int64"
           minimum: 100
           maximum: 86400000
-          description: "New lease in milliseconds. If omitted, the lock keeps the length of its lease. Not allowed for a lock that belongs to a session."
+          description: "New length of the lease in milliseconds. Not allowed for a lock that belongs to a session. Default: the current length."
         ttl_ms:
           description: "Alias of `lease_ms`, with the same type and limits."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
       required:
@@ -10032,59 +10632,59 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Name of the topic."
+          description: "Name of the topic. Use `<topic>/dead` to consume its dead-letter queue."
         consumer:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Who consumes, for lists and logs."
+          description: "Name of the consumer, which `queue.job` reports. Default: the client ID."
         max:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 1000
-          description: "Return up to this many messages, as the list `messages`. If omitted, the response is a single message."
+          description: "Return a batch of up to this many messages in `messages`. After its first message, a batch is limited to 1 MiB of bodies, or 4 MiB including headers. Without `max`, the response is a single message."
         wait_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 60000
-          description: "How long to wait; 0 answers at once."
+          description: "Milliseconds to wait for a message (long polling). 0 does not wait. Default: 0."
         visibility_ms:
           type: "integer"
           format: "int64"
           minimum: 100
           maximum: 86400000
-          description: "Milliseconds until an unacknowledged message is redelivered. If omitted, the topic's setting applies."
+          description: "Visibility timeout of this delivery in milliseconds. Default: the topic's `visibility_ms`."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
       required:
@@ -10096,7 +10696,7 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Key of the entry."
+          description: "Key to read."
         k:
           description: "Alias of `key`, with the same type and limits."
         keys:
@@ -10107,67 +10707,67 @@ components:
             type: "string"
             minLength: 1
             maxLength: 512
-          description: "Several keys in one call."
+          description: "Keys to read in one request."
         cache:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Name of the cache; without it the one without a name."
+          description: "Name of the cache. Default: `default`."
         consistency:
           type: "string"
           enum:
             - "local"
             - "linearizable"
-          description: "linearizable, or local: whatever the asked node has. Without it: no older than the position, linearizable where there is none."
+          description: "`linearizable` returns the latest acknowledged write. `local` reads the node's own copy, which can be out of date. Default: no older than `position`; linearizable without one."
         fill_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 60000
-          description: "Take part in filling a missing or stale key: one caller gets a fill token for so long, others the stale value or, within wait_ms, the new one. 0: a plain get."
+          description: "Milliseconds that this client needs to compute the value. After that, the next waiter gets a fill token. 0 is a plain read. Default: 0."
         fill_token:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Right to put a missing key, from cache.get; given to cache.get it goes back, and the next one fills."
+          description: "Releases this fill token without storing a value, so that the next waiter can fill the entry."
         wait_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 60000
-          description: "How long to wait; 0 answers at once."
+          description: "With `fill_ms`: milliseconds to wait while another client fills a missing entry. Default: 0."
         client:
           type: "string"
           minLength: 1
           maxLength: 64
-          description: "Id of the client; with seq it names the request, so that a retry is harmless."
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
         seq:
           type: "integer"
           format: "int64"
           minimum: 1
           maximum: 9007199254740991
-          description: "Number of the request, counted by the client from 1."
+          description: "Sequence number of the request. The client counts from 1."
         first_unanswered:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Lowest seq whose answer the client still lacks."
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
         deadline_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 600000
-          description: "The call is dropped so long after its reception; 0: the node's setting."
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
         position:
           type: "string"
-          description: "What the client has seen, as a reply gave it: <history>:<group>=<index>,..."
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
         forward:
           type: "boolean"
-          description: "false: not_leader with the leader's address instead of forwarding."
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
-      description: "Exactly one of key and keys is given."
+      description: "Pass exactly one of `key` and `keys`."
       allOf:
         -
           oneOf:
@@ -10185,12 +10785,12 @@ components:
       properties:
         id:
           type: "string"
-          description: "Of a delivery: what ack takes; of publish: the message."
+          description: "Delivery ID. Pass it to `queue.ack`, `queue.nack` or `queue.extend`."
         message_id:
           type: "string"
-          description: "The message, the same over all its deliveries."
+          description: "Message ID. It is the same for every delivery."
         message:
-          description: "The data; null when no message is ready."
+          description: "Message body. It is null, and `id` is absent, if no message was delivered."
         message_base64:
           type: "string"
           contentEncoding: "base64"
@@ -10198,19 +10798,19 @@ components:
         attempt:
           type: "integer"
           format: "int64"
-          description: "1 at the first delivery."
+          description: "Delivery number, starting at 1."
         priority:
           type: "integer"
           format: "int64"
-          description: "The priority given."
+          description: "Priority of the message. Absent if 0."
         group:
           type: "string"
-          description: "Ordering group."
+          description: "Ordering group, if the message has one."
         headers:
           type: "object"
           additionalProperties:
             type: "string"
-          description: "Names and texts given at publishing."
+          description: "Message headers, if there are any."
         messages:
           type: "array"
           items:
@@ -10218,12 +10818,12 @@ components:
             properties:
               id:
                 type: "string"
-                description: "Of a delivery: what ack takes; of publish: the message."
+                description: "Delivery ID. Pass it to `queue.ack`, `queue.nack` or `queue.extend`."
               message_id:
                 type: "string"
-                description: "The message, the same over all its deliveries."
+                description: "Message ID. It is the same for every delivery."
               message:
-                description: "The data; null when no message is ready."
+                description: "Message body."
               message_base64:
                 type: "string"
                 contentEncoding: "base64"
@@ -10231,19 +10831,19 @@ components:
               attempt:
                 type: "integer"
                 format: "int64"
-                description: "1 at the first delivery."
+                description: "Delivery number, starting at 1."
               priority:
                 type: "integer"
                 format: "int64"
-                description: "The priority given."
+                description: "Priority of the message. Absent if 0."
               group:
                 type: "string"
-                description: "Ordering group."
+                description: "Ordering group, if the message has one."
               headers:
                 type: "object"
                 additionalProperties:
                   type: "string"
-                description: "Names and texts given at publishing."
+                description: "Message headers, if there are any."
             required:
               - "id"
               - "message_id"
@@ -10257,7 +10857,7 @@ components:
                   -
                     required:
                       - "message_base64"
-          description: "One line a message; in lists: how many."
+          description: "The deliveries. With `max`, this is the only field of the response."
     queue.peek.response:
       type: "object"
       properties:
@@ -10268,35 +10868,35 @@ components:
             properties:
               id:
                 type: "string"
-                description: "Of a delivery: what ack takes; of publish: the message."
+                description: "Same as `message_id`. It cannot be used to acknowledge the message."
               message_id:
                 type: "string"
-                description: "The message, the same over all its deliveries."
+                description: "Message ID."
               message:
-                description: "The data; null when no message is ready."
+                description: "Message body."
               message_base64:
                 type: "string"
                 contentEncoding: "base64"
                 description: "Raw bytes in place of `message`. JSON only."
               state:
                 type: "string"
-                description: "ready, delayed, in_flight or dead; of a job also done or removed."
+                description: "`ready`, `delayed`, `in_flight` or `dead`."
               attempt:
                 type: "integer"
                 format: "int64"
-                description: "1 at the first delivery."
+                description: "Number of deliveries so far."
               priority:
                 type: "integer"
                 format: "int64"
-                description: "The priority given."
+                description: "Priority of the message. Absent if 0."
               group:
                 type: "string"
-                description: "Ordering group."
+                description: "Ordering group, if the message has one."
               headers:
                 type: "object"
                 additionalProperties:
                   type: "string"
-                description: "Names and texts given at publishing."
+                description: "Message headers, if there are any."
             required:
               - "message_id"
               - "state"
@@ -10310,10 +10910,10 @@ components:
                   -
                     required:
                       - "message_base64"
-          description: "One line a message; in lists: how many."
+          description: "The messages."
         after:
           type: "string"
-          description: "Pass it as after for the next page; absent at the end."
+          description: "Cursor for the next page: pass it as `after`. Absent on the last page."
       required:
         - "messages"
     cluster.info.response:
@@ -10381,14 +10981,14 @@ components:
           type: "array"
           items:
             "$ref": "#/components/schemas/FoundTopic"
-          description: "The best matches of this step, in `sort` order."
+          description: "The top matches in this part of the scan, in `sort` order."
         matched:
           type: "integer"
           format: "int64"
-          description: "Number of topics that matched in this step."
+          description: "Number of topics that matched in this part of the scan."
         after:
           type: "string"
-          description: "Pass it as after for the next page; absent at the end."
+          description: "Pass it as `after` to continue. Absent when the scan is done."
       required:
         - "topics"
         - "matched"
@@ -10402,7 +11002,7 @@ components:
           description: "The caches, sorted by name."
         after:
           type: "string"
-          description: "Pass it as after for the next page; absent at the end."
+          description: "Pass it as `after` to continue. Absent when the scan is done."
       required:
         - "caches"
     cache.find.response:
@@ -10412,10 +11012,10 @@ components:
           type: "array"
           items:
             "$ref": "#/components/schemas/FoundKey"
-          description: "The matches of this step, in no particular order."
+          description: "The matches in this part of the scan, unordered."
         after:
           type: "string"
-          description: "Pass it as after for the next page; absent at the end."
+          description: "Pass it as `after` to continue. Absent when the scan is done."
       required:
         - "keys"
   parameters:
@@ -10494,7 +11094,7 @@ components:
     token:
       type: "http"
       scheme: "bearer"
-      description: "A token, NAME.SECRET, from token.create or --admin-token."
+      description: "A token, NAME.SECRET, from token.create or --admin-token-file."
     certificate:
       type: "mutualTLS"
       description: "A client certificate whose common name is the name of a token."

@@ -34,7 +34,6 @@ struct rk_op_info {
     uint32_t rule_count;
     uint8_t name_size;
     uint8_t area_size; /* "lock" of "lock.acquire" */
-    const char *summary;
 };
 
 /* NULL if there is none. */
@@ -174,6 +173,8 @@ void rk_position_print(struct rk_buf *out, const struct rk_position *position);
 void rk_api_print_openapi(struct rk_buf *out);
 void rk_api_print_yaml(struct rk_buf *out);
 void rk_api_print_reference(struct rk_buf *out);
+/* docs/reference/errors.md. */
+void rk_api_print_errors(struct rk_buf *out);
 
 /* Why the redis engine refuses the request, and the field that it may not have; NULL if it
  * does not. Both texts are static. See engines.def. */

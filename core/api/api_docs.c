@@ -1,6 +1,6 @@
 /* rk_api_docs - prints what is generated from the table of operations: openapi, yaml,
- * reference or engines. docs/api_spec.yaml, docs/reference/api.md and
- * docs/reference/engines.md are its output. */
+ * reference, errors or engines. docs/api_spec.yaml and api.md, errors.md and engines.md in
+ * docs/reference are its output. */
 #include "api/api.h"
 
 #include <stdio.h>
@@ -17,9 +17,8 @@ int main(int argc, char **argv)
         const char *name;
         void (*print)(struct rk_buf *out);
     } documents[] = {
-        {"openapi", rk_api_print_openapi},
-        {"yaml", rk_api_print_yaml},
-        {"reference", rk_api_print_reference},
+        {"openapi", rk_api_print_openapi},     {"yaml", rk_api_print_yaml},
+        {"reference", rk_api_print_reference}, {"errors", rk_api_print_errors},
         {"engines", rk_api_print_engines},
     };
     for (size_t i = 0; argc == 2 && i < sizeof(documents) / sizeof(documents[0]); i++) {
@@ -31,7 +30,7 @@ int main(int argc, char **argv)
                         fwrite(out.data, 1, out.size, stdout) == out.size &&
                         fflush(stdout) == 0;
         rk_buf_fini(&out);
-        return is_whole ? 0 : fail("not written");
+        return is_whole ? 0 : fail("cannot write the document to standard output");
     }
-    return fail("usage: rk_api_docs openapi|yaml|reference|engines");
+    return fail("usage: rk_api_docs openapi|yaml|reference|errors|engines");
 }

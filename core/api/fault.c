@@ -57,7 +57,7 @@ static void plain_name(char out[static 41], struct rk_slice name)
     out[size] = '\0';
 }
 
-const char *rk_fault_quote(char out[static RK_FAULT_QUOTE_SIZE], struct rk_slice text)
+const char *rk_fault_quote(char out[RK_FAULT_QUOTE_SIZE], struct rk_slice text)
 {
     enum { SHORTEST_TOKEN = 32 };
     char plain[41];

@@ -23,7 +23,7 @@ __attribute__((format(printf, 4, 5))) enum rk_status rk_fault(const struct rk_pl
 /* A string from the request, for an error text: in quotes, or only its size if it is long
  * enough to be a token. Returns out. */
 enum { RK_FAULT_QUOTE_SIZE = 48 };
-const char *rk_fault_quote(char out[static RK_FAULT_QUOTE_SIZE], struct rk_slice text);
+const char *rk_fault_quote(char out[RK_FAULT_QUOTE_SIZE], struct rk_slice text);
 
 /* An unknown name, with the nearest known one if any is near. */
 enum rk_status rk_fault_unknown(const struct rk_place *place, struct rk_slice name,

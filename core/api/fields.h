@@ -43,8 +43,7 @@ struct rk_field_info {
     const char *name;
     const char *alias;        /* or "" */
     const char *const *words; /* NULL-terminated, NULL if any; "" is never accepted */
-    const char *doc;
-    uint16_t offset; /* in its owner: the request, a message or a resource */
+    uint16_t offset;          /* in its owner: the request, a message or a resource */
     uint8_t name_size;
     uint8_t alias_size;
     uint8_t kind; /* enum rk_field_kind */

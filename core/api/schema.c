@@ -2,6 +2,7 @@
 #include "api/schema.h"
 
 #include "api/http_limits.h"
+#include "api/operation_docs.h"
 
 #include <stdio.h>
 
@@ -18,7 +19,6 @@ struct rk_field_note rk_field_note(enum rk_op op, const struct rk_field_rule *ru
         if (notes[i].field == rule->field &&
             (notes[i].op == op || notes[i].op == RK_OP_NONE))
             note = notes[i];
-    if (note.doc == NULL) note.doc = rk_rule_info(rule)->doc;
     return note;
 }
 
@@ -106,21 +106,27 @@ json_t *rk_schema_default(enum rk_op op, const struct rk_field_rule *rule)
     }
 }
 
+/* The description also states what JSON Schema cannot: a default that is not a plain value,
+ * and the encoded size of a value. */
+static json_t *field_description(enum rk_op op, const struct rk_field_rule *rule)
+{
+    const struct rk_doc *doc = rk_doc_of_request_field(op, rule->field);
+    if (doc->kind == RK_DOC_END) return NULL;
+    if (doc->default_text != NULL)
+        return json_sprintf("%s Default: %s.", doc->text, doc->default_text);
+    if (rk_rule_info(rule)->kind != RK_KIND_VALUE) return json_string(doc->text);
+    return json_sprintf("%s At most %llu bytes, or the node's --max-value-bytes (1 MiB by "
+                        "default) if that is less.",
+                        doc->text, (unsigned long long)rule->max);
+}
+
 static json_t *described(enum rk_op op, const struct rk_field_rule *rule)
 {
     struct rk_field_note note = rk_field_note(op, rule);
     json_t *schema = field_schema(op, rule), *fallback = rk_schema_default(op, rule);
     if (note.pattern != NULL)
         json_object_set_new(schema, "pattern", json_string(note.pattern));
-    /* JSON Schema has no keyword for the encoded size of a value. */
-    json_object_set_new(
-        schema, "description",
-        rk_rule_info(rule)->kind == RK_KIND_VALUE
-            ? json_sprintf(
-                  "%s At most %llu bytes, or the node's --max-value-bytes (1 MiB by "
-                  "default) if that is less.",
-                  note.doc, (unsigned long long)rule->max)
-            : json_string(note.doc));
+    json_object_set_new(schema, "description", field_description(op, rule));
     if (fallback != NULL) json_object_set_new(schema, "default", fallback);
     return schema;
 }
@@ -202,7 +208,7 @@ static void describe_choice(json_t *schema, struct rk_rules list)
         if ((list.rules[i].flags & RK_RULE_ONE_OF) != 0)
             names[count++] = rk_rule_info(&list.rules[i])->name;
     if (count < 2) return;
-    (void)snprintf(text, sizeof(text), "Exactly one of %s and %s is given.", names[0],
+    (void)snprintf(text, sizeof(text), "Pass exactly one of `%s` and `%s`.", names[0],
                    names[1]);
     json_object_set_new(schema, "description", json_string(text));
 }
@@ -225,23 +231,9 @@ static json_t *request_schema(enum rk_op op, struct rk_rules list)
     return schema;
 }
 
-const char *rk_part_doc(const char *name)
-{
-    static const struct {
-        const char *name;
-        const char *doc;
-    } docs[] = {
-#define RK_PART_DOC(name_, doc_) {name_, doc_},
-#include "api/part_docs.def"
-    };
-    for (size_t i = 0; i < sizeof(docs) / sizeof(docs[0]); i++)
-        if (strcmp(docs[i].name, name) == 0) return docs[i].doc;
-    return NULL;
-}
+enum { PATH_SIZE = 48 }; /* of a response field, such as "holders[].owner" */
 
-static json_t *shape_schema(const struct rk_shape *shape);
-
-static json_t *part_schema(const struct rk_part *part)
+static json_t *part_schema(const struct rk_part *part, enum rk_op op, const char *path)
 {
     switch (part->kind) {
     case RK_PART_BOOL:
@@ -257,8 +249,12 @@ static json_t *part_schema(const struct rk_part *part)
     case RK_PART_HEADERS:
         return json_pack("{s:s, s:{s:s}}", "type", "object", "additionalProperties", "type",
                          "string");
-    case RK_PART_LIST:
-        return json_pack("{s:s, s:o}", "type", "array", "items", shape_schema(part->shape));
+    case RK_PART_LIST: {
+        char prefix[PATH_SIZE + sizeof("[].")];
+        (void)snprintf(prefix, sizeof(prefix), "%s[].", path);
+        return json_pack("{s:s, s:o}", "type", "array", "items",
+                         rk_schema_shape(part->shape, op, prefix));
+    }
     default: return integer_schema();
     }
 }
@@ -272,18 +268,22 @@ static void append_to(json_t *schema, const char *keyword, json_t *item)
 }
 
 /* is_present: every such object has the members of this shape. */
-static void add_parts(json_t *schema, const struct rk_shape *shape, bool is_present)
+static void add_parts(json_t *schema, const struct rk_shape *shape, enum rk_op op,
+                      const char *prefix, bool is_present)
 {
     json_t *properties = json_object_get(schema, "properties");
     for (uint32_t i = 0; i < shape->count; i++) {
         const struct rk_part *part = &shape->parts[i];
         if (part->kind == RK_PART_INLINE || part->kind == RK_PART_FIRST) {
-            add_parts(schema, part->shape, is_present && part->kind == RK_PART_INLINE);
+            add_parts(schema, part->shape, op, prefix,
+                      is_present && part->kind == RK_PART_INLINE);
             continue;
         }
-        json_t *member = part_schema(part);
-        const char *doc = rk_part_doc(part->name);
-        if (doc != NULL) json_object_set_new(member, "description", json_string(doc));
+        char path[PATH_SIZE];
+        (void)snprintf(path, sizeof(path), "%s%s", prefix, part->name);
+        json_t *member = part_schema(part, op, path);
+        json_object_set_new(member, "description",
+                            json_string(rk_doc_of_response_field(op, path)->text));
         json_object_set_new(properties, part->name, member);
         if (part->kind == RK_PART_VALUE) add_base64(properties, part->name);
         if (!is_present || part->when != RK_WHEN_ALWAYS) continue;
@@ -296,10 +296,10 @@ static void add_parts(json_t *schema, const struct rk_shape *shape, bool is_pres
     }
 }
 
-static json_t *shape_schema(const struct rk_shape *shape)
+json_t *rk_schema_shape(const struct rk_shape *shape, enum rk_op op, const char *prefix)
 {
     json_t *schema = json_pack("{s:s, s:{}}", "type", "object", "properties");
-    add_parts(schema, shape, true);
+    add_parts(schema, shape, op, prefix, true);
     return schema;
 }
 
@@ -369,19 +369,41 @@ static json_t *position_header(void)
     return response_header("string", "Read position of this response.");
 }
 
+static json_t *operation_description(const struct rk_op_info *info)
+{
+    struct rk_buf text;
+    rk_buf_init(&text);
+    rk_buf_printf(&text, "%s\n\n", rk_doc_of_operation(info->op)->text);
+    rk_doc_print_permission(&text, info);
+    json_t *description = rk_buf_check(&text) == RK_OK
+                              ? json_stringn((const char *)text.data, text.size)
+                              : NULL;
+    rk_buf_fini(&text);
+    return description;
+}
+
+static json_t *content_with_example(const char *name, enum rk_op op, enum rk_doc_kind kind)
+{
+    json_t *content = rk_schema_content(name);
+    json_object_set_new(json_object_get(content, "application/json"), "example",
+                        json_loads(rk_doc_of_example(op, kind)->text, 0, NULL));
+    return content;
+}
+
 static json_t *operation_schema(const struct rk_op_info *info, const char *reply)
 {
     json_t *parameters = json_array();
     rk_schema_add_call_parameters(parameters, info->op);
-    json_t *success =
-        json_pack("{s:s, s:{s:o}, s:o}", "description", "Success.", "headers",
-                  "Rukun-Position", position_header(), "content", rk_schema_content(reply));
-    json_t *post =
-        json_pack("{s:s, s:s, s:[s#], s:o, s:{s:b, s:o}, s:{s:o, s:o}}", "operationId",
-                  info->name, "summary", info->summary, "tags", info->name,
-                  (int)info->area_size, "parameters", parameters, "requestBody", "required",
-                  1, "content", rk_schema_content(info->name), "responses", "200", success,
-                  "default", rk_schema_reference("responses", "Problem"));
+    json_t *success = json_pack("{s:s, s:{s:o}, s:o}", "description", "Success.", "headers",
+                                "Rukun-Position", position_header(), "content",
+                                content_with_example(reply, info->op, RK_DOC_RESPONSE));
+    json_t *post = json_pack(
+        "{s:s, s:s, s:o, s:[s#], s:o, s:{s:b, s:o}, s:{s:o, s:o}}", "operationId",
+        info->name, "summary", rk_doc_of_operation(info->op)->summary, "description",
+        operation_description(info), "tags", info->name, (int)info->area_size, "parameters",
+        parameters, "requestBody", "required", 1, "content",
+        content_with_example(info->name, info->op, RK_DOC_REQUEST), "responses", "200",
+        success, "default", rk_schema_reference("responses", "Problem"));
     return json_pack("{s:o}", "post", post);
 }
 
@@ -394,33 +416,6 @@ static json_t *body_schema(const struct rk_op_info *info, const json_t *call)
     json_object_update_missing(json_object_get(schema, "properties"),
                                json_object_get(call, "properties"));
     return schema;
-}
-
-static json_t *problem_schema(void)
-{
-    json_t *codes = json_array();
-#define RK_STATUS(name, code, wire, http, retryable, title)                                \
-    json_array_append_new(codes, json_string(wire));
-#include "base/status.def"
-#undef RK_STATUS
-    json_t *properties = json_pack(
-        "{s:{s:s}, s:{s:s}, s:{s:s}, s:{s:s, s:o}, s:{s:s}, s:{s:s, s:[s, s]}, s:{s:s}, "
-        "s:{s:s}, s:{s:s}, s:o, s:{s:s}, s:o}",
-        "type", "type", "string", "title", "type", "string", "status", "type", "integer",
-        "code", "type", "string", "enum", codes, "retryable", "type", "boolean", "outcome",
-        "type", "string", "enum", "not_done", "unknown", "granted", "type", "boolean",
-        "detail", "type", "string", "field", "type", "string", "version", integer_schema(),
-        "leader", "type", "string", "retry_after_ms", integer_schema());
-    json_object_set_new(properties, "holders",
-                        json_pack("{s:s, s:o}", "type", "array", "items",
-                                  shape_schema(&rk_shape_problem_holder)));
-    json_object_set_new(
-        properties, "cycle",
-        json_pack("{s:s, s:o}", "type", "array", "items", shape_schema(&rk_shape_edge)));
-    return json_pack(
-        "{s:s, s:s, s:o, s:[s, s, s, s, s, s]}", "type", "object", "description",
-        "RFC 9457. What went wrong, and whether anything was done.", "properties",
-        properties, "required", "type", "title", "status", "code", "retryable", "outcome");
 }
 
 static json_t *problem_response(void)
@@ -439,7 +434,7 @@ static json_t *security_schemes(void)
 {
     return json_pack("{s:{s:s, s:s, s:s}, s:{s:s, s:s}}", "token", "type", "http", "scheme",
                      "bearer", "description",
-                     "A token, NAME.SECRET, from token.create or --admin-token.",
+                     "A token, NAME.SECRET, from token.create or --admin-token-file.",
                      "certificate", "type", "mutualTLS", "description",
                      "A client certificate whose common name is the name of a token.");
 }
@@ -447,11 +442,9 @@ static json_t *security_schemes(void)
 static const char introduction[] =
     "Distributed locks, queues and caches. Any node serves any request. Every path is also "
     "served under /v1. Credentials are required once the cluster has a token. String "
-    "length "
-    "limits count bytes of UTF-8, and names must not contain NUL. A request body is "
-    "limited "
-    "by the node's --max-body-bytes, 8 MiB by default. Later versions may add members to "
-    "responses.";
+    "length limits count bytes of UTF-8, and names must not contain NUL. A request body "
+    "is limited by the node's --max-body-bytes, 8 MiB by default. Later versions may add "
+    "fields to responses.";
 
 json_t *rk_schema_openapi(void)
 {
@@ -461,7 +454,7 @@ json_t *rk_schema_openapi(void)
     json_object_set_new(call, "description",
                         json_string("The fields that every operation accepts."));
     json_object_set(schemas, "Call", call);
-    json_object_set_new(schemas, "Problem", problem_schema());
+    json_object_set_new(schemas, "Problem", rk_schema_problem());
     for (int op = 0; op < RK_OP_MAX; op++) {
         const struct rk_op_info *info = rk_op_info((enum rk_op)op);
         if (info == NULL || info->is_internal) continue;
@@ -471,7 +464,7 @@ json_t *rk_schema_openapi(void)
         json_object_set_new(paths, info->path, operation_schema(info, reply));
         json_object_set_new(schemas, info->name, body_schema(info, call));
         if (shape->parts[0].kind != RK_PART_DOCUMENT)
-            json_object_set_new(schemas, reply, shape_schema(shape));
+            json_object_set_new(schemas, reply, rk_schema_shape(shape, info->op, ""));
     }
     json_decref(call);
     rk_schema_add_documents(schemas);

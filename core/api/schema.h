@@ -8,20 +8,19 @@
 
 #include <jansson.h>
 
-/* A row of field_notes.def. Zero and NULL mean that the rule and fields.def hold. */
+/* A row of field_notes.def. Zero and NULL mean that the rule holds. */
 struct rk_field_note {
     uint8_t op;          /* enum rk_op */
     uint8_t field;       /* enum rk_field */
     bool has_no_default; /* no value is equivalent to omitting the field */
     uint64_t http_max;   /* a lower limit than RPC has */
     const char *pattern;
-    const char *doc;
 };
 
 /* The whole document. */
 json_t *rk_schema_openapi(void);
 
-/* The note for a field of an operation, with doc filled in from fields.def. */
+/* The note for a field of an operation. */
 struct rk_field_note rk_field_note(enum rk_op op, const struct rk_field_rule *rule);
 /* The value that is equivalent to omitting the field; NULL if there is none. */
 json_t *rk_schema_default(enum rk_op op, const struct rk_field_rule *rule);
@@ -34,8 +33,11 @@ json_t *rk_schema_content(const char *name);
 /* Appends references to the request headers that any route to this operation accepts. */
 void rk_schema_add_call_parameters(json_t *parameters, enum rk_op op);
 
-/* What a member of a reply means; NULL: nobody wrote it down. */
-const char *rk_part_doc(const char *name);
+/* The schema of a response, or of the items of one of its lists. prefix is the path to
+ * them, such as "" or "holders[].". */
+json_t *rk_schema_shape(const struct rk_shape *shape, enum rk_op op, const char *prefix);
+/* schema_problem.c: the schema of an error response. */
+json_t *rk_schema_problem(void);
 
 /* schema_documents.c: adds the schemas of documents.def. */
 void rk_schema_add_documents(json_t *schemas);

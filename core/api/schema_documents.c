@@ -56,8 +56,7 @@ void rk_schema_add_documents(json_t *schemas)
             continue;
         }
         json_t *schema = member_schema(row);
-        const char *doc = row->doc != NULL ? row->doc : rk_part_doc(row->name);
-        json_object_set_new(schema, "description", json_string(doc));
+        json_object_set_new(schema, "description", json_string(row->doc));
         json_object_set_new(json_object_get(document, "properties"), row->name, schema);
         if (row->presence == ALWAYS)
             json_array_append_new(json_object_get(document, "required"),

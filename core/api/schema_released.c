@@ -97,8 +97,8 @@ void rk_schema_deprecate_released(json_t *schemas)
         json_object_set_new(schema, "deprecated", json_true());
         json_object_set_new(
             schema, "description",
-            json_sprintf("Use `%s`. This schema keeps the errors that it was "
-                         "released with, and no route uses it.",
+            json_sprintf("Deprecated: use `%s`. This schema is inaccurate and is kept only "
+                         "for compatibility. No route uses it.",
                          current));
     }
 }

@@ -11,11 +11,10 @@ static const char *const rk_words_sort[] = {"name", "ready", "in_flight", "delay
                                             "dead", "bytes", NULL};
 static const char *const rk_words_policy[] = {"s3fifo", "lru", NULL};
 
-#define FIELD_INFO(id, number, owner, member, kind_, wire, alias_, words_, doc_)           \
+#define FIELD_INFO(id, number, owner, member, kind_, wire, alias_, words_)                 \
     [number] = {.name = (wire),                                                            \
                 .alias = (alias_),                                                         \
                 .words = (words_),                                                         \
-                .doc = (doc_),                                                             \
                 .offset = offsetof(struct owner, member),                                  \
                 .name_size = sizeof(wire) - 1,                                             \
                 .alias_size = sizeof(alias_) - 1,                                          \
@@ -90,13 +89,13 @@ RULES(rk_rules_resource, resource_rules);
 RULES(rk_rules_unique, unique_rules);
 
 #define UNWRAP(...) __VA_ARGS__
-#define RK_OPERATION(id, area_, verb_, group_, flags_, fields, reply, summary_)            \
+#define RK_OPERATION(id, area_, verb_, group_, flags_, fields, reply)                      \
     static const struct rk_field_rule rules_##id[] = {UNWRAP fields};
 #include "api/operations.def"
 #undef RK_OPERATION
 
 static const struct rk_op_info op_infos[RK_OP_MAX] = {
-#define RK_OPERATION(id, area_, verb_, group_, flags_, fields, reply, summary_)            \
+#define RK_OPERATION(id, area_, verb_, group_, flags_, fields, reply)                      \
     [RK_OP_##id] = {.op = RK_OP_##id,                                                      \
                     .name = area_ "." verb_,                                               \
                     .path = "/" area_ "/" verb_,                                           \
@@ -108,8 +107,7 @@ static const struct rk_op_info op_infos[RK_OP_MAX] = {
                     .rules = rules_##id,                                                   \
                     .rule_count = COUNT_OF(rules_##id),                                    \
                     .name_size = sizeof(area_ verb_),                                      \
-                    .area_size = sizeof(area_) - 1,                                        \
-                    .summary = (summary_)},
+                    .area_size = sizeof(area_) - 1},
 #include "api/operations.def"
 #undef RK_OPERATION
 };

@@ -121,7 +121,8 @@ def test_what_one_language_cannot_hold_is_named(doors):
             assert json.loads(back) == {'id': number}, get
     for operation, field in (('/cache/put', 'value'), ('/queue/publish', 'data')):
         answer = doors.node.post(operation, {'key': 'k', 'topic': 't', field: {'id': 2**64}})
-        assert answer.status == 400 and f'{2**64} is an integer that does not fit' in answer['detail']
+        assert answer.status == 400
+        assert f'{2**64} is an integer that does not fit in 64 bits' in answer['detail']
 
 
 def test_digits_are_kept_at_every_door(doors):

@@ -22,7 +22,7 @@ BROKEN = {
     '{"to":"ada"\n "n":1}': "line 2, column 4",
     '"ada': "line 1",
     "[INFO] started": "line 1, column 5",
-    '{"wei":20000000000000000000}': "20000000000000000000 is an integer that does not fit",
+    '{"wei":20000000000000000000}': "20000000000000000000 is an integer that does not fit in 64",
     "{“to”:1}": "line 1",
     '{"a":1} {"a":2}': "line 1, column 9",
     "[" * 100 + "]" * 100: "deeper than",

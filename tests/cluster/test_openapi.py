@@ -188,7 +188,8 @@ def test_the_stated_limits_are_the_real_ones(api):
         sample = Sample(api, operation)
         requests = [sample.request(form) for form in forms(schema)]
         for name, field in schema["properties"].items():
-            key = (name, json.dumps(field), operation if sample.area in ("token", "role") else "")
+            key = (name, json.dumps(field | {"description": ""}),
+                   operation if sample.area in ("token", "role") else "")
             if key in checked:
                 continue
             checked.add(key)

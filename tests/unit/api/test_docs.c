@@ -1,6 +1,9 @@
-/* What is in docs/ is what the table prints; `rk_api_docs yaml`, `reference` and
- * `engines` make it anew. */
+/* What is in docs/ is what the table prints; `rk_api_docs yaml`, `reference`, `errors`
+ * and `engines` regenerate it. */
 #include "body.h"
+
+#include "api/operation_docs.h"
+#include "api/schema.h"
 
 static void compare(const char *name, void (*print)(struct rk_buf *out))
 {
@@ -28,6 +31,7 @@ static void test_the_stored_documents_are_current(void **state)
     (void)state;
     compare("api_spec.yaml", rk_api_print_yaml);
     compare("reference/api.md", rk_api_print_reference);
+    compare("reference/errors.md", rk_api_print_errors);
     compare("reference/engines.md", rk_api_print_engines);
 }
 
@@ -84,10 +88,97 @@ static void test_openapi_requires_fields_with_several_names(void **state)
     rk_buf_fini(&out);
 }
 
+static void check_descriptions(const char *place, const json_t *schema)
+{
+    const char *name;
+    json_t *field;
+    json_object_foreach(json_object_get(schema, "properties"), name, field)
+    {
+        if (json_string_length(json_object_get(field, "description")) == 0)
+            fail_msg("%s: describe %s in core/api/docs/", place, name);
+        check_descriptions(place, field);
+        check_descriptions(place, json_object_get(field, "items"));
+    }
+}
+
+static void test_every_field_has_a_description(void **state)
+{
+    (void)state;
+    json_t *root = rk_schema_openapi(), *schema;
+    const char *name;
+    assert_non_null(root);
+    json_object_foreach(json_object_get(json_object_get(root, "components"), "schemas"),
+                        name, schema)
+    {
+        if (json_object_get(schema, "deprecated") == NULL) check_descriptions(name, schema);
+    }
+    json_decref(root);
+}
+
+static void test_every_operation_has_examples(void **state)
+{
+    (void)state;
+    body_each_op(info)
+    {
+        json_t *request =
+            json_loads(rk_doc_of_example(info->op, RK_DOC_REQUEST)->text, 0, NULL);
+        json_t *response =
+            json_loads(rk_doc_of_example(info->op, RK_DOC_RESPONSE)->text, 0, NULL);
+        if (request == NULL || response == NULL)
+            fail_msg("%s: add an example request and response in core/api/docs/",
+                     info->name);
+        json_decref(request);
+        json_decref(response);
+    }
+}
+
+static bool has_request_field(struct rk_rules list, int field)
+{
+    for (uint32_t i = 0; i < list.count; i++) {
+        int own = list.rules[i].field;
+        if (own == field ||
+            (own == RK_FIELD_UNIQUE && has_request_field(rk_rules_unique, field)) ||
+            (own == RK_FIELD_RESOURCES && has_request_field(rk_rules_resource, field)))
+            return true;
+    }
+    return false;
+}
+
+static bool has_response_field(const struct rk_shape *shape, const char *path)
+{
+    for (uint32_t i = 0; i < shape->count; i++) {
+        const struct rk_part *part = &shape->parts[i];
+        if (strncmp(path, part->name, part->name_size) != 0) continue;
+        const char *rest = path + part->name_size;
+        if (rest[0] == '\0') return true;
+        if (strncmp(rest, "[].", 3) == 0) rest += 3;
+        if (part->shape != NULL && has_response_field(part->shape, rest)) return true;
+    }
+    return false;
+}
+
+static void test_every_description_has_a_field(void **state)
+{
+    (void)state;
+    enum rk_op op = RK_OP_NONE;
+    for (const struct rk_doc *row = rk_docs; row->kind != RK_DOC_END; row++) {
+        if (row->kind == RK_DOC_OPERATION) op = (enum rk_op)row->id;
+        const struct rk_op_info *info = rk_op_info(op);
+        struct rk_rules list =
+            info == NULL ? rk_rules_call : (struct rk_rules){info->rules, info->rule_count};
+        if ((row->kind == RK_DOC_IN && !has_request_field(list, row->id)) ||
+            (row->kind == RK_DOC_OUT && !has_response_field(rk_reply_shape(op), row->path)))
+            fail_msg("operation %d has no field for the description \"%s\"", op, row->text);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_stored_documents_are_current),
+        cmocka_unit_test(test_every_field_has_a_description),
+        cmocka_unit_test(test_every_operation_has_examples),
+        cmocka_unit_test(test_every_description_has_a_field),
         cmocka_unit_test(test_openapi_refers_to_what_it_holds),
         cmocka_unit_test(test_openapi_requires_fields_with_several_names),
     };

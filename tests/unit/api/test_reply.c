@@ -125,8 +125,8 @@ static void test_problem_documents(void **state)
           .status = RK_ERANGE,
           .field = TEXT("ttl_ms"),
           .text = "too \"big\""},
-         "{\"type\":\"urn:rukun:out_of_bounds\",\"title\":\"field out of "
-         "bounds\",\"status\":422,"
+         "{\"type\":\"urn:rukun:out_of_bounds\",\"title\":\"value out of "
+         "range\",\"status\":422,"
          "\"code\":\"out_of_bounds\",\"retryable\":false,\"outcome\":\"not_done\","
          "\"detail\":\"too \\\"big\\\"\",\"field\":\"ttl_ms\"}"},
         {{.op = RK_OP_CACHE_PUT, .status = RK_EUNKNOWN, .leader = TEXT("n1:7400")},
@@ -135,8 +135,8 @@ static void test_problem_documents(void **state)
          "\"code\":\"unknown_outcome\",\"retryable\":true,\"outcome\":\"unknown\","
          "\"leader\":\"n1:7400\"}"},
         {{.op = RK_OP_CACHE_PUT, .status = RK_EVERSION, .version = 12},
-         "{\"type\":\"urn:rukun:version_mismatch\",\"title\":\"another "
-         "version\",\"status\":412,"
+         "{\"type\":\"urn:rukun:version_mismatch\",\"title\":\"version "
+         "mismatch\",\"status\":412,"
          "\"code\":\"version_mismatch\",\"retryable\":false,\"outcome\":\"not_done\","
          "\"version\":12}"},
     };
