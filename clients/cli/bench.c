@@ -109,14 +109,15 @@ static rukun_status get_step(struct caller *caller, rukun_error *err)
 
 /* The later ones use what the earlier ones left. */
 static const struct {
-    const char *what;
+    const char *what; /* in JSON, where scripts match it */
+    const char *label;
     rukun_status (*step)(struct caller *caller, rukun_error *err);
 } measures[] = {
-    {"lock: take and release", lock_step},
-    {"queue: publish", publish_step},
-    {"queue: consume and ack", consume_step},
-    {"cache: put", put_step},
-    {"cache: get", get_step},
+    {"lock: take and release", "lock acquire + release", lock_step},
+    {"queue: publish", "queue publish", publish_step},
+    {"queue: consume and ack", "queue consume + ack", consume_step},
+    {"cache: put", "cache put", put_step},
+    {"cache: get", "cache get", get_step},
 };
 enum { MEASURES = sizeof(measures) / sizeof(measures[0]) };
 
@@ -219,7 +220,7 @@ static int measure(struct bench *bench, size_t what, uint32_t count, struct resu
     for (uint32_t i = 0; i < started; i++)
         (void)pthread_join(callers[i].thread, NULL);
     if (started < count) {
-        fprintf(stderr, "rukun: no room for %u callers\n", count);
+        fprintf(stderr, "rukun: cannot start %u threads; lower --concurrency\n", count);
         code = EXIT_ERROR;
     } else {
         sum_up(out, callers, count, (double)(now_us() - began_us) / 1e6);
@@ -261,7 +262,7 @@ static int tell_durability(const struct bench *bench, json_t *out)
     const char *durability = json_string_value(json_object_get(stats, "durability"));
     if (durability == NULL) durability = "";
     (void)json_object_set_new(out, "durability", json_string(durability));
-    if (!bench->cli->is_json) printf("an answered write is %s\n\n", durability);
+    if (!bench->cli->is_json) printf("Durability: %s\n\n", durability);
     json_decref(stats);
     return EXIT_DONE;
 }
@@ -272,8 +273,8 @@ static int run(struct bench *bench, uint32_t callers, json_t *out)
     (void)json_object_set_new(out, "results", results);
     int code = tell_durability(bench, out);
     if (!bench->cli->is_json && code == EXIT_DONE)
-        printf("%-24s  %8s  %10s  %8s  %8s\n", "", "callers", "calls/s", "p50 ms",
-               "p99 ms");
+        printf("%-24s  %8s  %10s  %8s  %8s\n", "OPERATION", "CALLERS", "OPS/S", "P50 (ms)",
+               "P99 (ms)");
     for (size_t what = 0; what < MEASURES; what++) {
         const uint32_t counts[] = {1, callers};
         if (measures[what].step == consume_step && code == EXIT_DONE) code = fill(bench);
@@ -286,8 +287,8 @@ static int run(struct bench *bench, uint32_t callers, json_t *out)
                                    "callers", (int)counts[i], "per_s", result.per_s,
                                    "p50_ms", result.p50_ms, "p99_ms", result.p99_ms));
             if (bench->cli->is_json) continue;
-            printf("%-24s  %8u  %10.0f  %8.2f  %8.2f\n", i == 0 ? measures[what].what : "",
-                   counts[i], result.per_s, result.p50_ms, result.p99_ms);
+            printf("%-24s  %8u  %10.0f  %8.2f  %8.2f\n", measures[what].label, counts[i],
+                   result.per_s, result.p50_ms, result.p99_ms);
             (void)fflush(stdout);
         }
     }
@@ -301,11 +302,13 @@ int cli_bench(struct cli *cli)
                           .lasting_ms = CLI_HAS(cli, FOR) ? cli->lasting_ms : LASTING_MS};
     int code = EXIT_DONE;
     if (callers == 0 || callers > CALLERS_MAX) {
-        fprintf(stderr, "rukun: --callers: 1 to %d\n", CALLERS_MAX);
+        fprintf(stderr,
+                "rukun: invalid value \"%llu\" for --concurrency: expected 1 to %d\n",
+                (unsigned long long)callers, CALLERS_MAX);
         return EXIT_USAGE;
     }
     if (bench.lasting_ms == 0) {
-        fprintf(stderr, "rukun: --for: at least 1ms\n");
+        fprintf(stderr, "rukun: --duration must be at least 1ms\n");
         return EXIT_USAGE;
     }
     if (cli_client(cli, &code) == NULL) return code;

@@ -7,6 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "screen.h"
+
 static int cache_get(struct cli *cli)
 {
     int code = EXIT_DONE;
@@ -18,7 +20,7 @@ static int cache_get(struct cli *cli)
     if (rukun_cache_get(&value, client, cli->cache, cli->arguments[0], &err) != RUKUN_OK)
         return cli_fail(&err);
     if (value == NULL) {
-        fprintf(stderr, "rukun: there is no %s\n", cli->arguments[0]);
+        fprintf(stderr, "rukun: cache key \"%s\" not found\n", cli->arguments[0]);
         return EXIT_ERROR;
     }
     size_t size = 0;
@@ -33,7 +35,7 @@ static int cache_get(struct cli *cli)
     json_t *text = NULL;
     if (cli->is_text && rukun_value_encoding(value) == RUKUN_JSON)
         text = cli_unquote(&data, &size);
-    (void)fwrite(data, 1, size, stdout);
+    screen_write(data, size);
     if (!cli->is_raw) printf("\n");
     json_decref(text);
     rukun_value_free(value);
@@ -91,7 +93,8 @@ static int cache_add(struct cli *cli)
     errno = 0;
     long long delta = strtoll(cli->arguments[1], &end, 10);
     if (end == cli->arguments[1] || *end != '\0' || errno != 0) {
-        fprintf(stderr, "rukun: %s is no integer of 64 bits\n", cli->arguments[1]);
+        fprintf(stderr, "rukun: invalid number \"%s\": expected a 64-bit integer\n",
+                cli->arguments[1]);
         return EXIT_USAGE;
     }
     int code = EXIT_DONE;
@@ -126,16 +129,17 @@ static int cache_stats(struct cli *cli)
 }
 
 const struct cli_command cli_cache_commands[] = {
-    {"cache", "get", "KEY", "print a value", CLI_BIT(CACHE) | CLI_BIT(TEXT) | CLI_BIT(RAW),
-     1, 1, false, cache_get},
+    {"cache", "get", "KEY", "print the value of a key",
+     CLI_BIT(CACHE) | CLI_BIT(TEXT) | CLI_BIT(RAW), 1, 1, false, cache_get},
     {"cache", "put", "KEY [VALUE]", "store a value",
      CLI_BIT(CACHE) | CLI_BIT(FILE) | CLI_BIT(TEXT) | CLI_BIT(RAW) | CLI_BIT(TTL), 1, 2,
      false, cache_put},
-    {"cache", "delete", "KEY", "remove a value", CLI_BIT(CACHE), 1, 1, false, cache_delete},
-    {"cache", "add", "KEY NUMBER", "add to a counter", CLI_BIT(CACHE) | CLI_BIT(TTL), 2, 2,
-     false, cache_add},
+    {"cache", "delete", "KEY", "delete a key", CLI_BIT(CACHE), 1, 1, false, cache_delete},
+    {"cache", "add", "KEY NUMBER", "increment or decrement a counter",
+     CLI_BIT(CACHE) | CLI_BIT(TTL), 2, 2, false, cache_add},
     {"cache", "drop", "CACHE", "delete a cache with its entries and settings", 0, 1, 1,
      false, cache_drop},
-    {"cache", "stats", "", "show counters", CLI_BIT(CACHE), 0, 0, false, cache_stats},
+    {"cache", "stats", "", "show cache statistics", CLI_BIT(CACHE), 0, 0, false,
+     cache_stats},
     {NULL, NULL, NULL, NULL, 0, 0, 0, false, NULL},
 };

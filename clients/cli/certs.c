@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "cli.h"
 #include "pem/pem.h"
@@ -39,7 +40,9 @@ static bool is_name(const char *name)
                                 "0123456789._-") == size;
     if (!is_good)
         fprintf(stderr,
-                "rukun: \"%s\" is no name: 1 to 63 letters, digits, '.', '_', '-'\n", name);
+                "rukun: invalid name \"%s\": use 1 to 63 letters, digits, '.', '_' or '-', "
+                "without a leading '.'; \"ca\" and \"revoked\" are reserved\n",
+                name);
     return is_good;
 }
 
@@ -57,7 +60,8 @@ static const char *name_of(const struct cli *cli, char *typed)
 static bool is_life(const struct cli *cli)
 {
     if (!CLI_HAS(cli, DAYS) || (cli->days > 0 && cli->days <= DAYS_MOST)) return true;
-    fprintf(stderr, "rukun: --days is a number from 1 to %d\n", DAYS_MOST);
+    fprintf(stderr, "rukun: invalid value \"%llu\" for --days: expected 1 to %d\n",
+            (unsigned long long)cli->days, DAYS_MOST);
     return false;
 }
 
@@ -117,8 +121,8 @@ static bool load_authority(struct certs_pair *out, const char *folder)
 {
     if (certs_has(folder, "ca", "key")) return certs_load(out, folder, "ca");
     fprintf(stderr,
-            "rukun: %s/ca.key does not exist; run this where the CA was created, or name "
-            "its directory with --folder\n",
+            "rukun: %s/ca.key does not exist; run this where the CA was created, or pass "
+            "its directory with --dir\n",
             folder);
     return false;
 }
@@ -150,8 +154,8 @@ static bool open_authority(struct certs_pair *out, const char *folder)
     }
     if (!make_authority(out, folder, false)) return false;
     fprintf(stderr,
-            "rukun: %s/ca.pem is a new authority; who has %s/ca.key can make nodes and "
-            "clients: keep it off the nodes\n",
+            "rukun: created a new CA in %s/ca.pem\nrukun: keep %s/ca.key off the nodes: it "
+            "can issue node and client certificates\n",
             folder, folder);
     if (add_empty_list(folder, out)) return true;
     certs_pair_fini(out);
@@ -186,11 +190,11 @@ static int certs_rotate(struct cli *cli)
     if (!is_good || !make_authority(&issuer, folder, true)) return EXIT_ERROR;
     is_good = add_empty_list(folder, &issuer);
     certs_pair_fini(&issuer);
-    fprintf(
-        stderr,
-        "rukun: %s/ca.pem now has the new and the former CA; copy it to all nodes and "
-        "clients, and revoked.pem to nodes with --tls-crl, then run rukun certs renew\n",
-        folder);
+    fprintf(stderr,
+            "rukun: %s/ca.pem now contains the new and the previous CA\nrukun: copy it to "
+            "all nodes and clients, and revoked.pem to the nodes that use "
+            "--tls-crl\nrukun: then run \"rukun certs renew\"\n",
+            folder);
     return report_files(cli, is_good, path_of(cli, "ca", "pem"),
                         path_of(cli, "revoked", "pem"));
 }
@@ -257,16 +261,17 @@ static bool change_hosts(const struct cli *cli, GENERAL_NAMES *names)
     bool is_good = false;
     if (is_node(old) != (names != NULL))
         fprintf(stderr,
-                "rukun: %s/%s.pem is there already, for a %s; choose another name, or run "
+                "rukun: %s/%s.pem already exists and is a %s certificate; choose another "
+                "name, or run "
                 "rukun certs revoke %s first\n",
                 folder, name, is_node(old) ? "node" : "client", name);
     else if (cli->argument_count == 1 ||
              count_missing(names, former, NULL) + count_missing(former, names, NULL) == 0)
         fprintf(stderr,
-                "rukun: %s/%s.pem is there already; rukun certs renew %s extends it%s; for "
-                "a new key, run rukun certs revoke %s first\n",
-                folder, name, name, names != NULL ? ", and other hosts replace it" : "",
-                name);
+                "rukun: %s/%s.pem already exists; to extend it, run rukun certs renew "
+                "%s%s; for a new key, run rukun certs revoke %s first\n",
+                folder, name, name,
+                names != NULL ? "; to change its hosts, pass the new list" : "", name);
     else
         is_good = load_issuer(&issuer, folder) && reissue(cli, name, old, names, &issuer);
     if (is_good) {
@@ -302,6 +307,9 @@ static int make(struct cli *cli, const char *usage, GENERAL_NAMES *names)
                    (old == NULL || certs_keep_replaced(folder, name, old)) &&
                    (has_key || certs_store_key(folder, name, pair.key)) &&
                    certs_store_cert(folder, name, pair.cert, false);
+    if (is_good && isatty(STDERR_FILENO))
+        fprintf(stderr, "rukun: created %s/%s.pem%s\n", folder, name,
+                has_key ? "" : " and its key");
     if (is_good && has_cert)
         fprintf(stderr, "rukun: %s/%s.key is a new key; copy it together with %s.pem\n",
                 folder, name, name);
@@ -420,6 +428,8 @@ static int certs_renew(struct cli *cli)
         is_good &= is_known && renew(cli, name, &issuer, is_forced, files);
     }
     if (!is_forced) free_names(names, count);
+    if (is_good && count >= 0 && json_array_size(files) == 0 && isatty(STDERR_FILENO))
+        fprintf(stderr, "rukun: no certificate is due for renewal\n");
     certs_pair_fini(&issuer);
     return report(cli, is_good && count >= 0, files);
 }
@@ -434,10 +444,11 @@ static int certs_retire(struct cli *cli)
     for (int i = 0; i < count; i++) {
         X509 *cert = certs_load_cert(folder, names[i]->d_name);
         if (cert != NULL && !is_issued_by(issuer.cert, cert))
-            fprintf(stderr,
-                    "rukun: %s.pem is from a former CA; run rukun certs renew %s and "
-                    "install the result before you distribute ca.pem\n",
-                    names[i]->d_name, names[i]->d_name);
+            fprintf(
+                stderr,
+                "rukun: %s.pem was issued by a previous CA; run rukun certs renew %s and "
+                "install the result before you distribute ca.pem\n",
+                names[i]->d_name, names[i]->d_name);
         X509_free(cert);
     }
     free_names(names, count);
@@ -482,18 +493,18 @@ static int certs_revoke_one(struct cli *cli)
     certs_free_all(certs);
     certs_pair_fini(&issuer);
     if (!is_good) return EXIT_ERROR;
-    fprintf(stderr, "rukun: copy %s/revoked.pem to all nodes, as their --tls-crl\n",
+    fprintf(stderr, "rukun: copy %s/revoked.pem to all nodes and set --tls-crl to it\n",
             folder);
     if (has_former)
         fprintf(
             stderr,
-            "rukun: %s is removed, but its certificate from a former CA stays valid "
+            "rukun: %s was removed, but its certificate from a previous CA stays valid "
             "until you finish the rotation: rukun certs renew, then rukun certs retire\n",
             name);
     return report(cli, !has_former, json_pack("[o*]", path_of(cli, "revoked", "pem")));
 }
 
-static json_t *row_of(const char *folder, const char *name)
+static json_t *row_of(const char *folder, const char *name, const char *separator)
 {
     char end[32] = "", hosts[512] = "";
     X509 *cert = certs_load_cert(folder, name);
@@ -504,7 +515,7 @@ static json_t *row_of(const char *folder, const char *name)
     GENERAL_NAMES *names = X509_get_ext_d2i(cert, NID_subject_alt_name, NULL, NULL);
     BIO *text = BIO_new(BIO_s_mem());
     for (int i = 0; text != NULL && i < sk_GENERAL_NAME_num(names); i++) {
-        (void)BIO_puts(text, i > 0 ? " " : "");
+        (void)BIO_puts(text, i > 0 ? separator : "");
         (void)GENERAL_NAME_print(text, sk_GENERAL_NAME_value(names, i));
     }
     int size = text != NULL ? BIO_read(text, hosts, sizeof(hosts) - 1) : 0;
@@ -524,12 +535,12 @@ static int certs_list(struct cli *cli)
     if (count < 0) return EXIT_ERROR;
     json_t *rows = json_array();
     for (int i = 0; i < count; i++) {
-        json_t *row = row_of(folder_of(cli), names[i]->d_name);
+        json_t *row = row_of(folder_of(cli), names[i]->d_name, cli->is_json ? " " : ", ");
         if (row != NULL) (void)json_array_append_new(rows, row);
     }
     json_t *all = json_pack("{s:o}", "certificates", rows);
     char *text = json_dumps(all, JSON_COMPACT);
-    if (text != NULL) cli_print(cli, text, strlen(text));
+    if (text != NULL) cli_print(cli, "certs.list", text, strlen(text));
     free(text);
     json_decref(all);
     free_names(names, count);
@@ -537,22 +548,18 @@ static int certs_list(struct cli *cli)
 }
 
 const struct cli_command cli_certs_commands[] = {
-    {"certs", "node", "NAME [HOST ...]",
-     "create a node's certificate for these hosts and addresses, or change its hosts",
+    {"certs", "node", "NAME [HOST ...]", "create a node certificate, or change its hosts",
      CERTS_OPTIONS | CLI_BIT(DAYS), 1, 32, false, certs_node},
-    {"certs", "client", "NAME", "make a client's certificate",
+    {"certs", "client", "NAME", "create a client certificate",
      CERTS_OPTIONS | CLI_BIT(DAYS), 1, 1, false, certs_client},
-    {"certs", "list", "", "show what there is, and when it ends", CERTS_OPTIONS, 0, 0,
+    {"certs", "list", "", "list certificates and their expiry dates", CERTS_OPTIONS, 0, 0,
      false, certs_list},
-    {"certs", "renew", "[NAME ...]",
-     "renew those named, or all whose life is two thirds over",
-     CERTS_OPTIONS | CLI_BIT(DAYS), 0, 256, false, certs_renew},
-    {"certs", "revoke", "NAME",
-     "remove it, and list it in revoked.pem for --tls-crl of the nodes", CERTS_OPTIONS, 1,
-     1, false, certs_revoke_one},
-    {"certs", "rotate", "", "make a new authority; ca.pem has the former one, too",
-     CERTS_OPTIONS, 0, 0, false, certs_rotate},
-    {"certs", "retire", "", "take former authorities out of ca.pem", CERTS_OPTIONS, 0, 0,
-     false, certs_retire},
+    {"certs", "renew", "[NAME ...]", "renew certificates", CERTS_OPTIONS | CLI_BIT(DAYS), 0,
+     256, false, certs_renew},
+    {"certs", "revoke", "NAME", "revoke a certificate", CERTS_OPTIONS, 1, 1, false,
+     certs_revoke_one},
+    {"certs", "rotate", "", "create a new CA", CERTS_OPTIONS, 0, 0, false, certs_rotate},
+    {"certs", "retire", "", "remove previous CAs from ca.pem", CERTS_OPTIONS, 0, 0, false,
+     certs_retire},
     {NULL, NULL, NULL, NULL, 0, 0, 0, false, NULL},
 };

@@ -23,7 +23,7 @@ static void path_of(char out[PATH_MAX_SIZE], const char *folder, const char *nam
 static bool read_file(struct rk_pem *out, const char *folder, const char *name,
                       const char *kind)
 {
-    char path[PATH_MAX_SIZE], why[RK_PEM_WHY_MAX] = "no memory";
+    char path[PATH_MAX_SIZE], why[RK_PEM_WHY_MAX] = "out of memory";
     path_of(path, folder, name, kind);
     if (rk_pem_read(out, path, why) == RK_OK) return true;
     (void)fprintf(stderr, "rukun: %s: %s\n", path, why);
@@ -32,8 +32,9 @@ static bool read_file(struct rk_pem *out, const char *folder, const char *name,
 
 static void complain(const char *folder, const char *name, const char *kind)
 {
-    (void)fprintf(stderr, "rukun: %s/%s.%s is not what its name says\n", folder, name,
-                  kind);
+    (void)fprintf(stderr,
+                  "rukun: %s/%s.%s does not contain the expected certificate, key or CRL\n",
+                  folder, name, kind);
 }
 
 bool certs_has(const char *folder, const char *name, const char *kind)
@@ -98,8 +99,8 @@ bool certs_load(struct certs_pair *pair, const char *folder, const char *name)
     if (pair->key != NULL && X509_check_private_key(pair->cert, pair->key) == 1)
         return true;
     if (pair->key != NULL)
-        (void)fprintf(stderr, "rukun: %s/%s.key is not the key of %s.pem\n", folder, name,
-                      name);
+        (void)fprintf(stderr, "rukun: %s/%s.key does not match the certificate %s.pem\n",
+                      folder, name, name);
     certs_pair_fini(pair);
     return false;
 }
@@ -124,7 +125,8 @@ static bool finish_file(FILE *file, bool is_good, const char *fresh, const char 
     is_good = is_good && fflush(file) == 0 && fsync(fileno(file)) == 0;
     is_good = (fclose(file) == 0) && is_good && rename(fresh, path) == 0;
     if (is_good) return true;
-    (void)fprintf(stderr, "rukun: %s can not be written\n", path);
+    (void)fprintf(stderr, "rukun: cannot write %s; check the permissions and free space\n",
+                  path);
     (void)unlink(fresh);
     return false;
 }

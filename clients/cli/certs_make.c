@@ -158,10 +158,11 @@ bool certs_add_hosts(GENERAL_NAMES *names, const char *typed)
         is_good = is_host(host) && certs_add_name(names, host);
     }
     if (!is_good)
-        (void)fprintf(stderr,
-                      "rukun: \"%.200s\" is no host: db1.example.org or 10.0.0.1 (of names "
-                      "with other letters the form that begins with xn--)\n",
-                      typed);
+        (void)fprintf(
+            stderr,
+            "rukun: invalid host \"%.200s\": expected a DNS name or an IP address, such as "
+            "db1.example.org or 10.0.0.1; write non-ASCII names in Punycode (xn--...)\n",
+            typed);
     return is_good;
 }
 

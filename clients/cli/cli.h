@@ -40,6 +40,7 @@ struct cli {
     const char *publish_id;
     const char *group;
     const char *prefix;
+    const char *after;
     const char *to;
     const char *peer; /* addresses of a node */
     const char *http;
@@ -61,6 +62,7 @@ struct cli {
     uint64_t grace_ms; /* between SIGTERM and SIGKILL for a command */
     bool is_dead;
     bool is_once;
+    bool is_markdown;
     uint64_t callers;
     uint64_t lasting_ms;
     char **arguments; /* positional ones */
@@ -83,6 +85,9 @@ rukun_status cli_consume(const struct cli *cli, rukun_client *client,
                          rukun_error *err);
 
 int cli_top(struct cli *cli);
+/* A word or two for an entry of "nodes" in cluster.info. */
+struct json_t;
+const char *cli_node_state(const struct json_t *node);
 int cli_doctor(struct cli *cli);
 int cli_bench(struct cli *cli);
 
@@ -95,8 +100,11 @@ int cli_migrate(int count, char **words);
 rukun_client *cli_client(struct cli *cli, int *code);
 /* Prints "rukun: <message>" and gives the exit code for the status. */
 int cli_fail(const rukun_error *err);
+#define CLI_TOKEN_HINT " (set RUKUN_TOKEN to a valid token)"
 /* Calls an operation with a JSON request made from printf-like text; prints the answer. */
 int cli_call(struct cli *cli, const char *operation, const char *request);
+/* `rukun call`: the same, but the response keeps the API's field names and units. */
+int cli_call_any(struct cli *cli);
 /* The answer to be read, for json_decref; NULL: err says why. The client is open. */
 struct json_t *cli_ask(const struct cli *cli, const char *operation, const char *request,
                        rukun_error *err);
@@ -129,8 +137,8 @@ bool cli_is_blank(struct rk_slice text);
 struct json_t *cli_unquote(const void **data, size_t *size);
 void cli_publish_opts(rukun_publish_opts *opts, const struct cli *cli);
 int cli_publish_lines(struct cli *cli);
-/* A JSON answer as a table, or as it is with -o json. */
-void cli_print(const struct cli *cli, const char *json, size_t size);
+/* Prints a response in the operation's view (view.h), or unchanged with -o json. */
+void cli_print(const struct cli *cli, const char *operation, const char *json, size_t size);
 /* With -o json, prints the object on one line. Always releases it. */
 void cli_print_object(const struct cli *cli, struct json_t *object);
 void cli_print_base64(const unsigned char *data, size_t size);

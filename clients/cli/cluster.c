@@ -86,7 +86,9 @@ static int wait_for(struct cli *cli, const struct goal *goal)
     uint64_t began = now_ms();
     struct node_state state;
     if (!CLI_HAS(cli, WAIT)) {
-        fprintf(stderr, "rukun: under way; rukun cluster info shows how far it is\n");
+        fprintf(
+            stderr,
+            "rukun: membership change started; follow it with \"rukun cluster info\"\n");
         print_change(cli, goal, false);
         return EXIT_DONE;
     }
@@ -96,16 +98,18 @@ static int wait_for(struct cli *cli, const struct goal *goal)
         int code = node_ask(cli, goal->name, &state);
         is_done = code == EXIT_DONE && is_reached(goal, &state);
         is_over = cli->wait_ms != RUKUN_WAIT_FOREVER && now_ms() - began >= cli->wait_ms;
-        (void)snprintf(what, sizeof(what), "%s is %s", goal->name,
-                       state.is_known ? state.role : "no member");
+        (void)snprintf(what, sizeof(what), "waiting for node %s (%s)", goal->name,
+                       state.is_known ? state.role : "not a member");
         progress_begin(what);
         if (!is_done && !is_over) (void)nanosleep(&pause, NULL);
     }
     progress_end();
     print_change(cli, goal, is_done);
     if (is_done) return EXIT_DONE;
-    fprintf(stderr, "rukun: %s: not done in time (%s); it goes on by itself\n", goal->name,
-            state.is_known ? state.role : "unknown");
+    fprintf(stderr,
+            "rukun: timed out waiting for node %s (role: %s); the change continues in the "
+            "background\n",
+            goal->name, state.is_known ? state.role : "unknown");
     return EXIT_BUSY;
 }
 
@@ -144,8 +148,8 @@ static int cluster_add(struct cli *cli)
     if (code == EXIT_DONE && !cli->is_learner) code = change(cli, "cluster.promote", false);
     if (code != EXIT_DONE) return code;
     fprintf(stderr,
-            "rukun: %s may join: start it with an empty data folder and --peers that name "
-            "the members and itself\n",
+            "rukun: node %s can join: start it with an empty data directory and all nodes "
+            "in --peers\n",
             goal.name);
     return wait_for(cli, &goal);
 }
@@ -175,7 +179,7 @@ static int cluster_replace(struct cli *cli)
                               strcmp(before.role, "joining") == 0 ? 0 : before.number};
     code = change(cli, "cluster.replace", true);
     if (code != EXIT_DONE) return code;
-    fprintf(stderr, "rukun: %s may come back: start it with an empty data folder\n",
+    fprintf(stderr, "rukun: node %s can rejoin: start it with an empty data directory\n",
             goal.name);
     return wait_for(cli, &goal);
 }
@@ -194,7 +198,10 @@ static int cluster_transfer(struct cli *cli)
     char *end = NULL;
     unsigned long group = strtoul(cli->arguments[0], &end, 10);
     if (end == cli->arguments[0] || *end != '\0') {
-        fprintf(stderr, "rukun: %s is no group number\n", cli->arguments[0]);
+        fprintf(stderr,
+                "rukun: invalid Raft group \"%s\": expected a number from \"rukun cluster "
+                "info\"\n",
+                cli->arguments[0]);
         return EXIT_USAGE;
     }
     char request[1024];
@@ -207,18 +214,19 @@ static int cluster_transfer(struct cli *cli)
 }
 
 const struct cli_command cli_cluster_commands[] = {
-    {"cluster", "info", "", "show nodes, groups and leaders", 0, 0, 0, false, cluster_info},
-    {"cluster", "add", "NAME --peer ADDR", "let a node join",
+    {"cluster", "info", "", "show a summary of the cluster and its nodes", 0, 0, 0, false,
+     cluster_info},
+    {"cluster", "add", "NAME --peer ADDR", "add a node to the cluster",
      CLI_BIT(PEER) | CLI_BIT(HTTP) | CLI_BIT(RPC) | CLI_BIT(LEARNER) | CLI_BIT(WAIT), 1, 1,
      false, cluster_add},
-    {"cluster", "promote", "NAME", "let a learner vote", CLI_BIT(WAIT), 1, 1, false,
-     cluster_promote},
-    {"cluster", "remove", "NAME", "let a node go", CLI_BIT(WAIT), 1, 1, false,
-     cluster_remove},
-    {"cluster", "replace", "NAME", "give a node that lost its data a new number",
+    {"cluster", "promote", "NAME", "promote a learner to a voter", CLI_BIT(WAIT), 1, 1,
+     false, cluster_promote},
+    {"cluster", "remove", "NAME", "remove a node from the cluster", CLI_BIT(WAIT), 1, 1,
+     false, cluster_remove},
+    {"cluster", "replace", "NAME", "let a node that lost its data rejoin",
      CLI_BIT(PEER) | CLI_BIT(HTTP) | CLI_BIT(RPC) | CLI_BIT(WAIT), 1, 1, false,
      cluster_replace},
-    {"cluster", "transfer", "GROUP --to NODE", "hand a group's leadership over",
+    {"cluster", "transfer", "GROUP --to NODE", "transfer the leadership of a Raft group",
      CLI_BIT(TO), 1, 1, false, cluster_transfer},
     {NULL, NULL, NULL, NULL, 0, 0, 0, false, NULL},
 };

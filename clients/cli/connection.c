@@ -40,19 +40,26 @@ bool connection_settings_init(struct connection_settings *out, const char *endpo
     while ((status = rk_endpoint_take(&endpoint, &list, &invalid)) == RK_OK)
         said[endpoint.tls] = true;
     if (status == RK_EINVAL || (said[RK_TLS_YES] && said[RK_TLS_NO])) {
-        (void)snprintf(error, CONNECTION_ERROR_SIZE, "endpoints: %s",
+        (void)snprintf(error, CONNECTION_ERROR_SIZE,
+                       "invalid --endpoints or RUKUN_ENDPOINTS: %.200s",
                        status == RK_EINVAL ? invalid.text
-                                           : "some ask for TLS and some for plain text");
+                                           : "TLS and plaintext schemes cannot be mixed");
         return false;
     }
     if (!take_token(out->token)) {
-        (void)snprintf(error, CONNECTION_ERROR_SIZE, "token: longer than %d bytes",
+        (void)snprintf(error, CONNECTION_ERROR_SIZE, "RUKUN_TOKEN is longer than %d bytes",
                        CONNECTION_TOKEN_SIZE - 1);
         return false;
     }
     bool has_ca = files.ca != NULL && files.ca[0] != '\0';
     if (said[RK_TLS_NO] || (!said[RK_TLS_YES] && !has_ca)) return true;
-    return rk_trust_new(&out->trust, &files, error) == RK_OK;
+    if (rk_trust_new(&out->trust, &files, error) == RK_OK) return true;
+    size_t size = strlen(error);
+    if (strstr(error, "RUKUN_") == NULL)
+        (void)snprintf(error + size, CONNECTION_ERROR_SIZE - size, " (check %s)",
+                       strncmp(error, "ca", 2) == 0 ? "RUKUN_CA"
+                                                    : "RUKUN_CERT and RUKUN_KEY");
+    return false;
 }
 
 void connection_settings_fini(struct connection_settings *settings)
@@ -91,18 +98,21 @@ static bool explain(struct connection *connection)
         connection->ssl != NULL ? SSL_get_verify_result(connection->ssl) : X509_V_OK;
     ERR_clear_error();
     if (verdict != X509_V_OK) {
-        (void)snprintf(text, sizeof(text), "the node's certificate is not accepted: %s",
+        (void)snprintf(text, sizeof(text),
+                       "the node's certificate is not accepted: %s (RUKUN_CA must be the "
+                       "CA that issued it)",
                        X509_verify_cert_error_string(verdict));
         return connection_fail(connection, CONNECTION_UNTRUSTED, text);
     }
     if (reason == SSL_R_WRONG_VERSION_NUMBER)
         return connection_fail(connection, CONNECTION_BROKEN,
-                               "the port does not use TLS: use tcp:// or http://");
+                               "the port does not use TLS: use tcp:// or http:// in "
+                               "RUKUN_ENDPOINTS, or unset RUKUN_CA");
     if (words != NULL && reason != SSL_R_UNEXPECTED_EOF_WHILE_READING) {
         bool is_rejected = is_certificate_alert(reason);
-        (void)snprintf(text, sizeof(text), "%s: %s",
-                       is_rejected ? "the client certificate is not accepted" : "TLS",
-                       words);
+        (void)snprintf(text, sizeof(text), "%s: %s%s",
+                       is_rejected ? "the client certificate is not accepted" : "TLS error",
+                       words, is_rejected ? " (check RUKUN_CERT and RUKUN_KEY)" : "");
         return connection_fail(connection,
                                is_rejected ? CONNECTION_REJECTED : CONNECTION_BROKEN, text);
     }
@@ -166,7 +176,8 @@ bool connection_open(struct connection *out, const struct connection_settings *s
     const char *port;
     *out = (struct connection){.fd = -1};
     if (!rk_address_split(address, host, &port))
-        return connection_fail(out, CONNECTION_UNREACHABLE, "not a host:port address");
+        return connection_fail(out, CONNECTION_UNREACHABLE,
+                               "invalid address: expected HOST:PORT");
     if (!dial(out, host, port, timeout_s)) return false;
     if (settings->trust == NULL) return true;
     host[strcspn(host, "%")] = '\0'; /* an IPv6 zone is not part of the name */

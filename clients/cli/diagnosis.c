@@ -68,13 +68,13 @@ static void check_endpoint(struct diagnosis *diagnosis, const struct probe *prob
     if (is_node_address(cluster, probe->address)) return;
     if (probe->document == NULL && (cluster == NULL || probe_has_response(probe)))
         diagnosis_add(diagnosis, FINDING_WRONG, NULL, diagnosis_advice(probe),
-                      "the endpoint %s cannot be used: %s", probe->address,
-                      probe_error(probe));
+                      "the endpoint %s cannot be used: %s%s", probe->address,
+                      probe_error(probe), problem_hint(probe->problem));
     else if (probe->document == NULL)
-        diagnosis_add(diagnosis, FINDING_NOTE, NULL,
-                      "Correct or remove it: clients try it in vain when they connect.",
-                      "nobody answers at %s, which the endpoints name: %s", probe->address,
-                      probe_error(probe));
+        diagnosis_add(
+            diagnosis, FINDING_NOTE, NULL,
+            "Correct the address, or remove it from --endpoints or RUKUN_ENDPOINTS.",
+            "the endpoint %s is unreachable: %s", probe->address, probe_error(probe));
     else if (strcmp(document_text(probe->document, "cluster"),
                     document_text(cluster, "cluster")) != 0)
         diagnosis_add(diagnosis, FINDING_WRONG, NULL,
@@ -106,12 +106,13 @@ static void check_versions(struct diagnosis *diagnosis, const json_t *nodes)
     {
         double version = document_number(node, "knows_version");
         if (version > 0 && version < newest)
-            diagnosis_add(diagnosis, FINDING_NOTE, document_text(node, "name"),
-                          "Finish the rolling upgrade. New behaviour starts when the last "
-                          "node is upgraded.",
-                          "node %s runs an older release: it supports machine version "
-                          "%.0f, others %.0f",
-                          document_text(node, "name"), version, newest);
+            diagnosis_add(
+                diagnosis, FINDING_NOTE, document_text(node, "name"),
+                "Finish the rolling upgrade. New features become available when the last "
+                "node is upgraded.",
+                "node %s runs an older release: it supports state machine version "
+                "%.0f, others %.0f",
+                document_text(node, "name"), version, newest);
     }
 }
 
@@ -157,28 +158,33 @@ static void check_cluster(struct diagnosis *diagnosis)
     diagnosis->is_serving =
         has_majority && (tally.healths == 0 || tally.without_store < tally.healths);
     if (!has_majority)
-        diagnosis_add(diagnosis, FINDING_WRONG, NULL,
-                      "Bring the missing nodes back: more than half of the voters must "
-                      "reach each other.",
-                      "%zu of %zu voters are no majority: the cluster accepts no writes",
-                      tally.voters_up, tally.voters);
+        diagnosis_add(
+            diagnosis, FINDING_WRONG, NULL,
+            "Restart or reconnect the missing nodes: more than half of the voters must "
+            "reach each other.",
+            "no quorum, only %zu of %zu voters are up: the cluster accepts no writes",
+            tally.voters_up, tally.voters);
     else if (leaderless > 0)
-        diagnosis_add(diagnosis, FINDING_WRONG, NULL,
-                      "An election takes a second or two. If this lasts, see the logs.",
-                      "%zu of %zu groups have no leader: requests to them wait", leaderless,
-                      i);
+        diagnosis_add(
+            diagnosis, FINDING_WRONG, NULL,
+            "An election takes a second or two. If this persists, check the nodes' logs.",
+            "%zu of %zu Raft groups have no leader: requests to them are delayed",
+            leaderless, i);
     if (json_is_false(json_object_get(cluster, "reconciled")))
         diagnosis_add(diagnosis, FINDING_NOTE, NULL,
-                      "It continues by itself. rukun cluster info shows the progress.",
+                      "No action is needed. Follow the progress with rukun cluster info.",
                       "a membership change is in progress");
     if (tally.voters == 1)
-        diagnosis_add(diagnosis, FINDING_NOTE, NULL,
-                      "Three nodes survive the loss of one: rukun cluster add.",
-                      "the cluster is a single node: it has no redundancy");
+        diagnosis_add(
+            diagnosis, FINDING_NOTE, NULL,
+            "A cluster of three nodes tolerates one failure. See rukun cluster add.",
+            "the cluster is a single node: it has no redundancy");
     else if (tally.voters > 0 && tally.voters % 2 == 0)
-        diagnosis_add(diagnosis, FINDING_NOTE, NULL, "Add one, or remove one.",
-                      "%zu nodes vote: they survive no more failures than %zu do",
-                      tally.voters, tally.voters - 1);
+        diagnosis_add(
+            diagnosis, FINDING_NOTE, NULL,
+            "Add or remove a node to get an odd number of voters.",
+            "the cluster has %zu voters, which tolerate no more failures than %zu",
+            tally.voters, tally.voters - 1);
 }
 
 /* The probe of an endpoint that rejected the token; NULL: none did. */
@@ -188,6 +194,18 @@ static const struct probe *find_login_failure(const struct survey *survey)
         if (strcmp(document_text(survey->endpoints[i].problem, "code"),
                    rukun_status_name(RUKUN_EAUTH)) == 0)
             return &survey->endpoints[i];
+    return NULL;
+}
+
+static const struct probe *find_tls_failure(const struct survey *survey)
+{
+    for (size_t i = 0; survey->cluster == NULL && i < survey->endpoint_count; i++) {
+        const struct probe *probe = &survey->endpoints[i];
+        /* Only errors that a setting causes name a variable. */
+        if (strstr(probe_error(probe), "RUKUN_") != NULL ||
+            problem_hint(probe->problem)[0] != '\0')
+            return probe;
+    }
     return NULL;
 }
 
@@ -204,7 +222,9 @@ bool diagnosis_init(struct diagnosis *out, const struct cli *cli, rukun_error *e
         survey_free(survey);
         return false;
     }
-    *out = (struct diagnosis){.survey = survey, .findings = json_array()};
+    *out = (struct diagnosis){.survey = survey,
+                              .findings = json_array(),
+                              .misconfigured = find_tls_failure(survey)};
     const json_t *nodes = json_object_get(survey->cluster, "nodes");
     bool is_bootstrapped = survey_is_bootstrapped(survey->cluster);
     if (survey->cluster != NULL && !is_bootstrapped)

@@ -9,7 +9,9 @@ struct diagnosis {
     struct survey *survey;
     json_t *findings; /* [{level, node, what, advice}] */
     bool is_reached;  /* something responded at an endpoint */
-    bool is_serving;  /* requests can succeed, perhaps after an election */
+    const struct probe
+        *misconfigured; /* no endpoint is usable, and this one fails for a TLS setting */
+    bool is_serving;    /* requests can succeed, perhaps after an election */
 };
 
 /* False: a setting or the token is invalid, as err says, and there is nothing to free. */

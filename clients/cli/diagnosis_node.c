@@ -14,7 +14,7 @@ enum {
 const char *diagnosis_advice(const struct probe *probe)
 {
     if (strcmp(document_text(probe->problem, "code"), "unavailable") == 0)
-        return "The node may have no majority, or may not have bootstrapped. The token in "
+        return "The node may have no quorum, or may not have bootstrapped. The token in "
                "its --admin-token file works even then.";
     if (probe->problem != NULL)
         return "Check the endpoint's scheme, RUKUN_CA and RUKUN_TOKEN.";
@@ -30,7 +30,7 @@ const char *diagnosis_advice(const struct probe *probe)
                "node's --tls-ca. See rukun certs client.";
     case CONNECTION_BROKEN: return "Check the port, the endpoint's scheme and RUKUN_CA.";
     default:
-        return "Start the node, or see its log. If it runs, check the address "
+        return "Start the node, or check its log. If it runs, check the address "
                "(--advertise-rpc, --advertise-http) and the firewalls.";
     }
 }
@@ -50,10 +50,10 @@ static void check_ports(struct diagnosis *diagnosis, const char *name, bool is_d
         if (is_down)
             state = probe->connection.failure == CONNECTION_SILENT
                         ? " is down or paused: it"
-                        : " is down or cut off: it";
+                        : " is down or partitioned: it";
         diagnosis_add(diagnosis, FINDING_WRONG, name, diagnosis_advice(probe),
                       "node %s%s %s at %s (%s): %s", name, state,
-                      probe_has_response(probe) ? "cannot be used" : "is not reached",
+                      probe_has_response(probe) ? "cannot be used" : "is unreachable",
                       probe->address, port_names[port], reported);
     }
 }
@@ -101,11 +101,11 @@ static bool check_health(struct diagnosis *diagnosis, const char *name)
     const char *source = has_quorum || strncmp(reason, "Redis", 5) == 0 ? "" : "Redis: ";
     if (!is_usual)
         diagnosis_add(diagnosis, FINDING_WRONG, name,
-                      "See its log, and docs/operations/membership.md.",
+                      "Check its log, and see docs/operations/membership.md.",
                       "node %s is running, but its state is: %s", name, state);
     else if (reason[0] != '\0' && is_bootstrapped)
         diagnosis_add(diagnosis, has_quorum ? FINDING_NOTE : FINDING_WRONG, name,
-                      "The node recovers by itself when the cause is gone.",
+                      "Fix the cause. The node then recovers automatically.",
                       "node %s is not ready: %s%s", name, source, reason);
     if (document_is_true(health, "redis_full"))
         diagnosis_add(
@@ -163,14 +163,14 @@ static void check_state(struct diagnosis *diagnosis, const json_t *node)
         diagnosis_add(diagnosis, FINDING_WRONG, name,
                       "Check the network between the peer ports, the nodes' certificates, "
                       "and its log.",
-                      "node %s is running, but is cut off from other nodes", name);
+                      "node %s is running, but is partitioned from the other nodes", name);
     /* That nobody can connect to a node that is down needs no further lines. */
     if (has_response || is_up) (void)check_links(diagnosis, node);
     if (document_is_true(node, "damaged"))
         diagnosis_add(diagnosis, FINDING_WRONG, name,
                       "Run rukun cluster replace NAME, then start the node with an empty "
                       "data directory (docs/operations/membership.md).",
-                      "node %s has damaged data; it neither votes nor leads", name);
+                      "node %s has corrupt data and cannot vote or lead", name);
 }
 
 static void check_disk(struct diagnosis *diagnosis, const json_t *node)
@@ -189,7 +189,7 @@ static void check_disk(struct diagnosis *diagnosis, const json_t *node)
     if (strcmp(document_text(node, "disk"), "calm") != 0) {
         (void)snprintf(advice, sizeof(advice),
                        "Free space on the disk of its data directory%s%s%s, or enlarge the "
-                       "disk. The node recovers by itself.",
+                       "disk. The node recovers automatically.",
                        limit > 0 ? " until " : "", limit > 0 ? enough : "",
                        limit > 0 ? " are free" : "");
         diagnosis_add(diagnosis, FINDING_WRONG, name, advice,
@@ -209,13 +209,12 @@ static void check_memory(struct diagnosis *diagnosis, const json_t *node)
     screen_bytes(used, document_number(node, "memory_used"));
     screen_bytes(limit, document_number(node, "memory_bound"));
     if (strcmp(level, "calm") != 0)
-        diagnosis_add(diagnosis, strcmp(level, "full") == 0 ? FINDING_WRONG : FINDING_NOTE,
-                      name,
-                      "Consume or purge messages (rukun top shows the largest topics), "
-                      "limit caches, or raise --memory-bytes.",
-                      "the memory of node %s is %s (%s of %s): writes that add data are "
-                      "rejected",
-                      name, level, used, limit);
+        diagnosis_add(
+            diagnosis, strcmp(level, "full") == 0 ? FINDING_WRONG : FINDING_NOTE, name,
+            "Consume or purge messages (rukun top shows the largest topics), "
+            "limit caches, or raise --memory-bytes.",
+            "node %s is %s its memory limit (%s of %s): writes that add data are rejected",
+            name, strcmp(level, "full") == 0 ? "at" : "near", used, limit);
 }
 
 /* Offsets are relative to the node that was asked, whose own clock may be the wrong one. So
@@ -256,9 +255,9 @@ static void check_pace(struct diagnosis *diagnosis, const json_t *node)
                       ahead_ms > 0 ? "ahead of" : "behind");
     if (document_number(node, "behind") > BEHIND_MAX)
         diagnosis_add(diagnosis, FINDING_NOTE, name,
-                      "That is normal after a start. If it grows, the node's disk or "
-                      "network is slower than those of the others.",
-                      "node %s is %.0f entries behind", name,
+                      "Replication lag is normal after a restart. If it grows, check the "
+                      "node's disk and network.",
+                      "node %s is %.0f log entries behind", name,
                       document_number(node, "behind"));
 }
 

@@ -4,6 +4,17 @@
 #include <stdlib.h>
 
 #include "progress.h"
+#include "table.h"
+
+enum { INDENT = 2 };
+
+static void print_finding(const json_t *finding)
+{
+    int column = printf("%s: ", diagnosis_is_wrong(finding) ? "error" : "warning");
+    table_wrap(stdout, document_text(finding, "what"), column, column);
+    printf("%*s", INDENT, "");
+    table_wrap(stdout, document_text(finding, "advice"), INDENT, INDENT);
+}
 
 /* Whether nothing is wrong. */
 static bool report(const struct cli *cli, const struct diagnosis *diagnosis)
@@ -14,9 +25,7 @@ static bool report(const struct cli *cli, const struct diagnosis *diagnosis)
     json_array_foreach(diagnosis->findings, i, finding)
     {
         wrong += diagnosis_is_wrong(finding);
-        if (!cli->is_json)
-            printf("%s: %s\n       %s\n", document_text(finding, "level"),
-                   document_text(finding, "what"), document_text(finding, "advice"));
+        if (!cli->is_json) print_finding(finding);
     }
     if (cli->is_json) {
         json_t *all =
@@ -26,7 +35,7 @@ static bool report(const struct cli *cli, const struct diagnosis *diagnosis)
         free(lines);
         json_decref(all);
     } else if (wrong == 0 && !cli->is_quiet) {
-        printf("%zu node%s looked at, nothing is wrong\n", nodes, nodes == 1 ? "" : "s");
+        printf("Checked %zu node%s: no errors found.\n", nodes, nodes == 1 ? "" : "s");
     }
     return wrong == 0;
 }
@@ -38,17 +47,11 @@ int cli_doctor(struct cli *cli)
     progress_begin("checking the nodes");
     bool is_done = diagnosis_init(&diagnosis, cli, &err);
     progress_end();
-    if (!is_done) {
-        int code = cli_fail(&err);
-        if (err.code == RUKUN_EAUTH)
-            fprintf(stderr, "rukun: use a valid token, of any role: RUKUN_TOKEN=... rukun "
-                            "doctor\n");
-        return code;
-    }
+    if (!is_done) return cli_fail(&err);
     int code = report(cli, &diagnosis) ? EXIT_DONE : EXIT_ERROR;
     if (!diagnosis.is_reached) {
-        fprintf(stderr, "rukun: no node answers: check that one is running, and that "
-                        "--endpoints or RUKUN_ENDPOINTS has its address\n");
+        fprintf(stderr, "rukun: no node is reachable; start one, or correct --endpoints or "
+                        "RUKUN_ENDPOINTS\n");
         code = EXIT_UNAVAILABLE;
     }
     diagnosis_fini(&diagnosis);

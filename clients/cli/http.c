@@ -44,7 +44,7 @@ static bool read_line(struct answer *answer, char line[LINE_MAX_SIZE])
         line[size] = '\0';
         return true;
     }
-    return fail(answer, "an overlong line in the answer");
+    return fail(answer, "invalid HTTP response: a line is too long");
 }
 
 static bool pass_on(struct answer *answer, uint64_t size, FILE *out, uint64_t *total)
@@ -71,7 +71,7 @@ static bool read_chunks(struct answer *answer, FILE *out, uint64_t *total)
         if (!read_line(answer, line)) return false;
         uint64_t size = strtoull(line, &end, 16);
         if (end == line || (*end != '\0' && *end != ';'))
-            return fail(answer, "a malformed chunk in the answer");
+            return fail(answer, "invalid HTTP response: malformed chunk");
         if (size == 0) return true;
         if (!pass_on(answer, size, out, total) || !read_line(answer, line)) return false;
     }
@@ -80,6 +80,7 @@ static bool read_chunks(struct answer *answer, FILE *out, uint64_t *total)
 struct head {
     int status;
     bool is_chunked;
+    bool has_size;
     uint64_t size; /* Content-Length */
 };
 
@@ -88,16 +89,31 @@ static bool read_head(struct answer *answer, struct head *head)
     char line[LINE_MAX_SIZE];
     memset(head, 0, sizeof(*head));
     if (!read_line(answer, line)) return false;
-    if (strncmp(line, "HTTP/1.1 ", 9) != 0) return fail(answer, "no HTTP is spoken there");
+    if (strncmp(line, "HTTP/1.1 ", 9) != 0)
+        return fail(answer, "the response is not HTTP; use the node's HTTP port");
     head->status = (int)strtol(line + 9, NULL, 10);
     for (;;) {
         if (!read_line(answer, line)) return false;
         if (line[0] == '\0') return true;
         if (strncasecmp(line, "Transfer-Encoding:", 18) == 0)
             head->is_chunked = strstr(line, "chunked") != NULL;
-        if (strncasecmp(line, "Content-Length:", 15) == 0)
-            head->size = strtoull(line + 15, NULL, 10);
+        if (strncasecmp(line, "Content-Length:", 15) != 0) continue;
+        head->has_size = true;
+        head->size = strtoull(line + 15, NULL, 10);
     }
+}
+
+static bool read_body(struct answer *answer, const struct head *head, FILE *out,
+                      uint64_t *total)
+{
+    if (head->is_chunked) return read_chunks(answer, out, total);
+    if (head->has_size || head->status != 400)
+        return pass_on(answer, head->size, out, total);
+    /* A TLS port rejects plaintext with a body that ends when the connection closes. */
+    (void)pass_on(answer, LINE_MAX_SIZE, out, total);
+    answer->connection->failure = CONNECTION_OK;
+    answer->connection->error[0] = '\0';
+    return true;
 }
 
 int connection_get(struct connection *connection,
@@ -115,9 +131,7 @@ int connection_get(struct connection *connection,
                           settings->token);
     *size = 0;
     bool is_ok = connection_write(connection, request, (size_t)length) &&
-                 read_head(&answer, &head) &&
-                 (head.is_chunked ? read_chunks(&answer, out, size)
-                                  : pass_on(&answer, head.size, out, size));
+                 read_head(&answer, &head) && read_body(&answer, &head, out, size);
     return is_ok ? head.status : 0;
 }
 
@@ -133,7 +147,8 @@ int cli_http_get(const struct cli *cli, const char *address, const char *path, F
     int status = 0;
     *size = 0;
     if (rk_endpoint_take(&endpoint, &typed, &invalid) != RK_OK) {
-        (void)snprintf(error, CLI_HTTP_ERROR_SIZE, "not a host:port address or a URL");
+        (void)snprintf(error, CLI_HTTP_ERROR_SIZE,
+                       "invalid address: expected HOST:PORT or a URL");
         return 0;
     }
     if (endpoints == NULL) endpoints = getenv("RUKUN_ENDPOINTS");

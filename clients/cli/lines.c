@@ -56,11 +56,12 @@ static int send_batch(struct lines *lines)
                                  &err) != RUKUN_OK) {
         code = cli_fail(&err);
         fprintf(stderr,
-                "rukun: %s: the lines before %llu were published; from there to line "
-                "%llu %s, later ones not\n",
+                "rukun: %s: the lines before line %llu were published; the lines from "
+                "there to line %llu %s; later lines were not sent\n",
                 lines->place, (unsigned long long)lines->first,
                 (unsigned long long)lines->number,
-                err.outcome == RUKUN_OUTCOME_UNKNOWN ? "perhaps" : "not");
+                err.outcome == RUKUN_OUTCOME_UNKNOWN ? "may have been published"
+                                                     : "were not published");
         return code;
     }
     for (size_t i = 0; i < count && !cli->is_quiet; i++)
@@ -109,7 +110,7 @@ static int take_lines(struct lines *lines, bool is_end)
     if (from > 0) memmove(input->data, input->data + from, input->size - from);
     input->size -= from;
     if (input->size <= LINE_SIZE_MAX || code != EXIT_DONE) return code;
-    fprintf(stderr, "rukun: %s: line %llu is longer than any message\n", lines->place,
+    fprintf(stderr, "rukun: %s: line %llu exceeds the maximum message size\n", lines->place,
             (unsigned long long)lines->number + 1);
     return EXIT_USAGE;
 }
@@ -195,13 +196,15 @@ int cli_publish_lines(struct cli *cli)
     bool is_argument = cli->file == NULL && cli->argument_count > 1;
     bool is_file = cli->file != NULL && strcmp(cli->file, "-") != 0;
     if (cli->publish_id != NULL) {
-        fprintf(stderr, "rukun: --publish-id names one message, --lines are many\n");
+        fprintf(
+            stderr,
+            "rukun: --publish-id identifies one message and cannot be used with --lines\n");
         return EXIT_USAGE;
     }
     int code = cli_value_check(cli, 1);
     if (code != EXIT_DONE) return code;
     if (is_file) lines.place = cli->file;
-    if (is_argument) lines.place = "the value";
+    if (is_argument) lines.place = "VALUE";
     int fd = is_file ? open(cli->file, O_RDONLY | O_CLOEXEC) : STDIN_FILENO;
     if (fd < 0) {
         fprintf(stderr, "rukun: %s: %s\n", cli->file, strerror(errno));

@@ -43,7 +43,7 @@ int cli_lock_take(struct cli *cli, const char *name, const rukun_lock_opts *opts
 {
     int code = EXIT_DONE;
     char what[160];
-    (void)snprintf(what, sizeof(what), "waiting for the lock %s", name);
+    (void)snprintf(what, sizeof(what), "waiting for lock %s", name);
     spawn_catch();
     spawn_wait_begin();
     if (!cli->is_quiet) progress_begin(what);
@@ -93,8 +93,9 @@ static int call_with(struct cli *cli, const char *operation, const struct cli_fi
 static int lock_list(struct cli *cli)
 {
     struct cli_field fields[] = {{"prefix", cli->prefix, 0, false},
-                                 {"limit", NULL, cli->limit, false}};
-    return call_with(cli, "lock.list", fields, 2);
+                                 {"limit", NULL, cli->limit, false},
+                                 {"after", cli->after, 0, false}};
+    return call_with(cli, "lock.list", fields, 3);
 }
 
 static int lock_info(struct cli *cli)
@@ -118,14 +119,15 @@ const struct cli_command cli_lock_commands[] = {
     {"lock", "run", "NAME", "run a command while holding a lock",
      CLI_BIT(WAIT) | CLI_BIT(SHARED) | CLI_BIT(GRACE) | CLI_BIT(QUIET), 1, 1, true,
      lock_run},
-    {"lock", "once", "NAME --every TIME", "run a command on one machine in each period",
+    {"lock", "once", "NAME --every TIME", "run a command on only one machine per period",
      CLI_BIT(EVERY) | CLI_BIT(WAIT) | CLI_BIT(GRACE) | CLI_BIT(QUIET), 1, 1, true,
      cli_lock_once},
-    {"lock", "list", "", "list locks", CLI_BIT(PREFIX) | CLI_BIT(LIMIT), 0, 0, false,
-     lock_list},
-    {"lock", "info", "NAME", "show holders and waiters", 0, 1, 1, false, lock_info},
-    {"lock", "break", "NAME", "take a lock away from its holders", 0, 1, 1, false,
-     lock_break},
-    {"lock", "graph", "", "show who waits for whom", 0, 0, 0, false, lock_graph},
+    {"lock", "list", "", "list locks", CLI_BIT(PREFIX) | CLI_BIT(LIMIT) | CLI_BIT(AFTER), 0,
+     0, false, lock_list},
+    {"lock", "info", "NAME", "show the holders and waiters of a lock", 0, 1, 1, false,
+     lock_info},
+    {"lock", "break", "NAME", "force the release of a lock", 0, 1, 1, false, lock_break},
+    {"lock", "graph", "", "show which owners are waiting for each other", 0, 0, 0, false,
+     lock_graph},
     {NULL, NULL, NULL, NULL, 0, 0, 0, false, NULL},
 };

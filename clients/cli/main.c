@@ -13,43 +13,41 @@
 
 enum { GRACE_MS = 5000 };
 
-static int call(struct cli *cli)
-{
-    return cli_call(cli, cli->arguments[0], cli->arguments[1]);
-}
-
 static int completion(struct cli *cli)
 {
     if (cli_print_completion(stdout, cli->arguments[0])) return EXIT_DONE;
-    fprintf(stderr, "rukun: there are completions for bash, zsh and fish\n");
+    fprintf(stderr,
+            "rukun: unsupported shell \"%s\": completions exist for bash, zsh and fish\n",
+            cli->arguments[0]);
     return EXIT_USAGE;
 }
 
 static int man(struct cli *cli)
 {
-    (void)cli;
-    cli_print_man(stdout);
+    if (cli->is_markdown)
+        cli_print_markdown(stdout);
+    else
+        cli_print_man(stdout);
     return EXIT_DONE;
 }
 
 const struct cli_command cli_other_commands[] = {
-    {"audit", "", "",
-     "show who broke, purged, dropped and configured what, or changed nodes and "
-     "rights; --prefix lock. for locks",
-     CLI_COMMON | CLI_BIT(PREFIX) | CLI_BIT(LIMIT), 0, 0, false, cli_audit},
-    {"call", "", "OPERATION JSON", "call any operation of the API reference", CLI_COMMON, 2,
-     2, false, call},
-    {"top", "", "[--every TIME] [--once]", "show what the cluster does, live",
+    {"audit", "", "", "show the audit log, newest first",
+     CLI_COMMON | CLI_BIT(PREFIX) | CLI_BIT(LIMIT) | CLI_BIT(AFTER), 0, 0, false,
+     cli_audit},
+    {"call", "", "OPERATION JSON", "call any API operation", CLI_COMMON, 2, 2, false,
+     cli_call_any},
+    {"top", "", "", "show live statistics of nodes, queues, locks and caches",
      CLI_COMMON | CLI_BIT(EVERY) | CLI_BIT(ONCE), 0, 0, false, cli_top},
-    {"doctor", "", "", "ask every node, and say what is wrong and what to do",
+    {"doctor", "", "", "check every node and suggest fixes for problems",
      CLI_COMMON | CLI_BIT(QUIET), 0, 0, false, cli_doctor},
-    {"bench", "", "[--callers N] [--for TIME]", "measure how fast this cluster answers",
+    {"bench", "", "", "measure throughput and latency",
      CLI_COMMON | CLI_BIT(CALLERS) | CLI_BIT(FOR), 0, 0, false, cli_bench},
     {"migrate", "", "FILE|REDIS-URL --to REDIS-URL|FILE [--groups N] [--dry-run]",
-     "move queues and caches between engines (runs rukund)", 0, 0, 0, false, NULL},
-    {"completion", "", "bash|zsh|fish", "print what a shell needs to complete words", 0, 1,
-     1, false, completion},
-    {"man", "", "", "print the manual page", 0, 0, 0, false, man},
+     "copy queues and caches between storage engines", 0, 0, 0, false, NULL},
+    {"completion", "", "bash|zsh|fish", "print a shell completion script", 0, 1, 1, false,
+     completion},
+    {"man", "", "", "print the man page", CLI_BIT(MARKDOWN), 0, 0, false, man},
     {NULL, NULL, NULL, NULL, 0, 0, 0, false, NULL},
 };
 
@@ -68,11 +66,30 @@ const struct cli_command *cli_command_next(const struct cli_command *command)
     return NULL;
 }
 
+const char *cli_command_alias(const struct cli_command *command)
+{
+    static const char *const aliases[][3] = {
+        {"lock", "break", "force-release"},
+        {"cache", "add", "incr"},
+        {"cluster", "info", "status"},
+        {"cluster", "transfer", "transfer-leader"},
+    };
+    for (size_t i = 0; i < sizeof(aliases) / sizeof(aliases[0]); i++)
+        if (strcmp(aliases[i][0], command->area) == 0 &&
+            strcmp(aliases[i][1], command->verb) == 0)
+            return aliases[i][2];
+    return NULL;
+}
+
 const struct cli_command *cli_command_find(const char *area, const char *verb)
 {
     const struct cli_command *at = NULL;
-    while ((at = cli_command_next(at)) != NULL)
-        if (strcmp(at->area, area) == 0 && strcmp(at->verb, verb) == 0) break;
+    while ((at = cli_command_next(at)) != NULL) {
+        const char *alias = cli_command_alias(at);
+        if (strcmp(at->area, area) != 0) continue;
+        if (strcmp(at->verb, verb) == 0 || (alias != NULL && strcmp(alias, verb) == 0))
+            break;
+    }
     return at;
 }
 
@@ -119,7 +136,7 @@ static int refuse_unknown(const char *area, const char *verb)
     const char *here = verb_here(verb), *blank = verb[0] != '\0' ? " " : "";
     if (here != NULL && cli_command_find(area, here) != NULL)
         near = cli_command_find(area, here);
-    fprintf(stderr, "rukun: there is no %s%s%s; ", area, blank, verb);
+    fprintf(stderr, "rukun: unknown command \"%s%s%s\"; ", area, blank, verb);
     if (near != NULL)
         fprintf(stderr, "did you mean %s%s%s?\n", near->area,
                 near->verb[0] != '\0' ? " " : "", near->verb);
@@ -143,8 +160,9 @@ static void tell_idle_options(const struct cli *cli, const struct cli_command *c
     uint64_t idle = cli->given & ~(command->options | CLI_COMMON);
     for (int id = 0; id < CLI_OPTIONS && isatty(STDERR_FILENO); id++)
         if (cli_has_option(idle, id))
-            fprintf(stderr, "rukun: %s means nothing to %s %s\n", cli_options[id].name,
-                    command->area, command->verb);
+            fprintf(stderr, "rukun: warning: %s%s%s ignores %s\n", command->area,
+                    command->verb[0] != '\0' ? " " : "", command->verb,
+                    cli_options[id].name);
 }
 
 static int dispatch(struct cli *cli)
@@ -183,9 +201,36 @@ static int end(int code)
 {
     errno = 0;
     if (fflush(stdout) == 0 && !ferror(stdout)) return code;
-    fprintf(stderr, "rukun: the output was not written%s%s\n", errno != 0 ? ": " : "",
+    fprintf(stderr, "rukun: cannot write to standard output%s%s\n", errno != 0 ? ": " : "",
             errno != 0 ? strerror(errno) : "");
     return code == EXIT_DONE ? EXIT_ERROR : code;
+}
+
+/* The number of words at the start that spell "-o FORMAT". */
+static int output_words(int count, char **words)
+{
+    if (count > 1 && (strcmp(words[0], "-o") == 0 || strcmp(words[0], "--output") == 0))
+        return 2;
+    return count > 0 &&
+           (strncmp(words[0], "-o=", 3) == 0 || strncmp(words[0], "--output=", 9) == 0);
+}
+
+static bool is_json_at(int count, char **words)
+{
+    int size = output_words(count, words);
+    return size > 0 &&
+           strcmp(size == 2 ? words[1] : strchr(words[0], '=') + 1, "json") == 0;
+}
+
+/* rukund parses the options of migrate. A leading "-o json" is moved behind the verb. */
+static int migrate(int count, char **words, int verb_at)
+{
+    static char option[] = "-o", format[] = "json";
+    if (!is_json_at(count, words))
+        return cli_migrate(count - verb_at - 1, words + verb_at + 1);
+    words[verb_at - 1] = option;
+    words[verb_at] = format;
+    return cli_migrate(count - verb_at + 1, words + verb_at - 1);
 }
 
 static int run(int argc, char **argv)
@@ -194,16 +239,21 @@ static int run(int argc, char **argv)
     memset(&cli, 0, sizeof(cli));
     cli.grace_ms = GRACE_MS;
     cli.wait_ms = RUKUN_WAIT_FOREVER;
-    if (argc > 1 && (strcmp(argv[1], "--version") == 0 || strcmp(argv[1], "-V") == 0 ||
-                     strcmp(argv[1], "version") == 0)) {
-        printf("rukun %s (commit %s)\n", rukun_version(), rk_commit);
+    int at = 1 + output_words(argc - 1, argv + 1);
+    const char *first = at < argc ? argv[at] : "",
+               *second = at + 1 < argc ? argv[at + 1] : "";
+    if (strcmp(first, "--version") == 0 || strcmp(first, "-V") == 0 ||
+        strcmp(first, "version") == 0) {
+        bool is_json = is_json_at(argc - 1, argv + 1) || is_json_at(argc - 2, argv + 2);
+        printf(is_json ? "{\"version\":\"%s\",\"commit\":\"%s\"}\n"
+                       : "rukun %s (commit %s)\n",
+               rukun_version(), rk_commit);
         return EXIT_DONE;
     }
     bool is_help = argc > 1 && strcmp(argv[1], "help") == 0;
-    /* rukund reads the options of that. */
-    if (argc > 1 && strcmp(argv[1], "migrate") == 0 &&
-        (argc == 2 || (strcmp(argv[2], "--help") != 0 && strcmp(argv[2], "-h") != 0)))
-        return cli_migrate(argc - 2, argv + 2);
+    if (strcmp(first, "migrate") == 0 && strcmp(second, "--help") != 0 &&
+        strcmp(second, "-h") != 0)
+        return migrate(argc - 1, argv + 1, at - 1);
     int code = cli_parse(&cli, argc - 1 - is_help, argv + 1 + is_help);
     if (is_help) cli.is_help = true;
     if (code == EXIT_DONE) code = dispatch(&cli);

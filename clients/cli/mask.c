@@ -8,6 +8,7 @@
 
 #include "base/alloc.h"
 #include "base/token.h"
+#include "screen.h"
 
 enum { SECRET_MIN = 8 }; /* a shorter one would match ordinary words */
 
@@ -25,19 +26,36 @@ static void mask_own(char *text, size_t size)
             memset(text + at, '*', secret.size);
 }
 
+static size_t write_all(const void *data, size_t size)
+{
+    size_t at = 0;
+    while (at < size) {
+        ssize_t written = write(STDERR_FILENO, (const char *)data + at, size - at);
+        if (written <= 0) break;
+        at += (size_t)written;
+    }
+    return at;
+}
+
+/* Errors quote names, which may contain control characters. */
+static size_t write_escaped(const char *text, size_t size)
+{
+    struct rk_buf shown;
+    rk_buf_init(&shown);
+    screen_escape(&shown, rk_slice_of(text, size));
+    bool is_written = write_all(shown.data, shown.size) == shown.size;
+    rk_buf_fini(&shown);
+    return is_written ? size : 0;
+}
+
 static ssize_t write_masked(void *cookie, const char *data, size_t size)
 {
     char *text = rk_memdup(data, size);
-    size_t at = 0;
     (void)cookie;
     if (text == NULL) return 0;
     (void)rk_token_mask(text, size);
     mask_own(text, size);
-    while (at < size) {
-        ssize_t written = write(STDERR_FILENO, text + at, size - at);
-        if (written <= 0) break;
-        at += (size_t)written;
-    }
+    size_t at = isatty(STDERR_FILENO) ? write_escaped(text, size) : write_all(text, size);
     rk_free(text);
     return (ssize_t)at;
 }

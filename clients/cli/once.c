@@ -275,7 +275,7 @@ int cli_lock_once(struct cli *cli)
     struct period period;
     rukun_lock *lock = NULL;
     if (cli->every_ms == 0) {
-        fprintf(stderr, "rukun: lock once needs --every, e.g. --every 1h\n");
+        fprintf(stderr, "rukun: lock once needs a period, such as --every 1h\n");
         return EXIT_USAGE;
     }
     period_find(&period, cli->arguments[0], (int64_t)least(cli->every_ms, INT64_MAX / 8));
@@ -283,7 +283,9 @@ int cli_lock_once(struct cli *cli)
     if (code == EXIT_BUSY) {
         /* Cron mails every word. */
         if (!cli->is_quiet && isatty(STDERR_FILENO))
-            fprintf(stderr, "rukun: %s ran or runs elsewhere in this period\n",
+            fprintf(stderr,
+                    "rukun: skipped \"%s\": it already ran in this period, or is running "
+                    "elsewhere\n",
                     cli->arguments[0]);
         return EXIT_DONE;
     }

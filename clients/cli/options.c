@@ -10,27 +10,27 @@
 #include "cli.h"
 
 const struct cli_option_info cli_options[CLI_OPTIONS] = {
-#define CLI_OPTION(id, name, kind, field, value, doc)                                      \
-    {name, CLI_KIND_##kind, offsetof(struct cli, field), value, doc},
+#define CLI_OPTION(id, name, alias, kind, field, value, doc)                               \
+    {name, alias, CLI_KIND_##kind, offsetof(struct cli, field), value, doc},
 #include "options.def"
 #undef CLI_OPTION
 };
 
-static int refuse(const char *word, const char *problem)
+static int refuse(const char *option, const char *value, const char *expected)
 {
-    fprintf(stderr, "rukun: %s %s; see rukun --help\n", word, problem);
+    fprintf(stderr, "rukun: invalid value \"%s\" for %.*s: expected %s\n", value,
+            (int)strcspn(option, "="), option, expected);
     return EXIT_USAGE;
 }
 
 static int take_span(uint64_t *ms, const char *option, const char *value)
 {
     if (rk_duration_parse(ms, value, 1000) == RK_OK) return EXIT_DONE;
-    fprintf(stderr, "rukun: %s %s is no duration: 5s, 250ms, 1h30m, or seconds\n", option,
-            value);
-    return EXIT_USAGE;
+    return refuse(option, value, "a duration such as 250ms, 5s or 1h30m");
 }
 
-static int take_value(struct cli *cli, enum cli_option id, const char *value)
+static int take_value(struct cli *cli, enum cli_option id, const char *word,
+                      const char *value)
 {
     const struct cli_option_info *option = &cli_options[id];
     void *field = (char *)cli + option->offset;
@@ -39,18 +39,18 @@ static int take_value(struct cli *cli, enum cli_option id, const char *value)
     switch (option->kind) {
     case CLI_KIND_FLAG: *(bool *)field = true; return EXIT_DONE;
     case CLI_KIND_TEXT: memcpy(field, &value, sizeof(value)); return EXIT_DONE;
-    case CLI_KIND_SPAN: return take_span(field, option->name, value);
+    case CLI_KIND_SPAN: return take_span(field, word, value);
     case CLI_KIND_FORM:
         *(bool *)field = strcmp(value, "json") == 0;
         if (*(bool *)field || strcmp(value, "table") == 0) return EXIT_DONE;
-        return refuse(value, "is neither json nor table");
+        return refuse(word, value, "json or table");
     case CLI_KIND_NUMBER:
     case CLI_KIND_PRIORITY: break;
     }
     errno = 0;
     unsigned long long number = strtoull(value, &end, 10);
     if (value[0] < '0' || value[0] > '9' || *end != '\0' || errno != 0)
-        return refuse(value, "is no number");
+        return refuse(word, value, "a non-negative integer");
     if (option->kind == CLI_KIND_PRIORITY)
         *(int *)field = number > 9 ? 10 : (int)number;
     else
@@ -63,16 +63,19 @@ static int refuse_unknown(const char *word, size_t size)
     const char *near = NULL;
     uint32_t least = RK_NEAR_NONE;
     /* Each letter is near any other. */
-    if (size == 2) return refuse(word, "is no option; a command or a value goes behind --");
-    for (int id = 0; id < CLI_OPTIONS; id++) {
+    for (int id = 0; id < CLI_OPTIONS && size != 2; id++) {
         uint32_t far = rk_near_distance(rk_slice_of(word, size),
                                         rk_slice_of_string(cli_options[id].name));
         if (far >= least) continue;
         least = far;
         near = cli_options[id].name;
     }
-    if (near == NULL) return refuse(word, "is no option");
-    fprintf(stderr, "rukun: %s is no option; did you mean %s?\n", word, near);
+    if (near != NULL)
+        fprintf(stderr, "rukun: unknown option %s; did you mean %s?\n", word, near);
+    else
+        fprintf(stderr, "rukun: unknown option %s; %s\n", word,
+                size == 2 ? "put -- before a command, or before a value that starts with -"
+                          : "see rukun --help");
     return EXIT_USAGE;
 }
 
@@ -83,27 +86,35 @@ static int take_flag(struct cli *cli, enum cli_option id, const char *word, cons
                                         "false", "no",  "off", "0"};
     enum { WORDS = sizeof(words) / sizeof(words[0]) };
     size_t at = 0;
-    if (is == NULL) return take_value(cli, id, "");
+    if (is == NULL) return take_value(cli, id, word, "");
     while (at < WORDS && strcmp(is, words[at]) != 0)
         at++;
-    if (at == WORDS) return refuse(word, "is neither true nor false");
-    return at < WORDS / 2 ? take_value(cli, id, "") : EXIT_DONE;
+    if (at == WORDS) return refuse(word, is, "true or false");
+    return at < WORDS / 2 ? take_value(cli, id, word, "") : EXIT_DONE;
+}
+
+static bool is_named(const char *name, const char *word, size_t size)
+{
+    return strlen(name) == size && memcmp(name, word, size) == 0;
 }
 
 static int take_option(struct cli *cli, char **words, int count, int *at)
 {
     const char *word = words[*at];
     size_t size = strcspn(word, "=");
-    if (strcmp(word, "-h") == 0) return take_value(cli, CLI_HELP, "");
     for (int id = 0; id < CLI_OPTIONS; id++) {
         const struct cli_option_info *option = &cli_options[id];
-        if (strlen(option->name) != size || memcmp(option->name, word, size) != 0) continue;
+        if (!is_named(option->name, word, size) && !is_named(option->alias, word, size))
+            continue;
         if (option->kind == CLI_KIND_FLAG)
             return take_flag(cli, (enum cli_option)id, word,
                              word[size] == '=' ? word + size + 1 : NULL);
-        if (word[size] == '=') return take_value(cli, (enum cli_option)id, word + size + 1);
-        if (*at + 1 >= count) return refuse(word, "needs a value");
-        return take_value(cli, (enum cli_option)id, words[++*at]);
+        if (word[size] == '=')
+            return take_value(cli, (enum cli_option)id, word, word + size + 1);
+        if (*at + 1 < count)
+            return take_value(cli, (enum cli_option)id, word, words[++*at]);
+        fprintf(stderr, "rukun: %s needs a value: %s %s\n", word, word, option->value);
+        return EXIT_USAGE;
     }
     return refuse_unknown(word, size);
 }

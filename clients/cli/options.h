@@ -9,7 +9,7 @@
 #include <stdio.h>
 
 enum cli_option {
-#define CLI_OPTION(id, name, kind, field, value, doc) CLI_##id,
+#define CLI_OPTION(id, name, alias, kind, field, value, doc) CLI_##id,
 #include "options.def"
 #undef CLI_OPTION
     CLI_OPTIONS
@@ -30,6 +30,7 @@ enum cli_kind {
 
 struct cli_option_info {
     const char *name;
+    const char *alias; /* "": none */
     enum cli_kind kind;
     size_t offset;     /* in struct cli */
     const char *value; /* "": it has none */
@@ -73,6 +74,11 @@ const struct cli_command *cli_command_next(const struct cli_command *command);
 /* NULL: there is none. */
 const struct cli_command *cli_command_find(const char *area, const char *verb);
 
+/* Another verb for the same command; NULL: none. */
+const char *cli_command_alias(const struct cli_command *command);
+/* What the option means for this command, which may be NULL. */
+const char *cli_option_doc(const struct cli_command *command, int id);
+
 /* Sorts words into options, arguments and what follows "--". An exit code. */
 int cli_parse(struct cli *cli, int count, char **words);
 
@@ -82,6 +88,7 @@ void cli_print_usage(FILE *out, const struct cli_command *command);
  * such. */
 bool cli_print_help(FILE *out, const char *area, const char *verb);
 void cli_print_man(FILE *out);
+void cli_print_markdown(FILE *out);
 /* bash, zsh or fish; false: another shell. */
 bool cli_print_completion(FILE *out, const char *shell);
 #endif

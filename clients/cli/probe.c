@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "api/api.h"
+#include "cli.h"
 
 enum { RESPONSE_MAX = 1 << 20, RESPONSE_HEAD = 0x94 /* an array of four */ };
 
@@ -23,6 +24,17 @@ double document_number(const json_t *object, const char *key)
 bool document_is_true(const json_t *object, const char *key)
 {
     return json_is_true(json_object_get(object, key));
+}
+
+const char *problem_hint(const json_t *problem)
+{
+    const char *detail = document_text(problem, "detail");
+    if (strstr(detail, "RUKUN_") != NULL) return "";
+    if (strcmp(document_text(problem, "code"), rukun_status_name(RUKUN_EAUTH)) == 0)
+        return CLI_TOKEN_HINT;
+    /* This error has no code of its own. */
+    bool needs_tls = strstr(detail, "tls://") != NULL || strstr(detail, "https://") != NULL;
+    return needs_tls ? " (set RUKUN_CA, and check the scheme in RUKUN_ENDPOINTS)" : "";
 }
 
 static bool send_hello(struct connection *connection, const char *token)

@@ -28,6 +28,9 @@ bool probe_has_response(const struct probe *probe);
 /* Why there is no document. */
 const char *probe_error(const struct probe *probe);
 
+/* A suffix for a problem document's detail that names the variable to set; may be "". */
+const char *problem_hint(const json_t *problem);
+
 /* Members of a document; "", 0 or false if they are missing. */
 const char *document_text(const json_t *object, const char *key);
 double document_number(const json_t *object, const char *key);

@@ -5,8 +5,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "progress.h"
+#include "screen.h"
 
 void cli_publish_opts(rukun_publish_opts *opts, const struct cli *cli)
 {
@@ -87,11 +89,16 @@ static void print_json(const rukun_deliveries *deliveries, size_t index)
     bool is_json = rukun_delivery_encoding(deliveries, index) == RUKUN_JSON;
     json_t *members = delivery_members(deliveries, index);
     printf("{");
-    if (json_dumpf(members, stdout, JSON_COMPACT | JSON_EMBED) == 0) printf(",");
+    char *text = json_dumps(members, JSON_COMPACT | JSON_EMBED);
+    if (text != NULL) {
+        screen_write(text, strlen(text));
+        printf(",");
+    }
+    free(text);
     json_decref(members);
     printf(is_json ? "\"message\":" : "\"message_base64\":\"");
     if (is_json)
-        (void)fwrite(data, 1, size, stdout);
+        screen_write(data, size);
     else
         cli_print_base64(data, size);
     printf(is_json ? "}" : "\"}");
@@ -122,11 +129,14 @@ static int queue_consume(struct cli *cli)
             print_json(deliveries, i);
         } else {
             printf("%s\t", rukun_delivery_id(deliveries, i));
-            (void)fwrite(data, 1, size, stdout);
+            screen_write(data, size);
         }
         printf("\n");
     }
     rukun_deliveries_free(deliveries);
+    if (count == 0 && isatty(STDERR_FILENO))
+        fprintf(stderr, "rukun: no messages are ready in topic \"%s\"\n",
+                cli->arguments[0]);
     return count > 0 ? EXIT_DONE : EXIT_BUSY;
 }
 
@@ -174,10 +184,23 @@ static int call_topic(struct cli *cli, const char *operation, struct cli_field e
     return code;
 }
 
+static int call_page(struct cli *cli, const char *operation, struct cli_field extra)
+{
+    struct cli_field fields[] = {
+        {"topic", cli->argument_count > 0 ? cli->arguments[0] : NULL, 0, false},
+        {"limit", NULL, cli->limit, false},
+        {"after", cli->after, 0, false},
+        extra};
+    char *request = cli_object(fields, 4);
+    int code = request != NULL ? cli_call(cli, operation, request) : EXIT_ERROR;
+    free(request);
+    return code;
+}
+
 static int queue_peek(struct cli *cli)
 {
     struct cli_field dead = {"dead", NULL, 0, cli->is_dead};
-    return call_topic(cli, "queue.peek", dead);
+    return call_page(cli, "queue.peek", dead);
 }
 
 static int queue_info(struct cli *cli)
@@ -201,8 +224,8 @@ static int queue_job(struct cli *cli)
 
 static int queue_list(struct cli *cli)
 {
-    return call_topic(cli, "queue.list",
-                      (struct cli_field){"prefix", cli->prefix, 0, false});
+    return call_page(cli, "queue.list",
+                     (struct cli_field){"prefix", cli->prefix, 0, false});
 }
 
 static int queue_pause(struct cli *cli)
@@ -239,7 +262,7 @@ static int queue_redrive(struct cli *cli)
     json_t *answer = info != NULL ? cli_ask(cli, "queue.info", info, &err) : NULL;
     json_int_t dead = json_integer_value(json_object_get(answer, "dead")), done = 0,
                moved = 1;
-    progress_begin("putting dead letters back");
+    progress_begin("requeuing dead letters");
     /* Also without any: the call says what is wrong with the topic. */
     for (; request != NULL && moved > 0 && (done == 0 || done < dead); done += moved) {
         json_decref(answer);
@@ -255,39 +278,45 @@ static int queue_redrive(struct cli *cli)
     json_decref(answer);
     int size =
         snprintf(text, sizeof(text), "{\"ok\":true,\"count\":%lld}", (long long)done);
-    cli_print(cli, text, (size_t)size);
+    cli_print(cli, "queue.redrive", text, (size_t)size);
     return EXIT_DONE;
 }
 
 const struct cli_command cli_queue_commands[] = {
-    {"queue", "publish", "TOPIC [VALUE]", "put a message into a topic",
+    {"queue", "publish", "TOPIC [VALUE]", "publish a message to a topic",
      CLI_BIT(FILE) | CLI_BIT(LINES) | CLI_BIT(TEXT) | CLI_BIT(RAW) | CLI_BIT(PRIORITY) |
          CLI_BIT(DELAY) | CLI_BIT(TTL) | CLI_BIT(GROUP) | CLI_BIT(PUBLISH_ID) |
          CLI_BIT(QUIET),
      1, 2, false, queue_publish},
-    {"queue", "consume", "TOPIC", "take messages: a line each with id, tab, data",
+    {"queue", "consume", "TOPIC", "receive messages without acknowledging them",
      CLI_BIT(LIMIT) | CLI_BIT(WAIT) | CLI_BIT(VISIBILITY) | CLI_BIT(CONSUMER), 1, 1, false,
      queue_consume},
-    {"queue", "ack", "ID ...", "say that messages are done", 0, 1, 1000, false, queue_ack},
-    {"queue", "nack", "ID ...", "give messages back", CLI_BIT(DELAY), 1, 1000, false,
-     queue_nack},
-    {"queue", "job", "ID", "show what became of a message", 0, 1, 1, false, queue_job},
+    {"queue", "ack", "ID ...", "acknowledge deliveries", 0, 1, 1000, false, queue_ack},
+    {"queue", "nack", "ID ...", "requeue deliveries for another attempt", CLI_BIT(DELAY), 1,
+     1000, false, queue_nack},
+    {"queue", "job", "ID", "show the state and history of a message", 0, 1, 1, false,
+     queue_job},
     {"queue", "run", "TOPIC", "run a command for each message",
      CLI_BIT(LIMIT) | CLI_BIT(WAIT) | CLI_BIT(VISIBILITY) | CLI_BIT(CONSUMER) |
          CLI_BIT(TEXT) | CLI_BIT(GRACE),
      1, 1, true, cli_queue_run},
-    {"queue", "peek", "TOPIC", "show messages, take none", CLI_BIT(DEAD), 1, 1, false,
-     queue_peek},
-    {"queue", "info", "TOPIC", "show state and settings", 0, 1, 1, false, queue_info},
-    {"queue", "stats", "[TOPIC]", "show counters", 0, 0, 1, false, queue_stats},
-    {"queue", "list", "", "list topics", CLI_BIT(PREFIX), 0, 0, false, queue_list},
-    {"queue", "pause", "TOPIC", "stop handing out", 0, 1, 1, false, queue_pause},
-    {"queue", "resume", "TOPIC", "hand out again", 0, 1, 1, false, queue_resume},
-    {"queue", "purge", "TOPIC", "remove all messages", CLI_BIT(DEAD), 1, 1, false,
-     queue_purge},
+    {"queue", "peek", "TOPIC", "show messages without consuming them",
+     CLI_BIT(DEAD) | CLI_BIT(LIMIT) | CLI_BIT(AFTER), 1, 1, false, queue_peek},
+    {"queue", "info", "TOPIC", "show the message counts and settings of a topic", 0, 1, 1,
+     false, queue_info},
+    {"queue", "stats", "[TOPIC]", "show statistics of one topic or of all topics", 0, 0, 1,
+     false, queue_stats},
+    {"queue", "list", "", "list topics", CLI_BIT(PREFIX) | CLI_BIT(LIMIT) | CLI_BIT(AFTER),
+     0, 0, false, queue_list},
+    {"queue", "pause", "TOPIC", "pause the delivery of messages", 0, 1, 1, false,
+     queue_pause},
+    {"queue", "resume", "TOPIC", "resume the delivery of messages", 0, 1, 1, false,
+     queue_resume},
+    {"queue", "purge", "TOPIC", "delete all messages of a topic", CLI_BIT(DEAD), 1, 1,
+     false, queue_purge},
     {"queue", "drop", "TOPIC", "delete a topic with its messages and settings", 0, 1, 1,
      false, queue_drop},
-    {"queue", "redrive", "TOPIC", "put dead letters back", CLI_BIT(TO), 1, 1, false,
-     queue_redrive},
+    {"queue", "redrive", "TOPIC", "requeue the dead letters of a topic", CLI_BIT(TO), 1, 1,
+     false, queue_redrive},
     {NULL, NULL, NULL, NULL, 0, 0, 0, false, NULL},
 };

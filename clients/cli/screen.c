@@ -11,7 +11,7 @@
 
 #include "spawn.h"
 
-enum { USUAL_WIDTH = 200, USUAL_ROWS = 60 };
+enum { USUAL_WIDTH = 100, USUAL_ROWS = 60 };
 
 static struct termios before;
 
@@ -109,6 +109,61 @@ int screen_width(const char *text)
         sum += width;
     }
     return sum;
+}
+
+size_t screen_prefix(const char *text, int columns)
+{
+    const char *at = text;
+    while (*at != '\0') {
+        char shown[16];
+        int width;
+        const char *next = take(at, shown, &width);
+        columns -= width;
+        if (columns < 0) break;
+        at = next;
+    }
+    return (size_t)(at - text);
+}
+
+static bool is_control(wchar_t c)
+{
+    return (c < ' ' && c != '\n' && c != '\t') || (c >= 0x7f && c < 0xa0) ||
+           (c >= 0x202a && c <= 0x202e) || (c >= 0x2066 && c <= 0x2069);
+}
+
+void screen_escape(struct rk_buf *out, struct rk_slice data)
+{
+    for (size_t at = 0, size; at < data.size; at += size) {
+        const char *text = (const char *)data.data + at;
+        char code[16];
+        wchar_t c = 0;
+        mbstate_t state;
+        memset(&state, 0, sizeof(state));
+        size = mbrtowc(&c, text, data.size - at, &state);
+        bool is_broken = size == 0 || size > 8;
+        bool is_line_end = c == '\r' && at + 1 < data.size && text[1] == '\n';
+        if (is_broken) size = 1;
+        if (is_broken || (is_control(c) && !is_line_end)) {
+            (void)snprintf(code, sizeof(code), "\\u%04x",
+                           is_broken ? (unsigned)data.data[at] : (unsigned)c);
+            rk_buf_append_string(out, code);
+        } else {
+            rk_buf_append_slice(out, rk_slice_of(text, size));
+        }
+    }
+}
+
+void screen_write(const void *data, size_t size)
+{
+    struct rk_buf shown;
+    if (!isatty(STDOUT_FILENO)) {
+        (void)fwrite(data, 1, size, stdout);
+        return;
+    }
+    rk_buf_init(&shown);
+    screen_escape(&shown, rk_slice_of(data, size));
+    if (shown.size > 0) (void)fwrite(shown.data, 1, shown.size, stdout);
+    rk_buf_fini(&shown);
 }
 
 static void blanks(struct screen *screen, int count)

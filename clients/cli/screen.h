@@ -11,6 +11,14 @@
  * without memory. */
 char *screen_visible(const char *text);
 
+/* Writes user data to standard output. For a terminal, control characters other than tabs
+ * and line ends are escaped, as are invalid bytes. */
+void screen_write(const void *data, size_t size);
+/* Appends the data as screen_write shows it on a terminal. */
+void screen_escape(struct rk_buf *out, struct rk_slice data);
+/* The size in bytes of the longest prefix that fits into `columns`. */
+size_t screen_prefix(const char *text, int columns);
+
 /* How many columns it takes there. */
 int screen_width(const char *text);
 /* Whether somebody sits there, at a terminal that takes more than plain lines. */

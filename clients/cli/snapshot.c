@@ -14,6 +14,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "probe.h"
+#include "screen.h"
+
 static int complain(const char *path, const char *text)
 {
     fprintf(stderr, "rukun: %s: %s\n", path, text);
@@ -43,8 +46,9 @@ static int run_rukund(const char *const *words)
 {
     (void)fflush(stdout);
     (void)execvp(words[0], (char *const *)(const void *)words);
-    fprintf(stderr, "rukun: %s: %s (RUKUN_RUKUND says where it is)\n", words[0],
-            strerror(errno));
+    fprintf(stderr,
+            "rukun: cannot run %s: %s; install rukund, or set RUKUN_RUKUND to its path\n",
+            words[0], strerror(errno));
     return EXIT_ERROR;
 }
 
@@ -71,7 +75,7 @@ static int snapshot_restore(struct cli *cli)
 {
     if (cli->data == NULL) {
         fprintf(stderr,
-                "rukun: snapshot restore needs --data DIR, a node's empty folder\n");
+                "rukun: snapshot restore needs --data DIR, an empty data directory\n");
         return EXIT_USAGE;
     }
     return become_rukund("restore", cli);
@@ -126,9 +130,10 @@ static int address_find(struct cli *cli, char *out, size_t out_size)
     json_decref(document);
     if (out[0] != '\0') return EXIT_DONE;
     if (cli->node != NULL)
-        fprintf(stderr, "rukun: node %s is not a member\n", cli->node);
+        fprintf(stderr, "rukun: node %s is not a member; see \"rukun cluster info\"\n",
+                cli->node);
     else
-        fprintf(stderr, "rukun: no node is up\n");
+        fprintf(stderr, "rukun: no node is up; run \"rukun doctor\"\n");
     return EXIT_UNAVAILABLE;
 }
 
@@ -139,8 +144,9 @@ static void print_problem(const char *address, FILE *file)
     json_t *problem = json_loadf(file, 0, NULL);
     const char *title = json_string_value(json_object_get(problem, "title"));
     const char *detail = json_string_value(json_object_get(problem, "detail"));
-    fprintf(stderr, "rukun: %s: %s%s%s\n", address, title == NULL ? "refused" : title,
-            detail == NULL ? "" : ": ", detail == NULL ? "" : detail);
+    fprintf(stderr, "rukun: %s: %s%s%s%s\n", address,
+            title == NULL ? "request rejected" : title, detail == NULL ? "" : ": ",
+            detail == NULL ? "" : detail, problem_hint(problem));
     json_decref(problem);
 }
 
@@ -229,13 +235,13 @@ static enum verdict verify(char reason[REASON_SIZE], const char *path, bool is_q
     char said[REASON_SIZE] = "";
     int status = 0, error = verify_run(&status, said, path, is_quiet);
     if (error != 0) {
-        (void)snprintf(reason, REASON_SIZE, "there is no rukund here that runs (%s)",
-                       strerror(error));
+        (void)snprintf(reason, REASON_SIZE, "cannot run rukund (%s)", strerror(error));
         return UNVERIFIED;
     }
     if (WIFEXITED(status) && WEXITSTATUS(status) == 0) return VERIFIED;
     if (strncmp(said, too_old, strlen(too_old)) == 0) {
-        (void)snprintf(reason, REASON_SIZE, "the rukund here is too old for it (%.400s)",
+        (void)snprintf(reason, REASON_SIZE,
+                       "the installed rukund is too old for this backup (%.400s)",
                        said + strlen(too_old));
         return UNVERIFIED;
     }
@@ -295,24 +301,25 @@ static int snapshot_save(struct cli *cli)
     if (verdict == UNVERIFIED)
         fprintf(
             stderr,
-            "rukun: %s is kept but not verified: %s; run `rukund verify` on it with the "
+            "rukun: %s was saved but not verified: %s; run `rukund verify` on it with the "
             "nodes' version\n",
             final, reason);
+    char bytes[SCREEN_BYTES_SIZE];
+    screen_bytes(bytes, (double)size);
     if (cli->is_json)
         print_saved(final, size, address, verdict == VERIFIED ? NULL : reason);
     else
-        fprintf(stderr, "rukun: %s: %llu bytes from %s\n", final, (unsigned long long)size,
-                address);
+        fprintf(stderr, "rukun: saved %s (%s) from %s\n", final, bytes, address);
     return EXIT_DONE;
 }
 
 const struct cli_command cli_snapshot_commands[] = {
     {"snapshot", "save", "FILE", "save a backup of the cluster",
      CLI_BIT(NODE) | CLI_BIT(HTTP), 1, 1, false, snapshot_save},
-    {"snapshot", "verify", "FILE", "check a backup (runs rukund)", 0, 1, 1, false,
+    {"snapshot", "verify", "FILE", "check the integrity of a backup", 0, 1, 1, false,
      snapshot_verify},
     {"snapshot", "restore", "FILE --data DIR",
-     "lay a backup into a node's folder (runs rukund)", CLI_BIT(DATA), 1, 1, false,
+     "restore a backup into a node's data directory", CLI_BIT(DATA), 1, 1, false,
      snapshot_restore},
     {NULL, NULL, NULL, NULL, 0, 0, 0, false, NULL},
 };

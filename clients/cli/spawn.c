@@ -183,9 +183,9 @@ static void say_not_started(const char *program, int error)
                      strncmp(line, "#!", 2) == 0;
     if (file != NULL) (void)fclose(file);
     const char *why =
-        is_script ? "the interpreter in its first line is not there" : strerror(error);
+        is_script ? "the interpreter in its #! line was not found" : strerror(error);
     if (is_script && strchr(line, '\r') != NULL)
-        why = "its first line ends with CR, as on Windows; save it with LF";
+        why = "the script has Windows (CRLF) line endings; convert them to LF";
     fprintf(stderr, "rukun: %s: %s\n", program, why);
 }
 

@@ -140,7 +140,8 @@ struct survey *survey_new(const char *endpoints, char error[CONNECTION_ERROR_SIZ
         probe->is_due = true;
     }
     if (survey->endpoint_count == 0) {
-        (void)snprintf(error, CONNECTION_ERROR_SIZE, "endpoints: none given");
+        (void)snprintf(error, CONNECTION_ERROR_SIZE,
+                       "no endpoints given; set --endpoints or RUKUN_ENDPOINTS");
         survey_free(survey);
         return NULL;
     }

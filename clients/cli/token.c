@@ -28,7 +28,7 @@ static int ask_token(struct cli *cli, const char *operation, json_t *request)
     json_t *answer = json_loadb(rukun_text_data(text), rukun_text_size(text), 0, NULL);
     const char *token = json_string_value(json_object_get(answer, "token"));
     if (cli->is_json || token == NULL)
-        cli_print(cli, rukun_text_data(text), rukun_text_size(text));
+        cli_print(cli, operation, rukun_text_data(text), rukun_text_size(text));
     else
         printf("%s\n", token);
     json_decref(answer);
@@ -43,8 +43,10 @@ static bool take_life(uint64_t *ms, const char *option, const char *typed)
     bool is_plain =
         typed[strspn(typed, " .0123456789")] == '\0' && strpbrk(typed, "123456789") != NULL;
     if (!is_plain && rk_duration_parse(ms, typed, 1000) == RK_OK) return true;
-    fprintf(stderr, "rukun: %s %s is no duration with a unit: 90d, 12h, 30m\n", option,
-            typed);
+    fprintf(stderr,
+            "rukun: invalid value \"%s\" for %s: expected a duration with a unit, such as "
+            "90d or 12h\n",
+            typed, option);
     return false;
 }
 
@@ -53,12 +55,15 @@ static int token_create(struct cli *cli)
     uint64_t expires_ms = 0;
     if (!take_life(&expires_ms, "--expires", cli->expires)) return EXIT_USAGE;
     if (expires_ms == 0 && cli->expires != NULL) { /* which would be never */
-        fprintf(stderr, "rukun: --expires %s: at least 1ms\n", cli->expires);
+        fprintf(stderr,
+                "rukun: invalid value \"%s\" for --expires: the minimum is 1ms; omit the "
+                "option for no expiry\n",
+                cli->expires);
         return EXIT_USAGE;
     }
     if (cli->role == NULL) {
-        fprintf(stderr, "rukun: token create needs --role: admin, observer, app, or one of "
-                        "rukun role list\n");
+        fprintf(stderr, "rukun: token create needs --role: admin, observer, app, or a role "
+                        "from \"rukun role list\"\n");
         return EXIT_USAGE;
     }
     json_t *request = json_pack("{s:s, s:s, s:I}", "name", cli->arguments[0], "role",
@@ -91,8 +96,9 @@ static int call_name(struct cli *cli, const char *operation)
 static int call_list(struct cli *cli, const char *operation)
 {
     const struct cli_field fields[] = {{"prefix", cli->prefix, 0, false},
-                                       {"limit", NULL, cli->limit, false}};
-    char *request = cli_object(fields, 2);
+                                       {"limit", NULL, cli->limit, false},
+                                       {"after", cli->after, 0, false}};
+    char *request = cli_object(fields, 3);
     if (request == NULL) return EXIT_ERROR;
     int code = cli_call(cli, operation, request);
     free(request);
@@ -141,24 +147,23 @@ int cli_audit(struct cli *cli)
 enum { RULES_MAX = 100 };
 
 const struct cli_command cli_token_commands[] = {
-    {"token", "create", "NAME --role ROLE", "make a token, and print it this once",
+    {"token", "create", "NAME --role ROLE", "create an access token and print it",
      CLI_BIT(ROLE) | CLI_BIT(EXPIRES) | CLI_BIT(LIMITS), 1, 1, false, token_create},
-    {"token", "list", "", "show tokens, without their secrets",
-     CLI_BIT(PREFIX) | CLI_BIT(LIMIT), 0, 0, false, token_list},
-    {"token", "rotate", "NAME", "give a token a new secret, and print it this once",
+    {"token", "list", "", "list tokens without their secrets",
+     CLI_BIT(PREFIX) | CLI_BIT(LIMIT) | CLI_BIT(AFTER), 0, 0, false, token_list},
+    {"token", "rotate", "NAME", "replace the secret of a token and print the new token",
      CLI_BIT(KEEP), 1, 1, false, token_rotate},
-    {"token", "revoke", "NAME", "end a token, also for who is connected with it", 0, 1, 1,
-     false, token_revoke},
+    {"token", "revoke", "NAME", "revoke a token and close its connections", 0, 1, 1, false,
+     token_revoke},
     {NULL, NULL, NULL, NULL, 0, 0, 0, false, NULL},
 };
 
 const struct cli_command cli_role_commands[] = {
-    {"role", "set", "NAME RULE ...",
-     "make or change a role: lock.info, \"queue.* mail/\", \"cache.get orders/\"", 0, 2,
+    {"role", "set", "NAME RULE ...", "create a role or replace its rules", 0, 2,
      RULES_MAX + 1, false, role_set},
-    {"role", "list", "", "show the roles made here", CLI_BIT(PREFIX) | CLI_BIT(LIMIT), 0, 0,
-     false, role_list},
-    {"role", "delete", "NAME", "remove a role that no token has", 0, 1, 1, false,
+    {"role", "list", "", "list custom roles",
+     CLI_BIT(PREFIX) | CLI_BIT(LIMIT) | CLI_BIT(AFTER), 0, 0, false, role_list},
+    {"role", "delete", "NAME", "delete a role that no token uses", 0, 1, 1, false,
      role_delete},
     {NULL, NULL, NULL, NULL, 0, 0, 0, false, NULL},
 };

@@ -21,6 +21,8 @@ enum {
     NAMES_MAX = 1000,
     NAME_WIDTH = 40,
     NAME_WIDTH_MIN = 12,
+    FIGURE_WIDTH = 9,
+    FIGURES_MAX = 7,
 };
 
 /* --- asking */
@@ -148,16 +150,16 @@ static bool add_data(json_t *to, const struct cli *cli, rukun_error *err)
     return is_done;
 }
 
-static const char *state_of(const json_t *node)
+const char *cli_node_state(const json_t *node)
 {
     const char *memory = document_text(node, "memory");
     if (document_text(node, "role")[0] == '\0') /* before bootstrap */
         return document_text(node, "rpc")[0] != '\0' ? "waiting" : "unknown";
-    if (document_is_true(node, "damaged")) return "damaged";
+    if (document_is_true(node, "damaged")) return "corrupt";
     if (!document_is_true(node, "up")) return "down";
     if (strcmp(document_text(node, "disk"), "calm") != 0) return "disk full";
     if (strcmp(memory, "calm") == 0) return "up";
-    return strcmp(memory, "full") == 0 ? "mem. full" : "mem. high";
+    return strcmp(memory, "full") == 0 ? "mem full" : "mem high";
 }
 
 struct top {
@@ -172,8 +174,8 @@ static bool has_same_nodes(const json_t *a, const json_t *b)
                  *second = json_object_get(b, "nodes");
     bool is_same = json_array_size(first) == json_array_size(second);
     for (size_t i = 0; is_same && i < json_array_size(first); i++)
-        is_same = strcmp(state_of(json_array_get(first, i)),
-                         state_of(json_array_get(second, i))) == 0;
+        is_same = strcmp(cli_node_state(json_array_get(first, i)),
+                         cli_node_state(json_array_get(second, i))) == 0;
     return is_same;
 }
 
@@ -239,9 +241,15 @@ static json_t *look(struct top *top, rukun_error *err)
     rukun_error_init(err);
     if (!diagnosis->is_serving) {
         err->code = cluster != NULL ? RUKUN_EUNAVAILABLE : RUKUN_ECONNECT;
-        (void)snprintf(err->message, sizeof(err->message), "%s",
-                       cluster != NULL ? "the cluster cannot serve requests"
-                                       : "no endpoint can be used");
+        const struct probe *probe = diagnosis->misconfigured;
+        if (probe != NULL)
+            (void)snprintf(err->message, sizeof(err->message), "%.190s%s",
+                           probe_error(probe), problem_hint(probe->problem));
+        else
+            (void)snprintf(err->message, sizeof(err->message), "%s",
+                           cluster != NULL
+                               ? "the cluster cannot serve requests"
+                               : "no endpoint can be used; run \"rukun doctor\"");
     } else if (!open_client(top->cli, err) || !add_data(out, top->cli, err)) {
         diagnosis->is_serving = false;
     }
@@ -288,9 +296,21 @@ static void compare_looks(json_t *now, const json_t *before)
 /* A narrow terminal has room for figures, too. */
 static int name_width(const struct screen *screen)
 {
-    int share = screen->width / 4;
+    int share = screen->width - 1 - FIGURES_MAX * (FIGURE_WIDTH + 1);
     if (share < NAME_WIDTH_MIN) return NAME_WIDTH_MIN;
     return share < NAME_WIDTH ? share : NAME_WIDTH;
+}
+
+/* A live screen cuts a long name with an ellipsis. A report gives it a line of its own. */
+static void put_name(struct screen *screen, enum screen_look look, const char *name)
+{
+    if (!screen->is_live && screen_width(name) > name_width(screen)) {
+        int width = screen_width(name);
+        screen_put(screen, look, width < screen->width ? width : screen->width, name);
+        screen_line(screen);
+        name = "";
+    }
+    screen_put(screen, look, name_width(screen), name);
 }
 
 static void head(struct screen *screen, const char *first, const char *const *names)
@@ -298,7 +318,7 @@ static void head(struct screen *screen, const char *first, const char *const *na
     screen_line(screen);
     screen_put(screen, SCREEN_HEAD, name_width(screen), first);
     for (; *names != NULL; names++)
-        screen_put(screen, SCREEN_HEAD, -10, *names);
+        screen_put(screen, SCREEN_HEAD, -FIGURE_WIDTH, *names);
     screen_line(screen);
 }
 
@@ -306,10 +326,15 @@ static void figure(struct screen *screen, const json_t *object, const char *key,
                    bool is_bad)
 {
     double value = document_number(object, key);
+    char bytes[SCREEN_BYTES_SIZE];
+    screen_bytes(bytes, value);
     if (json_object_get(object, key) == NULL)
-        screen_put(screen, SCREEN_SOFT, -10, "-");
+        screen_put(screen, SCREEN_SOFT, -FIGURE_WIDTH, "-");
+    else if (strcmp(key, "bytes") == 0)
+        screen_put(screen, SCREEN_PLAIN, -FIGURE_WIDTH, bytes);
     else
-        screen_number(screen, is_bad && value > 0 ? SCREEN_BAD : SCREEN_PLAIN, -10, value);
+        screen_number(screen, is_bad && value > 0 ? SCREEN_BAD : SCREEN_PLAIN,
+                      -FIGURE_WIDTH, value);
 }
 
 /* A figure and its bound; older nodes tell only how full they are. */
@@ -326,29 +351,29 @@ static void draw_room(struct screen *screen, const json_t *node, const char *lev
             screen_bytes(bytes, document_number(node, names[i]));
             shown = bytes;
         }
-        screen_put(screen, i == 0 ? look : SCREEN_SOFT, -10, shown);
+        screen_put(screen, i == 0 ? look : SCREEN_SOFT, -FIGURE_WIDTH, shown);
     }
 }
 
 static void draw_nodes(struct screen *screen, const json_t *now)
 {
-    static const char *const names[] = {"state",     "leads", "memory", "bound",
-                                        "disk free", "bound", NULL};
+    static const char *const names[] = {"STATE",     "LEADS",    "MEMORY", "MEM LIMIT",
+                                        "DISK FREE", "MIN FREE", NULL};
     size_t i, k;
     json_t *node, *group;
     head(screen, "NODE", names);
     json_array_foreach(json_object_get(now, "nodes"), i, node)
     {
-        const char *state = state_of(node);
+        const char *state = cli_node_state(node);
         int leads = 0;
         json_array_foreach(json_object_get(now, "groups"), k, group) leads +=
             strcmp(document_text(group, "leader"), document_text(node, "name")) == 0;
-        screen_put(screen, SCREEN_PLAIN, name_width(screen), document_text(node, "name"));
-        screen_put(screen, strcmp(state, "up") == 0 ? SCREEN_PLAIN : SCREEN_BAD, -10,
-                   state);
+        put_name(screen, SCREEN_PLAIN, document_text(node, "name"));
+        screen_put(screen, strcmp(state, "up") == 0 ? SCREEN_PLAIN : SCREEN_BAD,
+                   -FIGURE_WIDTH, state);
         /* Otherwise these are stale or unknown. */
         if (document_is_true(node, "up") && document_text(node, "role")[0] != '\0') {
-            screen_number(screen, SCREEN_PLAIN, -10, leads);
+            screen_number(screen, SCREEN_PLAIN, -FIGURE_WIDTH, leads);
             draw_room(screen, node, "memory", "memory_used", "memory_bound");
             draw_room(screen, node, "disk", "disk_free", "disk_bound");
         }
@@ -358,8 +383,8 @@ static void draw_nodes(struct screen *screen, const json_t *now)
 
 static void draw_queues(struct screen *screen, const json_t *now)
 {
-    static const char *const names[] = {"ready", "in flight", "delayed",  "dead",
-                                        "in/s",  "done/s",    "failed/s", NULL};
+    static const char *const names[] = {"READY",     "IN FLIGHT", "DELAYED", "DEAD",
+                                        "PUBLISH/S", "ACK/S",     "FAIL/S",  NULL};
     static const char *const keys[] = {"ready",       "in_flight",       "delayed",
                                        "dead",        "published_per_s", "acked_per_s",
                                        "failed_per_s"};
@@ -368,8 +393,8 @@ static void draw_queues(struct screen *screen, const json_t *now)
     for (size_t i = 0; i <= json_array_size(topics); i++) {
         const json_t *line =
             i == 0 ? json_object_get(now, "queues") : json_array_get(topics, i - 1);
-        screen_put(screen, i == 0 ? SCREEN_SOFT : SCREEN_PLAIN, name_width(screen),
-                   i == 0 ? "all together" : document_text(line, "topic"));
+        put_name(screen, i == 0 ? SCREEN_SOFT : SCREEN_PLAIN,
+                 i == 0 ? "(total)" : document_text(line, "topic"));
         for (size_t k = 0; k < sizeof(keys) / sizeof(keys[0]); k++)
             figure(screen, line, keys[k], k == 3 || k == 6);
         screen_line(screen);
@@ -378,9 +403,9 @@ static void draw_queues(struct screen *screen, const json_t *now)
 
 static void draw_data(struct screen *screen, const json_t *now)
 {
-    static const char *const lock_names[] = {"holders", "waiters", NULL};
-    static const char *const cache_names[] = {"entries", "bytes",    "evicted",
-                                              "hits/s",  "misses/s", NULL};
+    static const char *const lock_names[] = {"HOLDERS", "WAITERS", NULL};
+    static const char *const cache_names[] = {"ENTRIES", "SIZE",     "EVICTED",
+                                              "HITS/S",  "MISSES/S", NULL};
     static const char *const cache_keys[] = {"entries", "bytes", "evicted", "hits_per_s",
                                              "misses_per_s"};
     size_t i;
@@ -389,14 +414,17 @@ static void draw_data(struct screen *screen, const json_t *now)
     head(screen, "LOCK", lock_names);
     json_array_foreach(json_object_get(now, "locks"), i, lock)
     {
-        screen_put(screen, SCREEN_PLAIN, name_width(screen),
-                   document_text(lock, "resource"));
+        put_name(screen, SCREEN_PLAIN, document_text(lock, "resource"));
         figure(screen, lock, "holders", false);
         figure(screen, lock, "waiters", true);
         screen_line(screen);
     }
-    head(screen, "CACHES", cache_names);
-    screen_put(screen, SCREEN_SOFT, name_width(screen), "all together");
+    if (json_array_size(json_object_get(now, "locks")) == 0) {
+        screen_put(screen, SCREEN_SOFT, 0, "(none)");
+        screen_line(screen);
+    }
+    head(screen, "CACHE", cache_names);
+    screen_put(screen, SCREEN_SOFT, name_width(screen), "(total)");
     for (size_t k = 0; k < sizeof(cache_keys) / sizeof(cache_keys[0]); k++)
         figure(screen, json_object_get(now, "caches"), cache_keys[k], false);
     screen_line(screen);
@@ -430,14 +458,14 @@ static void draw(struct screen *screen, const json_t *now, const rukun_error *er
     (void)strftime(clock, sizeof(clock), "Rukun at %H:%M:%S",
                    localtime_r(&seconds, &local));
     screen_put(screen, SCREEN_HEAD, 0, clock);
-    if (screen->is_live) screen_put(screen, SCREEN_SOFT, 0, " q ends");
+    if (screen->is_live) screen_put(screen, SCREEN_SOFT, 0, " (press q to quit)");
     screen_line(screen);
     if (json_array_size(json_object_get(now, "nodes")) > 0) draw_nodes(screen, now);
     json_array_foreach(json_object_get(now, "findings"), i, finding)
     {
         bool is_wrong = diagnosis_is_wrong(finding);
         screen_put(screen, is_wrong ? SCREEN_BAD : SCREEN_SOFT, 0,
-                   is_wrong ? "wrong:" : "note:");
+                   is_wrong ? "error:" : "warning:");
         draw_words(screen, document_text(finding, "what"));
     }
     if (err->code == RUKUN_OK) {
@@ -452,7 +480,8 @@ static void draw(struct screen *screen, const json_t *now, const rukun_error *er
 static void print_json(const json_t *now)
 {
     char *line = json_dumps(now, JSON_COMPACT | JSON_REAL_PRECISION(6));
-    printf("%s\n", line != NULL ? line : "{}");
+    screen_write(line != NULL ? line : "{}", line != NULL ? strlen(line) : 2);
+    printf("\n");
     (void)fflush(stdout);
     free(line);
 }
@@ -474,7 +503,8 @@ static void watch(struct top *top, struct screen *screen, uint64_t every_ms, boo
         }
         json_decref(has_failed ? now : before);
         if (!has_failed) before = now;
-        bool is_final = err->code == RUKUN_EINVAL || err->code == RUKUN_EAUTH;
+        bool is_final = err->code == RUKUN_EINVAL || err->code == RUKUN_EAUTH ||
+                        top->diagnosis.misconfigured != NULL;
         if (has_failed && (!screen->is_live || (is_first && is_final))) break;
         rukun_error_init(err);
         if ((is_once && !is_first) || ferror(stdout) || !screen_wait(screen, every_ms))

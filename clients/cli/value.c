@@ -43,7 +43,7 @@ int cli_read(struct rk_buf *out, const struct cli *cli)
     return EXIT_ERROR;
 }
 
-/* The first line that is no UTF-8; 0: all are. */
+/* The first line that is not valid UTF-8; 0: all are. */
 static size_t foreign_line(struct rk_slice text)
 {
     size_t line = 1, from = 0;
@@ -64,7 +64,7 @@ int cli_decode(struct rk_buf *out, struct rk_slice file, const char *place)
     enum rk_status status = rk_encoding_decode(out, file);
     if (status == RK_OK) return EXIT_DONE;
     if (status == RK_ENOMEM) return refuse(place, "out of memory");
-    (void)snprintf(why, sizeof(why), "%s that cannot be read; " REMEDY,
+    (void)snprintf(why, sizeof(why), "invalid %s; " REMEDY,
                    rk_encoding_name(rk_encoding_of(file)));
     return refuse(place, why);
 }
@@ -134,8 +134,8 @@ int cli_take(struct rk_buf *out, rukun_encoding *encoding, const struct cli *cli
     size_t line = foreign_line(text);
     if (line != 0) {
         char why[120];
-        (void)snprintf(why, sizeof(why), "line %zu is no UTF-8; " REMEDY, line);
-        return refuse(place, cli->is_lines ? "no UTF-8; " REMEDY : why);
+        (void)snprintf(why, sizeof(why), "line %zu is not valid UTF-8; " REMEDY, line);
+        return refuse(place, cli->is_lines ? "not valid UTF-8; " REMEDY : why);
     }
     if (cli->is_text) return take_text(out, text, place);
     const rukun_message message = {text.size > 0 ? (const void *)text.data : "", text.size,
@@ -149,24 +149,25 @@ int cli_take(struct rk_buf *out, rukun_encoding *encoding, const struct cli *cli
     if (err.code == RUKUN_EINVAL && !begins_as_json(text) && !is_json_name(cli->file))
         return take_text(out, text, place);
     if (cli->is_lines && text.size == 1 && (text.data[0] == '[' || text.data[0] == '{'))
-        return refuse(place, "JSON over several lines is no JSON Lines; jq -c '.[]' makes "
-                             "a line of each item of a list");
+        return refuse(
+            place,
+            "--lines needs one JSON value per line; convert an array with jq -c '.[]'");
     /* Of a line that is a message its own number is known already. */
     static const char first[] = "JSON, line 1, ";
     bool is_line = cli->is_lines && strncmp(err.message, first, sizeof(first) - 1) == 0;
     char why[400];
     (void)snprintf(why, sizeof(why), "%s%s",
                    err.message + (is_line ? sizeof(first) - 1 : 0),
-                   err.code == RUKUN_EINVAL ? " (--text sends it as a text)" : "");
+                   err.code == RUKUN_EINVAL ? " (use --text to send it as a string)" : "");
     return refuse(place, why);
 }
 
 int cli_value_check(const struct cli *cli, int index)
 {
     if (cli->file != NULL && cli->argument_count > index)
-        return refuse("", "there are two values: that of --file, and another one");
+        return refuse("", "give either a VALUE argument or --file, not both");
     if (cli->is_raw && cli->is_text)
-        return refuse("", "--raw or --text? It cannot be both");
+        return refuse("", "--raw and --text cannot be used together");
     return EXIT_DONE;
 }
 

@@ -96,7 +96,9 @@ static int work(struct worker *worker, const rukun_deliveries *deliveries, bool 
     rukun_error_init(&err);
     rukun_status status = RUKUN_OK;
     if (worker->is_lost)
-        fprintf(stderr, "rukun: delivery %s was handed out again; its command was ended\n",
+        fprintf(stderr,
+                "rukun: delivery %s is no longer valid (redelivered or deleted); its "
+                "command was stopped\n",
                 worker->delivery);
     else if (result == 0)
         status = rukun_queue_ack(worker->client, worker->delivery, &err);

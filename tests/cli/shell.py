@@ -5,6 +5,7 @@ import json
 import os
 import pathlib
 import pty
+import re
 import select
 import signal
 import subprocess
@@ -15,6 +16,14 @@ import uuid
 from rukun_cluster import BUILD, RUKUND, SLOW, wait_until
 
 TOOL = BUILD / "clients" / "cli" / "rukun"
+
+
+def command_names():
+    """Every entry of the CLI's command table, such as "lock run" and "top"."""
+    text = subprocess.run([TOOL, "man", "--markdown"], capture_output=True, text=True, check=True)
+    names = re.findall(r"^### rukun (.*)$", text.stdout, re.MULTILINE)
+    assert len(names) > 50
+    return names
 
 
 class Shell:

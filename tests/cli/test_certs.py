@@ -34,8 +34,8 @@ def verify(certs, name, *words, code=0):
 
 
 def test_nodes_and_clients(certs):
-    assert "new authority" in certs("node", "n1", "db1.example.org", "10.0.0.1", "--days", "30")
-    assert "new authority" not in certs("client", "ada")
+    assert "a new CA" in certs("node", "n1", "db1.example.org", "10.0.0.1", "--days", "30")
+    assert "a new CA" not in certs("client", "ada")
     for name in ("n1", "db1.example.org", "localhost"):
         verify(certs, "n1", "-purpose", "sslserver", "-verify_hostname", name)
     verify(certs, "n1", "-purpose", "sslclient", "-verify_ip", "10.0.0.1")
@@ -48,13 +48,13 @@ def test_nodes_and_clients(certs):
     rows = json.loads(certs("list", "-o", "json"))["certificates"]
     assert [(row["name"], row["kind"]) for row in rows] == [("ada", "client"), ("n1", "node")]
     assert rows[1]["ends"] == time.strftime("%Y-%m-%d", time.gmtime(time.time() + 30 * 86400))
-    assert "is there already" in certs("node", "n1", code=1)
+    assert "already exists" in certs("node", "n1", code=1)
     for name in ("ca", "../x", "a b", ""):
-        assert "is no name" in certs("client", name, code=64)
+        assert "invalid name" in certs("client", name, code=64)
 
 
 def test_hosts_as_typed(certs):
-    """Lists, and addresses of nodes; what is no host is not certified."""
+    """Lists, and addresses of nodes; what invalid host is not certified."""
     certs("node", "n1", "https://db1.example.org:7400/,10.0.0.1:7500", "tls://[fd00::7]:7500",
           "DB2.example.org., db3.example.org")
     for name in ("db1.example.org", "db2.example.org", "db3.example.org"):
@@ -62,7 +62,7 @@ def test_hosts_as_typed(certs):
     for address in ("10.0.0.1", "fd00::7"):
         verify(certs, "n1", "-verify_ip", address)
     for typed in ("10.0.0.300", "10.0.0.0/24", "x$y", "b\u00fccher.example", "*", "a b!"):
-        assert "is no host" in certs("node", "n2", typed, code=64), typed
+        assert "invalid host" in certs("node", "n2", typed, code=64), typed
     for days in ("0", "99999"):
         assert "--days" in certs("node", "n2", "--days", days, code=64)
     assert not (certs.folder / "n2.key").exists()
@@ -80,7 +80,7 @@ def test_a_node_gets_other_hosts(certs):
     verify(certs, "n1", "-verify_ip", "10.0.0.1", code=1)
     assert (certs.folder / "n1.key").read_text() == key
     openssl("x509", "-in", certs.folder / "n1.pem", "-checkend", str(31 * 86400), code=1)
-    assert "is there already" in certs("node", "n1", "10.0.0.5", "db1.example.org", code=1)
+    assert "already exists" in certs("node", "n1", "10.0.0.5", "db1.example.org", code=1)
     assert "rukun certs node NAME HOST" in certs("renew", "n1", "10.0.0.6", code=1)
     assert "rukun certs revoke n1" in certs("client", "n1", code=1)
     certs("node", "10.0.0.7")

@@ -1,13 +1,14 @@
 """What the tool says of itself: --help, the manual page, completions. All of its own tables."""
 
 import os
+import pathlib
 import re
 import shutil
 import subprocess
 
 import pytest
 from rukun_cluster import BUILD
-from shell import TOOL, Terminal
+from shell import TOOL, Terminal, command_names
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 ENVIRONMENT = os.environ | {"PATH": f"{TOOL.parent}:{os.environ['PATH']}", "LC_ALL": "C.UTF-8"}
@@ -35,26 +36,40 @@ def options_of(text):
     return re.findall(r"^  (-\S+)", text, re.MULTILINE)
 
 
+def all_options():
+    with open(f"{ROOT}/clients/cli/options.def") as file:
+        return re.findall(r'^CLI_OPTION\(\w+, "(\S+)"', file.read(), re.MULTILINE)
+
+
 def test_each_verb_has_help():
-    of_verbs = set()
     for area, verb, *_ in commands():
         text = run("rukun", area, verb, "--help")
         assert text == run("rukun", "help", area, verb) == run("rukun", area, verb, "x", "-h")
         assert text.startswith(f"usage: rukun {area} {verb}")
-        own = options_of(text.split("\noptions of every verb:")[0])
+        own = options_of(text.split("\nglobal options:")[0])
         assert {"--endpoints", "-o", "--help"} <= set(options_of(text)) - set(own)
-        of_verbs |= set(options_of(text))
         assert f"  {area} {verb}" in run("rukun", area, "--help")
     assert len(commands()) > 30
-    for word in SINGLE:
-        of_verbs |= set(options_of(run("rukun", word, "--help")))
-    assert of_verbs == set(options_of(run("rukun", "--help")))  # none belongs to nobody
+
+
+def test_help_fits_100_columns():
+    for name in ["", *command_names()]:
+        assert max(map(len, run("rukun", *name.split(), "--help").splitlines())) <= 100, name
+
+
+def test_aliases(shell):
+    key = shell.name()
+    assert shell.say("rukun", "cache", "incr", key, "2") == "2"
+    assert shell.say("rukun", "cluster", "status", "--output", "json").startswith("{")
+    for alias in "force-release", "transfer-leader", "--folder", "--callers", "--for", "--interval":
+        assert f"{alias}`." in run("rukun", "man", "--markdown")
+    assert "Alias: lock force-release." in run("rukun", "lock", "force-release", "--help")
 
 
 def test_help_of_other_commands():
     for words in (("call",), ("migrate",), ("completion",), ("help", "man")):
         assert "usage: rukun " in run("rukun", *words, *(() if "help" in words else ["--help"]))
-    assert "there is no lock steal" in run("rukun", "lock", "steal", "--help", code=64)
+    assert 'unknown command "lock steal"' in run("rukun", "lock", "steal", "--help", code=64)
     assert run("rukun", "cache", "put", code=64) == "usage: rukun cache put KEY [VALUE]\n"
 
 
@@ -82,14 +97,14 @@ def test_flags_are_true_or_false(shell):
     for word, code in {"--shared": 0, "--shared=true": 0, "--shared=false": 75}.items():
         assert shell.run(*held, word, "--wait", "0", "--", "true").returncode == code, word
     done = shell.run("rukun", "lock", "run", name, "--shared=perhaps", "--", "true")
-    assert done.returncode == 64 and "neither true nor false" in done.stderr
+    assert done.returncode == 64 and "--shared: expected true or false" in done.stderr
 
 
 def test_who_types_hears_of_options_without_a_meaning(shell):
     words = ["rukun", "lock", "list", "--delay", "5s"]
     assert shell.run(*words).stderr == ""
     terminal = Terminal(shell, *words)
-    terminal.wait("--delay means nothing to lock list")
+    terminal.wait("lock list ignores --delay")
     assert terminal.close() == 0
 
 
@@ -107,19 +122,20 @@ def test_the_manual_page_is_well_formed(tmp_path):
     text = re.sub("\x1b\\[[0-9;]*m|.\b", "", done.stdout)
     for area, verb, *_ in commands():
         assert re.search(rf"^ +rukun {area} {verb}$", text, re.MULTILINE)
-    for option in options_of(run("rukun", "--help")):
+    for option in all_options():
         assert re.search(rf"^ +{re.escape(option)}\b", text, re.MULTILINE), option
 
 
-def test_exit_codes_are_those_of_the_docs():
-    section = run("rukun", "man").split(".SH EXIT STATUS\n")[1].split(".SH")[0]
-    of_page = re.findall(r"^\.TP\n\.B (.*)\n(.*)$", section, re.MULTILINE)
-    with open(f"{ROOT}/docs/clients/cli.md") as file:
-        table = file.read().split("## Exit codes\n")[1]
-    of_docs = re.findall(r"^\| ([0-9].*?) \| (.*) \|$", table, re.MULTILINE)
-    assert of_page and [(code, text.replace("\\-", "-")) for code, text in of_page] == [
-        (code, text.replace("`", "")) for code, text in of_docs
-    ]
+def test_the_reference_is_current():
+    """To update it: rukun man --markdown > docs/reference/cli.md"""
+    text = run("rukun", "man", "--markdown")
+    with open(f"{ROOT}/docs/reference/cli.md") as file:
+        assert file.read() == text
+    assert [option for option in all_options() if not re.search(rf"\| `{option}[ `]", text)] == []
+    sources = "".join(path.read_text() for path in pathlib.Path(ROOT, "clients/cli").glob("*.[ch]"))
+    variables = re.findall(r'[gs]etenv\("(RUKUN_\w+)"', sources)
+    codes = re.findall(r"EXIT_\w+ = (\d+)", sources)
+    assert [term for term in variables + codes if f"| `{term}` |" not in text] == []
 
 
 # --- completions
@@ -169,7 +185,7 @@ def test_completions_are_well_formed(shell_words, tmp_path):
     assert run(*shell_words, script) == ""
     if name == "fish":
         text = run("fish", "--no-config", "-c", f"source {script}; complete -C 'rukun queue pub'")
-        assert text == "publish\tput a message into a topic\n"
+        assert text == "publish\tpublish a message to a topic\n"
     assert "bash, zsh and fish" in run("rukun", "completion", "tcsh", code=64)
 
 
@@ -192,7 +208,7 @@ def test_all_is_installed(tmp_path):
 @pytest.mark.parametrize("text", ["5x", "1h30", "-5s", "30m1h", "", "5 5"])
 def test_what_is_no_duration_is_refused(text):
     said = run("rukun", "lock", "run", "a", f"--wait={text}", "--", "true", code=64)
-    assert f"--wait {text} is no duration" in said
+    assert f'invalid value "{text}" for --wait: expected a duration' in said
 
 
 def test_durations_as_people_type_them(shell):

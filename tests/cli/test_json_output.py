@@ -1,12 +1,11 @@
 """Each verb that `rukun --help` lists prints JSON with -o json."""
 
 import json
-import re
 
 import pytest
 from redis_server import Redis
 from rukun_cluster import ENGINE, Cluster, free_ports, wait_until
-from shell import Shell
+from shell import Shell, command_names
 
 # These print a script and a manual page.
 NOT_JSON = {"completion", "man"}
@@ -67,11 +66,8 @@ def documents(text):
         return [json.loads(line) for line in text.splitlines()]
 
 
-def test_the_steps_have_every_verb(shell):
-    overview = shell.say("rukun", "--help").split("\n\n")[1]
-    verbs = set(re.findall(r"^  ([a-z]+(?: [a-z]+(?= |$))?)", overview, re.MULTILINE))
-    assert len(verbs) > 50
-    assert {verb for verb in verbs - NOT_JSON
+def test_the_steps_have_every_verb():
+    assert {verb for verb in set(command_names()) - NOT_JSON
             if not any(f"{line} ".startswith(f"{verb} ") for line, _ in STEPS)} == set()
 
 
@@ -101,6 +97,13 @@ def test_every_verb_prints_json(own_shell, redis_url, tmp_path):
         if line.startswith("token create root"):
             own_shell.environment["RUKUN_TOKEN"] = printed["token"]
     assert wrong == []
+
+
+def test_the_option_may_come_first(shell):
+    for words in ("--version", "-o", "json"), ("--output=json", "version"):
+        assert json.loads(shell.say("rukun", *words)).keys() == {"version", "commit"}
+    shell.environment["RUKUN_RUKUND"] = "echo"
+    assert shell.say("rukun", "-o", "json", "migrate", "a") == "migrate -o json a"
 
 
 def test_consume_prints_a_message_as_the_api_returns_it(shell, cluster):

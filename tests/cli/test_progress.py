@@ -10,7 +10,7 @@ def test_who_waits_is_told(shell):
     holder = shell.start("rukun", "lock", "run", lock, "--", "sh", "-c", "echo held; sleep 60")
     assert holder.stdout.readline() == "held\n"
     wait = Terminal(shell, "rukun", "lock", "run", lock, "--", "echo", "mine")
-    wait.wait(f"\r\x1b[Krukun: waiting for the lock {lock}: 1 s")
+    wait.wait(f"\r\x1b[Krukun: waiting for lock {lock}: 1 s")
     assert shell.run("rukun", "lock", "break", lock).returncode == 0
     wait.wait("mine")
     assert wait.close() == 0 and wait.text.endswith("\r\x1b[Kmine\n")

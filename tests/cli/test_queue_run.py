@@ -122,7 +122,7 @@ def test_a_job_that_was_handed_out_again_ends(shell, topic):
     )
     shell.call("queue.delete", id=worker.stdout.readline().strip())
     code, _, err = finish(worker)
-    assert code != 0 and "handed out again" in err
+    assert code != 0 and "is no longer valid" in err
     assert shell.sleeping(seconds) == 0
 
 

@@ -29,7 +29,7 @@ def test_what_is_not_written_is_an_error(shell):
         f"cache get {key} --raw",
     ):
         done = shell.run("sh", "-c", f"rukun {words} >/dev/full")
-        assert done.returncode == 1 and "the output was not written" in done.stderr, (words, done)
+        assert done.returncode == 1 and "cannot write to standard output" in done.stderr, (words, done)
     done = shell.run("sh", "-c", "rukun cache get none/at/all >/dev/full")
     assert done.returncode == 1
     assert shell.run("sh", "-c", "rukun man | head -n 1").stderr == ""
@@ -84,11 +84,10 @@ def test_columns_stand_below_each_other(shell):
     names = [f"{stem}/{name}" for name in ("plain", "שלום", "日本語", "e\u0301té")]
     for name in names:
         assert shell.run("rukun", "queue", "publish", name, "1").returncode == 0
-    asked = json.dumps({"prefix": stem})
     for locale in "C", "C.UTF-8":
-        done = shell.run("env", f"LC_ALL={locale}", "rukun", "call", "queue.table", asked)
+        done = shell.run("env", f"LC_ALL={locale}", "rukun", "queue", "list", "--prefix", stem)
         lines = [line for line in done.stdout.splitlines() if line.startswith(stem)]
-        names = [line.partition(" 1 ")[0] for line in lines]
+        names = [line.removesuffix("1") for line in lines]
         at = {places(name) for name in names}
         assert len(lines) == 4 and len(at) == 1, done.stdout
 
@@ -96,10 +95,10 @@ def test_columns_stand_below_each_other(shell):
 def test_words_that_are_no_command(shell):
     """An area alone lists its verbs, and what is none is named."""
     done = shell.run("rukun", "token")
-    assert done.returncode == 64 and done.stderr.startswith("usage: rukun token VERB")
+    assert done.returncode == 64 and done.stderr.startswith("usage: rukun token COMMAND")
     done = shell.run("rukun", "doctr")
-    assert done.returncode == 64 and "there is no doctr; did you mean doctor?" in done.stderr
-    assert "--for" in shell.run("rukun", "bench", "--for", "0").stderr
+    assert done.returncode == 64 and 'command "doctr"; did you mean doctor?' in done.stderr
+    assert "--duration" in shell.run("rukun", "bench", "--for", "0").stderr
 
 
 def test_moments_are_local(shell, cluster):

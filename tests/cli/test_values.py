@@ -91,7 +91,7 @@ def test_numbers_beyond_64_bits_are_refused(shell):
 
 def test_a_token_does_not_live_for_no_time(shell):
     done = shell.run("rukun", "token", "create", shell.name(), "--role", "app", "--expires", "0d")
-    assert (done.returncode, done.stdout) == (64, "") and "at least 1" in done.stderr
+    assert (done.returncode, done.stdout) == (64, "") and "minimum is 1ms" in done.stderr
 
 
 OBJECT = '{\r\n  "to": "Zoë",\r\n  "n": 1.50\r\n}\r\n'
@@ -118,8 +118,8 @@ def test_files_as_people_save_them(shell, tmp_path, how):
 def test_files_that_cannot_be_read_are_named(shell, tmp_path):
     path = tmp_path / "order"
     for data, code, says in (
-        ('{"to":"Zoë"}'.encode("latin-1"), 64, "line 1 is no UTF-8"),
-        ("Ada\nZoë".encode("cp1252"), 64, "line 2 is no UTF-8"),
+        ('{"to":"Zoë"}'.encode("latin-1"), 64, "line 1 is not valid UTF-8"),
+        ("Ada\nZoë".encode("cp1252"), 64, "line 2 is not valid UTF-8"),
         ("{}".encode("utf-32"), 64, "UTF-32"),
         (b"\xff\xfe\x00\xd8{\x00", 64, "UTF-16"),
     ):
@@ -229,7 +229,7 @@ def test_a_broken_line_of_a_file_stops_all(shell, tmp_path):
 
 def test_a_list_over_several_lines_is_named(shell):
     done = shell.run("rukun", "queue", "publish", shell.name(), "--lines", text="[\r\n 1\r\n]")
-    assert (done.returncode, done.stdout) == (64, "") and "no JSON Lines" in done.stderr
+    assert (done.returncode, done.stdout) == (64, "") and "one JSON value per line" in done.stderr
 
 
 def test_lines_are_read_in_pieces(shell, tmp_path):
@@ -241,7 +241,7 @@ def test_lines_are_read_in_pieces(shell, tmp_path):
     assert take_all(shell, topic) == lines
     path.write_bytes("\n".join(lines).encode() + b'\n"\xff"\n')
     done = shell.run("rukun", "queue", "publish", topic, "--lines", "--file", path)
-    assert done.returncode == 64 and f"{path}, line 41: no UTF-8" in done.stderr
+    assert done.returncode == 64 and f"{path}, line 41: not valid UTF-8" in done.stderr
 
 
 def test_lines_and_other_options(shell):

@@ -27,16 +27,16 @@ def doctor(*words, nodes):
 
 def says(nodes, *parts):
     code, text = doctor(nodes=nodes)
-    return code == 1 and all(part in text for part in parts)
+    return code == 1 and all(part in " ".join(text.split()) for part in parts)
 
 
 def test_each_thing_has_words(fresh, tmp_path):
     nodes = fresh().wait_ready()
-    well = (0, "3 nodes looked at, nothing is wrong\n")
+    well = (0, "Checked 3 nodes: no errors found.\n")
     wait_until(lambda: doctor(nodes=nodes) == well, what="health")
     assert doctor("--quiet", nodes=nodes) == (0, "")
     code, text = doctor("--endpoints", f"{nodes['n1'].rpc},127.0.0.1:1", nodes=nodes)
-    assert code == 0 and text.startswith("note: nobody answers at 127.0.0.1:1")
+    assert code == 0 and text.startswith("warning: the endpoint 127.0.0.1:1 is unreachable")
     listed = "\r\n".join(node.rpc for node in nodes)
     for form in f"{listed}\r\n", f'"{listed}"', f"http://{nodes['n2'].http}/":
         assert doctor("--endpoints", form, nodes=nodes) == well, form
@@ -50,9 +50,9 @@ def test_each_thing_has_words(fresh, tmp_path):
     wait_until(lambda: says(nodes, "the clock of node n3 is 3600", "time service"), what="clock")
 
     nodes["n3"].kill()
-    wait_until(lambda: says(nodes, "node n3 is down", "is not reached at"), what="a lost node")
+    wait_until(lambda: says(nodes, "node n3 is down", "is unreachable at"), what="a lost node")
     nodes["n2"].kill()
-    wait_until(lambda: says(nodes, "1 of 3 voters are no majority"), what="no majority")
+    wait_until(lambda: says(nodes, "only 1 of 3 voters are up"), what="no majority")
     code, text = doctor("-o", "json", nodes=nodes)
     found = json.loads(text)
     assert code == 1 and found["ok"] is False

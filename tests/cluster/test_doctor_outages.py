@@ -38,13 +38,13 @@ def doctor(*arguments, **options):
 def test_during_bootstrap(fresh):
     cluster = fresh(start=False)
     n1, n2, n3 = cluster
-    doctor(n1.rpc, 69, "no node answers", "Connection refused")
+    doctor(n1.rpc, 69, "no node is reachable", "Connection refused")
     n1.start()
     n2.start()
     for endpoint in (n1.rpc, f"http://{n2.http}"):
         done = doctor(endpoint, 1, "have not bootstrapped", f"node n3 ({n3.peer}) is missing",
                       f"node n1 cannot connect to node n3 at {n3.peer}: Connection refused",
-                      absent=["no node answers", "to node n1", "to node n2"])
+                      absent=["no node is reachable", "to node n1", "to node n2"])
         assert done.stderr == ""
     expect(TOP, n1.rpc, 69, "n1 waiting", "n2 waiting", "n3 unknown", "is missing",
            absent=["TOPIC"])
@@ -58,9 +58,9 @@ def test_during_bootstrap(fresh):
 def test_without_a_majority(fresh):
     n1, n2, n3 = fresh().wait_ready()
     n3.kill()
-    expect(TOP, n1.rpc, 0, "n3 down", "node n3 is down", "TOPIC", absent=["no majority"])
+    expect(TOP, n1.rpc, 0, "n3 down", "node n3 is down", "TOPIC", absent=["no quorum"])
     n2.kill()
-    done = expect([*TOP, "-o", "json"], n1.rpc, 69, "1 of 3 voters are no majority")
+    done = expect([*TOP, "-o", "json"], n1.rpc, 69, "only 1 of 3 voters are up")
     look = json.loads(done.stdout)
     assert [node["up"] for node in look["nodes"]] == [True, False, False] and "queues" not in look
 
@@ -70,10 +70,10 @@ def test_a_paused_node(fresh):
     n1, n2, n3 = fresh().wait_ready()
     n1.pause()
     endpoints = f"{n1.rpc},{n2.rpc}"
-    doctor(endpoints, 1, "node n1 is down or paused", absent=["no majority", "node n2", "node n3"])
+    doctor(endpoints, 1, "node n1 is down or paused", absent=["no quorum", "node n2", "node n3"])
     expect(TOP, endpoints, 0, "n1 down", "n2 up", "TOPIC")
     n3.pause()
-    doctor(n2.rpc, 1, "node n3 is down or paused", "1 of 3 voters are no majority")
+    doctor(n2.rpc, 1, "node n3 is down or paused", "only 1 of 3 voters are up")
 
 
 def test_a_node_that_lost_its_data(fresh):
@@ -94,8 +94,8 @@ def test_endpoints_of_two_clusters(fresh):
 def test_the_endpoint_of_a_removed_node(fresh):
     n1, n2 = fresh(size=2, flags=["--groups", "1"]).wait_ready()
     assert n1.post("/cluster/remove", {"name": "n2"}).status == 200
-    doctor(n2.rpc, 1, f"wrong: node n2 at {n2.rpc} was removed")
-    doctor(f"{n2.rpc},{n1.rpc}", 0, f"note: node n2 at {n2.rpc} was removed")
+    doctor(n2.rpc, 1, f"error: node n2 at {n2.rpc} was removed")
+    doctor(f"{n2.rpc},{n1.rpc}", 0, f"warning: node n2 at {n2.rpc} was removed")
 
 
 def test_tokens(fresh, tmp_path):
@@ -111,7 +111,7 @@ def test_tokens(fresh, tmp_path):
     n2.start()
     cluster.wait_ready()
     for endpoint in (n1.rpc, f"http://{n1.http}"):
-        doctor(endpoint, 0, "nothing is wrong", RUKUN_TOKEN=token)
+        doctor(endpoint, 0, "no errors found", RUKUN_TOKEN=token)
         expect(TOP, endpoint, 0, "n2 up", "TOPIC", RUKUN_TOKEN=token)
         for words in (["doctor"], TOP):
             expect(words, endpoint, 1, "invalid token: it is unknown", RUKUN_TOKEN="root.wrong")
@@ -128,7 +128,7 @@ def test_redis_is_full(fresh):
     with Redis() as server:
         url = f"redis://127.0.0.1:{server.port}?check-ms=100"
         (node,) = fresh(size=1, flags=["--engine", "redis", "--redis-url", url]).wait_ready()
-        for limit, code, text in (("1", 1, "90% of its maxmemory"), ("1gb", 0, "nothing is wrong")):
+        for limit, code, text in (("1", 1, "90% of its maxmemory"), ("1gb", 0, "no errors found")):
             server("CONFIG", "SET", "maxmemory", limit)
             doctor(node.rpc, code, text)
             assert node.is_ready()
@@ -144,9 +144,9 @@ def test_the_certificates_of_a_node_and_a_client(fresh, tmp_path):
     def check(code, *parts, words=("doctor",), client=ada, ca=authority.ca, scheme="tls", **more):
         expect(words, f"{scheme}://{node.rpc}", code, *parts, RUKUN_CA=ca,
                RUKUN_CERT=client.cert if client else "", RUKUN_KEY=client.key if client else "",
-               absent=["no node answers", *more.get("absent", [])])
+               absent=["no node is reachable", *more.get("absent", [])])
 
-    check(0, "nothing is wrong", absent=["expire"])
+    check(0, "no errors found", absent=["expire"])
     check(1, "the node's certificate is not accepted", "RUKUN_CA", ca=other.ca)
     check(69, "the node's certificate is not accepted", ca=other.ca, words=TOP)
     check(1, "TLS only", scheme="tcp")
@@ -155,15 +155,15 @@ def test_the_certificates_of_a_node_and_a_client(fresh, tmp_path):
     expired = authority.client("ada", begin=-DAY, end=-60)
     check(1, f"the client certificate {expired.cert} expired on", client=expired)
     soon = authority.client("ada", begin=-90 * DAY, end=DAY)
-    check(1, f"wrong: the client certificate {soon.cert} expires soon", client=soon)
+    check(1, f"error: the client certificate {soon.cert} expires soon", client=soon)
 
     authority.list_revoked(begin=-30 * DAY, end=DAY)
     check(1, f"CRL in {authority.crl} on node n1 expires soon")
     authority.list_revoked()
     shown.replace_by(authority.node("n1", end=3 * DAY))
-    check(0, "note: the certificate of node n1 expires soon")
+    check(0, "warning: the certificate of node n1 expires soon")
     shown.replace_by(authority.node("n1", begin=-90 * DAY, end=3 * DAY))
-    check(1, "wrong: the certificate of node n1 expires soon")
+    check(1, "error: the certificate of node n1 expires soon")
     check(0, "the certificate of node n1 expires soon", "TOPIC", words=TOP)
     shown.replace_by(authority.node("n1", begin=-DAY, end=-60))
     check(1, f"the certificate of the node at {node.rpc} expired on")

@@ -136,7 +136,7 @@ def test_a_learner_does_not_vote(fresh):
     cluster = fresh().wait_ready()
     node = cluster.grow("n4")
     text = rukun(cluster, "cluster", "add", "n4", "--peer", node.peer, "--learner")
-    assert "start it with an empty data folder" in text
+    assert "start it with an empty data directory" in text
     # Nobody comes yet.
     rukun(cluster, "cluster", "promote", "n9", code=1)
     rukun(cluster, "cluster", "add", "n4", "--peer", node.peer, code=1)

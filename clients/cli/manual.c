@@ -1,0 +1,291 @@
+#include "manual.h"
+
+#include <ctype.h>
+#include <string.h>
+
+const char *const manual_introduction[] = {
+    "Options can appear anywhere before `--`. What follows `--` is the program to run, or "
+    "arguments that start with a hyphen.",
+    "A TIME is a number with a unit, such as `250ms`, `30s`, `5m`, `1h30m` or `1d`. A "
+    "number "
+    "without a unit means seconds.",
+    "A VALUE is JSON. Text that is not JSON is stored as a string, unless it starts with a "
+    "brace, a bracket or a double quote. Without VALUE or `--file`, the value is read from "
+    "standard input.",
+    "Tables are for people and show local time. Use `-o json` in scripts: it prints one "
+    "JSON "
+    "document, or one per line, with sizes in bytes, durations in milliseconds and times "
+    "in "
+    "milliseconds since 1970. Errors and progress go to standard error as text.",
+    "`rukun --version` prints the version.",
+    NULL,
+};
+
+const struct manual_entry manual_exit_codes[] = {
+    {"0", "Success. For `lock once`, also if the command ran on another machine."},
+    {"1",
+     "The request was rejected, a cache key was not found, a `queue run` command failed, "
+     "`doctor` found an error, or the output could not be written."},
+    {"2", "`migrate` was given invalid arguments."},
+    {"64", "Invalid command line, setting or value."},
+    {"69", "No node could be reached, or the cluster is unavailable."},
+    {"75", "The lock is held, no message was available, or `--wait` timed out."},
+    {"76", "The lock was lost while the command ran."},
+    {"126", "The command to run is not executable."},
+    {"127", "The command to run was not found."},
+    {"128 + n", "The command was terminated by signal n."},
+    {"other", "`lock run` and `lock once` exit with the exit code of their command."},
+    {NULL, NULL},
+};
+
+const struct manual_entry manual_variables[] = {
+    {"RUKUN_ENDPOINTS", "Comma-separated nodes: `HOST:PORT`, `tcp://` or `tls://` for the "
+                        "RPC port, `http://` or "
+                        "`https://` for the HTTP port. Default: `127.0.0.1:7500`, or ports "
+                        "7501 to 7503 if only "
+                        "those are open."},
+    {"RUKUN_TOKEN", "Access token, if the cluster requires authentication."},
+    {"RUKUN_CA", "CA certificate file for verifying the nodes. Setting it enables TLS for "
+                 "endpoints without a scheme."},
+    {"RUKUN_CERT", "Client certificate file for mTLS."},
+    {"RUKUN_KEY", "Private key file of the client certificate."},
+    {"RUKUN_RUKUND", "Path of `rukund`, for `snapshot` and `migrate`. Default: next to "
+                     "`rukun`, or else in `PATH`."},
+    {"NO_COLOR", "Disables colors if it is not empty."},
+    {"TERM",
+     "If it is `dumb` or unset, there are no colors, progress lines or live updates."},
+    {"TZ", "Time zone for tables and for the periods of `lock once`."},
+    {NULL, NULL},
+};
+
+const struct manual_entry manual_command_variables[] = {
+    {"RUKUN_LOCK", "Name of the lock (`lock run`, `lock once`)."},
+    {"RUKUN_FENCE", "Fencing token of the lock (`lock run`, `lock once`)."},
+    {"RUKUN_MESSAGE", "Message ID (`queue run`)."},
+    {"RUKUN_DELIVERY", "Delivery ID (`queue run`)."},
+    {"RUKUN_ATTEMPT", "Number of this delivery attempt, starting at 1 (`queue run`)."},
+    {NULL, NULL},
+};
+
+/* In the tables below, a term is a command or a whole area. The first match applies. */
+static const struct manual_entry details[] = {
+    {"lock run", "The command is stopped if the lock is lost."},
+    {"lock once", "Periods follow the local clock. If a run fails, another machine can run "
+                  "the command in the same period."},
+    {"lock break", "The holders' sessions are notified."},
+    {"queue publish", "Prints the message ID."},
+    {"queue consume",
+     "Prints one line per message: the delivery ID, a tab and the data. Pass "
+     "the ID to `queue ack` or `queue nack`."},
+    {"queue job",
+     "ID is a message ID or a delivery ID. Finished jobs are available only if "
+     "the topic has `keep_ms` set."},
+    {"queue run",
+     "The message is on the command's standard input. Exit code 0 acknowledges "
+     "it, and any other code requeues it."},
+    {"queue peek",
+     "The table shortens long messages and omits headers. `-o json` has both."},
+    {"queue pause", "Publishing still works."},
+    {"cache get", "Exits with 1 if the key does not exist."},
+    {"cache add", "NUMBER is a 64-bit integer and may be negative. Prints the new value."},
+    {"cluster info", "LAG is the number of log entries that a node has yet to replicate."},
+    {"cluster add", "Then start the node with an empty data directory."},
+    {"cluster replace",
+     "The node gets a new ID. Then start it with an empty data directory."},
+    {"cluster transfer", "GROUP is a group number from `cluster info`."},
+    {"snapshot save", "The backup is verified with `rukund` if that is installed."},
+    {"snapshot", "Runs `rukund` on this machine and needs no running cluster."},
+    {"certs node",
+     "The certificate covers NAME, each HOST and localhost. A CA is created if "
+     "the directory has none."},
+    {"certs renew",
+     "Without names, renews the certificates that are past two thirds of their "
+     "lifetime or were issued by a previous CA."},
+    {"certs revoke",
+     "Deletes its files and adds it to `revoked.pem`, the nodes' `--tls-crl`."},
+    {"certs rotate", "`ca.pem` keeps the previous CA until `certs retire`."},
+    {"token create", "The token cannot be shown again."},
+    {"token rotate", "The token cannot be shown again."},
+    {"role set", "A rule is an operation and an optional name prefix, such as `lock.info`, "
+                 "`\"queue.* mail/\"` or `\"cache.get orders/\"`."},
+    {"audit",
+     "It records changes to members, tokens, roles and settings, and operations such "
+     "as breaking a lock or purging a topic. Auditing starts when authentication is "
+     "enabled."},
+    {"call",
+     "For example: `rukun call lock.info '{\"resource\":\"orders/42\"}'`. The output "
+     "has the API's field names and units."},
+    {"top", "Press q to quit. Without an interactive terminal, prints one report unless "
+            "`--every` is given."},
+    {"doctor", "Exits with 1 if it finds an error, and with 69 if no endpoint responds. "
+               "Warnings do not change the exit code."},
+    {"bench",
+     "Measures locks, a queue and a cache, with one caller and with many. The test "
+     "data is deleted afterwards."},
+    {"migrate",
+     "Runs `rukund migrate`. Copies a backup FILE to an empty Redis database or "
+     "prefix, or from Redis to a new backup FILE while all nodes are stopped. "
+     "`--groups N` sets the number of Raft groups in the new backup. `--dry-run` "
+     "writes nothing."},
+    {NULL, NULL},
+};
+
+#define JSON_OF_COMMAND "nothing, because standard output belongs to the command"
+#define JSON_UNCHANGED  "the same text as without the option"
+
+static const struct manual_entry json_outputs[] = {
+    {"lock run", JSON_OF_COMMAND},
+    {"lock once", JSON_OF_COMMAND},
+    {"queue run", JSON_OF_COMMAND},
+    {"queue publish", "`{\"id\":...}` for each message"},
+    {"queue consume",
+     "each message as `queue.consume` returns it, with `priority`, `group` "
+     "and `headers` if it has them, and raw bytes in `message_base64`"},
+    {"queue ack",
+     "`{\"id\":...,\"ack\":true}` for each ID, or `false` and the error `code`"},
+    {"queue nack",
+     "`{\"id\":...,\"ok\":true}` for each ID, or `false` and the error `code`"},
+    {"cache get",
+     "the value itself, or `{\"value_base64\":...}` for raw bytes. `--raw` and "
+     "`--text` take precedence"},
+    {"cache put", "`{\"version\":...}`"},
+    {"cache delete", "`{\"deleted\":...}`"},
+    {"cache add", "the new value"},
+    {"cluster info", NULL},
+    {"cluster transfer", NULL},
+    {"cluster", "`{\"ok\":true,\"name\":...,\"done\":...}`. `done` is true if the change "
+                "completed within `--wait`"},
+    {"snapshot save",
+     "`file`, `bytes`, `address`, `verified`, and a `reason` if the backup "
+     "was not verified"},
+    {"snapshot", "an object that describes the backup"},
+    {"certs list", "`certificates`, each with `name`, `kind`, `ends` (the expiry date) and "
+                   "`names`"},
+    {"certs", "`{\"ok\":...,\"files\":[...]}` with the paths of the files to distribute"},
+    {"top", "one line per report, with `time`, `nodes`, `groups`, `findings`, `queues`, "
+            "`caches`, `locks` and `topics`"},
+    {"doctor",
+     "`ok` and `findings`, each with `level`, `node`, `what` and `advice`. The level "
+     "is `wrong` for an error and `note` for a warning"},
+    {"bench",
+     "`durability` and `results`, each with `what`, `callers`, `per_s`, `p50_ms` and "
+     "`p99_ms`"},
+    {"migrate",
+     "`dry_run`, the number of `topics`, `messages`, `caches`, `entries` and other "
+     "records, and `fence_floor` for a migration to Redis"},
+    {"completion", JSON_UNCHANGED},
+    {"man", JSON_UNCHANGED},
+    {NULL, NULL},
+};
+
+static const struct {
+    const char *term;
+    enum cli_option option;
+    const char *text;
+} option_texts[] = {
+    {"lock run", CLI_WAIT,
+     "Maximum time to wait for the lock. 0 tries once. Default: no limit."},
+    {"lock run", CLI_QUIET, "Print no progress, and no error if the lock is held."},
+    {"lock once", CLI_EVERY, "Length of the period, such as 1h or 1d."},
+    {"lock once", CLI_WAIT,
+     "How long to stand by in case a run on another machine fails. Default: up to 5s."},
+    {"queue publish", CLI_QUIET, "With --lines, do not print the message IDs."},
+    {"queue consume", CLI_WAIT, "Maximum time to wait for a message. Default: 0."},
+    {"queue consume", CLI_LIMIT, "Maximum number of messages. Default: 1."},
+    {"queue nack", CLI_DELAY, "Time before redelivery. Default: the topic's retry delay."},
+    {"queue run", CLI_WAIT,
+     "Exit if no message arrives for this long. Default: keep waiting."},
+    {"queue run", CLI_LIMIT, "Exit after this many messages. Default: no limit."},
+    {"queue run", CLI_TEXT, "Pass a JSON string to the command without its quotes."},
+    {"queue redrive", CLI_TO, "Move them to this topic, which must have the same {tag}."},
+    {"cache get", CLI_TEXT, "Print a JSON string without its quotes."},
+    {"cache get", CLI_RAW, "Print the stored bytes without a trailing newline."},
+    {"cache stats", CLI_CACHE, "Show this cache. Default: the totals of all caches."},
+    {"cluster", CLI_WAIT,
+     "Wait this long for the change to complete. Default: do not wait."},
+    {"cluster", CLI_TO, "Node that becomes the leader."},
+    {"snapshot save", CLI_HTTP,
+     "HTTP address to download the backup from, instead of --node."},
+    {"audit", CLI_PREFIX,
+     "List only operations that start with TEXT, such as lock. or token."},
+    {"top", CLI_EVERY, "Refresh interval. Default: 2s, or 1s of sampling for one report."},
+    {"doctor", CLI_QUIET, "Print only errors and warnings."},
+};
+
+void manual_name(char out[MANUAL_NAME_SIZE], const struct cli_command *command)
+{
+    (void)snprintf(out, MANUAL_NAME_SIZE, "%s%s%s", command->area,
+                   command->verb[0] != '\0' ? " " : "", command->verb);
+}
+
+void manual_synopsis(char out[MANUAL_NAME_SIZE], const struct cli_command *command)
+{
+    manual_name(out, command);
+    size_t size = strlen(out);
+    (void)snprintf(out + size, MANUAL_NAME_SIZE - size, "%s%s%s",
+                   command->arguments[0] != '\0' ? " " : "", command->arguments,
+                   command->needs_command ? " -- COMMAND ..." : "");
+}
+
+static bool matches(const char *term, const struct cli_command *command)
+{
+    char name[MANUAL_NAME_SIZE];
+    manual_name(name, command);
+    return strcmp(term, name) == 0 || strcmp(term, command->area) == 0;
+}
+
+static const char *find(const struct manual_entry *entries,
+                        const struct cli_command *command)
+{
+    while (entries->term != NULL && !matches(entries->term, command))
+        entries++;
+    return entries->text;
+}
+
+void manual_description(char out[MANUAL_TEXT_SIZE], const struct cli_command *command)
+{
+    const char *more = find(details, command), *alias = cli_command_alias(command);
+    (void)snprintf(out, MANUAL_TEXT_SIZE, "%c%s.%s%s", toupper(command->summary[0]),
+                   command->summary + 1, more != NULL ? " " : "", more != NULL ? more : "");
+    size_t size = strlen(out);
+    if (alias != NULL)
+        (void)snprintf(out + size, MANUAL_TEXT_SIZE - size, " Alias: `%s %s`.",
+                       command->area, alias);
+}
+
+const char *manual_json(const struct cli_command *command)
+{
+    return find(json_outputs, command);
+}
+
+void manual_option_name(char out[MANUAL_NAME_SIZE], int id)
+{
+    const struct cli_option_info *option = &cli_options[id];
+    (void)snprintf(out, MANUAL_NAME_SIZE, "%s%s%s", option->name,
+                   option->value[0] != '\0' ? " " : "", option->value);
+}
+
+const char *cli_option_doc(const struct cli_command *command, int id)
+{
+    for (size_t i = 0; i < sizeof(option_texts) / sizeof(option_texts[0]); i++)
+        if (command != NULL && (int)option_texts[i].option == id &&
+            matches(option_texts[i].term, command))
+            return option_texts[i].text;
+    return cli_options[id].doc;
+}
+
+void manual_option(char out[MANUAL_TEXT_SIZE], const struct cli_command *command, int id)
+{
+    const char *alias = cli_options[id].alias;
+    bool has_alias = alias[0] != '\0';
+    (void)snprintf(out, MANUAL_TEXT_SIZE, "%s%s%s%s", cli_option_doc(command, id),
+                   has_alias ? " Alias: `" : "", alias, has_alias ? "`." : "");
+}
+
+void manual_strip_backticks(char *text)
+{
+    char *to = text;
+    for (; *text != '\0'; text++)
+        if (*text != '`') *to++ = *text;
+    *to = '\0';
+}

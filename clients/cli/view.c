@@ -1,0 +1,269 @@
+#include "view.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "screen.h"
+#include "table.h"
+
+enum { LABEL_WIDTH = 16 };
+
+#define FIELDS(...) ((const struct view_field[]){__VA_ARGS__, {NULL, NULL, CELL_TEXT}})
+/* A value that is shown unchanged keeps the API's name, so that it can be looked up. */
+#define SAME(key, kind)                                                                    \
+    {                                                                                      \
+        key, key, CELL_##kind                                                              \
+    }
+#define AS(key, label, kind)                                                               \
+    {                                                                                      \
+        key, label, CELL_##kind                                                            \
+    }
+
+struct view_table {
+    const char *key;
+    const char *title; /* NULL: the table is the whole output */
+    const char *empty; /* NULL: print nothing */
+    const struct view_field *columns;
+};
+
+struct view {
+    const char *operation;
+    /* A sentence. $ stands for the first argument, # for the field `count`, and the plural
+     * ending in (singular|plural) follows that number. */
+    const char *sentence;
+    const char *count;
+    const char *unless_released; /* the sentence if the field "released" is false */
+    const struct view_field *fields;
+    struct view_table tables[2];
+};
+
+static const struct view views[] = {
+    {"lock.list",
+     .tables = {{"locks", NULL, "No locks.",
+                 FIELDS(AS("resource", "LOCK", TEXT), AS("mode", "MODE", TEXT),
+                        AS("fence", "FENCE", COUNT), AS("holders", "HOLDERS", COUNT),
+                        AS("waiters", "WAITERS", COUNT))}}},
+    {"lock.info", .fields = FIELDS(SAME("resource", TEXT), SAME("mode", TEXT)),
+     .tables = {{"holders", "Holders:", "No holders.",
+                 FIELDS(AS("owner", "OWNER", TEXT), AS("mode", "MODE", TEXT),
+                        AS("fence", "FENCE", COUNT), AS("count", "COUNT", COUNT),
+                        AS("lease_left_ms", "EXPIRES IN", DURATION),
+                        AS("session", "SESSION", TEXT))},
+                {"waiters", "Waiters:", "No waiters.",
+                 FIELDS(AS("owner", "OWNER", TEXT), AS("mode", "MODE", TEXT),
+                        AS("waited_ms", "WAITING FOR", DURATION),
+                        AS("priority", "PRIORITY", COUNT))}}},
+    {"lock.graph",
+     .tables = {{"edges", NULL, "No client is waiting for a lock.",
+                 FIELDS(AS("owner", "WAITER", TEXT), AS("resource", "LOCK", TEXT),
+                        AS("by", "BLOCKED BY", TEXT))}}},
+    {"lock.break", .sentence = "Broke lock $.", .unless_released = "Lock $ was not held."},
+    {"queue.list",
+     .tables = {{"topics", NULL, "No topics.",
+                 FIELDS(AS("topic", "TOPIC", TEXT), AS("messages", "MESSAGES", COUNT))}}},
+    {"queue.peek",
+     .tables = {{"messages", NULL, "No messages.",
+                 FIELDS(AS("message_id", "MESSAGE ID", TEXT), AS("state", "STATE", TEXT),
+                        AS("attempt", "ATTEMPT", COUNT), AS("priority", "PRIORITY", COUNT),
+                        AS("group", "GROUP", TEXT), AS("message", "MESSAGE", PREVIEW))}}},
+    {"queue.info",
+     .fields =
+         FIELDS(SAME("topic", TEXT), SAME("ready", COUNT), SAME("delayed", COUNT),
+                SAME("in_flight", COUNT), SAME("dead", COUNT), AS("bytes", "size", BYTES),
+                SAME("paused", TEXT), AS("visibility_ms", "visibility", DURATION),
+                SAME("deliveries_max", COUNT_LIMIT), AS("retry_ms", "retry", DURATION),
+                AS("retry_max_ms", "retry_max", DURATION),
+                AS("dedup_ms", "dedup", DURATION), AS("ttl_ms", "ttl", DURATION_LIMIT),
+                SAME("messages_max", COUNT_LIMIT), AS("bytes_max", "size_max", BYTES_LIMIT),
+                AS("keep_ms", "keep", DURATION))},
+    {"queue.stats",
+     .fields =
+         FIELDS(SAME("topic", TEXT), SAME("ready", COUNT), SAME("delayed", COUNT),
+                SAME("in_flight", COUNT), SAME("dead", COUNT), AS("bytes", "size", BYTES),
+                SAME("published", COUNT), SAME("delivered", COUNT), SAME("acked", COUNT),
+                SAME("failed", COUNT), SAME("expired", COUNT), SAME("durability", LIST))},
+    {"queue.job",
+     .fields =
+         FIELDS(SAME("topic", TEXT), SAME("state", TEXT), SAME("attempts", COUNT),
+                SAME("failures", COUNT), SAME("published_at", TIME), SAME("consumer", TEXT),
+                SAME("taken_at", TIME), SAME("ended_at", TIME), SAME("reason", PREVIEW),
+                SAME("progress", PREVIEW), SAME("result", PREVIEW)),
+     .tables = {{"tries", "Attempts:", NULL,
+                 FIELDS(AS("consumer", "CONSUMER", TEXT), AS("taken_at", "DELIVERED", TIME),
+                        AS("ended_at", "FINISHED", TIME), AS("end", "OUTCOME", TEXT),
+                        AS("reason", "REASON", PREVIEW))}}},
+    {"queue.pause", .sentence = "Paused topic $."},
+    {"queue.resume", .sentence = "Resumed topic $."},
+    {"queue.purge", .sentence = "Deleted # message(|s) from topic $.", .count = "count"},
+    {"queue.drop", .sentence = "Deleted topic $ and # message(|s).", .count = "count"},
+    {"queue.redrive", .sentence = "Requeued # dead letter(|s) of topic $.",
+     .count = "count"},
+    {"cache.stats",
+     .fields = FIELDS(SAME("entries", COUNT), AS("bytes", "size", BYTES),
+                      AS("bytes_max", "size_max", BYTES_LIMIT), SAME("hits", COUNT),
+                      SAME("misses", COUNT), SAME("evicted", COUNT), SAME("expired", COUNT),
+                      SAME("durability", LIST))},
+    {"cache.drop", .sentence = "Deleted cache $ and # entr(y|ies).", .count = "count"},
+    {"cluster.transfer", .sentence = "Requested a leadership transfer for Raft group $."},
+    {"certs.list",
+     .tables = {{"certificates", NULL, "No certificates.",
+                 FIELDS(AS("name", "NAME", TEXT), AS("kind", "TYPE", TEXT),
+                        AS("ends", "EXPIRES", TEXT), AS("names", "HOSTS", LIST))}}},
+    {"token.list", .tables = {{"tokens", NULL, "No tokens.",
+                               FIELDS(AS("name", "NAME", TEXT), AS("role", "ROLE", TEXT),
+                                      AS("created_at", "CREATED", DATE),
+                                      AS("expires_at", "EXPIRES", MINUTE),
+
+                                      AS("former_until", "OLD SECRET UNTIL", MINUTE),
+                                      AS("limits", "LIMITS", LIST))}}},
+    {"token.revoke", .sentence = "Revoked token $."},
+    {"role.list",
+     .tables = {{"roles", NULL,
+                 "No custom roles. The built-in roles are admin, observer and app.",
+                 FIELDS(AS("name", "NAME", TEXT), AS("rules", "RULES", LIST))}}},
+    {"role.set", .sentence = "Saved role $."},
+    {"role.delete", .sentence = "Deleted role $."},
+    {"audit.list",
+     .tables = {{"notes", NULL, "No audit entries.",
+                 FIELDS(AS("at", "TIME", TIME), AS("token", "TOKEN", TEXT),
+                        AS("operation", "OPERATION", TEXT), AS("name", "TARGET", TEXT),
+                        AS("from", "CLIENT", TEXT))}}},
+};
+
+static enum table_fit fit_of(enum cell_kind kind)
+{
+    if (kind == CELL_PREVIEW) return TABLE_PREVIEW;
+    if (kind == CELL_LIST) return TABLE_LIST;
+    return kind >= CELL_COUNT && kind <= CELL_DURATION_LIMIT ? TABLE_NUMBER : TABLE_WHOLE;
+}
+
+void view_print_fields(const struct view_field *fields, const json_t *object)
+{
+    for (; fields != NULL && fields->key != NULL; fields++) {
+        const json_t *value = json_object_get(object, fields->key);
+        char *text = value != NULL ? cell_text(value, fields->kind) : NULL;
+        if (text != NULL)
+            table_print_field(fields->label, LABEL_WIDTH, text, fit_of(fields->kind));
+        free(text);
+    }
+}
+
+/* The API returns raw bytes under KEY_base64. */
+static char *field_text(const struct view_field *field, const json_t *object)
+{
+    char key[64], *text = NULL;
+    const json_t *value = json_object_get(object, field->key);
+    (void)snprintf(key, sizeof(key), "%s_base64", field->key);
+    const char *bytes = json_string_value(json_object_get(object, key));
+    if (value != NULL || bytes == NULL) return cell_text(value, field->kind);
+    return asprintf(&text, "base64:%s", bytes) >= 0 ? text : NULL;
+}
+
+static bool has_column(const struct view_field *field, const json_t *objects)
+{
+    bool is_found = false;
+    for (size_t i = 0; i < json_array_size(objects) && !is_found; i++) {
+        const json_t *object = json_array_get(objects, i);
+        char *text = field_text(field, object);
+        is_found = json_object_get(object, field->key) != NULL ||
+                   (text != NULL && strcmp(text, "-") != 0);
+        free(text);
+    }
+    return is_found;
+}
+
+void view_print_table(const struct view_field *fields, const json_t *objects)
+{
+    const struct view_field *shown[TABLE_COLUMNS_MAX];
+    struct table_column columns[TABLE_COLUMNS_MAX];
+    size_t count = 0;
+    for (; fields->key != NULL && count < TABLE_COLUMNS_MAX; fields++) {
+        if (!has_column(fields, objects)) continue;
+        shown[count] = fields;
+        columns[count++] = (struct table_column){fields->label, fit_of(fields->kind)};
+    }
+    json_t *rows = json_array();
+    for (size_t i = 0; i < json_array_size(objects); i++) {
+        json_t *row = json_array();
+        for (size_t k = 0; k < count; k++) {
+            char *text = field_text(shown[k], json_array_get(objects, i));
+            table_add(row, text != NULL ? text : "?");
+            free(text);
+        }
+        (void)json_array_append_new(rows, row);
+    }
+    table_print(columns, count, rows);
+    json_decref(rows);
+}
+
+static void print_sentence(const struct view *view, const char *name,
+                           const json_t *response)
+{
+    const json_t *value =
+        view->count != NULL ? json_object_get(response, view->count) : NULL;
+    double count = cell_number(value);
+    bool is_unreleased = json_is_false(json_object_get(response, "released"));
+    const char *sentence = is_unreleased ? view->unless_released : view->sentence;
+    for (const char *at = sentence; at != NULL && *at != '\0'; at++) {
+        if (*at == '$') {
+            screen_write(name, strlen(name));
+        } else if (*at == '#') {
+            printf("%.0f", count);
+        } else if (*at == '(') {
+            const char *ending = count == 1 ? at + 1 : strchr(at, '|') + 1;
+            printf("%.*s", (int)strcspn(ending, "|)"), ending);
+            at = strchr(at, ')');
+        } else {
+            (void)putchar(*at);
+        }
+    }
+    printf("\n");
+}
+
+/* On standard error, so that a pipeline does not take it for a row. */
+static void print_next_page(const char *after)
+{
+    (void)fflush(stdout);
+    fprintf(stderr, "rukun: there may be more results; continue with --after '");
+    while (*after != '\0') {
+        int size = (int)strcspn(after, "'");
+        fprintf(stderr, "%.*s%s", size, after, after[size] != '\0' ? "'\\''" : "");
+        after += size + (after[size] != '\0');
+    }
+    fprintf(stderr, "'\n");
+}
+
+static void print_view(const struct cli *cli, const struct view *view,
+                       const json_t *response)
+{
+    const char *after = json_string_value(json_object_get(response, "after"));
+    if (view->sentence != NULL) print_sentence(view, cli->arguments[0], response);
+    view_print_fields(view->fields, response);
+    for (size_t i = 0; i < 2 && view->tables[i].key != NULL; i++) {
+        const struct view_table *table = &view->tables[i];
+        const json_t *rows = json_object_get(response, table->key);
+        if (json_array_size(rows) > 0) {
+            if (table->title != NULL) printf("\n%s\n", table->title);
+            view_print_table(table->columns, rows);
+        } else if (table->empty != NULL && cli->prefix != NULL) {
+            printf("Nothing matches the prefix.\n");
+        } else if (table->empty != NULL) {
+            printf("%s%s\n", table->title != NULL ? "\n" : "", table->empty);
+        }
+    }
+    if (after != NULL && after[0] != '\0') print_next_page(after);
+}
+
+void view_print(const struct cli *cli, const char *operation, json_t *response)
+{
+    if (strcmp(operation, "cluster.info") == 0) {
+        view_print_cluster(response);
+        return;
+    }
+    for (size_t i = 0; i < sizeof(views) / sizeof(views[0]); i++) {
+        if (strcmp(views[i].operation, operation) != 0) continue;
+        print_view(cli, &views[i], response);
+        return;
+    }
+    view_print_generic(response);
+}

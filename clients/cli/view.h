@@ -1,0 +1,27 @@
+/* view.h - how each response is shown to people. */
+#ifndef RUKUN_CLI_VIEW_H
+#define RUKUN_CLI_VIEW_H
+
+#include "cell.h"
+#include "cli.h"
+
+/* A line of a summary, or a column of a table. Arrays of these end with a NULL key. */
+struct view_field {
+    const char *key;
+    const char *label;
+    enum cell_kind kind;
+};
+
+/* All documents here come from cell_load. An operation without a view of its own, such as
+ * "", is shown with the API's field names and units. */
+void view_print(const struct cli *cli, const char *operation, json_t *response);
+
+/* Prints a line for each field that the object has. */
+void view_print_fields(const struct view_field *fields, const json_t *object);
+/* Prints an array of objects. Columns that no row has are left out. */
+void view_print_table(const struct view_field *fields, const json_t *objects);
+/* view_generic.c */
+void view_print_generic(json_t *response);
+/* view_cluster.c */
+void view_print_cluster(const json_t *cluster);
+#endif
