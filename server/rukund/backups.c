@@ -6,6 +6,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -14,7 +15,17 @@ struct shown {
     uint32_t group_count;
 };
 
-enum { TIME_SIZE = 32 };
+enum { TIME_SIZE = 32, BYTES_SIZE = 16, LINE_WIDTH = 100 };
+
+static void bytes_format(char out[BYTES_SIZE], uint64_t bytes)
+{
+    static const char *const units[] = {"B", "KiB", "MiB", "GiB", "TiB"};
+    double number = (double)bytes;
+    int unit = 0;
+    for (; number >= 1024 && unit < 4; unit++)
+        number /= 1024;
+    (void)snprintf(out, BYTES_SIZE, "%.*f %s", unit > 0 ? 1 : 0, number, units[unit]);
+}
 
 static void time_format(char out[TIME_SIZE], uint64_t ms)
 {
@@ -29,10 +40,11 @@ static void show_header(void *context, const struct rk_backup_header *header,
                         uint64_t digest, uint64_t size)
 {
     struct shown *shown = context;
-    char saved[TIME_SIZE];
+    char saved[TIME_SIZE], bytes[BYTES_SIZE];
     time_format(saved, header->saved_ms);
+    bytes_format(bytes, size);
     shown->group_count = header->group_count;
-    (void)printf("backup %016" PRIx64 " bytes %" PRIu64 "\n", digest, size);
+    (void)printf("backup %016" PRIx64 " (%s)\n", digest, bytes);
     (void)printf("cluster %016" PRIx64 "%016" PRIx64 "%s%.*s history %" PRIx64 "\n",
                  header->cluster_high, header->cluster_low,
                  header->cluster.size > 0 ? " name " : "", (int)header->cluster.size,
@@ -40,28 +52,42 @@ static void show_header(void *context, const struct rk_backup_header *header,
     (void)printf("saved %s by node %.*s, %.*s\n", saved, (int)header->node.size,
                  (const char *)header->node.data, (int)header->program.size,
                  (const char *)header->program.data);
+    (void)printf("\n%5s  %12s  %6s  %7s  %10s  %s\n", "GROUP", "LOG INDEX", "TERM",
+                 "VERSION", "SIZE", "RECORDS");
 }
 
-static void show_kinds(const struct rk_restore_group *group)
+static const char *kind_label(const char *name)
 {
-    const char *comma = " ";
+    if (strcmp(name, "answer") == 0) return "idempotency";
+    return strcmp(name, "note") == 0 ? "audit" : name;
+}
+
+/* The cursor is at column `start`, where further lines begin too. */
+static void show_kinds(const struct rk_restore_group *group, int start)
+{
+    int column = start;
     for (int i = 0; i < RK_RESTORE_KINDS; i++) {
         if (group->kinds[i].count == 0 || group->kinds[i].name == NULL) continue;
         if (strcmp(group->kinds[i].name, "machine") == 0) continue;
-        (void)printf("%s%s %" PRIu64, comma, group->kinds[i].name, group->kinds[i].count);
-        comma = ", ";
+        char item[64];
+        int size = snprintf(item, sizeof(item), " %s %" PRIu64,
+                            kind_label(group->kinds[i].name), group->kinds[i].count);
+        if (column > start) column += printf(",");
+        if (column + size >= LINE_WIDTH) column = printf("\n%*s", start, "") - 1;
+        column += printf("%s", item);
     }
-    (void)printf("%s\n", comma[0] == ',' ? "" : " nothing");
+    (void)printf("%s\n", column > start ? "" : " none");
 }
 
 static void show_group(void *context, const struct rk_restore_group *group)
 {
     struct shown *shown = context;
-    (void)printf("group %" PRIu32 " index %" PRIu64 " term %" PRIu64
-                 " machine version %" PRIu32 " bytes %" PRIu64 ":",
-                 group->group, group->index, group->term, group->machine_version,
-                 group->bytes);
-    show_kinds(group);
+    char bytes[BYTES_SIZE];
+    bytes_format(bytes, group->bytes);
+    show_kinds(group,
+               printf("%5" PRIu32 "  %12" PRIu64 "  %6" PRIu64 "  %7" PRIu32 "  %10s ",
+                      group->group, group->index, group->term, group->machine_version,
+                      bytes));
     for (int i = 0; i < RK_RESTORE_KINDS; i++) {
         if (group->kinds[i].count == 0) continue;
         shown->total.kinds[i].name = group->kinds[i].name;
@@ -96,9 +122,10 @@ int rk_backup_show(const char *path)
         (void)fflush(stdout);
         return rk_backup_fail(status, &error);
     }
-    (void)printf("%" PRIu32 " groups:", shown.group_count);
-    show_kinds(&shown.total);
-    (void)printf("sound\n");
+    show_kinds(&shown.total,
+               printf("\nRecords in %" PRIu32 " groups:", shown.group_count) - 1);
+    /* Released scripts look for the word "sound". */
+    (void)printf("No corruption found: the backup is sound.\n");
     return 0;
 }
 

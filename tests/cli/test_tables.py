@@ -48,7 +48,7 @@ STEPS = [
     ("doctor", "^warning: the cluster is a single node"),
     ("bench --duration 10ms --concurrency 2", "OPERATION +CALLERS"),
     ("call cluster.info {}", "memory_bound"),
-    ("snapshot save backup", ""), ("snapshot verify backup", ""),
+    ("snapshot save backup", ""), ("snapshot verify backup", "SIZE +RECORDS.*is sound"),
     ("snapshot restore backup --data-dir restored", ""),
     ("certs node n1 db1.eu-west-1.example.org rukun-0.rukun.default.svc.cluster.local", ""),
     ("certs client ada", ""), ("certs list", "^NAME +TYPE +EXPIRES +HOSTS\n.*cluster.local"),
@@ -101,8 +101,8 @@ def test_every_command_fits_100_columns(own_shell, tmp_path):
         done = own_shell.run("rukun", *words, cwd=tmp_path)
         print(f"$ rukun {line}\n{done.stdout}{done.stderr}")  # for reading, with pytest -s
         assert done.returncode == 0 or line == "doctor", done  # it may fault a loaded machine
-        # rukund prints these.
-        lines = [] if line.startswith("snapshot") else done.stdout.splitlines()
+        # A restore prints a sentence, which the terminal wraps.
+        lines = [] if line.startswith("snapshot restore") else done.stdout.splitlines()
         if max(map(len, lines), default=0) > WIDTH or not re.search(pattern, done.stdout, re.S):
             wrong.append((line, done.stdout))
         if line.startswith("queue consume"):
