@@ -15,7 +15,7 @@ const char *diagnosis_advice(const struct probe *probe)
 {
     if (strcmp(document_text(probe->problem, "code"), "unavailable") == 0)
         return "The node may have no quorum, or may not have bootstrapped. The token in "
-               "its --admin-token file works even then.";
+               "its --admin-token-file works even then.";
     if (probe->problem != NULL)
         return "Check the endpoint's scheme, RUKUN_CA and RUKUN_TOKEN.";
     switch (probe->connection.failure) {

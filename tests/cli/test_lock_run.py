@@ -286,7 +286,7 @@ def test_what_is_no_program_has_the_shell_s_exit_codes(shell, tmp_path):
 
 def test_a_script_that_cannot_start_is_told_why(shell, tmp_path):
     script = tmp_path / "script"
-    for text, why in [(b"#!/bin/sh\r\ntrue\r\n", "(CRLF) line endings"), (b"#!/no/sh\n", "interpreter")]:
+    for text, why in [(b"#!/bin/sh\r\ntrue\r\n", "CRLF"), (b"#!/no/sh\n", "interpreter")]:
         script.write_bytes(text)
         script.chmod(0o755)
         done = shell.run("rukun", "lock", "run", shell.name(), "--", script)

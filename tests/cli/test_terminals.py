@@ -29,7 +29,7 @@ def test_what_is_not_written_is_an_error(shell):
         f"cache get {key} --raw",
     ):
         done = shell.run("sh", "-c", f"rukun {words} >/dev/full")
-        assert done.returncode == 1 and "cannot write to standard output" in done.stderr, (words, done)
+        assert done.returncode == 1 and "cannot write to standard output" in done.stderr, done
     done = shell.run("sh", "-c", "rukun cache get none/at/all >/dev/full")
     assert done.returncode == 1
     assert shell.run("sh", "-c", "rukun man | head -n 1").stderr == ""
