@@ -54,5 +54,6 @@ class Operator:
         """The file of n1 is also the model for n2 and n3."""
         named = re.match(r"name = (\w+)", settings)[1]
         for name in FIRST_NODES if named == "n1" else [named]:
-            own = re.sub(rf"(?m)^(name = |tls-(?:cert|key) = .*/){named}", rf"\g<1>{name}", settings)
+            pattern = rf"(?m)^(name = |tls-(?:cert|key) = .*/){named}"
+            own = re.sub(pattern, rf"\g<1>{name}", settings)
             self.machines[name].write("/etc/rukun/rukund.conf", own)

@@ -147,8 +147,8 @@ class Machine:
 
     def enter(self, *command):
         """The command line that runs a command on the machine, with a clean environment."""
-        return ["nsenter", f"--target={self.first()}", "--mount", "--uts", "--ipc", "--net", "--pid",
-                "--cgroup", "env", "-i", "PATH=/usr/sbin:/usr/bin:/sbin:/bin", *command]
+        return ["nsenter", f"--target={self.first()}", "--mount", "--uts", "--ipc", "--net",
+                "--pid", "--cgroup", "env", "-i", "PATH=/usr/sbin:/usr/bin:/sbin:/bin", *command]
 
     def run(self, script, check=True):
         return run(*self.enter("sh", "-ec", script), check=check)

@@ -102,10 +102,10 @@ def test_the_unit_is_hardened(cluster):
 
 
 def test_add_and_remove_a_node(cluster):
-    cluster.tool("cache", "put", "before-n4", "1")
+    cluster.tool("cache", "put", "earlier", "1")
     cluster.follow("membership.md", "Add a node")
     assert cluster.voters() == [*FIRST_NODES, "n4"]
-    assert cluster.tool("--endpoints", "tls://10.0.0.4", "cache", "get", "before-n4").stdout == "1\n"
+    assert cluster.tool("--endpoints", "tls://10.0.0.4", "cache", "get", "earlier").stdout == "1\n"
     peers = {cluster.run(name, "grep ^peers /etc/rukun/rukund.conf") for name in cluster.voters()}
     assert len(peers) == 1
 
