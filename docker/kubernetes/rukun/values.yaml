@@ -9,7 +9,7 @@ image:
 
 # Server settings without the leading "--", such as {log-format: json}.
 # See docs/reference/configuration.md.
-# The chart itself sets name, peers, the addresses, admin-token, tls-cert, tls-key and tls-ca.
+# The chart itself sets name, peers, the addresses, admin-token-file, tls-cert, tls-key and tls-ca.
 settings: {}
 
 # The data volume of each pod. See docs/operations/sizing.md.
@@ -27,7 +27,7 @@ antiAffinity: preferred
 
 tls:
   # A secret with tls.crt, tls.key and ca.crt. Empty: plaintext, for a trusted network only.
-  # TLS also needs adminTokenSecret, or settings: {tls-clients: named}.
+  # TLS also needs adminTokenSecret, or settings: {tls-client-auth: required}.
   secret: ""
   # Instead of secret: a cert-manager issuer, which creates the secret RELEASE-tls.
   issuer: ""
