@@ -76,7 +76,7 @@ stored under the released one, which every version of rukund accepts. */}}
   {{- $spelt := $typed | lower | replace "_" "-" }}
   {{- $name := get $released $spelt | default $spelt }}
   {{- if not (hasKey $table $name) }}
-    {{- fail (printf "settings.%s: rukund has no such setting; see docs/reference/configuration.md" $typed) }}
+    {{- fail (printf "settings.%s: unknown rukund setting; see docs/reference/configuration.md" $typed) }}
   {{- end }}
   {{- if regexMatch "^(name|http|rpc|peers?|advertise-.*|admin-token|tls-(cert|key|ca))$" $name }}
     {{- fail (printf "settings.%s: the chart sets this; remove it (certificates go in tls, the token in adminTokenSecret)" $typed) }}

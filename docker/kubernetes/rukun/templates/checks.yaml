@@ -17,16 +17,16 @@
   {{- fail (printf "settings.tls: %s needs a certificate; set tls.secret or tls.issuer" $mode) }}
 {{- end }}
 {{- if and $isNamed (eq $mode "off") }}
-  {{- fail "settings.tls-clients: named needs TLS; set tls.secret or tls.issuer" }}
+  {{- fail "settings.tls-client-auth: required needs TLS; set tls.secret or tls.issuer" }}
 {{- end }}
 {{- if and (ne $mode "require") (not $isInsecure) }}
   {{- fail "settings.insecure: off needs TLS; set tls.secret or tls.issuer" }}
 {{- end }}
 {{- if not (or .Values.adminTokenSecret $isNamed $isInsecure) }}
-  {{- fail "tls needs an admin token, or any client could create the first one: set adminTokenSecret (or settings.tls-clients: named, or settings.insecure: true)" }}
+  {{- fail "tls needs an admin token, or any client could create the first one: set adminTokenSecret (or settings.tls-client-auth: required, or settings.insecure: true)" }}
 {{- end }}
 {{- if and (eq (get $settings "tokens") "required") (not .Values.adminTokenSecret) }}
-  {{- fail "settings.tokens: required needs adminTokenSecret, the token with which pods join and leave" }}
+  {{- fail "settings.auth-mode: required needs adminTokenSecret, the token with which pods join and leave" }}
 {{- end }}
 {{- range $name := list "tls-crl" "tls-peer-cert" "tls-peer-key" "tls-peer-ca" }}
   {{- if and (get $settings $name) (not (and $hasCert (hasPrefix "/etc/rukun/tls/" (get $settings $name)))) }}
@@ -37,7 +37,7 @@
   {{- fail "settings.tls-peer-key: needs settings.tls-peer-cert" }}
 {{- end }}
 {{- if and .Values.serviceMonitor.enabled .Values.adminTokenSecret (eq (get $settings "open-metrics") "off") }}
-  {{- fail "settings.open-metrics: off would reject the scrapes of serviceMonitor, which sends no token" }}
+  {{- fail "settings.public-metrics (or open-metrics): off would reject the scrapes of serviceMonitor, which sends no token" }}
 {{- end }}
 
 {{- if and $isRedis (not (regexMatch "^(?i)rediss?(\\+sentinel|\\+cluster)?://." (get $settings "redis-url"))) }}
