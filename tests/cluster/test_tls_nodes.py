@@ -98,7 +98,7 @@ def test_nodes_prove_who_they_are(authority, tmp_path):
         n3.start()
         wait_until(lambda: "does not contain the node name n3" in n1.log_text(),
                    what="n1 refuses it")
-        wait_until(lambda: "not accepted: hostname mismatch" in n1.log_text().lower(),
+        wait_until(lambda: "verification failed: hostname mismatch" in n1.log_text().lower(),
                    what="n1 does not call it")
 
 
