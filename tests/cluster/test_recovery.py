@@ -181,7 +181,7 @@ def test_backups_that_the_cli_cannot_verify_are_kept(fresh, tmp_path):
                            for group in cluster["n1"].raft()["groups"]))
     path = tmp_path / "backup"
     done = save(cluster, path, "old", "-o", "json")
-    assert done.returncode == 0 and "kept but not verified" in done.stderr
+    assert done.returncode == 0 and "saved but not verified" in done.stderr
     result = json.loads(done.stdout)
     assert result["verified"] is False and "too old" in result["reason"]
     assert "sound" in rukun("snapshot", "verify", path)
