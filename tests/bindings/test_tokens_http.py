@@ -54,4 +54,4 @@ def test_snapshot_save(guarded, tmp_path):
     for words in (["--endpoints", guarded.url], ["--http", guarded.url]):
         assert "authentication required" in save("", *words).stderr
         done = save(guarded.token, *words)
-        assert done.returncode == 0 or "not offered" in done.stderr.lower(), done
+        assert done.returncode == 0 or "not supported" in done.stderr.lower(), done
