@@ -30,7 +30,7 @@ engines    300   always
 sanitized  600   always  join
 planted    3600  all
 long       3600  all
-slow       3600  all
+slow       14400 all
 allengines 3600  all
 fuzz       14400 all
 docker     1800  all
@@ -230,6 +230,7 @@ step_slow() {
     run_pytest tests/cluster -m slow
     run_pytest tests/redis -m slow
     run_pytest tests/cli -m slow
+    run_pytest tests/bindings -m slow
 }
 step_redis() { run_halves redis tests/redis/test_*.py -- -m 'not slow'; }
 step_docker() { run_pytest tests/docker; }
