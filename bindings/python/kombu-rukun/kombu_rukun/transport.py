@@ -27,11 +27,9 @@ from typing import Any
 from urllib.parse import quote, unquote
 
 import rukun
-from kombu.transport import TRANSPORT_ALIASES, virtual  # type: ignore[import]
+from kombu.transport import virtual  # type: ignore[import]
 
 log = logging.getLogger("kombu_rukun")
-
-TRANSPORT_ALIASES["rukun"] = TRANSPORT_ALIASES["rukuns"] = "kombu_rukun:Transport"
 
 #: What `broker_use_ssl` calls the files that a client has.
 _FILES = {"ca_certs": "ca", "certfile": "cert", "keyfile": "key"}

@@ -1,0 +1,13 @@
+"""Celery and kombu on Rukun.
+
+    import kombu_rukun  # Registers the rukun:// and rukuns:// transports.
+    app = Celery(broker="rukun://10.0.0.1:7500;rukun://10.0.0.2:7500")
+"""
+
+from kombu.transport import TRANSPORT_ALIASES  # type: ignore[import]
+
+from .transport import Channel, Transport
+
+__all__ = ["Channel", "Transport"]
+
+TRANSPORT_ALIASES["rukun"] = TRANSPORT_ALIASES["rukuns"] = "kombu_rukun:Transport"
