@@ -1,6 +1,8 @@
 """A cluster, one Redis beside it, and an environment with the frameworks and their sources."""
 
+import fcntl
 import os
+import pathlib
 import subprocess
 import tarfile
 
@@ -8,6 +10,10 @@ import pytest
 from places import BUILD, HERE, ROOT, VERSIONS
 from redis_server import Redis
 from rukun_cluster import Cluster
+
+PACKAGES = ["pytest", "pytest-rerunfailures", "pytest-subtests", "pytest-timeout", "pydantic",
+            "redis", "gevent", "eventlet",
+            *(f"{name}=={version}" for name, version in VERSIONS.items())]
 
 
 @pytest.fixture(scope="session")
@@ -30,21 +36,33 @@ def results():
         yield server.port
 
 
-@pytest.fixture(scope="session")
-def folder(tmp_path_factory):
-    """The environment, and the sources with their tests beside it."""
-    folder = tmp_path_factory.mktemp("frameworks")
-    subprocess.run(["/usr/bin/python3", "-m", "venv", folder / "environment"], check=True)
+def install(folder):
+    """Creates the virtual environment, and unpacks the frameworks' sources beside it."""
+    if not (folder / "environment").exists():
+        subprocess.run(["/usr/bin/python3", "-m", "venv", folder / "environment"], check=True)
     pip = folder / "environment/bin/pip"
-    subprocess.run([pip, "-q", "install", "pytest", "pytest-rerunfailures", "pytest-subtests",
-                    "pytest-timeout", "pydantic", "redis",
-                    *(f"{name}=={version}" for name, version in VERSIONS.items())], check=True)
+    subprocess.run([pip, "-q", "install", *PACKAGES], check=True)
     for name, version in VERSIONS.items():
         subprocess.run([pip, "-q", "download", "--no-deps", "--no-binary", ":all:",
                         "-d", folder, f"{name}=={version}"], check=True)
-        (archive,) = folder.glob(f"{name}-*.tar.gz")
-        with tarfile.open(archive) as sources:
+        with tarfile.open(folder / f"{name}-{version}.tar.gz") as sources:
             sources.extractall(folder)
+
+
+@pytest.fixture(scope="session")
+def folder(tmp_path_factory):
+    """The directory with the virtual environment and the sources.
+
+    Set RUKUN_FRAMEWORKS_DIR to keep it between runs."""
+    kept = os.environ.get("RUKUN_FRAMEWORKS_DIR")
+    folder = pathlib.Path(kept).resolve() if kept else tmp_path_factory.mktemp("frameworks")
+    folder.mkdir(parents=True, exist_ok=True)
+    with open(folder / "installed", "a+") as installed:
+        fcntl.flock(installed, fcntl.LOCK_EX)
+        installed.seek(0)
+        if not set(PACKAGES) <= set(installed.read().split()):
+            install(folder)
+            print(*PACKAGES, file=installed)
     return folder
 
 

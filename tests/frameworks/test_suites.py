@@ -50,7 +50,7 @@ def on_the_page(suite, rukun, redis):
 
 def test_django(folder, environment, redis):
     tests = folder / f"django-{VERSIONS['django']}/tests"
-    (tests / "cache_shared").mkdir()
+    (tests / "cache_shared").mkdir(exist_ok=True)
     (tests / "cache_shared/__init__.py").touch()
     shutil.copy(HERE / "django_suite.py", tests / "cache_shared/tests.py")
     found = []
