@@ -16,8 +16,8 @@
     cache = client.cache()
     cache.put("greeting", "hello", ttl=60)
 
-Durations are seconds. Failures are exceptions, subclasses of `rukun.Error`. For asyncio
-there is `rukun.aio`."""
+Durations are seconds or timedeltas. Failures are exceptions, subclasses of `rukun.Error`.
+For asyncio there is `rukun.aio`."""
 
 from . import _rukun
 from .cache import Cache, Entry
@@ -34,6 +34,7 @@ from .errors import (
 from .lock import Lock
 from .near import Near, NearCache
 from .queue import Job, Queue, carry
+from .serializers import Serializer, TypedSerializer
 
 __version__: str = _rukun.version()
 __all__ = [
@@ -43,7 +44,7 @@ __all__ = [
     "Leadership", "LimitReached", "Lock", "LockHeld", "LockLost", "LockTimeout",
     "MethodNotAllowed", "Near", "NearCache", "NotConvertible", "NotFound", "NotLeader",
     "NotOwner", "OutOfBounds", "OutOfMemory", "OutcomeUnknown", "Paused",
-    "ProtocolError", "Queue", "SessionExpired", "StaleDelivery", "StaleFence",
-    "TooLarge", "Unauthorized", "Unavailable", "Unsupported", "UnsupportedMedia",
-    "VersionMismatch", "VoidToken", "carry", "deadline",
+    "ProtocolError", "Queue", "Serializer", "SessionExpired", "StaleDelivery",
+    "StaleFence", "TooLarge", "TypedSerializer", "Unauthorized", "Unavailable",
+    "Unsupported", "UnsupportedMedia", "VersionMismatch", "VoidToken", "carry", "deadline",
 ]

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from . import _rukun, errors, process, values
 from ._typing import ParamSpec
+from .values import Duration
 
 if TYPE_CHECKING:
     from .client import Client
@@ -47,6 +48,7 @@ class Cache:
 
     def __init__(self, client: Client, name: str):
         self._client = client
+        self._codec = client._codec
         self._name = name
 
     @property
@@ -63,11 +65,10 @@ class Cache:
         """The value with its version, or None."""
         return self._entry(_rukun.cache_get(self._client._handle(), self._name, key))
 
-    @staticmethod
-    def _entry(value: Any) -> Entry | None:
+    def _entry(self, value: Any) -> Entry | None:
         if value is None:
             return None
-        return Entry(values.decode(_rukun.value_data(value), _rukun.value_encoding(value)),
+        return Entry(self._codec.decode(_rukun.value_data(value), _rukun.value_encoding(value)),
                      _rukun.value_version(value), bool(_rukun.value_is_stale(value)))
 
     def get_many(self, keys: Iterable[str]) -> dict[str, Any]:
@@ -80,10 +81,15 @@ class Cache:
         except errors.NotConvertible:  # one of them has no JSON form
             found = {key: self.entry(key) for key in wanted}
             return {key: entry.value for key, entry in found.items() if entry is not None}
-        return {line["key"]: _value_of(line) for line in lines if line["found"]}
+        return {line["key"]: self._value_of(line) for line in lines if line["found"]}
 
-    def put(self, key: str, value: Any, *, ttl: float | None = None,
-            soft_ttl: float | None = None, if_version: int | None = None,
+    def _value_of(self, line: dict[str, Any]) -> Any:
+        if "value_base64" in line:
+            return base64.b64decode(line["value_base64"])
+        return self._codec.from_json(line.get("value"))
+
+    def put(self, key: str, value: Any, *, ttl: Duration | None = None,
+            soft_ttl: Duration | None = None, if_version: int | None = None,
             if_absent: bool = False, fence: int | None = None,
             fence_name: str | None = None) -> int:
         """Stores a value (bytes, or what has a JSON form); returns its version.
@@ -93,11 +99,11 @@ class Cache:
         fence: of the lock that protects the key: StaleFence if a higher one was seen, for
             the key or for all that share `fence_name`."""
         return _rukun.cache_put(
-            self._client._handle(), self._name, key, values.encode(value),
+            self._client._handle(), self._name, key, self._codec.encode(value),
             self._put_options(ttl, soft_ttl, if_version, if_absent, fence, fence_name))
 
     @staticmethod
-    def _put_options(ttl: float | None = None, soft_ttl: float | None = None,
+    def _put_options(ttl: Duration | None = None, soft_ttl: Duration | None = None,
                      if_version: int | None = None, if_absent: bool = False,
                      fence: int | None = None,
                      fence_name: str | None = None) -> dict[str, Any]:
@@ -120,13 +126,13 @@ class Cache:
                                                           keys=wanted)["results"])
 
     def add(self, key: str, delta: int = 1, *, initial: int = 0,
-            ttl: float | None = None) -> int:
+            ttl: Duration | None = None) -> int:
         """Adds to a counter, which begins at `initial`; returns what it is now. `ttl` counts
         where the counter is created."""
         return _rukun.cache_add(self._client._handle(), self._name, key, delta, initial,
                                 _span(ttl, "ttl") or 0)
 
-    def touch(self, key: str, ttl: float) -> bool:
+    def touch(self, key: str, ttl: Duration) -> bool:
         """From now on the key lives for `ttl` seconds; whether it is there."""
         return self._call("cache.touch", key=key, ttl_ms=_span(ttl, "ttl"))["touched"]
 
@@ -147,8 +153,8 @@ class Cache:
             fields["cache"] = self._name
         return self._client.call(operation, **fields)
 
-    def memoize(self, ttl: float, *, stale: float = 0, name: str | None = None,
-                wait: float | None = 30, key: Callable[..., str] | None = None,
+    def memoize(self, ttl: Duration, *, stale: Duration = 0, name: str | None = None,
+                wait: Duration | None = 30, key: Callable[..., str] | None = None,
                 on_error: Callable[[errors.Error], object] | None = None,
                 ) -> Callable[[Callable[P, R]], Callable[P, R]]:
         """Keeps what a function returned for its arguments, for `ttl` seconds:
@@ -196,7 +202,7 @@ class Cache:
         return f"<rukun.Cache {self._name!r}>"
 
 
-def _check_times(ttl: float, stale: float) -> None:
+def _check_times(ttl: Duration, stale: Duration) -> None:
     if values.milliseconds(ttl, "ttl") == 0:
         raise ValueError(f"ttl: must be greater than 0, got {ttl}")
     values.milliseconds(stale, "stale")
@@ -209,17 +215,20 @@ def _title(function: Callable[..., Any]) -> str:
 class _Memo:
     """What `memoize` does for one function."""
 
-    def __init__(self, cache: Cache, title: str, ttl: float, stale: float,
-                 wait: float | None, key: Callable[..., str] | None):
+    def __init__(self, cache: Cache, title: str, ttl: Duration, stale: Duration,
+                 wait: Duration | None, key: Callable[..., str] | None):
         self._key = key
         self._cache = cache
+        self._codec = cache._codec
         self._title = title.encode()[:_NAME_BYTES_MAX - 200].decode(errors="ignore")
-        self._ttl = ttl
-        self._stale = stale
+        self._ttl = values.seconds(ttl, "ttl")
+        self._stale = values.seconds(stale, "stale")
         self._wait = wait
 
     def key(self, arguments: tuple[Any, ...], named: dict[str, Any]) -> str:
         try:
+            arguments = tuple(map(self._codec.to_json, arguments))
+            named = {name: self._codec.to_json(value) for name, value in named.items()}
             text = json.dumps([_told_apart(arguments), _told_apart(named)], sort_keys=True,
                               allow_nan=False)
         except TypeError as error:
@@ -262,7 +271,7 @@ class _Memo:
             if error in raised:
                 raise
             on_error(error)
-        return _as_kept(found[0] if found else compute())
+        return self._as_kept(found[0] if found else compute())
 
     def get(self, key: str, compute: Callable[[], Any]) -> Any:
         found = self._cache.entry(key)
@@ -278,7 +287,8 @@ class _Memo:
                 return self._get_locked(key, compute)  # a node of 0.1.0
             if "fill_token" not in answer:
                 # Missing: someone else is at it for longer than we wait.
-                return _value_of(answer) if answer["found"] else _as_kept(compute())
+                return self._cache._value_of(answer) if answer["found"] else \
+                    self._as_kept(compute())
             token = answer["fill_token"]
             is_kept, value = self._fill(key, token, compute)
             if is_kept:
@@ -298,21 +308,21 @@ class _Memo:
         holder = process.current()
         try:
             value = compute()
-            data, encoding = values.encode(value)
+            data, encoding = self._codec.encode(value)
         except BaseException:
             if holder == process.current():  # not in a child that compute forked
                 self._give_back(key, token)
             raise
-        form = {"value": value} if encoding == _rukun.JSON else \
+        form = {"value": values.decode(data, encoding)} if encoding == _rukun.JSON else \
             {"value_base64": base64.b64encode(data).decode()}
         try:
             self._cache._call("cache.put", key=key, fill_token=token, **form, **self._times())
         except errors.VoidToken:
-            return False, values.decode(data, encoding)
+            return False, self._codec.decode(data, encoding)
         except errors.Error:
             self._give_back(key, token)
             raise
-        return True, values.decode(data, encoding)
+        return True, self._codec.decode(data, encoding)
 
     def _give_back(self, key: str, token: str) -> None:
         try:
@@ -351,18 +361,17 @@ class _Memo:
         value = compute()
         self._cache.put(key, value, ttl=self._ttl + self._stale,
                         soft_ttl=self._ttl if self._stale > 0 else None)
-        return _as_kept(value)
+        return self._as_kept(value)
+
+    def _as_kept(self, value: Any) -> Any:
+        """As the cache will give it."""
+        return self._codec.decode(*self._codec.encode(value))
 
     def _lock_name(self, key: str) -> str:
         name = self._cache.name
         if len(name.encode()) > 100:
             name = hashlib.sha256(name.encode()).hexdigest()
         return f"memoize/{name}/{key}"
-
-
-def _as_kept(value: Any) -> Any:
-    """As the cache will give it."""
-    return values.decode(*values.encode(value))
 
 
 def _told_apart(value: Any) -> Any:
@@ -377,11 +386,5 @@ def _told_apart(value: Any) -> Any:
     return ["dict", sorted([type(key).__name__, str(key), item] for key, item in pairs.items())]
 
 
-def _value_of(line: dict[str, Any]) -> Any:
-    if "value_base64" in line:
-        return base64.b64decode(line["value_base64"])
-    return line.get("value")
-
-
-def _span(seconds: float | None, what: str) -> int | None:
+def _span(seconds: Duration | None, what: str) -> int | None:
     return None if seconds is None else values.milliseconds(seconds, what)

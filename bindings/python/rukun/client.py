@@ -18,6 +18,8 @@ from .election import Election
 from .lock import Lock
 from .near import Near, NearCache
 from .queue import Queue
+from .serializers import Codec, Serializer
+from .values import Duration
 
 # Closing releases locks at once; without it they would stand until the session expires.
 _open: weakref.WeakSet[Client] = weakref.WeakSet()
@@ -30,7 +32,7 @@ def _close_all() -> None:
 
 
 @contextlib.contextmanager
-def deadline(seconds: float) -> Generator[None, None, None]:
+def deadline(seconds: Duration) -> Generator[None, None, None]:
     """A deadline for the calls that this thread makes within, in place of their client's:
 
         with rukun.deadline(0.2):
@@ -47,10 +49,10 @@ def deadline(seconds: float) -> Generator[None, None, None]:
         _rukun.deadline_use(before)
 
 
-def _lock_options(wait: float | None, lease: float | None, min_hold: float | None,
-                  max_hold: float | None, lock_delay: float | None,
+def _lock_options(wait: Duration | None, lease: Duration | None, min_hold: Duration | None,
+                  max_hold: Duration | None, lock_delay: Duration | None,
                   on_lost: object, **others: Any) -> dict[str, Any]:
-    def span(seconds: float | None, what: str) -> int | None:
+    def span(seconds: Duration | None, what: str) -> int | None:
         return None if seconds is None else values.milliseconds(seconds, what)
     if wait is not None:
         values.milliseconds(wait, "wait")
@@ -75,21 +77,25 @@ class Client:
     session_ttl: seconds after which the locks of a dead client are free.
     deadline: seconds that a call may take, its own wait not counted.
     forward: False: nodes are not to pass calls on (for tests).
+    serializer: converts messages, cache values and job results that are not plain JSON. See
+        `rukun.TypedSerializer`.
 
     connect: False: connects with the first call, and anew in each process that uses it. So a
         module can make it before the cluster is up, and before a server forks its workers.
 
     CannotConnect: no endpoint answered within the deadline.
 
-    All durations are seconds. Without connect=False the child of a fork needs a client of
-    its own."""
+    All durations are seconds or timedeltas. Without connect=False the child of a fork needs a
+    client of its own."""
 
     def __init__(self, endpoints: str | Iterable[str] | None = None, *,
                  name: str | None = None, token: str | None = None,
-                 session_ttl: float = 10.0, deadline: float = 10.0, forward: bool = True,
+                 session_ttl: Duration = 10.0, deadline: Duration = 10.0, forward: bool = True,
                  connect: bool = True, ca: str | os.PathLike[str] | None = None,
                  cert: str | os.PathLike[str] | None = None,
-                 key: str | os.PathLike[str] | None = None):
+                 key: str | os.PathLike[str] | None = None,
+                 serializer: Serializer | None = None):
+        self._codec = Codec(serializer)
         if endpoints is not None and not isinstance(endpoints, str):
             endpoints = ",".join(values.texts(endpoints, "endpoints"))
         self._options = values.options(
@@ -144,10 +150,10 @@ class Client:
         """Ends every call that waits now, in any thread, with Cancelled."""
         _rukun.client_interrupt(self._handle())
 
-    def lock(self, name: str, *, wait: float | None = None, shared: bool = False,
-             lease: float | None = None, owner: str | None = None, priority: int = 0,
-             min_hold: float | None = None, max_hold: float | None = None,
-             lock_delay: float | None = None, reentrant: bool = False,
+    def lock(self, name: str, *, wait: Duration | None = None, shared: bool = False,
+             lease: Duration | None = None, owner: str | None = None, priority: int = 0,
+             min_hold: Duration | None = None, max_hold: Duration | None = None,
+             lock_delay: Duration | None = None, reentrant: bool = False,
              on_lost: Callable[[Lock], object] | None = None) -> Lock:
         """A lock, not yet taken: use it in `with`, call acquire(), or decorate with it.
 
@@ -169,10 +175,10 @@ class Client:
             wait, lease, min_hold, max_hold, lock_delay, shared=shared, owner=owner,
             priority=priority, reentrant=reentrant or None, on_lost=on_lost), on_lost=on_lost)
 
-    def semaphore(self, name: str, limit: int, *, wait: float | None = None,
-                  lease: float | None = None, owner: str | None = None, priority: int = 0,
-                  min_hold: float | None = None, max_hold: float | None = None,
-                  lock_delay: float | None = None,
+    def semaphore(self, name: str, limit: int, *, wait: Duration | None = None,
+                  lease: Duration | None = None, owner: str | None = None, priority: int = 0,
+                  min_hold: Duration | None = None, max_hold: Duration | None = None,
+                  lock_delay: Duration | None = None,
                   on_lost: Callable[[Lock], object] | None = None) -> Lock:
         """A lock that `limit` holders have together, each with a fence of its own. All who
         use it name the same limit. The rest as of `lock`."""
@@ -181,10 +187,10 @@ class Client:
             owner=owner,
             priority=priority, on_lost=on_lost), on_lost=on_lost)
 
-    def locks(self, *names: str, shared: Iterable[str] = (), wait: float | None = None,
-              lease: float | None = None, owner: str | None = None, priority: int = 0,
-              min_hold: float | None = None, max_hold: float | None = None,
-              lock_delay: float | None = None,
+    def locks(self, *names: str, shared: Iterable[str] = (), wait: Duration | None = None,
+              lease: Duration | None = None, owner: str | None = None, priority: int = 0,
+              min_hold: Duration | None = None, max_hold: Duration | None = None,
+              lock_delay: Duration | None = None,
               on_lost: Callable[[Lock], object] | None = None) -> Lock:
         """Several locks at once, all or none, in whatever order they are named, under one
         fence. They are lost and given back as one.

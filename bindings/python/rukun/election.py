@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from . import _rukun, errors, process, values
 from .lock import Lock
+from .values import Duration
 
 if TYPE_CHECKING:
     from .client import Client
@@ -49,7 +50,7 @@ class Election:
     def name(self) -> str:
         return self._name
 
-    def _candidate(self, value: str, wait: float | None, priority: int,
+    def _candidate(self, value: str, wait: Duration | None, priority: int,
                    on_lost: Callable[[Lock], object] | None) -> Leadership:
         if not isinstance(value, str) or len(value.encode()) > _VALUE_MAX:
             raise ValueError(f"value: expected str of up to {_VALUE_MAX} bytes")
@@ -57,7 +58,7 @@ class Election:
             owner=process.Owner("", f".1={value}"), priority=priority or None,
             on_lost=None if on_lost is None else True), on_lost=on_lost)
 
-    def campaign(self, value: str = "", *, wait: float | None = None, priority: int = 0,
+    def campaign(self, value: str = "", *, wait: Duration | None = None, priority: int = 0,
                  on_lost: Callable[[Lock], object] | None = None) -> Leadership:
         """Waits until this candidate is the leader. Candidates take over in FIFO order.
 
@@ -77,7 +78,7 @@ class Election:
         except errors.NotFound:
             return None
 
-    def observe(self, wait: float | None = None) -> Generator[Leader, None, None]:
+    def observe(self, wait: Duration | None = None) -> Generator[Leader, None, None]:
         """Yields the current leader, then each new one. Stops after `wait` seconds without a
         new leader (None: never). Polls five times per second, so it can miss a shorter term."""
         fence = 0

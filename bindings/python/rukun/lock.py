@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from . import _rukun, errors, losses, process, values
 from ._typing import ParamSpec
+from .values import Duration
 
 if TYPE_CHECKING:
     from .client import Client
@@ -36,7 +37,7 @@ class Lock:
     the lock once at a time, unless it is reentrant: threads make one each. As a decorator,
     each call of the function takes the lock anew."""
 
-    def __init__(self, client: Client, name: str, wait: float | None,
+    def __init__(self, client: Client, name: str, wait: Duration | None,
                  options: dict[str, Any], resources: list[tuple[str, bool]] | None = None,
                  on_lost: Callable[[Lock], object] | None = None):
         self._client = client
@@ -54,7 +55,7 @@ class Lock:
         return Lock(self._client, self._name, self._wait, self._options, self._resources,
                     self._on_lost)
 
-    def acquire(self, wait: float | None | types.EllipsisType = ...) -> Lock:
+    def acquire(self, wait: Duration | None | types.EllipsisType = ...) -> Lock:
         """Takes the lock; `wait` as in `Client.lock`, whose value is the default.
 
         LockHeld: held, and wait is 0. LockTimeout: not granted within the wait. Deadlock:
@@ -75,7 +76,7 @@ class Lock:
         """A child that leaves the `with` block of its parent has nothing to release."""
         return self._process == process.current() and self.state != "released"
 
-    def _question(self, wait: float | None | types.EllipsisType) -> tuple[Any, Any, Any]:
+    def _question(self, wait: Duration | None | types.EllipsisType) -> tuple[Any, Any, Any]:
         if self._is_held and not self._options.get("reentrant"):
             raise errors.make(_rukun.EINVAL, f"this object already holds {self._name}; create "
                                              "another one with client.lock()")
@@ -104,7 +105,7 @@ class Lock:
             if self._outer:
                 self._handle = self._outer.pop()
 
-    def upgrade(self, wait: float | None = None) -> None:
+    def upgrade(self, wait: Duration | None = None) -> None:
         """Makes a shared lock exclusive, under a new fence, when its other holders are gone;
         nobody else has it in between. After an error, rely on the shared lock only.
 
@@ -112,7 +113,7 @@ class Lock:
         LockLost: it was lost."""
         _rukun.lock_upgrade(self._held(), values.wait_milliseconds(wait))
 
-    def extend(self, lease: float | None = None) -> None:
+    def extend(self, lease: Duration | None = None) -> None:
         """Starts the lease of a lock that has one of its own anew, to last `lease` seconds;
         None: as long as before. A shorter lease counts from the start of this call, even if
         the call fails. LockLost, NotOwner: it was lost before."""

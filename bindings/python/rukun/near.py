@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 from . import _rukun, process, values
 from .cache import Cache, Entry
+from .values import Duration
 
 if TYPE_CHECKING:
     from .client import Client
@@ -32,7 +33,7 @@ class Near:
         that fresh, every read goes to the cluster."""
 
     bytes_max: int = 64 << 20
-    stale: float = 2.0
+    stale: Duration = 2.0
 
 
 class NearCache(Cache):
@@ -77,7 +78,7 @@ class NearCache(Cache):
             now = _clock(_boot) * 1000
             if board[place] == mark and now < board[0] and now < until:
                 if is_packed:
-                    return marshal.loads(value)
+                    return self._codec.from_json(marshal.loads(value))
                 return default if value is _NOTHING else value
         return _unknown or self._take(
             key, self._place(key), _rukun.near_get(self._open(), key), default)
@@ -94,10 +95,10 @@ class NearCache(Cache):
             return default
         value = values.decode(_rukun.value_data(found), _rukun.value_encoding(found))
         if not _rukun.value_is_stale(found):
-            is_packed = type(value) not in _CONSTANT
+            is_packed = type(value) not in _CONSTANT or self._codec.serializer is not None
             self._keep(key, (*marked, _rukun.value_until(found),
                              marshal.dumps(value) if is_packed else value, is_packed))
-        return value
+        return self._codec.from_json(value)
 
     def _keep(self, key: str, kept: tuple[int, int, int, Any, bool]) -> None:
         size = _ENTRY_BYTES + len(key) + sys.getsizeof(kept[3])
@@ -112,11 +113,7 @@ class NearCache(Cache):
 
     def entry(self, key: str) -> Entry | None:
         """The value with its version, or None."""
-        found = _rukun.near_get(self._open(), key)
-        if found is None:
-            return None
-        return Entry(values.decode(_rukun.value_data(found), _rukun.value_encoding(found)),
-                     _rukun.value_version(found), bool(_rukun.value_is_stale(found)))
+        return self._entry(_rukun.near_get(self._open(), key))
 
     def get_many(self, keys: Iterable[str]) -> dict[str, Any]:
         """The values of those keys that have one."""

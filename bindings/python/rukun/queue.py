@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import datetime
 import inspect
 import logging
@@ -12,6 +13,7 @@ from collections.abc import Callable, Generator, Iterable, Mapping
 from typing import TYPE_CHECKING, Any
 
 from . import _rukun, errors, process, values
+from .values import Duration
 
 if TYPE_CHECKING:
     from .client import Client
@@ -78,7 +80,7 @@ class Job:
     def data(self) -> Any:
         """What was published: an object, or bytes."""
         if self._data is ...:
-            self._data = values.decode(self.raw, self.encoding)
+            self._data = self._client._codec.decode(self.raw, self.encoding)
         return self._data
 
     def ack(self, result: Any = None) -> None:
@@ -89,15 +91,15 @@ class Job:
         if result is None:
             _rukun.queue_ack(self._client._handle(), self.id)
         else:
-            self._client.call("queue.ack", id=self.id, value=result)
+            self._client.call("queue.ack", id=self.id, value=self._client._codec.to_json(result))
         self.is_settled = True
 
     def progress(self, value: Any) -> None:
         """How far it is, for `Queue.job`: a number, or whatever has a JSON form of up to 4096
         bytes. Kept where the topic is configured with keep_ms. It does not extend the job."""
-        self._client.call("queue.progress", id=self.id, value=value)
+        self._client.call("queue.progress", id=self.id, value=self._client._codec.to_json(value))
 
-    def nack(self, delay: float | None = None) -> None:
+    def nack(self, delay: Duration | None = None) -> None:
         """Gives the message back, to be ready after `delay` seconds; None: the topic's
         backoff."""
         _rukun.queue_nack(self._client._handle(), self.id,
@@ -116,7 +118,7 @@ class Job:
         _rukun.queue_return(self._client._handle(), self.id)
         self.is_settled = True
 
-    def extend(self, visibility: float) -> None:
+    def extend(self, visibility: Duration) -> None:
         """From now on the message stays out of others' sight for that many seconds."""
         _rukun.queue_extend(self._client._handle(), self.id,
                             values.milliseconds(visibility, "visibility"))
@@ -190,7 +192,7 @@ class Queue:
         return self._topic
 
     def publish(self, data: Any, *, id: str | None = None, group: str | None = None,
-                delay: float = 0, priority: int = 0, ttl: float | None = None,
+                delay: Duration = 0, priority: int = 0, ttl: Duration | None = None,
                 headers: Mapping[str, str] | None = None, unique: str | None = None,
                 unique_until: str = "acked",
                 deliver_at: datetime.datetime | float | None = None,
@@ -212,14 +214,14 @@ class Queue:
 
         OutcomeUnknown: perhaps published; the same call with the same `id` is harmless."""
         return _rukun.queue_publish(self._client._handle(), self._topic,
-                                    values.encode(data),
+                                    self._client._codec.encode(data),
                                     self._publish_options(
                                         id, group, delay, priority, ttl, headers, unique,
                                         unique_until, deliver_at, fence, fence_name))
 
     def publish_many(self, data: Iterable[Any], *, id: str | None = None,
                      ids: Iterable[str] | None = None, group: str | None = None,
-                     delay: float = 0, priority: int = 0, ttl: float | None = None,
+                     delay: Duration = 0, priority: int = 0, ttl: Duration | None = None,
                      headers: Mapping[str, str] | None = None,
                      deliver_at: datetime.datetime | float | None = None,
                      fence: int | None = None, fence_name: str | None = None) -> list[str]:
@@ -231,7 +233,7 @@ class Queue:
         if isinstance(ids, str) or (id is not None and ids is not None):
             raise TypeError("publish_many: pass either id (one str for the batch) or ids "
                             "(a list with one str per message)")
-        messages = [values.encode(item) for item in values.several(data, "data")]
+        messages = [self._client._codec.encode(item) for item in values.several(data, "data")]
         options = self._publish_options(id, group, delay, priority, ttl, headers,
                                         deliver_at=deliver_at, fence=fence,
                                         fence_name=fence_name)
@@ -261,8 +263,8 @@ class Queue:
         return lines
 
     @staticmethod
-    def _publish_options(id: str | None = None, group: str | None = None, delay: float = 0,
-                         priority: int = 0, ttl: float | None = None,
+    def _publish_options(id: str | None = None, group: str | None = None, delay: Duration = 0,
+                         priority: int = 0, ttl: Duration | None = None,
                          headers: Mapping[str, str] | None = None, unique: str | None = None,
                          unique_until: str = "acked",
                          deliver_at: datetime.datetime | float | None = None,
@@ -289,15 +291,16 @@ class Queue:
             delay_ms=values.milliseconds(delay, "delay") or None,
             ttl_ms=None if ttl is None else values.milliseconds(ttl, "ttl"))
 
-    def take(self, *, visibility: float | None = None, max: int = 1,
-             wait: float | None = 0) -> list[Job]:
+    def take(self, *, visibility: Duration | None = None, max: int = 1,
+             wait: Duration | None = 0) -> list[Job]:
         """Up to `max` jobs; none if there are none within the wait. Whoever takes them
         settles them."""
         return self._jobs(_rukun.queue_consume(self._client._handle(), self._topic,
                                                self._take_options(visibility, max, wait)))
 
     @staticmethod
-    def _take_options(visibility: float | None, max: int, wait: float | None) -> dict[str, Any]:
+    def _take_options(visibility: Duration | None, max: int,
+                      wait: Duration | None) -> dict[str, Any]:
         return values.options(max=max, visibility_ms=None if visibility is None
                               else values.milliseconds(visibility, "visibility")) | {
                                   "wait_ms": values.wait_milliseconds(wait)}
@@ -312,14 +315,14 @@ class Queue:
                     _headers(deliveries, i))
                 for i in range(_rukun.deliveries_count(deliveries))]
 
-    def consume(self, *, visibility: float | None = None, max: int = 1,
-                wait: float | None = None) -> Generator[Job, None, None]:
+    def consume(self, *, visibility: Duration | None = None, max: int = 1,
+                wait: Duration | None = None) -> Generator[Job, None, None]:
         """Jobs as they come; ends when none came for `wait` seconds (None: never).
 
         visibility: seconds a job stays out of others' sight; by default the topic's.
         max: how many to take at a time. Those that wait here for their turn are extended
             as it comes, and dropped unprocessed if their time ran out before."""
-        seconds = visibility
+        seconds = None if visibility is None else values.seconds(visibility, "visibility")
         if seconds is None and max > 1:
             seconds = self._visibility()
         while True:
@@ -365,13 +368,14 @@ class Queue:
             return _VISIBILITY_DEFAULT
 
     def run(self, handle: Callable[[Job], Any], *, concurrency: int = 8,
-            visibility: float | None = None, stop: threading.Event | None = None) -> None:
+            visibility: Duration | None = None, stop: threading.Event | None = None) -> None:
         """Calls handle(job) for each message, in `concurrency` threads, until `stop` is set
         or Ctrl-C; then what is under way is finished, and nothing new is begun.
 
         While a handler works, the visibility of its job is extended. A normal return
         acknowledges, an exception gives the message back with backoff and is logged."""
-        Runner(self, handle, concurrency, visibility, stop).run()
+        seconds = None if visibility is None else values.seconds(visibility, "visibility")
+        Runner(self, handle, concurrency, seconds, stop).run()
 
     def info(self) -> dict[str, Any]:
         """State and settings of the topic."""
@@ -398,15 +402,23 @@ class Queue:
 
     def peek(self, *, dead: bool = False, limit: int = 100) -> list[dict[str, Any]]:
         """Messages, or dead letters, as they stand there, without handing them out."""
-        return self._client.call("queue.peek", topic=self._topic, dead=dead,
-                                 limit=limit)["messages"]
+        return [self._decoded(line, "message") for line in self._client.call(
+            "queue.peek", topic=self._topic, dead=dead, limit=limit)["messages"]]
+
+    def _decoded(self, record: dict[str, Any], *fields: str) -> dict[str, Any]:
+        """Applies the serializer to these fields. A value that it rejects stays JSON, so that
+        a dead letter can still be inspected."""
+        for field in record.keys() & fields:
+            with contextlib.suppress(ValueError):
+                record[field] = self._client._codec.from_json(record[field])
+        return record
 
     def job(self, id: str) -> dict[str, Any]:
         """What became of a message, by the id that `publish` gave: state, attempts, failures,
         reason; and where the topic is configured with keep_ms also consumer, progress, result
         and the tries that failed, for that time after its end as well. NotFound: it is not
         known any more."""
-        return self._client.call("queue.job", id=id)
+        return self._decoded(self._client.call("queue.job", id=id), "progress", "result")
 
     def redrive(self, *, to: str | None = None, limit: int | None = None) -> int:
         """Puts dead letters back; how many."""

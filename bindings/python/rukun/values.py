@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+import datetime
 import json
 import math
 import struct
 from collections.abc import Iterable
-from typing import Any
+from typing import Any, Union
 
 from . import _rukun
+
+#: Seconds, or a timedelta.
+Duration = Union[float, datetime.timedelta]
 
 #: Longer waits than this are for ever as far as a process is concerned (a century).
 _SECONDS_MAX = 100 * 366 * 86400
@@ -42,21 +46,27 @@ def decode(data: bytes, encoding: int) -> Any:
     return data
 
 
-def milliseconds(seconds: float, name: str) -> int:
+def seconds(duration: Duration, name: str) -> float:
+    """Validates the argument `name` and returns it in seconds."""
+    if isinstance(duration, datetime.timedelta):
+        duration = duration.total_seconds()
+    if isinstance(duration, bool) or not isinstance(duration, (int, float)):
+        raise TypeError(f"{name}: expected seconds or a timedelta, got {type(duration).__name__}")
+    if math.isnan(duration) or duration < 0:
+        raise ValueError(f"{name}: {duration} is not a valid duration in seconds")
+    return duration
+
+
+def milliseconds(duration: Duration, name: str) -> int:
     """Rounded up, so that nothing above zero becomes zero."""
-    if isinstance(seconds, bool) or not isinstance(seconds, (int, float)):
-        raise TypeError(f"{name}: expected seconds, got {type(seconds).__name__}")
-    if math.isnan(seconds) or seconds < 0:
-        raise ValueError(f"{name}: {seconds} is not a valid duration in seconds")
-    return math.ceil(min(seconds, _SECONDS_MAX) * 1000 - 1e-6)
+    return math.ceil(min(seconds(duration, name), _SECONDS_MAX) * 1000 - 1e-6)
 
 
-def wait_milliseconds(seconds: float | None, name: str = "wait") -> int | None:
+def wait_milliseconds(duration: Duration | None, name: str = "wait") -> int | None:
     """None stays None: for ever."""
-    if seconds is None:
+    if duration is None or seconds(duration, name) > _SECONDS_MAX:
         return None
-    span = milliseconds(seconds, name)
-    return None if seconds > _SECONDS_MAX else span
+    return milliseconds(duration, name)
 
 
 def number(value: int | None, name: str, least: int = 1) -> int | None:
@@ -72,6 +82,9 @@ def number(value: int | None, name: str, least: int = 1) -> int | None:
 
 def moment(seconds: float, name: str) -> int:
     """A time in seconds since 1970, as milliseconds."""
+    if isinstance(seconds, bool) or not isinstance(seconds, (int, float)):
+        raise TypeError(f"{name}: expected a datetime or a Unix time, got "
+                        f"{type(seconds).__name__}; use delay for a duration")
     milliseconds(seconds, name)  # says what is no number of seconds
     if MOMENT_MAX < seconds < math.inf:
         raise ValueError(f"{name}: {seconds} is not a valid Unix time in seconds; is it in "

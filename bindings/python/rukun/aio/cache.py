@@ -13,6 +13,7 @@ from .. import cache as _cache
 from .. import near as _near
 from .. import values
 from .._typing import ParamSpec
+from ..values import Duration
 from .calls import Calls, awaited
 
 P = ParamSpec("P")
@@ -49,12 +50,12 @@ class Cache:
         except errors.NotConvertible:  # one of them has no JSON form
             found = await asyncio.gather(*(self.entry(key) for key in wanted))
             return {key: entry.value for key, entry in zip(wanted, found) if entry is not None}
-        return {line["key"]: _cache._value_of(line) for line in lines if line["found"]}
+        return {line["key"]: self._inner._value_of(line) for line in lines if line["found"]}
 
     async def put(self, key: str, value: Any, **options: Any) -> int:
         version: int = await self._calls.run(
-            _rukun.cache_put_start, await self._handle(), self.name, key, values.encode(value),
-            self._inner._put_options(**options))
+            _rukun.cache_put_start, await self._handle(), self.name, key,
+            self._inner._codec.encode(value), self._inner._put_options(**options))
         return version
 
     async def delete(self, key: str, *, if_version: int | None = None) -> bool:
@@ -70,13 +71,13 @@ class Cache:
                                                                  keys=wanted))["results"])
 
     async def add(self, key: str, delta: int = 1, *, initial: int = 0,
-                  ttl: float | None = None) -> int:
+                  ttl: Duration | None = None) -> int:
         value: int = await self._calls.run(
             _rukun.cache_add_start, await self._handle(), self.name, key, delta, initial,
             _cache._span(ttl, "ttl") or 0)
         return value
 
-    async def touch(self, key: str, ttl: float) -> bool:
+    async def touch(self, key: str, ttl: Duration) -> bool:
         ttl_ms = _cache._span(ttl, "ttl")
         return bool((await self._call("cache.touch", key=key, ttl_ms=ttl_ms))["touched"])
 
@@ -105,8 +106,8 @@ class Cache:
     def __repr__(self) -> str:
         return repr(self._inner).replace("rukun.", "rukun.aio.", 1)
 
-    def memoize(self, ttl: float, *, stale: float = 0, name: str | None = None,
-                wait: float | None = 30, key: Callable[..., str] | None = None,
+    def memoize(self, ttl: Duration, *, stale: Duration = 0, name: str | None = None,
+                wait: Duration | None = 30, key: Callable[..., str] | None = None,
                 on_error: Callable[[errors.Error], object] | None = None,
                 ) -> Callable[[Callable[P, Awaitable[R]]], Callable[P, Awaitable[R]]]:
         """See `rukun.Cache.memoize`. For coroutine functions; on_error runs in their loop."""

@@ -8,6 +8,8 @@ from collections.abc import AsyncGenerator
 from typing import Any
 
 from .. import election as _election
+from .. import values
+from ..values import Duration
 from .calls import Calls, in_thread
 from .lock import Lock
 
@@ -41,7 +43,7 @@ class Election:
     def __repr__(self) -> str:
         return repr(self._inner).replace("rukun.", "rukun.aio.", 1)
 
-    async def campaign(self, value: str = "", *, wait: float | None = None,
+    async def campaign(self, value: str = "", *, wait: Duration | None = None,
                        priority: int = 0, on_lost: Any = None) -> Leadership:
         leadership = Leadership(self._inner._candidate(value, wait, priority, None),
                                 self._calls, on_lost)
@@ -51,10 +53,11 @@ class Election:
     async def leader(self) -> _election.Leader | None:
         return await in_thread(None, self._inner.leader)
 
-    async def observe(self, wait: float | None = None
+    async def observe(self, wait: Duration | None = None
                       ) -> AsyncGenerator[_election.Leader, None]:
         fence, began = 0, time.monotonic()
-        while wait is None or time.monotonic() - began < wait:
+        seconds = None if wait is None else values.seconds(wait, "wait")
+        while seconds is None or time.monotonic() - began < seconds:
             leader = await self.leader()
             if leader is not None and leader.fence != fence:
                 fence, began = leader.fence, time.monotonic()

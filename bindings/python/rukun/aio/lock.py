@@ -14,6 +14,7 @@ from typing import Any, TypeVar
 from .. import _rukun, errors, losses, process
 from .. import lock as _lock
 from .._typing import ParamSpec
+from ..values import Duration
 from .calls import Calls, awaited, in_thread
 
 P = ParamSpec("P")
@@ -54,7 +55,7 @@ class Lock:
             inner._on_lost = _told(weakref.ref(self))
             inner._options = {**inner._options, "on_lost": True}
 
-    async def acquire(self, wait: float | None | types.EllipsisType = ...) -> Lock:
+    async def acquire(self, wait: Duration | None | types.EllipsisType = ...) -> Lock:
         await self._calls.handle()
         task = asyncio.current_task()
         self._holder = None if task is None else weakref.ref(task)
@@ -107,10 +108,10 @@ class Lock:
             self._inner._handle = self._inner._outer.pop()
         await self._calls.finish(_rukun.lock_release_start, handle)
 
-    async def extend(self, lease: float | None = None) -> None:
+    async def extend(self, lease: Duration | None = None) -> None:
         await in_thread(None, self._inner.extend, lease)
 
-    async def upgrade(self, wait: float | None = None) -> None:
+    async def upgrade(self, wait: Duration | None = None) -> None:
         await in_thread(None, self._inner.upgrade, wait)
 
     def check(self) -> None:

@@ -10,6 +10,7 @@ from typing import Any
 
 from .. import _rukun, errors, values
 from .. import queue as _queue
+from ..values import Duration
 from .calls import Calls, awaited, in_thread, until_over
 
 #: Tasks that are cancelled together hear of it within this time. What is given back before
@@ -49,16 +50,18 @@ class Job:
 
     async def ack(self, result: Any = None) -> None:
         if result is not None:
-            await self._calls.call("queue.ack", id=self.id, value=result)
+            await self._calls.call("queue.ack", id=self.id,
+                                   value=self._calls.client._codec.to_json(result))
             self._inner.is_settled = True
             return
         await self._calls.run(_rukun.queue_ack_start, await self._handle(), self.id)
         self._inner.is_settled = True
 
     async def progress(self, value: Any) -> None:
-        await self._calls.call("queue.progress", id=self.id, value=value)
+        await self._calls.call("queue.progress", id=self.id,
+                               value=self._calls.client._codec.to_json(value))
 
-    async def nack(self, delay: float | None = None) -> None:
+    async def nack(self, delay: Duration | None = None) -> None:
         await self._calls.run(_rukun.queue_nack_start, await self._handle(), self.id,
                               values.wait_milliseconds(delay, "delay"))
         self._inner.is_settled = True
@@ -75,7 +78,7 @@ class Job:
             task.exception()  # nobody hears of it
             raise
 
-    async def extend(self, visibility: float) -> None:
+    async def extend(self, visibility: Duration) -> None:
         await self._calls.run(_rukun.queue_extend_start, await self._handle(), self.id,
                               values.milliseconds(visibility, "visibility"))
 
@@ -150,8 +153,8 @@ class Queue:
 
     async def publish(self, data: Any, **options: Any) -> str:
         ids: list[str] = await self._calls.run(
-            _rukun.queue_publish_start, await self._handle(), self.topic, values.encode(data),
-            self._inner._publish_options(**options))
+            _rukun.queue_publish_start, await self._handle(), self.topic,
+            self._calls.client._codec.encode(data), self._inner._publish_options(**options))
         return ids[0]
 
     async def publish_many(self, data: Iterable[Any], *, id: str | None = None,
@@ -159,7 +162,7 @@ class Queue:
         if isinstance(ids, str) or (id is not None and ids is not None):
             raise TypeError("publish_many: pass either id (one str for the batch) or ids "
                             "(a list with one str per message)")
-        messages = [values.encode(item) for item in values.several(data, "data")]
+        messages = [self._calls.client._codec.encode(item) for item in values.several(data, "data")]
         fields = self._inner._publish_options(id=id, **options)
         published: list[str]
         if ids is None:
@@ -170,8 +173,8 @@ class Queue:
             published = (await self._call("queue.publish", messages=lines))["ids"]
         return published
 
-    async def take(self, *, visibility: float | None = None, max: int = 1,
-                   wait: float | None = 0) -> list[Job]:
+    async def take(self, *, visibility: Duration | None = None, max: int = 1,
+                   wait: Duration | None = 0) -> list[Job]:
         deliveries = await self._calls.wait(
             _rukun.queue_consume_start, await self._handle(), self.topic,
             self._inner._take_options(visibility, max, wait), undo=self._refuse)
@@ -185,11 +188,11 @@ class Queue:
         for job in self._jobs(deliveries):
             await job._give_back()
 
-    async def consume(self, *, visibility: float | None = None, max: int = 1,
-                      wait: float | None = None) -> AsyncGenerator[Job, None]:
+    async def consume(self, *, visibility: Duration | None = None, max: int = 1,
+                      wait: Duration | None = None) -> AsyncGenerator[Job, None]:
         """See `rukun.Queue.consume`. Leaving the loop early does not close the generator at
         once. Use `contextlib.aclosing` if that matters."""
-        seconds = visibility
+        seconds = None if visibility is None else values.seconds(visibility, "visibility")
         if seconds is None and max > 1:
             seconds = await self._visibility()
         while True:
@@ -240,11 +243,12 @@ class Queue:
             return _queue._VISIBILITY_DEFAULT
 
     async def run(self, handle: Callable[[Job], Awaitable[Any]], *, concurrency: int = 8,
-                  visibility: float | None = None) -> None:
+                  visibility: Duration | None = None) -> None:
         """Awaits handle(job) for each message, `concurrency` at a time, until the task is
         cancelled. Running handlers are then cancelled too, and their jobs are requeued."""
         _queue._check_handler(handle, concurrency)
-        seconds = await self._visibility() if visibility is None else visibility
+        seconds = await self._visibility() if visibility is None else \
+            values.seconds(visibility, "visibility")
         workers = [asyncio.ensure_future(self._work(handle, seconds))
                    for _ in range(concurrency)]
         try:
@@ -321,10 +325,12 @@ class Queue:
         return int((await self._call("queue.purge", dead=dead))["count"])
 
     async def peek(self, *, dead: bool = False, limit: int = 100) -> list[dict[str, Any]]:
-        return list((await self._call("queue.peek", dead=dead, limit=limit))["messages"])
+        return [self._inner._decoded(line, "message")
+                for line in (await self._call("queue.peek", dead=dead, limit=limit))["messages"]]
 
     async def job(self, id: str) -> dict[str, Any]:
-        return await self._calls.call("queue.job", id=id)
+        return self._inner._decoded(await self._calls.call("queue.job", id=id),
+                                    "progress", "result")
 
     async def redrive(self, *, to: str | None = None, limit: int | None = None) -> int:
         fields = values.options(to=to, limit=limit)
