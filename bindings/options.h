@@ -88,6 +88,7 @@ static const struct option consume_options[] = {
     OPTION(rukun_consume_opts, max, UINT32),
     OPTION(rukun_consume_opts, wait_ms, WAIT),
     OPTION(rukun_consume_opts, visibility_ms, UINT64),
+    OPTION(rukun_consume_opts, keepalive, BOOLEAN),
     OPTION_END,
 };
 

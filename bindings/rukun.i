@@ -55,15 +55,18 @@
 struct rukun_client {};
 struct rukun_lock {};
 struct rukun_deliveries {};
+struct rukun_keepalive {};
 struct rukun_value {};
 struct rukun_near {};
 struct rukun_completions {};
 %extend rukun_client { ~rukun_client() { rukun_client_free($self); } }
 %extend rukun_lock { ~rukun_lock() { rukun_lock_free($self); } }
 %extend rukun_deliveries { ~rukun_deliveries() { rukun_deliveries_free($self); } }
+%extend rukun_keepalive { ~rukun_keepalive() { rukun_keepalive_free($self); } }
 %extend rukun_value { ~rukun_value() { rukun_value_free($self); } }
 %extend rukun_near { ~rukun_near() { rukun_near_free($self); } }
 %extend rukun_completions { ~rukun_completions() { rukun_completions_free($self); } }
+%newobject rukun_delivery_keepalive;
 
 #if defined(SWIGPYTHON)
 %include "python/python.i"

@@ -510,6 +510,8 @@ OUT(rukun_near)
 %nothread rukun_delivery_header_name;
 %nothread rukun_delivery_header_value;
 %nothread rukun_delivery_encoding;
+%nothread rukun_delivery_keepalive;
+%nothread rukun_keepalive_check;
 %nothread rukun_value_data;
 %nothread rukun_value_encoding;
 %nothread rukun_value_version;

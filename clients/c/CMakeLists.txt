@@ -20,6 +20,7 @@ set(client_sources
     src/here.c
     src/holds.c
     src/io.c
+    src/keepalive.c
     src/latch.c
     src/learn.c
     src/leases.c

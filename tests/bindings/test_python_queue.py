@@ -174,7 +174,7 @@ def test_run_handles_extends_and_stops_gracefully(node, queue):
     assert sorted(handled) == ["d1", "d3", "d4"]
     assert sorted(fields["id"] for fields in node.asked("queue.ack")) == ["d1", "d3", "d4"]
     assert [fields["id"] for fields in node.asked("queue.nack")] == ["d2"]
-    assert "d3" in {fields["id"] for fields in node.asked("queue.extend")}
+    assert "d3" in {id for fields in node.asked("queue.extend") for id in fields["ids"]}
 
 
 def slowly(fields):

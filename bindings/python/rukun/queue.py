@@ -22,6 +22,7 @@ log = logging.getLogger("rukun")
 
 #: Where the topic's own visibility timeout cannot be read.
 _VISIBILITY_DEFAULT = 30.0
+_VISIBILITY_CACHE_SECONDS = 10.0
 _POLL_SECONDS = 20.0
 _RETRY_SECONDS_MAX = 5.0
 
@@ -62,8 +63,10 @@ class Job:
     acknowledged; `keep()` prevents that, for a job that another thread is to finish."""
 
     def __init__(self, client: Client, id: str, message_id: str, attempt: int, data: bytes,
-                 encoding: int, received: float, headers: dict[str, str] | None = None):
+                 encoding: int, received: float, headers: dict[str, str] | None = None,
+                 keepalive: Any = None):
         self._client = client
+        self._keepalive = keepalive  # librukun extends the job while this is referenced
         self.headers = headers or {}
         self.id = id
         self.message_id = message_id
@@ -119,9 +122,32 @@ class Job:
         self.is_settled = True
 
     def extend(self, visibility: Duration) -> None:
-        """From now on the message stays out of others' sight for that many seconds."""
+        """From now on the message stays out of others' sight for that many seconds. A
+        keepalive renews this timeout afterwards."""
         _rukun.queue_extend(self._client._handle(), self.id,
                             values.milliseconds(visibility, "visibility"))
+
+    def check(self) -> None:
+        """Raises if the job's keepalive has failed permanently: StaleDelivery if the message
+        was redelivered, Gone if it was removed, Closed if the client was closed. It sends no
+        request, and never raises for a job without a keepalive."""
+        keepalive = self._keepalive
+        if keepalive is not None:
+            _rukun.keepalive_check(keepalive)
+
+    @property
+    def is_lost(self) -> bool:
+        """Whether `check` raises."""
+        try:
+            self.check()
+        except errors.Error:
+            return True
+        return False
+
+    def stop_keepalive(self) -> None:
+        """Stops extending the job. Unless it is settled, it is redelivered after its
+        visibility timeout."""
+        self._keepalive = None
 
     def keep(self) -> Job:
         """The loop that gave this job does not give it back; whoever has it settles it."""
@@ -186,6 +212,8 @@ class Queue:
     def __init__(self, client: Client, topic: str):
         self._client = client
         self._topic = topic
+        self._known_visibility = _VISIBILITY_DEFAULT
+        self._visibility_expires = 0.0
 
     @property
     def topic(self) -> str:
@@ -292,18 +320,25 @@ class Queue:
             ttl_ms=None if ttl is None else values.milliseconds(ttl, "ttl"))
 
     def take(self, *, visibility: Duration | None = None, max: int = 1,
-             wait: Duration | None = 0) -> list[Job]:
+             wait: Duration | None = 0, keepalive: bool = False) -> list[Job]:
         """Up to `max` jobs; none if there are none within the wait. Whoever takes them
-        settles them."""
-        return self._jobs(_rukun.queue_consume(self._client._handle(), self._topic,
-                                               self._take_options(visibility, max, wait)))
+        settles them.
+
+        keepalive: the client extends each job in the background until it is settled, lost or
+            garbage collected. This does not need the GIL. See `Job.check`."""
+        if keepalive and visibility is None:
+            visibility = self._visibility()
+        return self._jobs(_rukun.queue_consume(
+            self._client._handle(), self._topic,
+            self._take_options(visibility, max, wait, keepalive)))
 
     @staticmethod
     def _take_options(visibility: Duration | None, max: int,
-                      wait: Duration | None) -> dict[str, Any]:
+                      wait: Duration | None, keepalive: bool = False) -> dict[str, Any]:
         return values.options(max=max, visibility_ms=None if visibility is None
                               else values.milliseconds(visibility, "visibility")) | {
-                                  "wait_ms": values.wait_milliseconds(wait)}
+                                  "wait_ms": values.wait_milliseconds(wait),
+                                  "keepalive": keepalive}
 
     def _jobs(self, deliveries: Any) -> list[Job]:
         received = time.monotonic()
@@ -312,21 +347,23 @@ class Queue:
                     _rukun.delivery_attempt(deliveries, i),
                     _rukun.delivery_data(deliveries, i),
                     _rukun.delivery_encoding(deliveries, i), received,
-                    _headers(deliveries, i))
+                    _headers(deliveries, i), _rukun.delivery_keepalive(deliveries, i))
                 for i in range(_rukun.deliveries_count(deliveries))]
 
     def consume(self, *, visibility: Duration | None = None, max: int = 1,
-                wait: Duration | None = None) -> Generator[Job, None, None]:
+                wait: Duration | None = None,
+                keepalive: bool = False) -> Generator[Job, None, None]:
         """Jobs as they come; ends when none came for `wait` seconds (None: never).
 
         visibility: seconds a job stays out of others' sight; by default the topic's.
         max: how many to take at a time. Those that wait here for their turn are extended
-            as it comes, and dropped unprocessed if their time ran out before."""
+            as it comes, and dropped unprocessed if their time ran out before.
+        keepalive: see `take`."""
         seconds = None if visibility is None else values.seconds(visibility, "visibility")
         if seconds is None and max > 1:
             seconds = self._visibility()
         while True:
-            taken = self.take(visibility=visibility, max=max, wait=wait)
+            taken = self.take(visibility=visibility, max=max, wait=wait, keepalive=keepalive)
             if not taken:
                 return
             yield from self._one_by_one(taken, seconds)
@@ -362,10 +399,17 @@ class Queue:
         return True
 
     def _visibility(self) -> float:
-        try:
-            return self.info().get("visibility_ms", 0) / 1000 or _VISIBILITY_DEFAULT
-        except errors.NotFound:
-            return _VISIBILITY_DEFAULT
+        """The topic's visibility timeout, cached for a few seconds."""
+        if time.monotonic() >= self._visibility_expires:
+            try:
+                self._note_visibility(self.info())
+            except errors.NotFound:
+                self._note_visibility({})
+        return self._known_visibility
+
+    def _note_visibility(self, info: Mapping[str, Any]) -> None:
+        self._known_visibility = info.get("visibility_ms", 0) / 1000 or _VISIBILITY_DEFAULT
+        self._visibility_expires = time.monotonic() + _VISIBILITY_CACHE_SECONDS
 
     def run(self, handle: Callable[[Job], Any], *, concurrency: int = 8,
             visibility: Duration | None = None, stop: threading.Event | None = None) -> None:
@@ -388,6 +432,7 @@ class Queue:
     def configure(self, **settings: Any) -> None:
         """Settings as in the API reference: visibility_ms, deliveries_max ..."""
         self._client.call("queue.configure", topic=self._topic, **settings)
+        self._visibility_expires = 0.0
 
     def pause(self) -> None:
         """Nothing is handed out any more; publishing goes on."""
@@ -446,23 +491,22 @@ class Runner:
             raise TypeError("handle: an async function requires a rukun.aio queue")
         self._queue = queue
         self._handle = handle
-        self._given = visibility
-        self._visibility = queue._visibility() if visibility is None else visibility
+        self._visibility = visibility
+        if visibility is None:
+            queue._visibility()  # an error, such as a missing permission, reaches the caller
         self._stop = stop or threading.Event()
         self._is_ending = threading.Event()
         self._cancels = [_rukun.cancel() for _ in range(concurrency)]
         self._taking = 0  # threads that wait for a job
         self._left: list[Job] = []  # came as the end had begun
-        self._active: dict[Job, float] = {}
         self._lock = threading.Lock()
 
     def run(self) -> None:
         threads = [threading.Thread(target=self._work, args=(cancel,), daemon=True,
                                     name=f"rukun-{self._queue.topic}-{i}")
                    for i, cancel in enumerate(self._cancels)]
-        keeper = threading.Thread(target=self._keep, daemon=True, name="rukun-extend")
         try:
-            for thread in [keeper, *threads]:
+            for thread in threads:
                 thread.start()
             while not self._stop.wait(0.2):
                 if not any(thread.is_alive() for thread in threads):
@@ -475,8 +519,6 @@ class Runner:
             for thread in threads:
                 if thread.is_alive():
                     thread.join()
-            if keeper.is_alive():
-                keeper.join()
 
     def _work(self, cancel: Any) -> None:
         pause = 0.1
@@ -484,7 +526,8 @@ class Runner:
             jobs: list[Job] = []
             _rukun.cancel_use(cancel)
             try:
-                jobs = self._queue.take(visibility=self._given, wait=_POLL_SECONDS)
+                jobs = self._queue.take(visibility=self._visibility, wait=_POLL_SECONDS,
+                                        keepalive=True)
                 pause = 0.1
             except (errors.Cancelled, errors.Closed):
                 return
@@ -522,8 +565,6 @@ class Runner:
         return []
 
     def _process(self, job: Job) -> None:
-        with self._lock:
-            self._active[job] = time.monotonic()
         try:
             with job:
                 result = self._handle(job)
@@ -534,32 +575,3 @@ class Runner:
             log.warning("rukun: %s: %r: %s", self._queue.topic, job, error)
         except Exception:
             log.exception("rukun: %s: %r failed and was nacked", self._queue.topic, job)
-        finally:
-            with self._lock:
-                self._active.pop(job, None)
-
-    def _keep(self) -> None:
-        period = self._visibility / 3
-        while True:
-            with self._lock:
-                now = time.monotonic()
-                due = [job for job, since in self._active.items() if now - since >= period]
-                is_over = self._is_ending.is_set() and not self._active
-            if is_over:
-                return
-            for job in due:
-                self._extend(job)
-            self._is_ending.wait(min(period / 4, 1.0))
-            if self._is_ending.is_set():
-                time.sleep(min(period / 4, 0.05))
-
-    def _extend(self, job: Job) -> None:
-        with self._lock:
-            if job not in self._active or job.is_settled:
-                return
-            self._active[job] = time.monotonic()
-        try:
-            job.extend(self._visibility)
-        except errors.Error as error:
-            if not job.is_settled:
-                log.warning("rukun: cannot extend %r: %s", job, error)

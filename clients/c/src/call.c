@@ -135,6 +135,7 @@ enum rk_status rk_call_new(struct rk_call **out, struct rukun_client *client,
     }
     pthread_mutex_lock(&client->lock);
     call->group = rk_topology_group(client, request, info);
+    rk_keepalive_stop_settled(client, request);
     rk_call_number(call);
     pthread_mutex_unlock(&client->lock);
     *out = call;
@@ -151,6 +152,7 @@ void rk_call_free(struct rk_call *call)
     rk_list_remove(&call->open.link);
     rk_lease_call_end(call);
     pthread_mutex_unlock(&client->lock);
+    rk_keepalive_call_end(call);
     rk_buf_fini(&call->fields);
     rk_buf_fini(&call->exact);
     rk_buf_fini(&call->body);

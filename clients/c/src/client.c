@@ -85,6 +85,7 @@ void rk_client_release(struct rukun_client *client)
     if (client->wake_fd >= 0) close(client->wake_fd);
     rk_trust_free(client->trust);
     rk_leases_fini(&client->leases);
+    rk_keepalives_fini(&client->keepalives);
     pthread_mutex_destroy(&client->lock);
     pthread_cond_destroy(&client->changed);
     rk_drive_fini(&client->drive);
@@ -228,6 +229,7 @@ static struct rukun_client *client_alloc(void)
     rk_list_init(&client->found);
     rk_holds_init(&client->holds);
     rk_leases_init(&client->leases);
+    rk_keepalives_init(&client->keepalives);
     rk_buf_init(&client->told.after);
     pthread_mutex_init(&client->lock, NULL);
     pthread_condattr_t attributes;

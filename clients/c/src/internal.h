@@ -13,6 +13,7 @@
 #include "channel.h"
 #include "endpoint.h"
 #include "holds.h"
+#include "keepalive.h"
 #include "leases.h"
 #include "mismatch.h"
 #include "lookup.h"
@@ -84,6 +85,7 @@ struct rk_call {
     struct rukun_lock *lock; /* it is asked for under the session that there is as the call
                               * leaves, and learns which; NULL: no session is wanted */
     struct rk_lease_change *change; /* (lock) its effect on a grant, or NULL */
+    struct rk_call_keepalives keepalives;
     enum rk_op op;
     bool is_write;
     bool is_resumable; /* if it times out or is cancelled, it continues in the background */
@@ -289,6 +291,7 @@ struct rukun_client {
     bool is_keepalive_under_way;
     struct rk_holds holds;
     struct rk_leases leases;
+    struct rk_keepalives keepalives;
     bool is_locking;      /* it asks for locks, or is about to */
     struct rk_list found; /* lookups that are done */
     char open_text[256];  /* why no endpoint answered, for RUKUN_ECONNECT */

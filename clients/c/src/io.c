@@ -51,6 +51,7 @@ void rk_io_answer(struct rk_call *call, bool is_problem, struct rk_slice body)
     rk_buf_append_slice(&call->body, body);
     call->is_problem = is_problem;
     call->status = rk_buf_check(&call->body);
+    if (call->status == RK_OK) call->status = rk_keepalive_start(call);
     if (call->status != RK_OK)
         (void)snprintf(call->text, sizeof(call->text), "out of memory");
     call_end(call);
@@ -154,6 +155,8 @@ static uint64_t next_wake(struct rukun_client *client, uint64_t now)
     }
     uint64_t session = rk_session_next(client);
     if (session < next) next = session;
+    uint64_t keepalive = rk_keepalive_next(client);
+    if (keepalive < next) next = keepalive;
     if (client->refresh_ms < next) next = client->refresh_ms;
     uint64_t told = rk_told_next(client);
     if (told < next) next = told;
@@ -174,6 +177,7 @@ void rk_io_turn(struct rukun_client *client, bool is_thread)
     rk_lookup_take(client);
     expire(client, now);
     rk_session_tick(client, now);
+    rk_keepalive_tick(client, now);
     rk_watch_tick(client, now);
     rk_learn_tick(client, now);
     rk_told_tick(client, now);

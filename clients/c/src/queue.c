@@ -331,6 +331,10 @@ enum rk_status rk_consume_call(struct rk_call **out, struct rukun_client *client
         begin(&request, RK_OP_QUEUE_CONSUME, client, "topic", topic, err);
     if (status == RK_OK) status = RK_OPTIONS_TAKE(opts, given, "opts", err);
     if (status != RK_OK) return status;
+    if (opts->keepalive && opts->visibility_ms == 0)
+        return rk_error_set(
+            err, RK_EINVAL,
+            "keepalive: visibility_ms is 0; set it to the timeout to renew");
     request.topic = rk_slice_of_string(topic);
     RK_SET(&request, TOPIC);
     request.consumer =
@@ -345,7 +349,10 @@ enum rk_status rk_consume_call(struct rk_call **out, struct rukun_client *client
     }
     request.wait_ms = wait_ms;
     if (wait_ms != 0) RK_SET(&request, WAIT_MS);
-    return rk_call_new(out, client, &request, wait_ms, err);
+    status = rk_call_new(out, client, &request, wait_ms, err);
+    if (status == RK_OK && opts->keepalive)
+        (*out)->keepalives.visibility_ms = opts->visibility_ms;
+    return status;
 }
 
 static enum rk_status consume_once(rukun_deliveries **out, struct rk_call *call,

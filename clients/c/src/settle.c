@@ -36,7 +36,10 @@ enum rk_status rk_settle_call(struct rk_call **out, struct rukun_client *client,
         request.delay_ms = ms;
         RK_SET(&request, DELAY_MS);
     }
-    return rk_call_new(out, client, &request, 0, err);
+    status = rk_call_new(out, client, &request, 0, err);
+    if (status == RK_OK && op == RK_OP_QUEUE_EXTEND)
+        rk_keepalive_set_visibility(client, request.id, ms);
+    return status;
 }
 
 static rukun_status settle(rukun_client *client, enum rk_op op, const char *id, uint64_t ms,

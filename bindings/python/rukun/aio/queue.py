@@ -82,6 +82,16 @@ class Job:
         await self._calls.run(_rukun.queue_extend_start, await self._handle(), self.id,
                               values.milliseconds(visibility, "visibility"))
 
+    def check(self) -> None:
+        self._inner.check()
+
+    @property
+    def is_lost(self) -> bool:
+        return self._inner.is_lost
+
+    def stop_keepalive(self) -> None:
+        self._inner.stop_keepalive()
+
     def keep(self) -> Job:
         self._inner.keep()
         return self
@@ -174,10 +184,12 @@ class Queue:
         return published
 
     async def take(self, *, visibility: Duration | None = None, max: int = 1,
-                   wait: Duration | None = 0) -> list[Job]:
+                   wait: Duration | None = 0, keepalive: bool = False) -> list[Job]:
+        if keepalive and visibility is None:
+            visibility = await self._visibility()
         deliveries = await self._calls.wait(
             _rukun.queue_consume_start, await self._handle(), self.topic,
-            self._inner._take_options(visibility, max, wait), undo=self._refuse)
+            self._inner._take_options(visibility, max, wait, keepalive), undo=self._refuse)
         return self._jobs(deliveries)
 
     def _jobs(self, deliveries: Any) -> list[Job]:
@@ -189,14 +201,16 @@ class Queue:
             await job._give_back()
 
     async def consume(self, *, visibility: Duration | None = None, max: int = 1,
-                      wait: Duration | None = None) -> AsyncGenerator[Job, None]:
+                      wait: Duration | None = None,
+                      keepalive: bool = False) -> AsyncGenerator[Job, None]:
         """See `rukun.Queue.consume`. Leaving the loop early does not close the generator at
         once. Use `contextlib.aclosing` if that matters."""
         seconds = None if visibility is None else values.seconds(visibility, "visibility")
         if seconds is None and max > 1:
             seconds = await self._visibility()
         while True:
-            taken = await self.take(visibility=visibility, max=max, wait=wait)
+            taken = await self.take(visibility=visibility, max=max, wait=wait,
+                                    keepalive=keepalive)
             if not taken:
                 return
             taken.reverse()
@@ -236,19 +250,21 @@ class Queue:
         return True
 
     async def _visibility(self) -> float:
-        try:
-            return (await self.info()).get("visibility_ms", 0) / 1000 or \
-                _queue._VISIBILITY_DEFAULT
-        except errors.NotFound:
-            return _queue._VISIBILITY_DEFAULT
+        if time.monotonic() >= self._inner._visibility_expires:
+            try:
+                self._inner._note_visibility(await self.info())
+            except errors.NotFound:
+                self._inner._note_visibility({})
+        return self._inner._known_visibility
 
     async def run(self, handle: Callable[[Job], Awaitable[Any]], *, concurrency: int = 8,
                   visibility: Duration | None = None) -> None:
         """Awaits handle(job) for each message, `concurrency` at a time, until the task is
         cancelled. Running handlers are then cancelled too, and their jobs are requeued."""
         _queue._check_handler(handle, concurrency)
-        seconds = await self._visibility() if visibility is None else \
-            values.seconds(visibility, "visibility")
+        seconds = None if visibility is None else values.seconds(visibility, "visibility")
+        if seconds is None:
+            await self._visibility()  # an error, such as a missing permission, reaches the caller
         workers = [asyncio.ensure_future(self._work(handle, seconds))
                    for _ in range(concurrency)]
         try:
@@ -259,11 +275,13 @@ class Queue:
             for worker in workers:
                 await until_over(worker)
 
-    async def _work(self, handle: Callable[[Job], Awaitable[Any]], visibility: float) -> None:
+    async def _work(self, handle: Callable[[Job], Awaitable[Any]],
+                    visibility: float | None) -> None:
         pause = 0.1
         while True:
             try:
-                jobs = await self.take(visibility=visibility, wait=_queue._POLL_SECONDS)
+                jobs = await self.take(visibility=visibility, wait=_queue._POLL_SECONDS,
+                                       keepalive=True)
                 pause = 0.1
             except errors.Closed:
                 return
@@ -273,11 +291,9 @@ class Queue:
                 pause = min(pause * 2, _queue._RETRY_SECONDS_MAX)
                 continue
             for job in jobs:
-                await self._process(handle, job, visibility)
+                await self._process(handle, job)
 
-    async def _process(self, handle: Callable[[Job], Awaitable[Any]], job: Job,
-                       visibility: float) -> None:
-        keeper = asyncio.ensure_future(self._keep(job, visibility))
+    async def _process(self, handle: Callable[[Job], Awaitable[Any]], job: Job) -> None:
         try:
             async with job:
                 await awaited(handle(job))
@@ -286,19 +302,6 @@ class Queue:
         except Exception:
             _queue.log.exception("rukun: %s: %r failed and was nacked", self.topic,
                                  job._inner)
-        finally:
-            keeper.cancel()
-            await asyncio.gather(keeper, return_exceptions=True)
-
-    @staticmethod
-    async def _keep(job: Job, visibility: float) -> None:
-        while True:
-            await asyncio.sleep(visibility / 3)
-            try:
-                await job.extend(visibility)
-            except errors.Error as error:
-                if not job.is_settled:
-                    _queue.log.warning("rukun: cannot extend %r: %s", job._inner, error)
 
     async def _handle(self) -> Any:
         return await self._calls.handle()
@@ -314,6 +317,7 @@ class Queue:
 
     async def configure(self, **settings: Any) -> None:
         await self._call("queue.configure", **settings)
+        self._inner._visibility_expires = 0.0
 
     async def pause(self) -> None:
         await self._call("queue.pause")
