@@ -2108,6 +2108,7 @@ paths:
                 misses: 0
                 evicted: 0
                 expired: 0
+                policy: "s3fifo"
                 durability: "fsync on a majority"
             application/vnd.msgpack:
               schema:
@@ -8389,7 +8390,8 @@ components:
           enum:
             - "s3fifo"
             - "lru"
-          description: "Eviction policy: S3-FIFO or least recently used. Embedded engine only. Default: `s3fifo` for a new cache."
+            - "none"
+          description: "Eviction policy: S3-FIFO, least recently used, or `none`. With `none`, the cache never evicts, and rejects writes at its limit with 507 `full`. The Redis engine accepts only `none`. Default: `s3fifo` for a new cache."
         ttl_ms:
           type: "integer"
           format: "int64"
@@ -8505,6 +8507,9 @@ components:
           type: "integer"
           format: "int64"
           description: "Number of entries removed because their TTL expired."
+        policy:
+          type: "string"
+          description: "Eviction policy, if the request names a cache."
         durability:
           type: "string"
           description: "Where a write is stored when it is acknowledged, for example `fsync on a majority`."

@@ -102,7 +102,7 @@ static const struct view views[] = {
      .fields = FIELDS(SAME("entries", COUNT), AS("bytes", "size", BYTES),
                       AS("bytes_max", "size_max", BYTES_LIMIT), SAME("hits", COUNT),
                       SAME("misses", COUNT), SAME("evicted", COUNT), SAME("expired", COUNT),
-                      SAME("durability", LIST))},
+                      SAME("policy", TEXT), SAME("durability", LIST))},
     {"cache.drop", .sentence = "Deleted cache $ and # entr(y|ies).", .count = "count"},
     {"cluster.transfer", .sentence = "Requested a leadership transfer for Raft group $."},
     {"certs.list",

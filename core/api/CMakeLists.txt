@@ -2,7 +2,7 @@ pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET GLOBAL jansson)
 
 rk_library(rk_api
     SOURCES
-        table.c reply_table.c fault.c position.c delivery_id.c
+        table.c reply_table.c fault.c position.c delivery_id.c cache_policy.c
         in_json.c json.c json_text.c json_number.c in_msgpack.c msgpack_keys.c scan.c
         out.c real.c base64.c value.c
         request_read.c request_check.c request_write.c request_log.c

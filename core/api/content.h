@@ -6,6 +6,7 @@
 #ifndef RK_API_CONTENT_H
 #define RK_API_CONTENT_H
 
+#include "api/cache_policy.h"
 #include "base/bytes.h"
 
 enum rk_content_kind {
@@ -51,7 +52,7 @@ struct rk_content_window {
 struct rk_content_cache {
     uint64_t ttl_ms;
     uint64_t bytes_max; /* of the group that says so; 0: the usual */
-    bool is_lru;        /* its policy, else the usual one */
+    uint8_t policy;     /* enum rk_cache_policy */
 };
 
 struct rk_content_entry {

@@ -1,4 +1,5 @@
 #include "api/api.h"
+#include "api/cache_policy.h"
 
 struct refusal {
     enum rk_op op;
@@ -32,6 +33,9 @@ const char *rk_redis_refusal(const struct rk_request *request, const char **fiel
 {
     for (size_t i = 0; i < REFUSALS; i++) {
         if (refusals[i].op != request->op || (request->present & refusals[i].bit) == 0)
+            continue;
+        if (refusals[i].field == RK_FIELD_POLICY &&
+            rk_cache_policy_is_none(request->policy))
             continue;
         *field = rk_field_info(refusals[i].field)->name;
         return refusals[i].why;

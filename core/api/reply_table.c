@@ -254,6 +254,7 @@ static const struct rk_part reply_log_parts[] = {
     LOG_LIST(tries, try_count, try_line),
     LOG(U64, keep_ms),
     LOG_LIST(notes, note_count, log_note),
+    LOG(TEXT, policy),
 };
 const struct rk_shape rk_shape_reply_log = {
     "reply", reply_log_parts, COUNT_OF(reply_log_parts), sizeof(struct rk_reply)};

@@ -218,7 +218,7 @@ struct rk_request {
     struct rk_slice peer;          /* addresses of cluster.add and replace */
     struct rk_slice http;
     struct rk_slice rpc;
-    struct rk_slice policy; /* cache.configure: "s3fifo" or "lru" */
+    struct rk_slice policy; /* cache.configure: "s3fifo", "lru" or "none" */
     struct rk_slice role;
     struct rk_slice hash;   /* of a token: SHA-256 in hex */
     struct rk_slice limits; /* of a token: "calls=100,in_flight=20,connections=5" */

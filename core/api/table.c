@@ -9,7 +9,8 @@ static const char *const rk_words_consistency[] = {"", "local", "linearizable", 
 static const char *const rk_words_scope[] = {"", "queued", "acked", "window", NULL};
 static const char *const rk_words_sort[] = {"name", "ready", "in_flight", "delayed",
                                             "dead", "bytes", NULL};
-static const char *const rk_words_policy[] = {"s3fifo", "lru", NULL};
+/* In the order of enum rk_cache_policy. */
+static const char *const rk_words_policy[] = {"s3fifo", "lru", "none", NULL};
 
 #define FIELD_INFO(id, number, owner, member, kind_, wire, alias_, words_)                 \
     [number] = {.name = (wire),                                                            \

@@ -16,6 +16,7 @@ enum rk_status rk_caches_new(struct rk_caches **out)
     rk_map_init(&caches->by_name);
     rk_list_init(&caches->sampled);
     rk_ranks_init(&caches->by_size);
+    rk_ranks_init(&caches->by_evictable);
     rk_list_init(&caches->changed);
     *out = caches;
     return RK_OK;

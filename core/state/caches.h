@@ -4,10 +4,12 @@
  * What a fill token must not overwrite after the entry is gone is kept as floors: the
  * highest version that was removed, for each of a fixed number of key hashes. Eviction is
  * part of apply and uses replicated counters only: S3-FIFO (Yang et al., SOSP 2023) or LRU.
+ * A cache with the policy "none" rejects writes at its limit instead.
  */
 #ifndef RK_STATE_CACHES_H
 #define RK_STATE_CACHES_H
 
+#include "api/cache_policy.h"
 #include "state/fences.h"
 #include "state/floors.h"
 #include "state/names.h"
@@ -30,8 +32,7 @@ enum {
     RK_ENTRY_BYTES = 320,
 };
 
-enum rk_cache_policy { RK_CACHE_S3FIFO = 0, RK_CACHE_LRU = 1 }; /* stand in records */
-enum rk_cache_queue { RK_CACHE_SMALL = 0, RK_CACHE_MAIN = 1 };  /* likewise */
+enum rk_cache_queue { RK_CACHE_SMALL = 0, RK_CACHE_MAIN = 1 }; /* stored in records */
 
 /* A remembered eviction: when its place is taken over or long ago, it does not count. */
 struct rk_ghost {
@@ -66,6 +67,7 @@ struct rk_cache {
     uint64_t hits, misses;
     uint64_t fills; /* since this node started */
     struct rk_rank by_size;
+    struct rk_rank by_evictable;
     struct rk_list changed; /* in rk_caches.changed while not in the totals */
     struct rk_list samples; /* entries that were read since the last batch */
     uint32_t sample_count;
@@ -102,6 +104,8 @@ struct rk_caches {
     struct rk_list sampled; /* caches with samples, longest waiting first */
     struct rk_ranks by_size;
     struct rk_cache_stats totals; /* of all caches but the changed ones, see figures.c */
+    uint64_t evictable_bytes;     /* likewise */
+    struct rk_ranks by_evictable; /* up to date while no cache is in `changed` */
     struct rk_list changed;
     uint32_t changed_count;
 };
@@ -115,6 +119,14 @@ struct rk_entry *rk_entry_find(const struct rk_cache *cache, struct rk_slice key
 static inline struct rk_slice rk_cache_name(const struct rk_cache *cache)
 {
     return rk_slice_of(cache->name, cache->name_size);
+}
+static inline uint64_t rk_cache_bytes(const struct rk_cache *cache)
+{
+    return cache->queue_bytes[RK_CACHE_SMALL] + cache->queue_bytes[RK_CACHE_MAIN];
+}
+static inline bool rk_cache_evicts(const struct rk_cache *cache)
+{
+    return cache->policy != RK_CACHE_NO_EVICTION;
 }
 static inline struct rk_slice rk_entry_key(const struct rk_entry *entry)
 {
@@ -238,7 +250,8 @@ void rk_cache_admit(struct rk_cache *cache, struct rk_entry *entry);
 /* It was read or written. RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_cache_note_use(struct rk_machine *machine,
                                                struct rk_entry *entry);
-/* Evicts until the cache is within its bound; `keep` (may be NULL) stays. RK_ENOMEM. */
+/* Evicts until the cache is within its bound; `keep` (may be NULL) stays. A cache
+ * that does not evict stays as it is. RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_cache_shrink(struct rk_machine *machine,
                                              struct rk_apply *apply, struct rk_cache *cache,
                                              const struct rk_entry *keep);
@@ -274,9 +287,7 @@ void rk_caches_count_down(struct rk_machine *machine, uint32_t most);
 void rk_cache_stats_add(struct rk_cache_stats *sum, const struct rk_cache *cache);
 static inline void rk_cache_rank(struct rk_machine *machine, struct rk_cache *cache)
 {
-    rk_ranks_put(&machine->caches->by_size, &cache->by_size,
-                 1 + cache->queue_bytes[RK_CACHE_SMALL] +
-                     cache->queue_bytes[RK_CACHE_MAIN]);
+    rk_ranks_put(&machine->caches->by_size, &cache->by_size, 1 + rk_cache_bytes(cache));
 }
 
 enum rk_status rk_cache_get(struct rk_machine *machine, const struct rk_request *request,

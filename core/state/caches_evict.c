@@ -2,7 +2,6 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "state/caches.h"
-#include "state/figures.h"
 #include "state/memories.h"
 #include "state/queues.h"
 
@@ -95,9 +94,11 @@ enum rk_status rk_cache_note_use(struct rk_machine *machine, struct rk_entry *en
 
 /* --- eviction */
 
-static uint64_t bytes_of(const struct rk_cache *cache)
+bool rk_machine_cache_evicts(const struct rk_machine *machine,
+                             const struct rk_request *request)
 {
-    return cache->queue_bytes[RK_CACHE_SMALL] + cache->queue_bytes[RK_CACHE_MAIN];
+    const struct rk_cache *cache = rk_cache_find(machine, rk_cache_name_of(request));
+    return cache == NULL || rk_cache_evicts(cache);
 }
 
 /* The oldest of a queue other than keep, or NULL. */
@@ -116,7 +117,7 @@ static bool needs_ghost(const struct rk_machine *machine, const struct rk_apply 
     const struct rk_cache *cache = entry->cache;
     if (entry->queue != RK_CACHE_SMALL || cache->policy != RK_CACHE_S3FIFO) return false;
     return machine->version < 6 || apply->request->op != RK_OP_EVICT ||
-           cache->ghosts != NULL || bytes_of(cache) >= GIVER_MIN;
+           cache->ghosts != NULL || rk_cache_bytes(cache) >= GIVER_MIN;
 }
 
 static enum rk_status evict(struct rk_machine *machine, struct rk_apply *apply,
@@ -175,7 +176,8 @@ static enum rk_status shrink_to(struct rk_machine *machine, struct rk_apply *app
                                 struct rk_cache *cache, const struct rk_entry *keep,
                                 uint64_t bytes, uint64_t *steps)
 {
-    for (; bytes_of(cache) > bytes && *steps > 0; (*steps)--) {
+    for (; rk_cache_evicts(cache) && rk_cache_bytes(cache) > bytes && *steps > 0;
+         (*steps)--) {
         if (oldest(cache, RK_CACHE_SMALL, keep) == NULL &&
             oldest(cache, RK_CACHE_MAIN, keep) == NULL)
             break;
@@ -207,7 +209,7 @@ enum rk_status rk_caches_evict(struct rk_machine *machine, struct rk_apply *appl
     for (uint32_t i = 0; i < names.count; i++) {
         struct rk_cache *cache = rk_cache_find(machine, names.items[i]);
         if (cache == NULL) continue;
-        uint64_t bytes = bytes_of(cache);
+        uint64_t bytes = rk_cache_bytes(cache);
         enum rk_status status = rk_object_touch(machine, &cache->object);
         if (status == RK_OK)
             status = shrink_to(machine, apply, cache, NULL, bytes > each ? bytes - each : 0,
@@ -222,14 +224,14 @@ enum rk_status rk_caches_evict(struct rk_machine *machine, struct rk_apply *appl
 static uint32_t givers_find(const struct rk_machine *machine,
                             struct rk_slice names[GIVERS_MAX])
 {
-    const struct rk_ranks *ranks = &machine->caches->by_size;
+    const struct rk_ranks *ranks = &machine->caches->by_evictable;
     struct rk_rank *rank = rk_ranks_next(ranks, NULL);
     uint64_t least = machine->version >= 6 ? 1 : GIVER_MIN;
     uint32_t count = 0;
     for (uint8_t level = rank != NULL ? rank->level : 0; rank != NULL && count < GIVERS_MAX;
          rank = rk_ranks_next(ranks, rank)) {
-        const struct rk_cache *cache = RK_CONTAINER(rank, struct rk_cache, by_size);
-        if (rank->level != level || bytes_of(cache) < least) break;
+        const struct rk_cache *cache = RK_CONTAINER(rank, struct rk_cache, by_evictable);
+        if (rank->level != level || rk_cache_bytes(cache) < least) break;
         names[count++] = rk_cache_name(cache);
     }
     return count;
@@ -242,10 +244,9 @@ bool rk_machine_make_room(struct rk_machine *machine, uint64_t keep, uint64_t by
     struct rk_request request = {.op = RK_OP_EVICT, .number = bytes, .is_bulk = true};
     if (machine->version < 4 || bytes == 0) return false;
     if (!rk_memories_can_give(machine)) {
-        struct rk_cache_stats all;
-        rk_machine_cache_totals(machine, &all);
-        if (all.bytes <= keep) return false;
-        if (bytes > all.bytes - keep) request.number = all.bytes - keep;
+        uint64_t evictable = rk_machine_evictable_bytes(machine);
+        if (evictable <= keep) return false;
+        if (bytes > evictable - keep) request.number = evictable - keep;
         request.keys = (struct rk_strings){names, givers_find(machine, names)};
         if (request.keys.count == 0) return false;
         RK_SET(&request, KEYS);

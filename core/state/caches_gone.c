@@ -129,6 +129,7 @@ static enum rk_status cache_remove(struct rk_machine *machine, struct rk_apply *
     machine->caches->misses += cache->misses;
     rk_list_remove(&cache->sampled_link);
     rk_ranks_remove(&cache->by_size);
+    rk_ranks_remove(&cache->by_evictable);
     rk_list_remove(&cache->changed);
     machine->caches->changed_count--;
     rk_names_remove(&machine->caches->names, &cache->name_node);

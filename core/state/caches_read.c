@@ -10,8 +10,8 @@ enum { READ_CHANGED_MAX = 1024 }; /* caches that are read and not counted again 
 static void sample(struct rk_machine *machine, struct rk_cache *cache,
                    struct rk_entry *entry)
 {
-    uint64_t bytes = cache->queue_bytes[RK_CACHE_SMALL] + cache->queue_bytes[RK_CACHE_MAIN];
-    if (bytes < cache->bytes_max / RK_CACHE_SAMPLE_DIVISOR) return;
+    if (!rk_cache_evicts(cache)) return;
+    if (rk_cache_bytes(cache) < cache->bytes_max / RK_CACHE_SAMPLE_DIVISOR) return;
     if (cache->policy == RK_CACHE_S3FIFO && entry->frequency == RK_CACHE_FREQUENCY_MAX)
         return;
     if (rk_list_is_linked(&entry->sample_link)) return;
@@ -106,7 +106,7 @@ enum rk_status rk_cache_get(struct rk_machine *machine, const struct rk_request 
 void rk_cache_stats_add(struct rk_cache_stats *sum, const struct rk_cache *cache)
 {
     sum->entries += cache->entries.count;
-    sum->bytes += cache->queue_bytes[RK_CACHE_SMALL] + cache->queue_bytes[RK_CACHE_MAIN];
+    sum->bytes += rk_cache_bytes(cache);
     sum->bytes_max += cache->bytes_max;
     sum->hits += cache->hits;
     sum->misses += cache->misses;
@@ -125,6 +125,10 @@ enum rk_status rk_cache_stats_read(struct rk_machine *machine,
     if (request->cache.size != 0) {
         const struct rk_cache *cache = rk_cache_find(machine, request->cache);
         if (cache != NULL) rk_cache_stats_add(stats, cache);
+        /* An older node could not decode a forwarded response with this field. */
+        if (machine->version >= 7)
+            reply->policy =
+                rk_cache_policy_name(cache != NULL ? cache->policy : RK_CACHE_S3FIFO);
         return RK_OK;
     }
     rk_machine_cache_totals(machine, stats);

@@ -105,7 +105,7 @@ enum rk_status rk_cache_restore(struct rk_machine *machine, struct rk_reader *bo
                             has_mark != (cache->mark != 0 || has_purged)))
         status = RK_EPROTO;
     if (status != RK_OK) return status;
-    if (cache->policy > RK_CACHE_LRU || cache->bytes_max < RK_CACHE_BYTES_MIN ||
+    if (cache->policy > RK_CACHE_NO_EVICTION || cache->bytes_max < RK_CACHE_BYTES_MIN ||
         cache->purged_order > cache->order)
         return RK_EPROTO;
     rk_cache_count(machine, cache);

@@ -120,6 +120,23 @@ static bool has_size(struct rk_apply *apply, const struct rk_cache *cache,
     return false;
 }
 
+/* The key's old entry counts as free space even if it has expired: the write removes it. */
+static bool has_space(struct rk_apply *apply, const struct rk_cache *cache,
+                      size_t value_size)
+{
+    if (cache == NULL || rk_cache_evicts(cache)) return has_size(apply, cache, value_size);
+    const struct rk_entry *old = rk_entry_find(cache, apply->request->key);
+    uint64_t freed = old != NULL ? old->object.bytes : 0;
+    uint64_t cost = rk_entry_cost(apply->request->key.size, value_size);
+    if (cost <= freed) return true; /* also above a limit that was lowered */
+    if (!has_size(apply, cache, value_size)) return false;
+    if (rk_cache_bytes(cache) - freed + cost <= cache->bytes_max) return true;
+    (void)rk_refuse(
+        apply->reply, RK_EFULL, "cache", "the cache is full: %llu of %llu bytes are used",
+        (unsigned long long)rk_cache_bytes(cache), (unsigned long long)cache->bytes_max);
+    return false;
+}
+
 /* --- cache.put */
 
 bool rk_machine_may_fill(const struct rk_machine *machine, struct rk_slice cache_name,
@@ -178,7 +195,7 @@ static bool may_put(const struct rk_machine *machine, struct rk_apply *apply,
         return false;
     }
     return has_version(apply, live) && has_token(machine, apply) &&
-           has_size(apply, cache, request->value.bytes.size);
+           has_space(apply, cache, request->value.bytes.size);
 }
 
 enum rk_status rk_cache_put(struct rk_machine *machine, struct rk_apply *apply)
@@ -251,7 +268,7 @@ enum rk_status rk_cache_add(struct rk_machine *machine, struct rk_apply *apply)
                          "the sum is beyond 64 bits with sign");
     char text[24];
     int size = snprintf(text, sizeof(text), "%lld", (long long)number);
-    if (!has_size(apply, cache, (size_t)size)) return RK_OK;
+    if (!has_space(apply, cache, (size_t)size)) return RK_OK;
     enum rk_status status = cache_ensure(machine, name, &cache);
     if (status != RK_OK) return status;
     if (cache == NULL) return refuse_cache(apply);
@@ -411,15 +428,16 @@ enum rk_status rk_cache_invalidate(struct rk_machine *machine, struct rk_apply *
 enum rk_status rk_cache_configure(struct rk_machine *machine, struct rk_apply *apply)
 {
     const struct rk_request *request = apply->request;
-    bool is_lru = rk_slice_is_equal(request->policy, RK_SLICE_LITERAL("lru"));
-    if (RK_HAS(request, POLICY) && !is_lru &&
-        !rk_slice_is_equal(request->policy, RK_SLICE_LITERAL("s3fifo")))
+    uint8_t policy = RK_CACHE_S3FIFO;
+    if (RK_HAS(request, POLICY) &&
+        (!rk_cache_policy_parse(&policy, request->policy) ||
+         (policy == RK_CACHE_NO_EVICTION && machine->version < 7)))
         return rk_refuse(apply->reply, RK_ERANGE, "policy", "policy is s3fifo or lru");
     struct rk_cache *cache;
     enum rk_status status = cache_ensure(machine, rk_cache_name_of(request), &cache);
     if (status != RK_OK) return status;
     if (cache == NULL) return refuse_cache(apply);
-    if (RK_HAS(request, POLICY)) cache->policy = is_lru ? RK_CACHE_LRU : RK_CACHE_S3FIFO;
+    if (RK_HAS(request, POLICY)) cache->policy = policy;
     if (RK_HAS(request, TTL_MS)) cache->ttl_ms = request->ttl_ms;
     if (RK_HAS(request, BYTES_MAX)) {
         uint64_t bytes = request->bytes_max != 0 ? request->bytes_max : RK_CACHE_BYTES_MAX;

@@ -144,7 +144,7 @@ static enum rk_status cache_give(const struct rk_cache *cache, rk_content_take *
         .cache = {.ttl_ms = cache->ttl_ms,
                   .bytes_max =
                       cache->bytes_max != RK_CACHE_BYTES_MAX ? cache->bytes_max : 0,
-                  .is_lru = cache->policy == RK_CACHE_LRU},
+                  .policy = cache->policy},
     };
     return take(context, &content);
 }

@@ -118,7 +118,7 @@ static enum rk_status cache_fill(struct rk_machine *machine,
     /* What is told of a cache may come in parts. */
     uint64_t bytes = content->cache.bytes_max;
     if (content->cache.ttl_ms != 0) cache->ttl_ms = content->cache.ttl_ms;
-    if (content->cache.is_lru) cache->policy = RK_CACHE_LRU;
+    if (content->cache.policy != RK_CACHE_S3FIFO) cache->policy = content->cache.policy;
     if (bytes != 0)
         cache->bytes_max = bytes < RK_CACHE_BYTES_MIN ? RK_CACHE_BYTES_MIN : bytes;
     return RK_OK;

@@ -44,6 +44,10 @@ void rk_error_context_init(struct rk_error_context *context,
     } else if (request->policy.size > 0) {
         context->field = "policy";
         keep_value(&context->value, request->policy);
+    } else if (request->op == RK_OP_CACHE_PUT || request->op == RK_OP_CACHE_ADD) {
+        context->field = "cache";
+        keep_value(&context->value,
+                   request->cache.size > 0 ? request->cache : RK_SLICE_LITERAL("default"));
     } else {
         context->field = "id";
         keep_value(&context->value, request->id);

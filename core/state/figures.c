@@ -230,11 +230,17 @@ static void cache_totals_add(struct rk_cache_stats *sum, const struct rk_cache *
     sum->expired += sign * own.expired;
 }
 
+static uint64_t evictable_bytes(const struct rk_cache *cache)
+{
+    return rk_cache_evicts(cache) ? rk_cache_bytes(cache) : 0;
+}
+
 void rk_cache_uncount(struct rk_machine *machine, struct rk_cache *cache)
 {
     struct rk_caches *caches = machine->caches;
     if (rk_list_is_linked(&cache->changed)) return;
     cache_totals_add(&caches->totals, cache, UINT64_MAX);
+    caches->evictable_bytes -= evictable_bytes(cache);
     rk_list_push_back(&caches->changed, &cache->changed);
     caches->changed_count++;
 }
@@ -246,8 +252,16 @@ void rk_caches_count_down(struct rk_machine *machine, uint32_t most)
         struct rk_cache *cache =
             RK_CONTAINER(caches->changed.next, struct rk_cache, changed);
         cache_totals_add(&caches->totals, cache, 1);
+        caches->evictable_bytes += evictable_bytes(cache);
+        rk_ranks_put(&caches->by_evictable, &cache->by_evictable, evictable_bytes(cache));
         rk_list_remove(&cache->changed);
     }
+}
+
+uint64_t rk_machine_evictable_bytes(struct rk_machine *machine)
+{
+    rk_caches_count_down(machine, 0);
+    return machine->caches->evictable_bytes;
 }
 
 void rk_figures_uncount(struct rk_machine *machine, struct rk_object *object)

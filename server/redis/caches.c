@@ -548,10 +548,11 @@ enum rk_status rk_redis_caches_new(struct rk_redis_caches **out,
     caches->prefix = rk_strdup(options->prefix);
     caches->channel = prefixed(options->prefix, "cache:cluster");
     caches->settings_key = prefixed(options->prefix, "cache:settings");
+    caches->carried_key = prefixed(options->prefix, "cache:carried");
     caches->timer = event_new(options->base, -1, 0, on_timer, caches);
     bool is_whole = caches->node != NULL && caches->prefix != NULL &&
                     caches->channel != NULL && caches->settings_key != NULL &&
-                    caches->timer != NULL;
+                    caches->carried_key != NULL && caches->timer != NULL;
     enum rk_status status =
         is_whole ? rk_lru_init(&caches->lru, options->lru_bytes) : RK_ENOMEM;
     if (status == RK_OK) status = rk_cache_figures_open(caches);
@@ -592,5 +593,6 @@ void rk_redis_caches_free(struct rk_redis_caches *caches)
     rk_free(caches->prefix);
     rk_free(caches->channel);
     rk_free(caches->settings_key);
+    rk_free(caches->carried_key);
     rk_free(caches);
 }

@@ -5,6 +5,7 @@
 #include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 /* The channel of invalidations. Pub/sub loses what is sent while the connection is down, so
  * every node sends a tick there each half second; who does not hear its own has no copies
@@ -103,12 +104,11 @@ static void on_configured(void *context, const struct rk_redis_result *result)
     struct rk_cache_part *part = context;
     struct rk_cache_call *call = part->call;
     struct rk_redis_caches *caches = call->caches;
-    struct rk_slice name = rk_cache_call_cache(call);
+    struct rk_slice name = rk_cache_call_name(call);
     (void)rk_cache_part_done(part, result);
     if (result->status == RK_OK) {
         struct rk_map_node *node;
         char text[24];
-        if (name.size == 0) name = RK_SLICE_LITERAL("default");
         node = rk_map_find(&caches->settings, name);
         if (node != NULL) {
             RK_CONTAINER(node, struct rk_cache_setting, node)->ttl_ms =
@@ -122,48 +122,23 @@ static void on_configured(void *context, const struct rk_redis_result *result)
     rk_cache_call_check(call);
 }
 
-/* What bounds memory is Redis's own maxmemory: only the default life is a setting here. */
-static bool is_offered(struct rk_cache_call *call)
+static void hash_send(struct rk_cache_call *call, const struct rk_slice *args,
+                      uint32_t arg_count, rk_redis_done *done)
 {
-    const struct rk_request *request = &call->request;
-    const char *field = RK_HAS(request, BYTES_MAX) ? "bytes_max"
-                        : RK_HAS(request, POLICY)  ? "policy"
-                                                   : NULL;
-    if (field == NULL) return true;
-    rk_cache_call_fail(call, RK_EUNSUPPORTED, field,
-                       "%s: not supported by the redis engine, which does not evict; limit "
-                       "memory with Redis's maxmemory",
-                       field);
-    return false;
-}
-
-static void configure_send(struct rk_cache_call *call)
-{
-    struct rk_redis_caches *caches = call->caches;
     struct rk_cache_part *part = &call->parts[0];
-    struct rk_slice name = rk_cache_call_cache(call);
-    bool is_drop = call->request.op == RK_OP_CACHE_DROP;
-    char ttl[24];
     uint64_t now = rk_redis_caches_now();
-    int size = snprintf(ttl, sizeof(ttl), "%" PRIu64, call->request.ttl_ms);
-    const struct rk_slice args[] = {
-        is_drop ? RK_SLICE_LITERAL("HDEL") : RK_SLICE_LITERAL("HSET"),
-        rk_slice_of_string(caches->settings_key),
-        name.size != 0 ? name : RK_SLICE_LITERAL("default"),
-        rk_slice_of(ttl, (size_t)size),
-    };
     struct rk_redis_command command = {
         .args = args,
-        .arg_count = is_drop ? 3 : 4,
+        .arg_count = arg_count,
         .key = args[1],
-        .ask = {.done = on_configured,
+        .ask = {.done = done,
                 .context = part,
                 .deadline_ms =
                     call->deadline_ms > now ? (uint32_t)(call->deadline_ms - now) : 1,
                 .may_repeat = true,
-                .wait_replicas = caches->wait},
+                .wait_replicas = call->caches->wait},
     };
-    part->eval = rk_redis_send(caches->redis, &command);
+    part->eval = rk_redis_send(call->caches->redis, &command);
     if (part->eval == 0)
         rk_cache_call_fail(call, RK_EBUSY, NULL,
                            "too many Redis commands are in flight; retry later");
@@ -171,15 +146,102 @@ static void configure_send(struct rk_cache_call *call)
         call->open_count++;
 }
 
+struct rk_slice rk_cache_call_name(const struct rk_cache_call *call)
+{
+    struct rk_slice name = rk_cache_call_cache(call);
+    return name.size != 0 ? name : RK_SLICE_LITERAL("default");
+}
+
+static void ttl_send(struct rk_cache_call *call)
+{
+    bool is_drop = call->request.op == RK_OP_CACHE_DROP;
+    char ttl[24];
+    if (!is_drop && !RK_HAS(&call->request, TTL_MS)) return;
+    int size = snprintf(ttl, sizeof(ttl), "%" PRIu64, call->request.ttl_ms);
+    const struct rk_slice args[] = {
+        is_drop ? RK_SLICE_LITERAL("HDEL") : RK_SLICE_LITERAL("HSET"),
+        rk_slice_of_string(call->caches->settings_key),
+        rk_cache_call_name(call),
+        rk_slice_of(ttl, (size_t)size),
+    };
+    hash_send(call, args, is_drop ? 3 : 4, on_configured);
+}
+
+static void on_carried(void *context, const struct rk_redis_result *result)
+{
+    struct rk_cache_part *part = context;
+    if (rk_cache_part_done(part, result)) {
+        part->call->has_done = true;
+        ttl_send(part->call);
+    }
+    rk_cache_call_check(part->call);
+}
+
+/* No cache in Redis evicts, so the policy is stored only for a migration to the embedded
+ * engine. Its hash can be in another slot than the TTLs, which therefore follow. */
+static void carried_send(struct rk_cache_call *call)
+{
+    bool is_drop = call->request.op == RK_OP_CACHE_DROP;
+    struct rk_buf *fields = call->caches->keys;
+    static const char *const settings[] = {"policy ", "bytes_max "};
+    for (size_t i = 0; i < 2; i++) {
+        rk_buf_reset(&fields[i]);
+        rk_buf_append_string(&fields[i], settings[i]);
+        rk_buf_append_slice(&fields[i], rk_cache_call_name(call));
+        if (rk_buf_check(&fields[i]) == RK_OK) continue;
+        rk_cache_call_fail(call, RK_ENOMEM, NULL, "out of memory");
+        return;
+    }
+    const struct rk_slice args[] = {
+        is_drop ? RK_SLICE_LITERAL("HDEL") : RK_SLICE_LITERAL("HSET"),
+        rk_slice_of_string(call->caches->carried_key),
+        rk_buf_slice(&fields[0]),
+        is_drop ? rk_buf_slice(&fields[1]) : call->request.policy,
+    };
+    hash_send(call, args, 4, on_carried);
+}
+
 void rk_cache_settings_forget(struct rk_cache_call *call)
 {
     call->parts[0].call = call; /* of the last keys that were found */
-    configure_send(call);
+    carried_send(call);
+}
+
+const char *rk_caches_unverified_master(const struct rk_redis_caches *caches)
+{
+    for (uint32_t i = 1; i <= rk_redis_node_count(caches->redis); i++) {
+        const struct rk_redis_server *master = rk_redis_master(caches->redis, i);
+        if (master != NULL && strcmp(master->policy, "noeviction") != 0)
+            return master->address;
+    }
+    return NULL;
+}
+
+/* Redis's own maxmemory limits memory, so there is no size limit and no eviction. */
+static bool is_offered(struct rk_cache_call *call)
+{
+    const char *field = NULL;
+    const char *why = rk_redis_refusal(&call->request, &field);
+    const char *master = rk_caches_unverified_master(call->caches);
+    if (why != NULL)
+        rk_cache_call_fail(call, RK_EUNSUPPORTED, field,
+                           "%s: not supported by the Redis engine: %s", field, why);
+    else if (master != NULL && RK_HAS(&call->request, POLICY))
+        rk_cache_call_fail(call, RK_EUNSUPPORTED, "policy",
+                           "policy \"none\": cannot verify that Redis at %s has "
+                           "maxmemory-policy noeviction; allow the INFO command",
+                           master);
+    return call->failure.status == RK_OK;
 }
 
 void rk_cache_configure_start(struct rk_cache_call *call)
 {
-    if (is_offered(call) && RK_HAS(&call->request, TTL_MS)) configure_send(call);
+    if (is_offered(call)) {
+        if (RK_HAS(&call->request, POLICY))
+            carried_send(call);
+        else
+            ttl_send(call);
+    }
     rk_cache_call_check(call);
 }
 

@@ -2,6 +2,7 @@
  * Redis once a second, which adds them up: cache.top, cache.list, cache.stats, /metrics. */
 #include "redis/caches_internal.h"
 
+#include "api/cache_policy.h"
 #include "api/found.h"
 
 #include <inttypes.h>
@@ -219,6 +220,9 @@ static void on_figures(void *context, const struct rk_redis_result *result)
     default: {
         (void)rk_cache_figures_line(result->reply, 1, &line);
         struct rk_reply out = {.cache_stats = &line.stats};
+        if (call->request.cache.size != 0 &&
+            rk_caches_unverified_master(call->caches) == NULL)
+            out.policy = rk_cache_policy_name(RK_CACHE_NO_EVICTION);
         rk_cache_call_answer(call, &out);
         return;
     }

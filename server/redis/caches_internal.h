@@ -141,6 +141,7 @@ struct rk_redis_caches {
     char *node;
     char *channel;
     char *settings_key;
+    char *carried_key;
     char *prefix;
     uint32_t wait;
     uint64_t get_bytes;
@@ -283,6 +284,11 @@ void rk_caches_bus_close(struct rk_redis_caches *caches);
 void rk_caches_bus_run(struct rk_redis_caches *caches, uint64_t now_ms);
 uint64_t rk_caches_setting_ttl(const struct rk_redis_caches *caches, struct rk_slice cache);
 void rk_cache_configure_start(struct rk_cache_call *call);
+/* The name of the cache as users write it: "default" if the request has none. */
+struct rk_slice rk_cache_call_name(const struct rk_cache_call *call);
+/* The address of a master that is not known to have maxmemory-policy noeviction, or NULL.
+ */
+const char *rk_caches_unverified_master(const struct rk_redis_caches *caches);
 /* cache.drop, once the entries are gone: the default life is forgotten. */
 void rk_cache_settings_forget(struct rk_cache_call *call);
 #endif

@@ -46,10 +46,16 @@ static struct rk_slice limited_flag(const struct rk_redis_caches *caches)
 
 static void fail_full(struct rk_cache_call *call)
 {
-    rk_cache_call_fail(
-        call, RK_EFULL, NULL,
-        "cache write rejected: Redis is above 90%% of maxmemory, and the rest is "
-        "reserved for queues and locks; delete entries or raise maxmemory");
+    enum { QUOTED_MAX = 64 };
+    struct rk_slice name = rk_cache_call_name(call);
+    size_t size = name.size < QUOTED_MAX ? name.size : QUOTED_MAX;
+    while (size > 0 && size < name.size && (name.data[size] & 0xc0) == 0x80)
+        size--; /* cut between UTF-8 characters */
+    rk_cache_call_fail(call, RK_EFULL, "cache",
+                       "write to cache \"%.*s%s\" rejected: Redis is above 90%% of "
+                       "maxmemory, and the rest is "
+                       "reserved for queues and locks; delete entries or raise maxmemory",
+                       (int)size, (const char *)name.data, size < name.size ? "..." : "");
     call->failure.retry_after_ms = 1000;
 }
 

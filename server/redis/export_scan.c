@@ -142,7 +142,8 @@ static void on_carried(void *context, const struct redisReply *reply)
         if (rk_slice_has_prefix(field, RK_SLICE_LITERAL("bytes_max ")))
             content.cache.bytes_max = rk_export_number(reply->element[i + 1]);
         else
-            content.cache.is_lru = true;
+            (void)rk_cache_policy_parse(&content.cache.policy,
+                                        rk_export_text(reply->element[i + 1]));
         rk_export_give(export, &content, RK_SLICE_EMPTY);
     }
 }

@@ -34,8 +34,9 @@ static enum rk_status cache_carry(struct rk_import *import,
     if (content->cache.bytes_max != 0)
         status = carry(import, "HINCRBY", "bytes_max ", content->name,
                        rk_slice_of(bytes, (size_t)size));
-    if (status == RK_OK && content->cache.is_lru)
-        status = carry(import, "HSET", "policy ", content->name, RK_SLICE_LITERAL("lru"));
+    if (status == RK_OK && content->cache.policy != RK_CACHE_S3FIFO)
+        status = carry(import, "HSET", "policy ", content->name,
+                       rk_cache_policy_name(content->cache.policy));
     return status;
 }
 
@@ -50,8 +51,9 @@ enum rk_status rk_import_cache(struct rk_import *import, const struct rk_content
         return import->offline->status;
     import->stats.taken[RK_CONTENT_CACHE] += cache->ttl_ms != 0;
     import->stats.left[RK_IMPORT_CACHE_BOUND] += cache->bytes_max != 0;
-    import->stats.left[RK_IMPORT_CACHE_POLICY] += cache->is_lru;
-    bool is_set = cache->ttl_ms != 0 || cache->bytes_max != 0 || cache->is_lru;
+    import->stats.left[RK_IMPORT_CACHE_POLICY] += cache->policy == RK_CACHE_LRU;
+    bool is_set =
+        cache->ttl_ms != 0 || cache->bytes_max != 0 || cache->policy != RK_CACHE_S3FIFO;
     if (import->is_dry || !is_set) return RK_OK;
     struct rk_slice key = rk_import_plain_key(import, "cache:settings");
     if (rk_buf_check(&import->keys) != RK_OK) return rk_import_memory(import);

@@ -105,7 +105,8 @@ static enum rk_status cache_take(struct rk_migrate_file *file,
     struct rk_content share = *content;
     share.cache.bytes_max = content->cache.bytes_max / file->group_count;
     /* What only came along belongs to settings that are told, too. */
-    bool is_part = content->cache.bytes_max != 0 || content->cache.is_lru;
+    bool is_part =
+        content->cache.bytes_max != 0 || content->cache.policy != RK_CACHE_S3FIFO;
     file->taken[RK_CONTENT_CACHE] += !is_part;
     for (uint32_t i = 1; status == RK_OK && i <= file->group_count; i++)
         status = rk_machine_fill(file->machines[i], &share, &number);

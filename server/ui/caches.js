@@ -65,7 +65,7 @@ function countersPart(cache, stats, hasPlots) {
   const series = cacheSeries.get(cache) ?? new Series();
   cacheSeries.set(cache, series);
   series.add(Date.now(), stats);
-  return [facts([["Entries", count(stats.entries)], ["Size", bytes(stats.bytes)], ["Size limit", bytes(stats.bytes_max)], ["Hit rate", hitRate(stats)], ["Evicted", count(stats.evicted)], ["Expired", count(stats.expired)]]),
+  return [facts([["Entries", count(stats.entries)], ["Size", bytes(stats.bytes)], ["Size limit", bytes(stats.bytes_max)], stats.policy !== undefined && ["Eviction policy", stats.policy], ["Hit rate", hitRate(stats)], ["Evicted", count(stats.evicted)], ["Expired", count(stats.expired)]]),
     hasPlots && el("div", { class: "plots" }, plot("Reads per second", [{ text: "hits", points: series.rates("hits") }, { text: "misses", points: series.rates("misses") }]), plot("Size", [{ text: "total", points: series.values("bytes") }], bytes))];
 }
 

@@ -372,6 +372,8 @@ def test_settings_of_a_cache(cluster, store):
                and store("PTTL", "cache:brief:{b}") > 0, what="the other node knows it")
     refused = call(cluster["n1"], "configure", status=501, cache="brief", bytes_max=1)
     assert (refused["code"], refused["field"]) == ("unsupported", "bytes_max")
+    refused = call(cluster["n1"], "configure", status=501, cache="brief", policy="lru")
+    assert refused["field"] == "policy" and "none" in refused["detail"]
 
 
 def test_redis_away_is_503_and_comes_back(store):
@@ -522,6 +524,9 @@ def test_a_policy_that_may_not_be_read_is_warned_of(store):
             assert_taken(cluster["n1"], ["/cache/put", "/queue/publish", "/lock/acquire"])
             assert "cannot read maxmemory-policy" in cluster["n1"].log_text()
             assert durability(cluster["n1"]) == ("0", "unknown", "unknown")
+            rejected = call(cluster["n1"], "configure", status=501, cache="c", policy="none")
+            assert "allow the INFO command" in rejected["detail"]
+            assert "policy" not in call(cluster["n1"], "stats", cache="c").data
 
 
 def test_another_cluster_s_data_is_refused(store):
@@ -596,6 +601,11 @@ def test_a_cache_that_fills_redis_blocks_no_publish_and_no_lock(store):
             assert node.post("/queue/publish", {"topic": "t", "data": "m" * 10000}).status == 200
         assert node.post("/lock/acquire", {"resource": "r", "owner": "o"}).status == 200
         assert node.post("/cache/add", {"key": "new", "delta": 1}).status == 507
+        call(node, "put", k="k0", v="w" * 100000)  # an overwrite that does not grow
+        rejected = call(node, "put", status=507, k="k0", v="w" * 100001)
+        assert 'cache "default"' in rejected["detail"] and "maxmemory" in rejected["detail"]
+        rejected = call(node, "put", status=507, cache="x" + "é" * 200, k="k", v=1)
+        assert "é..." in rejected["detail"] and "raise maxmemory" in rejected["detail"]
 
 
 def test_a_get_of_many_large_values_is_read_in_rounds_or_rejected():

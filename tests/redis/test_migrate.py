@@ -332,6 +332,21 @@ def test_histories_of_jobs_end_with_their_ids(redis, tmp_path):
     assert "1 job histories (keep_ms)" in rukun("migrate", url_of(redis), "--to", tmp_path / "f")
 
 
+@pytest.mark.slow
+def test_a_cache_that_never_evicts_there_and_back(redis, tmp_path):
+    with on_redis(redis, tmp_path / "old", size=1) as old:
+        node = old.wait_ready()["n1"]
+        for cache in "kept", "dropped":
+            ok(node, "/cache/configure", cache=cache, policy="none")
+        ok(node, "/cache/drop", cache="dropped")
+    rukun("migrate", url_of(redis), "--to", tmp_path / "first")
+    assert "inactive" not in rukun("migrate", tmp_path / "first", "--to", url_of(redis, "n:"))
+    rukun("migrate", url_of(redis, "n:"), "--to", tmp_path / "second")
+    with restored(tmp_path / "new", tmp_path / "second") as new:
+        assert ok(new["n1"], "/cache/stats", cache="kept")["policy"] == "none"
+        assert ok(new["n1"], "/cache/stats", cache="dropped")["policy"] == "s3fifo"
+
+
 def test_each_setting_there_and_back(redis, tmp_path):
     with Cluster(1, folder=tmp_path / "old") as old:
         node = old.wait_ready()["n1"]

@@ -1,5 +1,6 @@
 #include "host/node/node_internal.h"
 
+#include "api/cache_policy.h"
 #include "api/delivery_id.h"
 #include "api/kept.h"
 
@@ -391,6 +392,9 @@ static bool stats_add(struct rk_arena *arena, struct rk_reply *whole,
         struct rk_cache_stats *sum = rk_arena_calloc(arena, 1, sizeof(*sum));
         if (sum == NULL) return false;
         *sum = *part->cache_stats;
+        /* Groups can differ after a failed cache.configure. "none" must hold for all. */
+        if (whole->cache_stats == NULL || rk_cache_policy_is_none(whole->policy))
+            whole->policy = part->policy;
         if (whole->cache_stats != NULL) {
             const struct rk_cache_stats *old = whole->cache_stats;
             sum->entries += old->entries;

@@ -54,8 +54,8 @@ void rk_node_call(struct rk_node *node, uint64_t number, const struct rk_request
     }
     if (rk_shard_is_too_new(node->shard, request)) {
         rk_call_refuse(loop, number, request->op, RK_EUNAVAILABLE,
-                       "%s: this request is not supported until all nodes are upgraded",
-                       info->name);
+                       "%s: %s is not supported until all nodes are upgraded", info->name,
+                       RK_HAS(request, POLICY) ? "policy \"none\"" : "this request");
         return;
     }
     uint64_t deadline_ms = rk_call_deadline(loop, request);

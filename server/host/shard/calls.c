@@ -1,4 +1,5 @@
 #include "host/shard/shard_internal.h"
+#include "api/cache_policy.h"
 #include "host/shard/keeper.h"
 
 #include <inttypes.h>
@@ -211,6 +212,7 @@ static uint32_t version_of(const struct rk_request *request)
     case RK_OP_LOCK_ACQUIRE: return RK_HAS(request, FENCE) ? 3 : 1;
     case RK_OP_LOCK_RELEASE: return RK_HAS(request, TO) ? 3 : 1;
     case RK_OP_QUEUE_REDRIVE: return RK_HAS(request, IDS) ? 4 : 1;
+    case RK_OP_CACHE_CONFIGURE: return rk_cache_policy_is_none(request->policy) ? 7 : 1;
     default: return 1;
     }
 }

@@ -3,10 +3,10 @@
  * Leaders propose evictions when a member's memory use is high. A client can fill a cache
  * faster than that, so cache writes wait while evictions are behind (backpressure). A write
  * that would be rejected for lack of memory waits as well, as long as caches can free some.
+ * Caches with the policy "none" cannot, so their entries and writes count like messages and
+ * publishes.
  */
 #include "host/shard/shard_internal.h"
-
-#include "state/figures.h"
 
 enum {
     CHECK_MS = 100,
@@ -22,14 +22,13 @@ enum {
 static uint64_t keep_of(struct rk_group *group, const struct rk_cache_pressure *pressure)
 {
     struct rk_eviction *eviction = &group->eviction;
-    struct rk_cache_stats all;
-    rk_machine_cache_totals(group->machine, &all);
+    uint64_t bytes = rk_machine_evictable_bytes(group->machine);
     uint64_t keep = pressure->keep / group->loop->group_count;
-    uint64_t grown = all.bytes > eviction->bytes ? all.bytes - eviction->bytes : 0;
+    uint64_t grown = bytes > eviction->bytes ? bytes - eviction->bytes : 0;
     bool was_short = eviction->is_short;
-    eviction->bytes = all.bytes;
+    eviction->bytes = bytes;
     eviction->is_short = true;
-    if (!was_short) eviction->allowed = all.bytes < keep ? all.bytes : keep;
+    if (!was_short) eviction->allowed = bytes < keep ? bytes : keep;
     if (!pressure->is_urgent) return keep;
     if (was_short)
         eviction->allowed -= grown < eviction->allowed ? grown : eviction->allowed;
@@ -77,17 +76,27 @@ void rk_shard_evict(struct rk_shard *shard)
     }
 }
 
+static bool writes_evictable(const struct rk_call *call)
+{
+    struct rk_request request;
+    if (call->op != RK_OP_CACHE_PUT && call->op != RK_OP_CACHE_ADD) return false;
+    return rk_request_decode(&request, rk_buf_slice(&call->request),
+                             &call->group->loop->arena) != RK_OK ||
+           rk_machine_cache_evicts(call->group->machine, &request);
+}
+
 static bool must_wait(const struct rk_call *call, bool is_full)
 {
     const struct rk_shard *shard = call->group->shard;
-    bool is_cache_write = call->op == RK_OP_CACHE_PUT || call->op == RK_OP_CACHE_ADD;
+    if (!is_full && !call->group->eviction.is_behind) return false;
+    bool is_cache_write = writes_evictable(call);
     /* Waiting cache writes hold memory too. They give up first, which frees it for others.
      */
     uint64_t settle_ms = is_cache_write ? SETTLE_MS : 2 * SETTLE_MS;
     if (is_full)
         return shard->evictable_ms != 0 &&
                rk_loop_now(shard->loop) - shard->evictable_ms <= settle_ms;
-    return is_cache_write && call->group->eviction.is_behind &&
+    return is_cache_write &&
            shard->outside.cache_pressure(shard->outside.context).is_urgent;
 }
 

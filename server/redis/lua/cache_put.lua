@@ -25,7 +25,8 @@ if ARGV[9] ~= '' then
     local base = redis.call('HGET', KEYS[2], 'base')
     if not base or tonumber(ARGV[9]) < tonumber(base) then return {'void'} end
 end
-if lacks_headroom(ARGV[13]) then return {'full'} end
+local grows = not old[1] or #ARGV[3] > #old[1]
+if grows and lacks_headroom(ARGV[13]) then return {'full'} end
 
 version = math.max(now, version + 1)
 local text = string.format('%.0f', version)

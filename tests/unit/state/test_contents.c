@@ -200,7 +200,7 @@ static enum rk_status keep_settings(void *context, const struct rk_content *cont
     } else if (content->kind == RK_CONTENT_CACHE) {
         out->cache.ttl_ms = content->cache.ttl_ms;
         out->cache.bytes_max = content->cache.bytes_max;
-        out->cache.is_lru = content->cache.is_lru;
+        out->cache.policy = content->cache.policy;
     }
     return RK_OK;
 }
