@@ -82,7 +82,7 @@ rk_copied(rukun_python python/rukun ${python_folder}/rukun
     __init__.py _rukun.pyi _typing.py aio/__init__.py aio/cache.py aio/calls.py aio/election.py
     aio/lock.py aio/queue.py cache.py client.py election.py errors.py greenlets.py lock.py
     losses.py near.py process.py queue.py serializers.py testing.py
-    values.py py.typed)
+    aio/memoize.py batches.py memoize.py memoize_keys.py values.py py.typed)
 
 # A wheel that brings librukun along; libevent, jansson and msgpack-c are the system's.
 set(wheel_folder ${CMAKE_CURRENT_BINARY_DIR}/wheel)

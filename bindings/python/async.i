@@ -19,6 +19,8 @@ OUT(rukun_completions)
 %nothread rukun_lock_acquire_start;
 %nothread rukun_lock_acquire_many_start;
 %nothread rukun_lock_release_start;
+%nothread rukun_lock_extend_start;
+%nothread rukun_lock_upgrade_start;
 %nothread rukun_queue_publish_start;
 %nothread rukun_queue_publish_many_start;
 %nothread rukun_queue_consume_start;

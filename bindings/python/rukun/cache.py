@@ -5,33 +5,20 @@ from __future__ import annotations
 import base64
 import dataclasses
 import functools
-import hashlib
 import inspect
-import json
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from . import _rukun, errors, process, values
+from . import _rukun, batches, errors, memoize, memoize_keys, values
 from ._typing import ParamSpec
 from .values import Duration
 
 if TYPE_CHECKING:
     from .client import Client
+    from .serializers import Codec
 
 P = ParamSpec("P")
 R = TypeVar("R")
-
-#: Keys and lock names have at most so many bytes; longer memoize names are cut.
-_NAME_BYTES_MAX = 512
-
-#: A memoized function whose data change again and again while it computes is called so often;
-#: then its result is given, and not kept.
-_TRIES_MAX = 4
-#: Says that there is none to give back. Nodes of 0.1.0 know no such field of cache.get.
-_NO_TOKEN = "none"
-#: How long one caller may compute before the next one begins as well.
-_FILL_MS_MIN, _FILL_MS_MAX = 10000, 60000
-_WAIT_MS_MAX = 600000
 
 
 @dataclasses.dataclass(frozen=True)
@@ -48,7 +35,7 @@ class Cache:
 
     def __init__(self, client: Client, name: str):
         self._client = client
-        self._codec = client._codec
+        self._codec: Codec = client._codec
         self._name = name
 
     @property
@@ -102,6 +89,16 @@ class Cache:
             self._client._handle(), self._name, key, self._codec.encode(value),
             self._put_options(ttl, soft_ttl, if_version, if_absent, fence, fence_name))
 
+    def put_many(self, entries: Mapping[str, Any], *, ttl: Duration | None = None,
+                 soft_ttl: Duration | None = None) -> dict[str, int]:
+        """Stores any number of entries with pipelined requests, and returns the version of each.
+
+        The entries are not written atomically. If one fails, its error is raised, with the
+        outcome "unknown" if others may have been stored. Repeating the call is safe."""
+        batch = batches.Batch(entries, self._codec.encode)
+        options = self._put_options(ttl, soft_ttl)
+        return batches.put_all(self._client._handle(), self._name, batch, options) if entries else {}
+
     @staticmethod
     def _put_options(ttl: Duration | None = None, soft_ttl: Duration | None = None,
                      if_version: int | None = None, if_absent: bool = False,
@@ -149,9 +146,10 @@ class Cache:
         self._call("cache.configure", **settings)
 
     def _call(self, operation: str, **fields: Any) -> dict[str, Any]:
-        if self._name:
-            fields["cache"] = self._name
-        return self._client.call(operation, **fields)
+        return self._client.call(operation, **self._fields(**fields))
+
+    def _fields(self, **fields: Any) -> dict[str, Any]:
+        return fields | {"cache": self._name} if self._name else fields
 
     def memoize(self, ttl: Duration, *, stale: Duration = 0, name: str | None = None,
                 wait: Duration | None = 30, key: Callable[..., str] | None = None,
@@ -171,28 +169,31 @@ class Cache:
         called again, and what it found before is not kept.
 
         Arguments and result need a JSON form, and the result is what that gives back, also
-        the first time: tuples are lists, keys are strings. name: of the function among all
-        that share this cache; by default its module and qualified name.
+        the first time: tuples are lists, keys are strings. Positional, keyword and default
+        arguments with the same values give the same key.
+
+        name: identifies the function in this cache. Default: its module and qualified name. A
+        script is identified by its file name and contents. A lambda or nested function is also
+        identified by its code and by the values that it has captured when it is decorated.
 
         key: gets the arguments and says which text tells calls apart, for arguments without
         a JSON form, or of which some do not count. on_error: is called with the error where
         the cache cannot be used, and the function's own result is given; by default the
         error is raised. What the function itself raises goes to its caller in any case."""
-        _check_times(ttl, stale)
+        settings = memoize.Settings(self, ttl, stale, wait)
 
         def decorate(function: Callable[P, R]) -> Callable[P, R]:
             if inspect.iscoroutinefunction(function):
                 raise TypeError("memoize: an async function requires a rukun.aio cache")
-            memo = _Memo(self, name or _title(function), ttl, stale, wait, key)
-            name_of = memo.name_of
+            keys = memoize_keys.Keys(function, name, key, self._codec.to_json)
 
             @functools.wraps(function)
             def remembered(*arguments: P.args, **named: P.kwargs) -> R:
-                return memo.get_or(name_of(arguments, named),
-                                   lambda: function(*arguments, **named), on_error)
+                return memoize.Call(self, settings, keys.of(arguments, named),
+                                    lambda: function(*arguments, **named)).result(on_error)
 
             def forget(*arguments: P.args, **named: P.kwargs) -> bool:
-                return self.delete(name_of(arguments, named))
+                return self.delete_many(keys.to_forget(arguments, named)) > 0
 
             remembered.forget = forget  # type: ignore[attr-defined]
             return remembered
@@ -200,190 +201,6 @@ class Cache:
 
     def __repr__(self) -> str:
         return f"<rukun.Cache {self._name!r}>"
-
-
-def _check_times(ttl: Duration, stale: Duration) -> None:
-    if values.milliseconds(ttl, "ttl") == 0:
-        raise ValueError(f"ttl: must be greater than 0, got {ttl}")
-    values.milliseconds(stale, "stale")
-
-
-def _title(function: Callable[..., Any]) -> str:
-    return f"{function.__module__}.{function.__qualname__}"
-
-
-class _Memo:
-    """What `memoize` does for one function."""
-
-    def __init__(self, cache: Cache, title: str, ttl: Duration, stale: Duration,
-                 wait: Duration | None, key: Callable[..., str] | None):
-        self._key = key
-        self._cache = cache
-        self._codec = cache._codec
-        self._title = title.encode()[:_NAME_BYTES_MAX - 200].decode(errors="ignore")
-        self._ttl = values.seconds(ttl, "ttl")
-        self._stale = values.seconds(stale, "stale")
-        self._wait = wait
-
-    def key(self, arguments: tuple[Any, ...], named: dict[str, Any]) -> str:
-        try:
-            arguments = tuple(map(self._codec.to_json, arguments))
-            named = {name: self._codec.to_json(value) for name, value in named.items()}
-            text = json.dumps([_told_apart(arguments), _told_apart(named)], sort_keys=True,
-                              allow_nan=False)
-        except TypeError as error:
-            raise TypeError(f"memoize: cannot build a cache key from the arguments: {error}; "
-                            "pass a key= function") from None
-        return self.key_of(text)
-
-    def name_of(self, arguments: tuple[Any, ...], named: dict[str, Any]) -> str:
-        """As the caller of `memoize` tells calls apart."""
-        if self._key is None:
-            return self.key(arguments, named)
-        text = self._key(*arguments, **named)
-        if not isinstance(text, str):
-            raise TypeError(f"key: expected a function that returns str, got "
-                            f"{type(text).__name__}")
-        return self.key_of(text)
-
-    def key_of(self, text: str) -> str:
-        return f"{self._title}/{hashlib.sha256(text.encode()).hexdigest()}"
-
-    def get_or(self, key: str, compute: Callable[[], Any],
-               on_error: Callable[[errors.Error], object] | None) -> Any:
-        """As get; on_error hears of what is no error of the function."""
-        if on_error is None:
-            return self.get(key, compute)
-        found: list[Any] = []
-        raised: list[BaseException] = []
-
-        def watched() -> Any:
-            try:
-                found[:] = [compute()]
-            except BaseException as error:
-                raised.append(error)
-                raise
-            return found[0]
-
-        try:
-            return self.get(key, watched)
-        except errors.Error as error:
-            if error in raised:
-                raise
-            on_error(error)
-        return self._as_kept(found[0] if found else compute())
-
-    def get(self, key: str, compute: Callable[[], Any]) -> Any:
-        found = self._cache.entry(key)
-        if found is not None and not found.is_stale:
-            return found.value
-        token, value = _NO_TOKEN, None
-        for _ in range(_TRIES_MAX):
-            try:
-                answer = self._ask(key, token)
-            except errors.Invalid as error:
-                if error.field != "fill_token":
-                    raise
-                return self._get_locked(key, compute)  # a node of 0.1.0
-            if "fill_token" not in answer:
-                # Missing: someone else is at it for longer than we wait.
-                return self._cache._value_of(answer) if answer["found"] else \
-                    self._as_kept(compute())
-            token = answer["fill_token"]
-            is_kept, value = self._fill(key, token, compute)
-            if is_kept:
-                break
-        return value
-
-    def _ask(self, key: str, token: str) -> dict[str, Any]:
-        """The value, the right to compute it, or neither: see `cache.get` with fill_ms."""
-        wait = _WAIT_MS_MAX if self._wait is None else _span(self._wait, "wait") or 0
-        return self._cache._call("cache.get", key=key, fill_token=token,
-                                 fill_ms=min(max(wait, _FILL_MS_MIN), _FILL_MS_MAX),
-                                 wait_ms=min(wait, _WAIT_MS_MAX))
-
-    def _fill(self, key: str, token: str, compute: Callable[[], Any]) -> tuple[bool, Any]:
-        """What it computed, and whether it is kept: not where the key was changed since, for
-        then it may be of older data."""
-        holder = process.current()
-        try:
-            value = compute()
-            data, encoding = self._codec.encode(value)
-        except BaseException:
-            if holder == process.current():  # not in a child that compute forked
-                self._give_back(key, token)
-            raise
-        form = {"value": values.decode(data, encoding)} if encoding == _rukun.JSON else \
-            {"value_base64": base64.b64encode(data).decode()}
-        try:
-            self._cache._call("cache.put", key=key, fill_token=token, **form, **self._times())
-        except errors.VoidToken:
-            return False, self._codec.decode(data, encoding)
-        except errors.Error:
-            self._give_back(key, token)
-            raise
-        return True, self._codec.decode(data, encoding)
-
-    def _give_back(self, key: str, token: str) -> None:
-        try:
-            self._cache._call("cache.get", key=key, fill_token=token)
-        except errors.Error:
-            pass  # it ends by itself
-
-    def _times(self) -> dict[str, int]:
-        times = {"ttl_ms": values.milliseconds(self._ttl + self._stale, "ttl")}
-        if self._stale > 0:
-            times["soft_ttl_ms"] = values.milliseconds(self._ttl, "ttl")
-        return times
-
-    def _get_locked(self, key: str, compute: Callable[[], Any]) -> Any:
-        """Nodes of 0.1.0 give all callers the right to fill: a lock keeps them apart."""
-        found = self._cache.entry(key)
-        # With an old value at hand nobody waits: someone else is at it already.
-        lock = self._cache._client.lock(self._lock_name(key),
-                                        wait=self._wait if found is None else 0)
-        try:
-            lock.acquire()
-        except (errors.LockHeld, errors.LockTimeout):
-            return self._compute(key, compute) if found is None else found.value
-        try:
-            found = self._cache.entry(key)
-            if found is not None and not found.is_stale:
-                return found.value
-            return self._compute(key, compute)
-        finally:
-            try:
-                lock.release()
-            except errors.Error:
-                pass  # it guards against double work only, and ends with the session
-
-    def _compute(self, key: str, compute: Callable[[], Any]) -> Any:
-        value = compute()
-        self._cache.put(key, value, ttl=self._ttl + self._stale,
-                        soft_ttl=self._ttl if self._stale > 0 else None)
-        return self._as_kept(value)
-
-    def _as_kept(self, value: Any) -> Any:
-        """As the cache will give it."""
-        return self._codec.decode(*self._codec.encode(value))
-
-    def _lock_name(self, key: str) -> str:
-        name = self._cache.name
-        if len(name.encode()) > 100:
-            name = hashlib.sha256(name.encode()).hexdigest()
-        return f"memoize/{name}/{key}"
-
-
-def _told_apart(value: Any) -> Any:
-    """JSON makes one text of the keys 1 and "1", which are not the same argument."""
-    if isinstance(value, (list, tuple)):
-        return [_told_apart(item) for item in value]
-    if not isinstance(value, dict):
-        return value
-    pairs = {key: _told_apart(item) for key, item in value.items()}
-    if all(isinstance(key, str) for key in pairs):
-        return pairs
-    return ["dict", sorted([type(key).__name__, str(key), item] for key, item in pairs.items())]
 
 
 def _span(seconds: Duration | None, what: str) -> int | None:

@@ -54,6 +54,7 @@ def adapt() -> None:
     for name in _IN_THREAD:
         setattr(_rukun, name, greenlets.in_thread(getattr(_rukun, name)))
     _rukun.losses_wait = greenlets.in_thread(_rukun.losses_wait, ref=False)
+    _rukun.cache_put_start = functools.partial(greenlets._under_deadline, _rukun.cache_put_start)
     _rukun.deadline_use = greenlets.deadline_use
     _rukun.cancel_use = greenlets.cancel_use
     _rukun.cancel = _Cancel

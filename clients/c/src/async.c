@@ -90,6 +90,44 @@ rukun_status rukun_lock_release_start(rukun_pending **out, rukun_lock *lock,
     return start(&begin, RK_GIVES_NOTHING, 0, status, call, err);
 }
 
+/* status is the result of beginning the operation. */
+static rukun_status start_extend(const struct begin *begin, enum rk_status status,
+                                 const struct rk_extend *extend, rukun_error *err)
+{
+    if (begin->out != NULL) *begin->out = NULL;
+    if (status != RK_OK) return (rukun_status)status;
+    struct rukun_pending *pending = NULL;
+    status = rk_pending_new(&pending, extend->lock->client, begin->to, begin->context, err);
+    if (status != RK_OK) return (rukun_status)status;
+    pending->extend = *extend;
+    status = rk_extend_call(&pending->call, &pending->extend, err);
+    if (status != RK_OK) {
+        rk_pending_destroy(pending);
+        return (rukun_status)status;
+    }
+    if (begin->out != NULL) *begin->out = pending;
+    rk_pending_start(pending);
+    return RUKUN_OK;
+}
+
+rukun_status rukun_lock_extend_start(rukun_pending **out, rukun_lock *lock,
+                                     uint64_t lease_ms, rukun_completions *to,
+                                     void *context, rukun_error *err)
+{
+    struct rk_extend extend;
+    enum rk_status status = rk_extend_begin(&extend, lock, lease_ms, err);
+    return start_extend(&(struct begin){out, NULL, to, context}, status, &extend, err);
+}
+
+rukun_status rukun_lock_upgrade_start(rukun_pending **out, rukun_lock *lock,
+                                      uint64_t wait_ms, rukun_completions *to,
+                                      void *context, rukun_error *err)
+{
+    struct rk_extend extend;
+    enum rk_status status = rk_extend_begin_upgrade(&extend, lock, wait_ms, err);
+    return start_extend(&(struct begin){out, NULL, to, context}, status, &extend, err);
+}
+
 /* --- queues */
 
 rukun_status rukun_queue_publish_start(rukun_pending **out, rukun_client *client,

@@ -160,19 +160,24 @@ void rk_call_free(struct rk_call *call)
     rk_client_release(client);
 }
 
-void rk_call_submit(struct rk_call *call)
+bool rk_call_try_submit(struct rk_call *call)
 {
     struct rukun_client *client = call->client;
     pthread_mutex_lock(&client->lock);
     if (client->is_closed) {
         pthread_mutex_unlock(&client->lock);
-        rk_io_finish(call, RK_ECLOSED, "client is closed");
-        return;
+        return false;
     }
     bool is_first = rk_list_is_empty(&client->submitted) && !client->drive.is_starting;
     rk_list_push_back(&client->submitted, &call->submit);
     pthread_mutex_unlock(&client->lock);
     if (is_first) rk_client_wake(client);
+    return true;
+}
+
+void rk_call_submit(struct rk_call *call)
+{
+    if (!rk_call_try_submit(call)) rk_io_finish(call, RK_ECLOSED, "client is closed");
 }
 
 void rk_call_abandon(struct rk_call *call)

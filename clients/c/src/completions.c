@@ -261,6 +261,8 @@ void rukun_pending_cancel(rukun_pending *pending)
         rk_list_push_back(&queue->under_way, &pending->link);
     } else if (!pending->has_ended) {
         is_left = cancel(pending);
+    } else if (pending->extend.lock != NULL) {
+        pending->is_cancelled = true; /* no further request may follow */
     }
     pthread_mutex_unlock(&queue->lock);
     if (is_undone) undo(pending);
@@ -376,6 +378,8 @@ static void read_answer(struct rukun_pending *pending)
         status = take(pending, &arena, &reply, &err);
         if (status != RK_OK && pending->call->is_write) rk_error_set_unknown(&err);
     }
+    if (pending->extend.lock != NULL)
+        rk_extend_finish(&pending->extend, status, pending->call, &reply, &err);
     if (status != RK_OK) fail(pending, status, &err);
     rk_arena_fini(&arena);
     if (pending->gives == RK_GIVES_DELIVERIES) return; /* they may yet be given back */
@@ -383,9 +387,52 @@ static void read_answer(struct rukun_pending *pending)
     pending->call = NULL;
 }
 
-rukun_pending *rukun_completions_next(rukun_completions *queue)
+/* Submits another call for an operation that has ended. The queue stays locked, so that a
+ * concurrent cancellation finds either the ended operation or the submitted call. */
+static enum rk_status resubmit(struct rukun_pending *pending, struct rk_call *call)
 {
-    if (queue == NULL || queue->process != rukun_process_id()) return NULL;
+    struct rukun_completions *queue = pending->to;
+    call->done = call_done;
+    call->done_context = pending;
+    call->has_caller = true;
+    pthread_mutex_lock(&queue->lock);
+    enum rk_status status = pending->is_cancelled ? RK_ECANCELLED : RK_OK;
+    if (status == RK_OK && !rk_call_try_submit(call)) status = RK_ECLOSED;
+    if (status == RK_OK) {
+        pending->call = call;
+        pending->has_ended = false;
+        rk_list_push_back(&queue->under_way, &pending->link);
+    }
+    pthread_mutex_unlock(&queue->lock);
+    return status;
+}
+
+/* Starts the next request of an upgrade. Returns false if the operation has ended. */
+static bool continue_upgrade(struct rukun_pending *pending)
+{
+    if (pending->extend.lock == NULL || pending->extend.is_done) return false;
+    rk_free(pending->err);
+    pending->err = NULL;
+    pending->status = RK_OK;
+    rukun_error err;
+    rukun_error_init(&err);
+    struct rk_call *call = NULL;
+    enum rk_status status = rk_extend_call(&call, &pending->extend, &err);
+    if (status == RK_OK) {
+        status = resubmit(pending, call);
+        if (status == RK_OK) return true;
+        rk_call_free(call);
+        (void)rk_error_set(&err, status, "%s",
+                           status == RK_ECLOSED ? "client is closed"
+                                                : "cancelled by the caller");
+        if (pending->extend.is_upgraded) rk_error_set_unknown(&err);
+    }
+    fail(pending, status, &err);
+    return false;
+}
+
+static struct rukun_pending *take_ended(struct rukun_completions *queue)
+{
     pthread_mutex_lock(&queue->lock);
     struct rk_list *first = rk_list_first(&queue->ended);
     if (first != NULL) rk_list_remove(first);
@@ -396,6 +443,15 @@ rukun_pending *rukun_completions_next(rukun_completions *queue)
     if (first == NULL) return NULL;
     struct rukun_pending *pending = RK_CONTAINER(first, struct rukun_pending, link);
     if (pending->call != NULL) read_answer(pending);
+    return pending;
+}
+
+rukun_pending *rukun_completions_next(rukun_completions *queue)
+{
+    if (queue == NULL || queue->process != rukun_process_id()) return NULL;
+    struct rukun_pending *pending = take_ended(queue);
+    while (pending != NULL && continue_upgrade(pending))
+        pending = take_ended(queue);
     return pending;
 }
 

@@ -4,6 +4,7 @@
 #define RUKUN_COMPLETIONS_H
 
 #include "calls.h"
+#include "extend.h"
 #include "locks.h"
 #include "near.h"
 #include "rukun/async.h"
@@ -35,6 +36,7 @@ struct rukun_pending {
     struct rk_call *call;
     struct rk_acquire *acquire;
     struct rk_near_read *read; /* of a near cache; its key is behind it */
+    struct rk_extend extend;   /* of an extension or upgrade; otherwise its lock is NULL */
     /* The end. */
     enum rk_status status;
     rukun_error *err; /* NULL where it went well, or without memory */

@@ -338,6 +338,8 @@ enum rk_status rk_call_new(struct rk_call **out, struct rukun_client *client,
                            struct rk_request *request, uint64_t wait_ms, rukun_error *err);
 void rk_call_free(struct rk_call *call);
 void rk_call_submit(struct rk_call *call);
+/* Like rk_call_submit, but returns false instead of ending the call of a closed client. */
+bool rk_call_try_submit(struct rk_call *call);
 /* (lock) A new number, if it writes. */
 void rk_call_number(struct rk_call *call);
 /* (lock) Ends it with RK_ECANCELLED, if it is not done; then wake the client. What follows

@@ -36,7 +36,7 @@ async def connect(endpoints: str | Iterable[str] | None = None, *, waits: int | 
     waits: how many calls may wait for a lock or a message at once. Further calls raise Busy,
         because queueing them could deadlock. None: no limit.
     calls: ignored, and accepted for compatibility."""
-    return Client(await in_thread(None, _client.Client, endpoints, undo=_client.Client.close,
+    return Client(await in_thread(_client.Client, endpoints, undo=_client.Client.close,
                                   **options), waits)
 
 

@@ -3,18 +3,19 @@
 from __future__ import annotations
 
 import asyncio
-import concurrent.futures
 import functools
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable, Mapping
 from typing import Any, TypeVar
 
-from .. import _rukun, errors
+from .. import _rukun, batches, errors, memoize_keys
 from .. import cache as _cache
 from .. import near as _near
 from .. import values
 from .._typing import ParamSpec
+from ..memoize import Settings
 from ..values import Duration
-from .calls import Calls, awaited
+from .calls import Calls
+from .memoize import Call
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -58,6 +59,17 @@ class Cache:
             self._inner._codec.encode(value), self._inner._put_options(**options))
         return version
 
+    async def put_many(self, entries: Mapping[str, Any], *, ttl: Duration | None = None,
+                       soft_ttl: Duration | None = None) -> dict[str, int]:
+        batch = batches.Batch(entries, self._inner._codec.encode)
+        options = self._inner._put_options(ttl, soft_ttl)
+        for window in batch.windows():
+            client = await self._handle()
+            batch.record(dict(zip(window, await asyncio.gather(*(
+                self._calls.run(_rukun.cache_put_start, client, self.name, key, value, options)
+                for key, value in window.items()), return_exceptions=True))))
+        return batch.versions()
+
     async def delete(self, key: str, *, if_version: int | None = None) -> bool:
         return bool(await self._calls.run(
             _rukun.cache_delete_start, await self._handle(), self.name, key,
@@ -95,13 +107,7 @@ class Cache:
         return await self._calls.handle()
 
     async def _call(self, operation: str, **fields: Any) -> dict[str, Any]:
-        if self.name:
-            fields["cache"] = self.name
-        return await self._calls.call(operation, **fields)
-
-    def _known(self, key: str) -> _cache.Entry | None:
-        """What is here, for which nobody has to be asked."""
-        return None
+        return await self._calls.call(operation, **self._inner._fields(**fields))
 
     def __repr__(self) -> str:
         return repr(self._inner).replace("rukun.", "rukun.aio.", 1)
@@ -110,36 +116,21 @@ class Cache:
                 wait: Duration | None = 30, key: Callable[..., str] | None = None,
                 on_error: Callable[[errors.Error], object] | None = None,
                 ) -> Callable[[Callable[P, Awaitable[R]]], Callable[P, Awaitable[R]]]:
-        """See `rukun.Cache.memoize`. For coroutine functions; on_error runs in their loop."""
-        _cache._check_times(ttl, stale)
+        """See `rukun.Cache.memoize`. The function, `key` and `on_error` run in the caller's task.
+        If that task is cancelled, the next waiting caller runs the function."""
+        settings = Settings(self._inner, ttl, stale, wait)
 
         def decorate(function: Callable[P, Awaitable[R]]) -> Callable[P, Awaitable[R]]:
-            memo = _cache._Memo(self._inner, name or _cache._title(function), ttl, stale, wait, key)
+            keys = memoize_keys.Keys(function, name, key, self._inner._codec.to_json)
 
             @functools.wraps(function)
             async def remembered(*arguments: P.args, **named: P.kwargs) -> R:
-                loop = asyncio.get_running_loop()
-                place = memo.name_of(arguments, named)
-                known = self._known(place)
-                if known is not None and not known.is_stale:
-                    value: R = known.value
-                    return value
-                running: list[concurrent.futures.Future[R]] = []
-
-                def compute() -> R:
-                    coroutine = awaited(function(*arguments, **named))
-                    running[:] = [asyncio.run_coroutine_threadsafe(coroutine, loop)]
-                    return running[0].result()
-
-                def stop() -> None:
-                    for future in running:
-                        future.cancel()
-                return await self._calls.in_thread(
-                    stop, memo.get_or, place, compute, None if on_error is None else
-                    functools.partial(loop.call_soon_threadsafe, on_error))
+                value: R = await Call(self, settings, keys.of(arguments, named),
+                                      lambda: function(*arguments, **named)).result(on_error)
+                return value
 
             async def forget(*arguments: P.args, **named: P.kwargs) -> bool:
-                return await self.delete(memo.name_of(arguments, named))
+                return await self.delete_many(keys.to_forget(arguments, named)) > 0
 
             remembered.forget = forget  # type: ignore[attr-defined]
             return remembered
@@ -161,11 +152,6 @@ class NearCache(Cache):
 
     async def entry(self, key: str) -> _cache.Entry | None:
         return self._inner._entry(await self._ask(key))
-
-    def _known(self, key: str) -> _cache.Entry | None:
-        if not self._calls.client._is_connected:
-            return None  # connecting would block the loop
-        return self._inner._entry(_rukun.near_find(self._inner._open(), key)[1])
 
     async def _ask(self, key: str) -> Any:
         await self._handle()  # which is refused after a fork

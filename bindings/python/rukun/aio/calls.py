@@ -5,8 +5,11 @@ from __future__ import annotations
 
 import asyncio
 import concurrent.futures
+import contextlib
+import functools
 import inspect
 import json
+import threading
 import weakref
 from collections.abc import Callable
 from typing import Any, TypeVar
@@ -15,9 +18,6 @@ from .. import _rukun, errors, process, values
 from .. import client as _client
 
 R = TypeVar("R")
-
-#: For memoized functions, which are several calls each.
-_THREADS_MAX = 256
 
 
 class _Ended:
@@ -28,6 +28,9 @@ class _Ended:
         self.process = process.current()
         self.futures: dict[int, asyncio.Future[Any]] = {}
         self.late: dict[int, Any] = {}  # came as their tasks were being cancelled
+        #: Arguments of calls whose coroutine was closed. librukun uses a lock until its call ends.
+        self.borrowed: dict[int, Any] = {}
+        self.connecting: asyncio.Future[Any] | None = None
         loop.add_reader(_rukun.completions_fd(self.queue), self.take)
 
     def take(self) -> None:
@@ -35,6 +38,7 @@ class _Ended:
         for number, outcome in _rukun.completions_take(self.queue):
             future = futures.pop(number, None)
             if future is None:
+                self.borrowed.pop(number, None)
                 continue
             if future.done():
                 self.late[number] = outcome
@@ -42,6 +46,10 @@ class _Ended:
                 future.set_exception(outcome)
             else:
                 future.set_result(outcome)
+
+    def connected(self, attempt: asyncio.Future[Any]) -> None:
+        self.connecting = None
+        attempt.exception()  # every task that waited for it may have been cancelled
 
     async def over(self, number: int, future: asyncio.Future[Any]) -> Any:
         """The end of a call whose task was cancelled; what it gave all the same, or None."""
@@ -65,7 +73,6 @@ class _Resources:
 
     def __init__(self) -> None:
         self.waits = 0
-        self.pool: concurrent.futures.ThreadPoolExecutor | None = None
         self.loops: weakref.WeakKeyDictionary[asyncio.AbstractEventLoop, _Ended] = \
             weakref.WeakKeyDictionary()
 
@@ -89,9 +96,14 @@ class Calls:
         return ended
 
     async def handle(self) -> Any:
-        """The client's. One that is not connected yet connects beside the loop."""
+        """Returns the client's handle. The tasks of a loop share one attempt to connect."""
         if self.client._is_lazy and not self.client._is_connected:
-            await in_thread(None, self.client._handle)
+            loop = asyncio.get_running_loop()
+            ended = self._loops.get(loop) or self._begin(loop)
+            if ended.connecting is None:
+                ended.connecting = _start_thread(self.client._handle)
+                ended.connecting.add_done_callback(ended.connected)
+            await asyncio.shield(ended.connecting)
         return self.client._handle()
 
     async def run(self, start: Callable[..., int], *arguments: Any,
@@ -115,6 +127,7 @@ class Calls:
             raise
         except GeneratorExit:  # nobody will hear of it
             if ended.futures.pop(number, None) is not None:
+                ended.borrowed[number] = arguments
                 _rukun.pending_cancel(number)
             ended.late.pop(number, None)
             raise
@@ -151,23 +164,21 @@ class Calls:
             _rukun.call_start, await self.handle(), operation, values.to_json(fields)))
         return answer
 
-    async def in_thread(self, stop: Callable[[], Any], function: Callable[..., R],
-                        *arguments: Any) -> R:
-        """What is several calls that block; stop() ends what it does beside calls."""
-        if self.client._is_closed:
-            raise errors.make(_rukun.ECLOSED, "client is closed")
-        own = self._local.get()
-        if own.pool is None:
-            own.pool = concurrent.futures.ThreadPoolExecutor(_THREADS_MAX, "rukun-memoize")
-        return await in_thread(own.pool, function, *arguments, stop=stop)
+    async def call_unlimited(self, operation: str, **fields: Any) -> dict[str, Any]:
+        """Like `call`, but a wait does not count against the client's `waits`."""
+        answer: dict[str, Any] = json.loads(await self.run(
+            _rukun.call_start, await self.handle(), operation, values.to_json(fields)))
+        return answer
+
+    def send(self, operation: str, **fields: Any) -> None:
+        """Starts a call of a connected client, and ignores its result and its errors."""
+        with contextlib.suppress(errors.Error, RuntimeError):  # closed, or no loop is running
+            loop = asyncio.get_running_loop()
+            ended = self._loops.get(loop) or self._begin(loop)
+            _rukun.call_start(self.client._handle(), operation, values.to_json(fields), ended.queue)
 
     async def close(self) -> None:
-        own = self._local.get()
-        try:
-            await in_thread(None, self.client.close)
-        finally:
-            if own.pool is not None:
-                own.pool.shutdown(wait=False)
+        await in_thread(self.client.close)
         running = asyncio.get_running_loop()
         loops = list(self._loops.items())
         self._loops.clear()
@@ -178,11 +189,25 @@ class Calls:
                 loop.call_soon_threadsafe(ended.close, loop)
 
 
-async def in_thread(pool: concurrent.futures.Executor | None, function: Callable[..., R],
-                    *arguments: Any, stop: Callable[[], Any] | None = None,
+def _start_thread(function: Callable[[], R]) -> asyncio.Future[R]:
+    """Uses no executor, whose threads may all be busy with the application's own work."""
+    future: concurrent.futures.Future[R] = concurrent.futures.Future()
+    future.set_running_or_notify_cancel()
+
+    def run() -> None:
+        try:
+            future.set_result(function())
+        except BaseException as error:
+            future.set_exception(error)
+
+    threading.Thread(target=run, name="rukun-aio", daemon=True).start()
+    return asyncio.wrap_future(future)
+
+
+async def in_thread(function: Callable[..., R], *arguments: Any,
                     undo: Callable[[R], Any] | None = None, **named: Any) -> R:
-    """For what is done seldom, and blocks. If its task is cancelled the call of librukun that
-    it waits for ends, and undo(result) takes back what it gave all the same."""
+    """Runs a rare blocking step, such as connecting, in its own thread. If the task is cancelled,
+    the call of librukun is cancelled too, and undo(result) reverts a result that still came."""
     cancel = _rukun.cancel()
 
     def run() -> R:
@@ -192,17 +217,14 @@ async def in_thread(pool: concurrent.futures.Executor | None, function: Callable
         finally:
             _rukun.cancel_use(None)
 
-    loop = asyncio.get_running_loop()
-    future = loop.run_in_executor(pool, run)
+    future = _start_thread(run)
     try:
         return await asyncio.shield(future)
     except asyncio.CancelledError:
         cancel.set()
-        if stop is not None:
-            stop()
         await until_over(future)
-        if not future.cancelled() and future.exception() is None and undo is not None:
-            await until_over(loop.run_in_executor(pool, undo, future.result()))
+        if future.exception() is None and undo is not None:
+            await until_over(_start_thread(functools.partial(undo, future.result())))
         raise
 
 

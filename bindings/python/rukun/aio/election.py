@@ -7,6 +7,7 @@ import time
 from collections.abc import AsyncGenerator
 from typing import Any
 
+from .. import _rukun, errors
 from .. import election as _election
 from .. import values
 from ..values import Duration
@@ -21,7 +22,7 @@ class Leadership(Lock):
 
     async def resign(self, to: str | None = None) -> None:
         inner: Any = self._inner
-        await in_thread(None, inner.resign, to)
+        await (self.release() if to is None else in_thread(inner.resign, to))
 
     async def __aenter__(self) -> Leadership:
         if not self._inner._is_held or self.state != "safe":
@@ -51,7 +52,13 @@ class Election:
         return leadership
 
     async def leader(self) -> _election.Leader | None:
-        return await in_thread(None, self._inner.leader)
+        if not self.name:
+            raise errors.make(_rukun.ERANGE, "election: the name must not be empty")
+        info = await self._calls.call("lock.info", resource=_election._PREFIX + self.name)
+        holders = info["holders"]
+        if not holders:
+            return None
+        return _election.Leader(holders[0]["owner"].partition("=")[2], holders[0]["fence"])
 
     async def observe(self, wait: Duration | None = None
                       ) -> AsyncGenerator[_election.Leader, None]:

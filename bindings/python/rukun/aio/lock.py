@@ -11,11 +11,11 @@ import weakref
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from typing import Any, TypeVar
 
-from .. import _rukun, errors, losses, process
+from .. import _rukun, errors, losses, process, values
 from .. import lock as _lock
 from .._typing import ParamSpec
 from ..values import Duration
-from .calls import Calls, awaited, in_thread
+from .calls import Calls, awaited
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -109,10 +109,12 @@ class Lock:
         await self._calls.finish(_rukun.lock_release_start, handle)
 
     async def extend(self, lease: Duration | None = None) -> None:
-        await in_thread(None, self._inner.extend, lease)
+        await self._calls.run(_rukun.lock_extend_start, self._inner._held(),
+                              0 if lease is None else values.milliseconds(lease, "lease"))
 
     async def upgrade(self, wait: Duration | None = None) -> None:
-        await in_thread(None, self._inner.upgrade, wait)
+        await self._calls.run(_rukun.lock_upgrade_start, self._inner._held(),
+                              values.wait_milliseconds(wait))
 
     def check(self) -> None:
         self._inner.check()

@@ -67,10 +67,10 @@ class Job:
         self._inner.is_settled = True
 
     async def reject(self, reason: str | None = None) -> None:
-        await in_thread(None, self._inner.reject, reason)
+        await in_thread(self._inner.reject, reason)
 
     async def release(self) -> None:
-        task = asyncio.ensure_future(in_thread(None, self._inner.release))
+        task = asyncio.ensure_future(in_thread(self._inner.release))
         try:
             await asyncio.shield(task)
         except asyncio.CancelledError:
@@ -102,7 +102,7 @@ class Job:
     async def _give_back(self) -> None:
         """Whoever is cancelled meanwhile. What cannot be told to the node now, the visibility
         timeout tells it later."""
-        task = asyncio.ensure_future(in_thread(None, self._inner.release))
+        task = asyncio.ensure_future(in_thread(self._inner.release))
         await until_over(task)
         error = task.exception()
         if isinstance(error, errors.Error):

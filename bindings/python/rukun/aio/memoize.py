@@ -1,0 +1,143 @@
+"""The steps of `rukun.memoize`, in the caller's task."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any
+
+from .. import _rukun, errors, process
+from ..memoize import NO_TOKEN, TRIES_MAX, Computation, OnError, Settings
+from .calls import awaited
+from .lock import Lock
+
+if TYPE_CHECKING:
+    from .cache import Cache
+
+#: How long a request for a fill token outlives its cancelled caller. Cancelling the request
+#: immediately would lose a token that is on its way, and other callers would wait for it to expire.
+_LINGER_SECONDS = 2.0
+
+
+class Call:
+    """One call of a memoized function. See `rukun.memoize.Call`."""
+
+    def __init__(self, cache: Cache, settings: Settings, key: str, function: Callable[[], Any]):
+        self._cache = cache
+        self._settings = settings
+        self._key = key
+        self._function = function
+        self._computation = Computation()
+        self._is_abandoned = False
+
+    async def result(self, on_error: OnError | None) -> Any:
+        if self._cache._calls.client._is_closed:
+            raise errors.make(_rukun.ECLOSED, "client is closed")
+        computation = self._computation
+        try:
+            return await self._get()
+        except errors.Error as error:
+            if on_error is None or computation.has_failed:
+                raise
+            await awaited(on_error(error))
+        return self._settings.as_stored(
+            computation.result if computation.has_result else await self._compute())
+
+    async def _compute(self) -> Any:
+        with self._computation.running():
+            self._computation.result = await awaited(self._function())
+        return self._computation.result
+
+    async def _get(self) -> Any:
+        found = await self._cache.entry(self._key)
+        if found is not None and not found.is_stale:
+            return found.value
+        token, value = NO_TOKEN, None
+        for _ in range(TRIES_MAX):
+            try:
+                response = await self._wait_for_fill(token)
+            except errors.Invalid as error:
+                if error.field != "fill_token":
+                    raise
+                return await self._get_under_lock()
+            if "fill_token" not in response:
+                if response["found"]:
+                    return self._cache._inner._value_of(response)
+                return self._settings.as_stored(await self._compute())  # the wait timed out
+            token = response["fill_token"]
+            is_stored, value = await self._fill(token)
+            if is_stored:
+                break
+        return value
+
+    async def _wait_for_fill(self, token: str) -> dict[str, Any]:
+        """Returns a response with the value, a fill token or neither."""
+        request = asyncio.ensure_future(self._request_fill(token))
+        try:
+            return await asyncio.shield(request)
+        except asyncio.CancelledError:
+            self._is_abandoned = True
+            if not request.done():
+                request.get_loop().call_later(_LINGER_SECONDS, request.cancel)
+            elif not request.cancelled() and request.exception() is None:
+                self._pass_on(request.result().get("fill_token"))
+            raise
+
+    async def _request_fill(self, token: str) -> dict[str, Any]:
+        try:
+            response = await self._cache._calls.call_unlimited("cache.get", **self._fields(
+                fill_token=token, **self._settings.get_fields))
+        except errors.Error:
+            if self._is_abandoned:
+                return {}
+            raise
+        if self._is_abandoned:
+            self._pass_on(response.get("fill_token"))
+        return response
+
+    async def _fill(self, token: str) -> tuple[bool, Any]:
+        holder = process.current()
+        try:
+            fields, value = self._settings.put_fields(await self._compute())
+            try:
+                await self._cache._call("cache.put", key=self._key, fill_token=token, **fields)
+            except errors.VoidToken:
+                return False, value
+        except BaseException:
+            if holder == process.current():  # not in a child that the function forked
+                self._pass_on(token)
+            raise
+        return True, value
+
+    def _pass_on(self, token: str | None) -> None:
+        """Releases a token to the next caller. It does not wait, so that a cancellation is prompt
+        even during an outage."""
+        if token is not None:
+            self._cache._calls.send("cache.get", **self._fields(fill_token=token))
+
+    def _fields(self, **fields: Any) -> dict[str, Any]:
+        return self._cache._inner._fields(key=self._key, **fields)
+
+    async def _get_under_lock(self) -> Any:
+        found = await self._cache.entry(self._key)
+        calls = self._cache._calls
+        lock = Lock(calls.client.lock(self._settings.lock_name(self._key),
+                                      wait=self._settings.wait if found is None else 0), calls)
+        try:
+            await lock.acquire()
+        except (errors.LockHeld, errors.LockTimeout):
+            return await self._compute_and_put() if found is None else found.value
+        try:
+            found = await self._cache.entry(self._key)
+            if found is not None and not found.is_stale:
+                return found.value
+            return await self._compute_and_put()
+        finally:
+            with contextlib.suppress(errors.Error):  # the lock only prevents duplicate work
+                await lock.release()
+
+    async def _compute_and_put(self) -> Any:
+        fields, value = self._settings.put_fields(await self._compute())
+        await self._cache._call("cache.put", key=self._key, **fields)
+        return value

@@ -1,0 +1,162 @@
+"""What `Cache.memoize` does on each call: read the entry, or get a fill token and compute it."""
+
+from __future__ import annotations
+
+import base64
+import contextlib
+import hashlib
+from collections.abc import Callable, Iterator
+from typing import TYPE_CHECKING, Any
+
+from . import _rukun, errors, process, values
+from .values import Duration
+
+if TYPE_CHECKING:
+    from .cache import Cache
+
+OnError = Callable[[errors.Error], object]
+
+#: A function whose entry keeps being invalidated while it runs is called at most this often.
+#: Its last result is then returned without being cached.
+TRIES_MAX = 4
+#: Sent when there is no token to release. Nodes of 0.1.0 reject the field, which identifies them.
+NO_TOKEN = "none"
+#: How long one caller may compute before the next one starts as well.
+_FILL_MS_MIN, _FILL_MS_MAX = 10000, 60000
+_WAIT_MS_MAX = 600000
+
+
+class Settings:
+    """The options of one `memoize`, and the request fields that follow from them."""
+
+    def __init__(self, cache: Cache, ttl: Duration, stale: Duration, wait: Duration | None):
+        ttl_ms, stale_ms = values.milliseconds(ttl, "ttl"), values.milliseconds(stale, "stale")
+        if ttl_ms == 0:
+            raise ValueError(f"ttl: must be greater than 0, got {ttl}")
+        wait_ms = _WAIT_MS_MAX if wait is None else values.milliseconds(wait, "wait")
+        self._cache = cache
+        self.wait = wait
+        self.get_fields = {"fill_ms": min(max(wait_ms, _FILL_MS_MIN), _FILL_MS_MAX),
+                           "wait_ms": min(wait_ms, _WAIT_MS_MAX)}
+        self._times = values.options(ttl_ms=ttl_ms + stale_ms,
+                                     soft_ttl_ms=ttl_ms if stale_ms else None)
+
+    def put_fields(self, value: Any) -> tuple[dict[str, Any], Any]:
+        """Returns the fields of `cache.put`, and the value as a later read will return it."""
+        data, encoding = self._cache._codec.encode(value)
+        form = {"value": values.decode(data, encoding)} if encoding == _rukun.JSON else \
+            {"value_base64": base64.b64encode(data).decode()}
+        return form | self._times, self._cache._codec.decode(data, encoding)
+
+    def as_stored(self, value: Any) -> Any:
+        return self._cache._codec.decode(*self._cache._codec.encode(value))
+
+    def lock_name(self, key: str) -> str:
+        name = self._cache.name
+        if len(name.encode()) > 100:
+            name = hashlib.sha256(name.encode()).hexdigest()
+        return f"memoize/{name}/{key}"
+
+
+class Computation:
+    """Records the runs of the function during one call, so that `on_error` receives only errors
+    of the cache, and the function does not run again because its result could not be stored."""
+
+    def __init__(self) -> None:
+        self.has_result = False
+        self.result: Any = None
+        self.has_failed = False
+
+    @contextlib.contextmanager
+    def running(self) -> Iterator[None]:
+        self.has_failed = True
+        yield
+        self.has_failed, self.has_result = False, True
+
+
+class Call:
+    """One call of a memoized function. `rukun.aio.memoize` has the same steps with `await`."""
+
+    def __init__(self, cache: Cache, settings: Settings, key: str, function: Callable[[], Any]):
+        self._cache = cache
+        self._settings = settings
+        self._key = key
+        self._function = function
+        self._computation = Computation()
+
+    def result(self, on_error: OnError | None) -> Any:
+        computation = self._computation
+        try:
+            return self._get()
+        except errors.Error as error:
+            if on_error is None or computation.has_failed:
+                raise
+            on_error(error)
+        return self._settings.as_stored(
+            computation.result if computation.has_result else self._compute())
+
+    def _compute(self) -> Any:
+        with self._computation.running():
+            self._computation.result = self._function()
+        return self._computation.result
+
+    def _get(self) -> Any:
+        found = self._cache.entry(self._key)
+        if found is not None and not found.is_stale:
+            return found.value
+        token, value = NO_TOKEN, None
+        for _ in range(TRIES_MAX):
+            try:
+                response = self._cache._call("cache.get", key=self._key, fill_token=token,
+                                             **self._settings.get_fields)
+            except errors.Invalid as error:
+                if error.field != "fill_token":
+                    raise
+                return self._get_under_lock()
+            if "fill_token" not in response:
+                if response["found"]:
+                    return self._cache._value_of(response)
+                return self._settings.as_stored(self._compute())  # the wait timed out
+            token = response["fill_token"]
+            is_stored, value = self._fill(token)
+            if is_stored:
+                break
+        return value
+
+    def _fill(self, token: str) -> tuple[bool, Any]:
+        """Computes the value. It is not stored if the key has changed since the token was issued,
+        because it may come from older data."""
+        holder = process.current()
+        try:
+            fields, value = self._settings.put_fields(self._compute())
+            try:
+                self._cache._call("cache.put", key=self._key, fill_token=token, **fields)
+            except errors.VoidToken:
+                return False, value
+        except BaseException:
+            if holder == process.current():  # not in a child that the function forked
+                with contextlib.suppress(errors.Error):  # the token also expires
+                    self._cache._call("cache.get", key=self._key, fill_token=token)
+            raise
+        return True, value
+
+    def _get_under_lock(self) -> Any:
+        """Nodes of 0.1.0 give every caller a fill token, so a lock selects one caller."""
+        found = self._cache.entry(self._key)
+        lock = self._cache._client.lock(self._settings.lock_name(self._key),
+                                        wait=self._settings.wait if found is None else 0)
+        try:
+            lock.acquire()
+        except (errors.LockHeld, errors.LockTimeout):
+            return self._compute_and_put() if found is None else found.value
+        try:
+            found = self._cache.entry(self._key)
+            return self._compute_and_put() if found is None or found.is_stale else found.value
+        finally:
+            with contextlib.suppress(errors.Error):  # the lock only prevents duplicate work
+                lock.release()
+
+    def _compute_and_put(self) -> Any:
+        fields, value = self._settings.put_fields(self._compute())
+        self._cache._call("cache.put", key=self._key, **fields)
+        return value
