@@ -64,6 +64,18 @@ void store_fini(struct store *store);
  * its locks as soon as its own requests were granted. */
 void check_no_deadlock(const struct rk_machine *machine);
 
+/* --- caches.c */
+
+/* Sums over the caches with the policy "none". Only cache.configure may raise them. */
+struct cache_marks {
+    uint64_t evicted; /* entries */
+    uint64_t excess;  /* bytes above the limit */
+};
+/* Also fails if the machine's total of evictable bytes is wrong. */
+struct cache_marks cache_marks_take(struct rk_machine *machine);
+void check_cache_marks(struct rk_machine *machine, struct cache_marks before,
+                       enum rk_op op);
+
 /* --- allocations.c */
 
 /* Until the next call, fails when the memory in use rises by more than `limit` bytes above

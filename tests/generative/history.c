@@ -223,7 +223,9 @@ static void append(struct history *history, const struct rk_command *command)
     if (history->settings->is_verbose)
         printf("entry %" PRIu64 " at %" PRIu64 ": %s\n", history->index, history->now,
                rk_op_info(rk_request_op(command->request))->name);
+    struct cache_marks marks = cache_marks_take(primary);
     uint64_t digest = apply_to(history, primary, history->index, entry);
+    check_cache_marks(primary, marks, rk_request_op(command->request));
     if (apply_to(history, history->replica, history->index, entry) != digest)
         fail("the restored machine gives other responses or events");
     if (primary->version >= DEADLOCKS_VERSION && primary->locks->totals.waiting == 0)

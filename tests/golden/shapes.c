@@ -129,6 +129,7 @@ static const struct workload_shape data_shapes[] = {
     {RK_OP_CACHE_CONFIGURE,
      "{\"cache\":\"$c\",\"bytes_max\":6000,\"policy\":\"lru\",\"ttl_ms\":9$N}"},
     {RK_OP_CACHE_CONFIGURE, "{\"cache\":\"$c\",\"bytes_max\":6000,\"policy\":\"s3fifo\"}"},
+    {RK_OP_CACHE_CONFIGURE, "{\"cache\":\"$c\",\"bytes_max\":6000,\"policy\":\"none\"}"},
 };
 
 const struct workload_shape *workload_shapes(uint32_t group, size_t *count)

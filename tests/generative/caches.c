@@ -1,0 +1,33 @@
+/* Checks the promises of caches with the policy "none" around each log entry. */
+#include "generative.h"
+
+#include "state/caches.h"
+
+struct cache_marks cache_marks_take(struct rk_machine *machine)
+{
+    struct cache_marks marks = {0};
+    uint64_t evictable = 0;
+    struct rk_map_cursor cursor;
+    rk_map_each (node, &machine->caches->by_name, &cursor) {
+        const struct rk_cache *cache = RK_CONTAINER(node, struct rk_cache, node);
+        uint64_t bytes = rk_cache_bytes(cache);
+        if (cache->policy != RK_CACHE_NO_EVICTION) {
+            evictable += bytes;
+            continue;
+        }
+        marks.evicted += cache->evicted;
+        if (bytes > cache->bytes_max) marks.excess += bytes - cache->bytes_max;
+    }
+    if (evictable != rk_machine_evictable_bytes(machine))
+        fail("the total of evictable bytes is wrong");
+    return marks;
+}
+
+void check_cache_marks(struct rk_machine *machine, struct cache_marks before, enum rk_op op)
+{
+    struct cache_marks after = cache_marks_take(machine);
+    if (op == RK_OP_CACHE_CONFIGURE) return; /* it changes limits and policies */
+    if (after.evicted > before.evicted) fail("a cache with the policy none has evicted");
+    if (after.excess > before.excess)
+        fail("a cache with the policy none has grown beyond its limit");
+}
