@@ -59,6 +59,17 @@ static void fail_full(struct rk_cache_call *call)
     call->failure.retry_after_ms = 1000;
 }
 
+/* False if the script failed, or found the idempotency record of another operation. */
+static bool write_came(struct rk_cache_part *part, const struct rk_redis_result *result)
+{
+    if (!rk_cache_part_came(part, result)) return false;
+    if (!rk_cache_reply_is(result->reply, "reused")) return true;
+    rk_cache_call_fail(part->call, RK_ERANGE, "seq",
+                       "the request ID was already used for another cache operation; "
+                       "use a new Idempotency-Key or seq");
+    return false;
+}
+
 /* The key was changed to `version`: copies of before go, and the answer says so. */
 static void changed(struct rk_cache_part *part, uint64_t version)
 {
@@ -123,7 +134,7 @@ static void on_put(void *context, const struct rk_redis_result *result)
 {
     struct rk_cache_part *part = context;
     struct rk_cache_call *call = part->call;
-    if (rk_cache_part_came(part, result)) {
+    if (write_came(part, result)) {
         if (rk_cache_reply_is(result->reply, "ok")) {
             changed(part, rk_cache_reply_number(result->reply, 1));
             if (result->reply->elements > 2)
@@ -188,7 +199,7 @@ static void on_delete(void *context, const struct rk_redis_result *result)
     struct rk_cache_part *part = context;
     struct rk_cache_call *call = part->call;
     struct rk_result *line = &call->results[part - call->parts];
-    if (rk_cache_part_came(part, result)) {
+    if (write_came(part, result)) {
         line->id = part->key;
         line->version = rk_cache_reply_number(result->reply, 1);
         if (rk_cache_reply_is(result->reply, "ok")) {
@@ -235,7 +246,7 @@ static void on_touch(void *context, const struct rk_redis_result *result)
 {
     struct rk_cache_part *part = context;
     struct rk_cache_call *call = part->call;
-    if (rk_cache_part_came(part, result)) {
+    if (write_came(part, result)) {
         const struct redisReply *first =
             result->reply->elements != 0 ? result->reply->element[0] : NULL;
         call->results[0].deleted = first != NULL && first->integer != 0;
@@ -309,7 +320,7 @@ static void on_add(void *context, const struct rk_redis_result *result)
 {
     struct rk_cache_part *part = context;
     struct rk_cache_call *call = part->call;
-    if (rk_cache_part_came(part, result)) {
+    if (write_came(part, result)) {
         if (rk_cache_reply_is(result->reply, "ok")) {
             int64_t number = 0;
             changed(part, rk_cache_reply_number(result->reply, 1));

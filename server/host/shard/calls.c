@@ -33,10 +33,26 @@ static void position_fill(const struct rk_group *group, struct rk_reply *reply)
     reply->position_history = rk_machine_history(group->machine);
 }
 
+/* An idempotency record holds the response to whichever request used its ID first. */
+static void reject_reused_id(const struct rk_call *call, struct rk_reply *reply)
+{
+    const struct rk_op_info *first = rk_op_info(reply->op);
+    if (!call->is_write || reply->op == call->op || first == NULL) return;
+    rk_host_reply_init(reply, (enum rk_op)call->op);
+    reply->status = RK_ERANGE;
+    reply->outcome = RK_OUTCOME_NOT_DONE;
+    reply->field = RK_SLICE_LITERAL("seq");
+    (void)snprintf(
+        reply->text, sizeof(reply->text),
+        "the request ID was already used for %s; use a new Idempotency-Key or seq",
+        first->name);
+}
+
 void rk_call_answer(struct rk_call *call, struct rk_reply *reply)
 {
     struct rk_loop *loop = call->group->loop;
     const struct rk_shard_outside *outside = &call->group->shard->outside;
+    reject_reused_id(call, reply);
     if (call->is_dropped) {
         rk_call_undo(call, reply);
         rk_call_free(call);
@@ -98,9 +114,18 @@ struct rk_call *rk_group_forward_find(struct rk_group *group, const struct rk_me
 /* A consume that found nothing and may go on waiting. */
 static bool goes_on_waiting(const struct rk_call *call, const struct rk_reply *reply)
 {
-    return call->op == RK_OP_QUEUE_CONSUME && reply->status == RK_OK &&
-           reply->message_count == 0 && call->wait_ms > rk_loop_now(call->group->loop) &&
-           !call->is_dropped;
+    return call->op == RK_OP_QUEUE_CONSUME && reply->op == call->op &&
+           reply->status == RK_OK && reply->message_count == 0 &&
+           call->wait_ms > rk_loop_now(call->group->loop) && !call->is_dropped;
+}
+
+/* An empty consume leaves no idempotency record, so another operation with the same ID is
+ * still applied and gets its own response. */
+static bool leaves_id_free(const struct rk_call *call, const struct rk_reply *reply)
+{
+    return reply->op == RK_OP_QUEUE_CONSUME && reply->op != call->op &&
+           !rk_machine_remembers(call->group->machine,
+                                 rk_slice_of(call->key, call->client_size), call->seq);
 }
 
 void rk_group_on_reply(void *context, struct rk_slice client, uint64_t seq,
@@ -119,7 +144,7 @@ void rk_group_on_reply(void *context, struct rk_slice client, uint64_t seq,
                 rk_call_consumed(call);
                 rk_call_route(call);
             }
-        } else {
+        } else if (!leaves_id_free(call, reply)) {
             struct rk_reply copy = *reply;
             rk_call_answer(call, &copy);
         }

@@ -7,12 +7,13 @@
 --       is_limited.
 -- Answer: {'ok', version, number, whether there was none before} with the number in decimal,
 -- the last only at the first time, or a refusal: {'range'},
--- {'full'}, {'number'}, {'convert', version, value, encoding}.
+-- {'full'}, {'number'}, {'reused'}, {'convert', version, value, encoding}.
 local keep = tonumber(ARGV[6])
 if keep > 0 then
     local before = redis.call('GET', KEYS[3])
     if before then
         local space = string.find(before, ' ', 1, true)
+        if not space then return {'reused'} end
         return {'ok', tonumber(string.sub(before, 1, space - 1)), string.sub(before, space + 1)}
     end
 end

@@ -1,11 +1,12 @@
 -- Removes one entry, and with it the right to fill the key.
 --
 -- KEYS: entry, fill, request.  ARGV: channel, head of the invalidation, if_version, keep_ms.
--- Answer: {'ok', version, deleted} or {'version', version}.
+-- Answer: {'ok', version, deleted}, {'version', version} or {'reused'}.
 local keep = tonumber(ARGV[4])
 if keep > 0 then
     local before = redis.call('GET', KEYS[3])
     if before then
+        if before:find('[ \t\r]') then return {'reused'} end -- see cache_put.lua
         return {'ok', tonumber(string.sub(before, 2)), tonumber(string.sub(before, 1, 1))}
     end
 end
@@ -18,6 +19,6 @@ version = math.max(time[1] * 1000000 + time[2], version + 1)
 local text = string.format('%.0f', version)
 local deleted = redis.call('DEL', KEYS[1])
 redis.call('DEL', KEYS[2])
-if keep > 0 then redis.call('SET', KEYS[3], deleted .. text, 'PX', keep) end
+if keep > 0 then redis.call('SET', KEYS[3], deleted .. text .. '\n', 'PX', keep) end
 redis.call('PUBLISH', ARGV[1], ARGV[2] .. text .. '}')
 return {'ok', version, deleted}

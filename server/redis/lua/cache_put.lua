@@ -5,10 +5,14 @@
 --       if_version, if_absent, token, fence, fence_name, keep_ms, is_limited. Empty: not
 --       given; keep_ms 0: the call can not come again, so its answer is not kept.
 -- Answer: {'ok', version, whether there was none before} or a refusal: {'fence', highest}, {'exists', version},
--- {'version', version}, {'void'}, {'full'}.
+-- {'version', version}, {'void'}, {'full'}, {'reused'}.
+--
+-- The whitespace in an idempotency record identifies its operation: a tab for put, a space for
+-- add, LF for delete and CR for touch. tonumber ignores it, so older nodes read these records.
 local keep = tonumber(ARGV[12])
 if keep > 0 then
     local before = redis.call('GET', KEYS[4])
+    if before and before:find('[ \n\r]') then return {'reused'} end
     if before then return {'ok', tonumber(before)} end
 end
 local time = redis.call('TIME')
@@ -46,6 +50,6 @@ if ARGV[10] ~= '' then
     redis.call('HSET', KEYS[3], ARGV[11], ARGV[10])
     redis.call('PEXPIRE', KEYS[3], 86400000)
 end
-if keep > 0 then redis.call('SET', KEYS[4], text, 'PX', keep) end
+if keep > 0 then redis.call('SET', KEYS[4], text .. '\t', 'PX', keep) end
 redis.call('PUBLISH', ARGV[1], ARGV[2] .. text .. ',"stored":true}')
 return {'ok', version, old[1] and 0 or 1}

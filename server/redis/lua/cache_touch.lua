@@ -1,11 +1,12 @@
 -- Starts an entry's life anew.
 --
 -- KEYS: entry, request.  ARGV: channel, head of the invalidation, ttl_ms, keep_ms.
--- Answer: {touched, version}.
+-- Answer: {touched, version} or {'reused'}.
 local keep = tonumber(ARGV[4])
 if keep > 0 then
     local before = redis.call('GET', KEYS[2])
     if before then
+        if before:find('[ \t\n]') then return {'reused'} end -- see cache_put.lua
         return {tonumber(string.sub(before, 1, 1)), tonumber(string.sub(before, 2))}
     end
 end
@@ -16,5 +17,5 @@ if version then
     redis.call('PUBLISH', ARGV[1], ARGV[2] .. version .. ',"touched":true}')
 end
 local touched = version and 1 or 0
-if keep > 0 then redis.call('SET', KEYS[2], touched .. (version or '0'), 'PX', keep) end
+if keep > 0 then redis.call('SET', KEYS[2], touched .. (version or '0') .. '\r', 'PX', keep) end
 return {touched, tonumber(version or 0)}

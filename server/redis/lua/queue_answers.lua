@@ -44,7 +44,12 @@ local function repeated_answer()
         return refuse(-12, '', 'the answer to request ' .. ARGV[6] ..
             ' was given and acknowledged')
     end
-    if known[2] then return cmsgpack.unpack(known[2]) end
+    if known[2] then
+        local answer, operation = cmsgpack.unpack(known[2]) -- older nodes store no operation
+        if operation == nil or operation == ARGV[1] then return answer end
+        return refuse(-6, 'seq', 'the request ID was already used for queue.' .. operation ..
+            '; use a new Idempotency-Key or seq')
+    end
     if first > kept then
         forget_from = kept
     elseif call('HLEN', key) > REPLIES_MAX then
@@ -71,7 +76,7 @@ local function remember(answer)
         local key = answers_key()
         -- Requests may come late: the bound of one of them is no news.
         local first = text(math.max(first_kept, tonumber(ARGV[7])))
-        call('HSET', key, 'first', first, ARGV[6], cmsgpack.pack(answer))
+        call('HSET', key, 'first', first, ARGV[6], cmsgpack.pack(answer, ARGV[1]))
         call('PEXPIRE', key, ARGV[8])
     end
     return answer
