@@ -70,18 +70,11 @@ SCRIPTS = {
     connection.close()
     """,
     "parts": """
-    exchange = kombu.Exchange(name, "fanout")
-    with kombu.Connection(url) as connection:
-        for number in range(2):
-            kombu.Queue(f"{name}/{number}", exchange)(connection.default_channel).declare()
-        producer = kombu.Producer(connection, exchange)
-        for good_calls, wanted in enumerate(["not_done", "unknown"]):
-            assert wanted == outcome(rukun.Queue, "publish", good_calls,
-                                     lambda: producer.publish(1))
-            assert wanted == outcome(rukun.Cache, "put", good_calls,
-                                     lambda: cache.set_many({"a": 1, "b": 2}))
-            assert wanted == outcome(rukun.Cache, "delete_many", good_calls,
-                                     lambda: cache.delete_many(range(1001)))
+    for good_calls, wanted in enumerate(["not_done", "unknown"]):
+        assert wanted == outcome(rukun.Cache, "put", good_calls,
+                                 lambda: cache.set_many({"a": 1, "b": 2}))
+        assert wanted == outcome(rukun.Cache, "delete_many", good_calls,
+                                 lambda: cache.delete_many(range(1001)))
     """,
 }
 

@@ -6,7 +6,8 @@
 
 from kombu.transport import TRANSPORT_ALIASES  # type: ignore[import]
 
-from .transport import Channel, Transport
+from .channel import Channel
+from .transport import Transport
 
 __all__ = ["Channel", "Transport"]
 

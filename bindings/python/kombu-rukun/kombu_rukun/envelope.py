@@ -1,0 +1,95 @@
+"""How a kombu message is stored: as kombu's JSON, in parts if it is a large broadcast."""
+
+from __future__ import annotations
+
+import base64
+import zlib
+from typing import Any
+
+import rukun
+from kombu.utils.json import dumps, loads  # type: ignore[import]
+
+from . import calls
+from .link import Link
+
+_PARTS_TOPIC = "kombu.parts"
+_PARTS_FIELD = "rukun-parts"
+#: All recipients read the same parts, so the parts expire instead of being deleted.
+_PARTS_TTL_MS = 300_000
+_PART_BYTES_MAX = 512 * 1024
+_PART_BYTES_MIN = 4 * 1024
+#: No node accepts a larger message.
+_VALUE_BYTES_MAX = 3 * 1024 * 1024
+
+
+class Expired(Exception):
+    """The parts of a message no longer exist."""
+
+
+def publish(link: Link, topics: list[str], message: dict[str, Any], priority: int,
+            ttl: float | None, may_split: bool) -> None:
+    """Stores a message in every topic."""
+    data, encoding = dumps(message, separators=(",", ":")).encode(), calls.JSON
+    if may_split and len(data) > _VALUE_BYTES_MAX:
+        data, may_split = _split(link, data), False
+    remaining = topics
+    try:
+        while remaining:
+            outcomes = link.gather(calls.publish(link.client, topic, data, encoding, priority, ttl)
+                                   for topic in remaining)
+            errors = {topic: outcome for topic, outcome in zip(remaining, outcomes)
+                      if isinstance(outcome, rukun.Error)}
+            remaining = list(errors)
+            error = next(iter(errors.values()), None)
+            if any(other.outcome == "unknown" for other in errors.values()):
+                raise next(other for other in errors.values() if other.outcome == "unknown")
+            if isinstance(error, rukun.TooLarge) and may_split:
+                data, may_split = _split(link, data), False
+            elif isinstance(error, (rukun.Invalid, rukun.NotConvertible)) and encoding != calls.RAW:
+                encoding = calls.RAW  # Python's JSON allows NaN and integers of any size.
+            elif error is not None:
+                raise error
+    except rukun.Error as failure:
+        if len(remaining) < len(topics):
+            failure.outcome = "unknown"
+        raise
+
+
+def _split(link: Link, data: bytes) -> bytes:
+    """Stores the data in parts, and returns a message that lists them."""
+    text = base64.b64encode(zlib.compress(data, 1)).decode()
+    ids, offset, size = [], 0, _PART_BYTES_MAX
+    while offset < len(text):
+        try:
+            ids.append(link.call("queue.publish", topic=link.prefix + _PARTS_TOPIC,
+                                 data=text[offset:offset + size], ttl_ms=_PARTS_TTL_MS)["id"])
+            offset += size
+        except rukun.TooLarge:
+            if size <= _PART_BYTES_MIN:
+                raise
+            size //= 2
+    return str(dumps({_PARTS_FIELD: ids})).encode()
+
+
+def _join(link: Link, ids: list[str]) -> bytes:
+    parts = []
+    for part_id in ids:
+        try:
+            response = link.call("queue.peek", topic=link.prefix + _PARTS_TOPIC, id=part_id)
+        except rukun.Gone:
+            response = {}
+        if not response.get("messages"):
+            raise Expired(f"part {part_id} has expired")
+        parts.append(response["messages"][0]["message"])
+    return zlib.decompress(base64.b64decode("".join(parts)))
+
+
+def decode(link: Link, job: rukun.Job) -> dict[str, Any]:
+    """The message of a delivery. Its tag is the delivery ID, which is unique."""
+    is_text = job.encoding in (calls.JSON, calls.RAW)
+    message: dict[str, Any] = loads(job.raw) if is_text else job.data
+    if _PARTS_FIELD in message:
+        message = loads(_join(link, message[_PARTS_FIELD]))
+    message["properties"]["delivery_tag"] = job.id
+    message["properties"]["delivery_info"]["redelivered"] = job.attempt > 1
+    return message

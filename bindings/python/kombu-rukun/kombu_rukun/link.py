@@ -1,0 +1,110 @@
+"""One process's client of the cluster, and how the transport treats its errors."""
+
+from __future__ import annotations
+
+import contextlib
+import logging
+from collections.abc import Iterable, Iterator
+from typing import Any
+
+import rukun
+
+from . import calls
+
+log = logging.getLogger("kombu_rukun")
+
+#: Celery reconnects after these errors. Any other error stops a worker.
+CONNECTION_ERRORS = (
+    rukun.CannotConnect, rukun.Unavailable, rukun.OutcomeUnknown, rukun.Closed, rukun.NotLeader,
+    rukun.Dropped, rukun.SessionExpired, rukun.LockTimeout, rukun.Busy, rukun.Full,
+    rukun.Unauthorized, rukun.InputOutputError, rukun.ProtocolError)
+
+_PAGE_SIZE = 1000
+
+
+class Link:
+    """A client, the namespace, and the locks that announce this connection to others."""
+
+    def __init__(self, options: dict[str, Any], prefix: str) -> None:
+        self.client = rukun.Client(**options)
+        self.prefix = prefix
+        self.deadline = rukun.values.seconds(options["deadline"], "deadline")
+        #: Whether the last request timed out or could not be sent.
+        self.is_down = False
+        self._gather = calls.Gatherer()
+        self._locks: dict[str, rukun.Lock] = {}
+
+    def observe(self, outcome: object) -> None:
+        self.is_down = isinstance(
+            outcome, (rukun.CannotConnect, rukun.Unavailable, rukun.OutcomeUnknown))
+
+    def gather(self, requests: Iterable[calls.Request]) -> list[Any]:
+        """Runs requests concurrently. The outcome of a failed one is its error."""
+        outcomes = self._gather(requests)
+        for outcome in outcomes:
+            self.observe(outcome)
+        return outcomes
+
+    def run(self, request: calls.Request) -> Any:
+        outcome, = self.gather([request])
+        if isinstance(outcome, rukun.Error):
+            raise outcome
+        return outcome
+
+    def call(self, operation: str, **fields: Any) -> dict[str, Any]:
+        """Like `Client.call`, but a topic that does not exist gives an empty response."""
+        try:
+            return dict(self.run(calls.operation(self.client, operation, **fields)))
+        except rukun.NotFound:
+            return {}
+
+    def read_lists(self, *queries: tuple[str, str, dict[str, Any]]) -> list[list[Any]]:
+        """Reads lists concurrently. A query is (operation, response field, request fields)."""
+        pages = self.gather(calls.operation(self.client, operation, limit=_PAGE_SIZE, **fields)
+                            for operation, _, fields in queries)
+        lists = []
+        for (operation, key, fields), page in zip(queries, pages):
+            if isinstance(page, rukun.NotFound):
+                page = {}
+            elif isinstance(page, rukun.Error):
+                raise page
+            items = page.get(key, [])
+            while page.get("after"):
+                page = self.call(operation, limit=_PAGE_SIZE, after=page["after"], **fields)
+                items += page.get(key, [])
+            lists.append(items)
+        return lists
+
+    @contextlib.contextmanager
+    def cleanup(self, what: str) -> Iterator[None]:
+        """Logs the failure of work that the cluster or another process will make up for."""
+        try:
+            yield
+        except rukun.Error as error:
+            self.observe(error)
+            log.warning("cannot %s: %s", what, error)
+
+    def hold(self, name: str) -> None:
+        """Holds a shared lock until `release`, or until this process dies."""
+        if name in self._locks and self._locks[name].state != "lost":
+            return
+        self.release(name)
+        lock = self.client.lock(name, shared=True, wait=self.deadline)
+        try:
+            self._locks[name] = lock.acquire()
+        except rukun.SessionExpired:  # The next request opens a new session.
+            self._locks[name] = lock.acquire()
+
+    def release(self, name: str) -> None:
+        lock = self._locks.get(name)
+        if lock is None:
+            return
+        if not self.is_down:
+            with self.cleanup(f"release {name}"):
+                with contextlib.suppress(rukun.NotOwner, rukun.LockLost, rukun.SessionExpired):
+                    lock.release()
+        self._locks.pop(name, None)
+
+    @property
+    def has_lost_locks(self) -> bool:
+        return any(lock.state == "lost" for lock in list(self._locks.values()))

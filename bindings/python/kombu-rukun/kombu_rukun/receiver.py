@@ -1,0 +1,338 @@
+"""Fetches, buffers and settles the messages of a connection, without threads.
+
+A channel with several queues and a prefetch limit asks its queues in turn, and reserves free
+slots only for the round trip of such a request. Empty queues are long-polled without a
+reservation. When the slots are full, the long polls are cancelled and any surplus is requeued."""
+
+from __future__ import annotations
+
+import collections
+import dataclasses
+import functools
+import os
+import threading
+import time
+import weakref
+from collections.abc import Callable
+from typing import Any
+
+import rukun
+
+from . import calls
+from .link import CONNECTION_ERRORS, Link, log
+
+ACK = "queue.ack"
+REQUEUE = "queue.return"
+
+#: A long poll fails only after its wait, so this is part of the time to detect an outage.
+POLL_SECONDS = 2.0
+#: How long an empty queue is skipped while the other queues keep all slots busy.
+_EMPTY_SECONDS = 0.05
+#: A timeout that is noticed this late is from before a pause of the process.
+_LATE_SECONDS = 0.5
+_BATCH_MAX = 64
+_IDS_MAX = 1000
+
+
+@dataclasses.dataclass(eq=False)
+class Window:
+    """The unacknowledged messages of a channel, and the consumers that share its limit."""
+
+    limit: int = 0
+    jobs: dict[str, rukun.Job] = dataclasses.field(default_factory=dict)
+    #: The consumer whose turn is next comes first.
+    consumers: list[Consumer] = dataclasses.field(default_factory=list)
+
+
+@dataclasses.dataclass(eq=False)
+class Consumer:
+    window: Window
+    queue: str
+    no_ack: bool
+    deliver: Callable[[rukun.Job], object]
+    request: int | None = None
+    reserved: int = 0
+    buffered: int = 0
+    empty_until: float = 0.0
+    is_cancelling: bool = False
+    is_active: bool = True
+
+
+class Receiver:
+    """Thread-safe. It never waits for the cluster while it holds its mutex."""
+
+    def __init__(self, link: Link, visibility: float, unsent: dict[str, str]) -> None:
+        """unsent: the operation for each delivery that could not be settled. It outlives the
+        connection, so that a task that finishes during an outage does not run again."""
+        self._link = link
+        self._visibility = visibility
+        self._unsent = unsent
+        self._mutex = threading.RLock()
+        self._calls = calls.Calls()
+        self._consumers: list[Consumer] = []
+        self._settling: dict[str, str] = {}
+        # Control commands need no ack, and must not wait behind prefetched tasks.
+        self._buffers: dict[bool, collections.deque[tuple[Consumer, rukun.Job]]] = {
+            True: collections.deque(), False: collections.deque()}
+        self._error: rukun.Error | None = None
+        self._wake_read, self._wake_write = os.pipe()
+        for descriptor in self._wake_read, self._wake_write:
+            weakref.finalize(self, os.close, descriptor).atexit = False
+        self._is_signalled = False
+        #: One of them is readable when `next` has work.
+        self.descriptors = [self._calls.descriptor, self._wake_read]
+        #: Whether an event loop watches the descriptors.
+        self.is_evented = False
+        #: Until when a caller waits for messages. No fetch starts later.
+        self.wanted_until = 0.0
+
+    def add(self, consumer: Consumer) -> None:
+        with self._mutex:
+            self._consumers.append(consumer)
+            if not consumer.no_ack:
+                consumer.window.consumers.append(consumer)
+            self.fetch()
+
+    def remove(self, consumer: Consumer) -> None:
+        """Requeues the messages that the consumer has not seen yet."""
+        with self._mutex:
+            consumer.is_active = False
+            self._consumers.remove(consumer)
+            if not consumer.no_ack:
+                consumer.window.consumers.remove(consumer)
+            self._cancel(consumer)
+            ids = [job.id for job in iter(lambda: self._unbuffer(consumer), None)]
+            self._send(REQUEUE, ids)
+            self.fetch()
+        self._wait(lambda: consumer.request is None and self._settling.keys().isdisjoint(ids))
+
+    def steal(self, consumer: Consumer) -> rukun.Job | None:
+        """Ends a consumer's long poll, and takes its next message if it has one."""
+        with self._mutex:
+            self._cancel(consumer)
+        self._wait(lambda: not consumer.is_cancelling)
+        return self._unbuffer(consumer)
+
+    def _unbuffer(self, consumer: Consumer) -> rukun.Job | None:
+        """Takes a consumer's oldest undelivered message out of the buffer and the window."""
+        with self._mutex:
+            buffer = self._buffers[consumer.no_ack]
+            for entry in buffer:
+                if entry[0] is consumer:
+                    buffer.remove(entry)
+                    consumer.buffered -= 1
+                    consumer.window.jobs.pop(entry[1].id, None)
+                    return entry[1]
+            return None
+
+    def next(self) -> tuple[Consumer, rukun.Job] | None:
+        """The next message to deliver. Raises the error of a request that failed."""
+        with self._mutex:
+            self._calls.collect()
+            try:
+                error, self._error = self._error, None
+                if error is not None:
+                    raise error
+                found = self._pop()
+                self._resend()
+                self.fetch()
+                return found
+            finally:
+                self._signal()
+
+    def interrupt(self, error: rukun.Error) -> None:
+        """Makes `next` raise the error."""
+        with self._mutex:
+            self._error = error
+            self._signal()
+
+    def _pop(self) -> tuple[Consumer, rukun.Job] | None:
+        for buffer in self._buffers.values():
+            while buffer:
+                consumer, job = buffer.popleft()
+                consumer.buffered -= 1
+                if not job.is_lost:
+                    return consumer, job
+                consumer.window.jobs.pop(job.id, None)
+                self._send(REQUEUE, [job.id])
+        return None
+
+    def _signal(self) -> None:
+        has_work = self._error is not None or any(self._buffers.values())
+        if has_work and not self._is_signalled:
+            os.write(self._wake_write, b"1")
+        elif self._is_signalled and not has_work:
+            os.read(self._wake_read, 1)
+        self._is_signalled = has_work
+
+    def _wait(self, is_done: Callable[[], bool]) -> None:
+        """Only sleeps, because eventlet lets a single greenlet watch a descriptor."""
+        deadline = time.monotonic() + self._link.deadline
+        while True:
+            with self._mutex:
+                self._calls.collect()
+                self._signal()
+                if is_done() or self._link.is_down or time.monotonic() >= deadline:
+                    return
+            time.sleep(0.001)
+
+    def fetch(self) -> None:
+        """Starts the requests that free slots allow, and cancels those they no longer do."""
+        with self._mutex:
+            wait = POLL_SECONDS if self.is_evented else min(
+                self.wanted_until - time.monotonic(), POLL_SECONDS)
+            for consumer in self._consumers:
+                if wait > 0 and (consumer.no_ack or not consumer.window.limit):
+                    self._start(consumer, _BATCH_MAX, wait)
+            for window in {consumer.window for consumer in self._consumers}:
+                if 0 < window.limit <= len(window.jobs):
+                    for consumer in window.consumers:
+                        if not consumer.reserved:
+                            self._cancel(consumer)
+                elif window.limit and wait > 0:
+                    self._share(window, wait)
+
+    def _share(self, window: Window, wait: float) -> None:
+        consumers = window.consumers
+        free = window.limit - len(window.jobs) - sum(other.reserved for other in consumers)
+        now = time.monotonic()
+        due = [consumer for consumer in consumers if len(consumers) > 1
+               and consumer.request is None and not consumer.buffered
+               and consumer.empty_until <= now]
+        for index, consumer in enumerate(due):
+            if free > 0:
+                consumer.reserved = min(-(-free // (len(due) - index)), _BATCH_MAX)
+                free -= consumer.reserved
+                self._start(consumer, consumer.reserved, 0)
+                consumers.remove(consumer)
+                consumers.append(consumer)
+        if free > 0:
+            for consumer in consumers:
+                self._start(consumer, min(max(free // len(consumers), 1), _BATCH_MAX), wait)
+
+    def _start(self, consumer: Consumer, count: int, wait: float) -> None:
+        if consumer.request is not None or consumer.buffered:
+            return
+        topic = self._link.prefix + consumer.queue
+        consumer.request = self._calls.start(
+            calls.take(self._link.client, topic, self._visibility, count, wait),
+            functools.partial(self._on_fetched, consumer, count, time.monotonic() + wait))
+
+    def _cancel(self, consumer: Consumer) -> None:
+        if consumer.request is not None and not consumer.is_cancelling:
+            consumer.is_cancelling = True
+            self._calls.cancel(consumer.request)
+
+    def _on_fetched(self, consumer: Consumer, count: int, due: float, outcome: Any) -> None:
+        consumer.request, consumer.reserved, consumer.is_cancelling = None, 0, False
+        if isinstance(outcome, rukun.Error):
+            if consumer.is_active and not isinstance(outcome, rukun.Cancelled):
+                self._fail(outcome, due)
+            return
+        self._link.observe(outcome)
+        jobs = calls.jobs(self._link.client, self._link.prefix + consumer.queue, outcome)
+        window, accepted = consumer.window, len(jobs)
+        if not consumer.is_active:
+            accepted = 0
+        elif window.limit and not consumer.no_ack:
+            accepted = max(window.limit - len(window.jobs), 0)
+        is_empty = len(jobs) < count and len(jobs) <= accepted
+        consumer.empty_until = time.monotonic() + _EMPTY_SECONDS if is_empty else 0.0
+        for job in jobs[:accepted]:
+            consumer.buffered += 1
+            self._buffers[consumer.no_ack].append((consumer, job))
+            if not consumer.no_ack:
+                window.jobs[job.id] = job
+        self._send(REQUEUE, [job.id for job in jobs[accepted:]])
+
+    def _fail(self, error: rukun.Error, due: float) -> None:
+        # A process that was paused or busy finds old timeouts, which say nothing about now.
+        is_old = time.monotonic() > due + self._link.deadline + _LATE_SECONDS
+        if not (is_old and isinstance(error, CONNECTION_ERRORS)):
+            self._link.observe(error)
+            self._error = error
+
+    def delivered(self, window: Window) -> list[str]:
+        """The unsettled messages that the application has seen, oldest first."""
+        with self._mutex:
+            buffered = {job.id for _, job in self._buffers[False]}
+            return [id for id in window.jobs if id not in buffered]
+
+    def amend(self, id: str, operation: str) -> None:
+        """Settles a message of a closed channel, if an outage has kept it from being requeued."""
+        if id in self._unsent:
+            self._unsent[id] = operation
+
+    def settle(self, window: Window, ids: list[str], operation: str) -> None:
+        """Acks or requeues delivered messages. Under an event loop it does not wait."""
+        with self._mutex:
+            jobs = [window.jobs.pop(id) for id in ids if id in window.jobs]
+            ids = [job.id for job in jobs]
+            if self.is_evented:
+                self._send(operation, ids)
+            self.fetch()
+        if not self.is_evented:
+            self.settle_now(operation, ids)
+
+    def settle_now(self, operation: str, ids: list[str]) -> None:
+        for first in range(0, len(ids), _IDS_MAX):
+            try:
+                _log_failures(operation,
+                              self._link.call(operation, ids=ids[first:first + _IDS_MAX]))
+            except CONNECTION_ERRORS:
+                self._unsent.update(dict.fromkeys(ids[first:], operation))
+                raise
+
+    def settle_soon(self, operation: str, ids: list[str]) -> None:
+        with self._mutex:
+            self._send(operation, ids)
+
+    def _send(self, operation: str, ids: list[str]) -> None:
+        for first in range(0, len(ids), _IDS_MAX):
+            batch = ids[first:first + _IDS_MAX]
+            self._settling.update(dict.fromkeys(batch, operation))
+            self._calls.start(
+                calls.operation(self._link.client, operation, ids=batch),
+                functools.partial(self._on_settled, operation, batch, time.monotonic()))
+
+    def _on_settled(self, operation: str, ids: list[str], due: float, outcome: Any) -> None:
+        for id in ids:
+            self._settling.pop(id, None)
+        if isinstance(outcome, CONNECTION_ERRORS):
+            self._unsent.update(dict.fromkeys(ids, operation))
+            self._fail(outcome, due)
+        elif isinstance(outcome, rukun.Error):
+            log.warning("%s failed for %s: %s", operation, ", ".join(ids), outcome)
+        else:
+            _log_failures(operation, outcome)
+
+    def _resend(self) -> None:
+        batches = collections.defaultdict(list)
+        for id in list(self._unsent):
+            batches[self._unsent.pop(id, None)].append(id)
+        for operation in ACK, REQUEUE:
+            self._send(operation, batches[operation])
+
+    def release(self, window: Window) -> None:
+        """Requeues the messages of a channel whose consumers have been removed."""
+        with self._mutex:
+            ids = list(window.jobs)
+            if self._link.is_down:
+                self._unsent.update(dict.fromkeys(ids, REQUEUE))
+            else:
+                self._send(REQUEUE, ids)
+            window.jobs.clear()
+        self._wait(lambda: not self._settling)
+
+    def close(self) -> None:
+        self._wait(lambda: not self._settling)
+        with self._mutex:
+            self._unsent.update(self._settling)
+
+
+def _log_failures(operation: str, response: dict[str, Any]) -> None:
+    for result in response.get("results", ()):
+        if operation == ACK and result.get("code") == "stale_delivery":
+            log.warning("message %s was redelivered before its ack and can be processed twice; "
+                        "raise the visibility option if pauses or outages last this long",
+                        result["id"])
