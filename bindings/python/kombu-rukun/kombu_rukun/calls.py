@@ -22,10 +22,10 @@ def operation(client: rukun.Client, name: str, **fields: Any) -> Request:
     return lambda to: int(_rukun.call_start(client._handle(), name, values.to_json(fields), to))
 
 
-def publish(client: rukun.Client, topic: str, data: bytes, encoding: int, priority: int,
-            ttl: float | None) -> Request:
-    """Like `Queue.publish`, for data that is already encoded."""
-    options = rukun.Queue._publish_options(priority=priority, ttl=ttl)
+def publish(client: rukun.Client, topic: str, data: bytes, encoding: int,
+            settings: dict[str, Any]) -> Request:
+    """Like `Queue.publish`, with its keyword arguments, for data that is already encoded."""
+    options = rukun.Queue._publish_options(**settings)
     return lambda to: int(
         _rukun.queue_publish_start(client._handle(), topic, (data, encoding), options, to))
 

@@ -29,20 +29,23 @@ class Expired(Exception):
 def publish(link: Link, topics: list[str], message: dict[str, Any], priority: int,
             ttl: float | None, may_split: bool) -> None:
     """Stores a message in every topic."""
+    # These properties are not stored, so that they do not apply to a copy of the message.
+    properties = dict(message["properties"])
+    settings = {"id": properties.pop("publish_id", None), "fence": properties.pop("fence", None),
+                "fence_name": properties.pop("fence_name", None), "priority": priority, "ttl": ttl}
+    message = {**message, "properties": properties}
     data, encoding = dumps(message, separators=(",", ":")).encode(), calls.JSON
     if may_split and len(data) > _VALUE_BYTES_MAX:
         data, may_split = _split(link, data), False
     remaining = topics
     try:
         while remaining:
-            outcomes = link.gather(calls.publish(link.client, topic, data, encoding, priority, ttl)
+            outcomes = link.gather(calls.publish(link.client, topic, data, encoding, settings)
                                    for topic in remaining)
             errors = {topic: outcome for topic, outcome in zip(remaining, outcomes)
                       if isinstance(outcome, rukun.Error)}
             remaining = list(errors)
-            error = next(iter(errors.values()), None)
-            if any(other.outcome == "unknown" for other in errors.values()):
-                raise next(other for other in errors.values() if other.outcome == "unknown")
+            error = max(errors.values(), key=lambda it: it.outcome == "unknown", default=None)
             if isinstance(error, rukun.TooLarge) and may_split:
                 data, may_split = _split(link, data), False
             elif isinstance(error, (rukun.Invalid, rukun.NotConvertible)) and encoding != calls.RAW:

@@ -77,7 +77,7 @@ class Transport(virtual.Transport):  # type: ignore[misc]
             raise rukun.Closed("the connection is closed; open a new one")
         is_secure = bool(params.ssl) or params.transport_cls == "rukuns"
         alternates = url.parse(params.alt, params.ssl or is_secure)
-        options = {"deadline": params.connect_timeout or _DEADLINE, **alternates.options}
+        options = dict(alternates.options, deadline=params.connect_timeout or _DEADLINE)
         if params.hostname:
             first = url.endpoint(params.hostname, params.port, is_secure)
             others = options.get("endpoints", first).split(",")
