@@ -12,7 +12,7 @@ from redis_server import Redis
 from rukun_cluster import Cluster
 
 PACKAGES = ["pytest", "pytest-rerunfailures", "pytest-subtests", "pytest-timeout", "pydantic",
-            "redis", "gevent", "eventlet",
+            "redis", "gevent", "eventlet", "msgpack",
             *(f"{name}=={version}" for name, version in VERSIONS.items())]
 
 
