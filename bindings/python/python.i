@@ -3,6 +3,7 @@
 %include <stdint.i>
 
 %{
+#include <signal.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -526,6 +527,7 @@ OUT(rukun_near)
 %nothread error_factory_use;
 %nothread losses_wake;
 %nothread cancel_use;
+%nothread signal_is_default;
 %nothread cancel::set;
 
 struct cancel {};
@@ -536,6 +538,12 @@ struct cancel {};
 }
 
 %inline %{
+/* Unlike signal.getsignal, this also sees handlers that C code installed, such as gevent's. */
+static int signal_is_default(int number)
+{
+    return PyOS_getsig(number) == SIG_DFL;
+}
+
 /* Calls of this thread end with RUKUN_ECANCELLED once the flag is set; None: no flag. The
  * caller keeps the object alive until it names another. */
 static void cancel_use(struct cancel *cancel)

@@ -10,6 +10,7 @@ function preview(message) {
 
 const stateTag = state => el("span", { class: "tag " + state }, state.replace("_", " "));
 const reasonOf = message => message.headers?.["rukun-reason"];
+const firstLine = text => text.split("\n", 1)[0];
 
 /* The same message anew, with other data or elsewhere; then the old one goes. A second try of the
  * same finds the publish id. */
@@ -69,13 +70,14 @@ async function sendSelected(messages) {
 const jobOf = (message, topic) => callExact("/queue/job", { id: message.message_id, topic: baseOf(topic) }).catch(() => null);
 
 const jobTries = job => job?.tries?.length > 0 && table([{ text: "Consumer" }, { text: "Delivered" }, { text: "Ended", wide: 1 }, { text: "Outcome" }],
-  job.tries.map(one => [name(one.consumer), time(one.taken_at), time(one.ended_at), one.reason ? name(one.reason) : one.end.replace("_", " ")]), { label: "Failed deliveries" });
+  job.tries.map(one => [name(one.consumer), time(one.taken_at), time(one.ended_at), one.reason ? name(firstLine(one.reason), { title: visibleLines(one.reason) }) : one.end.replace("_", " ")]), { label: "Failed deliveries" });
 
 function messageDetails(message, topic, job) {
-  const headers = Object.entries(message.headers ?? {}), isText = !("message_base64" in message);
+  const headers = Object.entries(message.headers ?? {}).filter(([key]) => key !== "rukun-reason"), isText = !("message_base64" in message);
   return el("section", { class: "message", "aria-label": "Message" },
     el("div", { class: "bar" }, el("h2", null, "Message"), stateTag(message.state), button("Close", closeMessage)),
-    reasonOf(message) && el("p", { class: "bad" }, "Failed: ", name(reasonOf(message))),
+    reasonOf(message) && el("p", { class: "bad" }, "Failed: ", name(firstLine(reasonOf(message)))),
+    reasonOf(message)?.includes("\n") && el("pre", { tabindex: 0, "aria-label": "Failure details" }, el("bdi", null, visibleLines(reasonOf(message)))),
     facts([["ID", el("code", null, message.message_id)], ["Deliveries", count(message.attempt)], message.priority && ["Priority", message.priority], message.group && ["Group", name(message.group)],
       job?.consumer && [message.state === "in_flight" ? "Consumer" : "Last consumer", name(job.consumer)], job?.progress !== undefined && job && ["Progress", name(printJson(job.progress, 0))]]),
     job?.tries?.length > 0 && el("h3", null, "Failed deliveries"), jobTries(job),
@@ -121,7 +123,7 @@ async function messagesPart(topic, isDead) {
   };
   const rows = all.map(message => [check("Select message", [message.message_id], viewed.selected.has(message.message_id)),
     button(el("bdi", { class: "name" }, preview(message)), () => { viewed.shown = message.message_id; refresh(); }, { class: "plain row" }),
-    stateTag(message.state), count(message.attempt), reasonOf(message) ? name(reasonOf(message)) : ""]);
+    stateTag(message.state), count(message.attempt), reasonOf(message) ? name(firstLine(reasonOf(message))) : ""]);
   return [shown && messageDetails(shown, topic, await jobOf(shown, topic)),
     chosen.length > 0 && el("div", { class: "bar" }, el("span", null, `${chosen.length} selected`), chosen.some(canGoBack) && button(isDead ? "Redrive" : "Deliver now", () => putBack(chosen.filter(canGoBack), topic)), button("Move …", () => sendSelected(chosen)),
       button("Delete …", () => remove(chosen.map(message => message.message_id)), { class: "danger" })),

@@ -11,6 +11,7 @@ import rukun
 import rukun.aio
 from fake_node import SILENCE, Problem, deliver, delivery
 from rukun_cluster import Cluster, wait_until
+from test_lua_layer import lua
 
 
 def hold_gil(seconds):
@@ -188,3 +189,7 @@ def test_deliveries_survive_failovers_and_an_outage():
         assert [queue.stats()["in_flight"] for queue in queues] == [1000] * 3
         del jobs
         wait_until(lambda: all(queue.stats()["ready"] == 1000 for queue in queues), 60)
+
+
+def test_lua_workers(cluster):
+    lua("worker.lua", endpoints(cluster))

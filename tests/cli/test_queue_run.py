@@ -178,3 +178,23 @@ def test_large_data_goes_in_whole(shell, topic, tmp_path):
     assert done.returncode == 0, done
     done = shell.run("rukun", "queue", "run", topic, "--limit", "1", "--", "true")  # reads none
     assert done.returncode == 0, done
+
+
+@pytest.mark.parametrize("script, reason", [
+    ("exit 3", "command sh failed with exit code 3"),
+    ("exit 137", "command sh failed with exit code 137"),
+    ("kill -KILL $$", "command sh was killed by signal 9 (Killed)"),
+])
+def test_a_failure_is_recorded(shell, topic, script, reason):
+    shell.call("queue.configure", topic=topic, deliveries_max=1)
+    shell.run("rukun", "queue", "run", topic, "--limit", "1", "--", "sh", "-c", script)
+    assert reason in shell.say("rukun", "queue", "peek", topic, "--dead")
+
+
+def test_peek_shows_the_first_line_of_a_reason_and_job_shows_all(shell, topic):
+    job = shell.call("queue.consume", topic=topic)
+    shell.call("queue.nack", id=job["id"], reason="ValueError: \x1b[2J\n  File a.py")
+    peeked = shell.say("rukun", "queue", "peek", topic)
+    assert f"{job['message_id']}  ValueError: \\u001b[2J" in peeked and "a.py" not in peeked
+    shown = shell.say("rukun", "queue", "job", job["id"])
+    assert "  ValueError: \\u001b[2J\n    File a.py" in shown

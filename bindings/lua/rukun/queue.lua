@@ -1,7 +1,12 @@
 -- Queues and jobs. Made by client:queue(topic).
 
 local core = require "rukun.calls"
+local failures = require "rukun.failures"
 local values = require "rukun.values"
+
+local VISIBILITY_DEFAULT_MS = 30000
+local VISIBILITY_CACHE_SECONDS = 10
+local REDRIVE_PAGE = 1000
 
 -- jobs -----------------------------------------------------------------------------------
 
@@ -36,9 +41,10 @@ function Job:progress(value)
 end
 
 --- Gives the message back, ready after `delay` seconds; nil: the topic's backoff.
-function Job:nack(delay)
-    local ok, message, code, details = core.queue_nack(self.client.handle, self.id,
-                                                       values.wait(delay, "delay"))
+--- reason: any text or error value; queue:job, the CLI and the web UI show its first 1024 bytes.
+function Job:nack(delay, reason)
+    local ok, message, code, details = core.queue_fail(
+        self.client.handle, self.id, values.wait(delay, "delay"), failures.reason(reason))
     if ok then self.is_settled = true end
     return ok, message, code, details
 end
@@ -65,13 +71,25 @@ function Job:extend(visibility)
                              values.milliseconds(visibility, "visibility"))
 end
 
+--- True unless the job's keepalive has found it lost; then nil, message, code (stale_delivery,
+--- gone, closed). Sends no request.
+function Job:check()
+    if not self.keepalive then return true end
+    return core.keepalive_check(self.keepalive)
+end
+
+--- Stops extending the job. Unless it is settled, it is redelivered after its timeout.
+function Job:stop_keepalive()
+    if self.keepalive then core.keepalive_stop(self.keepalive) end
+end
+
 function Job:__close(problem)
     if self.is_settled then return end
     local ok, message
     if problem == nil then
         ok, message = self:ack()
     else
-        ok, message = self:nack()
+        ok, message = self:nack(nil, problem)
     end
     if not ok then self.failure = message end
 end
@@ -99,6 +117,7 @@ local function new_job(client, deliveries, index)
         message_id = core.delivery_message_id(deliveries, index),
         attempt = core.delivery_attempt(deliveries, index),
         headers = headers_of(deliveries, index),
+        keepalive = core.delivery_keepalive(deliveries, index),
         raw = raw,
         data = data,
         failure = message, -- data is nil: it could not be read
@@ -154,19 +173,39 @@ function Queue:publish_many(list, options)
                                    publish_options(options))
 end
 
-local take_known = values.set("consumer", "visibility", "max", "wait")
+local take_known = values.set("consumer", "visibility", "max", "wait", "keepalive")
+
+-- The topic's visibility timeout, cached for a few seconds; or nil, message, code, details.
+local function topic_visibility_ms(self)
+    if os.time() < (self.visibility_expires or 0) then return self.visibility_ms end
+    local info, message, code, details = self:info()
+    if not info and code ~= "not_found" and code ~= "forbidden" then
+        return nil, message, code, details
+    end
+    self.visibility_ms = info and info.visibility_ms or VISIBILITY_DEFAULT_MS
+    self.visibility_expires = os.time() + VISIBILITY_CACHE_SECONDS
+    return self.visibility_ms
+end
 
 --- A list of up to options.max (1) jobs, perhaps empty; or nil, message, code.
---- options: visibility (seconds; default the topic's), max, wait (seconds, default 0).
+--- options: visibility (seconds; default the topic's), max, wait (seconds, default 0), keepalive
+--- (the client extends each job until it is settled, lost or garbage collected).
 function Queue:take(options)
     options = values.check(options, take_known)
-    local deliveries, message, code = core.queue_consume(self.client.handle, self.topic, {
+    local visibility_ms = values.milliseconds(options.visibility, "visibility")
+    if options.keepalive and not visibility_ms then
+        local message, code, details
+        visibility_ms, message, code, details = topic_visibility_ms(self)
+        if not visibility_ms then return nil, message, code, details end
+    end
+    local deliveries, message, code, details = core.queue_consume(self.client.handle, self.topic, {
         consumer = options.consumer,
         max = options.max,
         wait_ms = values.wait(options.wait or 0, "wait"),
-        visibility_ms = values.milliseconds(options.visibility, "visibility"),
+        visibility_ms = visibility_ms,
+        keepalive = options.keepalive,
     })
-    if not deliveries then return nil, message, code end
+    if not deliveries then return nil, message, code, details end
     local jobs = {}
     for i = 1, core.deliveries_count(deliveries) do
         jobs[i] = new_job(self.client, deliveries, i - 1)
@@ -191,10 +230,13 @@ function Queue:consume(options)
     local wait = options.wait == nil and math.huge or options.wait
     local last
     return function()
-        if last and not last.is_settled then last:nack(0) end
+        if last and not last.is_settled then
+            last:nack(0, "the consumer's loop continued without settling the job")
+        end
         last = nil
         local jobs, message, code = self:take({
             consumer = options.consumer, visibility = options.visibility, wait = wait,
+            keepalive = options.keepalive,
         })
         if not jobs then return false, message, code end
         last = jobs[1]
@@ -205,22 +247,23 @@ end
 --- Calls handle(job) for each message, one after the other. It returns when handle returned
 --- `false`, or with nil, message, code at a failure that trying again will not mend. An
 --- error in handle gives the message back with backoff; options.on_error(message, job) hears.
---- What takes longer than options.visibility is handed out again, unless handle extends it.
+--- The error and its traceback become the job's failure reason. The job's visibility is extended
+--- while handle runs.
 function Queue:run(handle, options)
     values.callable(handle, "handle")
     options = options or {}
-    local take = { visibility = options.visibility, wait = 20 }
+    local take = { visibility = options.visibility, wait = 20, keepalive = true }
     while true do
         local jobs, message, code, details = self:take(take)
         if not jobs and not (type(details) == "table" and details.retryable) then
             if code then return nil, message, code end
         end
         for _, job in ipairs(jobs or {}) do
-            local ok, result = pcall(handle, job)
+            local ok, result, reason = failures.call(handle, job)
             if ok and not job.is_settled then
                 job:ack()
             elseif not ok then
-                if not job.is_settled then job:nack() end
+                if not job.is_settled then job:nack(nil, reason) end
                 if options.on_error then options.on_error(result, job) end
             end
             if ok and result == false then return true end
@@ -238,11 +281,42 @@ end
 
 Queue.info = by_call "queue.info"
 Queue.stats = by_call "queue.stats"
-Queue.configure = by_call "queue.configure"
 Queue.pause = by_call "queue.pause"
 Queue.resume = by_call "queue.resume"
 Queue.purge = by_call "queue.purge"
-Queue.redrive = by_call "queue.redrive"
+
+local configure, redrive_page = by_call "queue.configure", by_call "queue.redrive"
+
+function Queue:configure(settings)
+    self.visibility_expires = nil
+    return configure(self, settings)
+end
+
+--- Requeues all dead letters that exist now: { ok = true, count = N }, or nil, message, code.
+--- fields: to, limit, ids. It stops early if the destination is full.
+function Queue:redrive(fields)
+    local request = {}
+    for name, value in pairs(fields or {}) do request[name] = value end
+    local limit = request.limit or math.huge
+    if request.ids or type(limit) ~= "number" or limit <= REDRIVE_PAGE then
+        return redrive_page(self, request)
+    end
+    -- Counted first, because messages that fail again would keep the loop going forever.
+    local info, message, code, details = self:info({ topic = (self.topic:gsub("/dead$", "")) })
+    if not info and code ~= "forbidden" then return nil, message, code, details end
+    local wanted, total = math.min(info and info.dead or math.huge, limit), 0
+    repeat
+        request.limit = math.max(math.min(wanted - total, REDRIVE_PAGE), 1)
+        local page
+        page, message, code, details = redrive_page(self, request)
+        if not page then
+            if total > 0 and details then details.outcome = "unknown" end
+            return nil, message, code, details
+        end
+        total = total + page.count
+    until page.count == 0 or total >= wanted or (not info and page.count < request.limit)
+    return { ok = true, count = total }
+end
 
 --- What became of a message, by the id that publish gave: state, attempts, failures, reason; and
 --- where the topic is configured with keep_ms consumer, progress, result and tries, for that time

@@ -129,8 +129,9 @@ end
 function Job:ack() return settle(self, "queue.ack", {}) end
 
 --- Gives the message back, ready after `delay` seconds; nil: the topic's backoff.
-function Job:nack(delay)
-    return settle(self, "queue.nack", { delay_ms = milliseconds(delay, "delay") })
+--- reason: valid UTF-8 of up to 1024 bytes, which stays with the message.
+function Job:nack(delay, reason)
+    return settle(self, "queue.nack", { delay_ms = milliseconds(delay, "delay"), reason = reason })
 end
 
 --- It can never be done: a dead letter at once, which keeps the reason.

@@ -12,7 +12,7 @@ import types
 from collections.abc import Callable, Generator, Iterable, Mapping
 from typing import TYPE_CHECKING, Any
 
-from . import _rukun, errors, process, values
+from . import _rukun, errors, failures, paging, process, termination, values
 from .values import Duration
 
 if TYPE_CHECKING:
@@ -25,6 +25,7 @@ _VISIBILITY_DEFAULT = 30.0
 _VISIBILITY_CACHE_SECONDS = 10.0
 _POLL_SECONDS = 20.0
 _RETRY_SECONDS_MAX = 5.0
+_UNSETTLED = "the consumer's loop continued or ended without settling the job"
 
 _carriers: list[Callable[[dict[str, str]], Any]] = []
 
@@ -58,7 +59,7 @@ class Job:
             handle(job.data)
 
     A normal exit acknowledges, an exception gives the message back with the topic's backoff
-    (and goes on), KeyboardInterrupt and its kin release it. A job that is neither
+    (is recorded as its reason, and goes on), KeyboardInterrupt and its kin release it. A job that is neither
     entered nor settled when its loop asks for the next one is given back as failed, never
     acknowledged; `keep()` prevents that, for a job that another thread is to finish."""
 
@@ -102,17 +103,21 @@ class Job:
         bytes. Kept where the topic is configured with keep_ms. It does not extend the job."""
         self._client.call("queue.progress", id=self.id, value=self._client._codec.to_json(value))
 
-    def nack(self, delay: Duration | None = None) -> None:
+    def nack(self, delay: Duration | None = None,
+             reason: str | BaseException | None = None) -> None:
         """Gives the message back, to be ready after `delay` seconds; None: the topic's
-        backoff."""
-        _rukun.queue_nack(self._client._handle(), self.id,
-                          values.wait_milliseconds(delay, "delay"))
+        backoff.
+
+        reason: any text, or an exception, which is recorded with a short traceback. It is cut
+            to 1024 bytes. `Queue.job`, `Queue.peek`, the CLI and the web UI show it."""
+        _rukun.queue_fail(self._client._handle(), self.id,
+                          values.wait_milliseconds(delay, "delay"), failures.reason_of(reason))
         self.is_settled = True
 
-    def reject(self, reason: str | None = None) -> None:
-        """It can never be done: a dead letter at once. The reason, of up to 1024 bytes, stays
+    def reject(self, reason: str | BaseException | None = None) -> None:
+        """It can never be done: a dead letter at once. The reason, as of `nack`, stays
         with the message as its header "rukun-reason"; `Queue.peek(dead=True)` shows it."""
-        _rukun.queue_reject(self._client._handle(), self.id, reason)
+        _rukun.queue_reject(self._client._handle(), self.id, failures.reason_of(reason))
         self.is_settled = True
 
     def release(self) -> None:
@@ -131,9 +136,8 @@ class Job:
         """Raises if the job's keepalive has failed permanently: StaleDelivery if the message
         was redelivered, Gone if it was removed, Closed if the client was closed. It sends no
         request, and never raises for a job without a keepalive."""
-        keepalive = self._keepalive
-        if keepalive is not None:
-            _rukun.keepalive_check(keepalive)
+        if self._keepalive is not None:
+            _rukun.keepalive_check(self._keepalive)
 
     @property
     def is_lost(self) -> bool:
@@ -147,7 +151,7 @@ class Job:
     def stop_keepalive(self) -> None:
         """Stops extending the job. Unless it is settled, it is redelivered after its
         visibility timeout."""
-        self._keepalive = None
+        _rukun.keepalive_stop(self._keepalive)
 
     def keep(self) -> Job:
         """The loop that gave this job does not give it back; whoever has it settles it."""
@@ -178,7 +182,7 @@ class Job:
         if self._is_done_with:
             return
         try:
-            self.nack(0)
+            self.nack(0, _UNSETTLED)
         except errors.Error as error:
             log.debug("rukun: cannot requeue %s: %s", self.id, error)
 
@@ -196,7 +200,7 @@ class Job:
             return
         try:
             if isinstance(error, Exception):
-                self.nack()
+                self.nack(reason=error)
             else:
                 self.release()
         except errors.Error as second:
@@ -413,11 +417,14 @@ class Queue:
 
     def run(self, handle: Callable[[Job], Any], *, concurrency: int = 8,
             visibility: Duration | None = None, stop: threading.Event | None = None) -> None:
-        """Calls handle(job) for each message, in `concurrency` threads, until `stop` is set
-        or Ctrl-C; then what is under way is finished, and nothing new is begun.
+        """Calls handle(job) for each message, in `concurrency` threads, until `stop` is set,
+        SIGTERM or Ctrl-C. Running handlers then finish, and other received jobs are requeued.
+        SIGTERM is handled while a `run` is in the main thread, unless the application has its
+        own handler. It makes every `run` of the process return.
 
         While a handler works, the visibility of its job is extended. A normal return
-        acknowledges, an exception gives the message back with backoff and is logged."""
+        acknowledges, an exception gives the message back with backoff, and is logged and
+        recorded as the reason."""
         seconds = None if visibility is None else values.seconds(visibility, "visibility")
         Runner(self, handle, concurrency, seconds, stop).run()
 
@@ -447,8 +454,8 @@ class Queue:
 
     def peek(self, *, dead: bool = False, limit: int = 100) -> list[dict[str, Any]]:
         """Messages, or dead letters, as they stand there, without handing them out."""
-        return [self._decoded(line, "message") for line in self._client.call(
-            "queue.peek", topic=self._topic, dead=dead, limit=limit)["messages"]]
+        return [self._decoded(line, "message") for line in paging.run(
+            paging.peek(self._topic, dead, limit), self._client.call)]
 
     def _decoded(self, record: dict[str, Any], *fields: str) -> dict[str, Any]:
         """Applies the serializer to these fields. A value that it rejects stays JSON, so that
@@ -466,9 +473,9 @@ class Queue:
         return self._decoded(self._client.call("queue.job", id=id), "progress", "result")
 
     def redrive(self, *, to: str | None = None, limit: int | None = None) -> int:
-        """Puts dead letters back; how many."""
-        fields: Mapping[str, Any] = values.options(to=to, limit=limit)
-        return self._client.call("queue.redrive", topic=self._topic, **fields)["count"]
+        """Requeues all dead letters that exist now, or the oldest `limit`, and returns their
+        number. It stops early if the destination is full."""
+        return paging.run(paging.redrive(self._topic, to, limit), self._client.call)
 
     def __repr__(self) -> str:
         return f"<rukun.Queue {self._topic!r}>"
@@ -496,19 +503,31 @@ class Runner:
             queue._visibility()  # an error, such as a missing permission, reaches the caller
         self._stop = stop or threading.Event()
         self._is_ending = threading.Event()
+        self._is_terminated = False
         self._cancels = [_rukun.cancel() for _ in range(concurrency)]
         self._taking = 0  # threads that wait for a job
         self._left: list[Job] = []  # came as the end had begun
         self._lock = threading.Lock()
 
     def run(self) -> None:
+        with termination.on_sigterm(self._terminate):
+            self._run_threads()
+
+    def _terminate(self) -> None:
+        self._is_terminated = True  # setting an event takes a lock, which a signal handler must not
+
+    @property
+    def _is_stopping(self) -> bool:
+        return self._is_terminated or self._is_ending.is_set()
+
+    def _run_threads(self) -> None:
         threads = [threading.Thread(target=self._work, args=(cancel,), daemon=True,
                                     name=f"rukun-{self._queue.topic}-{i}")
                    for i, cancel in enumerate(self._cancels)]
         try:
             for thread in threads:
                 thread.start()
-            while not self._stop.wait(0.2):
+            while not self._stop.wait(0.2) and not self._is_terminated:
                 if not any(thread.is_alive() for thread in threads):
                     break
         finally:
@@ -544,7 +563,7 @@ class Runner:
 
     def _begin_take(self) -> bool:
         with self._lock:
-            if self._is_ending.is_set():
+            if self._is_stopping:
                 return False
             self._taking += 1
             return True
@@ -555,7 +574,7 @@ class Runner:
         left: list[Job] = []
         with self._lock:
             self._taking -= 1
-            if not self._is_ending.is_set():
+            if not self._is_stopping:
                 return jobs
             self._left += jobs
             if self._taking == 0:

@@ -8,14 +8,27 @@ import types
 from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable
 from typing import Any
 
-from .. import _rukun, errors, values
+from .. import _rukun, errors, failures, paging, termination, values
 from .. import queue as _queue
 from ..values import Duration
-from .calls import Calls, awaited, in_thread, until_over
+from .calls import Calls, awaited, until_over
 
 #: Tasks that are cancelled together hear of it within this time. What is given back before
 #: would go to one that is cancelled as well, and cost the message a delivery each time.
 _TOGETHER_SECONDS = 0.01
+#: As in rukun_queue_return: the deadline of queue.return, and the errors that make it a nack.
+_RETURN_MS = 2000
+_RETURN_UNSUPPORTED = (errors.NotFound, errors.Invalid, errors.MethodNotAllowed,
+                       errors.Unavailable, errors.Unsupported)
+
+
+def _return_start(handle: Any, id: str, completions: Any) -> int:
+    before = _rukun.deadline_use(_RETURN_MS)
+    try:
+        return int(_rukun.call_start(handle, "queue.return", values.to_json({"id": id}),
+                                     completions))
+    finally:
+        _rukun.deadline_use(before)
 
 
 class Job:
@@ -61,16 +74,31 @@ class Job:
         await self._calls.call("queue.progress", id=self.id,
                                value=self._calls.client._codec.to_json(value))
 
-    async def nack(self, delay: Duration | None = None) -> None:
-        await self._calls.run(_rukun.queue_nack_start, await self._handle(), self.id,
-                              values.wait_milliseconds(delay, "delay"))
+    async def nack(self, delay: Duration | None = None,
+                   reason: str | BaseException | None = None) -> None:
+        await self._calls.run(_rukun.queue_fail_start, await self._handle(), self.id,
+                              values.wait_milliseconds(delay, "delay"), failures.reason_of(reason))
         self._inner.is_settled = True
 
-    async def reject(self, reason: str | None = None) -> None:
-        await in_thread(self._inner.reject, reason)
+    async def reject(self, reason: str | BaseException | None = None) -> None:
+        await self._calls.call("queue.nack", id=self.id, dead=True,
+                               **values.options(reason=failures.reason_of(reason)))
+        self._inner.is_settled = True
+
+    async def _return(self) -> None:
+        try:
+            await self._calls.run(_return_start, await self._handle(), self.id)
+        except _RETURN_UNSUPPORTED as first:
+            try:
+                await self.nack(0)
+            except errors.Error as error:
+                if first.outcome == "unknown":
+                    error.outcome = "unknown"
+                raise
+        self._inner.is_settled = True
 
     async def release(self) -> None:
-        task = asyncio.ensure_future(in_thread(self._inner.release))
+        task = asyncio.ensure_future(self._return())
         try:
             await asyncio.shield(task)
         except asyncio.CancelledError:
@@ -102,7 +130,7 @@ class Job:
     async def _give_back(self) -> None:
         """Whoever is cancelled meanwhile. What cannot be told to the node now, the visibility
         timeout tells it later."""
-        task = asyncio.ensure_future(in_thread(self._inner.release))
+        task = asyncio.ensure_future(self._return())
         await until_over(task)
         error = task.exception()
         if isinstance(error, errors.Error):
@@ -110,11 +138,12 @@ class Job:
         elif error is not None:
             raise error
 
-    async def _leave(self, delay: float | None = 0) -> None:
+    async def _leave(self, delay: float | None, reason: str | BaseException) -> None:
         """As failed."""
         try:
-            await self._calls.finish(_rukun.queue_nack_start, await self._handle(), self.id,
-                                     values.wait_milliseconds(delay, "delay"))
+            await self._calls.finish(_rukun.queue_fail_start, await self._handle(), self.id,
+                                     values.wait_milliseconds(delay, "delay"),
+                                     failures.reason_of(reason))
             self._inner.is_settled = True
         except errors.Error as error:
             _queue.log.debug("rukun: cannot requeue %s: %s", self.id, error)
@@ -138,7 +167,7 @@ class Job:
         if isinstance(error, asyncio.CancelledError):
             await _together()
         if isinstance(error, Exception):
-            await self._leave(None)
+            await self._leave(None, error)
         else:
             await self._give_back()
 
@@ -225,7 +254,7 @@ class Queue:
                     finally:
                         if not job._inner._is_done_with:
                             await _together()
-                            await job._leave()
+                            await job._leave(0, _queue._UNSETTLED)
             finally:
                 await self._give_back(taken)
 
@@ -258,50 +287,16 @@ class Queue:
         return self._inner._known_visibility
 
     async def run(self, handle: Callable[[Job], Awaitable[Any]], *, concurrency: int = 8,
-                  visibility: Duration | None = None) -> None:
-        """Awaits handle(job) for each message, `concurrency` at a time, until the task is
-        cancelled. Running handlers are then cancelled too, and their jobs are requeued."""
+                  visibility: Duration | None = None, stop: asyncio.Event | None = None) -> None:
+        """Awaits handle(job) for each message, `concurrency` at a time.
+
+        When `stop` is set, or on SIGTERM as in `rukun.Queue.run`, running handlers finish and it
+        returns. If its task is cancelled, they are cancelled too and their jobs are requeued."""
         _queue._check_handler(handle, concurrency)
         seconds = None if visibility is None else values.seconds(visibility, "visibility")
         if seconds is None:
             await self._visibility()  # an error, such as a missing permission, reaches the caller
-        workers = [asyncio.ensure_future(self._work(handle, seconds))
-                   for _ in range(concurrency)]
-        try:
-            await asyncio.gather(*workers)
-        finally:
-            for worker in workers:
-                worker.cancel()
-            for worker in workers:
-                await until_over(worker)
-
-    async def _work(self, handle: Callable[[Job], Awaitable[Any]],
-                    visibility: float | None) -> None:
-        pause = 0.1
-        while True:
-            try:
-                jobs = await self.take(visibility=visibility, wait=_queue._POLL_SECONDS,
-                                       keepalive=True)
-                pause = 0.1
-            except errors.Closed:
-                return
-            except errors.Error as error:
-                _queue.log.warning("rukun: %s: cannot consume: %s", self.topic, error)
-                await asyncio.sleep(pause)
-                pause = min(pause * 2, _queue._RETRY_SECONDS_MAX)
-                continue
-            for job in jobs:
-                await self._process(handle, job)
-
-    async def _process(self, handle: Callable[[Job], Awaitable[Any]], job: Job) -> None:
-        try:
-            async with job:
-                await awaited(handle(job))
-        except errors.Error as error:
-            _queue.log.warning("rukun: %s: %r: %s", self.topic, job._inner, error)
-        except Exception:
-            _queue.log.exception("rukun: %s: %r failed and was nacked", self.topic,
-                                 job._inner)
+        await _Runner(self, handle, seconds).run(concurrency, stop)
 
     async def _handle(self) -> Any:
         return await self._calls.handle()
@@ -330,12 +325,96 @@ class Queue:
 
     async def peek(self, *, dead: bool = False, limit: int = 100) -> list[dict[str, Any]]:
         return [self._inner._decoded(line, "message")
-                for line in (await self._call("queue.peek", dead=dead, limit=limit))["messages"]]
+                for line in await paging.run_async(paging.peek(self.topic, dead, limit),
+                                                   self._calls.call)]
 
     async def job(self, id: str) -> dict[str, Any]:
         return self._inner._decoded(await self._calls.call("queue.job", id=id),
                                     "progress", "result")
 
     async def redrive(self, *, to: str | None = None, limit: int | None = None) -> int:
-        fields = values.options(to=to, limit=limit)
-        return int((await self._call("queue.redrive", **fields))["count"])
+        return await paging.run_async(paging.redrive(self.topic, to, limit), self._calls.call)
+
+
+class _Runner:
+    """The tasks of one `Queue.run`."""
+
+    def __init__(self, queue: Queue, handle: Callable[[Job], Awaitable[Any]],
+                 visibility: float | None):
+        self._queue = queue
+        self._handle = handle
+        self._visibility = visibility
+        self._loop = asyncio.get_running_loop()
+        self._is_stopping = False
+        self._idle: set[asyncio.Task[Any] | None] = set()  # workers that wait for a job
+
+    async def run(self, concurrency: int, stop: asyncio.Event | None) -> None:
+        with termination.on_sigterm(self._terminate):
+            workers = [asyncio.ensure_future(self._work()) for _ in range(concurrency)]
+            tasks = workers if stop is None else [asyncio.ensure_future(self._stop_on(stop)),
+                                                  *workers]
+            try:
+                await asyncio.gather(*workers)
+            finally:
+                self._is_stopping = True
+                for task in tasks:
+                    task.cancel()
+                for task in tasks:
+                    await until_over(task)
+
+    def _terminate(self) -> None:
+        self._is_stopping = True
+        if not self._loop.is_closed():
+            self._loop.call_soon_threadsafe(self._stop)
+
+    async def _stop_on(self, stop: asyncio.Event) -> None:
+        await stop.wait()
+        self._stop()
+
+    def _stop(self) -> None:
+        self._is_stopping = True
+        for worker in filter(None, self._idle):
+            worker.cancel()
+
+    async def _work(self) -> None:
+        worker = asyncio.current_task()
+        while not self._is_stopping:
+            self._idle.add(worker)
+            try:
+                jobs = await self._take()
+            except errors.Closed:
+                return
+            except asyncio.CancelledError:
+                if self._is_stopping:
+                    return
+                raise
+            finally:
+                self._idle.remove(worker)
+            if self._is_stopping:
+                await self._queue._give_back(jobs)
+                return
+            for job in jobs:
+                await self._process(job)
+
+    async def _take(self) -> list[Job]:
+        pause = 0.1
+        while True:
+            try:
+                return await self._queue.take(visibility=self._visibility,
+                                              wait=_queue._POLL_SECONDS, keepalive=True)
+            except errors.Closed:
+                raise
+            except errors.Error as error:
+                _queue.log.warning("rukun: %s: cannot consume: %s", self._queue.topic, error)
+                await asyncio.sleep(pause)
+                pause = min(pause * 2, _queue._RETRY_SECONDS_MAX)
+
+    async def _process(self, job: Job) -> None:
+        try:
+            async with job:
+                await awaited(self._handle(job))
+        except errors.Error as error:
+            _queue.log.warning("rukun: %s: %r: %s", self._queue.topic, job._inner, error)
+        except Exception:
+            _queue.log.exception("rukun: %s: %r failed and was nacked", self._queue.topic,
+                                 job._inner)

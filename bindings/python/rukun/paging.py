@@ -1,0 +1,92 @@
+"""Queue operations that can take several requests.
+
+Each is a generator that yields requests and receives their responses, so the blocking client and
+the asyncio client share it."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Awaitable, Callable, Generator
+from typing import Any, TypeVar
+
+from . import errors, values
+
+T = TypeVar("T")
+Steps = Generator[tuple[str, dict[str, Any]], dict[str, Any], T]
+
+_PAGE_MAX = 1000
+
+
+def redrive(topic: str, to: str | None, limit: int | None) -> Steps[int]:
+    """Moves at most the number of dead letters that exist at the start. Otherwise, messages
+    that fail again immediately would keep it going forever."""
+    fields = values.options(topic=topic, to=to)
+    if limit is not None and not (isinstance(limit, int) and limit > _PAGE_MAX):
+        return int((yield "queue.redrive", fields | {"limit": limit})["count"])
+    try:
+        dead = (yield "queue.info", {"topic": topic.removesuffix("/dead")})["dead"]
+    except errors.Forbidden:
+        dead = None  # the first page that is not full is then the last
+    wanted = min(math.inf if dead is None else dead, limit or math.inf)
+    total = 0
+    while True:  # at least once, so that the node validates `to`
+        size = int(min(wanted - total, _PAGE_MAX)) or 1
+        try:
+            count = (yield "queue.redrive", fields | {"limit": size})["count"]
+        except errors.Error as error:
+            if total > 0:
+                error.outcome = "unknown"
+            raise
+        total += count
+        if count == 0 or total >= wanted or (dead is None and count < size):
+            return total
+
+
+def peek(topic: str, dead: bool, limit: int) -> Steps[list[dict[str, Any]]]:
+    """A page holds at most 1,000 messages, and fewer if they are large."""
+    found: dict[str, dict[str, Any]] = {}
+    after = None
+    while True:
+        size = min(limit, _PAGE_MAX) if isinstance(limit, int) else limit
+        try:
+            page = yield "queue.peek", values.options(topic=topic, dead=dead, limit=size,
+                                                      after=after)
+        except errors.Gone:
+            if after is None:
+                raise
+            after = None  # the message at the cursor was removed
+            continue
+        found.update((line["message_id"], line) for line in page["messages"])
+        after = page.get("after")
+        if not after or limit is None or len(found) >= limit:
+            return list(found.values())[:limit]
+
+
+def run(steps: Steps[T], call: Callable[..., dict[str, Any]]) -> T:
+    try:
+        operation, fields = next(steps)
+        while True:
+            try:
+                response = call(operation, **fields)
+            except errors.Error as error:
+                operation, fields = steps.throw(error)
+            else:
+                operation, fields = steps.send(response)
+    except StopIteration as end:
+        result: T = end.value
+        return result
+
+
+async def run_async(steps: Steps[T], call: Callable[..., Awaitable[dict[str, Any]]]) -> T:
+    try:
+        operation, fields = next(steps)
+        while True:
+            try:
+                response = await call(operation, **fields)
+            except errors.Error as error:
+                operation, fields = steps.throw(error)
+            else:
+                operation, fields = steps.send(response)
+    except StopIteration as end:
+        result: T = end.value
+        return result

@@ -1,0 +1,94 @@
+"""`redrive` and `peek` do not stop at one page."""
+
+import asyncio
+import subprocess
+
+import pytest
+import rukun
+import rukun.aio
+from binding_paths import BUILD
+from fake_node import Problem
+from test_lua_layer import ENVIRONMENT
+
+
+def in_python(address, topic):
+    with rukun.Client(address) as client:
+        return client.queue(topic).redrive()
+
+
+def in_asyncio(address, topic):
+    async def main():
+        async with await rukun.aio.connect(address) as client:
+            return await client.queue(topic).redrive()
+    return asyncio.run(main())
+
+
+def in_lua(address, topic):
+    script = f"""local client = assert(require("rukun").connect({{endpoints = "{address}"}}))
+                 print(assert(client:queue("{topic}"):redrive()).count)"""
+    return int(subprocess.check_output(["lua5.4", "-e", script], env=ENVIRONMENT, timeout=60))
+
+
+def in_the_cli(address, topic):
+    said = subprocess.check_output(
+        [BUILD / "clients" / "cli" / "rukun", "queue", "redrive", topic], text=True, timeout=60,
+        env=ENVIRONMENT | {"RUKUN_ENDPOINTS": address})
+    return int(said.split()[1])
+
+
+EVERY_CLIENT = pytest.mark.parametrize("redrive", [in_python, in_asyncio, in_lua, in_the_cli])
+
+
+def reject(problem):
+    def answer(_):
+        raise problem
+    return answer
+
+
+@EVERY_CLIENT
+@pytest.mark.parametrize("topic", ["mail", "mail/dead"])
+def test_redrive_ends_although_messages_keep_failing(node, redrive, topic):
+    node.answers["queue.info"] = lambda fields: {
+        "topic": fields["topic"], "dead": 2500 if fields["topic"] == "mail" else 0}
+    node.answers["queue.redrive"] = lambda fields: {"ok": True, "count": fields["limit"]}
+    assert redrive(node.address, topic) == 2500
+
+
+@EVERY_CLIENT
+def test_redrive_does_not_need_permission_to_count(node, redrive):
+    pages = [500, 1000, 1000]
+    node.answers["queue.info"] = reject(Problem("forbidden", 403))
+    node.answers["queue.redrive"] = lambda _: {"ok": True, "count": pages.pop()}
+    assert redrive(node.address, "mail") == 2500
+
+
+def test_an_interrupted_redrive_has_an_unknown_outcome(node, client):
+    answers = [reject(Problem("forbidden", 403)), lambda _: {"ok": True, "count": 1000}]
+    node.answers["queue.info"] = {"topic": "mail", "dead": 2500}
+    node.answers["queue.redrive"] = lambda fields: answers.pop()(fields)
+    with pytest.raises(rukun.Forbidden) as caught:
+        client.queue("mail").redrive()
+    assert caught.value.outcome == "unknown"
+
+
+def test_peek_continues_when_its_cursor_is_consumed(node, client):
+    def page(*numbers, **more):
+        return lambda _: {"messages": [{"id": f"m{n}", "message_id": f"m{n}", "message": n,
+                                        "state": "ready", "attempt": 0} for n in numbers], **more}
+    answers = [page(1, 2, after="m2"), reject(Problem("gone")), page(1, 3, after="m3"), page(4, 5)]
+    node.answers["queue.peek"] = lambda fields: answers.pop(0)(fields)
+    assert [line["message"] for line in client.queue("t").peek(limit=4)] == [1, 2, 3, 4]
+
+
+def test_thousands_of_dead_letters(cluster):
+    with rukun.Client(",".join(node.rpc for node in cluster)) as client:
+        queue = client.queue("many")
+        for first in range(0, 2400, 800):
+            queue.publish_many(range(first, first + 800))
+            client.call("queue.nack", dead=True, ids=[job.id for job in queue.take(max=800)])
+        assert [line["message"] for line in queue.peek(dead=True, limit=5000)] == list(range(2400))
+        assert queue.redrive(limit=1100) == 1100
+        assert queue.redrive() == 1300
+        assert queue.redrive() == 0 and queue.stats()["ready"] == 2400
+        with pytest.raises(rukun.NotFound):
+            client.queue("absent").redrive()

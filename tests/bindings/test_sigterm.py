@@ -1,0 +1,103 @@
+"""SIGTERM stops `Queue.run` gracefully."""
+
+import contextlib
+import os
+import subprocess
+import sys
+
+import pytest
+from binding_paths import BUILD
+from fake_node import SILENCE, delivery
+
+PRELUDE = """
+import asyncio, multiprocessing, os, signal, sys, threading, time
+import rukun, rukun.aio
+
+def say(text):
+    os.write(1, f"{text}\\n".encode())
+
+def handle(job):
+    say("began")
+    sys.stdin.readline()
+
+async def handle_async(job):
+    await asyncio.to_thread(handle, job)
+
+async def run_async(*topics):
+    async with await rukun.aio.connect(sys.argv[1]) as client:
+        await asyncio.gather(*(client.queue(topic).run(handle_async) for topic in topics))
+
+def run(topic, handle=handle, **options):
+    rukun.Client(sys.argv[1]).queue(topic).run(handle, **options)
+"""
+RESTORED = "\nsay(signal.getsignal(signal.SIGTERM) is signal.SIG_DFL)"
+
+
+@contextlib.contextmanager
+def worker(node, script):
+    """The topic "work" has one message, and all others are empty."""
+    ready = [delivery(1)]
+    node.answers |= {
+        "queue.consume": lambda fields:
+            {"messages": [ready.pop()]} if ready and fields["topic"] == "work" else SILENCE,
+        "queue.ack": {"ack": True}, "queue.info": {"topic": "work", "visibility_ms": 30000}}
+    with subprocess.Popen(
+            [sys.executable, "-B", "-c", PRELUDE + script, node.address], text=True,
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+            env=os.environ | {"PYTHONPATH": str(BUILD / "bindings" / "python")}) as process:
+        try:
+            yield process
+        finally:
+            process.kill()
+
+
+@pytest.mark.parametrize("script", [
+    "run('work')",
+    "asyncio.run(run_async('idle', 'work'))",
+    "other = threading.Thread(target=run, args=['work']); other.start(); run('idle'); other.join()",
+], ids=["threads", "asyncio", "second thread"])
+def test_the_running_handler_finishes(node, script):
+    with worker(node, script + RESTORED) as process:
+        assert process.stdout.readline() == "began\n"
+        node.wait_asked("queue.consume", 8 if script == "run('work')" else 16)
+        process.terminate()
+        node.wait_asked("cancel")  # of a consume request that was waiting
+        assert not node.asked("queue.ack")
+        assert process.communicate("\n", timeout=30)[0] == "True\n" and process.returncode == 0
+    assert [fields["id"] for fields in node.asked("queue.ack")] == ["d1"]
+
+
+OWN_HANDLER = "signal.signal(signal.SIGTERM, lambda *_: say('own')); "
+
+
+@pytest.mark.parametrize("script", [
+    OWN_HANDLER + "run('work')", OWN_HANDLER + "asyncio.run(run_async('work'))",
+    "import faulthandler; faulthandler.register(signal.SIGTERM, all_threads=False); run('work')",
+], ids=["threads", "asyncio", "installed in C"])
+def test_the_handler_of_the_application_stays(node, script):
+    with worker(node, script) as process:
+        assert process.stdout.readline() == "began\n"
+        process.terminate()
+        assert process.stdout.readline().startswith(("own", "Stack"))
+        process.stdin.write("\n")
+        process.stdin.flush()
+        node.wait_asked("queue.consume", 9)  # the worker asks for another job
+
+
+def test_a_child_of_a_handler_still_dies_of_sigterm(node):
+    script = """
+stop = threading.Event()
+def fork(job):
+    context = multiprocessing.get_context("fork")
+    started = context.Event()
+    child = context.Process(target=lambda: (started.set(), time.sleep(20)))
+    child.start()
+    started.wait()
+    child.terminate()
+    child.join()
+    say(child.exitcode)
+    stop.set()
+run("work", fork, stop=stop)
+"""
+    with worker(node, script) as process:
+        assert process.communicate(timeout=60)[0].splitlines()[-1] == "-15"
