@@ -25,7 +25,7 @@ function(rk_binding target language folder)
                 -I${CMAKE_CURRENT_SOURCE_DIR} -I${PROJECT_SOURCE_DIR}/clients/c/include
                 -outdir ${CMAKE_CURRENT_BINARY_DIR} -o ${generated}
                 ${CMAKE_CURRENT_SOURCE_DIR}/rukun.i
-        DEPENDS rukun.i losses.h options.h lua_versions.h ${language}/${language}.i ${language}/async.i
+        DEPENDS rukun.i losses.h options.h python/interpreter.h lua_versions.h ${language}/${language}.i ${language}/async.i
                 ${public_headers}
         COMMENT "SWIG: rukun for ${language}"
         VERBATIM)
@@ -34,11 +34,15 @@ function(rk_binding target language folder)
     set_source_files_properties(${generated} PROPERTIES COMPILE_OPTIONS "-w")
     set_target_properties(${target} PROPERTIES
         PREFIX "" OUTPUT_NAME _rukun SUFFIX .so LIBRARY_OUTPUT_DIRECTORY ${folder})
-    target_compile_definitions(${target} PRIVATE _GNU_SOURCE)
+    target_compile_definitions(${target} PRIVATE ${rk_platform_definitions})
     target_include_directories(${target} PRIVATE ${CMAKE_CURRENT_SOURCE_DIR})
     target_link_libraries(${target} PRIVATE rukun_client)
     # librukun is inside, and stays there: no name of it may meet another copy's.
-    target_link_options(${target} PRIVATE -Wl,--exclude-libs,ALL -Wl,--as-needed)
+    if(APPLE)
+        target_link_options(${target} PRIVATE "LINKER:-undefined,dynamic_lookup")
+    else()
+        target_link_options(${target} PRIVATE -Wl,--exclude-libs,ALL -Wl,--as-needed)
+    endif()
 endfunction()
 
 # rk_copied(TARGET FROM TO file ...): the files of a layer, copied when they change.
@@ -65,8 +69,7 @@ set(lua_folder ${CMAKE_CURRENT_BINARY_DIR}/lua)
 rk_binding(rukun_lua lua ${lua_folder}/rukun)
 target_include_directories(rukun_lua PRIVATE ${RK_LUA_INCLUDE} ${LUA_INCLUDE_DIRS})
 rk_copied(rukun_lua lua/rukun ${lua_folder}/rukun
-    init.lua async.lua cache.lua calls.lua failures.lua
-    json.lua msgpack.lua options.lua queue.lua resty.lua
+    init.lua async.lua cache.lua calls.lua json.lua msgpack.lua options.lua queue.lua resty.lua
     resty_calls.lua resty_leases.lua values.lua versions.lua)
 endif()
 
@@ -76,13 +79,13 @@ endif()
 set(python_folder ${CMAKE_CURRENT_BINARY_DIR}/python)
 rk_binding(rukun_python python ${python_folder}/rukun
     -builtin -threads -module rukun -interface _rukun)
+target_include_directories(rukun_python PRIVATE python)
 target_link_libraries(rukun_python PRIVATE Python3::Module)
 # A module in builds of before; now a package.
 file(REMOVE ${python_folder}/rukun/aio.py)
 rk_copied(rukun_python python/rukun ${python_folder}/rukun
     __init__.py _rukun.pyi _typing.py aio/__init__.py aio/cache.py aio/calls.py aio/election.py
-    aio/lock.py aio/queue.py cache.py client.py election.py errors.py
-    failures.py paging.py termination.py greenlets.py lock.py
+    aio/lock.py aio/queue.py cache.py client.py election.py errors.py greenlets.py lock.py
     losses.py near.py process.py queue.py serializers.py testing.py
     aio/memoize.py batches.py memoize.py memoize_keys.py values.py py.typed)
 

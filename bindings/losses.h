@@ -5,11 +5,16 @@
 #define RUKUN_BINDINGS_LOSSES_H
 
 #include <limits.h>
-#include <linux/futex.h>
 #include <stdatomic.h>
 #include <stdint.h>
-#include <sys/syscall.h>
+#include <time.h>
 #include <unistd.h>
+
+#if defined(__linux__) && !defined(RK_PORTABLE)
+#define LOSSES_USE_FUTEX
+#include <linux/futex.h>
+#include <sys/syscall.h>
+#endif
 
 #include "rukun.h"
 
@@ -22,7 +27,24 @@ static void loss_note(void *context, const rukun_lock *lock)
     (void)context;
     (void)lock;
     atomic_fetch_add(&loss_count, 1);
+#ifdef LOSSES_USE_FUTEX
     (void)syscall(SYS_futex, &loss_count, FUTEX_WAKE_PRIVATE, INT_MAX, NULL, NULL, 0);
+#endif
+}
+
+/* Waits until the count differs from `seen`, and returns it. Systems without futexes poll.
+ */
+static inline uint32_t loss_wait(uint64_t seen)
+{
+    uint32_t count;
+    while ((count = atomic_load(&loss_count)) == seen) {
+#ifdef LOSSES_USE_FUTEX
+        (void)syscall(SYS_futex, &loss_count, FUTEX_WAIT_PRIVATE, count, NULL, NULL, 0);
+#else
+        (void)nanosleep(&(struct timespec){.tv_nsec = 10 * 1000000}, NULL);
+#endif
+    }
+    return count;
 }
 
 #endif

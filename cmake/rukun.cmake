@@ -9,7 +9,12 @@ target_compile_options(rk_flags INTERFACE
     $<$<BOOL:${RK_WERROR}>:-Werror>
     -Wall -Wextra -Wshadow -Wpointer-arith -Wcast-qual -Wwrite-strings
     -Wformat=2 -Wundef -Wvla -fno-strict-aliasing -fno-common)
-target_compile_definitions(rk_flags INTERFACE _GNU_SOURCE)
+if(RK_PORTABLE)
+    set(rk_platform_definitions RK_PORTABLE _POSIX_C_SOURCE=200809L)
+else()
+    set(rk_platform_definitions _GNU_SOURCE)
+endif()
+target_compile_definitions(rk_flags INTERFACE ${rk_platform_definitions})
 if(RK_SANITIZE)
     target_compile_options(rk_flags INTERFACE
         -fsanitize=${RK_SANITIZE} -fno-sanitize-recover=all -fno-omit-frame-pointer -g1)

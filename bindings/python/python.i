@@ -2,11 +2,19 @@
  * lock is free while a call waits. */
 %include <stdint.i>
 
+/* SWIG's own macros use the PyGILState functions, which know only the main interpreter and
+ * deadlock in any other. The module calls Python only while it holds the GIL. */
+%begin %{
+#define SWIG_PYTHON_NO_USE_GIL
+#define SWIG_PYTHON_THREAD_BEGIN_ALLOW PyThreadState *released_state = gil_release()
+#define SWIG_PYTHON_THREAD_END_ALLOW gil_acquire(released_state)
+%}
+
 %{
-#include <signal.h>
 #include <stdatomic.h>
 #include <stdlib.h>
-#include <unistd.h>
+
+#include "interpreter.h"
 
 /* --- ending a call that blocks */
 
@@ -24,21 +32,18 @@ static int interrupted(void *context)
 {
     (void)context;
     if (thread_cancel != NULL && atomic_load(&thread_cancel->is_set)) return 1;
-    if (gettid() != getpid()) return 0;
-    PyGILState_STATE state = PyGILState_Ensure();
-    int is_interrupted = PyErr_Occurred() != NULL || PyErr_CheckSignals() != 0;
-    PyGILState_Release(state);
-    return is_interrupted;
+    return signal_raised();
 }
 
 /* --- errors */
 
-/* Makes the exception of a failed call; set by rukun.errors. */
-static PyObject *error_factory;
+/* Makes the exception of a failed call. Each interpreter has its own, set by rukun.errors. */
+#define ERROR_FACTORY "rukun.error_factory"
 
 /* NULL with an exception: it cannot be made. */
 static PyObject *error_make(rukun_status status, const rukun_error *err)
 {
+    PyObject *error_factory = interpreter_value(ERROR_FACTORY);
     if (error_factory == NULL) {
         PyErr_Format(PyExc_RuntimeError, "%s: %s", rukun_status_name(status), err->message);
         return NULL;
@@ -525,9 +530,9 @@ OUT(rukun_near)
 /* --- the module's own functions */
 
 %nothread error_factory_use;
+%nothread in_subinterpreter;
 %nothread losses_wake;
 %nothread cancel_use;
-%nothread signal_is_default;
 %nothread cancel::set;
 
 struct cancel {};
@@ -538,12 +543,6 @@ struct cancel {};
 }
 
 %inline %{
-/* Unlike signal.getsignal, this also sees handlers that C code installed, such as gevent's. */
-static int signal_is_default(int number)
-{
-    return PyOS_getsig(number) == SIG_DFL;
-}
-
 /* Calls of this thread end with RUKUN_ECANCELLED once the flag is set; None: no flag. The
  * caller keeps the object alive until it names another. */
 static void cancel_use(struct cancel *cancel)
@@ -555,10 +554,7 @@ static void cancel_use(struct cancel *cancel)
  * process; how many they are. */
 static uint64_t losses_wait(uint64_t seen)
 {
-    uint32_t count;
-    while ((count = atomic_load(&loss_count)) == seen)
-        (void)syscall(SYS_futex, &loss_count, FUTEX_WAIT_PRIVATE, count, NULL, NULL, 0);
-    return count;
+    return loss_wait(seen);
 }
 
 static void losses_wake(void)
@@ -568,10 +564,14 @@ static void losses_wake(void)
 
 /* factory(code, message, field, node, outcome, retryable, request_id, retry_after_ms)
  * makes the exception that a failed call raises. */
-static void error_factory_use(PyObject *factory)
+static PyObject *error_factory_use(PyObject *factory)
 {
-    Py_INCREF(factory);
-    Py_XDECREF(error_factory);
-    error_factory = factory;
+    if (interpreter_value_set(ERROR_FACTORY, factory) != 0) return NULL;
+    Py_RETURN_NONE;
+}
+
+static PyObject *in_subinterpreter(void)
+{
+    return PyBool_FromLong(PyInterpreterState_Get() != PyInterpreterState_Main());
 }
 %}

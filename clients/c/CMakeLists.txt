@@ -16,7 +16,6 @@ set(client_sources
     src/endpoint.c
     src/envelope.c
     src/extend.c
-    src/failure.c
     src/fetch.c
     src/here.c
     src/holds.c
@@ -34,6 +33,7 @@ set(client_sources
     src/near_stream.c
     src/near_table.c
     src/options.c
+    src/platform.c
     src/process.c
     src/queue.c
     src/released.c
@@ -51,7 +51,10 @@ target_link_libraries(rukun_client_objects
            PkgConfig::OPENSSL Threads::Threads)
 target_include_directories(rukun_client_objects PUBLIC include PRIVATE src)
 # A name may still be looked up, in a thread, when an interpreter unloads its modules.
-target_link_options(rukun_client_objects INTERFACE -Wl,-z,nodelete)
+# Apple's loader never unloads a library with thread-local variables.
+if(NOT APPLE)
+    target_link_options(rukun_client_objects INTERFACE -Wl,-z,nodelete)
+endif()
 target_compile_definitions(rukun_client_objects
     PRIVATE RUKUN_VERSION_TEXT="${PROJECT_VERSION}")
 
@@ -66,10 +69,13 @@ target_include_directories(rukun_shared PUBLIC $<BUILD_INTERFACE:${CMAKE_CURRENT
 set_target_properties(rukun_shared PROPERTIES
     OUTPUT_NAME rukun VERSION ${PROJECT_VERSION} SOVERSION 0
     LINK_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/src/librukun.map)
-target_link_options(rukun_shared PRIVATE
-    -Wl,--version-script=${CMAKE_CURRENT_SOURCE_DIR}/src/librukun.map)
-if(NOT RK_SANITIZE AND NOT RK_FUZZ)
-    target_link_options(rukun_shared PRIVATE -Wl,-z,defs)
+# Apple's linker has no version scripts, and rejects undefined symbols by default.
+if(NOT APPLE)
+    target_link_options(rukun_shared PRIVATE
+        -Wl,--version-script=${CMAKE_CURRENT_SOURCE_DIR}/src/librukun.map)
+    if(NOT RK_SANITIZE AND NOT RK_FUZZ)
+        target_link_options(rukun_shared PRIVATE -Wl,-z,defs)
+    endif()
 endif()
 
 # What another project links to, whichever way it finds it.

@@ -1,9 +1,19 @@
 #include "base/alloc.h"
 
-#include <malloc.h>
 #include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
+
+/* POSIX cannot report the size of a block. Only rukund needs it, to count and reuse memory.
+ * With a size of 0, every block goes straight back to the C library. */
+#if defined(__linux__) && !defined(RK_PORTABLE)
+#include <malloc.h>
+#define block_size(block)       malloc_usable_size(block)
+#define block_zero(block, size) explicit_bzero(block, size)
+#else
+#define block_size(block)       ((void)(block), (size_t)0)
+#define block_zero(block, size) memset(block, 0, size)
+#endif
 
 /* The only mutable state of core outside its objects. It is a thread's own, so that no
  * thread waits for another here, and a test of one never disturbs another. */
@@ -31,7 +41,7 @@ static _Thread_local int64_t share_left = INT64_MAX;
 static void free_large(void *block)
 {
     if (share_left > 0) {
-        share_left -= (int64_t)malloc_usable_size(block);
+        share_left -= (int64_t)block_size(block);
         free(block);
     } else {
         *(void **)block = surplus;
@@ -44,7 +54,7 @@ static void free_surplus(size_t size)
     for (size_t done = 0; surplus != NULL && done < size;) {
         void **block = surplus;
         surplus = *block;
-        done += malloc_usable_size(block);
+        done += block_size(block);
         free(block);
     }
 }
@@ -68,7 +78,7 @@ static void *warm_take(size_t size)
     return NULL;
 }
 
-/* size: as malloc_usable_size says, which looks at the block. */
+/* size: as block_size says, which looks at the block. */
 static void warm_free(void *pointer, size_t size)
 {
     if (size < WARM_SIZE) {
@@ -90,7 +100,7 @@ static void warm_free(void *pointer, size_t size)
 /* What a block takes of the heap: the allocator's word before it, too. */
 static int64_t cost(void *pointer)
 {
-    return pointer == NULL ? 0 : (int64_t)(malloc_usable_size(pointer) + sizeof(size_t));
+    return pointer == NULL ? 0 : (int64_t)(block_size(pointer) + sizeof(size_t));
 }
 
 /* Whether another try may find what was kept back for it. */
@@ -147,7 +157,7 @@ static void *zeroed(size_t size)
 {
     if (size > SMALL_SIZE) return calloc(1, size);
     void *pointer = malloc(size);
-    if (pointer != NULL) explicit_bzero(pointer, size);
+    if (pointer != NULL) block_zero(pointer, size);
     return pointer;
 }
 
@@ -170,8 +180,8 @@ void *rk_realloc(void *pointer, size_t size)
     int64_t before = cost(pointer);
     void *moved = pointer == NULL || before < (int64_t)size ? warm_take(size) : NULL;
     if (moved != NULL) {
-        if (pointer != NULL) memcpy(moved, pointer, malloc_usable_size(pointer));
-        if (pointer != NULL) warm_free(pointer, malloc_usable_size(pointer));
+        if (pointer != NULL) memcpy(moved, pointer, block_size(pointer));
+        if (pointer != NULL) warm_free(pointer, block_size(pointer));
     } else {
         moved = realloc(pointer, size);
     }
@@ -203,7 +213,7 @@ char *rk_strdup(const char *text)
 void rk_free(void *pointer)
 {
     if (pointer == NULL) return;
-    size_t size = malloc_usable_size(pointer);
+    size_t size = block_size(pointer);
     live_bytes -= (int64_t)(size + sizeof(size_t));
     warm_free(pointer, size);
 }

@@ -5,9 +5,15 @@
 
 #include "base/status.h"
 
-#include <endian.h>
 #include <stddef.h>
 #include <string.h>
+
+/* Converts an integer of that many bits between host order and little-endian. */
+#if __BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__
+#define RK_LITTLE_ENDIAN(bits, value) (value)
+#else
+#define RK_LITTLE_ENDIAN(bits, value) __builtin_bswap##bits(value)
+#endif
 
 /* Borrowed bytes. data may be NULL only when size is 0. */
 struct rk_slice {
@@ -108,36 +114,36 @@ static inline size_t rk_varint_size(uint64_t value)
 
 static inline void rk_put_u16(uint8_t *out, uint16_t value)
 {
-    value = htole16(value);
+    value = RK_LITTLE_ENDIAN(16, value);
     memcpy(out, &value, sizeof(value));
 }
 static inline void rk_put_u32(uint8_t *out, uint32_t value)
 {
-    value = htole32(value);
+    value = RK_LITTLE_ENDIAN(32, value);
     memcpy(out, &value, sizeof(value));
 }
 static inline void rk_put_u64(uint8_t *out, uint64_t value)
 {
-    value = htole64(value);
+    value = RK_LITTLE_ENDIAN(64, value);
     memcpy(out, &value, sizeof(value));
 }
 static inline uint16_t rk_take_u16(const uint8_t *in)
 {
     uint16_t value;
     memcpy(&value, in, sizeof(value));
-    return le16toh(value);
+    return RK_LITTLE_ENDIAN(16, value);
 }
 static inline uint32_t rk_take_u32(const uint8_t *in)
 {
     uint32_t value;
     memcpy(&value, in, sizeof(value));
-    return le32toh(value);
+    return RK_LITTLE_ENDIAN(32, value);
 }
 static inline uint64_t rk_take_u64(const uint8_t *in)
 {
     uint64_t value;
     memcpy(&value, in, sizeof(value));
-    return le64toh(value);
+    return RK_LITTLE_ENDIAN(64, value);
 }
 
 /* Reads input of unknown origin. After a read past the end, is_failed is set and all

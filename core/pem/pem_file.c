@@ -24,7 +24,11 @@ void rk_pem_look(struct rk_pem_seen *out, const char *path)
     if (path[0] == '\0' || stat(path, &state) != 0) return;
     out->inode = state.st_ino;
     out->size = state.st_size;
+#ifdef __APPLE__
+    out->changed = state.st_mtimespec;
+#else
     out->changed = state.st_mtim;
+#endif
 }
 
 enum rk_status rk_pem_load(struct rk_buf *out, const char *path, char why[RK_PEM_WHY_MAX])

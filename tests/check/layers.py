@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from tree import Finding, Tree
 
 # Headers of the C library that know no clock, thread, socket, signal or locale.
-PURE = {"endian.h", "errno.h", "float.h", "inttypes.h", "limits.h", "stdalign.h", "stdarg.h",
+PURE = {"errno.h", "float.h", "inttypes.h", "limits.h", "stdalign.h", "stdarg.h",
         "stdbool.h", "stddef.h", "stdint.h", "stdio.h", "stdlib.h", "stdnoreturn.h",
         "string.h", "strings.h"}
 FILES = {"dirent.h", "fcntl.h", "linux/falloc.h", "linux/fs.h", "sys/file.h", "sys/ioctl.h",

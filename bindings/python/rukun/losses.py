@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import atexit
 import logging
 import threading
 import weakref
@@ -24,9 +25,23 @@ class _Watcher:
         self.locks = weakref.WeakKeyDictionary()
         self.mutex = threading.Lock()
         self.thread: threading.Thread | None = None
+        self.is_stopped = False
 
 
 _watchers = process.Local(_Watcher)
+
+
+def _stop() -> None:
+    """Python aborts the process if a sub-interpreter exits while it has a daemon thread."""
+    watcher = _watchers.get()
+    watcher.is_stopped = True
+    if watcher.thread is not None:
+        _rukun.losses_wake()
+        watcher.thread.join()
+
+
+if _rukun.in_subinterpreter():
+    atexit.register(_stop)
 
 
 def check(on_lost: object) -> None:
@@ -39,7 +54,7 @@ def watch(lock: Lock, on_lost: Callable[[Lock], object]) -> None:
     watcher = _watchers.get()
     with watcher.mutex:
         watcher.locks[lock] = on_lost
-        if watcher.thread is None:
+        if watcher.thread is None and not watcher.is_stopped:
             watcher.thread = threading.Thread(target=_run, args=(watcher,), name="rukun-lost",
                                               daemon=True)
             watcher.thread.start()
@@ -49,7 +64,8 @@ def watch(lock: Lock, on_lost: Callable[[Lock], object]) -> None:
 
 def _run(watcher: _Watcher) -> None:
     seen = 0
-    while watcher is _watchers.get():  # a callback may fork, and gevent's threads survive one
+    # A callback may fork, and gevent's threads survive a fork.
+    while watcher is _watchers.get() and not watcher.is_stopped:
         with watcher.mutex:
             lost = [(lock, on_lost) for lock, on_lost in watcher.locks.items()
                     if lock.state == "lost"]

@@ -69,7 +69,8 @@ class NearCache(Cache):
         return self._near
 
     def get(self, key: str, default: Any = None, *, _clock: Any = time.clock_gettime,
-            _boot: int = time.CLOCK_BOOTTIME, _unknown: Any = None) -> Any:
+            _boot: int = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC),
+            _unknown: Any = None) -> Any:
         """Returns the value, at most `Near.stale` seconds out of date, or `default`."""
         board = self._board  # before _kept, which _open replaces first
         kept = self._kept.get(key)

@@ -8,9 +8,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/eventfd.h>
-#include <sys/random.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/alloc.h"
@@ -21,13 +18,6 @@
 
 #define SESSION_TTL_MIN_MS 1000
 #define SESSION_TTL_MAX_MS 3600000
-
-uint64_t rk_now_ms(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_BOOTTIME, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
 
 const char *rukun_status_name(rukun_status status)
 {
@@ -82,7 +72,7 @@ void rk_client_retain(struct rukun_client *client)
 void rk_client_release(struct rukun_client *client)
 {
     if (atomic_fetch_sub(&client->references, 1) != 1) return;
-    if (client->wake_fd >= 0) close(client->wake_fd);
+    rk_wakeup_fini(&client->wakeup);
     rk_trust_free(client->trust);
     rk_leases_fini(&client->leases);
     rk_keepalives_fini(&client->keepalives);
@@ -106,9 +96,7 @@ enum rk_status rk_client_check(const struct rukun_client *client, rukun_error *e
 
 void rk_client_wake(struct rukun_client *client)
 {
-    uint64_t one = 1;
-    ssize_t written = write(client->wake_fd, &one, sizeof(one));
-    (void)written; /* EAGAIN: the counter is full, so the thread is awake already */
+    rk_wakeup_signal(&client->wakeup);
     rk_drive_want_back(client);
 }
 
@@ -202,8 +190,8 @@ static enum rk_status options_take(struct rukun_client *client, const rukun_opti
     if (opts->name != NULL)
         (void)snprintf(client->name, sizeof(client->name), "%s", opts->name);
     else
-        (void)snprintf(client->name, sizeof(client->name), "%s.%ld",
-                       program_invocation_short_name, (long)getpid());
+        (void)snprintf(client->name, sizeof(client->name), "%s.%ld", rk_program_name(),
+                       (long)getpid());
     const char *endpoints = opts->endpoints;
     if (endpoints == NULL) endpoints = getenv("RUKUN_ENDPOINTS");
     if (endpoints == NULL || *endpoints == '\0') endpoints = rk_endpoints_here();
@@ -218,7 +206,7 @@ static struct rukun_client *client_alloc(void)
     if (client == NULL) return NULL;
     atomic_init(&client->references, 1);
     client->process = rukun_process_id();
-    client->wake_fd = -1;
+    client->wakeup.fd = -1;
     client->next_seq = 1;
     client->next_rpc_id = 1;
     rk_drive_init(&client->drive);
@@ -232,13 +220,9 @@ static struct rukun_client *client_alloc(void)
     rk_keepalives_init(&client->keepalives);
     rk_buf_init(&client->told.after);
     pthread_mutex_init(&client->lock, NULL);
-    pthread_condattr_t attributes;
-    pthread_condattr_init(&attributes);
-    pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
-    pthread_cond_init(&client->changed, &attributes);
-    pthread_condattr_destroy(&attributes);
+    rk_cond_init(&client->changed);
     uint64_t seeds[2] = {0, 0};
-    if (getrandom(seeds, sizeof(seeds), 0) != (ssize_t)sizeof(seeds))
+    if (!rk_entropy(seeds, sizeof(seeds)))
         seeds[0] = rk_now_ms() ^ ((uint64_t)getpid() << 32);
     rk_random_init(&client->random, seeds[0]);
     (void)snprintf(client->id, sizeof(client->id), "c%016llx",
@@ -271,12 +255,7 @@ static enum rk_status wait_for_cluster(struct rukun_client *client, rukun_error 
         uint64_t now = rk_now_ms();
         if (now >= until) break;
         uint64_t slice = until - now < 50 ? until - now : 50;
-        struct timespec at;
-        clock_gettime(CLOCK_MONOTONIC, &at);
-        at.tv_nsec += (long)slice * 1000000;
-        at.tv_sec += at.tv_nsec / 1000000000;
-        at.tv_nsec %= 1000000000;
-        pthread_cond_timedwait(&client->changed, &client->lock, &at);
+        rk_cond_wait_ms(&client->changed, &client->lock, slice);
         if (client->interrupted != NULL) {
             pthread_mutex_unlock(&client->lock);
             int is_interrupted = client->interrupted(client->interrupted_context);
@@ -306,10 +285,9 @@ rukun_status rukun_client_open(rukun_client **out, const rukun_options *opts,
     if (client == NULL) return (rukun_status)rk_error_set(err, RK_ENOMEM, "out of memory");
     status = options_take(client, &own, err);
     if (status != RK_OK) goto fail;
-    client->wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
-    if (client->wake_fd < 0) {
-        status =
-            rk_error_set(err, RK_ELIMIT, "cannot create an eventfd: %s", strerror(errno));
+    if (!rk_wakeup_init(&client->wakeup)) {
+        status = rk_error_set(err, RK_ELIMIT, "cannot open a file descriptor: %s",
+                              strerror(errno));
         goto fail;
     }
     /* With all signals blocked: they are for threads that the program knows of. */

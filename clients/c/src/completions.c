@@ -4,8 +4,6 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/eventfd.h>
-#include <unistd.h>
 
 #include "base/alloc.h"
 
@@ -13,7 +11,7 @@
 struct rukun_completions {
     atomic_int references;
     uint64_t process;
-    int fd;
+    struct rk_wakeup wakeup;
     pthread_mutex_t lock;
     struct rk_list under_way;
     struct rk_list ended;
@@ -26,11 +24,10 @@ rukun_status rukun_completions_new(rukun_completions **out, rukun_error *err)
     *out = NULL;
     struct rukun_completions *queue = rk_calloc(1, sizeof(*queue));
     if (queue == NULL) return (rukun_status)rk_error_set(err, RK_ENOMEM, "out of memory");
-    queue->fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
-    if (queue->fd < 0) {
+    if (!rk_wakeup_init(&queue->wakeup)) {
         rk_free(queue);
-        return (rukun_status)rk_error_set(err, RK_ELIMIT, "cannot create an eventfd: %s",
-                                          strerror(errno));
+        return (rukun_status)rk_error_set(
+            err, RK_ELIMIT, "cannot open a file descriptor: %s", strerror(errno));
     }
     atomic_init(&queue->references, 1);
     queue->process = rukun_process_id();
@@ -44,14 +41,14 @@ rukun_status rukun_completions_new(rukun_completions **out, rukun_error *err)
 static void queue_release(struct rukun_completions *queue)
 {
     if (atomic_fetch_sub(&queue->references, 1) != 1) return;
-    close(queue->fd);
+    rk_wakeup_fini(&queue->wakeup);
     pthread_mutex_destroy(&queue->lock);
     rk_free(queue);
 }
 
 int rukun_completions_fd(const rukun_completions *queue)
 {
-    return queue != NULL && queue->process == rukun_process_id() ? queue->fd : -1;
+    return queue != NULL && queue->process == rukun_process_id() ? queue->wakeup.fd : -1;
 }
 
 /* --- the end of a call */
@@ -64,9 +61,8 @@ static void tell(struct rukun_pending *pending)
     if (pending->is_forgotten) return;
     pending->has_ended = true;
     rk_list_push_back(&queue->ended, &pending->link);
-    uint64_t one = 1;
-    if (!queue->is_signalled)
-        queue->is_signalled = write(queue->fd, &one, sizeof(one)) == sizeof(one);
+    if (!queue->is_signalled) rk_wakeup_signal(&queue->wakeup);
+    queue->is_signalled = true;
 }
 
 static void fail(struct rukun_pending *pending, enum rk_status status,
@@ -436,9 +432,10 @@ static struct rukun_pending *take_ended(struct rukun_completions *queue)
     pthread_mutex_lock(&queue->lock);
     struct rk_list *first = rk_list_first(&queue->ended);
     if (first != NULL) rk_list_remove(first);
-    uint64_t count = 0;
-    if (first == NULL && queue->is_signalled)
-        queue->is_signalled = read(queue->fd, &count, sizeof(count)) < 0;
+    if (first == NULL && queue->is_signalled) {
+        rk_wakeup_clear(&queue->wakeup);
+        queue->is_signalled = false;
+    }
     pthread_mutex_unlock(&queue->lock);
     if (first == NULL) return NULL;
     struct rukun_pending *pending = RK_CONTAINER(first, struct rukun_pending, link);

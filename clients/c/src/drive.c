@@ -8,7 +8,6 @@
 
 #include <signal.h>
 #include <string.h>
-#include <time.h>
 
 enum {
     RK_ALONE_MIN = 4, /* calls, before the loop is lent */
@@ -19,11 +18,7 @@ enum {
 
 void rk_drive_init(struct rk_drive *drive)
 {
-    pthread_condattr_t attributes;
-    pthread_condattr_init(&attributes);
-    pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
-    pthread_cond_init(&drive->back, &attributes);
-    pthread_condattr_destroy(&attributes);
+    rk_cond_init(&drive->back);
     atomic_init(&drive->is_lent, false);
     atomic_init(&drive->is_wanted, false);
 }
@@ -38,12 +33,7 @@ void rk_drive_fini(struct rk_drive *drive)
 /* (lock) */
 static void wait_lent(struct rukun_client *client, uint64_t ms)
 {
-    struct timespec at;
-    clock_gettime(CLOCK_MONOTONIC, &at);
-    at.tv_nsec += (long)ms * 1000000;
-    at.tv_sec += at.tv_nsec / 1000000000;
-    at.tv_nsec %= 1000000000;
-    pthread_cond_timedwait(&client->drive.back, &client->lock, &at);
+    rk_cond_wait_ms(&client->drive.back, &client->lock, ms);
 }
 
 void rk_drive_lend(struct rukun_client *client)
@@ -100,32 +90,12 @@ bool rk_drive_begin(struct rukun_client *client)
     return is_ours;
 }
 
-/* A write to a connection that has ended is no matter for the program's own threads. */
-static bool pipe_block(sigset_t *before)
-{
-    sigset_t pipe;
-    sigemptyset(&pipe);
-    sigaddset(&pipe, SIGPIPE);
-    return pthread_sigmask(SIG_BLOCK, &pipe, before) == 0 &&
-           sigismember(before, SIGPIPE) == 0;
-}
-
-static void pipe_restore(const sigset_t *before)
-{
-    const struct timespec now = {0, 0};
-    sigset_t pipe;
-    sigemptyset(&pipe);
-    sigaddset(&pipe, SIGPIPE);
-    (void)sigtimedwait(&pipe, NULL, &now);
-    (void)pthread_sigmask(SIG_SETMASK, before, NULL);
-}
-
 void rk_drive_run(struct rukun_client *client, const struct rk_latch *waiter)
 {
     struct rk_drive *drive = &client->drive;
     uint64_t until = rk_now_ms() + RK_DRIVE_MS;
     sigset_t before;
-    bool is_blocked = pipe_block(&before);
+    bool is_blocked = rk_sigpipe_block(&before);
     pthread_mutex_lock(&client->lock);
     drive->is_starting = false;
     pthread_mutex_unlock(&client->lock);
@@ -144,7 +114,7 @@ void rk_drive_run(struct rukun_client *client, const struct rk_latch *waiter)
     if (atomic_load(&drive->is_wanted) || client->is_closing)
         pthread_cond_signal(&drive->back);
     pthread_mutex_unlock(&client->lock);
-    if (is_blocked) pipe_restore(&before);
+    if (is_blocked) rk_sigpipe_restore(&before);
 }
 
 void rk_drive_end(struct rukun_client *client)

@@ -86,6 +86,7 @@ static void on_event(struct bufferevent *stream, short what, void *context)
 {
     struct rk_fetch *fetch = context;
     if ((what & BEV_EVENT_CONNECTED) != 0) {
+        rk_socket_no_sigpipe(bufferevent_getfd(stream));
         fetch->channel = rk_channel_new(fetch->client->trust, fetch->address, stream);
         if (fetch->channel == NULL) end(fetch, 0, RK_SLICE_EMPTY, "out of memory");
         return;

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "endpoint.h"
+#include "platform.h"
 
 enum {
     NODES = 3,
@@ -18,7 +19,7 @@ enum {
 
 static bool is_listening(int port)
 {
-    int fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    int fd = rk_socket_new(AF_INET);
     if (fd < 0) return false;
     struct sockaddr_in address = {.sin_family = AF_INET,
                                   .sin_port = htons((uint16_t)port),

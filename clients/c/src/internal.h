@@ -17,6 +17,7 @@
 #include "leases.h"
 #include "mismatch.h"
 #include "lookup.h"
+#include "platform.h"
 #include "process.h"
 #include "rukun.h"
 
@@ -93,7 +94,6 @@ struct rk_call {
     uint32_t group;    /* UINT32_MAX: any node */
     struct rk_buf fields; /* msgpack map entries without the map's header */
     uint32_t field_count;
-    size_t reason_offset; /* of a last field that may be dropped, see failure.c; 0: none */
     struct rk_buf exact; /* the same with "<name>_json", for nodes that know it; or empty */
     uint32_t exact_count;
     uint32_t depth; /* of the map that they are in */
@@ -124,12 +124,6 @@ struct rk_call {
     bool is_problem;
     struct rk_buf body; /* msgpack */
     char text[256];
-};
-
-/* A thread that waits for the end of something. */
-struct rk_latch {
-    uint32_t is_done; /* (lock) a futex */
-    bool has_slept;   /* (lock) */
 };
 
 /* --- links: one RPC connection a node, and others for large calls and for many waits */
@@ -263,7 +257,7 @@ struct rukun_client {
 
     pthread_t thread;
     bool has_thread;
-    int wake_fd;
+    struct rk_wakeup wakeup;
     pthread_mutex_t lock;
     pthread_cond_t changed; /* topology learnt, session opened, closed */
 
@@ -326,7 +320,6 @@ struct rukun_client {
 };
 
 /* client.c */
-uint64_t rk_now_ms(void); /* CLOCK_BOOTTIME */
 void rk_client_retain(struct rukun_client *client);
 void rk_client_release(struct rukun_client *client);
 enum rk_status rk_client_check(const struct rukun_client *client, rukun_error *err);
@@ -482,10 +475,6 @@ uint32_t rk_topology_group(const struct rukun_client *client,
 const struct rk_node *rk_topology_node(const struct rukun_client *client, const char *name);
 /* A refusal named this leader, by name or address. True if that is news. */
 bool rk_topology_hint(struct rukun_client *client, uint32_t group, struct rk_slice leader);
-
-/* failure.c */
-/* (io) True if the node rejected a nack for its reason. The call then has none. */
-bool rk_fail_drop_reason(struct rk_call *call, const struct rk_reply *rejection);
 
 /* settle.c */
 /* Nobody takes the messages in this answer to a consume: others get them at once. done (may

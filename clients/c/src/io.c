@@ -188,11 +188,10 @@ void rk_io_turn(struct rukun_client *client, bool is_thread)
 
 static void on_wake(evutil_socket_t fd, short what, void *context)
 {
+    const struct rukun_client *client = context;
+    (void)fd;
     (void)what;
-    (void)context;
-    uint64_t count = 0;
-    ssize_t size = read(fd, &count, sizeof(count));
-    (void)size; /* EAGAIN: nothing was there */
+    rk_wakeup_clear(&client->wakeup);
 }
 
 static void on_timer(evutil_socket_t fd, short what, void *context)
@@ -275,7 +274,7 @@ static void shut_down(struct rukun_client *client)
 void *rk_io_main(void *context)
 {
     struct rukun_client *client = context;
-    pthread_setname_np(pthread_self(), "rukun-io");
+    rk_thread_name("rukun-io");
     rk_heap_init(&client->deadlines, deadline_before);
     client->refresh_ms = 0;
     struct event_config *config = event_config_new();
@@ -286,7 +285,7 @@ void *rk_io_main(void *context)
     }
     if (client->base == NULL) goto fail;
     client->wake_event =
-        event_new(client->base, client->wake_fd, EV_READ | EV_PERSIST, on_wake, client);
+        event_new(client->base, client->wakeup.fd, EV_READ | EV_PERSIST, on_wake, client);
     client->timer = event_new(client->base, -1, 0, on_timer, client);
     if (client->wake_event == NULL || client->timer == NULL) goto fail;
     if (event_add(client->wake_event, NULL) != 0) goto fail;

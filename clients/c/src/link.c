@@ -416,11 +416,9 @@ static void on_event(struct bufferevent *stream, short what, void *context)
     if (what & BEV_EVENT_CONNECTED) {
         int on = 1;
         struct timeval limit = {RK_HELLO_MS / 1000, (RK_HELLO_MS % 1000) * 1000};
-        unsigned silent_ms = SILENT_MS;
         (void)setsockopt(bufferevent_getfd(stream), IPPROTO_TCP, TCP_NODELAY, &on,
                          sizeof(on));
-        (void)setsockopt(bufferevent_getfd(stream), IPPROTO_TCP, TCP_USER_TIMEOUT,
-                         &silent_ms, sizeof(silent_ms));
+        rk_socket_limit_unacknowledged(bufferevent_getfd(stream), SILENT_MS);
         link->state = RK_LINK_HELLO;
         bufferevent_set_timeouts(stream, &limit, NULL);
         begin(link, stream);
@@ -472,6 +470,7 @@ static void connect_next(struct rk_link *link, const char *why)
         int failed = bufferevent_socket_connect(stream, to->ai_addr, (int)to->ai_addrlen);
         if (link->stream != stream) return; /* on_event was told already */
         if (failed == 0) {
+            rk_socket_no_sigpipe(bufferevent_getfd(stream));
             rk_process_socket_remove(link->socket_slot);
             link->socket_slot = rk_process_socket_add(bufferevent_getfd(stream));
             return;

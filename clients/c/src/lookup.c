@@ -36,7 +36,7 @@ static void *thread_main(void *context)
 {
     struct rk_lookup *lookup = context;
     struct rukun_client *client = lookup->client;
-    pthread_setname_np(pthread_self(), "rukun-lookup");
+    rk_thread_name("rukun-lookup");
     lookup->error = look_up(lookup, 0);
     pthread_mutex_lock(&client->lock);
     bool is_late = client->is_closed;

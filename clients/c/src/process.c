@@ -5,30 +5,16 @@
 #include <pthread.h>
 #include <sched.h>
 #include <stdatomic.h>
-#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "platform.h"
 #include "rukun.h"
 
 enum {
     PID_BITS = 22,      /* PID_MAX_LIMIT of Linux */
     SOCKETS_MAX = 4096, /* further sockets stay open in a child, which never uses them */
 };
-
-void *rk_process_memory_new(size_t size)
-{
-    void *memory =
-        mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-    if (memory == MAP_FAILED) return NULL;
-    (void)madvise(memory, size, MADV_WIPEONFORK); /* older kernels: the PID alone decides */
-    return memory;
-}
-
-void rk_process_memory_free(void *memory, size_t size)
-{
-    if (memory != NULL) (void)munmap(memory, size);
-}
 
 /* Each entry is inode << 32 | descriptor, or 0. There is no mutex, because a fork without
  * handlers could leave it locked. */

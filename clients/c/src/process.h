@@ -3,16 +3,10 @@
 #ifndef RUKUN_PROCESS_H
 #define RUKUN_PROCESS_H
 
-#include <stddef.h>
 #include <stdint.h>
 
 /* The operating system's process ID within a value of rukun_process_id(). */
 long rk_process_pid(uint64_t process);
-
-/* Zeroed memory that the kernel zeroes again in the child of a fork (Linux 4.14 and later).
- * NULL: out of memory. */
-void *rk_process_memory_new(size_t size);
-void rk_process_memory_free(void *memory, size_t size); /* NULL is allowed */
 
 /* Marks a socket to be closed on exec and in the child of a fork. Returns the value to pass
  * to rk_process_socket_remove. */

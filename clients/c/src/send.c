@@ -30,8 +30,8 @@ void rk_link_flush(struct rk_link *link)
         return;
     }
     if (evbuffer_get_length(bufferevent_get_output(link->stream)) == 0) {
-        ssize_t size = send(bufferevent_getfd(link->stream), out->data, out->size,
-                            MSG_NOSIGNAL | MSG_DONTWAIT);
+        ssize_t size =
+            send(bufferevent_getfd(link->stream), out->data, out->size, MSG_NOSIGNAL);
         if (size > 0) sent = (size_t)size;
     }
     /* The rest when there is room; and errors are the stream's to tell. */
@@ -200,7 +200,6 @@ void rk_link_say_closed(struct rk_link *link)
                    (link->channel == NULL || rk_channel_seal(link->channel, &out));
     /* The loop has ended: nobody would write what a buffer holds. */
     if (is_good)
-        (void)send(bufferevent_getfd(link->stream), out.data, out.size,
-                   MSG_NOSIGNAL | MSG_DONTWAIT);
+        (void)send(bufferevent_getfd(link->stream), out.data, out.size, MSG_NOSIGNAL);
     rk_buf_fini(&out);
 }

@@ -4,8 +4,6 @@
 
 #include <event2/buffer.h>
 #include <event2/bufferevent.h>
-#include <linux/sockios.h>
-#include <sys/ioctl.h>
 
 #include "envelope.h"
 
@@ -18,11 +16,10 @@
 /* Whether bytes have left since the last look: to send much takes its time. */
 static bool is_sending(struct rk_link *link)
 {
-    int in_socket = 0;
     size_t before = link->pending_size;
-    if (ioctl(bufferevent_getfd(link->stream), SIOCOUTQ, &in_socket) != 0) in_socket = 0;
+    size_t in_socket = rk_socket_unsent_size(bufferevent_getfd(link->stream));
     link->pending_size =
-        evbuffer_get_length(bufferevent_get_output(link->stream)) + (size_t)in_socket;
+        evbuffer_get_length(bufferevent_get_output(link->stream)) + in_socket;
     return link->pending_size < before;
 }
 

@@ -1,0 +1,74 @@
+/* platform.h - everything that librukun needs beyond POSIX.1-2008.
+ *
+ * Each function has a POSIX implementation, and a better one where the system offers it.
+ * RK_PORTABLE selects the POSIX implementations on Linux too, so that tests can run them.
+ */
+#ifndef RUKUN_PLATFORM_H
+#define RUKUN_PLATFORM_H
+
+#include <pthread.h>
+#include <signal.h>
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+/* CLOCK_BOOTTIME, or CLOCK_MONOTONIC on systems without it. The clock counts the time that
+ * the machine is suspended on Linux and macOS. */
+uint64_t rk_now_ms(void);
+
+/* Fills `out` with unpredictable bytes. Returns false if the system has none. */
+bool rk_entropy(void *out, size_t size);
+
+const char *rk_program_name(void);
+
+/* Names the calling thread for debuggers. The name has at most 15 bytes. */
+void rk_thread_name(const char *name);
+
+/* A condition variable whose timed waits ignore changes of the wall clock. */
+void rk_cond_init(pthread_cond_t *cond);
+void rk_cond_wait_ms(pthread_cond_t *cond, pthread_mutex_t *mutex, uint64_t ms);
+
+/* A flag that one thread waits for. Zeroed memory is a closed latch. All fields are guarded
+ * by the mutex that is passed to the functions, which the caller holds. */
+struct rk_latch {
+    uint32_t is_done;
+    void *sleeper; /* what to wake; NULL if the thread is awake */
+};
+
+/* Returns when the latch is open, after `ms`, or spuriously. */
+void rk_latch_wait_ms(struct rk_latch *latch, pthread_mutex_t *mutex, uint64_t ms);
+/* Opens the latch and unlocks the mutex. The waiter may then free the latch at once. */
+void rk_latch_open_and_unlock(struct rk_latch *latch, pthread_mutex_t *mutex);
+
+/* A descriptor that any thread can make readable. It never blocks and is closed on exec. */
+struct rk_wakeup {
+    int fd; /* to poll; -1 if not open */
+    int write_fd;
+};
+
+/* Returns false with errno set, and leaves the wakeup closed. */
+bool rk_wakeup_init(struct rk_wakeup *wakeup);
+void rk_wakeup_fini(struct rk_wakeup *wakeup); /* a closed one is allowed */
+void rk_wakeup_signal(const struct rk_wakeup *wakeup);
+void rk_wakeup_clear(const struct rk_wakeup *wakeup);
+
+/* Zeroed memory that is zeroed again in the child of a fork. Linux 4.14 and later does this
+ * for every fork, other systems for forks that run fork handlers. NULL: out of memory. */
+void *rk_process_memory_new(size_t size);
+void rk_process_memory_free(void *memory, size_t size); /* NULL is allowed */
+
+/* A TCP socket that never blocks and is closed on exec. Returns -1 with errno set. */
+int rk_socket_new(int family);
+/* Disables SIGPIPE for a socket on systems where blocking it in one thread is not enough.
+ */
+void rk_socket_no_sigpipe(int fd);
+/* Makes the kernel close a connection whose data stays unacknowledged, if it can. */
+void rk_socket_limit_unacknowledged(int fd, unsigned ms);
+/* Bytes in the kernel's send buffer, or 0 if the system does not report them. */
+size_t rk_socket_unsent_size(int fd);
+
+/* Blocks SIGPIPE in this thread. If it returns true, call rk_sigpipe_restore, which
+ * discards the signals raised in between. */
+bool rk_sigpipe_block(sigset_t *before);
+void rk_sigpipe_restore(const sigset_t *before);
+#endif
