@@ -84,3 +84,35 @@ def test_a_client_made_before_the_node_and_before_a_fork():
         except rukun.Closed:
             return
         raise AssertionError("a closed client opened again")
+
+
+def test_the_settings_of_the_shell_are_ignored(tmp_path):
+    """They are those of another cluster, with TLS and tokens."""
+    (tmp_path / "conftest.py").write_text('pytest_plugins = ["rukun.testing"]\n')
+    (tmp_path / "test_mine.py").write_text(TESTS + """
+def test_own_client(rukun_node):
+    import rukun
+    with rukun.Client(rukun_node.rpc) as client:
+        client.cache().put("a", 1)
+""")
+    missing = str(tmp_path / "missing")
+    environment = os.environ | {
+        "PYTHONPATH": str(BUILD / "bindings/python"), "RUKUN_TOKEN": "root." + "5" * 40,
+        "RUKUND_ENGINE": "redis", "RUKUND_CONFIG": missing, "RUKUND_TLS_CERT": missing,
+        "RUKUN_CA": missing, "RUKUN_CERT": missing, "RUKUN_KEY": missing}
+    done = subprocess.run([sys.executable, "-B", "-m", "pytest", "-q", "-p", "no:cacheprovider"],
+                          capture_output=True, text=True, env=environment, cwd=tmp_path, timeout=90)
+    assert "3 passed" in done.stdout, done.stdout + done.stderr
+
+
+def test_a_node_needs_no_pytest_and_outlives_the_thread_that_started_it():
+    script = """if True:
+        import concurrent.futures, rukun.testing, sys
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            node = pool.submit(rukun.testing.Node).result()
+        with node, node.client() as client:
+            client.cache().put("a", 1)
+        assert "pytest" not in sys.modules
+    """
+    subprocess.run([sys.executable, "-B", "-S", "-c", script], check=True, timeout=60,
+                   env={"PYTHONPATH": str(BUILD / "bindings/python")})

@@ -8,38 +8,50 @@
             ...
 
 The node is a single-node cluster on free ports, with a temporary data directory. It exits with
-the tests, even if their process is killed."""
+the tests, even if their process is killed. `Node` also works without pytest."""
 
 from __future__ import annotations
 
-import ctypes
+import importlib.util
 import os
 import pathlib
 import shutil
-import signal
 import socket
 import subprocess
 import tempfile
 import time
 import types
 from collections.abc import Generator
-
-import pytest
+from typing import Any
 
 from . import errors
 from .client import Client
 
 _START_SECONDS = 10.0
-_PR_SET_PDEATHSIG = 1
+# Its input closes when the tests' process exits, however that happens.
+_WATCHDOG = 'read -r _; kill -9 "$0"; rm -rf "$1"'
 
 
 def _find_program() -> str:
-    built = pathlib.Path(__file__).resolve().parents[3] / "server/rukund/rukund"
-    found = os.environ.get("RUKUND") or (str(built) if built.exists() else None) or \
-        shutil.which("rukund")
+    if os.environ.get("RUKUND"):
+        return os.environ["RUKUND"]
+    trees = pathlib.Path(__file__).resolve().parents
+    candidates = [trees[3] / "server/rukund/rukund"] if len(trees) > 3 else []
+    wheel = importlib.util.find_spec("rukun_server")
+    if wheel is not None and wheel.origin is not None:
+        candidates.append(pathlib.Path(wheel.origin).with_name("bin") / "rukund")
+    found = next((str(path) for path in candidates if path.is_file()), shutil.which("rukund"))
     if found is None:
-        raise FileNotFoundError("rukund not found in PATH; install it or set RUKUND to its path")
+        raise FileNotFoundError("rukund not found in PATH; install the rukun-server wheel, or "
+                                "set RUKUND to the path of rukund")
     return found
+
+
+def _node_environment() -> dict[str, str]:
+    """The shell's settings for Rukun belong to another cluster."""
+    inherited = {name: value for name, value in os.environ.items()
+                 if not name.startswith(("RUKUN_", "RUKUND_")) and name != "NOTIFY_SOCKET"}
+    return inherited | {"RUKUND_BOOTSTRAP_WAIT_MS": "1"}
 
 
 def _free_ports(count: int) -> list[int]:
@@ -60,8 +72,6 @@ class Node:
         self._program = program or _find_program()
         self._folder = tempfile.mkdtemp(prefix="rukun-")
         self.is_used = False
-        libc = ctypes.CDLL(None)
-        self._prepare = lambda: libc.prctl(_PR_SET_PDEATHSIG, signal.SIGKILL)
         for _ in range(3):  # a port may be taken between the look and the start
             self._ports = _free_ports(3)
             if self._start():
@@ -76,17 +86,26 @@ class Node:
             self._process = subprocess.Popen(
                 [self._program, "--data", f"{self._folder}/data", "--http", self.http, "--rpc",
                  self.rpc, "--peer", peer], stdout=log, stderr=log, stdin=subprocess.DEVNULL,
-                preexec_fn=self._prepare, env={**os.environ, "RUKUND_BOOTSTRAP_WAIT_MS": "1"})
+                env=_node_environment())
+        self._watchdog = subprocess.Popen(
+            ["/bin/sh", "-c", _WATCHDOG, str(self._process.pid), self._folder],
+            stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
+            start_new_session=True)
         until = time.monotonic() + _START_SECONDS
         while time.monotonic() < until and self._process.poll() is None:
             try:
-                with Client(self.rpc, deadline=0.5) as client:
+                with self.client(deadline=0.5) as client:
                     client.call("lock.info", resource="-")
                 return True
             except errors.Error:
                 time.sleep(0.005)
         self._end()
         return False
+
+    def client(self, **options: Any) -> Client:
+        """Returns a new client of this node, which ignores RUKUN_CA and RUKUN_TOKEN. The options
+        are those of `rukun.Client`."""
+        return Client(f"tcp://{self.rpc}", **{"token": "", **options})
 
     def clean(self) -> None:
         """Restarts the node without data, at the same addresses. Open clients reconnect."""
@@ -100,6 +119,8 @@ class Node:
         shutil.rmtree(self._folder, ignore_errors=True)
 
     def _end(self) -> None:
+        with self._watchdog:
+            self._watchdog.kill()
         if self._process.poll() is None:
             self._process.kill()  # nobody needs its data
         self._process.wait()
@@ -112,18 +133,22 @@ class Node:
         self.close()
 
 
-@pytest.fixture(scope="session")
-def rukun_node() -> Generator[Node, None, None]:
-    """One node for all tests."""
-    with Node() as node:
-        yield node
+if importlib.util.find_spec("pytest") is not None:
+    import pytest
 
+    @pytest.fixture(scope="session")
+    def rukun_node() -> Generator[Node, None, None]:
+        """One node for all tests. RUKUN_CA is unset while it runs, because that variable would
+        make the program under test connect to the node with TLS."""
+        with Node() as node, pytest.MonkeyPatch.context() as patch:
+            patch.delenv("RUKUN_CA", raising=False)
+            yield node
 
-@pytest.fixture
-def rukun_client(rukun_node: Node) -> Generator[Client, None, None]:
-    """A client of that node. The node is emptied for each test."""
-    if rukun_node.is_used:
-        rukun_node.clean()
-    rukun_node.is_used = True
-    with Client(rukun_node.rpc) as client:
-        yield client
+    @pytest.fixture
+    def rukun_client(rukun_node: Node) -> Generator[Client, None, None]:
+        """A client of that node. The node is emptied for each test."""
+        if rukun_node.is_used:
+            rukun_node.clean()
+        rukun_node.is_used = True
+        with rukun_node.client() as client:
+            yield client
