@@ -12,3 +12,10 @@ from .transport import Transport
 __all__ = ["Channel", "Transport"]
 
 TRANSPORT_ALIASES["rukun"] = TRANSPORT_ALIASES["rukuns"] = "kombu_rukun:Transport"
+
+try:  # Entry points register the result backend only if this package is installed.
+    from celery.app.backends import BACKEND_ALIASES  # type: ignore[import]
+except ImportError:
+    pass
+else:
+    BACKEND_ALIASES["rukun"] = BACKEND_ALIASES["rukuns"] = "kombu_rukun.backend:RukunBackend"

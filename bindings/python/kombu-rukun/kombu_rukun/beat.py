@@ -1,0 +1,220 @@
+"""A scheduler for Celery beat that can run in several copies, of which one is active.
+
+The active copy sends a due task and then records the run under its fencing token. A run's IDs
+are derived from the record of the previous run. If a copy fails between the two steps, its
+successor sends the same message again, and the broker drops it."""
+
+from __future__ import annotations
+
+import contextlib
+import datetime
+import json
+import logging
+import os
+import socket
+import uuid
+from typing import Any
+
+import rukun
+from celery import beat  # type: ignore[import]
+from celery.exceptions import ImproperlyConfigured  # type: ignore[import]
+from kombu.exceptions import OperationalError  # type: ignore[import]
+
+from . import sending
+from .backend import connection_options
+from .store import Entry, Store, key_part, locate
+from .url import Location
+
+logger = logging.getLogger("celery.beat")
+
+_CAMPAIGN_SECONDS = 1.0
+_RETRY_SECONDS = 1.0
+_NAMES_KEY = "names"
+
+
+class _Superseded(Exception):
+    """Another copy has written the schedule, or has sent a task with a higher fencing token."""
+
+
+def _is_rukun(urls: Any) -> bool:
+    first = urls[0] if isinstance(urls, (list, tuple)) and urls else urls
+    return isinstance(first, str) and first.startswith(("rukun://", "rukuns://"))
+
+
+def _locate(conf: Any) -> tuple[Location, bool]:
+    """Returns where the schedule is stored, and whether that is the broker's cluster."""
+    own_url = conf.get("beat_rukun_url")
+    if own_url:
+        urls, options = own_url, {}
+    elif _is_rukun(conf.broker_write_url):
+        urls = conf.broker_write_url
+        options = {"ssl": conf.broker_use_ssl, **conf.broker_transport_options}
+    else:
+        urls, options = conf.result_backend, connection_options(conf, str(conf.result_backend))
+    if not _is_rukun(urls):
+        raise ImproperlyConfigured(
+            "the Rukun beat scheduler has no cluster: set broker_url, result_backend or "
+            "beat_rukun_url to a rukun:// or rukuns:// URL")
+    own_options = conf.get("beat_rukun_options") or {}
+    client = {**options.get("client", {}), **own_options.get("client", {})}
+    return (locate(urls, {**options, **own_options, "client": client}),
+            not own_url and _is_rukun(conf.broker_write_url))
+
+
+def _causes(error: BaseException | None) -> list[BaseException]:
+    causes = []
+    while error is not None and error not in causes:
+        causes.append(error)
+        error = error.__cause__ or error.__context__
+    return causes
+
+
+def _entry_key(name: str) -> str:
+    return f"entry/{key_part(name)}"
+
+
+class RukunScheduler(beat.Scheduler):  # type: ignore[misc]
+    """Runs `beat_schedule`, and keeps the time of each entry's last run in Rukun."""
+
+    max_interval = 5
+
+    def __init__(self, app: Any, *arguments: Any, **named: Any) -> None:
+        location, self._is_broker_fenced = _locate(app.conf)
+        self._name = f"{location.prefix}celery-beat"
+        self._client = rukun.Client(**location.options)
+        self._store = Store(self._client, self._name)
+        self._leadership: rukun.Lock | None = None
+        self._is_standby = False
+        self._records: dict[str, Entry] = {}
+        # The ID of each entry's last run, for outages that outlast the deduplication window.
+        self._sent: dict[str, str] = {}
+        super().__init__(app, *arguments, **named)
+
+    @property
+    def info(self) -> str:
+        return f"    . election -> {self._name}"
+
+    def tick(self, *_: Any, **__: Any) -> float:
+        try:
+            if self._leadership is None and not self._campaign():
+                return 0
+            return min([self.max_interval, *map(self._run_if_due, list(self.schedule.values()))])
+        except (rukun.LockLost, rukun.StaleFence, _Superseded) as error:
+            logger.warning("beat: no longer active: %s", error)
+            self._resign()
+        except (rukun.Unauthorized, rukun.Forbidden):
+            raise
+        except rukun.Error as error:
+            logger.error("beat: cannot use the schedule in %r: %s", self._name, error)
+            self._records.clear()  # A write may have succeeded, so read the records again.
+        return _RETRY_SECONDS
+
+    def close(self) -> None:
+        try:
+            with rukun.deadline(_RETRY_SECONDS):
+                self._client.close()  # A standby copy takes over immediately.
+        finally:
+            super().close()
+
+    def _campaign(self) -> bool:
+        try:
+            self._leadership = self._client.election(self._name).campaign(
+                f"{socket.gethostname()}:{os.getpid()}", wait=_CAMPAIGN_SECONDS)
+        except (rukun.LockTimeout, rukun.LockHeld):
+            if not self._is_standby:
+                logger.info("beat: standing by, another copy leads the election %r", self._name)
+            self._is_standby = True
+            return False
+        logger.info("beat: active with fencing token %d", self._leadership.fence)
+        self._is_standby = False
+        self._records.clear()
+        return True
+
+    def _resign(self) -> None:
+        leadership, self._leadership = self._leadership, None
+        if leadership is not None:
+            with contextlib.suppress(rukun.Error):
+                leadership.release()
+
+    def _fence(self) -> int:
+        assert self._leadership is not None
+        self._leadership.check()
+        return self._leadership.fence
+
+    def _write(self, key: str, old: Entry | None, value: Any) -> Entry:
+        entry = self._store.replace(key, old, json.dumps(value).encode(), None, self._fence())
+        if entry is None:
+            raise _Superseded(f"another copy has changed {key!r}")
+        return entry
+
+    def _record(self, entry: Any) -> None:
+        self._records[entry.name] = self._write(
+            _entry_key(entry.name), self._records.get(entry.name),
+            {"last_run_at": entry.last_run_at.isoformat(), "runs": entry.total_run_count})
+
+    def _load(self) -> None:
+        """Reads the records of the schedule's entries, and deletes those of removed entries."""
+        keys = {_entry_key(name): entry for name, entry in self.schedule.items()}
+        stored = self._store.entries([_NAMES_KEY, *keys])
+        known = json.loads(self._store.value(_NAMES_KEY, stored.get(_NAMES_KEY)) or "[]")
+        self._write(_NAMES_KEY, stored.get(_NAMES_KEY), sorted(keys))
+        self._store.delete([key for key in known if key not in keys])
+        self._records.clear()
+        for key, entry in keys.items():
+            if key in stored:
+                record = json.loads(self._store.value(key, stored[key]) or "")
+                last_run_at = datetime.datetime.fromisoformat(record["last_run_at"])
+                entry.last_run_at = (last_run_at.astimezone(self.app.timezone)
+                                     if last_run_at.tzinfo else last_run_at)
+                entry.total_run_count = record["runs"]
+                self._records[entry.name] = stored[key]
+            else:
+                if "last_run_at" not in self.app.conf.beat_schedule.get(entry.name, ()):
+                    entry.last_run_at = entry.default_now()  # Time on standby does not count.
+                self._record(entry)
+
+    def _run_if_due(self, entry: Any) -> float:
+        """Returns the seconds until the entry needs attention again."""
+        self._fence()
+        if entry.name not in self._records:
+            self._load()
+        try:
+            is_due, seconds = self.is_due(entry)
+        except Exception:
+            logger.exception("beat: cannot calculate the next run of %r", entry.name)
+            return float(self.max_interval)
+        if not is_due:
+            return float(self.max_interval if seconds is None else seconds)
+        following = next(entry)
+        if not self._send(entry):
+            return _RETRY_SECONDS
+        self._record(following)
+        self.schedule[entry.name] = following
+        return 0
+
+    def _send(self, entry: Any) -> bool:
+        """Returns False if the broker is unavailable and the run is still due."""
+        previous = self._records[entry.name].head.decode()
+        run_id = str(uuid.uuid5(uuid.NAMESPACE_URL, f"{self._name}/{entry.name!r}/{previous}"))
+        if self._sent.get(entry.name) == run_id:
+            return True
+        run = self.Entry(**dict(entry, options={"task_id": run_id, **entry.options}))
+        logger.info("Scheduler: Sending due task %s (%s)", entry.name, entry.task)
+        try:
+            producer = self.producer  # Waits for the broker, so check the leadership afterwards.
+            fence = self._fence()
+            fencing = {"fence": fence, "fence_name": self._name} if self._is_broker_fenced else {}
+            with sending.deduplicated(run_id, **fencing):
+                self.apply_async(run, producer=producer, advance=False)
+        except Exception as error:
+            causes = _causes(error)
+            if any(isinstance(cause, (rukun.StaleFence, rukun.LockLost)) for cause in causes):
+                raise _Superseded(str(error)) from error
+            transient = (OperationalError, *self.connection.connection_errors)
+            if any(isinstance(cause, transient) or getattr(cause, "retryable", False)
+                   for cause in causes):
+                logger.error("beat: cannot send %r, trying again: %s", entry.name, error)
+                return False
+            logger.exception("beat: cannot send %r, skipping this run", entry.name)
+        self._sent[entry.name] = run_id
+        return True
