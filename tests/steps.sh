@@ -35,7 +35,7 @@ allengines 3600  all
 fuzz       14400 all
 docker     1800  all
 packages   3600  all
-frameworks 1800  all
+frameworks 5400  all
 kubernetes 900   all
 EOT
 }

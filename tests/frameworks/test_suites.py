@@ -17,6 +17,11 @@ LEFT_OUT = ["test_failover_switches_to_alternate_url"]
 # It takes minutes, and wants answers within a second meanwhile.
 SLOW = "test_revoked_by_headers_complex_canvas"
 
+CELERY_FILES = ["canvas", "group_chains", "tasks", "inspect", "worker"]
+# These read the Redis backend's own keys and pub/sub channels.
+REDIS_INTERNALS = ["test_task_redis_result_backend", "test_redis_subscribed_channels_leak",
+                   "test_chord_on_error"]
+
 
 def begin(folder, environment, *command, cwd):
     """Both runs of a suite go on side by side: they wait more than they compute."""
@@ -27,7 +32,7 @@ def begin(folder, environment, *command, cwd):
 
 def end(running):
     process, log = running
-    process.wait(1700)
+    process.wait(3000)
     log.seek(0)
     return log.read()
 
@@ -92,19 +97,24 @@ def names(said, *verdicts):
 
 
 def test_celery(folder, environment, redis, results):
-    """What a worker is asked for, with results in Redis. Nothing fails on Rukun alone."""
-    (folder / "known").mkdir(exist_ok=True)  # workers that the tests start know rukun://, too
-    (folder / "known/sitecustomize.py").write_text("import kombu_rukun\n")
+    """Each system is the broker and the result backend. No test fails on Rukun alone."""
+    # Many tests use Redis as a scratchpad, and skip unless the backend's name starts with "redis".
+    (folder / "known").mkdir(exist_ok=True)
+    (folder / "known/sitecustomize.py").write_text(
+        "import kombu_rukun\nfrom celery.app.backends import BACKEND_ALIASES\n"
+        "BACKEND_ALIASES['redis-like'] = BACKEND_ALIASES['rukun']\n")
+    cluster = f"rukun://{environment['RUKUN_ENDPOINTS']}/suite"
     running = [begin(folder, environment | {
-        "KIND": kind, "TEST_BROKER": f"{kind}://{place}",
-        "TEST_BACKEND": f"redis://127.0.0.1:{port}", "REDIS_HOST": "127.0.0.1",
+        "KIND": kind, "TEST_BROKER": broker, "TEST_BACKEND": backend, "REDIS_HOST": "127.0.0.1",
         "REDIS_PORT": str(port), "PATH": f"{folder}/environment/bin:{environment['PATH']}",
         "PYTHONPATH": f"{folder}/known:{environment['PYTHONPATH']}"},
-        "-m", "pytest", "-v", "-p", "celery.contrib.pytest", "t/integration/test_tasks.py",
-        "t/integration/test_inspect.py", "t/integration/test_worker.py", "-k", f"not {SLOW}",
+        "-m", "pytest", "-v", "-p", "celery.contrib.pytest",
+        *(f"t/integration/test_{name}.py" for name in CELERY_FILES),
+        "-k", " and ".join(f"not {name}" for name in (SLOW, *REDIS_INTERNALS)),
         cwd=folder / f"celery-{VERSIONS['celery']}")
-        for kind, place, port in (("rukun", environment["RUKUN_ENDPOINTS"], results),
-                                  ("redis", f"127.0.0.1:{redis}", redis))]
+        for kind, broker, backend, port in (
+            ("rukun", cluster, f"redis-like+{cluster}", results),
+            ("redis", *[f"redis://127.0.0.1:{redis}"] * 2, redis))]
     rukun, other = map(end, running)
     print(counts(rukun), counts(other))
     assert names(rukun, "PASSED") and \
