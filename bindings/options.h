@@ -65,6 +65,7 @@ static const struct option lock_options[] = {
     OPTION(rukun_lock_opts, limit, UINT64),
     OPTION(rukun_lock_opts, reentrant, BOOLEAN),
     OPTION(rukun_lock_opts, on_lost, LOST),
+    OPTION(rukun_lock_opts, holder, UINT64),
     OPTION_END,
 };
 

@@ -131,7 +131,7 @@ for _ = 1, 2 do
 end
 refused("memoize without a name", cache.memoize, cache, print, { ttl = 1 })
 
--- What is collected frees itself, in any order.
+-- Garbage collection does not release a held lock.
 do
     local forgotten = assert(client:lock("forgotten"))
     forgotten = nil

@@ -84,7 +84,7 @@ def test_all_calls_do_as_ever(cluster):
 def test_a_greenlet_that_is_ended_keeps_nothing(cluster):
     run(cluster, """
         def hold():
-            client.lock("ended").acquire()
+            client.lock("ended").acquire().release()
         for number in range(30):
             with client.lock("ended"):
                 waiting = [gevent.spawn(hold) for _ in range(3)]

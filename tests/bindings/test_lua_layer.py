@@ -70,7 +70,7 @@ def test_layer(node):
     fields = node.asked("lock.acquire")[0]
     assert 3000 < fields["wait_ms"] <= 5000 and fields["priority"] == -3
     released = [fields["resource"] for fields in node.asked("lock.release")]
-    assert released.count("a") == 2 and released.count("forgotten") == 1
+    assert released.count("a") == 2 and "forgotten" not in released
     published = node.asked("queue.publish")
     assert published[0]["data"] == {"a": 1} and published[0]["publish_id"] == "p"
     assert published[0]["delay_ms"] == 1500 and published[0]["priority"] == 9

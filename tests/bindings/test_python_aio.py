@@ -2,7 +2,6 @@
 
 import asyncio
 import concurrent.futures
-import gc
 import inspect
 import time
 
@@ -283,22 +282,6 @@ def test_the_holder_of_a_lost_lock_is_cancelled(node):
             with pytest.raises(asyncio.CancelledError):
                 await task
     run(main())
-
-
-def test_a_lock_that_nobody_has_any_more_is_released(node):
-    """Also where it is what its task gave, and the task is what the lock remembers."""
-    node.answers["lock.acquire"] = node.grant
-
-    async def main():
-        async with await rukun.aio.connect(node.address) as client:
-            await asyncio.ensure_future(client.lock("a").acquire())
-            while not node.asked("lock.release"):
-                await asyncio.sleep(0.01)
-    gc.disable()
-    try:
-        asyncio.run(asyncio.wait_for(main(), 20))
-    finally:
-        gc.enable()
 
 
 def test_memoize_with_a_key_and_without_the_cache(node):

@@ -235,12 +235,6 @@ def test_lock_as_decorator(node, client):
     assert len(node.asked("lock.acquire")) == 2 == len(node.asked("lock.release"))
 
 
-def test_a_forgotten_lock_is_released(node, client):
-    node.answers["lock.acquire"] = node.grant
-    client.lock("a").acquire()
-    node.wait_asked("lock.release")
-
-
 # --- caches
 
 def test_cache(node, client):

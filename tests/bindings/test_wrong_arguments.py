@@ -23,16 +23,18 @@ WRONG = {
     "delta: expected int, got float": (TypeError, lambda c: c.cache().add("n", 1.5)),
     "delta: .* signed 64-bit": (ValueError, lambda c: c.cache().add("n", 2**63)),
     "initial: expected int, got str": (TypeError, lambda c: c.cache().add("n", initial="1")),
-    "ttl: expected seconds or a timedelta, got function": (TypeError, lambda c: c.cache().memoize(lambda: 1)),
+    "ttl: expected seconds or a timedelta, got function": (
+        TypeError, lambda c: c.cache().memoize(lambda: 1)),
     "ttl: .* got 0": (ValueError, lambda c: c.cache().memoize(ttl=0)),
     "data: expected a list, got str": (TypeError, lambda c: c.queue("t").publish_many("ab")),
     "keys: expected a list, got str": (TypeError, lambda c: c.cache().get_many("ab")),
     "keys: expected a list, got bytes": (TypeError, lambda c: c.cache().delete_many(b"ab")),
     "deliver_at: .* in milliseconds": (ValueError, lambda c: c.queue("t").publish(
         1, deliver_at=time.time() * 1000)),
-    "deliver_at: expected a datetime or a Unix time, got str": (TypeError, lambda c: c.queue("t").publish(
-        1, deliver_at="2030-01-01")),
-    "wait: expected seconds or a timedelta, got str": (TypeError, lambda c: c.queue("t").take(wait="5")),
+    "deliver_at: expected a datetime or a Unix time, got str": (
+        TypeError, lambda c: c.queue("t").publish(1, deliver_at="2030-01-01")),
+    "wait: expected seconds or a timedelta, got str": (
+        TypeError, lambda c: c.queue("t").take(wait="5")),
     "endpoints: expected str, got tuple": (TypeError, lambda c: rukun.Client([("h", 1)])),
     "endpoints: expected str or a list of str, got int": (TypeError, lambda c: rukun.Client(5)),
     "memoize: cannot build .* key=": (TypeError, lambda c: c.cache().memoize(ttl=1)(id)(c)),

@@ -29,3 +29,12 @@ def test_example(python, module):
             env=os.environ | {"RUKUN_ENDPOINTS": node.rpc,
                               "PYTHONPATH": os.pathsep.join(map(str, paths))})
     assert (done.returncode, done.stdout) == (0, "done\n"), done.stderr
+
+
+@pytest.mark.parametrize("check", ["locks_in_dependencies", "pydantic_models"])
+def test_fastapi_and_pydantic(python, cluster, check):
+    done = subprocess.run(
+        [python, "-B", HERE / "fastapi_checks.py", check], text=True, capture_output=True,
+        timeout=120, env=os.environ | {"RUKUN_ENDPOINTS": cluster.nodes[0].rpc,
+                                       "PYTHONPATH": str(BUILD / "bindings/python")})
+    assert (done.returncode, done.stdout) == (0, "done\n"), done.stderr

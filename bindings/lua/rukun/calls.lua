@@ -8,6 +8,18 @@ local calls = setmetatable({}, { __index = core })
 --- The loop of each coroutine that is a task.
 calls.loops = setmetatable({}, { __mode = "k" })
 
+local numbers, task_count = setmetatable({}, { __mode = "k" }), 0
+
+--- A number that identifies the running task, or nil outside of a task.
+function calls.task_number()
+    local running = coroutine.running()
+    if calls.loops[running] and not numbers[running] then
+        task_count = task_count + 1
+        numbers[running] = task_count
+    end
+    return numbers[running]
+end
+
 local function same(...) return ... end
 local function done(result, ...) if result == nil then return nil, ... end return true end
 local function first(ids, ...) if ids == nil then return nil, ... end return ids[1] end

@@ -6,14 +6,14 @@ import atexit
 import contextlib
 import json
 import os
-import threading
 import types
 import weakref
 from collections.abc import Callable, Generator, Iterable
 from typing import Any
 
-from . import _rukun, errors, greenlets, losses, process, values
+from . import _rukun, errors, grants, greenlets, losses, process, values
 from .cache import Cache
+from .connecting import Connector
 from .election import Election
 from .lock import Lock
 from .near import Near, NearCache
@@ -106,7 +106,7 @@ class Client:
             deadline_ms=values.milliseconds(deadline, "deadline"))
         greenlets.adapt()
         self._is_lazy = not connect
-        self._opening = process.Local(threading.Lock)
+        self._connector = process.Local(Connector)
         self._pid = os.getpid()
         self._process = process.current()
         self._pointer = _rukun.client_open(self._options) if connect else None
@@ -129,13 +129,17 @@ class Client:
     def _open(self) -> Any:
         """For this process, by the first thread that needs it."""
         greenlets.adapt()
-        with self._opening.get():
-            if self._is_closed:
-                raise errors.make(_rukun.ECLOSED, "the client is closed")
-            if not self._is_connected:
-                self._pointer = _rukun.client_open(self._options)
-                self._process = process.current()
-            return self._pointer
+        self._connector.get().run(self._connect, self._options["deadline_ms"])
+        return self._pointer
+
+    def _connect(self) -> None:
+        if not self._is_closed and not self._is_connected:
+            self._pointer = _rukun.client_open(self._options)
+            self._process = process.current()
+            if self._is_closed:  # by another thread meanwhile
+                _rukun.client_close(self._pointer)
+        if self._is_closed:
+            raise errors.make(_rukun.ECLOSED, "the client is closed")
 
     def close(self) -> None:
         """Ends the session: its locks are free at once. Calls that wait end with Closed. In
@@ -143,6 +147,8 @@ class Client:
         if self._is_connected and not self._is_closed:
             self._is_closed = True
             _rukun.client_close(self._pointer)
+            for grant, _ in grants.held_through(self):
+                grants.forget(grant)
         elif self._is_lazy:
             self._is_closed = True  # nothing is to be ended
 

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import uuid
 from collections.abc import Callable, Generator
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
-from . import _rukun, errors, process, values
+from . import _rukun, errors, values
+from .grants import Grant
 from .lock import Lock
 from .values import Duration
 
@@ -27,15 +29,29 @@ class Leadership(Lock):
     """The held lock that `Election.campaign` returns, with fence, check() and on_lost. A leader
     can pause at any point, so send the fencing token with its writes."""
 
+    _value = ""
+
+    def _request(self, wait: Duration | None, holder: int,
+                 is_async: bool) -> tuple[Any, Any, dict[str, Any]]:
+        client, name, options = super()._request(wait, holder, is_async)
+        return client, name, {**options, "owner": f"{uuid.uuid4().hex}.1={self._value}"}
+
+    def _adopt(self) -> Grant | None:
+        return next((grant for grant in self._grants.all()
+                     if grant.is_held and self._grants.adopt(grant)), None)
+
     def resign(self, to: str | None = None) -> None:
         """Gives up the leadership. to: the value of the candidate that leads next, or None for
         the next in line. Raises NotFound, and keeps the leadership, if no candidate has that
         value. After an error with the outcome "unknown", the leadership is lost."""
-        _rukun.election_resign(self._held(), to)
+        self._resign(self._own(), to)
+
+    def _resign(self, grant: Grant, to: str | None) -> None:
+        _rukun.election_resign(grant.handle, to)
+        self._grants.end(grant)
 
     def __enter__(self) -> Leadership:
-        if not self._is_held or self.state != "safe":
-            self.acquire()
+        super().__enter__()
         return self
 
 
@@ -54,9 +70,10 @@ class Election:
                    on_lost: Callable[[Lock], object] | None) -> Leadership:
         if not isinstance(value, str) or len(value.encode()) > _VALUE_MAX:
             raise ValueError(f"value: expected str of up to {_VALUE_MAX} bytes")
-        return Leadership(self._client, _PREFIX + self._name, wait, values.options(
-            owner=process.Owner("", f".1={value}"), priority=priority or None,
-            on_lost=None if on_lost is None else True), on_lost=on_lost)
+        leadership = Leadership(self._client, _PREFIX + self._name, wait, values.options(
+            priority=priority or None, on_lost=None if on_lost is None else True), on_lost=on_lost)
+        leadership._value = value
+        return leadership
 
     def campaign(self, value: str = "", *, wait: Duration | None = None, priority: int = 0,
                  on_lost: Callable[[Lock], object] | None = None) -> Leadership:

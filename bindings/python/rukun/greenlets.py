@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import functools
 import importlib
-import itertools
 import sys
 import weakref
 from collections.abc import Callable
@@ -39,7 +38,10 @@ _IN_THREAD = ("client_open", "client_close", "client_cluster", "lock_upgrade", "
               "election_resign")
 
 _is_adapted = False
-_numbers = itertools.count(1)
+
+
+def is_adapted() -> bool:
+    return _is_adapted
 
 
 def adapt() -> None:
@@ -137,11 +139,6 @@ class _Greenlets:
     def cancel_use(self, cancel: _Cancel | None) -> None:
         self._own.cancel = cancel
 
-    def _owner(self) -> str:
-        if not hasattr(self._own, "owner"):
-            self._own.owner = process.Owner("greenlet/", ".t0")
-        return str(self._own.owner)
-
     def _under_deadline(self, function: Callable[..., Any], *arguments: Any) -> Any:
         before = self._deadline_use(getattr(self._own, "deadline", 0))
         try:
@@ -175,13 +172,6 @@ class _Greenlets:
 
         @functools.wraps(getattr(_rukun, name))
         def call(*arguments: Any) -> Any:
-            options = arguments[-1]
-            if name.startswith("lock_acquire") and "owner" not in options:
-                if options.get("reentrant"):
-                    arguments = (*arguments[:-1], {**options, "owner": self._owner()})
-                elif "lease_ms" not in options:
-                    owner = f"{self._owner()}-{next(_numbers)}"
-                    arguments = (*arguments[:-1], {**options, "owner": owner})
             hub, hubs = self._hub(), self._hubs.get()
             ended = hubs.get(hub) or hubs.setdefault(hub, _Ended(hub))
             number = self._under_deadline(start, *arguments, ended.queue)

@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import inspect
+import math
+import time
 import types
 from collections.abc import Callable, Generator
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from . import _rukun, errors, losses, process, values
+from . import _rukun, errors, grants, greenlets, losses, process, values
 from ._typing import ParamSpec
+from .grants import Grant
 from .values import Duration
 
 if TYPE_CHECKING:
@@ -17,6 +21,9 @@ if TYPE_CHECKING:
 
 P = ParamSpec("P")
 R = TypeVar("R")
+
+#: How often a caller checks whether it has its turn at a lock with an explicit owner.
+_TURN_SECONDS = 0.01
 
 _STATES = {
     _rukun.LOCK_SAFE: "safe",
@@ -33,9 +40,9 @@ class Lock:
             db.write(order, fence=lock.fence)
             lock.check()
 
-    Two Lock objects of one name exclude each other, in one process, too. One object holds
-    the lock once at a time, unless it is reentrant: threads make one each. As a decorator,
-    each call of the function takes the lock anew."""
+    Threads and greenlets exclude each other, whether they share one object or create one each.
+    fence, check() and release() refer to the caller's own grant. As a decorator, the object
+    acquires the lock for each call. A held lock is never garbage collected."""
 
     def __init__(self, client: Client, name: str, wait: Duration | None,
                  options: dict[str, Any], resources: list[tuple[str, bool]] | None = None,
@@ -46,14 +53,13 @@ class Lock:
         self._options = options
         self._resources = resources
         self._on_lost = on_lost
-        self._handle: Any = None
-        self._process = 0  # that acquired it
-        self._outer: list[Any] = []  # of a reentrant one: handles of earlier acquires
+        self._is_reentrant = bool(options.get("reentrant"))
+        self._local = process.Local(grants.Grants)
+        self._process = 0  # that last acquired it
 
-    def _another(self) -> Lock:
-        """One for the same, not yet taken."""
-        return Lock(self._client, self._name, self._wait, self._options, self._resources,
-                    self._on_lost)
+    @property
+    def _grants(self) -> grants.Grants:
+        return self._local.get()
 
     def acquire(self, wait: Duration | None | types.EllipsisType = ...) -> Lock:
         """Takes the lock; `wait` as in `Client.lock`, whose value is the default.
@@ -62,48 +68,100 @@ class Lock:
         to wait would close a cycle. SessionExpired: all locks of the client are gone; the
         next call begins a new session. OutcomeUnknown: no answer; the request is cancelled,
         so that a late grant cannot stay."""
-        arguments = self._question(wait)
-        if self._resources is None:
-            return self._granted(_rukun.lock_acquire(*arguments))
-        return self._granted(_rukun.lock_acquire_many(*arguments))
+        self._acquire(wait)
+        return self
 
-    @property
-    def _is_held(self) -> bool:
-        return self._process == process.current() and self.state not in ("released", "lost")
+    def _acquire(self, wait: Duration | None | types.EllipsisType = ...,
+                 may_nest: bool = False) -> Grant:
+        grant = self._begin(may_nest)
+        self._check_tasks(grant)
+        try:
+            wait = self._wait if wait is ... else wait
+            for pause, wait in self._turns(grant, wait):
+                time.sleep(pause)
+            arguments = self._request(wait, grant.caller.thread_number, greenlets.is_adapted())
+            acquire = _rukun.lock_acquire if self._resources is None else _rukun.lock_acquire_many
+            grant.handle = acquire(*arguments)
+        except BaseException:
+            self._grants.give_up(grant)
+            raise
+        self._granted(grant, None if self._on_lost is None else self._report)
+        return grant
 
-    @property
-    def _needs_release(self) -> bool:
-        """A child that leaves the `with` block of its parent has nothing to release."""
-        return self._process == process.current() and self.state != "released"
-
-    def _question(self, wait: Duration | None | types.EllipsisType) -> tuple[Any, Any, Any]:
-        if self._is_held and not self._options.get("reentrant"):
+    def _begin(self, may_nest: bool) -> Grant:
+        grant = self._grants.begin()
+        if not (may_nest or self._is_reentrant) and \
+                any(own.is_held for own in self._grants.of(grant.caller)):
             raise errors.make(_rukun.EINVAL, f"this object already holds {self._name}; create "
                                              "another one with client.lock()")
-        options = {"wait_ms": values.wait_milliseconds(self._wait if wait is ... else wait),
-                   **self._options}
-        if isinstance(options.get("owner"), process.Owner):
-            options["owner"] = str(options["owner"])
+        return grant
+
+    def _check_tasks(self, grant: Grant) -> None:
+        """Tasks of one thread cannot exclude each other with blocking calls: the second one
+        would either reenter or block the holder forever."""
+        caller = grant.caller
+        if not caller.is_task or self._options.get("shared") or "limit" in self._options:
+            return
+        for other, lock in grants.held_through(self._client):
+            is_same = lock is self or (self._is_reentrant and lock._name == self._name)
+            if is_same and other.is_held and other.caller is not caller and other.caller.is_task \
+                    and other.caller.thread() is caller.thread() and not other.caller.is_finished:
+                raise errors.make(_rukun.EINVAL, f"another task of this thread holds {self._name}; "
+                                                 "use a rukun.aio lock in asyncio tasks")
+
+    def _turns(self, grant: Grant, wait: Duration | None
+               ) -> Generator[tuple[float, Duration | None], None, None]:
+        """The cluster treats callers with the same explicit owner as one, so they take turns
+        here. Yields how long to sleep, and how much of the wait is left afterwards."""
+        if "owner" not in self._options or self._is_reentrant:
+            return
+        seconds = math.inf if wait is None else values.seconds(wait, "wait")
+        until = time.monotonic() + seconds
+        while not self._grants.has_turn(grant):
+            left = until - time.monotonic()
+            if left <= 0:
+                raise errors.make(
+                    _rukun.ETIMEOUT if seconds else _rukun.EHELD,
+                    f"lock {self._name} is held through this object by another thread or task "
+                    f"(waited {seconds} s); retry or wait longer")
+            pause = min(left, _TURN_SECONDS)
+            yield pause, left - pause
+
+    def _request(self, wait: Duration | None, holder: int,
+                 is_async: bool) -> tuple[Any, Any, dict[str, Any]]:
+        options = {"wait_ms": values.wait_milliseconds(wait), **self._options}
+        # A task or greenlet does not wait for its leases in the search for deadlocks.
+        if self._is_reentrant or not (is_async and "lease_ms" in options):
+            options["holder"] = holder
         return self._client._handle(), self._resources or self._name, options
 
-    def _granted(self, handle: Any) -> Lock:
-        if self._is_held:
-            self._outer.append(self._handle)
-        elif self._process != process.current():
-            self._outer.clear()
-        self._handle, self._process = handle, process.current()
-        if self._on_lost is not None:
-            losses.watch(self, self._on_lost)
-        return self
+    def _granted(self, grant: Grant, report: Callable[[Grant], object] | None) -> None:
+        for own in self._grants.of(grant.caller):
+            if not own.is_held and not own.is_entered:  # lost, and replaced by this grant
+                self._grants.end(own)
+        self._process = process.current()
+        self._grants.add(grant, self)
+        if report is not None:
+            losses.watch(grant, self._client, report)
+
+    def _report(self, grant: Grant) -> None:
+        with self._grants.acting_for(grant):
+            try:
+                if self._on_lost is not None:
+                    self._on_lost(self)
+            except Exception:
+                losses.log.exception("rukun: on_lost callback of %r failed", self)
 
     def release(self) -> None:
         """Gives the lock back. NotOwner: it was lost before."""
-        handle = self._held()
-        try:
-            _rukun.lock_release(handle)
-        finally:
-            if self._outer:
-                self._handle = self._outer.pop()
+        _rukun.lock_release(self._end(self._own()))
+
+    def _end(self, grant: Grant) -> Any:
+        """Returns the handle to release."""
+        if not grant.is_ended:
+            grant.is_handed_over = grant.caller is not self._grants.caller()[0]
+            self._grants.end(grant)
+        return grant.handle
 
     def upgrade(self, wait: Duration | None = None) -> None:
         """Makes a shared lock exclusive, under a new fence, when its other holders are gone;
@@ -125,13 +183,23 @@ class Lock:
         No I/O."""
         _rukun.lock_check(self._held())
 
-    def _held(self) -> Any:
-        if self._handle is None:
-            raise errors.make(_rukun.EINVAL, f"lock {self._name} has not been acquired")
-        if self._process != process.current():
+    def _find(self) -> Grant | None:
+        """Returns the caller's innermost grant, preferring one that is not released."""
+        if self._process not in (0, process.current()):
             raise errors.make(_rukun.EFORK, f"lock {self._name} was acquired before a fork and "
                                             "belongs to the parent process")
-        return self._handle
+        own = self._grants.own()
+        own = [grant for grant in own if not grant.is_ended] or own
+        return own[-1] if own else None
+
+    def _own(self) -> Grant:
+        grant = self._find()
+        if grant is None:
+            raise errors.make(_rukun.EINVAL, f"lock {self._name} has not been acquired")
+        return grant
+
+    def _held(self) -> Any:
+        return self._own().handle
 
     @property
     def name(self) -> str:
@@ -157,52 +225,80 @@ class Lock:
     def state(self) -> str:
         """"safe", "jeopardy" (renewals fail; the lease has not run out), "lost" or
         "released", by this client's clock. No I/O."""
-        if self._handle is None:
-            return "released"
-        return _STATES[_rukun.lock_state_now(self._held())]
+        grant = self._find()
+        return "released" if grant is None else _STATES[grant.state]
 
     @property
     def left(self) -> float:
         """Seconds left of the lease by this client's clock; 0.0: lost or released."""
-        if self._handle is None:
-            return 0.0
-        return _rukun.lock_left_ms(self._held()) / 1000
+        grant = self._find()
+        return 0.0 if grant is None else _rukun.lock_left_ms(grant.handle) / 1000
+
+    def _adopt(self) -> Grant | None:
+        """Returns a grant that a `with` block can take over instead of acquiring."""
+        return None
 
     def __enter__(self) -> Lock:
-        return self.acquire()
+        (self._adopt() or self._acquire()).is_entered = True
+        return self
+
+    def _leave(self, own: list[Grant]) -> Grant | None:
+        """Ends the innermost `with` block, and returns the grant to release. The block may have
+        released its grant and acquired another. A forked child has nothing to release."""
+        entered = [grant for grant in own if grant.is_entered]
+        if entered:
+            own = own[own.index(entered[-1]):]
+            if not self._is_reentrant and any(not grant.is_ended for grant in own[1:]):
+                self._grants.end(own[0])  # it was lost, and the block acquired the lock again
+            self._grants.leave(own[0])
+        return next((grant for grant in reversed(own) if not grant.is_ended), None)
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None,
                  trace: types.TracebackType | None) -> None:
-        if not self._needs_release:
-            return
-        try:
-            self.release()
-        except errors.NotOwner as lost:
-            if error is None:
-                raise errors.make(_rukun.ELOST, str(lost)) from lost
-        except errors.Error:
-            # The block's own error says more than this one, and what could not be
-            # released ends with the session.
-            if error is None:
-                raise
+        self._finish(self._leave(self._grants.own(is_exit=True)), error)
+
+    def _finish(self, grant: Grant | None, error: BaseException | None) -> None:
+        if grant is not None:
+            with _ending_block(error):
+                _rukun.lock_release(self._end(grant))
 
     def __call__(self, function: Callable[P, R]) -> Callable[P, R]:
         """Of a generator, the lock is held until it ends or is closed."""
         if inspect.iscoroutinefunction(function) or inspect.isasyncgenfunction(function):
             raise TypeError(f"lock {self._name}: an async function requires a rukun.aio lock")
+        original = inspect.unwrap(function)
+        wraps_generator = inspect.isgeneratorfunction(original) or \
+            inspect.isasyncgenfunction(original)
+
+        def items(create: Callable[[], Any]) -> Generator[Any, Any, Any]:
+            with _Call(self):
+                return (yield from create())
 
         @functools.wraps(function)
-        def locked(*arguments: P.args, **named: P.kwargs) -> R:
-            with self._another():
-                return function(*arguments, **named)
+        def locked(*arguments: P.args, **named: P.kwargs) -> Any:
+            with _Call(self):
+                result = function(*arguments, **named)
+                self._check_result(result, wraps_generator)
+            return items(lambda: result) if wraps_generator and inspect.isgenerator(result) \
+                else result
 
         @functools.wraps(function)
         def locked_items(*arguments: P.args, **named: P.kwargs) -> Generator[Any, Any, Any]:
-            with self._another():
-                return (yield from function(*arguments, **named))  # type: ignore[misc]
+            return (yield from items(lambda: function(*arguments, **named)))
         if inspect.isgeneratorfunction(function):
             return locked_items  # type: ignore[return-value]
         return locked
+
+    def _check_result(self, result: Any, wraps_generator: bool) -> None:
+        """Rejects a decorated function whose body would run after the lock is released."""
+        if inspect.iscoroutine(result) or inspect.isasyncgen(result):
+            if inspect.iscoroutine(result):
+                result.close()
+            raise TypeError(f"lock {self._name}: an async function requires a rukun.aio lock")
+        if wraps_generator and isinstance(result, (contextlib.AbstractContextManager,
+                                                   contextlib.AbstractAsyncContextManager)):
+            raise TypeError(f"lock {self._name}: put the lock decorator below the decorator "
+                            "that makes the generator a context manager")
 
     def __repr__(self) -> str:
         try:
@@ -210,3 +306,32 @@ class Lock:
         except errors.Forked:
             state = "in another process"
         return f"<rukun.Lock {self._name!r} {state}>"
+
+
+@contextlib.contextmanager
+def _ending_block(error: BaseException | None) -> Generator[None, None, None]:
+    """Reports a failed release, unless the block's own `error` says more."""
+    try:
+        yield
+    except errors.NotOwner as lost:
+        if error is None:
+            raise errors.make(_rukun.ELOST, str(lost)) from lost
+    except errors.Error:
+        if error is None:
+            raise
+
+
+class _Call:
+    """Holds the lock for one call of a decorated function, which may be recursive."""
+
+    def __init__(self, lock: Lock):
+        self._lock = lock
+
+    def __enter__(self) -> None:
+        self._grant = self._lock._adopt() or self._lock._acquire(may_nest=True)
+        self._grant.is_entered = True
+
+    def __exit__(self, kind: type[BaseException] | None, error: BaseException | None,
+                 trace: types.TracebackType | None) -> None:
+        if self._grant.process == process.current():
+            self._lock._finish(self._lock._leave(self._lock._grants.since(self._grant)), error)

@@ -5,24 +5,23 @@ from __future__ import annotations
 import atexit
 import logging
 import threading
-import weakref
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from . import _rukun, process
 
 if TYPE_CHECKING:
-    from .lock import Lock
+    from .client import Client
+    from .grants import Grant
 
 log = logging.getLogger("rukun")
 
 
 class _Watcher:
-    """The locks of one process that have an `on_lost`, while somebody has them."""
+    """The grants of one process that have an `on_lost`."""
 
     def __init__(self) -> None:
-        self.locks: weakref.WeakKeyDictionary[Lock, Callable[[Lock], object]]
-        self.locks = weakref.WeakKeyDictionary()
+        self.grants: dict[Grant, tuple[Client, Callable[[Grant], object]]] = {}
         self.mutex = threading.Lock()
         self.thread: threading.Thread | None = None
         self.is_stopped = False
@@ -49,34 +48,35 @@ def check(on_lost: object) -> None:
         raise TypeError(f"on_lost: expected a function, got {type(on_lost).__name__}")
 
 
-def watch(lock: Lock, on_lost: Callable[[Lock], object]) -> None:
-    """It is held: from now on its loss is told, once."""
+def watch(grant: Grant, client: Client, report: Callable[[Grant], object]) -> None:
+    """Calls report(grant) once if the grant is lost. `report` must not raise."""
     watcher = _watchers.get()
+    watcher.grants[grant] = client, report
     with watcher.mutex:
-        watcher.locks[lock] = on_lost
         if watcher.thread is None and not watcher.is_stopped:
             watcher.thread = threading.Thread(target=_run, args=(watcher,), name="rukun-lost",
                                               daemon=True)
             watcher.thread.start()
-    if lock.state == "lost":  # before it was known here
+    if grant.state == _rukun.LOCK_LOST:  # before it was known here
         _rukun.losses_wake()
+
+
+def forget(grant: Grant) -> None:
+    _watchers.get().grants.pop(grant, None)
 
 
 def _run(watcher: _Watcher) -> None:
     seen = 0
     # A callback may fork, and gevent's threads survive a fork.
     while watcher is _watchers.get() and not watcher.is_stopped:
-        with watcher.mutex:
-            lost = [(lock, on_lost) for lock, on_lost in watcher.locks.items()
-                    if lock.state == "lost"]
-            for lock, _ in lost:
-                del watcher.locks[lock]
-        for lock, on_lost in lost:
-            if lock._client._is_closed:
-                continue  # its end was asked for
-            try:
-                on_lost(lock)
-            except Exception:
-                log.exception("rukun: on_lost callback of %r failed", lock)
-        lost.clear()
+        _report(watcher)
         seen = _rukun.losses_wait(seen)
+
+
+def _report(watcher: _Watcher) -> None:
+    lost = [(grant, entry) for grant, entry in watcher.grants.copy().items()
+            if grant.state == _rukun.LOCK_LOST]
+    for grant, (client, report) in lost:
+        watcher.grants.pop(grant, None)
+        if not client._is_closed:  # otherwise the loss was requested
+            report(grant)

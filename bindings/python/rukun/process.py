@@ -5,7 +5,6 @@ Servers such as uWSGI fork without running Python's fork hooks, so nothing here 
 
 from __future__ import annotations
 
-import uuid
 from collections.abc import Callable
 from typing import Generic, TypeVar
 
@@ -30,13 +29,3 @@ class Local(Generic[T]):
         if process in self._values:
             return self._values[process]
         return self._values.setdefault(process, self._create())
-
-
-class Owner:
-    """A generated owner name of locks. `str()` returns a different name in each process."""
-
-    def __init__(self, prefix: str, suffix: str):
-        self._name = Local(lambda: f"{prefix}{uuid.uuid4().hex}{suffix}")
-
-    def __str__(self) -> str:
-        return self._name.get()

@@ -85,13 +85,16 @@ uint64_t rukun_deadline_use(uint64_t deadline_ms)
     return before;
 }
 
+uint64_t rk_deadline_ms(const struct rukun_client *client)
+{
+    return thread_deadline_ms != 0 ? thread_deadline_ms : client->default_deadline_ms;
+}
+
 static uint64_t deadline_of(const struct rukun_client *client, uint64_t now,
                             uint64_t wait_ms)
 {
     if (wait_ms == RUKUN_WAIT_FOREVER) return UINT64_MAX;
-    uint64_t own =
-        thread_deadline_ms != 0 ? thread_deadline_ms : client->default_deadline_ms;
-    uint64_t span = own + wait_ms;
+    uint64_t span = rk_deadline_ms(client) + wait_ms;
     return span < wait_ms ? UINT64_MAX : now + span;
 }
 

@@ -231,7 +231,8 @@ static struct rukun_client *client_alloc(void)
 }
 
 /* (lock) Reports why no cluster document has arrived. */
-static enum rk_status open_failure(const struct rukun_client *client, rukun_error *err)
+static enum rk_status open_failure(const struct rukun_client *client, uint64_t deadline_ms,
+                                   rukun_error *err)
 {
     enum rk_status status =
         client->open_status == RK_OK ? RK_ECONNECT : client->open_status;
@@ -241,13 +242,14 @@ static enum rk_status open_failure(const struct rukun_client *client, rukun_erro
     if (status == RK_EAUTH || status == RK_EPROTO || client->has_only_mismatches)
         return rk_error_set(err, status, "%s", why);
     return rk_error_set(err, status, "cannot connect within %llu ms: %s",
-                        (unsigned long long)client->default_deadline_ms, why);
+                        (unsigned long long)deadline_ms, why);
 }
 
 /* Until the first cluster document came or the deadline passed. */
 static enum rk_status wait_for_cluster(struct rukun_client *client, rukun_error *err)
 {
-    uint64_t until = rk_now_ms() + client->default_deadline_ms;
+    uint64_t deadline_ms = rk_deadline_ms(client), until = rk_now_ms() + deadline_ms;
+    if (until < deadline_ms) until = UINT64_MAX;
     enum rk_status status = RK_OK;
     pthread_mutex_lock(&client->lock);
     while (client->topology.group_count == 0 && client->open_status != RK_EAUTH &&
@@ -267,7 +269,7 @@ static enum rk_status wait_for_cluster(struct rukun_client *client, rukun_error 
         }
     }
     if (status == RK_OK && client->topology.group_count == 0)
-        status = open_failure(client, err);
+        status = open_failure(client, deadline_ms, err);
     pthread_mutex_unlock(&client->lock);
     return status;
 }

@@ -336,6 +336,8 @@ void rk_call_submit(struct rk_call *call);
 bool rk_call_try_submit(struct rk_call *call);
 /* (lock) A new number, if it writes. */
 void rk_call_number(struct rk_call *call);
+/* The deadline that the calling thread has set, or else that of the client. */
+uint64_t rk_deadline_ms(const struct rukun_client *client);
 /* (lock) Ends it with RK_ECANCELLED, if it is not done; then wake the client. What follows
  * from it ends, too. */
 void rk_call_abandon(struct rk_call *call);

@@ -63,7 +63,9 @@ static void owner_print(struct rukun_lock *lock, const rukun_lock_opts *opts,
 {
     struct rukun_client *client = lock->client;
     char thread[32] = "";
-    if (opts->reentrant || is_blocking)
+    if (opts->holder != 0) /* the leading zero keeps it apart from thread numbers */
+        (void)snprintf(thread, sizeof(thread), "t0%llu", (unsigned long long)opts->holder);
+    else if (opts->reentrant || is_blocking)
         (void)snprintf(thread, sizeof(thread), "t%llu",
                        (unsigned long long)thread_number());
     pthread_mutex_lock(&client->lock);
@@ -73,7 +75,7 @@ static void owner_print(struct rukun_lock *lock, const rukun_lock_opts *opts,
                         client->id, thread);
     if (opts->reentrant || size < 0 || (size_t)size >= sizeof(lock->owner)) return;
     (void)snprintf(lock->owner + size, sizeof(lock->owner) - (size_t)size, "%s%llu",
-                   is_blocking ? "-" : "", (unsigned long long)number);
+                   thread[0] != '\0' ? "-" : "", (unsigned long long)number);
 }
 
 static struct rukun_lock *lock_alloc(struct rukun_client *client, const char *resource,

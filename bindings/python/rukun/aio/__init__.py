@@ -22,7 +22,7 @@ from .. import near as _near
 from .cache import Cache, NearCache
 from .calls import Calls, in_thread
 from .election import Election, Leadership
-from .lock import Lock, owner_of_task
+from .lock import Lock
 from .queue import Job, Queue
 
 __all__ = ["Cache", "Client", "Election", "Job", "Leadership", "Lock", "NearCache", "Queue",
@@ -57,8 +57,6 @@ class Client:
         cancel_on_lost: cancels the holding task when the lock is lost. The `async with` block
             then raises LockLost.
         on_lost: called with the Lock, in that task's event loop."""
-        if options.get("reentrant") and options.get("owner") is None:
-            options["owner"] = owner_of_task()  # tasks share threads
         return Lock(self._inner.lock(name, **options), self._calls, on_lost, cancel_on_lost)
 
     def semaphore(self, name: str, limit: int, *,

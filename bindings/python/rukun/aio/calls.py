@@ -172,10 +172,15 @@ class Calls:
 
     def send(self, operation: str, **fields: Any) -> None:
         """Starts a call of a connected client, and ignores its result and its errors."""
+        with contextlib.suppress(errors.Error):
+            self.start(_rukun.call_start, self.client._handle(), operation, values.to_json(fields))
+
+    def start(self, start: Callable[..., int], *arguments: Any) -> None:
+        """Like `send`, for a function of the private module."""
         with contextlib.suppress(errors.Error, RuntimeError):  # closed, or no loop is running
             loop = asyncio.get_running_loop()
             ended = self._loops.get(loop) or self._begin(loop)
-            _rukun.call_start(self.client._handle(), operation, values.to_json(fields), ended.queue)
+            start(*arguments, ended.queue)
 
     async def close(self) -> None:
         await in_thread(self.client.close)

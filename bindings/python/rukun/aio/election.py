@@ -22,11 +22,10 @@ class Leadership(Lock):
 
     async def resign(self, to: str | None = None) -> None:
         inner: Any = self._inner
-        await (self.release() if to is None else in_thread(inner.resign, to))
+        await (self.release() if to is None else in_thread(inner._resign, inner._own(), to))
 
     async def __aenter__(self) -> Leadership:
-        if not self._inner._is_held or self.state != "safe":
-            await self.acquire()
+        await super().__aenter__()
         return self
 
 

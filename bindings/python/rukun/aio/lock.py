@@ -5,15 +5,14 @@ from __future__ import annotations
 import asyncio
 import functools
 import inspect
-import itertools
 import types
-import weakref
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from typing import Any, TypeVar
 
 from .. import _rukun, errors, losses, process, values
 from .. import lock as _lock
 from .._typing import ParamSpec
+from ..grants import Grant
 from ..values import Duration
 from .calls import Calls, awaited
 
@@ -21,22 +20,9 @@ P = ParamSpec("P")
 R = TypeVar("R")
 
 
-_owners: weakref.WeakKeyDictionary[asyncio.Task[Any], process.Owner]
-_owners = weakref.WeakKeyDictionary()
-_numbers = itertools.count(1)
-
-
-def owner_of_task() -> process.Owner:
-    """Nodes tell from it which locks wait for each other: see docs/reference/rpc-protocol.md."""
-    task = asyncio.current_task()
-    if task is None:
-        raise RuntimeError("a reentrant lock must be used inside an asyncio task")
-    return _owners.get(task) or _owners.setdefault(task, process.Owner("task/", ".t0"))
-
-
 class Lock:
-    """See `rukun.Lock`. fence, owner, state, left and check() make no network request, so
-    they are not awaited."""
+    """See `rukun.Lock`. Tasks exclude each other, even if they share one object. fence, owner,
+    state, left and check() make no network request, so they are not awaited."""
 
     def __init__(self, inner: _lock.Lock, calls: Calls,
                  on_lost: Callable[[Lock], object] | None = None, cancel_on_lost: bool = False):
@@ -45,68 +31,71 @@ class Lock:
         self._calls = calls
         self._on_lost = on_lost
         self._cancel_on_lost = cancel_on_lost
-        # Of the holder. It may end with this lock as its result, and that is no reason to keep
-        # both.
-        self._holder: weakref.ref[asyncio.Task[Any]] | None = None
-        self._has_cancelled = False
-        # A lease of its own is renewed by nobody, and its loss told by the name of the client.
-        self._is_anonymous = not {"owner", "lease_ms"} & inner._options.keys()
         if on_lost is not None or cancel_on_lost:
-            inner._on_lost = _told(weakref.ref(self))
             inner._options = {**inner._options, "on_lost": True}
 
     async def acquire(self, wait: Duration | None | types.EllipsisType = ...) -> Lock:
-        await self._calls.handle()
-        task = asyncio.current_task()
-        self._holder = None if task is None else weakref.ref(task)
-        self._has_cancelled = False
-        client, names, options = self._inner._question(wait)
-        if task is not None and self._is_anonymous:
-            options["owner"] = f"{owner_of_task()}-{next(_numbers)}"
-        start = _rukun.lock_acquire_start if self._inner._resources is None else \
-            _rukun.lock_acquire_many_start
-        self._inner._granted(await self._calls.wait(
-            start, client, names, options, undo=self._refuse))
+        await self._acquire(wait)
         return self
 
-    @property
-    def _task(self) -> asyncio.Task[Any] | None:
-        return None if self._holder is None else self._holder()
-
-    def _lost(self) -> None:
-        """In the loop of the holder."""
-        if self.state != "lost":
-            return
-        task = self._task
-        if self._cancel_on_lost and task is not None and not task.done():
-            self._has_cancelled = task.cancel(f"lock {self.name} is lost")
-        if self._on_lost is not None:
-            self._on_lost(self)
-
-    async def _end_lost(self, error: BaseException | None) -> None:
-        """The cancellation was this lock's, and goes no further than the block: LockLost."""
-        self._has_cancelled = False
-        is_last = getattr(self._task, "uncancel", lambda: 0)() == 0
-        if error is None:  # it is told at the next await, which is this one
-            try:
-                await asyncio.sleep(0)
-            except asyncio.CancelledError:
-                pass
+    async def _acquire(self, wait: Duration | None | types.EllipsisType = ...,
+                       may_nest: bool = False) -> Grant:
+        inner = self._inner
+        grant = inner._begin(may_nest)
         try:
-            self.check()
+            await self._calls.handle()
+            left = inner._wait if wait is ... else wait
+            for pause, left in inner._turns(grant, left):
+                await asyncio.sleep(pause)
+            start = _rukun.lock_acquire_start if inner._resources is None else \
+                _rukun.lock_acquire_many_start
+            grant.handle = await self._calls.wait(
+                start, *inner._request(left, grant.caller.number, True), undo=self._release)
+        except BaseException:
+            inner._grants.give_up(grant)
+            raise
+        report = functools.partial(self._report, asyncio.get_running_loop())
+        inner._granted(grant, report if "on_lost" in inner._options else None)
+        return grant
+
+    def _report(self, loop: asyncio.AbstractEventLoop, grant: Grant) -> None:
+        """Runs in the thread that watches for losses."""
+        try:
+            loop.call_soon_threadsafe(self._lost, grant)
+        except RuntimeError:  # the loop is closed
+            pass
+
+    def _lost(self, grant: Grant) -> None:
+        """Runs in the holder's loop."""
+        if grant.is_ended:
+            return
+        if self._cancel_on_lost and grant.caller.is_task and not grant.caller.is_finished:
+            task: Any = grant.caller.unit()
+            grant.has_cancelled = task.cancel(f"lock {self.name} is lost")
+        if self._on_lost is not None:
+            with self._inner._grants.acting_for(grant):
+                self._on_lost(self)
+
+    async def _end_lost(self, grant: Grant, error: BaseException | None) -> None:
+        """Turns the cancellation that this lock caused into LockLost."""
+        is_last = getattr(grant.caller.unit(), "uncancel", lambda: 0)() == 0
+        try:
+            _rukun.lock_check(grant.handle)
         except errors.LockLost as lost:
-            self._inner._handle = None  # released without anybody who waits for that
+            self._calls.start(_rukun.lock_release_start, self._inner._end(grant))
+            if error is None:  # the cancellation arrives at the next await
+                try:
+                    await asyncio.sleep(0)
+                except asyncio.CancelledError:
+                    pass
             if is_last and (error is None or isinstance(error, asyncio.CancelledError)):
                 raise lost from None
 
-    async def _refuse(self, handle: Any) -> None:
+    async def _release(self, handle: Any) -> None:
         await self._calls.finish(_rukun.lock_release_start, handle)
 
     async def release(self) -> None:
-        handle = self._inner._held()
-        if self._inner._outer:
-            self._inner._handle = self._inner._outer.pop()
-        await self._calls.finish(_rukun.lock_release_start, handle)
+        await self._release(self._inner._end(self._inner._own()))
 
     async def extend(self, lease: Duration | None = None) -> None:
         await self._calls.run(_rukun.lock_extend_start, self._inner._held(),
@@ -147,26 +136,25 @@ class Lock:
         return repr(self._inner).replace("rukun.", "rukun.aio.", 1)
 
     async def __aenter__(self) -> Lock:
-        return await self.acquire()
+        (self._inner._adopt() or await self._acquire()).is_entered = True
+        return self
 
     async def __aexit__(self, kind: type[BaseException] | None,
                         error: BaseException | None,
                         trace: types.TracebackType | None) -> None:
-        if self._has_cancelled:
-            await self._end_lost(error)
-        if not self._inner._needs_release:
-            return
-        try:
-            await self.release()
-        except errors.NotOwner as lost:
-            if error is None:
-                raise errors.make(_rukun.ELOST, str(lost)) from lost
-        except errors.Error:
-            if error is None:
-                raise
+        grants = self._inner._grants
+        # The garbage collector closes an abandoned task's coroutine in some other task.
+        own = [grant for grant in grants.all() if grant.is_entered and not grant.generators
+               and grant.caller.unit() is None] if kind is GeneratorExit else []
+        await self._finish(own[:1] or grants.own(is_exit=True), error)
 
-    def _another(self) -> Lock:
-        return Lock(self._inner._another(), self._calls, self._on_lost, self._cancel_on_lost)
+    async def _finish(self, own: list[Grant], error: BaseException | None) -> None:
+        grant = self._inner._leave(own)
+        if grant is not None and grant.has_cancelled:
+            await self._end_lost(grant, error)
+        if grant is not None and not grant.is_ended:
+            with _lock._ending_block(error):
+                await self._release(self._inner._end(grant))
 
     def __call__(self, function: Callable[P, Awaitable[R]]) -> Callable[P, Awaitable[R]]:
         """Of an async generator, the lock is held until it ends or is closed. What a plain
@@ -176,28 +164,43 @@ class Lock:
 
         @functools.wraps(function)
         async def locked(*arguments: P.args, **named: P.kwargs) -> R:
-            async with self._another():
+            async with _Call(self):
                 result: R = await awaited(function(*arguments, **named))
                 return result
 
         @functools.wraps(function)
         async def locked_items(*arguments: P.args, **named: P.kwargs) -> AsyncGenerator[Any, Any]:
-            async with self._another():
-                async for item in function(*arguments, **named):  # type: ignore[attr-defined]
-                    yield item
+            async with _Call(self):
+                items: Any = function(*arguments, **named)
+                step = items.asend(None)
+                while True:
+                    try:
+                        item = await step
+                    except StopAsyncIteration:
+                        return
+                    try:
+                        step = items.asend((yield item))
+                    except GeneratorExit:
+                        await items.aclose()  # its cleanup needs the lock too
+                        raise
+                    except BaseException as error:
+                        step = items.athrow(error)
         if inspect.isasyncgenfunction(function):
             return locked_items  # type: ignore[return-value]
         return locked
 
 
-def _told(lock: weakref.ref[Lock]) -> Callable[[_lock.Lock], None]:
-    """For a thread that knows nothing of loops."""
-    def tell(_: _lock.Lock) -> None:
-        holder = lock()
-        task = None if holder is None else holder._task
-        if holder is None or task is None:
-            return
-        loop = task.get_loop()
-        if not loop.is_closed():
-            loop.call_soon_threadsafe(holder._lost)
-    return tell
+class _Call:
+    """Holds the lock for one call of a decorated function, which may be recursive."""
+
+    def __init__(self, lock: Lock):
+        self._lock = lock
+
+    async def __aenter__(self) -> None:
+        self._grant = self._lock._inner._adopt() or await self._lock._acquire(may_nest=True)
+        self._grant.is_entered = True
+
+    async def __aexit__(self, kind: type[BaseException] | None, error: BaseException | None,
+                        trace: types.TracebackType | None) -> None:
+        if self._grant.process == process.current():
+            await self._lock._finish(self._lock._inner._grants.since(self._grant), error)
