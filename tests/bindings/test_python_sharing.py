@@ -374,3 +374,12 @@ def test_lua_keeps_held_locks_and_separates_tasks(address, name):
         loop:run()
         assert(granted == 2, granted)
         """)
+
+
+def test_a_shared_object_forgets_leases_that_nobody_releases(client, name):
+    lock = client.semaphore(name, 1000, lease=0.1)
+    for _ in range(300):
+        in_new_context(lock.acquire)
+        if len(lock._grants.all()) % 50 == 0:
+            wait_until(lambda: not any(grant.is_held for grant in lock._grants.all()), 20, "expiry")
+    assert len(lock._grants.all()) < 200

@@ -87,6 +87,7 @@ class Grants:
         self._latest: Grant | None = None
         self._deputies: dict[Caller, Caller] = {}
         self._line: dict[Grant, None] = {}
+        self._sweep_at = _SWEEP_MIN
 
     def caller(self) -> tuple[Caller, list[types.FrameType]]:
         caller, generators = callers.current()
@@ -127,6 +128,11 @@ class Grants:
             self._open[grant] = None
             self._index(grant)
             self._latest = grant
+            if len(self._open) >= self._sweep_at:  # leases expire without a release
+                for other in self.all()[:-1]:
+                    if not (other.is_held or other.is_entered or other.generators):
+                        self._drop(other)
+                self._sweep_at = max(_SWEEP_MIN, 2 * len(self._open))
         _held.get().add(grant, lock)
 
     def adopt(self, grant: Grant) -> bool:
@@ -147,10 +153,8 @@ class Grants:
         forget(grant)
         with self._mutex:
             self._line.pop(grant, None)
-            if not grant.is_entered and grant in self._open:
-                del self._open[grant]
-                self._unindex(grant)
-                grant.generators = []
+            if not grant.is_entered:
+                self._drop(grant)
 
     def leave(self, grant: Grant) -> None:
         """Records the end of the grant's `with` block."""
@@ -195,6 +199,12 @@ class Grants:
     def give_up(self, grant: Grant) -> None:
         with self._mutex:
             self._line.pop(grant, None)
+
+    def _drop(self, grant: Grant) -> None:
+        if grant in self._open:
+            del self._open[grant]
+            self._unindex(grant)
+            grant.generators = []
 
     def _remember(self, caller: Caller, grant: Grant | None) -> None:
         if (unit := caller.unit()) is not None:
