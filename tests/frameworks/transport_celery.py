@@ -5,6 +5,7 @@ import signal
 import socket
 import subprocess
 import sys
+import time
 
 import pytest
 from places import BUILD, ROOT
@@ -133,9 +134,11 @@ def test_failure_of_the_control_connection_fails_the_main_one(own_place):
     assert not isinstance(raised.value, socket.timeout)
 
 
-def test_worker_stops_during_an_outage(own_place, tmp_path):
+@pytest.mark.parametrize("seconds", [0, 8])
+def test_worker_stops_during_an_outage(own_place, tmp_path, seconds):
     worker = Shop(own_place, tmp_path, broker_connection_timeout=3).start("w")
     own_place.cluster.nodes[0].kill()
+    time.sleep(seconds)
     worker.terminate()
     worker.wait(60)
     assert "Unrecoverable" not in worker.log()

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import contextlib
 import functools
+import time
 import uuid
 import warnings
 from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple
 
 import rukun
+from kombu.exceptions import OperationalError  # type: ignore[import]
 from kombu.transport import base, virtual  # type: ignore[import]
 
 from . import calls, envelope
@@ -18,6 +20,8 @@ from .broker import Broker
 from .link import log
 from .queues import TTL_MS_MAX
 from .receiver import ACK, REQUEUE, Consumer
+
+_WORKER_EVENTS = ("worker.online", "worker.heartbeat", "worker.offline")
 
 
 class _Declared(NamedTuple):
@@ -34,6 +38,7 @@ class Channel(virtual.Channel):  # type: ignore[misc]
     def __init__(self, connection: Any, **kwargs: Any) -> None:
         super().__init__(connection, **kwargs)
         self._transport = connection  # kombu clears `connection` on close, but acks can follow.
+        self._skip_events_until = 0.0
 
     @property
     def _broker(self) -> Broker:
@@ -100,7 +105,23 @@ class Channel(virtual.Channel):  # type: ignore[misc]
         self._inplace_augment_message(message, exchange, routing_key)
         if not exchange:
             self._publish([routing_key], message, may_split=False)
-            return
+        elif routing_key in _WORKER_EVENTS and "hostname" in message["headers"]:
+            self._route_worker_event(message, exchange, routing_key)
+        else:
+            self._route(message, exchange, routing_key)
+
+    def _route_worker_event(self, message: dict[str, Any], exchange: str, key: str) -> None:
+        """Celery retries these events forever, inside the worker's event loop. The worker could
+        then neither reconnect nor stop. After an OperationalError, it buffers them instead."""
+        if time.monotonic() < self._skip_events_until:
+            raise OperationalError(f"{key} was not sent because the previous event failed")
+        try:
+            self._route(message, exchange, key)
+        except rukun.Error as error:
+            self._skip_events_until = time.monotonic() + self._transport.broker.link.deadline
+            raise OperationalError(str(error)) from error
+
+    def _route(self, message: dict[str, Any], exchange: str, routing_key: str) -> None:
         is_fanout = self.typeof(exchange).type == "fanout"
         durable, temporary = (
             {binding.queue for binding in bindings
