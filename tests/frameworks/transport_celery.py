@@ -119,6 +119,27 @@ def test_worker_survives_an_outage(own_place, tmp_path, pool):
     shop.ping("w")
 
 
+def test_worker_continues_on_a_new_cluster(own_place, tmp_path):
+    """A restore replaces the cluster, and the backup can be older than the worker."""
+    shop, node = Shop(own_place, tmp_path), own_place.cluster.nodes[0]
+    shop.start("w")
+    node.kill()
+    node.wipe()
+    node.start()
+    own_place.cluster.wait_ready()
+    shop.ping("w")
+    until(lambda: own_place.count("kombu.bindings.celery"))
+    shop.send("routed", exchange="celery", routing_key="celery")
+    assert shop.notes(1) == ["routed"]
+
+
+def test_rpc_result_backend(place, tmp_path):
+    shop = Shop(place, tmp_path, result_backend="rpc://")
+    shop.start("w")
+    for result in [shop.send(number) for number in range(3)]:
+        assert result.get(timeout=90) is None and result.successful()
+
+
 def test_failure_of_the_control_connection_fails_the_main_one(own_place):
     control = own_place.connect(timeout=1)
     main = own_place.connect(timeout=600)
