@@ -11,6 +11,7 @@
 %}
 
 %{
+#include <signal.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 
@@ -533,6 +534,7 @@ OUT(rukun_near)
 %nothread in_subinterpreter;
 %nothread losses_wake;
 %nothread cancel_use;
+%nothread signal_is_default;
 %nothread cancel::set;
 
 struct cancel {};
@@ -543,6 +545,12 @@ struct cancel {};
 }
 
 %inline %{
+/* Unlike signal.getsignal, this also sees handlers that C code installed, such as gevent's. */
+static int signal_is_default(int number)
+{
+    return PyOS_getsig(number) == SIG_DFL;
+}
+
 /* Calls of this thread end with RUKUN_ECANCELLED once the flag is set; None: no flag. The
  * caller keeps the object alive until it names another. */
 static void cancel_use(struct cancel *cancel)

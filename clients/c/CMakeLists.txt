@@ -16,6 +16,7 @@ set(client_sources
     src/endpoint.c
     src/envelope.c
     src/extend.c
+    src/failure.c
     src/fetch.c
     src/here.c
     src/holds.c

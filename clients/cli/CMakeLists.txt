@@ -31,5 +31,5 @@ install(FILES ${texts}/rukun.fish DESTINATION ${CMAKE_INSTALL_DATADIR}/fish/vend
 target_sources(rukun PRIVATE bench.c connection.c diagnosis.c diagnosis_node.c diagnosis_tls.c
                doctor.c probe.c progress.c survey.c)
 target_sources(rukun PRIVATE cell.c manual.c manual_markdown.c manual_roff.c table.c view.c
-               view_cluster.c view_generic.c)
+               view_cluster.c view_failures.c view_generic.c)
 target_link_libraries(rukun PRIVATE Threads::Threads)

@@ -80,9 +80,6 @@ int cli_lock_take(struct cli *cli, const char *name, const rukun_lock_opts *opts
 int cli_run_holding(const struct cli *cli, rukun_lock *lock);
 int cli_lock_once(struct cli *cli);
 int cli_queue_run(struct cli *cli);
-rukun_status cli_consume(const struct cli *cli, rukun_client *client,
-                         rukun_deliveries **out, uint32_t max, uint64_t wait_ms,
-                         rukun_error *err);
 
 int cli_top(struct cli *cli);
 /* A word or two for an entry of "nodes" in cluster.info. */

@@ -82,9 +82,10 @@ static const struct manual_entry details[] = {
      "the topic has `keep_ms` set."},
     {"queue run",
      "The message is on the command's standard input. Exit code 0 acknowledges "
-     "it, and any other code requeues it."},
+     "it. Any other code or a signal requeues it, and is recorded as the failure reason."},
     {"queue peek",
-     "The table shortens long messages and omits headers. `-o json` has both."},
+     "The table shortens long messages and omits headers. `-o json` has both. "
+     "The first line of each message's last failure follows the table."},
     {"queue pause", "Publishing still works."},
     {"cache get", "Exits with 1 if the key does not exist."},
     {"cache add", "NUMBER is a 64-bit integer and may be negative. Prints the new value."},

@@ -47,9 +47,9 @@ static int queue_publish(struct cli *cli)
     return code;
 }
 
-rukun_status cli_consume(const struct cli *cli, rukun_client *client,
-                         rukun_deliveries **out, uint32_t max, uint64_t wait_ms,
-                         rukun_error *err)
+static rukun_status consume(const struct cli *cli, rukun_client *client,
+                            rukun_deliveries **out, uint32_t max, uint64_t wait_ms,
+                            rukun_error *err)
 {
     rukun_consume_opts opts;
     rukun_consume_opts_init(&opts);
@@ -117,8 +117,8 @@ static int queue_consume(struct cli *cli)
     uint32_t max = 1;
     if (cli->limit != 0) max = cli->limit < UINT32_MAX ? (uint32_t)cli->limit : UINT32_MAX;
     progress_begin("waiting for a message");
-    rukun_status status = cli_consume(cli, client, &deliveries, max,
-                                      CLI_HAS(cli, WAIT) ? cli->wait_ms : 0, &err);
+    rukun_status status =
+        consume(cli, client, &deliveries, max, CLI_HAS(cli, WAIT) ? cli->wait_ms : 0, &err);
     progress_end();
     if (status != RUKUN_OK) return cli_fail(&err);
     size_t count = rukun_deliveries_count(deliveries);
@@ -249,33 +249,60 @@ static int queue_drop(struct cli *cli)
     return call_topic(cli, "queue.drop", (struct cli_field){NULL, NULL, 0, false});
 }
 
-/* A call moves a thousand. No more than there were are moved, or those that fail again at
- * once would go round for ever. */
+/* The number of dead letters, or -1. */
+static json_int_t count_dead(struct cli *cli, rukun_error *err)
+{
+    const char *name = cli->arguments[0], *suffix = strrchr(name, '/');
+    bool is_dead = suffix != NULL && strcmp(suffix, "/dead") == 0;
+    char *base = strndup(name, is_dead ? (size_t)(suffix - name) : strlen(name));
+    struct cli_field topic = {"topic", base, 0, false};
+    char *request = cli_object(&topic, 1);
+    json_t *info = request != NULL ? cli_ask(cli, "queue.info", request, err) : NULL;
+    json_int_t dead = info != NULL ? json_integer_value(json_object_get(info, "dead")) : -1;
+    json_decref(info);
+    free(request);
+    free(base);
+    return dead;
+}
+
+/* Moves one page. The number of messages, or -1. */
+static json_int_t redrive_page(struct cli *cli, json_int_t limit, rukun_error *err)
+{
+    struct cli_field fields[] = {{"topic", cli->arguments[0], 0, false},
+                                 {"to", cli->to, 0, false},
+                                 {"limit", NULL, (uint64_t)limit, false}};
+    char *request = cli_object(fields, 3);
+    json_t *page = request != NULL ? cli_ask(cli, "queue.redrive", request, err) : NULL;
+    json_int_t count =
+        page != NULL ? json_integer_value(json_object_get(page, "count")) : -1;
+    json_decref(page);
+    free(request);
+    return count;
+}
+
+/* Moves at most the number of dead letters that exist at the start, or messages that fail
+ * again at once would keep it going forever. If the role does not allow counting them, the
+ * first page that is not full is the last. */
 static int queue_redrive(struct cli *cli)
 {
+    enum { PAGE = 1000 };
     rukun_error err;
+    rukun_error_init(&err);
     int code = EXIT_DONE;
     if (cli_client(cli, &code) == NULL) return code;
-    struct cli_field fields[] = {{"topic", cli->arguments[0], 0, false},
-                                 {"to", cli->to, 0, false}};
-    char *info = cli_object(fields, 1), *request = cli_object(fields, 2), text[64];
-    json_t *answer = info != NULL ? cli_ask(cli, "queue.info", info, &err) : NULL;
-    json_int_t dead = json_integer_value(json_object_get(answer, "dead")), done = 0,
-               moved = 1;
+    json_int_t dead = count_dead(cli, &err), done = 0, moved;
     progress_begin("requeuing dead letters");
     /* Also without any: the call says what is wrong with the topic. */
-    for (; request != NULL && moved > 0 && (done == 0 || done < dead); done += moved) {
-        json_decref(answer);
-        answer = cli_ask(cli, "queue.redrive", request, &err);
-        if (answer == NULL) break;
-        moved = json_integer_value(json_object_get(answer, "count"));
-        progress_at((uint64_t)(done + moved), (uint64_t)dead, "messages");
-    }
+    do {
+        moved =
+            redrive_page(cli, dead > done && dead - done < PAGE ? dead - done : PAGE, &err);
+        if (moved < 0) break;
+        done += moved;
+        progress_at((uint64_t)done, (uint64_t)(dead > done ? dead : done), "messages");
+    } while (dead >= 0 ? moved > 0 && done < dead : moved == PAGE);
     progress_end();
-    free(info);
-    free(request);
-    if (answer == NULL) return cli_fail(&err);
-    json_decref(answer);
+    if (moved < 0) return cli_fail(&err);
+    char text[64];
     int size =
         snprintf(text, sizeof(text), "{\"ok\":true,\"count\":%lld}", (long long)done);
     cli_print(cli, "queue.redrive", text, (size_t)size);

@@ -16,6 +16,7 @@
 enum { TURN_MS = 1000 };
 
 static struct guard_start start;
+static int last_signal;
 static volatile sig_atomic_t control = -1; /* to the guard */
 static volatile sig_atomic_t stops, last_stop, is_from_terminal, is_waiting;
 static volatile sig_atomic_t told; /* how many stops the guard knows of */
@@ -195,6 +196,7 @@ int spawn_run(const struct spawn *spawn, bool *is_started)
     int fd = -1, error = 0;
     sigset_t all, before;
     *is_started = false;
+    last_signal = 0;
     for (int i = 0; i < GUARD_SIGNALS; i++)
         catch_one(guard_signals[i]);
     (void)signal(SIGPIPE, SIG_IGN);
@@ -221,7 +223,14 @@ int spawn_run(const struct spawn *spawn, bool *is_started)
     } /* what others left */
     *is_started = error == 0;
     if (error != 0) say_not_started(spawn->command[0], error);
-    return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+    if (WIFEXITED(status)) return WEXITSTATUS(status);
+    last_signal = WTERMSIG(status);
+    return 128 + last_signal;
+}
+
+int spawn_last_signal(void)
+{
+    return last_signal;
 }
 
 int spawn_exit(int code)

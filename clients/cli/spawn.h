@@ -39,6 +39,8 @@ int spawn_stops(void);
 /* Runs it to its end. Its exit code, 128 + n after signal n; 126 or 127, and is_started is
  * false, when there is no such program, or a signal came before it could begin. */
 int spawn_run(const struct spawn *spawn, bool *is_started);
+/* The signal that killed the last command, or 0 if it exited. */
+int spawn_last_signal(void);
 
 /* What main returns. A tool that a signal ended before its command began dies of it; one
  * whose command died of Ctrl-C, too, since a shell's loop goes on otherwise. */

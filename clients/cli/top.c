@@ -135,6 +135,13 @@ static bool add_data(json_t *to, const struct cli *cli, rukun_error *err)
     json_t *caches = queues != NULL ? cli_ask(cli, "cache.stats", "{}", err) : NULL;
     json_t *locks =
         caches != NULL ? cli_ask(cli, "lock.list", "{\"limit\":1000}", err) : NULL;
+    if (locks != NULL && document_text(locks, "after")[0] != '\0') {
+        /* The page is sorted by name, so it may lack the locks with the most waiters. */
+        json_t *contended = cli_ask(cli, "lock.top", "{}", err);
+        if (json_array_size(json_object_get(contended, "locks")) > 0)
+            json_object_set(locks, "locks", json_object_get(contended, "locks"));
+        json_decref(contended);
+    }
     bool is_done = locks != NULL;
     if (is_done) {
         json_object_set(to, "queues", queues);

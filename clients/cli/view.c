@@ -86,8 +86,8 @@ static const struct view views[] = {
      .fields =
          FIELDS(SAME("topic", TEXT), SAME("state", TEXT), SAME("attempts", COUNT),
                 SAME("failures", COUNT), SAME("published_at", TIME), SAME("consumer", TEXT),
-                SAME("taken_at", TIME), SAME("ended_at", TIME), SAME("reason", PREVIEW),
-                SAME("progress", PREVIEW), SAME("result", PREVIEW)),
+                SAME("taken_at", TIME), SAME("ended_at", TIME), SAME("progress", PREVIEW),
+                SAME("result", PREVIEW)),
      .tables = {{"tries", "Attempts:", NULL,
                  FIELDS(AS("consumer", "CONSUMER", TEXT), AS("taken_at", "DELIVERED", TIME),
                         AS("ended_at", "FINISHED", TIME), AS("end", "OUTCOME", TEXT),
@@ -251,6 +251,9 @@ static void print_view(const struct cli *cli, const struct view *view,
             printf("%s%s\n", table->title != NULL ? "\n" : "", table->empty);
         }
     }
+    if (strcmp(view->operation, "queue.peek") == 0)
+        view_print_failures(json_object_get(response, "messages"));
+    if (strcmp(view->operation, "queue.job") == 0) view_print_reason(response);
     if (after != NULL && after[0] != '\0') print_next_page(after);
 }
 

@@ -24,4 +24,8 @@ void view_print_table(const struct view_field *fields, const json_t *objects);
 void view_print_generic(json_t *response);
 /* view_cluster.c */
 void view_print_cluster(const json_t *cluster);
+/* The first line of the last failure of each message of queue.peek that has one. */
+void view_print_failures(const json_t *messages);
+/* The whole last failure of queue.job. */
+void view_print_reason(const json_t *job);
 #endif

@@ -11,13 +11,15 @@
 enum {
     VISIBILITY_MS = 30000, /* of a topic that says nothing */
     SETTINGS_MS = 10000,   /* how long the topic's own is believed */
-    BEAT_MIN_MS = 20,
+    CHECK_MS = 100,        /* between checks whether the delivery is lost */
+    REASON_SIZE = 256,
 };
 
 struct worker {
     struct cli *cli;
     rukun_client *client;
     const char *delivery; /* that is worked on */
+    rukun_keepalive *keepalive;
     uint64_t visibility_ms;
     uint64_t asked_ms; /* when the topic was asked for it; 0: not yet */
     bool is_lost;
@@ -48,15 +50,53 @@ static void learn_visibility(struct worker *worker)
     free(request);
 }
 
-/* Keeps the delivery invisible while the command runs. Only the word that it was handed out
- * again ends it: a node that does not answer is most often back before that happens. */
-static uint64_t extend(void *context)
+static rukun_status receive(struct worker *worker, rukun_deliveries **out, rukun_error *err)
 {
-    struct worker *worker = context;
+    const struct cli *cli = worker->cli;
+    learn_visibility(worker);
+    rukun_consume_opts opts;
+    rukun_consume_opts_init(&opts);
+    opts.consumer = cli->consumer;
+    opts.wait_ms = cli->wait_ms;
+    opts.visibility_ms = worker->visibility_ms;
+    opts.keepalive = 1;
+    return rukun_queue_consume(out, worker->client, cli->arguments[0], &opts, err);
+}
+
+/* The topic's timeout may have changed while the worker waited for the delivery. */
+static void update_visibility(struct worker *worker)
+{
+    uint64_t requested_ms = worker->visibility_ms;
+    learn_visibility(worker);
+    if (worker->visibility_ms == requested_ms) return;
     rukun_status status =
         rukun_queue_extend(worker->client, worker->delivery, worker->visibility_ms, NULL);
+    (void)status; /* the keepalive retries, and reports a lost delivery */
+}
+
+/* Stops the command once the delivery is known to be lost. An outage does not stop it,
+ * because the cluster is usually back before it redelivers the message. */
+static uint64_t check_delivery(void *context)
+{
+    struct worker *worker = context;
+    rukun_status status = rukun_keepalive_check(worker->keepalive, NULL);
     worker->is_lost = status == RUKUN_ESTALE || status == RUKUN_EGONE;
     return worker->is_lost ? 0 : UINT64_MAX;
+}
+
+static void describe_failure(char out[REASON_SIZE], const char *program, int result,
+                             bool is_started)
+{
+    int number = spawn_last_signal();
+    if (!is_started)
+        (void)snprintf(out, REASON_SIZE, "command %.128s was not started (exit code %d)",
+                       program, result);
+    else if (number != 0)
+        (void)snprintf(out, REASON_SIZE, "command %.128s was killed by signal %d (%s)",
+                       program, number, strsignal(number));
+    else
+        (void)snprintf(out, REASON_SIZE, "command %.128s failed with exit code %d", program,
+                       result);
 }
 
 static void export_delivery(const rukun_deliveries *deliveries)
@@ -70,30 +110,32 @@ static void export_delivery(const rukun_deliveries *deliveries)
 
 /* The command's exit code. Exit 0 acknowledges, anything else gives the message back: with
  * the topic's delay, or at once when it was the worker that had to end. */
-static int work(struct worker *worker, const rukun_deliveries *deliveries, bool *is_started)
+static int work(struct worker *worker, rukun_deliveries *deliveries, bool *is_started)
 {
     struct cli *cli = worker->cli;
     struct spawn spawn = {.command = cli->command,
                           .is_apart = true,
                           .grace_ms = cli->grace_ms,
-                          .until = extend,
-                          .context = worker};
-    learn_visibility(worker);
-    spawn.beat_ms = worker->visibility_ms / 3;
-    if (spawn.beat_ms < BEAT_MIN_MS) spawn.beat_ms = BEAT_MIN_MS;
+                          .until = check_delivery,
+                          .context = worker,
+                          .beat_ms = CHECK_MS};
     const void *data = rukun_delivery_data(deliveries, 0, &spawn.size);
     json_t *text = NULL;
     if (cli->is_text && rukun_delivery_encoding(deliveries, 0) == RUKUN_JSON)
         text = cli_unquote(&data, &spawn.size);
     spawn.input = data;
     worker->delivery = rukun_delivery_id(deliveries, 0);
+    worker->keepalive = rukun_delivery_keepalive(deliveries, 0);
     worker->is_lost = false;
+    update_visibility(worker);
     export_delivery(deliveries);
     int result = spawn_run(&spawn, is_started);
     json_decref(text);
     bool is_cut = result != 0 && spawn_stops() > 0;
     rukun_error err;
     rukun_error_init(&err);
+    char reason[REASON_SIZE];
+    describe_failure(reason, cli->command[0], result, *is_started);
     rukun_status status = RUKUN_OK;
     if (worker->is_lost)
         fprintf(stderr,
@@ -103,8 +145,9 @@ static int work(struct worker *worker, const rukun_deliveries *deliveries, bool 
     else if (result == 0)
         status = rukun_queue_ack(worker->client, worker->delivery, &err);
     else
-        status = rukun_queue_nack(worker->client, worker->delivery,
-                                  is_cut ? 0 : RUKUN_WAIT_FOREVER, &err);
+        status = rukun_queue_fail(worker->client, worker->delivery,
+                                  is_cut ? 0 : RUKUN_WAIT_FOREVER, reason, &err);
+    rukun_keepalive_free(worker->keepalive);
     if (status != RUKUN_OK) (void)cli_fail(&err);
     return result;
 }
@@ -125,8 +168,7 @@ int cli_queue_run(struct cli *cli)
         rukun_deliveries *deliveries = NULL;
         bool is_started = false;
         spawn_wait_begin();
-        rukun_status status =
-            cli_consume(cli, worker.client, &deliveries, 1, cli->wait_ms, &err);
+        rukun_status status = receive(&worker, &deliveries, &err);
         spawn_wait_end();
         if (status != RUKUN_OK) return spawn_stops() > 0 ? code : cli_fail(&err);
         if (rukun_deliveries_count(deliveries) == 0) {

@@ -200,6 +200,16 @@ rukun_status rukun_queue_nack_start(rukun_pending **out, rukun_client *client,
     return start(&begin, RK_GIVES_NOTHING, 0, status, call, err);
 }
 
+rukun_status rukun_queue_fail_start(rukun_pending **out, rukun_client *client,
+                                    const char *id, uint64_t delay_ms, const char *reason,
+                                    rukun_completions *to, void *context, rukun_error *err)
+{
+    struct begin begin = {out, client, to, context};
+    struct rk_call *call = NULL;
+    enum rk_status status = rk_fail_call(&call, client, id, delay_ms, reason, err);
+    return start(&begin, RK_GIVES_NOTHING, 0, status, call, err);
+}
+
 rukun_status rukun_queue_extend_start(rukun_pending **out, rukun_client *client,
                                       const char *id, uint64_t visibility_ms,
                                       rukun_completions *to, void *context,

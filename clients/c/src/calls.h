@@ -21,6 +21,10 @@ enum rk_status rk_consume_call(struct rk_call **out, struct rukun_client *client
  * or the timeout. */
 enum rk_status rk_settle_call(struct rk_call **out, struct rukun_client *client,
                               enum rk_op op, const char *id, uint64_t ms, rukun_error *err);
+/* failure.c: see rukun_queue_fail. */
+enum rk_status rk_fail_call(struct rk_call **out, struct rukun_client *client,
+                            const char *id, uint64_t delay_ms, const char *reason,
+                            rukun_error *err);
 /* out has room for RUKUN_ID_SIZE bytes. */
 enum rk_status rk_id_take(char *out, struct rk_slice id, rukun_error *err);
 /* On RK_OK the call and what is in the arena are the deliveries'. */

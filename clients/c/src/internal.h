@@ -94,6 +94,7 @@ struct rk_call {
     uint32_t group;    /* UINT32_MAX: any node */
     struct rk_buf fields; /* msgpack map entries without the map's header */
     uint32_t field_count;
+    size_t reason_offset; /* of a last field that may be dropped, see failure.c; 0: none */
     struct rk_buf exact; /* the same with "<name>_json", for nodes that know it; or empty */
     uint32_t exact_count;
     uint32_t depth; /* of the map that they are in */
@@ -477,6 +478,10 @@ uint32_t rk_topology_group(const struct rukun_client *client,
 const struct rk_node *rk_topology_node(const struct rukun_client *client, const char *name);
 /* A refusal named this leader, by name or address. True if that is news. */
 bool rk_topology_hint(struct rukun_client *client, uint32_t group, struct rk_slice leader);
+
+/* failure.c */
+/* (io) True if the node rejected a nack for its reason. The call then has none. */
+bool rk_fail_drop_reason(struct rk_call *call, const struct rk_reply *rejection);
 
 /* settle.c */
 /* Nobody takes the messages in this answer to a consume: others get them at once. done (may

@@ -331,15 +331,24 @@ rukun_status rukun_keepalive_check(const rukun_keepalive *keepalive, rukun_error
         err, status, "delivery %s is lost: %s; stop working on it", keepalive->id, why);
 }
 
+/* In a forked child, a thread of the parent may have held the client's mutex. */
+static bool is_usable(const rukun_keepalive *keepalive)
+{
+    return keepalive != NULL && rk_client_check(keepalive->client, NULL) == RK_OK;
+}
+
+void rukun_keepalive_stop(rukun_keepalive *keepalive)
+{
+    if (!is_usable(keepalive)) return;
+    pthread_mutex_lock(&keepalive->client->lock);
+    stop(keepalive);
+    pthread_mutex_unlock(&keepalive->client->lock);
+}
+
 void rukun_keepalive_free(rukun_keepalive *keepalive)
 {
-    if (keepalive == NULL) return;
-    struct rukun_client *client = keepalive->client;
-    /* In a forked child, a thread of the parent may have held the mutex. */
-    if (rk_client_check(client, NULL) != RK_OK) return;
-    pthread_mutex_lock(&client->lock);
-    stop(keepalive);
-    pthread_mutex_unlock(&client->lock);
+    if (!is_usable(keepalive)) return;
+    rukun_keepalive_stop(keepalive);
+    rk_client_release(keepalive->client);
     rk_free(keepalive);
-    rk_client_release(client);
 }

@@ -66,6 +66,11 @@ void rk_route_problem(struct rk_call *call, struct rk_slice body)
     }
     if (reply.outcome != RK_OUTCOME_UNKNOWN && reply.status != RK_EUNKNOWN)
         call->unsure_count--;
+    if (rk_fail_drop_reason(call, &reply)) {
+        rk_route_retry(call, true);
+        rk_arena_fini(&arena);
+        return;
+    }
     uint64_t now = rk_now_ms();
     switch (reply.status) {
     case RK_ENOTLEADER: {
