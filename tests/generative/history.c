@@ -5,6 +5,7 @@
 
 #include "base/alloc.h"
 #include "base/hash.h"
+#include "state/caches.h"
 #include "state/locks.h"
 #include "state/members.h"
 
@@ -256,10 +257,33 @@ static void append_internal(struct history *history, struct rk_request *request)
     rk_buf_fini(&encoded);
 }
 
+/* Random writes rarely fill a cache before another request drops or reconfigures it. */
+static void fill_default_cache(struct history *history)
+{
+    static const uint8_t filler[RK_CACHE_BYTES_MIN / 8 - RK_ENTRY_BYTES - 16];
+    struct rk_request request = {.op = RK_OP_CACHE_CONFIGURE,
+                                 .bytes_max = RK_CACHE_BYTES_MIN,
+                                 .policy = RK_SLICE_LITERAL("none")};
+    RK_SET(&request, BYTES_MAX);
+    RK_SET(&request, POLICY);
+    append_internal(history, &request);
+    for (const char *key = "abcdefgh"; *key != '\0'; key++) {
+        request = (struct rk_request){
+            .op = RK_OP_CACHE_PUT,
+            .key = rk_slice_of(key, 1),
+            .value = {rk_slice_of(filler, sizeof(filler)), RK_ENCODING_RAW}};
+        RK_SET(&request, KEY);
+        RK_SET(&request, VALUE);
+        append_internal(history, &request);
+    }
+}
+
 static void raise_version(struct history *history, uint32_t version)
 {
     struct rk_request request = {.op = RK_OP_MACHINE_VERSION, .number = version};
     append_internal(history, &request);
+    if (version >= 7 && history->primary->group != 0 && chance(&history->random, 25))
+        fill_default_cache(history);
 }
 
 static void write_request(struct history *history, struct rk_slice request)
