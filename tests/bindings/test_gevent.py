@@ -132,3 +132,19 @@ def test_what_a_thread_has_elsewhere_a_greenlet_has(cluster):
         assert sorted(jobs) == list(range(20))
         print("done")
         """)
+
+
+@pytest.mark.slow
+def test_a_blocking_handler_keeps_its_job_and_finishes_after_sigterm(cluster):
+    run(cluster, """
+        import signal
+        queue.publish("blocks")
+
+        def handle(job):
+            os.kill(os.getpid(), signal.SIGTERM)
+            monkey.get_original("time", "sleep")(5)
+            assert queue.job(job.id)["failures"] == 0
+        queue.run(handle, visibility=2)
+        assert queue.stats()["acked"] == queue.stats()["delivered"] == 1
+        print("done")
+        """)

@@ -132,6 +132,39 @@ static void queue_once(struct shared *shared, int number, unsigned round)
     rukun_deliveries_free(deliveries);
 }
 
+/* Holds deliveries until an extension is due, then fails one and drops the other. */
+static void keepalive_once(struct shared *shared, int number)
+{
+    char topic[32];
+    (void)snprintf(topic, sizeof(topic), "stress-held-%d", number);
+    const rukun_message messages[] = {{"1", 1, RUKUN_JSON}, {"2", 1, RUKUN_JSON}};
+    rukun_error err;
+    rukun_error_init(&err);
+    rukun_consume_opts opts;
+    rukun_consume_opts_init(&opts);
+    opts.max = 2;
+    opts.visibility_ms = 100;
+    opts.keepalive = 1;
+    rukun_deliveries *deliveries = NULL;
+    if (rukun_queue_publish_many(shared->client, topic, messages, 2, NULL, NULL, &err) !=
+            RUKUN_OK ||
+        rukun_queue_consume(&deliveries, shared->client, topic, &opts, &err) != RUKUN_OK) {
+        refused(shared, "keepalive", &err);
+        return;
+    }
+    rukun_keepalive *keepalive = rukun_delivery_keepalive(deliveries, 0);
+    if ((keepalive != NULL) != (rukun_deliveries_count(deliveries) > 0))
+        broken(shared, topic, "a delivery has no keepalive");
+    pause_ms(33);
+    if (keepalive != NULL &&
+        (rukun_keepalive_check(keepalive, &err) != RUKUN_OK ||
+         rukun_queue_fail(shared->client, rukun_delivery_id(deliveries, 0), 0,
+                          "\xff failed", &err) != RUKUN_OK))
+        refused(shared, "fail", &err);
+    rukun_deliveries_free(deliveries);
+    rukun_keepalive_free(keepalive);
+}
+
 /* A key of its own: what it reads is what it wrote last, or newer if that is unknown. */
 static void cache_once(struct shared *shared, int number, unsigned round)
 {
@@ -167,6 +200,7 @@ static void *work(void *context)
         lock_once(shared, worker->number + (int)round);
         queue_once(shared, worker->number, round);
         cache_once(shared, worker->number, round);
+        if (round % 8 == 1) keepalive_once(shared, worker->number);
     }
     return NULL;
 }

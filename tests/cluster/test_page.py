@@ -146,7 +146,7 @@ class TestBrowser:
         dead_letters(
             node, topic, [({"file": f"{n}.png", "size": 1.5}, "disk full") for n in range(30)]
         )
-        dead_letters(node, topic, [({"file": "notes.txt"}, "not an <b>image</b>")])
+        dead_letters(node, topic, [({"file": "notes.txt"}, "not an <b>image</b>\n  in resize")])
         page = browser.open(f"http://{node.http}/ui")
         page.wait("document.body.innerText.includes('31 messages are in dead-letter queues')")
         page.click("View")
@@ -156,6 +156,7 @@ class TestBrowser:
         page.click("Next ›")
         page.click('{"file":"notes.txt"}', "button.row")
         page.wait("document.body.innerText.includes('Failed: not an <b>image</b>')")
+        page.wait("document.querySelector('pre').textContent.endsWith('\\n  in resize')")
         page.click("Edit and republish")
         page.type('{"file": "notes.png", "size": 18446744073709551615.10}', into="Payload (JSON)")
         page.click("Republish")
