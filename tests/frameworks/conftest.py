@@ -12,7 +12,7 @@ from redis_server import Redis
 from rukun_cluster import Cluster
 
 PACKAGES = ["pytest", "pytest-rerunfailures", "pytest-subtests", "pytest-timeout", "pydantic",
-            "redis", "gevent", "eventlet", "msgpack",
+            "redis", "gevent", "eventlet", "msgpack", "django-tasks==0.12.0",
             *(f"{name}=={version}" for name, version in VERSIONS.items())]
 
 

@@ -1,0 +1,6 @@
+"""Django backends for Rukun: the cache `django_rukun.RukunCache`, and the task backend
+`django_rukun.tasks.RukunBackend` with the command `manage.py rukun_worker`."""
+
+from .cache import RukunCache
+
+__all__ = ["RukunCache"]

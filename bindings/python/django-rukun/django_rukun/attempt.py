@@ -1,0 +1,156 @@
+"""One delivery of a task to a worker: runs the task and records what happened."""
+
+from __future__ import annotations
+
+import dataclasses
+import json
+import threading
+import time
+from collections.abc import Callable
+from typing import Any, Literal, NamedTuple
+
+import rukun
+import rukun.aio
+
+from .clients import is_too_large
+from .framework import base, normalize_json, signals
+from .records import Record, log
+from .tasks import RukunBackend, WorkerLost
+
+_RETRY_SECONDS = 1.0
+#: Replaces arguments that leave no space for the result.
+_NO_ARGUMENTS = "[[], {}]"
+
+
+class Verdict(NamedTuple):
+    """How the worker settles the message."""
+
+    action: Literal["ack", "retry", "reject", "release"]
+    reason: str | BaseException | None = None
+
+
+class Attempt:
+    """Runs in a thread of the worker's pool."""
+
+    def __init__(self, backend: RukunBackend, job: rukun.aio.Job, worker_id: str,
+                 stopping: threading.Event):
+        self._backend = backend
+        self._job = job
+        self._worker_id = worker_id
+        self._stopping = stopping
+
+    def run(self) -> Verdict:
+        try:
+            record = Record.from_json(self._job.data)
+        except (AttributeError, TypeError, ValueError) as error:
+            return Verdict("reject", f"the message is not a Django task: {error}")
+        try:
+            task = record.load_task(self._backend.alias)
+        except Exception as error:  # during a deploy, another worker may already have the task
+            log.exception("cannot load task %s", record.task)
+            if self._attempts_left(record) > 0:
+                return Verdict("retry", error)
+            return self._give_up(record, error)
+        try:
+            if self._attempts_left(record) < 0:
+                raise WorkerLost(f"{record.task} did not finish in {self._backend.max_attempts} "
+                                 "attempts because its worker stopped; check the workers' logs "
+                                 "and memory limits")
+        except WorkerLost as error:
+            return self._give_up(record, error, task)
+        try:
+            started = self._update(record, self._start)
+        except rukun.Error as error:
+            log.warning("cannot record the start of task %s: %s", record.id, error)
+            if not (isinstance(error, rukun.Full) or is_too_large(error)):
+                self._stopping.wait(_RETRY_SECONDS)  # the task would come back immediately
+                return Verdict("release")
+            # Working off the backlog is what frees the cluster's memory.
+            started = self._start(self._backend.records.get(record.id) or record)
+        if started is not None:
+            self._execute(task, started)
+        return Verdict("ack")
+
+    def _attempts_left(self, record: Record) -> int:
+        """Counts the attempts after this one. A redrive does not reset the delivery number."""
+        left = self._backend.max_attempts - self._job.attempt
+        if left > 0 or self._job.attempt == 1:
+            return left
+        return left + (self._backend.records.get(record.id) or record).attempts_before_redrive
+
+    def _start(self, stored: Record) -> Record | None:
+        if stored.finished_at is not None and not stored.is_dead:
+            return None  # only the acknowledgment was lost
+        if stored.delivery == self._job.id:
+            return stored  # an earlier try of this write succeeded
+        self._job.check()
+        now = time.time()
+        return dataclasses.replace(
+            stored, status="RUNNING", started_at=stored.started_at or now, last_attempted_at=now,
+            finished_at=None, worker_ids=[*stored.worker_ids, self._worker_id],
+            delivery=self._job.id, is_dead=False)
+
+    def _execute(self, task: Any, record: Record) -> None:
+        result = record.to_result(task)
+        signals.task_started.send_robust(type(self._backend), task_result=result)
+        context = [base.TaskContext(task_result=result)] if task.takes_context else []
+        try:
+            value = json.dumps(normalize_json(task.call(*context, *result.args, **result.kwargs)))
+            self._finish(task, dataclasses.replace(
+                record, status="SUCCESSFUL", finished_at=time.time(), return_value=value))
+        except BaseException as error:
+            # Receivers of task_finished read the exception from sys.exc_info().
+            self._finish(task, record.failed(error))
+
+    def _finish(self, task: Any, record: Record) -> None:
+        """Stores the outcome. Raises if the return value is too large, which fails the task."""
+        try:
+            if not self._store(record):
+                log.warning("discarding the result of task %s, which another worker has taken "
+                            "over; raise the visibility option if this recurs", record.id)
+                return
+        except rukun.Error as error:
+            if is_too_large(error) and record.status == "SUCCESSFUL":
+                raise
+            log.error("cannot store the result of task %s: %s", record.id, error)
+        signals.task_finished.send_robust(type(self._backend), task_result=record.to_result(task))
+
+    def _store(self, record: Record) -> bool:
+        """Returns False if a later attempt has started."""
+        def replace(stored: Record) -> Record | None:
+            is_superseded = stored.delivery != record.delivery and \
+                len(stored.worker_ids) >= len(record.worker_ids)
+            return None if is_superseded else record
+
+        try:
+            return self._update(record, replace) is not None
+        except rukun.Error as error:
+            if not is_too_large(error) or record.arguments == _NO_ARGUMENTS:
+                raise
+        return self._store(dataclasses.replace(record, arguments=_NO_ARGUMENTS))
+
+    def _give_up(self, record: Record, error: Exception, task: Any = None) -> Verdict:
+        def fail(stored: Record) -> Record | None:
+            if stored.finished_at is not None and not stored.is_dead:
+                return None
+            return dataclasses.replace(stored.failed(error), delivery=self._job.id, is_dead=True,
+                                       attempts_before_redrive=self._job.attempt)
+
+        failed = self._update(record, fail)
+        if failed is None:
+            return Verdict("ack")
+        if task is not None:
+            signals.task_finished.send_robust(type(self._backend),
+                                              task_result=failed.to_result(task))
+        return Verdict("reject", error)
+
+    def _update(self, record: Record, change: Callable[[Record], Record | None]) -> Record | None:
+        """Retries during an outage, until the worker is asked to stop."""
+        while True:
+            try:
+                return self._backend.records.update(record, change)
+            except (rukun.Busy, rukun.CannotConnect, rukun.OutcomeUnknown,
+                    rukun.Unavailable) as error:
+                log.warning("cannot update task %s, retrying: %s", record.id, error)
+                if self._stopping.wait(_RETRY_SECONDS):
+                    raise

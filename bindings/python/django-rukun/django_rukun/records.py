@@ -1,0 +1,166 @@
+"""The stored form of a task, and the cache that keeps it.
+
+A record is both the body of the task's message and the cache entry that holds its result. The
+message is sufficient to run the task, so a lost entry never loses a task."""
+
+from __future__ import annotations
+
+import dataclasses
+import datetime
+import json
+import logging
+import time
+import traceback
+import weakref
+from collections.abc import Callable
+from typing import Any
+
+import rukun
+from django.conf import settings  # type: ignore[import]
+from django.utils.module_loading import import_string  # type: ignore[import]
+
+from .framework import base
+
+log = logging.getLogger("django_rukun")
+
+TTL_MAX = 365 * 86400.0
+#: An unfinished record must outlast a backlog, but not stay forever after its queue is purged.
+_UNFINISHED_TTL = 30 * 86400.0
+_TRACEBACK_MAX = 16000
+
+_configured: weakref.WeakKeyDictionary[rukun.Client, set[str]] = weakref.WeakKeyDictionary()
+
+
+@dataclasses.dataclass
+class Record:
+    """Times are Unix seconds. Arguments and the return value are JSON texts, because Python's JSON
+    allows more than Rukun's, such as NaN and integers above 64 bits."""
+
+    id: str
+    task: str
+    arguments: str
+    queue: str
+    priority: int
+    enqueued_at: float
+    run_after: float | None = None
+    status: str = "READY"
+    started_at: float | None = None
+    last_attempted_at: float | None = None
+    finished_at: float | None = None
+    worker_ids: list[str] = dataclasses.field(default_factory=list)
+    errors: list[dict[str, str]] = dataclasses.field(default_factory=list)
+    return_value: str = "null"
+    #: ID of the delivery that owns the task. A worker with an older one must not write.
+    delivery: str = ""
+    #: The message is in the dead-letter queue, and runs again if it is redriven.
+    is_dead: bool = False
+    attempts_before_redrive: int = 0
+
+    @classmethod
+    def from_json(cls, stored: dict[str, Any]) -> Record:
+        """Ignores unknown fields, which a newer version may have written."""
+        names = {field.name for field in dataclasses.fields(cls)}
+        return cls(**{name: value for name, value in stored.items() if name in names})
+
+    def to_json(self) -> dict[str, Any]:
+        return dataclasses.asdict(self)
+
+    def failed(self, error: BaseException) -> Record:
+        """Returns a copy that has ended with this error."""
+        text = "".join(traceback.format_exception(type(error), error, error.__traceback__))
+        text = text.encode(errors="backslashreplace").decode().replace("\0", "\\x00")
+        if len(text) > _TRACEBACK_MAX:
+            text = f"{text[:_TRACEBACK_MAX // 2]}\n[...]\n{text[-_TRACEBACK_MAX // 2:]}"
+        path = f"{type(error).__module__}.{type(error).__qualname__}"
+        return dataclasses.replace(
+            self, status="FAILED", finished_at=time.time(), return_value="null",
+            errors=[*self.errors, {"exception_class_path": path, "traceback": text}])
+
+    def load_task(self, alias: str) -> Any:
+        """Imports the task. A message can name only tasks, not arbitrary functions."""
+        task = import_string(self.task)
+        if not isinstance(task, base.Task):
+            raise TypeError(f"{self.task} is not a task; decorate it with @task")
+        return task.using(backend=alias, queue_name=self.queue, priority=self.priority,
+                          run_after=_datetime(self.run_after))
+
+    def to_result(self, task: Any) -> Any:
+        """Returns Django's TaskResult."""
+        args, kwargs = json.loads(self.arguments)
+        result = base.TaskResult(
+            task=task, id=self.id, status=base.TaskResultStatus(self.status), args=args,
+            kwargs=kwargs, backend=task.backend, worker_ids=list(self.worker_ids),
+            enqueued_at=_datetime(self.enqueued_at), started_at=_datetime(self.started_at),
+            last_attempted_at=_datetime(self.last_attempted_at),
+            finished_at=_datetime(self.finished_at),
+            errors=[base.TaskError(**error) for error in self.errors])
+        object.__setattr__(result, "_return_value", json.loads(self.return_value))
+        return result
+
+
+def _datetime(seconds: float | None) -> datetime.datetime | None:
+    if seconds is None:
+        return None
+    return datetime.datetime.fromtimestamp(
+        seconds, datetime.timezone.utc if settings.USE_TZ else None)
+
+
+class Records:
+    """The records of one backend, in a cache that does not evict."""
+
+    def __init__(self, client: rukun.Client, name: str, result_ttl: float):
+        self._client = client
+        self._name = name
+        self._result_ttl = result_ttl
+
+    def get(self, id: str) -> Record | None:
+        return self._read(id)[0]
+
+    def create(self, record: Record) -> None:
+        self._write(record)
+
+    def delete(self, id: str) -> None:
+        self._client.cache(self._name).delete(id)
+
+    def update(self, default: Record, change: Callable[[Record], Record | None]) -> Record | None:
+        """Atomically replaces the stored record, or `default` if there is none, with the result of
+        change(). Returns the new record, or None if change() returned None."""
+        while True:
+            stored, version = self._read(default.id)
+            changed = change(stored or default)
+            if changed is None:
+                return None
+            try:
+                self._write(changed, if_version=version)
+                return changed
+            except rukun.VersionMismatch:
+                continue
+
+    def _read(self, id: str) -> tuple[Record | None, int]:
+        # The ID can come from another process, whose write a follower may not have applied yet.
+        entry = self._client.call("cache.get", cache=self._name, key=id, consistency="linearizable")
+        return (Record.from_json(entry["value"]), entry["version"]) if entry["found"] else (None, 0)
+
+    def _write(self, record: Record, **conditions: int) -> None:
+        self._disable_eviction()
+        ttl = self._result_ttl
+        if record.finished_at is None:
+            ttl += _UNFINISHED_TTL + max((record.run_after or 0) - time.time(), 0)
+        self._client.call("cache.put", cache=self._name, key=record.id, value=record.to_json(),
+                          ttl_ms=max(int(min(ttl, TTL_MAX) * 1000), 1), **conditions)
+
+    def _disable_eviction(self) -> None:
+        configured = _configured.setdefault(self._client, set())
+        if self._name in configured:
+            return
+        try:
+            self._client.cache(self._name).configure(policy="none")
+        except (rukun.Forbidden, rukun.Invalid, rukun.OutOfBounds, rukun.Unsupported,
+                rukun.Unavailable) as error:
+            # During a rolling upgrade, the policy is unavailable but the cluster works.
+            if isinstance(error, rukun.Unavailable) and "policy" not in str(error):
+                raise
+            log.warning("cannot set the policy of cache %r to \"none\", so task results may be "
+                        "evicted: %s; upgrade the nodes, or set it as an administrator",
+                        self._name, error)
+        configured.add(self._name)

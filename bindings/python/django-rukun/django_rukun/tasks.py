@@ -1,0 +1,110 @@
+"""A backend for Django's tasks framework. `manage.py rukun_worker` runs the tasks.
+
+    TASKS = {"default": {
+        "BACKEND": "django_rukun.tasks.RukunBackend",
+        "QUEUES": ["default", "mail"],
+        "OPTIONS": {"endpoints": "10.0.0.1,10.0.0.2,10.0.0.3"},
+    }}"""
+
+from __future__ import annotations
+
+import bisect
+import contextlib
+import datetime
+import json
+import re
+import time
+import urllib.parse
+import uuid
+from typing import Any
+
+import rukun
+from django.core.exceptions import ImproperlyConfigured  # type: ignore[import]
+
+from .clients import shared_client
+from .framework import BaseTaskBackend, exceptions, normalize_json, signals
+from .records import TTL_MAX, Record, Records
+
+#: Django has 201 priorities and Rukun has 10. These are the lowest priorities of levels 1 to 9.
+_PRIORITY_STEPS = (-49, -9, 0, 1, 5, 10, 20, 50, 100)
+#: A topic dead-letters a message after 16 deliveries. The last one records the failure.
+_ATTEMPTS_MAX = 15
+_ID = re.compile("[0-9a-f]{32}")
+
+
+class WorkerLost(Exception):
+    """The error of a task whose worker died during each attempt."""
+
+
+class RukunBackend(BaseTaskBackend):  # type: ignore[misc]
+    """The value of BACKEND in TASKS. It has these OPTIONS, and passes others to `rukun.Client`:
+
+    endpoints: default RUKUN_ENDPOINTS.
+    namespace: the name of the results' cache, and the prefix of the topics.
+    result_ttl: how long a result is kept after its task has finished.
+    visibility: how long it takes until the task of a dead worker runs again.
+    max_attempts: how often a task is delivered to workers that die or cannot import it."""
+
+    supports_defer = True
+    supports_async_task = True
+    supports_get_result = True
+    supports_priority = True
+
+    def __init__(self, alias: str, params: dict[str, Any]):
+        super().__init__(alias, params)
+        self._client_options = dict(self.options)
+        self._endpoints = self._client_options.pop("endpoints", None)
+        self.namespace: str = self._client_options.pop("namespace", f"django-tasks:{alias}")
+        self.result_ttl = self._number("result_ttl", 86400, 1, TTL_MAX)
+        self.visibility = self._number("visibility", 30, 1, 86400)
+        self.max_attempts = int(self._number("max_attempts", 5, 1, _ATTEMPTS_MAX))
+
+    def _number(self, name: str, default: float, least: float, most: float) -> float:
+        given = self._client_options.pop(name, default)
+        value = given.total_seconds() if isinstance(given, datetime.timedelta) else given
+        if not isinstance(value, (int, float)) or not least <= value <= most:
+            raise ImproperlyConfigured(f"TASKS[{self.alias!r}]['OPTIONS'][{name!r}] is {given!r}; "
+                                       f"use a number from {least:.0f} to {most:.0f}")
+        return value
+
+    @property
+    def client(self) -> rukun.Client:
+        return shared_client(self._endpoints, self._client_options)
+
+    @property
+    def records(self) -> Records:
+        return Records(self.client, self.namespace, self.result_ttl)
+
+    def topic(self, queue_name: str) -> str:
+        """Returns the topic of a queue. Quoting keeps "mail/dead" apart from the dead letters of
+        "mail"."""
+        return f"{self.namespace}:{urllib.parse.quote(queue_name, safe='')}"
+
+    def enqueue(self, task: Any, args: Any, kwargs: Any) -> Any:
+        self.validate_task(task)
+        now = time.time()
+        run_after = None if task.run_after is None else task.run_after.timestamp()
+        record = Record(id=uuid.uuid4().hex, task=task.module_path, queue=task.queue_name,
+                        arguments=json.dumps(normalize_json([args, kwargs])),
+                        priority=int(task.priority), enqueued_at=now, run_after=run_after)
+        self.records.create(record)
+        try:
+            self.client.queue(self.topic(record.queue)).publish(
+                record.to_json(), priority=bisect.bisect_right(_PRIORITY_STEPS, record.priority),
+                deliver_at=run_after if run_after is not None and run_after > now else None)
+        except rukun.Error as error:
+            # During an outage the deletion would take another deadline. The record expires.
+            if error.outcome == "not_done" and not isinstance(error, rukun.Unavailable):
+                with contextlib.suppress(rukun.Error):
+                    self.records.delete(record.id)
+            raise
+        result = record.to_result(task)
+        signals.task_enqueued.send(type(self), task_result=result)
+        return result
+
+    def get_result(self, result_id: str) -> Any:
+        is_valid = isinstance(result_id, str) and _ID.fullmatch(result_id)
+        record = self.records.get(result_id) if is_valid else None
+        if record is None:
+            raise exceptions.TaskResultDoesNotExist(result_id)
+        return record.to_result(record.load_task(self.alias))
