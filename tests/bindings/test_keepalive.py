@@ -9,6 +9,7 @@ import time
 import pytest
 import rukun
 import rukun.aio
+from authority import Authority
 from fake_node import SILENCE, Problem, deliver, delivery
 from rukun_cluster import Cluster, wait_until
 from test_lua_layer import lua
@@ -143,7 +144,7 @@ def test_run_keeps_jobs_while_a_handler_holds_the_gil(cluster):
                 stop.set()
         queue.run(handle, concurrency=2, visibility=2, stop=stop)
         stats = queue.stats()
-        assert (stats["acked"], stats["delivered"]) == (2, 2)
+        assert (stats["acked"], stats["failed"]) == (2, 0)  # a timeout counts as a failure
 
 
 @pytest.mark.slow
@@ -162,7 +163,7 @@ def test_run_keeps_jobs_while_a_handler_blocks_the_loop(cluster):
                 await asyncio.sleep(0.05)
             worker.cancel()
             await asyncio.wait([worker])
-            assert stats["delivered"] == 2
+            assert stats["failed"] == 0
     asyncio.run(asyncio.wait_for(main(), 60))
 
 
@@ -187,9 +188,34 @@ def test_deliveries_survive_failovers_and_an_outage():
         time.sleep(12)  # longer than the timeout, which a new leader restarts
         assert len(jobs) == 3000 and not any(job.is_lost for job in jobs)
         assert [queue.stats()["in_flight"] for queue in queues] == [1000] * 3
+        assert [queue.stats()["failed"] for queue in queues] == [0] * 3
         del jobs
         wait_until(lambda: all(queue.stats()["ready"] == 1000 for queue in queues), 60)
 
 
 def test_lua_workers(cluster):
     lua("worker.lua", endpoints(cluster))
+
+
+@pytest.mark.slow
+def test_a_worker_with_tls_and_the_role_app(tmp_path):
+    authority = Authority(tmp_path / "ca")
+    with Cluster(1, flags=authority.node("n1").flags) as cluster:
+        def connect(**options):
+            return rukun.Client(f"tls://{cluster['n1'].rpc}", ca=authority.ca, deadline=30,
+                                **options)
+        with connect() as anonymous:
+            root = anonymous.call("token.create", name="root", role="admin")["token"]
+        with connect(token=root) as admin:
+            token = admin.call("token.create", name="app", role="app")["token"]
+        with connect(token=token) as client:
+            queue = client.queue("secured")
+            queue.configure(visibility_ms=2000, deliveries_max=1)
+            id = queue.publish(1)
+            with pytest.raises(ValueError), queue.take(keepalive=True)[0]:
+                time.sleep(4)
+                assert queue.job(id)["failures"] == 0
+                raise ValueError(token)
+            reason = queue.job(id)["reason"]
+            assert reason.startswith("ValueError: app.*") and token not in reason
+            assert queue.redrive() == 1
