@@ -14,6 +14,7 @@ import pytest
 import rukun
 from kombu import Exchange, Queue
 from kombu.exceptions import OperationalError
+from rukun_cluster import Cluster
 from transport_support import Inbox, Place, until
 
 pytest_plugins = ["transport_support"]
@@ -333,3 +334,21 @@ def test_old_timeouts_are_not_reported(own_place):
     own_place.cluster.wait_ready()
     send(own_place.connect(), 1, "q")
     assert inbox.bodies(1) == [1]
+
+
+@pytest.mark.parametrize("role", ["app", "shop"])
+def test_token_needs_only_its_namespace(role):
+    with Cluster(1) as cluster:
+        address = cluster.wait_ready().nodes[0].rpc
+        with rukun.Client(address) as client:
+            admin = client.call("token.create", name="root", role="admin")["token"]
+        with rukun.Client(address, token=admin) as client:
+            client.call("role.set", name="shop", rules=["queue.* shop:", "lock.* shop:"])
+            token = client.call("token.create", name="worker", role=role)["token"]
+        with kombu.Connection(f"rukun://:{token}@{address}/shop", connect_timeout=20) as connection:
+            inbox = Inbox(connection, [Queue("durable", FANOUT, expires=600),
+                                       Queue("temporary", FANOUT, exclusive=True, message_ttl=600)])
+            send(connection, 1, exchange=FANOUT)
+            assert inbox.bodies(2) == [1, 1]
+            inbox[1].ack(multiple=True)
+            connection.default_channel.queue_delete("durable")
