@@ -12,7 +12,7 @@ groups:
           summary: "Rukun cluster has no quorum"
           description: >-
             No node reports a quorum, so some or all requests fail. Start the nodes that are down,
-            or replace lost ones.
+            or recover the cluster if their data is lost.
       - alert: RukunNodeDown
         expr: up{job="rukun"} == 0
         for: 1m
