@@ -82,7 +82,7 @@ static const struct manual_entry details[] = {
      "the topic has `keep_ms` set."},
     {"queue run",
      "The message is on the command's standard input. Exit code 0 acknowledges "
-     "it, and any other code requeues it."},
+     "it, and any other code nacks it, with the backoff of its topic."},
     {"queue peek",
      "The table shortens long messages and omits headers. `-o json` has both."},
     {"queue pause", "Publishing still works."},

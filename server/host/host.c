@@ -64,6 +64,9 @@ static enum rk_status folders_make(struct rk_host *host, const char *data, char 
 {
     char path[RK_FS_PATH_MAX];
     enum rk_status status = rk_fs_make_dir(host->fs, data);
+    if (status == RK_ENOENT)
+        return fail(error, status,
+                    "data: the parent directory does not exist; create it first");
     if (status != RK_OK)
         return fail(
             error, status,

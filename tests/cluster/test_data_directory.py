@@ -95,6 +95,14 @@ def test_another_node_above_or_below_and_partial_data(node, backup):
     check_refused(node, node.data / "snap")
 
 
+def test_a_missing_parent_directory_is_named(node):
+    node.data = node.data / "missing" / "data"
+    node.start()
+    assert node.process.wait(20 * SLOW) == 1
+    node.process = None
+    assert "the parent directory does not exist" in node.log_text()
+
+
 def test_what_does_not_block_a_start(node, backup):
     for name in "lost+found", ".old":
         (node.data / name).mkdir(parents=True)

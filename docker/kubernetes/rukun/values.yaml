@@ -17,7 +17,8 @@ storage:
   size: 10Gi
   class: "" # StorageClass; empty for the default class
 
-# All data must fit in each pod's memory. By default, a node uses 90% of the limit.
+# All data must fit in each pod's memory. By default, a node uses 90% of the limit or half
+# of the machine's memory, whichever is less.
 resources:
   requests: {cpu: 250m, memory: 512Mi}
   limits: {memory: 2Gi}
