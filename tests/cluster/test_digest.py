@@ -157,5 +157,5 @@ def test_check_finds_what_is_wrong(job):
     paths[2].write_text(paths[2].read_text()[:-2] + "x\n")
     status, text = job.run("check.py", *some, "--outputs", job.outputs)
     assert status == 1
-    assert "fences do not rise" in text and "missing" in text and "wrong" in text
+    assert "fencing tokens do not increase" in text and "missing" in text and "wrong" in text
     assert "1 duplicates, 3 problems" in text

@@ -166,12 +166,12 @@ def test_info_and_transfer(fresh):
     cluster = fresh().wait_ready()
     text = rukun(cluster, "cluster", "info")
     for node in cluster:
-        assert re.search(rf"^{node.name} +\d +{node.http} +{node.rpc} +{node.peer} +voter +true",
-                         text, re.M), text
+        assert re.search(rf"^{node.name} +\d +voter +up ", text, re.M), text
+        assert re.search(rf"^{node.name} +{node.rpc} +{node.http} +{node.peer}$", text, re.M), text
     shown = json.loads(rukun(cluster, "-o", "json", "cluster", "info"))
     assert shown["reconciled"] is True and len(shown["groups"]) == 10
     for name in ("n2", "n1", "n3"):
-        assert "true" in rukun(cluster, "cluster", "transfer", "4", "--to", name)
+        assert "Raft group 4" in rukun(cluster, "cluster", "transfer", "4", "--to", name)
         assert cluster.leader(4).name == name
     assert "is not a voter" in rukun(cluster, "cluster", "transfer", "4", "--to", "n9", code=1)
 
