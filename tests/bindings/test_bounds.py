@@ -77,7 +77,7 @@ def test_an_older_node_cuts_only_the_connection_of_large_calls():
 def test_values_that_are_none(client):
     for put in (client.cache().put, lambda _, value: client.queue("q").publish(value)):
         error = refused(put, "k", nested(65))
-        assert isinstance(error, rukun.Invalid) and "deeper than 64 levels" in str(error)
+        assert isinstance(error, rukun.Invalid) and "limit of 64 levels" in str(error)
 
 
 def test_the_deepest_value_at_every_door(cluster):
