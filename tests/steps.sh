@@ -57,25 +57,27 @@ run_pytest() {
     return "$status"
 }
 
-# run_halves NAME FILE ... -- [argument ...]: pytest in two processes, each with every other
-# file, for tests that wait more than they compute. The last line has the counts of both.
-run_halves() {
-    local name=$1 half status=0 pids=() files=() mine
-    shift
+# run_parts COUNT NAME FILE ... -- [argument ...]: deals the files to COUNT pytest processes, for
+# tests that wait more than they compute. The last line has the counts of all of them.
+run_parts() {
+    local count=$1 name=$2 part pid status=0 pids=() files=() logs=() mine
+    shift 2
     while [[ $1 != -- ]]; do
         files+=("$1")
         shift
     done
     shift
     eval "$(print_env)"
-    for half in 1 2; do
-        mapfile -t mine < <(printf '%s\n' "${files[@]}" | awk -v half="$half" 'NR % 2 == half - 1')
-        "$python" -B -m pytest -q "${mine[@]}" "$@" 2>&1 | tee "$log/$name-$half.log" &
+    for ((part = 1; part <= count; part++)); do
+        mapfile -t mine < <(printf '%s\n' "${files[@]}" | sed -n "$part~${count}p")
+        logs+=("$log/$name-$part.log")
+        # The shell starts background commands with SIGINT ignored, and some tests send it.
+        env --default-signal=INT,QUIT "$python" -B -m pytest -q "${mine[@]}" "$@" 2>&1 |
+            tee "${logs[-1]}" &
         pids+=($!)
     done
-    wait "${pids[0]}" || status=$?
-    wait "${pids[1]}" || status=$?
-    tail -q -n 1 "$log/$name-1.log" "$log/$name-2.log" | paste -sd'+'
+    for pid in "${pids[@]}"; do wait "$pid" || status=$?; done
+    tail -q -n 1 "${logs[@]}" | paste -sd'+'
     return "$status"
 }
 
@@ -149,9 +151,9 @@ step_planted() {
     tests/sim/mutants --all
 }
 
-step_bindings() { run_pytest tests/bindings -m 'not slow'; }
+step_bindings() { run_parts 3 bindings tests/bindings/test_*.py -- -m 'not slow'; }
 step_cli() { run_pytest tests/cli -m 'not slow'; }
-step_cluster() { run_halves cluster tests/cluster/test_*.py -- -m 'not slow'; }
+step_cluster() { run_parts 3 cluster tests/cluster/test_*.py -- -m 'not slow'; }
 
 # run_sanitized BUILD FOLDER: its tests marked `sanitize`, against nodes of that build.
 run_sanitized() {
@@ -187,7 +189,7 @@ run_engine() {
     printf -- '-- %s\n' "$kind"
     (
         export RUKUN_TEST_ENGINE=$kind RUKUN_TEST_FAULTS=1
-        run_halves "$kind" "${engine_suites[@]}" -- "$@"
+        run_parts 2 "$kind" "${engine_suites[@]}" -- "$@"
     )
 }
 
@@ -232,7 +234,7 @@ step_slow() {
     run_pytest tests/cli -m slow
     run_pytest tests/bindings -m slow
 }
-step_redis() { run_halves redis tests/redis/test_*.py -- -m 'not slow'; }
+step_redis() { run_parts 3 redis tests/redis/test_*.py -- -m 'not slow'; }
 step_docker() { run_pytest tests/docker; }
 step_packages() { run_pytest tests/packages; }
 step_frameworks() { run_pytest tests/frameworks; }
