@@ -118,7 +118,7 @@ static json_t *fetch_cluster(const struct bench *bench, const char *address)
     const char *body = strstr((char *)link.in.data, "\r\n\r\n");
     json_t *document =
         body != NULL ? json_loads(body + 4, JSON_DISABLE_EOF_CHECK, NULL) : NULL;
-    if (document == NULL) die(address, "/cluster gave no JSON");
+    if (document == NULL) die(address, "/cluster did not return JSON");
     link_fini(&link);
     return document;
 }
@@ -549,7 +549,7 @@ static void run(struct bench *bench)
     struct epoll_event events[256];
     while (bench->is_paced ? bench->busy_count > 0 : now_ns() < bench->end_ns) {
         if (now_ns() > bench->end_ns + DRAIN_SECONDS_MAX * 1000000000ull)
-            die("calls", "are not answered");
+            die("calls", "no response");
         int count = epoll_wait(bench->epoll, events, 256, 100);
         for (int i = 0; i < count; i++) {
             struct connection *connection = events[i].data.ptr;
@@ -632,15 +632,16 @@ static void parse(struct bench *bench, int argc, char **argv)
             uint32_t found = UINT32_MAX;
             for (uint32_t w = 0; w < sizeof(work_names) / sizeof(work_names[0]); w++)
                 if (strcmp(work_names[w], value) == 0) found = w;
-            if (found == UINT32_MAX) die(value, "is no work");
+            if (found == UINT32_MAX) die(value, "unknown workload");
             bench->work = (enum work)found;
         } else {
-            die(name, "is no option");
+            die(name, "unknown option");
         }
     }
     if (bench->http == NULL) die("--http", "is missing");
-    if (bench->workers < 1 || bench->workers > 4096) die("--workers", "is not in 1..4096");
-    if (bench->depth < 1 || bench->depth > 1024) die("--depth", "is not in 1..1024");
+    if (bench->workers < 1 || bench->workers > 4096)
+        die("--workers", "must be from 1 to 4096");
+    if (bench->depth < 1 || bench->depth > 1024) die("--depth", "must be from 1 to 1024");
 }
 
 int main(int argc, char **argv)

@@ -22,7 +22,8 @@ void trust_init(struct trust *trust, const char *ca)
     trust->wires = rk_wire_method_new();
     trust->context = SSL_CTX_new(TLS_client_method());
     if (trust->wires == NULL || trust->context == NULL) die("TLS", "out of memory");
-    if (SSL_CTX_load_verify_file(trust->context, ca) != 1) die(ca, "is no authority");
+    if (SSL_CTX_load_verify_file(trust->context, ca) != 1)
+        die(ca, "cannot load the CA file");
     SSL_CTX_set_verify(trust->context, SSL_VERIFY_PEER, NULL);
     SSL_CTX_set_read_ahead(trust->context, 1);
 }
@@ -36,7 +37,7 @@ static int dial(const char *address)
     *colon = '\0';
     struct sockaddr_in to = {.sin_family = AF_INET,
                              .sin_port = htons((uint16_t)strtoul(colon + 1, NULL, 10))};
-    if (inet_pton(AF_INET, host, &to.sin_addr) != 1) die(address, "is no IPv4 address");
+    if (inet_pton(AF_INET, host, &to.sin_addr) != 1) die(address, "not an IPv4 address");
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (fd < 0 || connect(fd, (struct sockaddr *)&to, sizeof(to)) != 0)
         die(address, strerror(errno));
@@ -56,7 +57,7 @@ void link_init(struct link *link, const struct trust *trust, const char *address
     if (link->ssl == NULL ||
         rk_wire_init(&link->wire, trust->wires, link->ssl, link->fd) != RK_OK ||
         SSL_connect(link->ssl) != 1)
-        die("TLS", "hands can not be shaken");
+        die("TLS", "the handshake failed");
 }
 
 /* As recv does. */
@@ -91,7 +92,7 @@ void link_seal(struct link *link)
     if (link->ssl == NULL || link->out.size == 0) return;
     if (rk_wire_seal(&link->wire, link->ssl, rk_buf_slice(&link->out), &link->sealed,
                      &done) != 1)
-        die("TLS", "a record can not be made");
+        die("TLS", "cannot encrypt a record");
     rk_buf_reset(&link->out);
 }
 

@@ -58,7 +58,7 @@ static void reader_open(struct reader *reader, const char *endpoints)
         rukun_near_stats_take(reader->near, &stats);
     }
     if (stats.is_live) return;
-    (void)fprintf(stderr, "near: no node tells\n");
+    (void)fprintf(stderr, "near: timed out waiting for invalidation events\n");
     exit(1);
 }
 

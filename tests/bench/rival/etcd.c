@@ -170,7 +170,7 @@ static void answer(struct rival_connection *connection, struct rk_slice message)
                        (const char *)text.data);
         release(connection);
     } else {
-        rival_fail(connection, RK_SLICE_LITERAL("the key is there"));
+        rival_fail(connection, RK_SLICE_LITERAL("the key exists"));
     }
 }
 
@@ -182,7 +182,7 @@ static size_t etcd_take(struct rival_connection *connection, struct rk_slice in)
     if (in.size < size) return 0;
     uint8_t type = in.data[3];
     struct rk_slice payload = rk_slice_of(in.data + FRAME_HEAD, size - FRAME_HEAD);
-    if (type == FRAME_RESET || type == FRAME_AWAY) rival_die("etcd", "ended a call");
+    if (type == FRAME_RESET || type == FRAME_AWAY) rival_die("etcd", "reset a request");
     if ((type == FRAME_SETTINGS || type == FRAME_PING) && (in.data[4] & FLAG_ACK) == 0)
         frame(&connection->out, type, FLAG_ACK, 0,
               type == FRAME_PING ? payload : RK_SLICE_EMPTY);

@@ -267,21 +267,22 @@ static void parse(int argc, char **argv)
                  at += *at == ',')
                 run.ports[run.port_count++] = (uint16_t)strtoul(at, &at, 10);
         else
-            rival_die(argv[i], "is no option");
+            rival_die(argv[i], "unknown option");
     }
     for (size_t i = 0; i < sizeof(rivals) / sizeof(rivals[0]); i++)
         if (strcmp(rivals[i]->name, name) == 0) run.rival = rivals[i];
-    if (run.rival == NULL) rival_die(name, "is no rival");
+    if (run.rival == NULL) rival_die(name, "unknown system");
     size_t number = 0;
     while (number < 5 && strcmp(work_names[number], work) != 0)
         number++;
     if (number == 5 || (run.rival->works & 1u << number) == 0)
-        rival_die(work, "is no work of that rival");
+        rival_die(work, "unknown workload for this system");
     rival_work = (enum rival_work)number;
     if (run.port_count == 0) rival_die("--ports", "is missing");
-    if (run.workers < 1 || run.workers > 4096) rival_die("--workers", "is not in 1..4096");
+    if (run.workers < 1 || run.workers > 4096)
+        rival_die("--workers", "must be from 1 to 4096");
     if (run.depth < 1 || run.depth >= RIVAL_DEPTH_MAX)
-        rival_die("--depth", "is not in 1..1023");
+        rival_die("--depth", "must be from 1 to 1023");
 }
 
 int main(int argc, char **argv)

@@ -65,7 +65,7 @@ static void redis_open(struct rival_connection *connection)
         rival_send(connection, rk_buf_slice(&connection->out));
         rk_buf_reset(&connection->out);
         if (rival_receive(connection, answer, sizeof(answer)) < 5 + 40)
-            rival_die("redis", "does not take a script");
+            rival_die("redis", "rejected the script");
         memcpy(unlock_hash, answer + 5, 40);
     }
     if (rival_work == RIVAL_QUEUE) {

@@ -68,7 +68,7 @@ struct bench {
 
 static void one_batch(struct bench *bench, uint32_t entries, struct rk_slice data)
 {
-    struct rk_storage_error error = {.message = "no memory"};
+    struct rk_storage_error error = {.message = "out of memory"};
     for (uint32_t i = 0; i < entries; i++) {
         struct rk_raft_entry entry = {bench->next++, 1, data, 0};
         check(rk_entry_log_append(bench->log, &entry, 1), &error);
