@@ -328,6 +328,12 @@ static enum rk_status check_answer(struct rk_out *out, enum rk_op op, size_t sta
     refusal.field = rk_slice_of(out->place, size);
     snprintf(refusal.text, sizeof(refusal.text), "%s; request the response as %s instead",
              out->place, out->is_msgpack ? "JSON" : "msgpack");
+    if (op == RK_OP_QUEUE_CONSUME) {
+        size_t used = strlen(refusal.text);
+        refusal.outcome = RK_OUTCOME_UNKNOWN;
+        snprintf(refusal.text + used, sizeof(refusal.text) - used,
+                 "; the messages stay in flight until their visibility timeout");
+    }
     write_problem(out, &refusal);
     return rk_buf_check(buf) == RK_OK ? RK_ECONVERT : RK_ENOMEM;
 }
