@@ -94,7 +94,7 @@ static bool make_authority(struct certs_pair *out, const char *folder, bool has_
     unsigned char mark[4];
     char name[40];
     if (RAND_bytes(mark, sizeof(mark)) != 1) return false;
-    (void)snprintf(name, sizeof(name), "Rukun authority %02x%02x%02x%02x", mark[0], mark[1],
+    (void)snprintf(name, sizeof(name), "Rukun CA %02x%02x%02x%02x", mark[0], mark[1],
                    mark[2], mark[3]);
     const struct certs_wish wish = {.name = name, .days = ROOT_DAYS};
     *out = (struct certs_pair){NULL, certs_key_new()};

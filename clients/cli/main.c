@@ -189,6 +189,11 @@ static int dispatch(struct cli *cli)
     if (cli->argument_count < command->argument_min ||
         cli->argument_count > command->argument_max ||
         (command->needs_command && cli->command == NULL)) {
+        if (cli->argument_count > command->argument_max)
+            fprintf(stderr, "rukun: too many arguments; %s\n",
+                    command->needs_command && cli->command == NULL
+                        ? "put -- before the command to run"
+                        : "quote an argument that contains spaces");
         cli_print_usage(stderr, command);
         return EXIT_USAGE;
     }

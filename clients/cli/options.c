@@ -51,15 +51,44 @@ static int take_value(struct cli *cli, enum cli_option id, const char *word,
     unsigned long long number = strtoull(value, &end, 10);
     if (value[0] < '0' || value[0] > '9' || *end != '\0' || errno != 0)
         return refuse(word, value, "a non-negative integer");
+    if (option->kind == CLI_KIND_PRIORITY && number > 9)
+        return refuse(word, value, "0 to 9");
     if (option->kind == CLI_KIND_PRIORITY)
-        *(int *)field = number > 9 ? 10 : (int)number;
+        *(int *)field = (int)number;
     else
         *(uint64_t *)field = number;
     return EXIT_DONE;
 }
 
+static bool is_named(const char *name, const char *word, size_t size)
+{
+    return strlen(name) == size && memcmp(name, word, size) == 0;
+}
+
+/* What to do instead of an option that similar tools have. NULL for any other word. */
+static const char *equivalent(const char *word, size_t size)
+{
+    static const struct {
+        const char *option, *advice;
+    } table[] = {
+        {"--token", "set RUKUN_TOKEN"}, {"--ca", "set RUKUN_CA"},
+        {"--cacert", "set RUKUN_CA"},   {"--cert", "set RUKUN_CERT"},
+        {"--key", "set RUKUN_KEY"},     {"--json", "use -o json"},
+        {"--format", "use -o json"},    {"--server", "use --endpoints"},
+        {"--host", "use --endpoints"},
+    };
+    for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++)
+        if (is_named(table[i].option, word, size)) return table[i].advice;
+    return NULL;
+}
+
 static int refuse_unknown(const char *word, size_t size)
 {
+    const char *advice = equivalent(word, size);
+    if (advice != NULL) {
+        fprintf(stderr, "rukun: unknown option %.*s; %s\n", (int)size, word, advice);
+        return EXIT_USAGE;
+    }
     const char *near = NULL;
     uint32_t least = RK_NEAR_NONE;
     /* Each letter is near any other. */
@@ -91,11 +120,6 @@ static int take_flag(struct cli *cli, enum cli_option id, const char *word, cons
         at++;
     if (at == WORDS) return refuse(word, is, "true or false");
     return at < WORDS / 2 ? take_value(cli, id, word, "") : EXIT_DONE;
-}
-
-static bool is_named(const char *name, const char *word, size_t size)
-{
-    return strlen(name) == size && memcmp(name, word, size) == 0;
 }
 
 static int take_option(struct cli *cli, char **words, int count, int *at)

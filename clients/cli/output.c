@@ -26,14 +26,24 @@ rukun_client *cli_client(struct cli *cli, int *code)
     return cli->client;
 }
 
+/* The remedy that only the CLI can offer, or an empty string. */
+static const char *hint_for(const rukun_error *err)
+{
+    if (err->code == RUKUN_EAUTH && strstr(err->message, "RUKUN_TOKEN") == NULL)
+        return CLI_TOKEN_HINT;
+    /* Without a quorum, the library reports the last address that it tried. */
+    if (err->code == RUKUN_ECONNECT && strstr(err->message, "RUKUN_") == NULL &&
+        strstr(err->message, "rukun doctor") == NULL)
+        return " (run \"rukun doctor\" to check the endpoints and the quorum)";
+    return "";
+}
+
 int cli_fail(const rukun_error *err)
 {
     progress_end();
     if (err->code == RUKUN_ECANCELLED && spawn_stops() > 0) return SPAWN_STOPPED;
-    bool needs_hint =
-        err->code == RUKUN_EAUTH && strstr(err->message, "RUKUN_TOKEN") == NULL;
     fprintf(stderr, "rukun: %s: %s%s%s\n", rukun_status_name(err->code), err->message,
-            needs_hint ? CLI_TOKEN_HINT : "",
+            hint_for(err),
             err->outcome == RUKUN_OUTCOME_UNKNOWN ? " (outcome unknown)" : "");
     switch (err->code) {
     case RUKUN_ECONNECT:

@@ -187,6 +187,8 @@ static enum rk_status read_headers(struct read *read, const struct rk_field_rule
     while (status == RK_OK && rk_in_next(&walk, &key_in.text, &item)) {
         if (walk.is_bad_key)
             return rk_fault(&read->place, RK_EINVAL, name, "header names must be strings");
+        if (item.type != RK_IN_TEXT)
+            return rk_fault(&read->place, RK_EINVAL, name, "header values must be strings");
         struct rk_header *header = &out->items[out->count++];
         status = read_text(read, name, &key_in, &header->name);
         if (status == RK_OK) status = read_text(read, name, &item, &header->value);

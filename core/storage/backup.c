@@ -154,7 +154,7 @@ static enum rk_status block_read(struct rk_backup_reader *reader,
     }
     if (status != RK_OK)
         return rk_storage_fail(error, status, "%s: offset %" PRIu64 ": cannot be read: %s",
-                               reader->path, offset, rk_status_text(status));
+                               reader->path, offset, rk_storage_reason(status));
     reader->chain = rk_snapshot_crc(block->data, block->size, reader->chain);
     if (reader->chain != head.crc)
         return damage(reader, offset, "block checksum mismatch", error);
@@ -252,7 +252,7 @@ enum rk_status rk_backup_reader_open(struct rk_backup_reader **out, struct rk_fs
     if (status == RK_OK) status = fs->size(reader->file, &reader->size);
     if (status != RK_OK)
         rk_storage_fail(error, status, "%s: cannot be opened: %s", path,
-                        rk_status_text(status));
+                        rk_storage_reason(status));
     if (status == RK_OK) status = first_read(reader, error);
     if (status == RK_OK) status = last_read(reader, error);
     if (status != RK_OK) {
@@ -355,7 +355,7 @@ enum rk_status rk_backup_copy(struct rk_fs *fs, const char *path, const char *di
     if (status == RK_OK) status = fs->open(fs, &from, path, 0);
     if (status != RK_OK)
         return rk_storage_fail(error, status, "%s: cannot be opened: %s", path,
-                               rk_status_text(status));
+                               rk_storage_reason(status));
     (void)snprintf(unfinished, sizeof(unfinished), "%s.tmp", final);
     status = fs->open(fs, &to, unfinished, RK_FS_WRITE | RK_FS_CREATE | RK_FS_EXCLUSIVE);
     if (status == RK_OK) status = copy_bytes(from, to);
@@ -369,6 +369,6 @@ enum rk_status rk_backup_copy(struct rk_fs *fs, const char *path, const char *di
     fs->close(to);
     if (status != RK_OK)
         return rk_storage_fail(error, status, "%s: cannot be written: %s", final,
-                               rk_status_text(status));
+                               rk_storage_reason(status));
     return RK_OK;
 }

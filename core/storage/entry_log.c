@@ -398,7 +398,7 @@ static enum rk_status run_read(const struct rk_entry_log *log, const struct rk_w
                                "group %" PRIu32 ": entries starting at %" PRIu64
                                ", at offset %" PRIu64 " of %s: %s",
                                log->group, run->first, run->offset, path,
-                               rk_status_text(status));
+                               rk_storage_reason(status));
     *out = rk_slice_of(bytes, run->size);
     return RK_OK;
 }

@@ -13,3 +13,12 @@ enum rk_status rk_storage_fail(struct rk_storage_error *error, enum rk_status st
     va_end(arguments);
     return status;
 }
+
+const char *rk_storage_reason(enum rk_status status)
+{
+    switch (status) {
+    case RK_ENOENT: return "no such file or directory";
+    case RK_EFULL: return "the disk is full, or a quota or file size limit was reached";
+    default: return rk_status_info(status)->title;
+    }
+}

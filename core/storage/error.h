@@ -17,4 +17,7 @@ struct rk_storage_error {
 __attribute__((format(printf, 3, 4))) enum rk_status
 rk_storage_fail(struct rk_storage_error *error, enum rk_status status, const char *format,
                 ...);
+
+/* Describes the status of a file system call in words, as strerror does. */
+const char *rk_storage_reason(enum rk_status status);
 #endif

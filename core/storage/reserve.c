@@ -11,7 +11,8 @@ static const uint8_t zeros[ZEROS];
 static enum rk_status fail(const struct rk_reserve *reserve, enum rk_status status,
                            struct rk_storage_error *error)
 {
-    return rk_storage_fail(error, status, "%s: %s", reserve->path, rk_status_text(status));
+    return rk_storage_fail(error, status, "%s: %s", reserve->path,
+                           rk_storage_reason(status));
 }
 
 /* What is there of the file from an earlier life. */

@@ -19,7 +19,8 @@ struct rk_snapshot_file {
 static enum rk_status fail(struct rk_storage_error *error, enum rk_status status,
                            const char *path, const char *what)
 {
-    return rk_storage_fail(error, status, "%s: %s: %s", path, what, rk_status_text(status));
+    return rk_storage_fail(error, status, "%s: %s: %s", path, what,
+                           rk_storage_reason(status));
 }
 
 /* A large file does not wait in memory for its end: whoever syncs then, the log above all,

@@ -58,7 +58,7 @@ static enum rk_status next_block(struct rk_snapshot_reader *reader,
                                  bytes + RK_SNAPSHOT_BLOCK_HEAD, head->size);
     if (status != RK_OK)
         return rk_storage_fail(error, status, "%s: offset %" PRIu64 ": cannot be read: %s",
-                               reader->path, offset, rk_status_text(status));
+                               reader->path, offset, rk_storage_reason(status));
     size_t size = RK_SNAPSHOT_BLOCK_HEAD + (size_t)head->size;
     uint32_t crc = rk_snapshot_crc(bytes, size, reader->chain);
     if (crc != head->crc || head->number != reader->block_count)
@@ -118,7 +118,7 @@ enum rk_status rk_snapshot_reader_open_part(struct rk_snapshot_reader **out,
     if (status == RK_OK) status = fs->size(reader->file, &reader->size);
     if (status != RK_OK)
         rk_storage_fail(error, status, "%s: cannot be opened: %s", path,
-                        rk_status_text(status));
+                        rk_storage_reason(status));
     if (status == RK_OK && part->bytes != 0) {
         reader->begin = reader->offset = part->offset;
         if (part->offset > reader->size || part->bytes > reader->size - part->offset)

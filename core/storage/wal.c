@@ -92,10 +92,11 @@ static enum rk_status put(struct rk_wal *wal, struct rk_buf *buf, uint32_t count
     if (status == RK_OK && !RK_MUTANT(log_not_synced))
         status = wal->fs->datasync(segment->file);
     if (status != RK_OK)
-        return rk_storage_fail(
-            error, status,
-            "cannot write batch %" PRIu64 " (%zu bytes) at offset %" PRIu64 " of %s: %s",
-            head.sequence, buf->size, wal->offset, segment->path, rk_status_text(status));
+        return rk_storage_fail(error, status,
+                               "cannot write batch %" PRIu64
+                               " (%zu bytes) at offset %" PRIu64 " of %s: %s",
+                               head.sequence, buf->size, wal->offset, segment->path,
+                               rk_storage_reason(status));
     wal->offset += buf->size;
     if (wal->offset > segment->size) {
         wal->used_bytes += wal->offset - segment->size;

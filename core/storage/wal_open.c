@@ -108,7 +108,7 @@ static enum rk_status open_segment(struct recovery *recovery,
     if (status != RK_OK) {
         rk_free(segment);
         return rk_storage_fail(recovery->error, status, "%s: cannot be opened: %s",
-                               file->path, rk_status_text(status));
+                               file->path, rk_storage_reason(status));
     }
     if (file->number >= wal->next_number) wal->next_number = file->number + 1;
     /* A failure to write what the process before this one left is told once, to the first
@@ -301,7 +301,7 @@ static enum rk_status erase(struct recovery *recovery, const struct rk_buf *offs
         status = wal->fs->datasync(segment->file);
     if (status != RK_OK)
         return rk_storage_fail(recovery->error, status, "%s: cannot erase a torn tail: %s",
-                               segment->path, rk_status_text(status));
+                               segment->path, rk_storage_reason(status));
     return RK_OK;
 }
 
@@ -341,7 +341,7 @@ static enum rk_status write_again(struct recovery *recovery)
     if (status != RK_OK)
         rk_storage_fail(recovery->error, status,
                         "%s: cannot rewrite the end of the log from offset %" PRIu64 ": %s",
-                        recovery->segment->path, from, rk_status_text(status));
+                        recovery->segment->path, from, rk_storage_reason(status));
     return status;
 }
 
@@ -540,7 +540,7 @@ static enum rk_status give_birth(struct recovery *recovery)
     status = rk_fs_write_file(wal->fs, wal->dir, "id", rk_slice_of(bytes, sizeof(bytes)));
     if (status != RK_OK)
         return rk_storage_fail(error, status, "%s/id: cannot be written: %s", wal->dir,
-                               rk_status_text(status));
+                               rk_storage_reason(status));
     recovery->out->is_new = true;
     return report(recovery);
 }
@@ -552,12 +552,12 @@ static enum rk_status open_dir(struct recovery *recovery)
     enum rk_status status = rk_fs_make_dir(wal->fs, wal->dir);
     if (status != RK_OK)
         return rk_storage_fail(recovery->error, status, "%s: cannot be created: %s",
-                               wal->dir, rk_status_text(status));
+                               wal->dir, rk_storage_reason(status));
     status = rk_fs_join(fill, wal->dir, "fill.tmp");
     if (status == RK_OK) status = wal->fs->unlink(wal->fs, fill);
     if (status != RK_OK && status != RK_ENOENT)
         return rk_storage_fail(recovery->error, status, "%s: cannot be removed: %s", fill,
-                               rk_status_text(status));
+                               rk_storage_reason(status));
     status = rk_wal_scan_dir(recovery->scan, wal->fs, wal->dir, recovery->error);
     if (status != RK_OK) return status;
     return recovery->scan->has_id ? recover(recovery) : give_birth(recovery);
@@ -592,7 +592,7 @@ enum rk_status rk_wal_open(struct rk_wal **out, struct rk_fs *fs, const char *di
         return RK_OK;
     }
     if (error != NULL && error->message[0] == '\0')
-        rk_storage_fail(error, status, "%s: %s", dir, rk_status_text(status));
+        rk_storage_fail(error, status, "%s: %s", dir, rk_storage_reason(status));
     rk_wal_recovered_fini(recovered);
     rk_wal_free(recovery.wal);
     return status;

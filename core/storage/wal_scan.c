@@ -68,7 +68,7 @@ static enum rk_status read_id(struct rk_wal_scan *scan, const char *dir,
         return rk_storage_fail(error, status, "%s: offset 0: corrupt", path);
     if (status != RK_OK)
         return rk_storage_fail(error, status, "%s: cannot be read: %s", path,
-                               rk_status_text(status));
+                               rk_storage_reason(status));
     return RK_OK;
 }
 
@@ -95,7 +95,7 @@ static enum rk_status read_head(struct rk_wal_scan *scan, struct rk_wal_scan_fil
     }
     if (status != RK_OK)
         return rk_storage_fail(error, status, "%s: cannot be read: %s", file->path,
-                               rk_status_text(status));
+                               rk_storage_reason(status));
     status = rk_wal_segment_head_decode(&file->head, &version, bytes);
     if (status == RK_EPROTO)
         return rk_storage_fail(error, status,
@@ -128,7 +128,7 @@ enum rk_status rk_wal_scan_dir(struct rk_wal_scan *scan, struct rk_fs *fs, const
     enum rk_status status = fs->list(fs, dir, list_each, &listing);
     if (status != RK_OK)
         return rk_storage_fail(error, status, "%s: cannot be listed: %s", dir,
-                               rk_status_text(status));
+                               rk_storage_reason(status));
     if (scan->has_id) status = read_id(scan, dir, error);
     for (uint32_t i = 0; status == RK_OK && i < scan->count; i++)
         status = read_head(scan, &scan->files[i], error);
@@ -157,7 +157,7 @@ enum rk_status rk_wal_scan_load(const struct rk_wal_scan *scan,
     enum rk_status status = rk_fs_read_file(scan->fs, out, file->path, (size_t)UINT32_MAX);
     if (status != RK_OK)
         return rk_storage_fail(error, status, "%s: cannot be read: %s", file->path,
-                               rk_status_text(status));
+                               rk_storage_reason(status));
     return RK_OK;
 }
 

@@ -70,7 +70,7 @@ static enum rk_status fill_begin(struct rk_wal *wal, struct rk_storage_error *er
                                RK_FS_WRITE | RK_FS_CREATE | RK_FS_TRUNCATE);
     if (status != RK_OK) {
         rk_storage_fail(error, status, "cannot create %s: %s", segment->path,
-                        rk_status_text(status));
+                        rk_storage_reason(status));
         rk_free(segment);
         return status;
     }
@@ -126,7 +126,7 @@ enum rk_status rk_wal_fill_step(struct rk_wal *wal, uint64_t bytes,
     if (status != RK_OK) {
         rk_storage_fail(error, status,
                         "cannot fill %s with zeros up to byte %" PRIu64 ": %s",
-                        fill->segment->path, end, rk_status_text(status));
+                        fill->segment->path, end, rk_storage_reason(status));
         fill_give_up(wal);
     }
     return status;
@@ -200,7 +200,7 @@ enum rk_status rk_wal_roll(struct rk_wal *wal, struct rk_storage_error *error)
         status = wal->fs->pwrite(segment->file, 0, wal->opening.data, wal->opening.size);
     if (status != RK_OK) {
         rk_storage_fail(error, status, "cannot open segment %" PRIu64 " in %s: %s",
-                        sequence, segment->path, rk_status_text(status));
+                        sequence, segment->path, rk_storage_reason(status));
         rk_wal_segment_free(wal, segment);
         return status;
     }
@@ -264,7 +264,7 @@ enum rk_status rk_wal_shrink(struct rk_wal *wal, bool *out_removed,
     if (is_gone) status = wal->fs->sync_dir(wal->fs, wal->dir);
     if (status != RK_OK)
         rk_storage_fail(error, status, "cannot remove %s: %s", largest->path,
-                        rk_status_text(status));
+                        rk_storage_reason(status));
     if (!is_gone) return status;
     rk_list_remove(&largest->link);
     wal->spare_count--;

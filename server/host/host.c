@@ -84,7 +84,10 @@ static enum rk_status folders_make(struct rk_host *host, const char *data, char 
         return fail(error, status,
                     "data: the directory is not writable; check its owner, permissions and "
                     "mount options");
-    if (status != RK_OK) return fail(error, status, "data: cannot lock the directory");
+    if (status != RK_OK)
+        return fail(error, status,
+                    "data: cannot lock the directory; check that the path is a directory, "
+                    "not a file");
     status = rk_fs_make_dir(host->fs, host->snapshot_dir);
     if (status != RK_OK)
         return fail(error, status, "data: cannot create the snapshot directory");

@@ -231,7 +231,9 @@ bool rk_cache_part_done(struct rk_cache_part *part, const struct rk_redis_result
         bool is_lost_read = result->status == RK_EUNKNOWN && !is_write;
         call->has_done = call->has_done || may_be_done(result);
         rk_cache_call_fail(call, is_lost_read ? RK_EUNAVAILABLE : result->status, NULL,
-                           "Redis: %s", result->text);
+                           "%s%s",
+                           result->status == RK_EFULL ? RK_REDIS_FULL_TEXT : "Redis: ",
+                           result->status == RK_EFULL ? "" : result->text);
         return false;
     }
     if (wait == 0 || (result->replicas >= 0 && (uint32_t)result->replicas >= wait))

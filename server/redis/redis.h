@@ -76,6 +76,11 @@ struct rk_redis_options {
     struct rk_redis_io io;
 };
 
+/* Replaces the OOM error of Redis, which names a script hash but no remedy. */
+#define RK_REDIS_FULL_TEXT                                                                 \
+    "Redis is full (OOM); consume or purge messages, delete cache entries, or raise "      \
+    "maxmemory"
+
 struct rk_redis_result {
     /* RK_OK: reply is Redis's answer, never an error reply.
      * RK_EUNAVAILABLE: certainly not done: not connected, LOADING, CLUSTERDOWN, READONLY,

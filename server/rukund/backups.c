@@ -7,6 +7,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -119,6 +120,12 @@ int rk_backup_show(const char *path)
     const struct rk_restore_report report = {show_header, show_group, &shown};
     enum rk_status status = rk_restore_verify(rk_fs_posix(), path, &report, &error);
     if (status != RK_OK) {
+        struct stat file;
+        if (stat(path, &file) == 0 && S_ISDIR(file.st_mode))
+            rk_storage_fail(&error, status,
+                            "%s is a directory, not a backup file; to check a data "
+                            "directory, use rukund inspect",
+                            path);
         (void)fflush(stdout);
         return rk_backup_fail(status, &error);
     }

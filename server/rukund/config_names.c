@@ -47,10 +47,19 @@ static unsigned edit_distance(const char *a, const char *b)
     return row[b_size];
 }
 
+/* Whether `longer` is `shorter` with one more word, like "data-dir" and "data". */
+static bool has_one_more_word(const char *longer, const char *shorter)
+{
+    const char *dash = strrchr(longer, '-');
+    size_t size = strlen(shorter);
+    return dash == longer + strnlen(longer, size) && strncmp(longer, shorter, size) == 0;
+}
+
 const char *rk_setting_nearest(const char *name)
 {
-    const char *nearest = NULL;
-    unsigned best = 4;
+    enum { DISTANCE_MAX = 3 };
+    const char *nearest = NULL, *related = NULL;
+    unsigned best = DISTANCE_MAX + 1;
     for (size_t i = 0; i < rk_setting_count; i++) {
         for (int is_standard = 0; is_standard <= 1; is_standard++) {
             const char *candidate = rk_setting_name(&rk_settings[i], is_standard);
@@ -59,9 +68,12 @@ const char *rk_setting_nearest(const char *name)
                 best = distance;
                 nearest = candidate;
             }
+            if (related == NULL &&
+                (has_one_more_word(name, candidate) || has_one_more_word(candidate, name)))
+                related = candidate;
         }
     }
-    return nearest;
+    return nearest != NULL ? nearest : related;
 }
 
 /* Kubernetes and Docker set such variables for a service whose name starts with "rukund".

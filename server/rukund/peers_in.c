@@ -132,9 +132,14 @@ static size_t on_frames(struct rk_stream *stream, struct rk_slice input)
             break;
         }
         if (status != RK_OK) {
-            rk_log_event(&worker->log, RK_LOG_WARN, "peer sent an invalid frame",
-                         RK_LOG_TEXT("peer", in->name),
-                         RK_LOG_TEXT("reason", rk_status_text(status)));
+            rk_log_event(
+                &worker->log, RK_LOG_WARN, "peer sent an invalid frame",
+                RK_LOG_TEXT("peer", in->name),
+                RK_LOG_TEXT(
+                    "reason",
+                    in->is_greeted
+                        ? rk_status_text(status)
+                        : "not the peer protocol; clients must use the RPC or HTTP port"));
             /* on_gone closes it: the stream is looked at after this. */
             in->is_refused = true;
             (void)shutdown(stream->fd, SHUT_RDWR);

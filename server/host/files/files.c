@@ -144,7 +144,7 @@ enum rk_status rk_files_open(struct rk_files *files, uint32_t id,
     status = rk_snapshot_clean(files->fs, files->snapshot_dir, &clean);
     if (status != RK_OK)
         rk_loop_log(loop, RK_LOG_WARN, "group %u: cannot remove old snapshots: %s", id,
-                    rk_status_text(status));
+                    rk_storage_reason(status));
     start.conf = group->mark_conf;
     start.applied = group->mark_index;
     if (found != NULL) {

@@ -222,7 +222,7 @@ static enum rk_status data_check(struct rk_fs *fs, const char *data,
     if (status == RK_OK) status = fs->list(fs, data, name_check, found);
     if (status != RK_OK)
         return rk_storage_fail(error, status, "%s: cannot create or read the directory: %s",
-                               data, rk_status_text(status));
+                               data, rk_storage_reason(status));
     if (found[0] != '\0')
         return rk_storage_fail(
             error, RK_EEXIST,
@@ -286,7 +286,7 @@ enum rk_status rk_files_restore_forget(const struct rk_files_restore *restore,
     if (status == RK_OK) status = fs->sync_dir(fs, restore->dir);
     if (status == RK_OK) return RK_OK;
     return rk_storage_fail(error, status, "%s: cannot be removed: %s", restore->path,
-                           rk_status_text(status));
+                           rk_storage_reason(status));
 }
 
 /* Only the backup that this history began from is removed. Any other one is the operator's.
@@ -427,7 +427,7 @@ static enum rk_status group_convert(struct rk_files_restore *restore,
     enum rk_status status = rk_snapshot_clean(restore->fs, restore->snapshot_dir, &clean);
     if (status != RK_OK)
         return rk_storage_fail(error, status, "%s: cannot remove old snapshots: %s",
-                               restore->snapshot_dir, rk_status_text(status));
+                               restore->snapshot_dir, rk_storage_reason(status));
     status = machine_load(&load, &machine, error);
     if (status != RK_OK) return status;
     status = rk_machine_retire(machine);

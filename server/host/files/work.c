@@ -224,7 +224,7 @@ static void long_done(struct rk_files *files, struct rk_host_work *work,
     case RK_WORK_CLEAN:
         if (work->status != RK_OK)
             rk_loop_log(loop, RK_LOG_WARN, "group %u: cannot remove old snapshots: %s",
-                        work->id.group, rk_status_text(work->status));
+                        work->id.group, rk_storage_reason(work->status));
         break;
     case RK_WORK_FORGET:
         if (work->status != RK_OK)

@@ -100,8 +100,9 @@ enum rk_status rk_node_route(struct rk_node *node, const struct rk_request *requ
             rk_host_reply_init(error, request->op);
             error->status = RK_ERANGE;
             error->field = RK_SLICE_LITERAL("group");
-            snprintf(error->text, sizeof(error->text), "group: must be from 0 to %" PRIu32,
-                     loop->group_count);
+            snprintf(error->text, sizeof(error->text),
+                     "group: %" PRIu64 " is outside the allowed range of 0 to %" PRIu32,
+                     (uint64_t)request->group_id, loop->group_count);
             return RK_ERANGE;
         } else {
             *group = (uint32_t)request->group_id;
@@ -278,7 +279,9 @@ void rk_node_gather(struct rk_node *node, uint64_t number, const struct rk_reque
     call->state = RK_CALL_GATHER;
     if (is_share_too_small(node, request)) {
         rk_call_fail(call, RK_ERANGE,
-                     "bytes_max: must be at least 64 KiB times the number of data groups");
+                     "bytes_max: %" PRIu64 " is below the minimum of %" PRIu64
+                     " (64 KiB per data group)",
+                     request->bytes_max, (uint64_t)SHARE_MIN * loop->group_count);
         return;
     }
     bool has_lines =
