@@ -82,7 +82,7 @@ static const struct manual_entry details[] = {
      "the topic has `keep_ms` set."},
     {"queue run",
      "The message is on the command's standard input. Exit code 0 acknowledges "
-     "it. Any other code or a signal requeues it, and is recorded as the failure reason."},
+     "it. Any other code or a signal nacks it, and is recorded as the failure reason."},
     {"queue peek",
      "The table shortens long messages and omits headers. `-o json` has both. "
      "The first line of each message's last failure follows the table."},

@@ -64,6 +64,9 @@ static enum rk_status folders_make(struct rk_host *host, const char *data, char 
 {
     char path[RK_FS_PATH_MAX];
     enum rk_status status = rk_fs_make_dir(host->fs, data);
+    if (status == RK_ENOENT)
+        return fail(error, status,
+                    "data: the parent directory does not exist; create it first");
     if (status != RK_OK)
         return fail(
             error, status,
@@ -81,7 +84,10 @@ static enum rk_status folders_make(struct rk_host *host, const char *data, char 
         return fail(error, status,
                     "data: the directory is not writable; check its owner, permissions and "
                     "mount options");
-    if (status != RK_OK) return fail(error, status, "data: cannot lock the directory");
+    if (status != RK_OK)
+        return fail(error, status,
+                    "data: cannot lock the directory; check that the path is a directory, "
+                    "not a file");
     status = rk_fs_make_dir(host->fs, host->snapshot_dir);
     if (status != RK_OK)
         return fail(error, status, "data: cannot create the snapshot directory");
