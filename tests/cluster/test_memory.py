@@ -38,11 +38,14 @@ class Callers:
 
     def _run(self, target, *arguments):
         while not self.is_over.is_set():
+            began, began_in_outage = time.monotonic(), self.is_down.is_set()
             try:
                 target(*arguments)
             except (OSError, AssertionError) as error:
-                if not self.is_down.is_set():
-                    self.wrong.append(f"{target.__name__}: {error!r}"[:300])
+                # A request that was sent during the outage can reach its deadline after it.
+                if not began_in_outage and not self.is_down.is_set():
+                    took = time.monotonic() - began
+                    self.wrong.append(f"{target.__name__} after {took:.1f} s: {error!r}"[:300])
                 time.sleep(0.1)
 
     def _ask(self, number, path, **fields):
@@ -99,7 +102,7 @@ def test_a_full_memory_hurts_only_who_fills_it(megabytes, seconds):
             callers.start(callers.produce, number)
         end = time.monotonic() + 120 * SLOW
         while callers.counts["refused"] == 0:
-            assert time.monotonic() < end and not callers.wrong, callers.wrong
+            assert time.monotonic() < end and not callers.wrong, (callers.wrong, cluster.logs())
             time.sleep(0.05)
         for number in range(2):
             callers.start(callers.lock, number)
@@ -117,7 +120,7 @@ def test_a_full_memory_hurts_only_who_fills_it(megabytes, seconds):
         time.sleep(min(seconds, 60))
         callers.stop()
         print(before, callers.counts, os.getloadavg())
-        assert callers.wrong == []
+        assert callers.wrong == [], cluster.logs()
         assert all(node.is_running for node in cluster)
         assert all(callers.counts[name] > before[name] > 0 for name in ("locked", "consumed"))
         for number in range(4):
