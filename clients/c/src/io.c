@@ -133,8 +133,9 @@ static void expire(struct rukun_client *client, uint64_t now)
         bool is_known = call->last_text[0] != '\0' || client->open_text[0] == '\0';
         (void)snprintf(text, sizeof(text), "timed out after %llu ms: %.200s%s",
                        (unsigned long long)span,
-                       call->last_text[0] != '\0' ? call->last_text
-                                                  : "no node is reachable",
+                       call->last_text[0] != '\0'
+                           ? call->last_text
+                           : "no node that can serve it is reachable",
                        is_known ? "" : ": ");
         size_t size = strlen(text);
         if (!is_known)
