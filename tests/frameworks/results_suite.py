@@ -295,6 +295,8 @@ class TestWithWorker:
     def test_failed_chord(self):
         result = chord([tasks.add.s(1, 2), tasks.fail.s()])(
             tasks.record.s().on_error(tasks.on_error.s()))
+        with pytest.raises(KeyError):
+            result.get(timeout=WAIT, interval=WAIT)
         wait_until(result.ready)
         assert isinstance(result.result, ChordError) and "KeyError" in str(result.result)
         assert notes_of(result) == ["ChordError"]

@@ -174,7 +174,9 @@ class RukunBackend(BaseBackend):  # type: ignore[misc]
                          propagate: bool = True, **options: Any) -> Any:
         if not any(result.on_ready.listeners):
             self._promises.remove(result)
-        result._maybe_set_cache(self.wait_for(result.id, **options))
+        meta = result._maybe_set_cache(self.wait_for(result.id, **options))
+        if meta["status"] in states.PROPAGATE_STATES and options.get("on_interval"):
+            options["on_interval"]()  # Raises a parent's own exception instead of a ChordError.
         return result.maybe_throw(propagate=propagate, callback=callback)
 
     def iter_native(self, result: Any, **options: Any) -> Iterator[tuple[str, Any]]:
