@@ -1,5 +1,9 @@
 # The layers, lowest first. A library links only to what it may include.
-foreach(layer base pem api ring raft state storage)
+set(layers base pem api)
+if(RK_SERVER OR RK_TESTS)
+    list(APPEND layers ring raft state storage)
+endif()
+foreach(layer IN LISTS layers)
     if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${layer}/CMakeLists.txt)
         add_subdirectory(${layer})
     endif()

@@ -102,9 +102,10 @@ static bool take_object(struct parsing *parsing, struct rk_slice label, struct r
 
 static size_t find(struct rk_slice text, size_t from, const char *word)
 {
-    if (from >= text.size) return text.size;
-    const void *found = memmem(text.data + from, text.size - from, word, strlen(word));
-    return found != NULL ? (size_t)((const uint8_t *)found - text.data) : text.size;
+    size_t size = strlen(word);
+    for (size_t at = from; at < text.size && size <= text.size - at; at++)
+        if (memcmp(text.data + at, word, size) == 0) return at;
+    return text.size;
 }
 
 static bool ends_with(struct rk_slice text, const char *end)

@@ -143,7 +143,7 @@ static void ask_secure(struct rk_learner *learner, const struct addrinfo *to)
 static void ask(struct rk_learner *learner)
 {
     const struct addrinfo *to = learner->next;
-    char host[NI_MAXHOST], port[NI_MAXSERV];
+    char host[128], port[sizeof("65535")]; /* both are numeric */
     learner->next = to->ai_next;
     rk_mismatch_attempt(&learner->mismatch, to);
     if (learner->client->trust != NULL) {
