@@ -46,9 +46,12 @@ def commands(tree: Tree) -> Iterator[list[str]]:
     sources = [path for path in python if not path.startswith("tests/")]
     if python:
         yield ["flake8", *python]
-    if sources:
-        yield ["mypy", "--strict", "--no-error-summary", "--no-color-output",
-               "--cache-dir=/dev/null", "--follow-imports=silent", *sources]
+    # mypy rejects two modules with one name, so each project's setup.py gets its own run.
+    setups = [path for path in sources if path.endswith("/setup.py")]
+    for group in ([path for path in sources if path not in setups], *([path] for path in setups)):
+        if group:
+            yield ["mypy", "--strict", "--no-error-summary", "--no-color-output",
+                   "--cache-dir=/dev/null", "--follow-imports=silent", *group]
     if files.get("sh"):
         yield ["shellcheck", "--format=gcc", "--severity=warning", *files["sh"]]
     if files.get("lua"):

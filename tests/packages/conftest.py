@@ -54,7 +54,9 @@ def installed(bare, packages):
 
 @pytest.fixture(scope="session")
 def wheels():
-    """By version of Python: an interpreter of this machine, and the wheel for it."""
+    """By version of Python: an interpreter of this machine, and the SDK's wheel for it.
+
+    The rukun-server wheel is in the same directory."""
     folder, pythons = pathlib.Path(tempfile.mkdtemp(prefix="rukun-wheels-")), interpreters()
     try:
         run(ROOT / "bindings/python/build-wheels", folder, *pythons.values())

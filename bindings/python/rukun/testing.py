@@ -105,7 +105,8 @@ class Node:
     def client(self, **options: Any) -> Client:
         """Returns a new client of this node, which ignores RUKUN_CA and RUKUN_TOKEN. The options
         are those of `rukun.Client`."""
-        return Client(f"tcp://{self.rpc}", **{"token": "", **options})
+        options.setdefault("token", "")
+        return Client(f"tcp://{self.rpc}", **options)
 
     def clean(self) -> None:
         """Restarts the node without data, at the same addresses. Open clients reconnect."""
