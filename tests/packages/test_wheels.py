@@ -100,7 +100,7 @@ def test_the_address_of_a_repository(nodes, tmp_path):
         run(*git, *words)
     run("/usr/bin/python3", "-m", "venv", tmp_path / "v")
     log = run(tmp_path / "v/bin/pip", "install", "-vv",
-              f"rukun[celery,django] @ git+file://{repository}")
+              f"rukun[celery,django] @ git+file://localhost{repository}")
     assert "versions of celery" in log and not re.search(r"versions of \S*rukun", log)
     options = {"cwd": tmp_path, "env": {"RUKUN_ENDPOINTS": nodes}}
     assert run(tmp_path / "v/bin/python", JOBS / "job.py", **options) == "python done\n"
