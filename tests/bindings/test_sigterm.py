@@ -89,10 +89,8 @@ def test_a_child_of_a_handler_still_dies_of_sigterm(node):
 stop = threading.Event()
 def fork(job):
     context = multiprocessing.get_context("fork")
-    started = context.Event()
-    child = context.Process(target=lambda: (started.set(), time.sleep(20)))
+    child = context.Process(target=time.sleep, args=[20])
     child.start()
-    started.wait()
     child.terminate()
     child.join()
     say(child.exitcode)

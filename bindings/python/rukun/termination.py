@@ -8,6 +8,7 @@ from __future__ import annotations
 import contextlib
 import os
 import signal
+import threading
 import types
 from collections.abc import Callable, Iterator
 
@@ -24,6 +25,7 @@ class _Workers:
 
 
 _workers = _Workers()
+_forking = threading.local()
 
 
 def _on_sigterm(number: int, frame: types.FrameType | None) -> None:
@@ -48,14 +50,27 @@ def _uninstall() -> None:
         signal.signal(signal.SIGTERM, signal.SIG_DFL)
 
 
+def _block_for_fork() -> None:
+    """A SIGTERM that reached the child before its handler is reset would be lost."""
+    _forking.has_blocked = bool(_workers.installers) and \
+        signal.SIGTERM not in signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
+
+
+def _unblock_after_fork() -> None:
+    if getattr(_forking, "has_blocked", False):
+        signal.pthread_sigmask(signal.SIG_UNBLOCK, [signal.SIGTERM])
+
+
 def _reset_in_child() -> None:
     """A process that a job handler forks must still die of SIGTERM."""
     global _workers
     _workers = _Workers()
     _uninstall()
+    _unblock_after_fork()
 
 
-os.register_at_fork(after_in_child=_reset_in_child)
+os.register_at_fork(before=_block_for_fork, after_in_parent=_unblock_after_fork,
+                    after_in_child=_reset_in_child)
 
 
 @contextlib.contextmanager
