@@ -116,3 +116,45 @@ def test_an_old_cluster_gets_a_plain_nack(node, client, problem):
     job.nack(2, "why")
     assert [(fields.get("reason"), fields["delay_ms"]) for fields in node.asked("queue.nack")] == \
         [("why", 2000), (None, 2000)]
+
+
+@pytest.mark.parametrize("error", [SystemExit(2), asyncio.CancelledError()], ids=repr)
+def test_a_thread_outlives_any_exception_of_its_handler(real, error):
+    queue, stop = real.queue(f"outlives-{type(error).__name__}"), threading.Event()
+    bad, _ = queue.publish_many(["bad", "good"])
+    queue.run(lambda job: fail(error) if job.data == "bad" else stop.set(), concurrency=1,
+              stop=stop)
+    assert stop.is_set() and type(error).__name__ in queue.job(bad)["reason"]
+
+
+def test_a_cancelled_subtask_fails_only_its_job(real):
+    async def main():
+        stop = asyncio.Event()
+
+        async def handle(job):
+            if job.data == "bad":
+                subtask = asyncio.ensure_future(asyncio.Event().wait())
+                subtask.cancel()
+                await subtask
+            stop.set()
+        await rukun.aio.Client(real).queue("subtask").run(handle, concurrency=1, stop=stop)
+
+    bad, _ = real.queue("subtask").publish_many(["bad", "good"])
+    asyncio.run(main())
+    assert "CancelledError" in real.queue("subtask").job(bad)["reason"]
+
+
+def test_the_end_of_the_loop_is_no_failure(real):
+    async def main():
+        began = asyncio.Event()
+
+        async def handle(job):
+            began.set()
+            await asyncio.Event().wait()
+        running = asyncio.ensure_future(rukun.aio.Client(real).queue("teardown").run(handle))
+        await began.wait()
+        return running
+
+    id = real.queue("teardown").publish(1)
+    assert asyncio.run(main()).cancelled()
+    assert real.queue("teardown").job(id)["failures"] == 0

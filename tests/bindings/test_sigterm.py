@@ -67,6 +67,24 @@ def test_the_running_handler_finishes(node, script):
     assert [fields["id"] for fields in node.asked("queue.ack")] == ["d1"]
 
 
+@pytest.mark.parametrize("script", ["""
+stop = threading.Event()
+while not stop.is_set():
+    run('work', stop=stop)
+""", """
+async def main():
+    stop = asyncio.Event()
+    async with await rukun.aio.connect(sys.argv[1]) as client:
+        await asyncio.gather(client.queue('work').run(handle_async, stop=stop), stop.wait())
+asyncio.run(main())
+"""], ids=["threads", "asyncio"])
+def test_code_that_waits_for_stop_ends_too(node, script):
+    with worker(node, script) as process:
+        assert process.stdout.readline() == "began\n"
+        process.terminate()
+        assert process.communicate("\n", timeout=30)[0] == "" and process.returncode == 0
+
+
 OWN_HANDLER = "signal.signal(signal.SIGTERM, lambda *_: say('own')); "
 
 

@@ -420,7 +420,7 @@ class Queue:
         """Calls handle(job) for each message, in `concurrency` threads, until `stop` is set,
         SIGTERM or Ctrl-C. Running handlers then finish, and other received jobs are requeued.
         SIGTERM is handled while a `run` is in the main thread, unless the application has its
-        own handler. It makes every `run` of the process return.
+        own handler. It sets `stop`, and makes every `run` of the process return.
 
         While a handler works, the visibility of its job is extended. A normal return
         acknowledges, an exception gives the message back with backoff, and is logged and
@@ -531,6 +531,8 @@ class Runner:
                 if not any(thread.is_alive() for thread in threads):
                     break
         finally:
+            if self._is_terminated:
+                self._stop.set()
             with self._lock:
                 self._is_ending.set()
             for cancel in self._cancels:
@@ -586,11 +588,20 @@ class Runner:
     def _process(self, job: Job) -> None:
         try:
             with job:
-                result = self._handle(job)
-                if inspect.iscoroutine(result):
-                    result.close()
-                    raise TypeError("the handler returned a coroutine; use a rukun.aio queue")
+                self._call_handler(job)
         except errors.Error as error:
             log.warning("rukun: %s: %r: %s", self._queue.topic, job, error)
         except Exception:
             log.exception("rukun: %s: %r failed and was nacked", self._queue.topic, job)
+
+    def _call_handler(self, job: Job) -> None:
+        try:
+            result = self._handle(job)
+        except BaseException as error:
+            if isinstance(error, (Exception, KeyboardInterrupt)) or job._is_inherited:
+                raise
+            # SystemExit or gevent.Timeout would silently end one thread after another.
+            raise RuntimeError(f"the handler raised {error!r}") from error
+        if inspect.iscoroutine(result):
+            result.close()
+            raise TypeError("the handler returned a coroutine; use a rukun.aio queue")

@@ -296,7 +296,7 @@ class Queue:
         seconds = None if visibility is None else values.seconds(visibility, "visibility")
         if seconds is None:
             await self._visibility()  # an error, such as a missing permission, reaches the caller
-        await _Runner(self, handle, seconds).run(concurrency, stop)
+        await _Runner(self, handle, seconds, stop or asyncio.Event()).run(concurrency)
 
     async def _handle(self) -> Any:
         return await self._calls.handle()
@@ -340,23 +340,25 @@ class _Runner:
     """The tasks of one `Queue.run`."""
 
     def __init__(self, queue: Queue, handle: Callable[[Job], Awaitable[Any]],
-                 visibility: float | None):
+                 visibility: float | None, stop: asyncio.Event):
         self._queue = queue
         self._handle = handle
         self._visibility = visibility
         self._loop = asyncio.get_running_loop()
+        self._stop = stop
         self._is_stopping = False
+        self._is_cancelling = False  # this runner cancels its handlers
         self._idle: set[asyncio.Task[Any] | None] = set()  # workers that wait for a job
 
-    async def run(self, concurrency: int, stop: asyncio.Event | None) -> None:
+    async def run(self, concurrency: int) -> None:
         with termination.on_sigterm(self._terminate):
             workers = [asyncio.ensure_future(self._work()) for _ in range(concurrency)]
-            tasks = workers if stop is None else [asyncio.ensure_future(self._stop_on(stop)),
-                                                  *workers]
+            tasks = [asyncio.ensure_future(self._watch_stop()), *workers]
             try:
-                await asyncio.gather(*workers)
+                done, _ = await asyncio.wait(workers, return_when=asyncio.FIRST_EXCEPTION)
+                await asyncio.gather(*done)
             finally:
-                self._is_stopping = True
+                self._is_stopping = self._is_cancelling = True
                 for task in tasks:
                     task.cancel()
                 for task in tasks:
@@ -365,13 +367,10 @@ class _Runner:
     def _terminate(self) -> None:
         self._is_stopping = True
         if not self._loop.is_closed():
-            self._loop.call_soon_threadsafe(self._stop)
+            self._loop.call_soon_threadsafe(self._stop.set)
 
-    async def _stop_on(self, stop: asyncio.Event) -> None:
-        await stop.wait()
-        self._stop()
-
-    def _stop(self) -> None:
+    async def _watch_stop(self) -> None:
+        await self._stop.wait()
         self._is_stopping = True
         for worker in filter(None, self._idle):
             worker.cancel()
@@ -412,9 +411,24 @@ class _Runner:
     async def _process(self, job: Job) -> None:
         try:
             async with job:
-                await awaited(self._handle(job))
+                await self._call_handler(job)
         except errors.Error as error:
             _queue.log.warning("rukun: %s: %r: %s", self._queue.topic, job._inner, error)
         except Exception:
             _queue.log.exception("rukun: %s: %r failed and was nacked", self._queue.topic,
                                  job._inner)
+
+    async def _call_handler(self, job: Job) -> None:
+        """A cancellation that is not meant for `run`, such as that of a task which the handler
+        awaits, fails only the job."""
+        try:
+            await awaited(self._handle(job))
+        except asyncio.CancelledError as error:
+            if not self._is_cancelling:
+                await _together()  # asyncio.run() may cancel this task before the one of `run`
+            if self._is_cancelling or job._inner._is_inherited:
+                raise
+            uncancel = getattr(asyncio.current_task(), "uncancel", lambda: 0)  # Python 3.11
+            while uncancel() > 0:
+                pass
+            raise RuntimeError(f"the handler raised {error!r}") from error
