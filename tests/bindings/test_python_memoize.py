@@ -121,6 +121,40 @@ def test_functions_with_equal_names_do_not_collide(cache):
     assert all(cache.memoize(60)(function).forget() for function in namesakes())
 
 
+class Report:
+    def __call__(self):
+        return self.title
+
+
+class Slotted(Report):
+    __slots__ = ("title", "unset")
+
+    def __init__(self, title):
+        self.title = title
+
+
+class WithProperty(Report):
+    title = property(lambda self: self._title)
+
+    def __init__(self, title):
+        self._title = title
+
+
+def test_objects_differ_by_class_slots_and_properties(cache):
+    reports = [*(type(title, (Report,), {"title": title})() for title in "ab"),
+               Slotted("c"), Slotted("d"), WithProperty("e"), WithProperty("f")]
+    assert "".join(cache.memoize(60)(report)() for report in reports) == "abcdef"
+
+
+def test_a_key_function_accepts_every_spelling(cache):
+    @cache.memoize(60, key=lambda who, span: f"{who}/{span}")
+    def report(user, days=7):
+        return uuid.uuid4().hex
+
+    assert report(1) == report(1, 7) == report(days=7, user=1) != report(1, 8)
+    assert report.forget(user=1) and not report.forget(1, 7)
+
+
 def test_long_names_do_not_collide(cache):
     assert [cache.memoize(60, name="é" * 400 + end)(lambda: end)() for end in "ab"] == ["a", "b"]
 

@@ -4,6 +4,7 @@ A key must be the same in every process for the same call, and differ for differ
 
 from __future__ import annotations
 
+import contextlib
 import dataclasses
 import datetime
 import decimal
@@ -41,10 +42,8 @@ class Keys:
         title = name or _title(function)
         self._title = title if _cut(title) == title else f"{_cut(title)}#{_hash(title)[:16]}"
         self._former_title = _cut(name or _qualified_name(function))
-        try:
-            self._signature: inspect.Signature | None = inspect.signature(function)
-        except (TypeError, ValueError):  # some built-in functions have none
-            self._signature = None
+        self._signature = _signature(function)
+        self._key_signature = None if key is None else _signature(key)
 
     def of(self, arguments: Arguments, named: Named) -> str:
         """Returns the key of a call."""
@@ -69,13 +68,10 @@ class Keys:
     def _bind(self, arguments: Arguments, named: Named) -> inspect.BoundArguments | None:
         """Matches the arguments to the parameters and fills in the defaults. Returns None if they
         do not match, which is normal below a decorator that supplies arguments."""
-        if self._signature is None:
+        bound = _match(self._signature, arguments, named)
+        if bound is None:
             return None
-        try:
-            bound = self._signature.bind(*arguments, **named)
-        except TypeError:
-            return None
-        for name, parameter in self._signature.parameters.items():
+        for name, parameter in bound.signature.parameters.items():
             default = parameter.default
             if default is parameter.empty or bound.arguments.get(name, default) is not default:
                 continue
@@ -125,13 +121,35 @@ class Keys:
             raise TypeError(f"memoize: cannot build a cache key from the arguments: {error}; "
                             "pass a key= function") from None
 
-    @staticmethod
-    def _custom_text(key: Callable[..., str], arguments: Arguments, named: Named) -> str:
+    def _custom_text(self, key: Callable[..., str], arguments: Arguments, named: Named) -> str:
+        """If `key` does not accept the call as it is written, because it has other parameter
+        names or lacks a default, it gets the arguments by position."""
+        if self._key_signature is not None and not _match(self._key_signature, arguments, named):
+            bound = _match(self._signature, arguments, named)
+            if bound is not None:
+                if _match(self._key_signature, bound.args, bound.kwargs) is None:
+                    bound.apply_defaults()
+                arguments, named = bound.args, bound.kwargs
         text = key(*arguments, **named)
         if not isinstance(text, str):
             raise TypeError(f"key: expected a function that returns str, got "
                             f"{type(text).__name__}")
         return text
+
+
+def _signature(function: Callable[..., Any]) -> inspect.Signature | None:
+    try:
+        return inspect.signature(function)
+    except (TypeError, ValueError):  # some built-in functions have none
+        return None
+
+
+def _match(signature: inspect.Signature | None, arguments: Arguments,
+           named: Named) -> inspect.BoundArguments | None:
+    try:
+        return None if signature is None else signature.bind(*arguments, **named)
+    except TypeError:
+        return None
 
 
 def _hash(text: str) -> str:
@@ -178,7 +196,7 @@ def _title(function: Callable[..., Any], depth: int = _DEPTH_MAX) -> str:
         else:
             break
     if not hasattr(function, "__qualname__"):  # an instance with __call__
-        details.append(_attributes(function))
+        details.append(function)
         function = type(function).__call__
     module = getattr(function, "__module__", None)
     if isinstance(function, types.FunctionType):
@@ -228,9 +246,17 @@ def _captured(function: types.FunctionType) -> list[Any]:
 
 def _attributes(value: Any) -> dict[str, Any]:
     """Private attributes and nested objects are left out, because they often hold the state of
-    one process, such as a connection."""
-    return {name: item for name, item in getattr(value, "__dict__", {}).items()
-            if issubclass(type(item), _SCALARS) and not name.startswith("_")}
+    one process, such as a connection. An attribute behind a property of its name is public."""
+    found = dict(getattr(value, "__dict__", {}))
+    members = {name: member for cls in reversed(type(value).__mro__)
+               for name, member in vars(cls).items()}
+    for name, member in members.items():
+        if issubclass(type(member), types.MemberDescriptorType) and \
+                "__slots__" in vars(member.__objclass__):
+            with contextlib.suppress(AttributeError):  # the slot is empty
+                found[name] = member.__get__(value)
+    return {name: item for name, item in found.items() if issubclass(type(item), _SCALARS)
+            and (not name.startswith("_") or type(members.get(name[1:])) is property)}
 
 
 def _describe(value: Any, depth: int) -> str:
