@@ -150,3 +150,20 @@ def test_counters_bypass_a_serializer_that_wraps_everything(address):
         cache.put("count", 5)
         cache.put("text", "a")
         assert (cache.add("count"), cache.get("count"), cache.get("text")) == (6, 6, "a")
+
+
+@pytest.mark.parametrize("value", [
+    {1: "a", "1": "b", None: "c"}, {date(2030, 1, 2): {UUID(int=1): 1}}, {(1, (2, 3)): [4]},
+    {Size.SMALL: 1}, {1, "a", (2, 3)}, frozenset({Line(Decimal(1))}), set(),
+], ids=lambda value: type(value).__name__)
+def test_sets_and_keys_that_json_lacks(value):
+    decoded = TYPED.decode(json.loads(json.dumps(TYPED.encode(value))))
+    assert decoded == value and type(decoded) is type(value)
+    assert set(map(type, decoded)) == set(map(type, value))
+
+
+def test_order_does_not_change_a_memoize_key(address):
+    with rukun.Client(address, serializer=TYPED) as client:
+        first = client.cache("order").memoize(60)(lambda items: next(iter(items)))
+        assert first({1: 0, 2: 0}) == first({2: 0, 1: 0}) == 1
+        assert first(set([0, 8])) == first(set([8, 0]))

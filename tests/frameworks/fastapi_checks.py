@@ -60,5 +60,21 @@ def pydantic_models():
         assert client.cache().get("order") == [order]
 
 
+def pydantic_arguments():
+    """What a model's JSON form masks or omits still distinguishes calls."""
+    class Login(pydantic.BaseModel):
+        password: pydantic.SecretStr
+        tenant: str = pydantic.Field(exclude=True)
+
+    with rukun.Client(serializer=rukun.TypedSerializer(Login)) as client:
+        @client.cache().memoize(60)
+        def check(logins):
+            return logins[0].password.get_secret_value() + logins[0].tenant
+
+        for password, tenant in "ax", "bx", "ay":
+            assert check([Login(password=password, tenant=tenant)]) == password + tenant
+        assert check.forget([Login(password="a", tenant="x")])
+
+
 globals()[sys.argv[1]]()
 print("done")

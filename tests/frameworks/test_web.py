@@ -31,7 +31,8 @@ def test_example(python, module):
     assert (done.returncode, done.stdout) == (0, "done\n"), done.stderr
 
 
-@pytest.mark.parametrize("check", ["locks_in_dependencies", "pydantic_models"])
+@pytest.mark.parametrize("check", ["locks_in_dependencies", "pydantic_models",
+                                   "pydantic_arguments"])
 def test_fastapi_and_pydantic(python, cluster, check):
     done = subprocess.run(
         [python, "-B", HERE / "fastapi_checks.py", check], text=True, capture_output=True,

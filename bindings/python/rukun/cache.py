@@ -185,7 +185,7 @@ class Cache:
         def decorate(function: Callable[P, R]) -> Callable[P, R]:
             if inspect.iscoroutinefunction(function):
                 raise TypeError("memoize: an async function requires a rukun.aio cache")
-            keys = memoize_keys.Keys(function, name, key, self._codec.to_json)
+            keys = memoize_keys.Keys(function, name, key, self._codec.to_key)
 
             @functools.wraps(function)
             def remembered(*arguments: P.args, **named: P.kwargs) -> R:

@@ -10,7 +10,7 @@ import enum
 import inspect
 import re
 import uuid
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any, NamedTuple, Protocol, TypeVar
 
 from . import _rukun, values
@@ -20,6 +20,7 @@ T = TypeVar("T")
 _TAG = "$rukun"
 _TAGGED_KEYS = {_TAG, "value"}
 _ESCAPED = "dict"
+_MAP = "map"
 _MICROSECOND = datetime.timedelta(microseconds=1)
 _DURATION = re.compile(r"(-?)PT(\d+)(?:\.(\d{1,6}))?S")
 
@@ -51,6 +52,12 @@ class Codec:
             return value
         return self.serializer.encode(value)
 
+    def to_key(self, value: Any) -> Any:
+        """Returns a JSON value that identifies an argument of a memoized function."""
+        if isinstance(self.serializer, TypedSerializer):
+            return _identity(self.to_json(value), value)
+        return self.to_json(value)
+
     def from_json(self, value: Any) -> Any:
         """Returns the object for a JSON field of a response."""
         if self.serializer is None or type(value) in (int, bytes):
@@ -73,8 +80,8 @@ class _Type(NamedTuple):
 
 
 class TypedSerializer:
-    """Preserves datetime, date, time, timedelta, UUID, Decimal and nested bytes, and the
-    dataclasses, Pydantic models and enums that are passed to it:
+    """Preserves datetime, date, time, timedelta, UUID, Decimal, sets, nested bytes and dictionary
+    keys, and the dataclasses, Pydantic models and enums that are passed to it:
 
         client = rukun.Client(serializer=rukun.TypedSerializer(Order, Customer))
 
@@ -83,7 +90,7 @@ class TypedSerializer:
 
     def __init__(self, *classes: type):
         self._by_class = dict(_STANDARD)
-        self._by_name = {known.name: known for known in _STANDARD.values()}
+        self._by_name = {known.name: known for known in (*_STANDARD.values(), _MAP_TYPE)}
         for cls in classes:
             self.register(cls)
 
@@ -123,11 +130,14 @@ class TypedSerializer:
                 return value
             if isinstance(value, (list, tuple)):
                 return [self._encode(item) for item in value]
-            if isinstance(value, dict):
+            if isinstance(value, dict) and all(map(self._is_text, value)):
                 items = {key: self._encode(item) for key, item in value.items()}
                 return {_TAG: _ESCAPED, "value": items} if items.keys() == _TAGGED_KEYS else items
-            known = _standard_type(value)
+            known = _MAP_TYPE if isinstance(value, dict) else _standard_type(value)
         return {_TAG: known.name, "value": self._encode(known.encode(value))}
+
+    def _is_text(self, key: Any) -> bool:
+        return isinstance(key, str) and type(key) not in self._by_class
 
     def decode(self, value: Any) -> Any:
         if isinstance(value, list):
@@ -147,6 +157,49 @@ class TypedSerializer:
             return self._by_name[name].decode(content)
         except (ArithmeticError, AttributeError, LookupError, TypeError, ValueError) as error:
             raise ValueError(f"cannot deserialize {content!r:.200} as {name}: {error}") from error
+
+
+def _identity(encoded: Any, value: Any) -> Any:
+    """The stored form is no key: it has an arbitrary order, and it masks secrets."""
+    hidden = sorted(_hidden_fields(value))
+    return {_TAG: "hidden", "value": [_sorted(encoded), hidden]} if hidden else _sorted(encoded)
+
+
+def _sorted(encoded: Any) -> Any:
+    if isinstance(encoded, list):
+        return [_sorted(item) for item in encoded]
+    if not isinstance(encoded, dict):
+        return encoded
+    items = {key: _sorted(encoded[key]) for key in sorted(encoded, key=str)}
+    if items.keys() == _TAGGED_KEYS and items[_TAG] in (_MAP, "set", "frozenset") and \
+            isinstance(items["value"], list):
+        items["value"].sort(key=repr)
+    return items
+
+
+def _hidden_fields(value: Any, path: str = "") -> Iterator[list[str]]:
+    """Yields the path and text of each Pydantic secret and excluded field within the value."""
+    children: Iterable[tuple[Any, Any]] = ()
+    if hasattr(type(value), "get_secret_value"):
+        yield [path, repr(value.get_secret_value())]
+    elif hasattr(type(value), "model_validate_json"):
+        excluded = {name for name, field in type(value).model_fields.items() if field.exclude}
+        yield from ([f"{path}/{name}", repr(item)] for name, item in value if name in excluded)
+        children = value
+    elif dataclasses.is_dataclass(type(value)):
+        children = ((field.name, getattr(value, field.name, None))
+                    for field in dataclasses.fields(value))
+    elif isinstance(value, dict):
+        children = value.items()
+    elif isinstance(value, (list, tuple, set, frozenset)):
+        children = enumerate(value)
+    for name, child in children:
+        yield from _hidden_fields(child, f"{path}/{name}")
+
+
+def _hashable(item: Any) -> Any:
+    """A tuple is stored as a list, which cannot be a key or a member of a set."""
+    return tuple(map(_hashable, item)) if isinstance(item, list) else item
 
 
 def _standard_type(value: Any) -> _Type:
@@ -213,6 +266,9 @@ def _iso_type(cls: Any) -> _Type:
                  lambda text: cls.fromisoformat(text.replace("Z", "+00:00")))
 
 
+#: A dictionary with keys that are not strings.
+_MAP_TYPE = _Type(_MAP, lambda mapping: list(mapping.items()),
+                  lambda pairs: {_hashable(key): item for key, item in pairs})
 #: datetime comes before date, which is its base class.
 _STANDARD: dict[type, _Type] = {
     datetime.datetime: _iso_type(datetime.datetime),
@@ -221,6 +277,8 @@ _STANDARD: dict[type, _Type] = {
     datetime.timedelta: _Type("timedelta", _format_duration, _parse_duration),
     uuid.UUID: _Type("UUID", str, uuid.UUID),
     decimal.Decimal: _Type("Decimal", str, decimal.Decimal),
+    set: _Type("set", list, lambda items: set(_hashable(items))),
+    frozenset: _Type("frozenset", list, lambda items: frozenset(_hashable(items))),
     bytes: _Type("bytes", lambda data: base64.b64encode(data).decode(),
                  lambda text: base64.b64decode(text, validate=True)),
 }

@@ -121,7 +121,7 @@ class Cache:
         settings = Settings(self._inner, ttl, stale, wait)
 
         def decorate(function: Callable[P, Awaitable[R]]) -> Callable[P, Awaitable[R]]:
-            keys = memoize_keys.Keys(function, name, key, self._inner._codec.to_json)
+            keys = memoize_keys.Keys(function, name, key, self._inner._codec.to_key)
 
             @functools.wraps(function)
             async def remembered(*arguments: P.args, **named: P.kwargs) -> R:
