@@ -383,3 +383,20 @@ def test_a_shared_object_forgets_leases_that_nobody_releases(client, name):
         if len(lock._grants.all()) % 50 == 0:
             wait_until(lambda: not any(grant.is_held for grant in lock._grants.all()), 20, "expiry")
     assert len(lock._grants.all()) < 200
+
+
+@pytest.mark.slow
+def test_an_async_on_lost_callback_is_awaited_or_rejected(address, client, name):
+    async def main():
+        fences = asyncio.Queue()
+
+        async def lost(lock):
+            await asyncio.sleep(0)
+            fences.put_nowait(lock.fence)
+
+        with pytest.raises(TypeError, match="on_lost.*rukun.aio"):
+            client.lock(name, on_lost=lost)
+        async with await rukun.aio.connect(address) as other:
+            lock = await other.lock(name, lease=1, on_lost=lost).acquire()
+            assert await asyncio.wait_for(fences.get(), 30) == lock.fence
+    asyncio.run(main())

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import atexit
+import inspect
 import logging
 import threading
 from collections.abc import Callable
@@ -43,9 +44,11 @@ if _rukun.in_subinterpreter():
     atexit.register(_stop)
 
 
-def check(on_lost: object) -> None:
+def check(on_lost: object, allows_async: bool = False) -> None:
     if on_lost is not None and not callable(on_lost):
         raise TypeError(f"on_lost: expected a function, got {type(on_lost).__name__}")
+    if inspect.iscoroutinefunction(on_lost) and not allows_async:
+        raise TypeError("on_lost: an async function requires a rukun.aio lock")
 
 
 def watch(grant: Grant, client: Client, report: Callable[[Grant], object]) -> None:

@@ -56,7 +56,7 @@ class Client:
 
         cancel_on_lost: cancels the holding task when the lock is lost. The `async with` block
             then raises LockLost.
-        on_lost: called with the Lock, in that task's event loop."""
+        on_lost: called with the Lock, in that task's event loop. It can be an async function."""
         return Lock(self._inner.lock(name, **options), self._calls, on_lost, cancel_on_lost)
 
     def semaphore(self, name: str, limit: int, *,

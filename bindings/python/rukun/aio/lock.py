@@ -19,6 +19,9 @@ from .calls import Calls, awaited
 P = ParamSpec("P")
 R = TypeVar("R")
 
+#: Running `on_lost` coroutines. A loop references its tasks only weakly.
+_callbacks: set[asyncio.Future[None]] = set()
+
 
 class Lock:
     """See `rukun.Lock`. Tasks exclude each other, even if they share one object. fence, owner,
@@ -26,7 +29,7 @@ class Lock:
 
     def __init__(self, inner: _lock.Lock, calls: Calls,
                  on_lost: Callable[[Lock], object] | None = None, cancel_on_lost: bool = False):
-        losses.check(on_lost)
+        losses.check(on_lost, allows_async=True)
         self._inner = inner
         self._calls = calls
         self._on_lost = on_lost
@@ -74,7 +77,18 @@ class Lock:
             grant.has_cancelled = task.cancel(f"lock {self.name} is lost")
         if self._on_lost is not None:
             with self._inner._grants.acting_for(grant):
-                self._on_lost(self)
+                result = self._on_lost(self)
+            if inspect.iscoroutine(result):
+                callback = asyncio.ensure_future(self._await_callback(grant, result))
+                _callbacks.add(callback)
+                callback.add_done_callback(_callbacks.discard)
+
+    async def _await_callback(self, grant: Grant, callback: Awaitable[object]) -> None:
+        with self._inner._grants.acting_for(grant):
+            try:
+                await callback
+            except Exception:
+                losses.log.exception("rukun: on_lost callback of %r failed", self)
 
     async def _end_lost(self, grant: Grant, error: BaseException | None) -> None:
         """Turns the cancellation that this lock caused into LockLost."""
