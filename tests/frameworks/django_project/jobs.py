@@ -1,6 +1,7 @@
 """The project's tasks. They append what happens to the file NOTES."""
 
 import asyncio
+import multiprocessing
 import os
 import pathlib
 import signal
@@ -76,6 +77,19 @@ def wait_for(context, text):
     while text not in notes():
         time.sleep(0.02)
     return os.getpid()
+
+
+@task
+def fork():
+    """Returns the exit codes of a child that ends normally and of one that is terminated."""
+    context = multiprocessing.get_context("fork")
+    children = [context.Process(target=time.sleep, args=[seconds]) for seconds in (0, 30)]
+    for child in children:
+        child.start()
+    children[1].terminate()
+    for child in children:
+        child.join()
+    return [child.exitcode for child in children]
 
 
 @task

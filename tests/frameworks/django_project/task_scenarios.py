@@ -1,5 +1,6 @@
 """Scenarios for the task backend. `python task_scenarios.py NAME` runs one."""
 
+import concurrent.futures
 import contextlib
 import datetime
 import math
@@ -15,6 +16,7 @@ import rukun
 django.setup()
 
 import jobs  # noqa: E402
+from django.core.management import call_command  # noqa: E402
 from django.utils import timezone  # noqa: E402
 from django_rukun.framework import exceptions, task_backends  # noqa: E402
 from django_rukun.tasks import WorkerLost  # noqa: E402
@@ -117,6 +119,27 @@ def graceful_stop():
         until(lambda: LOG.read_text().count("stopping") == 2)
         process.terminate()
         assert process.wait(120) == 128 + signal.SIGTERM
+
+
+def child_processes():
+    forked, later = jobs.fork.enqueue(), jobs.echo.enqueue()
+    burst()
+    assert finished(forked).return_value == [0, -signal.SIGTERM]
+    assert backend.get_result(later.id).status == "SUCCESSFUL"
+
+
+def embedded_worker():
+    """A test suite calls the command in its own process, possibly in another thread."""
+    def own_handler(*_):
+        pass
+
+    signal.signal(signal.SIGTERM, own_handler)
+    call_command("rukun_worker", "--burst")
+    assert signal.getsignal(signal.SIGTERM) is own_handler
+    jobs.note.enqueue("ran")
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        pool.submit(call_command, "rukun_worker", "--burst").result()
+    assert jobs.notes() == ["ran"]
 
 
 def lost_workers():

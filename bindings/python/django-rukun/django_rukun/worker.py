@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-import concurrent.futures
+import contextlib
 import os
-import signal
 import socket
 import threading
 import uuid
@@ -14,7 +13,9 @@ import rukun
 import rukun.aio
 from django.db import close_old_connections, reset_queries  # type: ignore[import]
 
+from . import stop_signals
 from .attempt import Attempt, Verdict
+from .pool import Pool
 from .records import log
 from .tasks import RukunBackend
 
@@ -33,7 +34,7 @@ class Worker:
         self._backend = backend
         self._topics = [backend.topic(name) for name in queues]
         self._is_burst = is_burst
-        self._pool = concurrent.futures.ThreadPoolExecutor(concurrency, "rukun-task")
+        self._pool = Pool(concurrency)
         self._free_threads = asyncio.Semaphore(concurrency)
         self._stopping = threading.Event()
         self._consumers: list[asyncio.Task[None]] = []
@@ -42,10 +43,8 @@ class Worker:
 
     async def run(self) -> None:
         """Returns after SIGTERM or SIGINT, once the running tasks have finished."""
-        for number in signal.SIGTERM, signal.SIGINT:
-            asyncio.get_running_loop().add_signal_handler(number, self._on_signal, number)
         client = rukun.aio.Client(self._backend.client)
-        with self._pool:
+        with stop_signals.handled_by(self._on_signal), contextlib.closing(self._pool):
             while not self._stopping.is_set():  # in a burst, tasks may enqueue further tasks
                 started_before = self._started_count
                 await self._serve(client)
@@ -122,7 +121,7 @@ class Worker:
 
     async def _process(self, job: rukun.aio.Job) -> None:
         try:
-            verdict = await asyncio.wrap_future(self._pool.submit(self._attempt, job))
+            verdict = await asyncio.wrap_future(self._pool.submit(lambda: self._attempt(job)))
             if verdict.action == "ack":
                 await job.ack()
             elif verdict.action == "release":
