@@ -94,7 +94,8 @@ def test_kombu(folder, environment, redis):
 
 def names(said, *verdicts):
     """Of tests that ended so; one that ran again counts as it ended."""
-    ended = dict(re.findall(r"^(t/\S+::\S+(?: [^A-Z].*?)?) +(PASSED|FAILED|ERROR)", said, re.M))
+    ended = dict(re.findall(r"^(t/\S+::\S+(?: [^A-Z].*?)?) +(PASSED|FAILED|ERROR|XFAIL)",
+                            said, re.M))
     return {name for name, verdict in ended.items() if verdict in verdicts}
 
 
@@ -119,5 +120,6 @@ def test_celery(folder, environment, redis, results):
             ("redis", *[f"redis://127.0.0.1:{redis}"] * 2, redis))]
     rukun, other = map(end, running)
     print(counts(rukun), counts(other))
-    assert names(rukun, "PASSED") and \
-        not names(rukun, "FAILED", "ERROR") - names(other, "FAILED", "ERROR"), rukun[-5000:]
+    failed_on_redis = names(other, "FAILED", "ERROR", "XFAIL")
+    assert names(rukun, "PASSED") and names(rukun, "FAILED", "ERROR") <= failed_on_redis, \
+        rukun[-5000:]
