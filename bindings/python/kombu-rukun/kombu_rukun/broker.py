@@ -13,10 +13,10 @@ from typing import Any
 import rukun
 from rukun import process
 
-from . import calls
+from . import calls, worker
 from .link import CONNECTION_ERRORS, Link
 from .queues import Queues
-from .receiver import POLL_SECONDS, Consumer, Receiver, Window
+from .receiver import POLL_SECONDS, REQUEUE, Consumer, Receiver, Window
 
 _VISIBILITY = 30.0
 #: How long deliveries may keep an event loop from its other work.
@@ -28,6 +28,8 @@ _WAIT_SECONDS_MIN = 0.05
 _unsent: process.Local[collections.defaultdict[object, dict[str, str]]] = process.Local(
     lambda: collections.defaultdict(dict))
 _open: process.Local[weakref.WeakSet[Broker]] = process.Local(weakref.WeakSet)
+#: Closed connections whose clients still extend the deliveries of running tasks.
+_lingering: process.Local[set[Broker]] = process.Local(set)
 
 
 @atexit.register
@@ -35,6 +37,9 @@ def _close_all() -> None:
     """Requeues unacknowledged messages now instead of after the visibility timeout."""
     for broker in list(_open.get()):
         broker.close()
+    for broker in list(_lingering.get()):
+        with broker.link.cleanup("requeue unfinished tasks"):
+            broker.settle_closed(list(broker.continuing), REQUEUE)
 
 
 class Broker:
@@ -52,6 +57,8 @@ class Broker:
         self.windows: dict[object, Window] = collections.defaultdict(Window)
         #: By channel and consumer tag.
         self.consumers: dict[tuple[object, str], Consumer] = {}
+        #: The deliveries of closed channels whose tasks are still running.
+        self.continuing: dict[str, rukun.Job] = {}
         self._loop: Any = None
         self._maintained_at = 0.0
         self._is_closed = False
@@ -69,7 +76,20 @@ class Broker:
                 self.cancel(channel, tag)
         window = self.windows.pop(channel, None)
         if window is not None:
+            self.continuing.update(self.receiver.withdraw(window, worker.continuing_deliveries()))
             self.receiver.release(window)
+
+    def settle_closed(self, ids: list[str], operation: str) -> None:
+        """Acks or requeues messages that were delivered on a channel that is closed by now."""
+        for id in ids:
+            self.receiver.amend(id, operation)
+        ids = [id for id in ids if id in self.continuing]
+        try:
+            self.receiver.settle_now(operation, ids)
+        finally:
+            for id in ids:
+                self.continuing.pop(id, None)
+            self._close_client_if_idle()
 
     def close(self) -> None:
         if self._is_closed:
@@ -82,6 +102,12 @@ class Broker:
             self.receiver.close()
             self.queues.close()
         finally:
+            _lingering.get().add(self)
+            self._close_client_if_idle()
+
+    def _close_client_if_idle(self) -> None:
+        if not self.continuing and self in _lingering.get():
+            _lingering.get().discard(self)
             self.link.client.close()
 
     def _maintain(self) -> None:

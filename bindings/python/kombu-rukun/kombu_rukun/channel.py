@@ -243,7 +243,7 @@ class Channel(virtual.Channel):  # type: ignore[misc]
             return
         window, tags = broker.windows.get(self), [tag]
         if window is None:
-            broker.receiver.amend(tag, operation)
+            broker.settle_closed(tags, operation)
             return
         if multiple and tag in (delivered := broker.receiver.delivered(window)):
             tags = delivered[:delivered.index(tag) + 1]

@@ -313,6 +313,11 @@ class Receiver:
         for operation in ACK, REQUEUE:
             self._send(operation, batches[operation])
 
+    def withdraw(self, window: Window, ids: set[str]) -> dict[str, rukun.Job]:
+        """Takes those of the messages that are in the window out of it."""
+        with self._mutex:
+            return {id: window.jobs.pop(id) for id in ids if id in window.jobs}
+
     def release(self, window: Window) -> None:
         """Requeues the messages of a channel whose consumers have been removed."""
         with self._mutex:

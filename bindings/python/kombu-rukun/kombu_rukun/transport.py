@@ -2,29 +2,19 @@
 
 from __future__ import annotations
 
-import sys
 from typing import Any
 
 import rukun
 from kombu.transport import virtual  # type: ignore[import]
 from rukun import process
 
-from . import url
+from . import url, worker
 from .broker import Broker
 from .channel import Channel
 from .link import CONNECTION_ERRORS
 
 #: For a connection without a timeout, which is what Celery's gevent pool asks for.
 _DEADLINE = 5.0
-
-
-def _enable_worker_steps() -> None:
-    """Celery runs mingle and gossip only on the transports that these classes list. It creates
-    a transport just before it checks."""
-    for step in "Mingle", "Gossip":
-        module = sys.modules.get(f"celery.worker.consumer.{step.lower()}")
-        if hasattr(module, step):
-            getattr(module, step).compatible_transports.add("rukun")
 
 
 class Transport(virtual.Transport):  # type: ignore[misc]
@@ -42,7 +32,7 @@ class Transport(virtual.Transport):  # type: ignore[misc]
     def __init__(self, client: Any, **kwargs: Any) -> None:
         super().__init__(client, **kwargs)
         self._brokers: dict[int, Broker] = {}  # By process.
-        _enable_worker_steps()
+        worker.prepare()
 
     @property
     def existing_broker(self) -> Broker | None:

@@ -1,0 +1,42 @@
+"""What the transport needs to know about a Celery worker in this process."""
+
+from __future__ import annotations
+
+import sys
+import weakref
+from typing import Any
+
+#: The consumer of each worker that is ready.
+_consumers: weakref.WeakSet[Any] = weakref.WeakSet()
+
+
+def prepare() -> None:
+    """Celery runs mingle and gossip only on the transports that these classes list. It creates
+    a transport just before it checks."""
+    for step in "Mingle", "Gossip":
+        module = sys.modules.get(f"celery.worker.consumer.{step.lower()}")
+        if hasattr(module, step):
+            getattr(module, step).compatible_transports.add("rukun")
+    if "celery.worker.consumer" in sys.modules:
+        sys.modules["celery.signals"].worker_ready.connect(_on_ready)
+
+
+def _on_ready(sender: Any, **_: Any) -> None:
+    _consumers.add(sender)
+
+
+def continuing_deliveries() -> set[str]:
+    """The delivery tags of the tasks that a worker will finish although it is reconnecting."""
+    tags = set()
+    for consumer in list(_consumers):
+        if consumer.blueprint.state != sys.modules["celery.bootsteps"].RUN:
+            continue
+        state = consumer.controller.state
+        active = set(state.active_requests.copy())
+        # Only the prefork pool discards the tasks that wait for a free slot.
+        requests = active if consumer.pool.uses_semaphore else {
+            *active, *state.reserved_requests.copy()}
+        if consumer.app.conf.worker_cancel_long_running_tasks_on_connection_loss:
+            requests = requests - {request for request in active if request.task.acks_late}
+        tags |= {request.message.delivery_tag for request in requests}
+    return tags
