@@ -23,6 +23,7 @@ _VISIBILITY = 30.0
 _DELIVERY_SECONDS = 0.005
 #: Lets a caller with a timeout of zero start a fetch for its next call.
 _WAIT_SECONDS_MIN = 0.05
+_OVERLOAD_SECONDS = 0.25
 
 #: For each cluster, the settlements that wait for the end of an outage.
 _unsent: process.Local[collections.defaultdict[object, dict[str, str]]] = process.Local(
@@ -96,6 +97,8 @@ class Broker:
             return
         self._is_closed = True
         self.detach()
+        if self.link.is_overloaded:  # kombu retries without a pause if it can reconnect.
+            time.sleep(_OVERLOAD_SECONDS)
         try:
             for channel in list(self.windows):
                 self.close_channel(channel)

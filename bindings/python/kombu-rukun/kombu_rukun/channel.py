@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import functools
+import re
 import time
 import uuid
 import warnings
@@ -17,11 +18,13 @@ from kombu.transport import base, virtual  # type: ignore[import]
 from . import calls, envelope
 from .bindings import MATCH_ALL, Binding
 from .broker import Broker
-from .link import log
+from .link import CONNECTION_ERRORS, log
 from .queues import TTL_MS_MAX
 from .receiver import ACK, REQUEUE, Consumer
 
 _WORKER_EVENTS = ("worker.online", "worker.heartbeat", "worker.offline")
+#: Finds the command of a starting worker in the first bytes of a body, in any serializer.
+_MINGLE = re.compile(r"method.{1,20}hello\b")
 
 
 class _Declared(NamedTuple):
@@ -102,13 +105,35 @@ class Channel(virtual.Channel):  # type: ignore[misc]
 
     def basic_publish(self, message: dict[str, Any], exchange: str, routing_key: str,
                       **_: Any) -> None:
+        body = message["body"]
         self._inplace_augment_message(message, exchange, routing_key)
         if not exchange:
             self._publish([routing_key], message, may_split=False)
+        elif exchange.endswith(".pidbox"):
+            self._route_control(message, exchange, routing_key,
+                                is_mingle=bool(_MINGLE.search(repr(body[:48]))))
         elif routing_key in _WORKER_EVENTS and "hostname" in message["headers"]:
             self._route_worker_event(message, exchange, routing_key)
         else:
             self._route(message, exchange, routing_key)
+
+    def _route_control(self, message: dict[str, Any], exchange: str, key: str,
+                       is_mingle: bool) -> None:
+        """Celery retries control messages forever. That would hang the caller, or the very
+        worker that has to drain a full cluster."""
+        try:
+            self._route(message, exchange, key)
+        except rukun.Closed:
+            raise
+        except CONNECTION_ERRORS as error:
+            if exchange.startswith("reply."):
+                log.warning("cannot reply to a control command: %s", error)
+            elif not is_mingle:
+                raise OperationalError(str(error)) from error
+            elif isinstance(error, rukun.Full):
+                log.warning("cannot ask other workers for their revoked tasks: %s", error)
+            else:
+                raise
 
     def _route_worker_event(self, message: dict[str, Any], exchange: str, key: str) -> None:
         """Celery retries these events forever, inside the worker's event loop. The worker could

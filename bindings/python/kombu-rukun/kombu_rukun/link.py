@@ -31,12 +31,15 @@ class Link:
         self.deadline = rukun.values.seconds(options["deadline"], "deadline")
         #: Whether the last request timed out or could not be sent.
         self.is_down = False
+        #: Whether the last request was rejected because the cluster or a topic is full.
+        self.is_overloaded = False
         self._gather = calls.Gatherer()
         self._locks: dict[str, rukun.Lock] = {}
 
     def observe(self, outcome: object) -> None:
         self.is_down = isinstance(
             outcome, (rukun.CannotConnect, rukun.Unavailable, rukun.OutcomeUnknown))
+        self.is_overloaded = isinstance(outcome, (rukun.Full, rukun.Busy))
 
     def gather(self, requests: Iterable[calls.Request]) -> list[Any]:
         """Runs requests concurrently. The outcome of a failed one is its error."""

@@ -26,6 +26,9 @@ class Transport(virtual.Transport):  # type: ignore[misc]
     driver_name = "rukun"
     connection_errors = (*virtual.Transport.connection_errors, *CONNECTION_ERRORS)
     channel_errors = (*virtual.Transport.channel_errors, rukun.Error)
+    # Without these, kombu gives up after one reconnect, and also retries permanent errors.
+    recoverable_connection_errors = connection_errors
+    recoverable_channel_errors = ()
     implements = virtual.Transport.implements.extend(
         asynchronous=True, exchange_type=frozenset(["direct", "topic", "fanout"]))
 
