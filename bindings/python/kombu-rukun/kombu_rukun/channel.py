@@ -23,6 +23,7 @@ from .queues import TTL_MS_MAX
 from .receiver import ACK, REQUEUE, Consumer
 
 _WORKER_EVENTS = ("worker.online", "worker.heartbeat", "worker.offline")
+_PERSISTENT = 2
 #: Finds the command of a starting worker in the first bytes of a body, in any serializer.
 _MINGLE = re.compile(r"method.{1,20}hello\b")
 
@@ -170,8 +171,13 @@ class Channel(virtual.Channel):  # type: ignore[misc]
         if expiration is not None:  # It replaces the topic's TTL, but must not exceed it.
             limit = max(broker.queues.message_ttl_ms(queue) or TTL_MS_MAX for queue in queues)
             ttl = min(max(float(expiration), 1), limit) / 1000
+        # kombu retries with the same properties, so the ID stays in them until it succeeds.
+        properties = message["properties"]
+        if properties.get("delivery_mode") == _PERSISTENT:
+            properties.setdefault(envelope.ATTEMPT_ID, uuid.uuid4().hex)
         envelope.publish(broker.link, [broker.link.prefix + queue for queue in queues], message,
                          self._get_message_priority(message), ttl, may_split)
+        properties.pop(envelope.ATTEMPT_ID, None)
 
     def basic_qos(self, prefetch_size: int = 0, prefetch_count: int = 0,
                   apply_global: bool = False) -> None:

@@ -12,6 +12,9 @@ from kombu.utils.json import dumps, loads  # type: ignore[import]
 from . import calls
 from .link import Link
 
+#: The property that identifies a message without a `publish_id` while it is being retried.
+ATTEMPT_ID = "rukun_attempt_id"
+
 _PARTS_TOPIC = "kombu.parts"
 _PARTS_FIELD = "rukun-parts"
 #: All recipients read the same parts, so the parts expire instead of being deleted.
@@ -31,7 +34,9 @@ def publish(link: Link, topics: list[str], message: dict[str, Any], priority: in
     """Stores a message in every topic."""
     # These properties are not stored, so that they do not apply to a copy of the message.
     properties = dict(message["properties"])
-    settings = {"id": properties.pop("publish_id", None), "fence": properties.pop("fence", None),
+    attempt_id = properties.pop(ATTEMPT_ID, None)
+    settings = {"id": properties.pop("publish_id", None) or attempt_id,
+                "fence": properties.pop("fence", None),
                 "fence_name": properties.pop("fence_name", None), "priority": priority, "ttl": ttl}
     message = {**message, "properties": properties}
     data, encoding = dumps(message, separators=(",", ":")).encode(), calls.JSON
