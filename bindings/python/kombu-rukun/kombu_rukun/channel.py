@@ -28,6 +28,13 @@ _PERSISTENT = 2
 _MINGLE = re.compile(r"method.{1,20}hello\b")
 
 
+def _is_awaited(message: dict[str, Any]) -> bool:
+    """Whether a worker has to see a task even after it expires, to record it as revoked."""
+    headers = message.get("headers") or {}
+    return bool(headers.get("task") and headers.get("expires")
+                and (headers.get("group") or not headers.get("ignore_result")))
+
+
 class _Declared(NamedTuple):
     queue: str
     message_count: int
@@ -168,7 +175,8 @@ class Channel(virtual.Channel):  # type: ignore[misc]
     def _publish(self, queues: list[str], message: dict[str, Any], may_split: bool) -> None:
         broker, ttl = self._broker, None
         expiration = message["properties"].get("expiration")
-        if expiration is not None:  # It replaces the topic's TTL, but must not exceed it.
+        if expiration is not None and not _is_awaited(message):
+            # It replaces the topic's TTL, but must not exceed it.
             limit = max(broker.queues.message_ttl_ms(queue) or TTL_MS_MAX for queue in queues)
             ttl = min(max(float(expiration), 1), limit) / 1000
         # kombu retries with the same properties, so the ID stays in them until it succeeds.
