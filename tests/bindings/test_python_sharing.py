@@ -400,3 +400,18 @@ def test_an_async_on_lost_callback_is_awaited_or_rejected(address, client, name)
             lock = await other.lock(name, lease=1, on_lost=lost).acquire()
             assert await asyncio.wait_for(fences.get(), 30) == lock.fence
     asyncio.run(main())
+
+
+@pytest.mark.parametrize("is_semaphore", [False, True])
+def test_a_decorated_function_can_enter_its_shared_lock_again(client, name, is_semaphore):
+    lock = client.semaphore(name, 2) if is_semaphore else client.lock(name, shared=True)
+
+    @lock
+    def read():
+        outer = lock.fence
+        with lock:
+            assert len(client.call("lock.info", resource=name)["holders"]) == 2
+        assert (lock.state, lock.fence) == ("safe", outer)
+
+    read()
+    assert client.call("lock.info", resource=name)["holders"] == []

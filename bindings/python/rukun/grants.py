@@ -28,6 +28,7 @@ class Grant:
         self.handle: Any = None
         self.process = process.current()
         self.is_entered = False  # by a `with` block that has not ended
+        self.is_for_call = False  # of a decorated function
         self.is_ended = False
         self.is_handed_over = False  # another caller released it
         self.has_cancelled = False  # its loss cancelled the holding task

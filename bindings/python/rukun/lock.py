@@ -90,8 +90,11 @@ class Lock:
 
     def _begin(self, may_nest: bool) -> Grant:
         grant = self._grants.begin()
-        if not (may_nest or self._is_reentrant) and \
-                any(own.is_held for own in self._grants.of(grant.caller)):
+        grant.is_for_call = may_nest
+        is_shared = self._options.get("shared") or "limit" in self._options
+        if not (may_nest or self._is_reentrant) and any(
+                own.is_held and not (own.is_for_call and is_shared)
+                for own in self._grants.of(grant.caller)):
             raise errors.make(_rukun.EINVAL, f"this object already holds {self._name}; create "
                                              "another one with client.lock()")
         return grant
