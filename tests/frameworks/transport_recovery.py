@@ -7,7 +7,7 @@ import pytest
 import rukun
 from celery.exceptions import TaskRevokedError
 from kombu.exceptions import OperationalError
-from kombu_rukun import envelope
+from kombu_rukun import Channel, envelope
 from rukun_cluster import Cluster
 from transport_support import Place, Shop, until
 
@@ -100,3 +100,19 @@ def test_new_worker_drains_a_full_cluster(tmp_path):
                 send()
         shop.start("w", "-P", "solo")
         assert shop.notes(1) == ["waiting"]
+
+
+def test_events_share_one_timeout(place, tmp_path, monkeypatch):
+    """Otherwise, each event delays a green worker's shutdown by one timeout."""
+    shop, attempts = Shop(place, tmp_path, broker_connection_timeout=600), []
+
+    def time_out(*arguments):
+        attempts.append(arguments)
+        raise rukun.Unavailable("no response")
+
+    monkeypatch.setattr(Channel, "_route", time_out)
+    with shop.app.connection_for_write() as connection:
+        dispatcher = shop.app.events.Dispatcher(connection)
+        for kind in "task-started", "task-succeeded", "worker-heartbeat":
+            dispatcher.send(kind)
+        assert len(attempts) == 1 and len(dispatcher._outbound_buffer) == 3

@@ -22,7 +22,7 @@ from .link import CONNECTION_ERRORS, log
 from .queues import TTL_MS_MAX
 from .receiver import ACK, REQUEUE, Consumer
 
-_WORKER_EVENTS = ("worker.online", "worker.heartbeat", "worker.offline")
+_WORKER_EVENT = re.compile(r"(worker|task)\.(?!sent$)")
 _PERSISTENT = 2
 #: Finds the command of a starting worker in the first bytes of a body, in any serializer.
 _MINGLE = re.compile(r"method.{1,20}hello\b")
@@ -120,7 +120,7 @@ class Channel(virtual.Channel):  # type: ignore[misc]
         elif exchange.endswith(".pidbox"):
             self._route_control(message, exchange, routing_key,
                                 is_mingle=bool(_MINGLE.search(repr(body[:48]))))
-        elif routing_key in _WORKER_EVENTS and "hostname" in message["headers"]:
+        elif _WORKER_EVENT.match(routing_key or "") and list(message["headers"]) == ["hostname"]:
             self._route_worker_event(message, exchange, routing_key)
         else:
             self._route(message, exchange, routing_key)
@@ -144,13 +144,13 @@ class Channel(virtual.Channel):  # type: ignore[misc]
                 raise
 
     def _route_worker_event(self, message: dict[str, Any], exchange: str, key: str) -> None:
-        """Celery retries these events forever, inside the worker's event loop. The worker could
-        then neither reconnect nor stop. After an OperationalError, it buffers them instead."""
+        """Celery sends events one at a time and retries some forever, so a worker could neither
+        reconnect nor stop during an outage. After an OperationalError, it buffers them instead."""
         if time.monotonic() < self._skip_events_until:
             raise OperationalError(f"{key} was not sent because the previous event failed")
         try:
             self._route(message, exchange, key)
-        except rukun.Error as error:
+        except CONNECTION_ERRORS as error:
             self._skip_events_until = time.monotonic() + self._transport.broker.link.deadline
             raise OperationalError(str(error)) from error
 
