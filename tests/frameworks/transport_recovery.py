@@ -1,6 +1,7 @@
 """Celery's tasks are neither lost nor doubled when something fails. See test_transport.py."""
 
 import contextlib
+import gc
 import os
 
 import pytest
@@ -116,3 +117,16 @@ def test_events_share_one_timeout(place, tmp_path, monkeypatch):
         for kind in "task-started", "task-succeeded", "worker-heartbeat":
             dispatcher.send(kind)
         assert len(attempts) == 1 and len(dispatcher._outbound_buffer) == 3
+
+
+def test_closed_connection_keeps_no_descriptors(place, tmp_path):
+    shop, counts = Shop(place, tmp_path), []
+    gc.disable()
+    try:
+        for _ in range(20):
+            with shop.app.connection_for_write() as connection:
+                shop.send("task", connection=connection)
+            counts.append(len(os.listdir("/proc/self/fd")))
+    finally:
+        gc.enable()
+    assert counts[-1] - counts[0] < 10

@@ -108,6 +108,11 @@ class Broker:
             _lingering.get().add(self)
             self._close_client_if_idle()
 
+    @property
+    def expects_acks(self) -> bool:
+        """Whether an ack on one of its closed channels can still have an effect."""
+        return bool(self.continuing or _unsent.get()[self._cluster])
+
     def _close_client_if_idle(self) -> None:
         if not self.continuing and self in _lingering.get():
             _lingering.get().discard(self)

@@ -92,6 +92,9 @@ class Transport(virtual.Transport):  # type: ignore[misc]
         if broker is not None:
             broker.close()
         super().close_connection(connection)
+        if broker is not None and not broker.expects_acks:
+            # The transport is in a reference cycle, which would keep the descriptors open.
+            self._brokers.pop(process.current(), None)
 
     def drain_events(self, connection: Any, timeout: float | None = None) -> None:
         self.broker.drain(timeout)
