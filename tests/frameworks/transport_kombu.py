@@ -196,10 +196,11 @@ def test_full_consumer_leaves_messages_to_others(place):
 
 def test_get_sees_messages_of_an_idle_consumer(place):
     queue = place.connect().SimpleQueue("q")
-    with pytest.raises(queue.Empty):
-        queue.get(timeout=0.001)
-    queue.put(1)
-    assert queue.get_nowait().payload == 1
+    for number in range(30):
+        with pytest.raises(queue.Empty):
+            queue.get(timeout=0.001)
+        queue.put(number)
+        assert queue.get_nowait().payload == number
 
 
 def test_close_requeues_unacknowledged_messages(place):

@@ -30,6 +30,8 @@ POLL_SECONDS = 2.0
 _EMPTY_SECONDS = 0.05
 #: A timeout that is noticed this late is from before a pause of the process.
 _LATE_SECONDS = 0.5
+#: A `get` waits for a long poll that ends this soon, instead of cancelling it.
+_STEAL_SECONDS = 0.1
 _BATCH_MAX = 64
 _IDS_MAX = 1000
 
@@ -51,6 +53,8 @@ class Consumer:
     no_ack: bool
     deliver: Callable[[rukun.Job], object]
     request: int | None = None
+    #: When the request's wait ends.
+    due: float = 0.0
     reserved: int = 0
     buffered: int = 0
     empty_until: float = 0.0
@@ -109,8 +113,11 @@ class Receiver:
     def steal(self, consumer: Consumer) -> rukun.Job | None:
         """Ends a consumer's long poll, and takes its next message if it has one."""
         with self._mutex:
-            self._cancel(consumer)
-        self._wait(lambda: not consumer.is_cancelling)
+            due = consumer.due
+            # A cancelled poll hides the message that it has just got until it is requeued.
+            if due - time.monotonic() > _STEAL_SECONDS:
+                self._cancel(consumer)
+        self._wait(lambda: consumer.request is None or consumer.due != due)
         return self._unbuffer(consumer)
 
     def _unbuffer(self, consumer: Consumer) -> rukun.Job | None:
@@ -214,9 +221,10 @@ class Receiver:
         if consumer.request is not None or consumer.buffered:
             return
         topic = self._link.prefix + consumer.queue
+        consumer.due = time.monotonic() + wait
         consumer.request = self._calls.start(
             calls.take(self._link.client, topic, self._visibility, count, wait),
-            functools.partial(self._on_fetched, consumer, count, time.monotonic() + wait))
+            functools.partial(self._on_fetched, consumer, count, consumer.due))
 
     def _cancel(self, consumer: Consumer) -> None:
         if consumer.request is not None and not consumer.is_cancelling:
