@@ -3,6 +3,7 @@
 import contextlib
 import gc
 import os
+import signal
 
 import pytest
 import rukun
@@ -130,3 +131,17 @@ def test_closed_connection_keeps_no_descriptors(place, tmp_path):
     finally:
         gc.enable()
     assert counts[-1] - counts[0] < 10
+
+
+@pytest.mark.parametrize("pool", ["prefork", "gevent"])
+def test_paused_worker_forgets_redelivered_tasks(place, tmp_path, pool):
+    shop = Shop(place, tmp_path, broker_transport_options={"visibility": 3})
+    worker = shop.start("w", "-P", pool, "--without-mingle")
+    task = shop.send("later", countdown=3600)
+    until(lambda: " received" in worker.log())
+    worker.send_signal(signal.SIGSTOP)
+    queue = place.client.queue(place.prefix + "celery")
+    until(lambda: queue.take(wait=1, visibility=3600))
+    worker.send_signal(signal.SIGCONT)
+    inspect = shop.app.control.inspect(["w@shop"], timeout=2)
+    until(lambda: inspect.query_task(task.id) == {"w@shop": {}}, "a worker without the task")

@@ -43,6 +43,14 @@ def _close_all() -> None:
             broker.settle_closed(list(broker.continuing), REQUEUE)
 
 
+def _is_stale(job: rukun.Job) -> bool:
+    try:
+        job.check()
+    except rukun.Error as error:
+        return isinstance(error, rukun.StaleDelivery)
+    return False
+
+
 class Broker:
     def __init__(self, client_options: dict[str, Any], prefix: str,
                  options: Mapping[str, Any]) -> None:
@@ -121,7 +129,20 @@ class Broker:
     def _maintain(self) -> None:
         if self.consumers and time.monotonic() - self._maintained_at >= POLL_SECONDS / 2:
             self._maintained_at = time.monotonic()
+            self._check_deliveries()
             self.queues.maintain()
+
+    def _check_deliveries(self) -> None:
+        """Makes a worker reconnect if tasks that it holds for later were redelivered during a
+        pause. Nothing else makes Celery forget them, so they would run twice."""
+        if not worker.is_ready():
+            return
+        stale = {job.id for window in list(self.windows.values())
+                 for job in list(window.jobs.values()) if _is_stale(job)}
+        if stale and (count := len(stale - worker.continuing_deliveries())):
+            raise rukun.Dropped(
+                f"{count} waiting tasks were redelivered because this worker did not respond for "
+                f"{self.visibility:g} s; raise the visibility option if pauses last this long")
 
     def drain(self, timeout: float | None) -> None:
         """Waits for a message and delivers it."""

@@ -25,6 +25,10 @@ def _on_ready(sender: Any, **_: Any) -> None:
     _consumers.add(sender)
 
 
+def is_ready() -> bool:
+    return bool(_consumers)
+
+
 def continuing_deliveries() -> set[str]:
     """The delivery tags of the tasks that a worker will finish although it is reconnecting."""
     tags = set()
