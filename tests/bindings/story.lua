@@ -53,7 +53,7 @@ local lock = assert(client:lock("broken/" .. suffix, {
 }))
 assert(client:call("lock.break", { resource = "broken/" .. suffix }))
 for _ = 1, 100 do
-    if not lock:check() then break end
+    if not lock:check() and heard == "told" then break end
     client:queue("none"):take({ wait = 0.1 })
 end
 print("lost: " .. heard .. " " .. lock:state())

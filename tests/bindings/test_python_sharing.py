@@ -83,6 +83,19 @@ def test_threads_exclude_each_other(client, name, kind):
     assert events == sorted(events) and len(set(events)) == 6
 
 
+def test_the_next_caller_of_one_owner_waits_for_the_release(client, name, monkeypatch):
+    lock = client.lock(name, owner="me")
+    release = rukun._rukun.lock_release
+
+    def release_after_another_attempt(handle):
+        with ThreadPoolExecutor(1) as pool, pytest.raises(rukun.LockHeld):
+            pool.submit(lock.acquire, 0).result()
+        release(handle)
+    with monkeypatch.context() as patch, lock:
+        patch.setattr(rukun._rukun, "lock_release", release_after_another_attempt)
+    lock.acquire(0).release()
+
+
 @pytest.mark.parametrize("kind", [*KINDS, "election"])
 def test_tasks_exclude_each_other(address, name, kind):
     events = []
@@ -379,7 +392,8 @@ def test_lua_keeps_held_locks_and_separates_tasks(address, name):
 def test_a_shared_object_forgets_leases_that_nobody_releases(client, name):
     lock = client.semaphore(name, 1000, lease=0.1)
     for _ in range(300):
-        in_new_context(lock.acquire)
+        with contextlib.suppress(rukun.NotOwner):  # the lease expired before the response came
+            in_new_context(lock.acquire)
         if len(lock._grants.all()) % 50 == 0:
             wait_until(lambda: not any(grant.is_held for grant in lock._grants.all()), 20, "expiry")
     assert len(lock._grants.all()) < 200

@@ -30,6 +30,7 @@ class Grant:
         self.is_entered = False  # by a `with` block that has not ended
         self.is_for_call = False  # of a decorated function
         self.is_ended = False
+        self.is_releasing = False  # it keeps its turn until give_up()
         self.is_handed_over = False  # another caller released it
         self.has_cancelled = False  # its loss cancelled the holding task
 
@@ -153,7 +154,8 @@ class Grants:
         grant.is_ended = True
         forget(grant)
         with self._mutex:
-            self._line.pop(grant, None)
+            if not grant.is_releasing:
+                self._line.pop(grant, None)
             if not grant.is_entered:
                 self._drop(grant)
 
@@ -193,7 +195,8 @@ class Grants:
         """Queues the acquisition locally. True if no other caller is ahead of it."""
         with self._mutex:
             self._line[grant] = None
-            while (first := next(iter(self._line))).handle is not None and not first.is_held:
+            while (first := next(iter(self._line))).handle is not None \
+                    and not first.is_held and not first.is_releasing:
                 self._line.pop(first, None)
         return first.caller is grant.caller
 

@@ -157,7 +157,18 @@ class Lock:
 
     def release(self) -> None:
         """Gives the lock back. NotOwner: it was lost before."""
-        _rukun.lock_release(self._end(self._own()))
+        with self._releasing(self._own()) as handle:
+            _rukun.lock_release(handle)
+
+    @contextlib.contextmanager
+    def _releasing(self, grant: Grant) -> Generator[Any, None, None]:
+        """Yields the handle to release. The next caller with the same explicit owner waits until
+        the release is done, because the cluster would give it the grant that is being released."""
+        grant.is_releasing = True
+        try:
+            yield self._end(grant)
+        finally:
+            self._grants.give_up(grant)
 
     def _end(self, grant: Grant) -> Any:
         """Returns the handle to release."""
@@ -262,8 +273,8 @@ class Lock:
 
     def _finish(self, grant: Grant | None, error: BaseException | None) -> None:
         if grant is not None:
-            with _ending_block(error):
-                _rukun.lock_release(self._end(grant))
+            with _ending_block(error), self._releasing(grant) as handle:
+                _rukun.lock_release(handle)
 
     def __call__(self, function: Callable[P, R]) -> Callable[P, R]:
         """Of a generator, the lock is held until it ends or is closed."""

@@ -105,11 +105,12 @@ class Lock:
             if is_last and (error is None or isinstance(error, asyncio.CancelledError)):
                 raise lost from None
 
-    async def _release(self, handle: Any) -> None:
-        await self._calls.finish(_rukun.lock_release_start, handle)
+    async def _release(self, grant: Grant) -> None:
+        with self._inner._releasing(grant) as handle:
+            await self._calls.finish(_rukun.lock_release_start, handle)
 
     async def release(self) -> None:
-        await self._release(self._inner._end(self._inner._own()))
+        await self._release(self._inner._own())
 
     async def extend(self, lease: Duration | None = None) -> None:
         await self._calls.run(_rukun.lock_extend_start, self._inner._held(),
@@ -168,7 +169,7 @@ class Lock:
             await self._end_lost(grant, error)
         if grant is not None and not grant.is_ended:
             with _lock._ending_block(error):
-                await self._release(self._inner._end(grant))
+                await self._release(grant)
 
     def __call__(self, function: Callable[P, Awaitable[R]]) -> Callable[P, Awaitable[R]]:
         """Of an async generator, the lock is held until it ends or is closed. What a plain
