@@ -65,8 +65,8 @@ static void memory_look(struct rk_worker *worker)
 {
     static const char *const said[] = {
         [RK_LEVEL_CALM] = "memory usage is back to normal; accepting all writes",
-        [RK_LEVEL_HIGH] = "memory is near the limit (--memory-bytes); rejecting new "
-                          "messages and cache entries",
+        [RK_LEVEL_HIGH] = ("memory is near the limit (--memory-bytes); rejecting new "
+                           "messages and cache entries"),
         [RK_LEVEL_FULL] =
             "memory is at the limit (--memory-bytes); rejecting all writes that add data",
     };

@@ -5,6 +5,7 @@ import pathlib
 import re
 import shutil
 import subprocess
+import time
 
 import pytest
 from rukun_cluster import BUILD
@@ -213,11 +214,13 @@ def test_what_is_no_duration_is_refused(text):
 
 def test_durations_as_people_type_them(shell):
     topic = shell.name()
-    shell.say("rukun", "queue", "publish", topic, "1", "--delay", "0m 0.3s")
     for text in ("1h30m", "90", "2 min", "1.5h"):
         shell.say("rukun", "queue", "publish", topic, "2", "--delay", text)
     states = [message["state"] for message in shell.call("queue.peek", topic=topic)["messages"]]
-    assert states == ["delayed"] * 5
+    assert states == ["delayed"] * 4
     words = ["rukun", "queue", "consume", topic, "--limit", "9"]
     assert shell.run(*words, "--wait", "0").returncode == 75
+    began = time.monotonic()
+    shell.say("rukun", "queue", "publish", topic, "1", "--delay", "0m 0.3s")
     assert shell.say(*words, "--wait", "1m").endswith("\t1")
+    assert time.monotonic() - began > 0.25
