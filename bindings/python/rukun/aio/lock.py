@@ -53,7 +53,7 @@ class Lock:
             start = _rukun.lock_acquire_start if inner._resources is None else \
                 _rukun.lock_acquire_many_start
             grant.handle = await self._calls.wait(
-                start, *inner._request(left, grant.caller.number, True), undo=self._release)
+                start, *inner._request(left, grant.caller.number, True), undo=self._release_handle)
         except BaseException:
             inner._grants.give_up(grant)
             raise
@@ -105,9 +105,12 @@ class Lock:
             if is_last and (error is None or isinstance(error, asyncio.CancelledError)):
                 raise lost from None
 
+    async def _release_handle(self, handle: Any) -> None:
+        await self._calls.finish(_rukun.lock_release_start, handle)
+
     async def _release(self, grant: Grant) -> None:
         with self._inner._releasing(grant) as handle:
-            await self._calls.finish(_rukun.lock_release_start, handle)
+            await self._release_handle(handle)
 
     async def release(self) -> None:
         await self._release(self._inner._own())
