@@ -1,6 +1,7 @@
 """Very many connections with large requests and answers, at nodes with little memory."""
 
 import concurrent.futures
+import contextlib
 import json
 import shutil
 import socket
@@ -51,6 +52,22 @@ def call(node, door, op, **fields):
     answer = node.post("/" + op.replace(".", "/"), fields, timeout=60)
     assert answer.status == 200, answer
     return answer.data
+
+
+def connect(node, door):
+    host, port = getattr(node, door).rsplit(":", 1)
+    sock = socket.create_connection((host, int(port)), 60 * SLOW)
+    return node.context.wrap_socket(sock, server_hostname=host) if node.context else sock
+
+
+def upload(sock, door, data):
+    sock.sendall(data)
+    with sock.makefile("rb", buffering=0) as stream:
+        if door == "http":
+            assert stream.readline().startswith(b"HTTP/1.1 200")
+        else:
+            _, _, error, _ = next(reply for reply in msgpack.Unpacker(stream) if reply[1] == 1)
+            assert error is None
 
 
 def at_once(count, work):
@@ -111,7 +128,11 @@ def test_uploads_that_come_together_take_turns(fresh, tmp_path, door, has_tls):
     node = nodes["n1"]
     node.context = ssl.create_default_context(cafile=str(authority.ca)) if has_tls else None
     nodes.wait_ready()
-    at_once(260, lambda _: call(node, door, "cache.put", key="k", value=LARGE))
+    # A node may close a sender that stalls, so handshakes and encoding come before the burst.
+    data = request(door, "cache.put", key="k", value=LARGE)
+    with contextlib.ExitStack() as stack:
+        socks = [stack.enter_context(connect(node, door)) for _ in range(260)]
+        at_once(len(socks), lambda at: upload(socks[at], door, data))
     assert resident(node) < bound
     assert node.metric("rukun_slow_readers_cut_total") == 0
 
