@@ -174,7 +174,9 @@ def test_scripts_of_caches_wait_or_are_whole(move):
                 run(Asking(m.new), name)
             assert m.content() == before, name
     m.end()
-    assert run(m.new, "put")[0] == b"ok" and run(m.new, "delete")[2] == 1
+    assert run(m.new, "put")[0] == b"ok"
+    m.new("DEL", names[3])  # both calls use the same request ID
+    assert run(m.new, "delete")[2] == 1
 
 
 class Load:
