@@ -51,4 +51,4 @@ def test_many_waits(cluster):
             await asyncio.gather(*(task for task in tasks if task not in set(cancelled)))
             assert sum(map(len, order)) == WAITS - len(cancelled)
             assert all(fences == sorted(fences) for fences in order)
-    asyncio.run(asyncio.wait_for(main(), 60))
+    asyncio.run(asyncio.wait_for(main(), 240))

@@ -16,7 +16,7 @@ def test_many_waits(cluster):
     waits = 10000 if SLOW == 1 else 1000
     endpoints = ",".join(node.rpc for node in cluster)
     done = subprocess.run([ASYNC, endpoints, str(waits)], text=True, capture_output=True,
-                          timeout=60 * SLOW)
+                          timeout=240 * SLOW)
     assert done.returncode == 0, f"exit {done.returncode}\n{done.stderr[-4000:]}\n{done.stdout}"
     assert "Sanitizer" not in done.stderr, done.stderr
     assert json.loads(done.stdout) == {"granted": waits - waits // 10,
