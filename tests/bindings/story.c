@@ -270,7 +270,7 @@ int main(int count, char **words)
     rukun_options_init(&options);
     options.endpoints = words[1];
     options.name = "story";
-    options.session_ttl_ms = 5000;
+    options.session_ttl_ms = 20000; /* no lock is in jeopardy during a failover */
     must(rukun_client_open(&client, &options, &err));
     semaphores();
     several();

@@ -4,7 +4,7 @@
 local rukun = require "rukun"
 
 local endpoints, suffix = arg[1], arg[2]
-local client = assert(rukun.connect { endpoints = endpoints, name = "story", session_ttl = 5 })
+local client = assert(rukun.connect { endpoints = endpoints, name = "story", session_ttl = 20 })
 local _, code
 
 local function until_done(what)

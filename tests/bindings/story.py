@@ -7,7 +7,7 @@ import threading
 import rukun
 
 endpoints, suffix = sys.argv[1:]
-client = rukun.Client(endpoints, name="story", session_ttl=5)
+client = rukun.Client(endpoints, name="story", session_ttl=20)
 
 
 def until(what):

@@ -128,7 +128,7 @@ async def failures(client):
 
 
 async def main():
-    async with await rukun.aio.connect(endpoints, name="story", session_ttl=5) as client:
+    async with await rukun.aio.connect(endpoints, name="story", session_ttl=20) as client:
         await locks(client)
         await queues(client, await losses(client))
         await elections(client)

@@ -95,6 +95,8 @@ OWN_HANDLER = "signal.signal(signal.SIGTERM, lambda *_: say('own')); "
 def test_the_handler_of_the_application_stays(node, script):
     with worker(node, script) as process:
         assert process.stdout.readline() == "began\n"
+        # faulthandler prints nothing if the signal reaches a thread that is still starting.
+        node.wait_asked("queue.consume", 8)
         process.terminate()
         assert process.stdout.readline().startswith(("own", "Stack"))
         process.stdin.write("\n")

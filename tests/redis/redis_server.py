@@ -172,9 +172,8 @@ class Redis:
             return not str(error).startswith("LOADING")
 
     def kill(self):
-        """kill -9."""
+        """kill -9. A paused server dies without running again, so it answers nothing more."""
         if self.process.poll() is None:
-            self.process.send_signal(signal.SIGCONT)
             self.process.kill()
         self.process.wait()
 
