@@ -8,7 +8,7 @@ import types
 from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable
 from typing import Any
 
-from .. import _rukun, errors, failures, paging, termination, values
+from .. import _rukun, errors, failures, paging, runner, termination, values
 from .. import queue as _queue
 from ..values import Duration
 from .calls import Calls, awaited, until_over
@@ -292,7 +292,7 @@ class Queue:
 
         When `stop` is set, or on SIGTERM as in `rukun.Queue.run`, running handlers finish and it
         returns. If its task is cancelled, they are cancelled too and their jobs are requeued."""
-        _queue._check_handler(handle, concurrency)
+        runner.check_handler(handle, concurrency)
         seconds = None if visibility is None else values.seconds(visibility, "visibility")
         if seconds is None:
             await self._visibility()  # an error, such as a missing permission, reaches the caller
@@ -400,13 +400,13 @@ class _Runner:
         while True:
             try:
                 return await self._queue.take(visibility=self._visibility,
-                                              wait=_queue._POLL_SECONDS, keepalive=True)
+                                              wait=runner.POLL_SECONDS, keepalive=True)
             except errors.Closed:
                 raise
             except errors.Error as error:
                 _queue.log.warning("rukun: %s: cannot consume: %s", self._queue.topic, error)
                 await asyncio.sleep(pause)
-                pause = min(pause * 2, _queue._RETRY_SECONDS_MAX)
+                pause = min(pause * 2, runner.RETRY_SECONDS_MAX)
 
     async def _process(self, job: Job) -> None:
         try:
