@@ -281,6 +281,28 @@ def test_consumed_queue_does_not_expire(place, later):
     assert place.count("q", "in_flight") == 1
 
 
+def test_expiry_removed_in_a_rolling_deploy(place):
+    old = Inbox(place.connect(), [Queue("q", expires=1)])
+    new = Inbox(place.connect(), [Queue("q")])
+    old.consumer.cancel()
+    new.consumer.cancel()
+    connection = place.connect()
+    send(connection, 1, "q")
+    declare(place.connect(), Queue("marker", expires=1))
+    send(connection, 1, "marker")
+    Inbox(connection, [Queue("other")]).until(lambda: place.count("marker") == 0)
+    assert place.count("q") + place.count("q", "in_flight") == 1
+
+
+def test_deleting_a_consumed_queue_keeps_its_delivery_limit(place):
+    Inbox(place.connect(), [Queue("q")])
+    connection = place.connect()
+    send(connection, 1, "q")
+    Queue("q")(connection.default_channel).delete()
+    assert place.count("q") + place.count("q", "in_flight") == 0
+    assert place.count("q", "deliveries_max") == 1_000_000
+
+
 @pytest.mark.parametrize("exclusive", [False, True])
 def test_message_ttl_applies_to_other_producers(place, exclusive):
     declare(place.connect(), Queue("q", FANOUT, message_ttl=1, exclusive=exclusive))

@@ -50,6 +50,11 @@ class _Queue:
     def is_durable(self) -> bool:
         return not self.is_temporary and self.expires_ms is None
 
+    @property
+    def is_declared_durable(self) -> bool:
+        """Such a declaration overrides the expiry that another process has declared."""
+        return self.is_active and self.is_durable
+
 
 def _milliseconds(arguments: Mapping[str, Any], name: str) -> int | None:
     value = arguments.get(name)
@@ -153,8 +158,8 @@ class Queues:
         queue.consumers += 1
         try:
             self._announce(queue)
-            if queue.is_active and queue.is_durable:
-                self._unschedule(queue)  # An earlier declaration may have had an expiry.
+            if queue.is_declared_durable:
+                self._unschedule(queue)
             if not no_ack:
                 self._limit_deliveries(queue)
         except BaseException:
@@ -200,6 +205,8 @@ class Queues:
             elif not queue.exclusive:
                 queue.renewed_at = float("-inf")
                 self._renew(queue)
+                if queue.is_declared_durable:
+                    self._unschedule(queue)
                 self._link.release(self._presence(name))
 
     def _deactivate(self, queue: _Queue) -> None:
@@ -214,7 +221,12 @@ class Queues:
         self._deactivate(queue)
         if not queue.is_temporary:
             self.bindings.delete_queue(name)
-        if was_active or not queue.is_temporary or self.info(name):
+            with self._exclusively(name) as is_unused:
+                if is_unused and not queue.consumers:
+                    self._drop(name)
+                else:  # The consumers go on, and rely on the topic's delivery limit.
+                    self.purge(name)
+        elif was_active or self.info(name):
             self._link.call("queue.drop", topic=self._link.prefix + name)
         self._queues.pop(name, None)
 
@@ -293,7 +305,8 @@ class Queues:
 
     def _check_expiry(self, entry: dict[str, Any]) -> bool:
         """Deletes a queue or schedules its next check. Returns whether that succeeded."""
-        if "period_ms" not in entry:
+        known = self._queues.get(entry["queue"])
+        if "period_ms" not in entry or (known and known.consumers and known.is_declared_durable):
             return True
         name, due_ms, is_in_use = entry["queue"], entry["due_ms"] - _DELAY_MS_MAX, entry["in_use"]
         if due_ms <= 0:
