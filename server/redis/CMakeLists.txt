@@ -23,8 +23,8 @@ endfunction()
 
 rk_library(rk_redis
     SOURCES
-        answer.c call.c cluster.c connect.c greet.c link.c master.c pubsub.c redis.c reply.c
-        sentinel.c slot.c tls.c url.c
+        client/answer.c client/call.c client/cluster.c client/connect.c client/greet.c client/link.c client/master.c client/pubsub.c client/redis.c client/reply.c
+        client/sentinel.c client/slot.c client/tls.c client/url.c
     DEPENDS rk_base rk_pem PkgConfig::REDIS_EVENT PkgConfig::HIREDIS PkgConfig::OPENSSL)
 target_include_directories(rk_redis PUBLIC ${PROJECT_SOURCE_DIR}/server)
 
@@ -43,8 +43,8 @@ rk_redis_embed(lua_admin queue_admin ${queue_parts} lua/queue_admin.lua)
 rk_redis_embed(lua_read queue_read ${queue_parts} lua/queue_read.lua)
 rk_library(rk_store
     SOURCES
-        queues.c queues_consume.c queues_figures.c queues_ids.c queues_jobs.c queues_reply.c
-        queues_top.c queues_topics.c queues_walk.c store.c store_calls.c ${lua_figures} ${lua_lock}
+        queues/queues.c queues/queues_consume.c queues/queues_figures.c queues/queues_ids.c queues/queues_jobs.c queues/queues_reply.c
+        queues/queues_top.c queues/queues_topics.c queues/queues_walk.c queues/store.c queues/store_calls.c ${lua_figures} ${lua_lock}
         ${lua_clock} ${lua_meta} ${lua_topics} ${lua_publish} ${lua_consume} ${lua_settle}
         ${lua_admin} ${lua_read}
     DEPENDS rk_redis rk_api rk_base)
@@ -64,8 +64,8 @@ foreach(name cache_figures cache_mark)
 endforeach()
 rk_library(rk_redis_caches
     SOURCES
-        caches.c caches_bus.c caches_count.c caches_figures.c caches_find.c caches_read.c
-        caches_scan.c caches_script.c caches_write.c lru.c names.c ${cache_scripts}
+        caches/caches.c caches/caches_bus.c caches/caches_count.c caches/caches_figures.c caches/caches_find.c caches/caches_read.c
+        caches/caches_scan.c caches/caches_script.c caches/caches_write.c caches/lru.c keys/names.c ${cache_scripts}
     DEPENDS rk_redis rk_api)
 
 # Data of the embedded engine come and go, without a cluster.
@@ -73,5 +73,5 @@ rk_redis_embed(lua_import import lua/import.lua)
 rk_redis_embed(lua_queue_import queue_import ${queue_parts} lua/queue_import.lua)
 rk_redis_embed(lua_cache_import cache_import lua/cache_import.lua)
 rk_library(rk_redis_migrate
-    SOURCES export.c export_scan.c export_topics.c import.c import_caches.c import_topics.c offline.c ${lua_import} ${lua_queue_import} ${lua_cache_import}
+    SOURCES migrate/export.c migrate/export_scan.c migrate/export_topics.c migrate/import.c migrate/import_caches.c migrate/import_topics.c migrate/offline.c ${lua_import} ${lua_queue_import} ${lua_cache_import}
     DEPENDS rk_store rk_redis_caches rk_redis rk_api rk_base)

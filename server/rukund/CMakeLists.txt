@@ -17,19 +17,19 @@ add_custom_command(OUTPUT ${ui_source}
 
 # A library beside the program, so that tests reach its parts.
 add_library(rk_rukund STATIC
-    access.c access_calls.c access_delegate.c access_filter.c access_first.c access_limits.c
-    access_mask.c access_names.c access_notes.c access_own.c
-    address.c alarm.c answers.c background.c backups.c body_text.c calls.c config.c config_file.c
-    config_names.c config_pages.c config_reference.c metrics_catalog.c settings_docs.c
-    config_print.c config_tls.c convert.c disk.c documents.c engine_embedded.c engine_redis.c etags.c events.c hide.c http.c
-    http_answer.c http_backup.c http_browser.c http_cache.c
-    http_call.c http_connection.c http_error.c http_events.c http_fields.c http_head.c http_login.c http_message.c http_page.c
-    http_raw.c http_read.c http_tls.c inspect.c listen.c lock_args.c lock_store.c log.c media.c memory.c
-    memory_limit.c metrics.c migrate.c migrate_file.c peers.c peers_in.c rpc.c rpc_events.c rpc_hello.c rpc_listen.c rpc_rights.c
-    rpc_message.c rpc_read.c rpc_write.c secure.c settings.c strangers.c stream.c tls.c tls_link.c
-    wire.c worker.c ${ui_source})
-target_sources(rk_rukund PRIVATE buffers.c call_log.c callers.c calls_held.c http_buffers.c http_trace.c http_value.c figures.c metrics_open.c
-    metrics_state.c room.c trim.c turn.c)
+    auth/access.c auth/access_calls.c auth/access_delegate.c auth/access_filter.c auth/access_first.c auth/access_limits.c
+    auth/access_mask.c auth/access_names.c auth/access_notes.c auth/access_own.c
+    sys/address.c sys/alarm.c net/answers.c sys/background.c commands/backups.c http/body_text.c runtime/calls.c config/config.c config/config_file.c
+    config/config_names.c config/config_pages.c config/config_reference.c metrics/metrics_catalog.c config/settings_docs.c
+    config/config_print.c config/config_tls.c sys/convert.c sys/disk.c runtime/documents.c engine/engine_embedded.c engine/engine_redis.c http/etags.c runtime/events.c sys/hide.c http/http.c
+    http/http_answer.c http/http_backup.c http/http_browser.c http/http_cache.c
+    http/http_call.c http/http_connection.c http/http_error.c http/http_events.c http/http_fields.c http/http_head.c http/http_login.c http/http_message.c http/http_page.c
+    http/http_raw.c http/http_read.c http/http_tls.c commands/inspect.c listener/listen.c engine/lock_args.c engine/lock_store.c sys/log.c http/media.c sys/memory.c
+    sys/memory_limit.c metrics/metrics.c commands/migrate.c commands/migrate_file.c peer/peers.c peer/peers_in.c rpc/rpc.c rpc/rpc_events.c rpc/rpc_hello.c rpc/rpc_listen.c rpc/rpc_rights.c
+    rpc/rpc_message.c rpc/rpc_read.c rpc/rpc_write.c listener/secure.c config/settings.c listener/strangers.c net/stream.c net/tls.c net/tls_link.c
+    net/wire.c worker.c ${ui_source})
+target_sources(rk_rukund PRIVATE net/buffers.c runtime/call_log.c metrics/callers.c runtime/calls_held.c http/http_buffers.c http/http_trace.c http/http_value.c metrics/figures.c metrics/metrics_open.c
+    metrics/metrics_state.c runtime/room.c sys/trim.c runtime/turn.c)
 target_include_directories(rk_rukund PUBLIC ${PROJECT_SOURCE_DIR}/server)
 target_compile_definitions(rk_rukund PUBLIC RK_VERSION="${PROJECT_VERSION}")
 target_link_libraries(rk_rukund
@@ -37,10 +37,10 @@ target_link_libraries(rk_rukund
     PUBLIC rk_redis_migrate rk_store rk_redis_caches rk_host rk_storage rk_api rk_pem rk_base PkgConfig::EVENT PkgConfig::OPENSSL Threads::Threads)
 
 # What the page and the tool ask for.
-target_sources(rk_rukund PRIVATE search.c redis_events.c redis_metrics.c)
+target_sources(rk_rukund PRIVATE runtime/search.c engine/redis_events.c engine/redis_metrics.c)
 
 # The data directory: backups, guards and recovery.
-target_sources(rk_rukund PRIVATE backup_file.c crash_loop.c data_dir.c read_only_fs.c recover.c)
+target_sources(rk_rukund PRIVATE commands/backup_file.c sys/crash_loop.c sys/data_dir.c commands/read_only_fs.c commands/recover.c)
 
 add_executable(rukund main.c)
 target_link_libraries(rukund PRIVATE rk_flags rk_rukund rk_commit)

@@ -1,13 +1,13 @@
 /* rukund: a node of Rukun. */
 #include "base/commit.h"
 #include "base/token.h"
-#include "rukund/backups.h"
-#include "rukund/config.h"
-#include "rukund/hide.h"
-#include "rukund/inspect.h"
-#include "rukund/migrate.h"
-#include "rukund/recover.h"
-#include "rukund/worker.h"
+#include "rukund/commands/backups.h"
+#include "rukund/config/config.h"
+#include "rukund/sys/hide.h"
+#include "rukund/commands/inspect.h"
+#include "rukund/commands/migrate.h"
+#include "rukund/commands/recover.h"
+#include "rukund/runtime/worker.h"
 
 #include <stdio.h>
 

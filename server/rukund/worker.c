@@ -1,13 +1,13 @@
-#include "rukund/worker.h"
+#include "rukund/runtime/worker.h"
 
 #include "base/alloc.h"
-#include "rukund/access.h"
-#include "rukund/backups.h"
-#include "rukund/crash_loop.h"
-#include "rukund/data_dir.h"
-#include "rukund/http.h"
-#include "rukund/peers.h"
-#include "rukund/rpc.h"
+#include "rukund/auth/access.h"
+#include "rukund/commands/backups.h"
+#include "rukund/sys/crash_loop.h"
+#include "rukund/sys/data_dir.h"
+#include "rukund/http/http.h"
+#include "rukund/peer/peers.h"
+#include "rukund/rpc/rpc.h"
 
 #include <event2/dns.h>
 #include <event2/event.h>

@@ -4,7 +4,7 @@
 #ifndef RK_BENCH_LOAD_LINK_H
 #define RK_BENCH_LOAD_LINK_H
 
-#include "rukund/wire.h"
+#include "rukund/net/wire.h"
 
 struct trust {
     SSL_CTX *context; /* NULL: plain text */

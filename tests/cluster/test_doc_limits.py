@@ -35,7 +35,7 @@ def constants(path):
 
 def setting(name):
     """Default and maximum."""
-    path = "server/rukund/settings.def"
+    path = "server/rukund/config/settings.def"
     found = re.search(rf'^RK_\w+\({name},\s+"[\w-]+",([^,]+),[^,]+,([^,]+),', source(path), re.M)
     return [evaluate(path, found[1].strip()), evaluate(path, found[2].strip())]
 
@@ -69,7 +69,7 @@ def from_constants():
         "Nack": table("RK_REASON_MAX"),
         "Job progress": table("RK_PROGRESS_MAX"),
         "Size of a consumed batch": queues("RK_CONSUME_BYTES_MAX", "RK_CONSUME_COST_MAX"),
-        "Topics with": [constant("server/redis/queues_internal.h", "RK_STORE_TOPICS_MAX")],
+        "Topics with": [constant("server/redis/queues/queues_internal.h", "RK_STORE_TOPICS_MAX")],
         "Size of a cache": caches("RK_CACHE_BYTES_MAX", "RK_CACHE_BYTES_MIN"),
         "Size of one entry": [1, *caches("RK_CACHE_ITEM_DIVISOR")],
         "Keys being": [constant("server/host/shard/shard_internal.h", "RK_HOST_FILLS_MAX")],
@@ -82,14 +82,14 @@ def from_constants():
         "Requests in flight per RPC": setting("max_in_flight")[:1],
         "Requests in flight per node": shard("RK_HOST_CALLS_MAX"),
         "Waiting requests": shard("RK_HOST_WAITS_MAX"),
-        "Locks, topics or caches": [constant("server/rukund/events.h", "RK_WISH_NAMES_MAX")],
+        "Locks, topics or caches": [constant("server/rukund/runtime/events.h", "RK_WISH_NAMES_MAX")],
         "Clock offset": [constant("server/host/node/node_internal.h", "RK_HOST_CLOCK_MAX_MS")],
         "Tokens": tokens("RK_TOKENS_MAX"),
         "Roles": tokens("RK_ROLES_MAX"),
         "Name of a token": tokens("RK_TOKEN_NAME_MAX"),
         "Request rate": [],
         "Unauthenticated connections": setting("max_strangers")[:1],
-        "HTTP body without": [constant("server/rukund/http_login.c", "STRANGER_BODY_MAX")],
+        "HTTP body without": [constant("server/rukund/http/http_login.c", "STRANGER_BODY_MAX")],
         "Session TTL in the SDKs": constants("clients/c/src/client.c")(
             "SESSION_TTL_MIN_MS", "SESSION_TTL_MAX_MS"),
         "Endpoints": client("RK_ENDPOINTS_MAX"),
@@ -98,7 +98,7 @@ def from_constants():
         "Election": [constant("clients/c/src/election.c", "VALUE_MAX")],
         "Response to an SDK": machine("RK_RETRY_MARGIN_MS"),
         "Response stored": machine("RK_KEY_MS", "RK_KEY_LEAST_MS", "RK_DEDUP_ROOM"),
-        "Response to a publish": [constant("server/redis/store.h", "RK_STORE_KEEP_MS")],
+        "Response to a publish": [constant("server/redis/queues/store.h", "RK_STORE_KEEP_MS")],
         "All stored responses": machine("RK_DEDUP_MAX", "RK_CLIENT_BYTES_MAX"),
         "Highest fencing token": constants("core/state/fences.h")(
             "RK_FENCE_IDLE_MS", "RK_FENCE_LEAST_MS", "RK_FENCES_ROOM"),

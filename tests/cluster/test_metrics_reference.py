@@ -22,7 +22,7 @@ def check_scrape(text):
     """Checks every sample against the page, and returns the names that have a HELP line."""
     for series, labels in re.findall(r"^(\w+)(\{.*\})? \S+$", text, re.M):
         name = series if series in ROWS else re.sub("_(bucket|sum|count)$", "", series)
-        assert name in ROWS, f"add {series} to server/rukund/metrics_catalog.def"
+        assert name in ROWS, f"add {series} to server/rukund/metrics/metrics_catalog.def"
         kind, documented, description = ROWS[name]
         assert (kind == "histogram") == (name != series), series
         assert set(re.findall(r'(\w+)="', labels)) - {"le"} <= documented, series

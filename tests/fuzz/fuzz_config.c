@@ -2,7 +2,7 @@
  * the same. */
 #include "fuzz.h"
 
-#include "rukund/config.h"
+#include "rukund/config/config.h"
 
 #include <stdio.h>
 #include <sys/mman.h>

@@ -6,9 +6,9 @@
 #include "fuzz.h"
 
 #include "host/cluster.h"
-#include "rukund/access_internal.h"
-#include "rukund/http_internal.h"
-#include "rukund/rpc.h"
+#include "rukund/auth/access_internal.h"
+#include "rukund/http/http_internal.h"
+#include "rukund/rpc/rpc.h"
 
 #include <netinet/in.h>
 #include <openssl/pem.h>

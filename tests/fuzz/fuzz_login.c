@@ -3,8 +3,8 @@
  * what administrators write of others: rules and limits. */
 #include "fuzz.h"
 
-#include "rukund/access.h"
-#include "rukund/http_head.h"
+#include "rukund/auth/access.h"
+#include "rukund/http/http_head.h"
 
 static void check_part(struct rk_slice part, struct rk_slice of)
 {

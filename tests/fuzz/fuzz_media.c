@@ -2,7 +2,7 @@
  * hands them over. */
 #include "fuzz.h"
 
-#include "rukund/media.h"
+#include "rukund/http/media.h"
 
 #include <stdlib.h>
 

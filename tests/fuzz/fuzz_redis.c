@@ -1,7 +1,7 @@
 /* What comes from Redis and from who sets it up: URLs, replies in pieces, errors, INFO. */
 #include "fuzz.h"
 
-#include "redis/reply.h"
+#include "redis/client/reply.h"
 
 #include <stdlib.h>
 

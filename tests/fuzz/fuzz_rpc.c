@@ -3,7 +3,7 @@
 #include "fuzz.h"
 
 #include "api/api.h"
-#include "rukund/rpc_message.h"
+#include "rukund/rpc/rpc_message.h"
 
 enum { MESSAGE_MAX = 4096 };
 

@@ -5,7 +5,7 @@
 #include "api/api.h"
 #include "api/delivery_id.h"
 #include "api/out.h"
-#include "rukund/address.h"
+#include "rukund/sys/address.h"
 
 #include <stdlib.h>
 

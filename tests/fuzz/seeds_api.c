@@ -2,7 +2,7 @@
 #include "seeds.h"
 
 #include "raft/wire.h"
-#include "rukund/rpc_message.h"
+#include "rukund/rpc/rpc_message.h"
 
 #include <stdio.h>
 

@@ -81,7 +81,7 @@ static void seed_settings(void)
 #define RK_UINT(field, name, fallback, min, max, arg, help) name,
 #define RK_SWITCH(field, name, fallback, help)              name,
 #define RK_CHOICE(field, name, fallback, words, help)       name,
-#include "rukund/settings.def"
+#include "rukund/config/settings.def"
 #undef RK_TEXT
 #undef RK_UINT
 #undef RK_SWITCH

@@ -10,7 +10,7 @@
  *     stop                                        ends the load, says how it went
  *     bench COUNT DEPTH [NAME]                    GETs or EVALs of the script as fast as
  * can be stats                server KEY             quit */
-#include "redis/redis.h"
+#include "redis/client/redis.h"
 
 #include "base/alloc.h"
 #include "base/assert.h"

@@ -5,7 +5,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
-#include "redis/store.h"
+#include "redis/queues/store.h"
 
 #include <errno.h>
 #include <event2/event.h>

@@ -5,7 +5,7 @@
 #ifndef RK_TESTS_REDIS_FAKE_H
 #define RK_TESTS_REDIS_FAKE_H
 
-#include "redis/redis.h"
+#include "redis/client/redis.h"
 
 struct evconnlistener;
 struct bufferevent;

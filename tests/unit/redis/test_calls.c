@@ -2,8 +2,8 @@
  * told of what became of them. */
 #include "client_world.h"
 
-#include "redis/caches.h"
-#include "redis/store.h"
+#include "redis/caches/caches.h"
+#include "redis/queues/store.h"
 
 #include <stdarg.h>
 #include <stddef.h>

@@ -2,7 +2,7 @@
 #include "client_world.h"
 
 #include "base/alloc.h"
-#include "redis/redis_internal.h"
+#include "redis/client/redis_internal.h"
 
 #include <stdarg.h>
 #include <stddef.h>

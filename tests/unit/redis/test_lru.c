@@ -1,4 +1,4 @@
-#include "redis/lru.h"
+#include "redis/caches/lru.h"
 
 #include "base/alloc.h"
 

@@ -1,4 +1,4 @@
-#include "redis/names.h"
+#include "redis/keys/names.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

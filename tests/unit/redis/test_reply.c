@@ -1,4 +1,4 @@
-#include "redis/reply.h"
+#include "redis/client/reply.h"
 
 #include "base/alloc.h"
 

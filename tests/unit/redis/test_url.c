@@ -1,4 +1,4 @@
-#include "redis/url.h"
+#include "redis/client/url.h"
 
 #include "base/alloc.h"
 

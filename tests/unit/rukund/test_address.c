@@ -1,4 +1,4 @@
-#include "rukund/address.h"
+#include "rukund/sys/address.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

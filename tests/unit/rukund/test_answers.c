@@ -1,4 +1,4 @@
-#include "rukund/answers.h"
+#include "rukund/net/answers.h"
 
 #include "base/alloc.h"
 #include "base/blob.h"

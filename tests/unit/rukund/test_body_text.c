@@ -1,4 +1,4 @@
-#include "rukund/body_text.h"
+#include "rukund/http/body_text.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

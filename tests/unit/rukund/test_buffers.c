@@ -1,4 +1,4 @@
-#include "rukund/buffers.h"
+#include "rukund/net/buffers.h"
 
 #include "base/random.h"
 

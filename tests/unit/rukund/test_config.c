@@ -1,5 +1,5 @@
 #include "base/alloc.h"
-#include "rukund/config.h"
+#include "rukund/config/config.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,6 +1,6 @@
 /* Settings as people write them: each means what was meant, or is refused with its line. */
 #include "base/alloc.h"
-#include "rukund/config.h"
+#include "rukund/config/config.h"
 
 #include <limits.h>
 #include <setjmp.h>

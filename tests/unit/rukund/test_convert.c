@@ -1,5 +1,5 @@
 /* Answers whose values are converted on a thread of their own. */
-#include "rukund/answers.h"
+#include "rukund/net/answers.h"
 
 #include "base/alloc.h"
 

@@ -1,5 +1,5 @@
 /* The disk thread, on a disk in memory that runs full. */
-#include "rukund/disk.h"
+#include "rukund/sys/disk.h"
 
 #include "base/alloc.h"
 #include "storage/memfs.h"

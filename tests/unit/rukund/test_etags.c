@@ -1,4 +1,4 @@
-#include "rukund/etags.h"
+#include "rukund/http/etags.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,6 +1,6 @@
 /* The store of locks against a server that answers what the test likes. A real Redis is in
  * tests/redis. */
-#include "rukund/lock_store.h"
+#include "rukund/engine/lock_store.h"
 
 #include "client_world.h"
 

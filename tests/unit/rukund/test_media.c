@@ -1,4 +1,4 @@
-#include "rukund/media.h"
+#include "rukund/http/media.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 /* Which limit of memory a process has, by the files that the kernel shows. */
-#include "rukund/memory_limit.h"
+#include "rukund/sys/memory_limit.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

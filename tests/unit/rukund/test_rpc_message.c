@@ -1,5 +1,5 @@
 #include "api/api.h"
-#include "rukund/rpc_message.h"
+#include "rukund/rpc/rpc_message.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

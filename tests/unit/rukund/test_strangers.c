@@ -1,4 +1,4 @@
-#include "rukund/strangers.h"
+#include "rukund/listener/strangers.h"
 
 #include <arpa/inet.h>
 #include <netinet/in.h>

@@ -1,5 +1,5 @@
 /* Streams on socket pairs: who is served when, if one sends more than the others. */
-#include "rukund/stream.h"
+#include "rukund/net/stream.h"
 
 #include <event2/event.h>
 #include <event2/util.h>

@@ -1,7 +1,7 @@
 /* Many streams with TLS that are written in one turn: each reader gets its own bytes, once
  * and in order, however it reads and whatever the others do. */
-#include "rukund/stream.h"
-#include "rukund/tls_internal.h"
+#include "rukund/net/stream.h"
+#include "rukund/net/tls_internal.h"
 
 #include "base/random.h"
 

@@ -1,5 +1,5 @@
 /* The socket under TLS, as OpenSSL sees it: order of bytes, full sockets, ends. */
-#include "rukund/wire.h"
+#include "rukund/net/wire.h"
 
 #include "base/alloc.h"
 

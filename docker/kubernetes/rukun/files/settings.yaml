@@ -1,4 +1,4 @@
-# Generated from server/rukund/settings.def by docker/kubernetes/generate.
+# Generated from server/rukund/config/settings.def by docker/kubernetes/generate.
 name: {"kind": "text"}
 data: {"kind": "text"}
 http: {"kind": "text"}

@@ -1,0 +1,134 @@
+/* cache.find: the keys of a cache by a part of them, a search in steps. A call goes through
+ * some pages of SCAN and says where to go on: number of the master and cursor. */
+#include "redis/caches/caches_internal.h"
+
+#include "api/found.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { LOOKS = 5000, PAGE_KEYS = 500, VERSION = 0, SIZE = 1, TTL = 2 };
+
+static void find_answer(struct rk_cache_call *call)
+{
+    struct rk_buf *out = &call->caches->text;
+    uint32_t shown = 0;
+    rk_buf_reset(out);
+    rk_buf_append_string(out, "{\"keys\":[");
+    for (uint32_t i = 0; i < call->part_count; i++) {
+        const struct rk_cache_part *part = &call->parts[i];
+        if (part->position == 0) continue; /* it went meanwhile */
+        const struct rk_entry_hit hit = {
+            .key = part->key,
+            .version = part->position,
+            .size = part->token,
+            .ttl_ms = part->busy_ms,
+        };
+        rk_entry_found_print(out, shown++ == 0, &hit);
+    }
+    rk_buf_append_string(out, "]");
+    if (call->scan_node <= rk_redis_node_count(call->caches->redis))
+        rk_buf_printf(out, ",\"after\":\"%" PRIu32 ":%" PRIu64 "\"", call->scan_node,
+                      call->cursor);
+    rk_buf_append_string(out, "}");
+    if (out->is_failed) {
+        rk_cache_call_fail(call, RK_ENOMEM, NULL, "out of memory for the response");
+        rk_cache_call_check(call);
+        return;
+    }
+    struct rk_reply reply = {.document = {rk_buf_slice(out), RK_ENCODING_JSON}};
+    rk_cache_call_answer(call, &reply);
+}
+
+/* --- what is known of a key ---------------------------------------------------------- */
+
+static void on_shown(void *context, const struct rk_redis_result *result)
+{
+    struct rk_cache_part *part = context;
+    if (rk_cache_part_came(part, result)) {
+        part->position = rk_cache_reply_number(result->reply, VERSION);
+        part->token = rk_cache_reply_number(result->reply, SIZE);
+        part->busy_ms = rk_cache_reply_number(result->reply, TTL);
+    }
+    rk_cache_call_check(part->call);
+}
+
+static void show(struct rk_cache_call *call)
+{
+    struct rk_redis_caches *caches = call->caches;
+    for (uint32_t i = 0; i < call->part_count; i++) {
+        struct rk_cache_part *part = &call->parts[i];
+        (void)rk_caches_key(caches, 0, rk_cache_call_cache(call), part->key, "");
+        if (!rk_cache_part_eval(part, &caches->show, 1, NULL, 0, on_shown)) return;
+    }
+}
+
+/* --- which keys there are ------------------------------------------------------------ */
+
+static bool take_key(struct rk_cache_call *call, struct rk_slice text)
+{
+    bool is_entry = false;
+    struct rk_slice key = rk_cache_scan_key(call, text, &is_entry);
+    if (key.size == 0 || !is_entry || !rk_name_contains(key, call->request.contains))
+        return true;
+    struct rk_cache_part *parts =
+        rk_realloc_array(call->batch, call->part_count + 1, sizeof(*parts));
+    if (parts == NULL) return false;
+    call->batch = call->parts = parts;
+    parts[call->part_count] =
+        (struct rk_cache_part){.call = call, .key = rk_arena_copy(&call->arena, key)};
+    return parts[call->part_count++].key.size != 0;
+}
+
+static void on_page(void *context, const struct rk_redis_result *result)
+{
+    struct rk_cache_call *call = context;
+    const struct redisReply *found = rk_cache_scanned(call, result);
+    bool is_whole = true;
+    for (size_t i = 0; found != NULL && is_whole && i < found->elements; i++)
+        is_whole = take_key(call, rk_cache_reply_text(found, i));
+    if (!is_whole) rk_cache_call_fail(call, RK_ENOMEM, NULL, "out of memory");
+    rk_cache_call_check(call);
+}
+
+void rk_cache_find_done(struct rk_cache_call *call)
+{
+    uint32_t count = rk_redis_node_count(call->caches->redis);
+    if (call->has_shown) {
+        find_answer(call);
+        return;
+    }
+    if (call->scan_node <= count && call->scan_round * PAGE_KEYS < LOOKS &&
+        call->part_count < call->request.limit) {
+        call->scan_round++;
+        rk_cache_scan_ask(call, PAGE_KEYS, on_page);
+    } else {
+        call->has_shown = true;
+        show(call);
+    }
+    if (call->open_count == 0) rk_cache_call_check(call);
+}
+
+void rk_cache_find_start(struct rk_cache_call *call)
+{
+    struct rk_slice cursor = RK_SLICE_EMPTY;
+    uint64_t node = 1;
+    bool is_place = call->request.after.size == 0 ||
+                    (rk_place_read(call->request.after, &node, &cursor) && node != 0 &&
+                     node <= RK_REDIS_NODES_MAX);
+    call->part_count = 0;
+    for (size_t i = 0; is_place && i < cursor.size; i++) {
+        is_place = cursor.data[i] >= '0' && cursor.data[i] <= '9' && cursor.size < 21;
+        call->cursor = call->cursor * 10 + (cursor.data[i] - '0');
+    }
+    call->scan_node = (uint32_t)node;
+    if (!is_place)
+        rk_cache_call_fail(call, RK_EINVAL, NULL,
+                           "invalid cursor: pass \"after\" and \"below\" exactly as the "
+                           "previous response returned them");
+    else if (rk_redis_node_count(call->caches->redis) == 0)
+        rk_cache_call_fail(call, RK_EUNAVAILABLE, NULL, "Redis: %s",
+                           rk_redis_reason(call->caches->redis));
+    rk_cache_call_check(call);
+}

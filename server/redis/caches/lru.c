@@ -1,0 +1,166 @@
+#include "redis/caches/lru.h"
+
+#include "base/alloc.h"
+#include "base/hash.h"
+
+struct entry {
+    struct rk_map_node node;
+    struct rk_list link; /* in order */
+    struct rk_lru_copy copy;
+    uint64_t bytes;
+    uint8_t *value; /* owned */
+    uint8_t name[];
+};
+
+/* A cache and a key in one: names hold no NUL. */
+enum { NAME_MAX_SIZE = 2 * 512 + 1 };
+
+static struct rk_slice join(uint8_t out[NAME_MAX_SIZE], struct rk_slice cache,
+                            struct rk_slice key)
+{
+    if (cache.size + key.size + 1 > NAME_MAX_SIZE) return RK_SLICE_EMPTY;
+    if (cache.size != 0) memcpy(out, cache.data, cache.size);
+    out[cache.size] = '\0';
+    if (key.size != 0) memcpy(out + cache.size + 1, key.data, key.size);
+    return rk_slice_of(out, cache.size + 1 + key.size);
+}
+
+static uint32_t place_of(struct rk_slice name)
+{
+    return (uint32_t)(rk_hash(name) % RK_LRU_MARKS);
+}
+
+enum rk_status rk_lru_init(struct rk_lru *lru, uint64_t bytes_max)
+{
+    memset(lru, 0, sizeof(*lru));
+    rk_map_init(&lru->copies);
+    rk_list_init(&lru->order);
+    lru->stats.bytes_max = bytes_max;
+    lru->marks = rk_calloc(RK_LRU_MARKS, sizeof(*lru->marks));
+    return lru->marks != NULL ? RK_OK : RK_ENOMEM;
+}
+
+static void drop(struct rk_lru *lru, struct entry *entry)
+{
+    rk_map_remove(&lru->copies, &entry->node);
+    rk_list_remove(&entry->link);
+    lru->stats.bytes -= entry->bytes;
+    lru->stats.entries--;
+    rk_free(entry->value);
+    rk_free(entry);
+}
+
+static void drop_all(struct rk_lru *lru)
+{
+    rk_list_each_safe (link, &lru->order)
+        drop(lru, RK_CONTAINER(link, struct entry, link));
+}
+
+void rk_lru_fini(struct rk_lru *lru)
+{
+    if (lru->marks == NULL) return;
+    drop_all(lru);
+    rk_map_fini(&lru->copies);
+    rk_free(lru->marks);
+    lru->marks = NULL;
+}
+
+static struct entry *find(const struct rk_lru *lru, struct rk_slice name)
+{
+    struct rk_map_node *node = rk_map_find(&lru->copies, name);
+    return node != NULL ? RK_CONTAINER(node, struct entry, node) : NULL;
+}
+
+const struct rk_lru_copy *rk_lru_find(struct rk_lru *lru, struct rk_slice cache,
+                                      struct rk_slice key, uint64_t after_us,
+                                      uint64_t now_ms)
+{
+    uint8_t text[NAME_MAX_SIZE];
+    struct entry *entry = find(lru, join(text, cache, key));
+    if (entry != NULL && now_ms >= entry->copy.expires_ms) {
+        lru->stats.expired++;
+        drop(lru, entry);
+        entry = NULL;
+    }
+    if (entry == NULL || entry->copy.read_us <= after_us) {
+        lru->stats.misses++;
+        return NULL;
+    }
+    lru->stats.hits++;
+    rk_list_remove(&entry->link);
+    rk_list_push_back(&lru->order, &entry->link);
+    return &entry->copy;
+}
+
+struct rk_lru_ticket rk_lru_ticket(const struct rk_lru *lru, struct rk_slice cache,
+                                   struct rk_slice key)
+{
+    uint8_t text[NAME_MAX_SIZE];
+    uint32_t place = place_of(join(text, cache, key));
+    return (struct rk_lru_ticket){lru->epoch, place, lru->marks[place]};
+}
+
+static struct entry *entry_new(struct rk_slice name, const struct rk_lru_copy *copy)
+{
+    struct entry *entry = rk_calloc(1, sizeof(*entry) + name.size);
+    if (entry == NULL) return NULL;
+    entry->value = rk_memdup(copy->value.data, copy->value.size);
+    if (entry->value == NULL) {
+        rk_free(entry);
+        return NULL;
+    }
+    memcpy(entry->name, name.data, name.size);
+    entry->node.key = rk_slice_of(entry->name, name.size);
+    entry->copy = *copy;
+    entry->copy.value = rk_slice_of(entry->value, copy->value.size);
+    return entry;
+}
+
+void rk_lru_keep(struct rk_lru *lru, struct rk_lru_ticket ticket, struct rk_slice cache,
+                 struct rk_slice key, const struct rk_lru_copy *copy)
+{
+    uint8_t text[NAME_MAX_SIZE];
+    struct rk_slice name = join(text, cache, key);
+    uint64_t bytes = RK_LRU_ENTRY_BYTES + name.size + copy->value.size;
+    if (ticket.epoch != lru->epoch || lru->marks[ticket.place] != ticket.mark) return;
+    if (name.size == 0 || bytes > lru->stats.bytes_max / RK_LRU_ITEM_DIVISOR) return;
+    struct entry *old = find(lru, name);
+    if (old != NULL && old->copy.read_us >= copy->read_us) return;
+    if (old != NULL) drop(lru, old);
+
+    struct entry *entry = entry_new(name, copy);
+    if (entry == NULL) return;
+    if (rk_map_insert(&lru->copies, &entry->node) != RK_OK) {
+        rk_free(entry->value);
+        rk_free(entry);
+        return;
+    }
+    entry->bytes = bytes;
+    rk_list_push_back(&lru->order, &entry->link);
+    lru->stats.bytes += bytes;
+    lru->stats.entries++;
+    while (lru->stats.bytes > lru->stats.bytes_max) {
+        struct entry *oldest = RK_CONTAINER(lru->order.next, struct entry, link);
+        lru->stats.evicted++;
+        drop(lru, oldest);
+    }
+}
+
+void rk_lru_invalidate(struct rk_lru *lru, struct rk_slice cache, struct rk_slice key,
+                       uint64_t version)
+{
+    uint8_t text[NAME_MAX_SIZE];
+    struct rk_slice name = join(text, cache, key);
+    lru->marks[place_of(name)]++;
+    struct entry *entry = find(lru, name);
+    if (entry == NULL || entry->copy.version > version) return;
+    lru->stats.invalidated++;
+    drop(lru, entry);
+}
+
+void rk_lru_empty(struct rk_lru *lru)
+{
+    lru->epoch++;
+    if (lru->stats.entries != 0) lru->stats.emptied++;
+    drop_all(lru);
+}

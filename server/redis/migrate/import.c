@@ -1,0 +1,311 @@
+#include "redis/migrate/import_internal.h"
+
+#include "redis/queues/queues_internal.h"
+
+#include <event2/event.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+extern const char rk_lua_clock[];
+extern const uint32_t rk_lua_clock_size;
+extern const char rk_lua_import[];
+extern const uint32_t rk_lua_import_size;
+extern const char rk_lua_store_topics[];
+extern const uint32_t rk_lua_store_topics_size;
+extern const char rk_lua_queue_import[];
+extern const uint32_t rk_lua_queue_import_size;
+extern const char rk_lua_cache_import[];
+extern const uint32_t rk_lua_cache_import_size;
+
+static const char *const kinds[] = {
+    [RK_CONTENT_TOPIC] = "topics",
+    [RK_CONTENT_MESSAGE] = "messages",
+    [RK_CONTENT_WINDOW] = "deduplication IDs and unique keys",
+    [RK_CONTENT_TOPIC_FENCE] = "topic fencing tokens",
+    [RK_CONTENT_CACHE] = "cache settings",
+    [RK_CONTENT_ENTRY] = "cache entries",
+    [RK_CONTENT_CACHE_FENCE] = "cache key fencing tokens",
+};
+
+static const char *const reasons[] = {
+    [RK_IMPORT_ENTRY_EXPIRED] = "expired cache entries",
+    [RK_IMPORT_WINDOW_OVER] = "expired deduplication IDs and unique keys",
+    [RK_IMPORT_CACHE_BOUND] = "cache size limits (bytes_max): inactive until you migrate "
+                              "back; Redis uses maxmemory",
+    [RK_IMPORT_CACHE_POLICY] = "cache eviction policies (policy): inactive until you "
+                               "migrate back; Redis does not evict",
+    [RK_IMPORT_CACHE_FENCE] =
+        "named cache fencing tokens (fence_name): Redis tracks fencing tokens per key",
+};
+
+const char *rk_import_kind(enum rk_content_kind kind)
+{
+    return kinds[kind];
+}
+
+const char *rk_import_why(enum rk_import_left left)
+{
+    return reasons[left];
+}
+
+const struct rk_import_stats *rk_import_stats(const struct rk_import *import)
+{
+    return &import->stats;
+}
+
+/* --- arguments ------------------------------------------------------------------------ */
+
+void rk_import_add(struct rk_import_args *args, struct rk_slice item)
+{
+    RK_ASSERT(args->count < RK_IMPORT_ARGS_MAX);
+    args->items[args->count++] = item;
+}
+
+void rk_import_add_text(struct rk_import_args *args, const char *text)
+{
+    rk_import_add(args, rk_slice_of_string(text));
+}
+
+void rk_import_add_number(struct rk_import_args *args, uint64_t number)
+{
+    char *text = args->numbers[args->count];
+    int size = snprintf(text, RK_IMPORT_NUMBER_SIZE, "%" PRIu64, number);
+    rk_import_add(args, rk_slice_of(text, (size_t)size));
+}
+
+enum rk_status rk_import_memory(struct rk_import *import)
+{
+    return rk_offline_fail(import->offline, RK_ENOMEM, "out of memory");
+}
+
+struct rk_slice rk_import_plain_key(struct rk_import *import, const char *name)
+{
+    rk_buf_reset(&import->keys);
+    rk_buf_printf(&import->keys, "%s%s", import->prefix, name);
+    return rk_buf_slice(&import->keys);
+}
+
+/* --- begin and end -------------------------------------------------------------------- */
+
+static void on_whose(void *context, const struct redisReply *reply)
+{
+    struct rk_import *import = context;
+    (void)snprintf(import->whose, sizeof(import->whose), "%.*s",
+                   reply->type == REDIS_REPLY_STRING ? (int)reply->len : 1,
+                   reply->type == REDIS_REPLY_STRING ? reply->str : "?");
+}
+
+void rk_import_on_number(void *context, const struct redisReply *reply)
+{
+    struct rk_import *import = context;
+    import->answer = reply->type == REDIS_REPLY_INTEGER && reply->integer > 0
+                         ? (uint64_t)reply->integer
+                         : 0;
+}
+
+static void on_time(void *context, const struct redisReply *reply)
+{
+    struct rk_import *import = context;
+    if (reply->type != REDIS_REPLY_ARRAY || reply->elements != 2) return;
+    import->clock_us = strtoull(reply->element[0]->str, NULL, 10) * 1000000 +
+                       strtoull(reply->element[1]->str, NULL, 10);
+}
+
+static enum rk_status meta_run(struct rk_import *import, const char *what)
+{
+    struct rk_import_args args = {.count = 0};
+    struct rk_slice key = rk_import_plain_key(import, "rukun:meta");
+    rk_import_add_text(&args, what);
+    rk_import_add_number(&args, RK_STORE_FORMAT);
+    rk_import_add_number(&args, import->history);
+    rk_import_add_text(&args, RK_STORE_UNFINISHED);
+    if (rk_buf_check(&import->keys) != RK_OK) return rk_import_memory(import);
+    const struct rk_redis_eval eval = {.script = &import->meta,
+                                       .keys = &key,
+                                       .key_count = 1,
+                                       .args = args.items,
+                                       .arg_count = args.count};
+    enum rk_status status = rk_offline_eval(import->offline, &eval, on_whose, import);
+    return status == RK_OK ? rk_offline_drain(import->offline) : status;
+}
+
+static enum rk_status exists(struct rk_import *import, const char *name)
+{
+    const struct rk_slice args[] = {RK_SLICE_LITERAL("EXISTS"),
+                                    rk_import_plain_key(import, name)};
+    const struct rk_redis_command command = {.args = args, .arg_count = 2, .key = args[1]};
+    if (rk_buf_check(&import->keys) != RK_OK) return rk_import_memory(import);
+    enum rk_status status =
+        rk_offline_send(import->offline, &command, rk_import_on_number, import);
+    if (status == RK_OK) status = rk_offline_drain(import->offline);
+    if (status != RK_OK || import->answer == 0) return status;
+    return rk_offline_fail(
+        import->offline, RK_EEXIST,
+        "Redis already contains data (%.160s%s); migrate into an empty prefix or database",
+        import->prefix, name);
+}
+
+static enum rk_status clock_read(struct rk_import *import)
+{
+    const struct rk_slice args[] = {RK_SLICE_LITERAL("TIME")};
+    const struct rk_redis_command command = {.args = args, .arg_count = 1};
+    enum rk_status status = rk_offline_send(import->offline, &command, on_time, import);
+    return status == RK_OK ? rk_offline_drain(import->offline) : status;
+}
+
+static enum rk_status refused(struct rk_import *import)
+{
+    if (import->whose[0] == '\0') return RK_OK;
+    if (strcmp(import->whose, RK_STORE_UNFINISHED) == 0)
+        return rk_offline_fail(import->offline, RK_EEXIST,
+                               "Redis contains data from an incomplete migration; delete "
+                               "all keys under this prefix or database and start again");
+    return rk_offline_fail(import->offline, RK_EEXIST,
+                           "Redis contains the data of cluster %.64s; migrate into an "
+                           "empty prefix or database",
+                           import->whose);
+}
+
+static void script(struct rk_redis_script *out, const char *name, const char *text,
+                   size_t size)
+{
+    *out = (struct rk_redis_script){.name = name, .text = text, .size = size};
+    rk_redis_script_init(out);
+}
+
+static enum rk_status scripts_init(struct rk_import *import)
+{
+    size_t size = rk_lua_clock_size + rk_lua_queue_import_size;
+    import->queue_text = rk_malloc(size);
+    if (import->queue_text == NULL) return RK_ENOMEM;
+    memcpy(import->queue_text, rk_lua_clock, rk_lua_clock_size);
+    memcpy(import->queue_text + rk_lua_clock_size, rk_lua_queue_import,
+           rk_lua_queue_import_size);
+    script(&import->meta, "import", rk_lua_import, rk_lua_import_size);
+    script(&import->list, "topics", rk_lua_store_topics, rk_lua_store_topics_size);
+    script(&import->queue, "queue_import", import->queue_text, size);
+    script(&import->cache, "cache_import", rk_lua_cache_import, rk_lua_cache_import_size);
+    return RK_OK;
+}
+
+enum rk_status rk_import_begin(struct rk_import **out, struct rk_offline *offline,
+                               uint64_t history, bool is_dry)
+{
+    struct rk_import *import = rk_calloc(1, sizeof(*import));
+    if (import == NULL) return rk_offline_fail(offline, RK_ENOMEM, "out of memory");
+    *out = import;
+    import->offline = offline;
+    import->prefix = offline->url.prefix;
+    import->history = history;
+    import->is_dry = is_dry;
+    rk_map_init(&import->topics);
+    rk_map_init(&import->caches);
+    rk_buf_init(&import->keys);
+    rk_buf_init(&import->text);
+    if (scripts_init(import) != RK_OK) return rk_import_memory(import);
+    enum rk_status status = clock_read(import);
+    if (status == RK_OK) status = meta_run(import, "look");
+    if (status == RK_OK) status = refused(import);
+    if (status == RK_OK) status = exists(import, "{q:topics}");
+    if (status == RK_OK) status = exists(import, "rukun:{lock}:meta");
+    if (status != RK_OK || is_dry) return status;
+    status = meta_run(import, "begin");
+    return status == RK_OK ? refused(import) : status;
+}
+
+enum rk_status rk_import_end(struct rk_import *import)
+{
+    enum rk_status status = rk_offline_drain(import->offline);
+    if (status != RK_OK || import->is_dry) return status;
+    /* A version that Redis gives next is above those that came along, also of a key that is
+     * deleted first: versions are its clock. */
+    for (;;) {
+        struct timeval pause = {0, 100000};
+        status = clock_read(import);
+        if (status != RK_OK || import->clock_us > import->highest) break;
+        (void)event_base_loopexit(import->offline->base, &pause);
+        if (event_base_dispatch(import->offline->base) < 0) return RK_EIO;
+    }
+    if (status == RK_OK) status = meta_run(import, "end");
+    return status == RK_OK ? refused(import) : status;
+}
+
+enum rk_status rk_import_name_enter(struct rk_import *import, struct rk_map *map,
+                                    struct rk_slice name, uint64_t number)
+{
+    struct rk_import_name *topic = rk_calloc(1, sizeof(*topic) + name.size);
+    if (topic == NULL) return rk_import_memory(import);
+    topic->number = number;
+    memcpy(topic->name, name.data, name.size);
+    topic->node.key = rk_slice_of(topic->name, name.size);
+    if (rk_map_insert(map, &topic->node) == RK_OK) return RK_OK;
+    rk_free(topic);
+    return rk_import_memory(import);
+}
+
+static void names_free(struct rk_map *map)
+{
+    struct rk_map_cursor cursor;
+    struct rk_map_node *node = rk_map_first(map, &cursor);
+    while (node != NULL) {
+        struct rk_import_name *topic = RK_CONTAINER(node, struct rk_import_name, node);
+        node = rk_map_next(map, &cursor);
+        rk_free(topic);
+    }
+    rk_map_fini(map);
+}
+
+void rk_import_free(struct rk_import *import)
+{
+    if (import == NULL) return;
+    names_free(&import->topics);
+    names_free(&import->caches);
+    rk_buf_fini(&import->keys);
+    rk_buf_fini(&import->text);
+    rk_free(import->queue_text);
+    rk_free(import);
+}
+
+/* --- one thing ------------------------------------------------------------------------ */
+
+/* Why it stays behind, or RK_IMPORT_LEFTS. */
+static enum rk_import_left left_of(const struct rk_import *import,
+                                   const struct rk_content *content)
+{
+    uint64_t now_ms = import->clock_us / 1000;
+    switch (content->kind) {
+    case RK_CONTENT_ENTRY:
+        if (content->entry.expires_at != 0 && content->entry.expires_at <= now_ms)
+            return RK_IMPORT_ENTRY_EXPIRED;
+        break;
+    case RK_CONTENT_WINDOW:
+        if (content->window.expires_at <= now_ms) return RK_IMPORT_WINDOW_OVER;
+        break;
+    case RK_CONTENT_CACHE_FENCE:
+        if (content->fence.is_named) return RK_IMPORT_CACHE_FENCE;
+        break;
+    default: break;
+    }
+    return RK_IMPORT_LEFTS;
+}
+
+enum rk_status rk_import_take(void *context, const struct rk_content *content)
+{
+    struct rk_import *import = context;
+    enum rk_import_left left = left_of(import, content);
+    if (left != RK_IMPORT_LEFTS) {
+        import->stats.left[left]++;
+        return RK_OK;
+    }
+    if (content->kind != RK_CONTENT_CACHE) import->stats.taken[content->kind]++;
+    switch (content->kind) {
+    case RK_CONTENT_TOPIC: return rk_import_topic(import, content);
+    case RK_CONTENT_MESSAGE: return rk_import_message(import, content);
+    case RK_CONTENT_WINDOW: return rk_import_window(import, content);
+    case RK_CONTENT_TOPIC_FENCE: return rk_import_topic_fence(import, content);
+    case RK_CONTENT_CACHE: return rk_import_cache(import, content);
+    case RK_CONTENT_ENTRY: return rk_import_entry(import, content);
+    default: return rk_import_cache_fence(import, content);
+    }
+}

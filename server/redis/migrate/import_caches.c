@@ -1,0 +1,125 @@
+/* Caches, their entries and fences. */
+#include "redis/migrate/import_internal.h"
+
+#include "redis/keys/names.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+enum { VERSIONS_AHEAD_MS = 60000 }; /* of Redis's clock, at most */
+
+/* What means nothing to Redis stays with the cache, for the way back: its bound is the sum
+ * of those of the groups. */
+static enum rk_status carry(struct rk_import *import, const char *command, const char *what,
+                            struct rk_slice name, struct rk_slice value)
+{
+    struct rk_slice key = rk_import_plain_key(import, "cache:carried");
+    rk_buf_reset(&import->text);
+    rk_buf_append_string(&import->text, what);
+    rk_buf_append(&import->text, name.data, name.size);
+    if (rk_buf_check(&import->keys) != RK_OK || rk_buf_check(&import->text) != RK_OK)
+        return rk_import_memory(import);
+    const struct rk_slice args[] = {rk_slice_of_string(command), key,
+                                    rk_buf_slice(&import->text), value};
+    const struct rk_redis_command send = {.args = args, .arg_count = 4, .key = key};
+    return rk_offline_send(import->offline, &send, NULL, NULL);
+}
+
+static enum rk_status cache_carry(struct rk_import *import,
+                                  const struct rk_content *content)
+{
+    char bytes[RK_IMPORT_NUMBER_SIZE];
+    enum rk_status status = RK_OK;
+    int size = snprintf(bytes, sizeof(bytes), "%" PRIu64, content->cache.bytes_max);
+    if (content->cache.bytes_max != 0)
+        status = carry(import, "HINCRBY", "bytes_max ", content->name,
+                       rk_slice_of(bytes, (size_t)size));
+    if (status == RK_OK && content->cache.policy != RK_CACHE_S3FIFO)
+        status = carry(import, "HSET", "policy ", content->name,
+                       rk_cache_policy_name(content->cache.policy));
+    return status;
+}
+
+enum rk_status rk_import_cache(struct rk_import *import, const struct rk_content *content)
+{
+    const struct rk_content_cache *cache = &content->cache;
+    struct rk_import_args args = {.count = 0};
+    enum rk_status status = import->is_dry ? RK_OK : cache_carry(import, content);
+    if (status != RK_OK) return status;
+    if (rk_map_find(&import->caches, content->name) != NULL) return RK_OK;
+    if (rk_import_name_enter(import, &import->caches, content->name, 0) != RK_OK)
+        return import->offline->status;
+    import->stats.taken[RK_CONTENT_CACHE] += cache->ttl_ms != 0;
+    import->stats.left[RK_IMPORT_CACHE_BOUND] += cache->bytes_max != 0;
+    import->stats.left[RK_IMPORT_CACHE_POLICY] += cache->policy == RK_CACHE_LRU;
+    bool is_set =
+        cache->ttl_ms != 0 || cache->bytes_max != 0 || cache->policy != RK_CACHE_S3FIFO;
+    if (import->is_dry || !is_set) return RK_OK;
+    struct rk_slice key = rk_import_plain_key(import, "cache:settings");
+    if (rk_buf_check(&import->keys) != RK_OK) return rk_import_memory(import);
+    rk_import_add_text(&args, "HSET");
+    rk_import_add(&args, key);
+    rk_import_add(&args, content->name);
+    rk_import_add_number(&args, cache->ttl_ms);
+    const struct rk_redis_command command = {
+        .args = args.items, .arg_count = args.count, .key = key};
+    return rk_offline_send(import->offline, &command, NULL, NULL);
+}
+
+static enum rk_status cache_run(struct rk_import *import, const struct rk_import_args *args,
+                                const struct rk_content *content)
+{
+    struct rk_slice cache = content->name;
+    if (rk_slice_is_equal(cache, RK_SLICE_LITERAL("default"))) cache = RK_SLICE_EMPTY;
+    rk_buf_reset(&import->keys);
+    rk_redis_cache_key(&import->keys, import->prefix, cache, content->key);
+    size_t size = import->keys.size;
+    rk_redis_cache_key(&import->keys, import->prefix, cache, content->key);
+    rk_buf_append_string(&import->keys, ":fences");
+    size_t none = import->keys.size;
+    rk_redis_cache_key(&import->keys, import->prefix, cache, content->key);
+    rk_buf_append_string(&import->keys, ":none");
+    if (rk_buf_check(&import->keys) != RK_OK) return rk_import_memory(import);
+    const struct rk_slice keys[] = {
+        rk_slice_of(import->keys.data, size),
+        rk_slice_of(import->keys.data + size, none - size),
+        rk_slice_of(import->keys.data + none, import->keys.size - none)};
+    const struct rk_redis_eval eval = {.script = &import->cache,
+                                       .keys = keys,
+                                       .key_count = 3,
+                                       .args = args->items,
+                                       .arg_count = args->count};
+    return rk_offline_eval(import->offline, &eval, NULL, NULL);
+}
+
+enum rk_status rk_import_entry(struct rk_import *import, const struct rk_content *content)
+{
+    static const char *const encodings[] = {"json", "json", "msgpack", "raw"};
+    const struct rk_content_entry *entry = &content->entry;
+    struct rk_import_args args = {.count = 0};
+    if (entry->version > import->clock_us + VERSIONS_AHEAD_MS * UINT64_C(1000))
+        return rk_offline_fail(import->offline, RK_ERANGE,
+                               "cache entry version %" PRIu64
+                               " is far ahead of the Redis clock (%" PRIu64
+                               " us); check the clock of the Redis server",
+                               entry->version, import->clock_us);
+    if (entry->version > import->highest) import->highest = entry->version;
+    if (import->is_dry) return RK_OK;
+    rk_import_add_text(&args, "entry");
+    rk_import_add(&args, content->value);
+    rk_import_add_text(&args, encodings[content->encoding]);
+    rk_import_add_number(&args, entry->version);
+    rk_import_add_number(&args, entry->expires_at);
+    rk_import_add_number(&args, entry->soft_at * 1000);
+    return cache_run(import, &args, content);
+}
+
+enum rk_status rk_import_cache_fence(struct rk_import *import,
+                                     const struct rk_content *content)
+{
+    struct rk_import_args args = {.count = 0};
+    if (import->is_dry) return RK_OK;
+    rk_import_add_text(&args, "fence");
+    rk_import_add_number(&args, content->fence.highest);
+    return cache_run(import, &args, content);
+}

@@ -1,0 +1,66 @@
+/* import_internal.h - what import*.c share. Private to server/redis. */
+#ifndef RK_REDIS_IMPORT_INTERNAL_H
+#define RK_REDIS_IMPORT_INTERNAL_H
+
+#include "base/alloc.h"
+#include "base/assert.h"
+#include "base/map.h"
+#include "redis/migrate/import.h"
+#include "redis/queues/store.h"
+
+enum { RK_IMPORT_ARGS_MAX = 48, RK_IMPORT_NUMBER_SIZE = 24 };
+
+struct rk_import_name {
+    struct rk_map_node node;
+    uint64_t number;
+    uint8_t name[];
+};
+
+struct rk_import {
+    struct rk_offline *offline;
+    const char *prefix;
+    uint64_t history;
+    bool is_dry;
+    uint64_t clock_us;    /* Redis's, as it was at the beginning */
+    uint64_t highest;     /* version of an entry */
+    uint64_t answer;      /* a number that Redis gave */
+    char whose[128];      /* what import.lua said */
+    struct rk_map topics; /* rk_import_name, as caches */
+    struct rk_map caches; /* counted, though several groups hold them */
+    struct rk_redis_script meta, list, queue, cache;
+    char *queue_text; /* owned */
+    struct rk_buf keys, text;
+    struct rk_import_stats stats;
+};
+
+/* Of a script or command; numbers stand in it as texts. */
+struct rk_import_args {
+    struct rk_slice items[RK_IMPORT_ARGS_MAX];
+    char numbers[RK_IMPORT_ARGS_MAX][RK_IMPORT_NUMBER_SIZE];
+    uint32_t count;
+};
+
+void rk_import_add(struct rk_import_args *args, struct rk_slice item);
+void rk_import_add_text(struct rk_import_args *args, const char *text);
+void rk_import_add_number(struct rk_import_args *args, uint64_t number);
+enum rk_status rk_import_memory(struct rk_import *import); /* there is none */
+/* The prefix and that, in import->keys, which is to be checked. */
+struct rk_slice rk_import_plain_key(struct rk_import *import, const char *name);
+/* Heard with an rk_import: import->answer is that number, or 0. */
+void rk_import_on_number(void *context, const struct redisReply *reply);
+enum rk_status rk_import_name_enter(struct rk_import *import, struct rk_map *map,
+                                    struct rk_slice name, uint64_t number);
+
+/* import_topics.c: one thing of that kind, counted already. */
+enum rk_status rk_import_topic(struct rk_import *import, const struct rk_content *content);
+enum rk_status rk_import_message(struct rk_import *import,
+                                 const struct rk_content *content);
+enum rk_status rk_import_window(struct rk_import *import, const struct rk_content *content);
+enum rk_status rk_import_topic_fence(struct rk_import *import,
+                                     const struct rk_content *content);
+/* import_caches.c: likewise. */
+enum rk_status rk_import_cache(struct rk_import *import, const struct rk_content *content);
+enum rk_status rk_import_entry(struct rk_import *import, const struct rk_content *content);
+enum rk_status rk_import_cache_fence(struct rk_import *import,
+                                     const struct rk_content *content);
+#endif

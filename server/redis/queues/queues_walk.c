@@ -1,0 +1,256 @@
+/* What goes over the topics: queue.list and queue.table, and the sweep, by which each node
+ * moves on what is due in the topics whose groups it leads. */
+#include "redis/queues/queues_internal.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+enum {
+    SWEEP_PAGE = 64,
+    SWEEP_PAGE_MAX =
+        512, /* while numbers of many topics are missing, as after an upgrade */
+    SWEEP_DEADLINE_MS = 5000,
+};
+
+/* In the call's arena. */
+struct walk {
+    struct rk_listed *listed;    /* of list: by part */
+    struct rk_topic_line *lines; /* of table: likewise */
+    bool *is_there;
+    uint32_t count;
+    bool has_more;
+    struct rk_slice after;
+    struct rk_reply failure;
+};
+
+static void walk_answer(struct rk_ask *call)
+{
+    struct walk *walk = call->gathered;
+    struct rk_reply out;
+    memset(&out, 0, sizeof(out));
+    if (call->has_failed) {
+        rk_ask_answer(call, &walk->failure);
+        return;
+    }
+    out.is_bulk = true;
+    /* A name whose topic was never made is none. */
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < walk->count; i++) {
+        if (!walk->is_there[i]) continue;
+        walk->lines[count] = walk->lines[i];
+        walk->listed[count++] = walk->listed[i];
+    }
+    out.listed = walk->listed;
+    out.topics = walk->lines;
+    if (call->request.op == RK_OP_QUEUE_TABLE)
+        out.topic_count = count;
+    else
+        out.listed_count = count;
+    if (walk->has_more) out.after = walk->after;
+    rk_ask_answer(call, &out);
+}
+
+static void part_done(struct rk_ask *whole, struct rk_ask *part,
+                      const struct rk_reply *reply, bool is_last)
+{
+    struct walk *walk = whole->gathered;
+    const struct rk_topic_stats *stats = reply->topic_stats;
+    if (reply->status == RK_OK && stats != NULL) {
+        walk->is_there[part->part] = true;
+        walk->listed[part->part].message_count =
+            stats->ready + stats->delayed + stats->in_flight;
+        walk->lines[part->part] = reply->topics[0];
+        walk->lines[part->part].name = walk->listed[part->part].name;
+    } else if (reply->status != RK_ENOENT && !whole->has_failed) {
+        walk->failure = *reply;
+        walk->failure.field = RK_SLICE_EMPTY;
+        whole->has_failed = true;
+    }
+    if (is_last) walk_answer(whole);
+}
+
+static bool part_start(struct rk_ask *whole, uint32_t part, struct rk_slice name)
+{
+    struct rk_request request;
+    rk_request_init(&request, RK_OP_QUEUE_INFO);
+    request.topic = name;
+    RK_SET(&request, TOPIC);
+    struct rk_ask *call = rk_ask_part_new(whole, &request, part);
+    if (call == NULL) return false;
+    rk_ask_begin(call);
+    return true;
+}
+
+static uint64_t page_size(const struct rk_ask *call)
+{
+    return call->request.limit != 0 ? call->request.limit : 100;
+}
+
+static bool page_init(struct rk_ask *call, const struct redisReply *reply)
+{
+    struct walk *walk = call->gathered;
+    uint64_t limit = page_size(call);
+    walk->has_more = reply->elements > limit;
+    walk->count = (uint32_t)(walk->has_more ? limit : reply->elements);
+    walk->listed = rk_arena_calloc(&call->arena, walk->count + 1, sizeof(*walk->listed));
+    walk->lines = rk_arena_calloc(&call->arena, walk->count + 1, sizeof(*walk->lines));
+    walk->is_there = rk_arena_calloc(&call->arena, walk->count + 1, sizeof(bool));
+    if (walk->listed == NULL || walk->lines == NULL || walk->is_there == NULL) return false;
+    for (uint32_t i = 0; i < walk->count; i++) {
+        struct rk_slice name = rk_answer_text(reply->element[i]);
+        walk->listed[i].name = rk_arena_copy(&call->arena, name);
+        if (walk->listed[i].name.size != name.size) return false;
+    }
+    if (walk->count != 0) walk->after = walk->listed[walk->count - 1].name;
+    return true;
+}
+
+static void paged(struct rk_ask *call, const struct redisReply *reply)
+{
+    struct walk *walk = call->gathered;
+    if (reply->type != REDIS_REPLY_ARRAY || !page_init(call, reply)) {
+        rk_ask_fail(call, RK_EIO, NULL, "cannot read the topic list from Redis");
+        return;
+    }
+    call->part_done = part_done;
+    call->open_parts++; /* so that no answer is the last one before all have begun */
+    for (uint32_t i = 0; i < walk->count; i++) {
+        if (part_start(call, i, walk->listed[i].name)) continue;
+        call->has_failed = true;
+        walk->failure.status = RK_EBUSY;
+        (void)snprintf(walk->failure.text, sizeof(walk->failure.text),
+                       "too many requests are in flight; retry later");
+        break;
+    }
+    call->open_parts--;
+    if (call->open_parts == 0) walk_answer(call);
+}
+
+void rk_walk_start(struct rk_ask *call)
+{
+    struct rk_store *store = call->store;
+    struct walk *walk = rk_arena_calloc(&call->arena, 1, sizeof(*walk));
+    if (walk == NULL) {
+        rk_ask_fail(call, RK_ENOMEM, NULL, "out of memory");
+        return;
+    }
+    call->gathered = walk;
+    rk_arena_reset(&store->args);
+    struct rk_slice args[] = {RK_SLICE_LITERAL("page"), call->request.prefix,
+                              call->request.after, rk_store_text(store, page_size(call))};
+    rk_ask_eval(call, RK_SCRIPT_TOPICS, store->queues->topics_keys, 3, args, 4, paged);
+}
+
+/* --- topics that scripts made ------------------------------------------------------ */
+
+struct rk_ask *rk_topic_job(struct rk_store *store, struct rk_slice name,
+                            void (*finished)(struct rk_ask *, const struct rk_reply *))
+{
+    struct rk_request request;
+    rk_request_init(&request, RK_OP_QUEUE_INFO);
+    request.topic = name;
+    RK_SET(&request, TOPIC);
+    struct rk_ask *job =
+        rk_ask_own(store, &request, rk_store_now() + SWEEP_DEADLINE_MS, finished, store);
+    if (job != NULL && rk_topic_hold(job, job->request.topic) == NULL) {
+        rk_ask_free(job);
+        return NULL;
+    }
+    return job;
+}
+
+static void job_done(struct rk_ask *job, const struct redisReply *reply)
+{
+    struct rk_reply out;
+    bool needs_listing;
+    if (!rk_script_ok(job, reply, &needs_listing)) return;
+    memset(&out, 0, sizeof(out));
+    rk_ask_answer(job, &out);
+}
+
+static void announced(struct rk_ask *job, const struct redisReply *reply)
+{
+    uint64_t number = rk_topic_listed(job, reply);
+    if (number == 0) return;
+    struct rk_args args;
+    rk_topic_numbered(job->store, job->topic, number);
+    rk_args_begin(&args, job, "number", 5);
+    rk_args_add(&args, job->topic->name);
+    rk_args_number(&args, number);
+    rk_args_number(&args, job->store->history);
+    rk_args_text(&args, "0");
+    rk_args_text(&args, "0");
+    rk_args_eval(&args, job, RK_SCRIPT_ADMIN, NULL, job_done);
+}
+
+/* Dead letters came to be: their topic is listed under a number like every other. */
+void rk_topic_announce(struct rk_store *store, const struct rk_store_topic *topic)
+{
+    struct rk_slice suffix = RK_TOPIC_DEAD_SUFFIX;
+    uint8_t name[2 * RK_NAME_MAX];
+    if (topic == NULL || topic->name.size + suffix.size > sizeof(name)) return;
+    size_t size = topic->name.size;
+    memcpy(name, topic->name.data, size);
+    if (!topic->is_dead) {
+        memcpy(name + size, suffix.data, suffix.size);
+        size += suffix.size;
+    }
+    struct rk_ask *job = rk_topic_job(store, rk_slice_of(name, size), NULL);
+    if (job != NULL) rk_topic_list(job, job->topic->name, announced);
+}
+
+/* --- the sweep --------------------------------------------------------------------- */
+
+static void sweep_ended(struct rk_ask *job, const struct rk_reply *reply)
+{
+    (void)reply;
+    job->store->queues->is_sweeping = false;
+}
+
+/* Asking for its numbers carries out what is due there. */
+static void sweep_topic(struct rk_store *store, struct rk_slice name)
+{
+    if (store->io.leads(store->io.context, rk_slot_of_topic(name)) &&
+        rk_topic_note(store, name))
+        store->stats.swept++;
+}
+
+static void swept(struct rk_ask *job, const struct redisReply *reply)
+{
+    struct rk_store *store = job->store;
+    struct rk_queue_store *queues = store->queues;
+    rk_buf_reset(&queues->sweep_after);
+    if (reply->type == REDIS_REPLY_ARRAY) {
+        size_t page = queues->sweep_page;
+        size_t count = reply->elements > page ? page : reply->elements;
+        for (size_t i = 0; i < count; i++)
+            sweep_topic(store, rk_answer_text(reply->element[i]));
+        if (reply->elements > page)
+            rk_buf_append_slice(&queues->sweep_after,
+                                rk_answer_text(reply->element[count - 1]));
+    }
+    struct rk_reply out;
+    memset(&out, 0, sizeof(out));
+    rk_ask_answer(job, &out);
+}
+
+void rk_sweep(struct rk_store *store, uint64_t now)
+{
+    struct rk_queue_store *queues = store->queues;
+    struct rk_request request;
+    rk_request_init(&request, RK_OP_QUEUE_LIST);
+    if (!rk_redis_is_up(store->redis)) return;
+    struct rk_ask *job =
+        rk_ask_own(store, &request, now + SWEEP_DEADLINE_MS, sweep_ended, store);
+    if (job == NULL) return;
+    uint64_t missing = queues->noting.missing;
+    queues->is_sweeping = true;
+    queues->sweep_page = missing <= SWEEP_PAGE       ? SWEEP_PAGE
+                         : missing <= SWEEP_PAGE_MAX ? (uint32_t)missing
+                                                     : SWEEP_PAGE_MAX;
+    rk_arena_reset(&store->args);
+    struct rk_slice args[] = {RK_SLICE_LITERAL("page"), RK_SLICE_EMPTY,
+                              rk_buf_slice(&queues->sweep_after),
+                              rk_store_text(store, queues->sweep_page)};
+    rk_ask_eval(job, RK_SCRIPT_TOPICS, queues->topics_keys, 3, args, 4, swept);
+}

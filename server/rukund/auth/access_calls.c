@@ -1,0 +1,280 @@
+/* What a call needs to be allowed, and the secrets that this node makes for some. */
+#include "rukund/auth/access_internal.h"
+
+#include "base/alloc.h"
+#include "rukund/runtime/worker.h"
+
+#include <openssl/crypto.h>
+#include <stdio.h>
+#include <sys/random.h>
+
+/* --- rights -------------------------------------------------------------------------- */
+
+static void say_missing(struct rk_reply *reply, enum rk_op op, const struct rk_who *who,
+                        uint32_t right, struct rk_slice name)
+{
+    if (!who->is_known) {
+        rk_reply_problem(reply, op, RK_EAUTH, NULL,
+                         "authentication required: set RUKUN_TOKEN, or send the header "
+                         "Authorization: Bearer TOKEN");
+        return;
+    }
+    int shown = (int)(name.size < 80 ? name.size : 80);
+    rk_reply_problem(reply, op, RK_EDENIED, NULL,
+                     "token %s has the role %s, which lacks the rule \"%s%s%.*s\"; add the "
+                     "rule or use another token",
+                     who->name, who->role, rk_right_name(right), shown > 0 ? " " : "",
+                     shown, (const char *)name.data);
+}
+
+/* The messages are what counts, and not the topic that a call says they are of, but where
+ * they are looked for in that topic alone. */
+static bool is_by_ids(const struct rk_request *request)
+{
+    return request->ids.count > 0 && request->op != RK_OP_QUEUE_REDRIVE &&
+           request->op != RK_OP_QUEUE_PEEK && request->op != RK_OP_QUEUE_JOB;
+}
+
+static bool refuse_memory(struct rk_reply *reply, enum rk_op op)
+{
+    rk_reply_problem(reply, op, RK_ENOMEM, NULL,
+                     "out of memory while reading the request; retry later");
+    return false;
+}
+
+/* For an operation that the role allows for some names only. */
+static bool allows_names(const struct rk_access *access, struct rk_call *call,
+                         struct rk_request *request, struct rk_reply *reply)
+{
+    const struct rk_who *who = call->login->who;
+    struct rk_arena *arena = &access->worker->arena;
+    struct rk_slice name = RK_SLICE_EMPTY;
+    enum rk_op op = request->op;
+    if ((is_by_ids(request) || op == RK_OP_QUEUE_FIND) &&
+        rk_rights_scope(&request->scope, &who->rights, op, arena) != RK_OK)
+        return refuse_memory(reply, op);
+    if (is_by_ids(request))
+        return rk_access_allows_ids(access, call->login, request, reply);
+    /* The names of these are in the reply, where rk_access_filter checks them. */
+    if (op == RK_OP_LOCK_GRAPH || (op == RK_OP_QUEUE_JOB && request->topic.size == 0))
+        return true;
+    if (rk_rights_cover_request(&who->rights, request, arena, &name) ||
+        rk_access_narrow(call, request))
+        return true;
+    say_missing(reply, op, who, op, name);
+    return false;
+}
+
+bool rk_access_allows(const struct rk_access *access, struct rk_call *call,
+                      struct rk_request *request, struct rk_reply *reply)
+{
+    const struct rk_who *who = call->login->who;
+    enum rk_op op = request->op;
+    bool has_all = rk_rights_have(who->rights.all, op);
+    bool is_blind = (op == RK_OP_LOCK_INFO || op == RK_OP_SESSION_LIST) &&
+                    !rk_access_sees_sessions(who);
+    call->narrowed = 0;
+    call->has_next = false;
+    call->is_filtered = !has_all || is_blind;
+    if (is_blind && op == RK_OP_SESSION_LIST &&
+        rk_access_blind_sessions(request, &access->worker->arena) != RK_OK)
+        return refuse_memory(reply, op);
+    if (has_all) return true;
+    if (rk_rights_have(who->rights.some, op))
+        return allows_names(access, call, request, reply);
+    say_missing(reply, op, who, op, RK_SLICE_EMPTY);
+    return false;
+}
+
+bool rk_access_allows_right(const struct rk_login *login, uint32_t right,
+                            struct rk_reply *reply)
+{
+    const struct rk_rights *rights = &login->who->rights;
+    if (rk_rights_have(rights->all, right) || rk_rights_have(rights->some, right))
+        return true;
+    say_missing(reply, RK_OP_NONE, login->who, right, RK_SLICE_EMPTY);
+    return false;
+}
+
+bool rk_access_shows(const struct rk_login *login, const struct rk_event *event)
+{
+    const struct rk_rights *rights = &login->who->rights;
+    const struct rk_slice none = RK_SLICE_EMPTY;
+    switch (event->kind) {
+    case RK_EVENT_INVALIDATE:
+        /* Without a key it says that any entry of the cache may be gone. */
+        return event->key.size == 0
+                   ? rk_rights_reach_cache(rights, RK_OP_CACHE_GET, event->cache)
+                   : rk_rights_cover(rights, RK_OP_CACHE_GET, rk_rights_space(event->cache),
+                                     event->key);
+    case RK_EVENT_TOPIC_READY:
+        return rk_rights_cover_topic(rights, RK_OP_QUEUE_CONSUME, event->topic) ||
+               rk_rights_cover_topic(rights, RK_OP_QUEUE_INFO, event->topic);
+    case RK_EVENT_LOCK_LOST:
+        return rk_rights_cover(rights, RK_OP_LOCK_ACQUIRE, none, event->resource) ||
+               rk_rights_cover(rights, RK_OP_LOCK_INFO, none, event->resource);
+    default: return true; /* of a session, whose id only its own client knows */
+    }
+}
+
+/* --- secrets ------------------------------------------------------------------------- */
+
+enum { SECRET_DIGITS = (8 * RK_TOKEN_HASH_SIZE + 4) / 5 };
+
+/* A token on its way: only its hash goes into the log, and this waits for the answer. */
+struct secret {
+    struct rk_list link;
+    const struct rk_call *call;
+    char hash[2 * RK_TOKEN_HASH_SIZE + 1];
+    char token[RK_ACCESS_TOKEN_MAX + 1];
+};
+
+static void secret_free(struct secret *secret)
+{
+    rk_list_remove(&secret->link);
+    OPENSSL_cleanse(secret, sizeof(*secret));
+    rk_free(secret);
+}
+
+enum rk_status rk_access_secret_make(char token[RK_ACCESS_TOKEN_MAX + 1],
+                                     char hash[2 * RK_TOKEN_HASH_SIZE + 1],
+                                     struct rk_slice name)
+{
+    static const char letters[] = "abcdefghijklmnopqrstuvwxyz234567";
+    uint8_t bits[RK_TOKEN_HASH_SIZE + 1] = {0}, digest[RK_TOKEN_HASH_SIZE];
+    if (getrandom(bits, RK_TOKEN_HASH_SIZE, 0) != RK_TOKEN_HASH_SIZE) return RK_EIO;
+    size_t size = name.size < RK_ACCESS_NAME_MAX ? name.size : RK_ACCESS_NAME_MAX;
+    memcpy(token, name.data, size);
+    token[size++] = '.';
+    for (int i = 0; i < SECRET_DIGITS; i++) {
+        int at = i * 5;
+        int pair = bits[at / 8] << 8 | bits[at / 8 + 1];
+        token[size++] = letters[pair >> (11 - at % 8) & 31];
+    }
+    token[size] = '\0';
+    OPENSSL_cleanse(bits, sizeof(bits));
+    rk_access_hash(digest, rk_slice_of(token, size));
+    for (int i = 0; i < RK_TOKEN_HASH_SIZE; i++)
+        (void)snprintf(hash + 2 * i, 3, "%02x", digest[i]);
+    return RK_OK;
+}
+
+/* Else nobody could make the next one. */
+static bool is_lockout(const struct rk_access *access, const struct rk_request *request)
+{
+    return request->op == RK_OP_TOKEN_CREATE && !access->has_file &&
+           rk_access_token_count(access) == 0 &&
+           (request->ttl_ms != 0 ||
+            !rk_slice_is_equal(request->role, RK_SLICE_LITERAL("admin")));
+}
+
+static bool check_role(const struct rk_request *request, struct rk_reply *reply)
+{
+    struct rk_rights rights = {.rule_count = 0};
+    struct rk_api_error error;
+    enum rk_status status = RK_OK;
+    for (uint32_t i = 0; status == RK_OK && i < request->rules.count; i++)
+        status = rk_rights_add(&rights, request->rules.items[i], &error);
+    rk_rights_fini(&rights);
+    if (status == RK_OK) return true;
+    rk_reply_problem(reply, request->op, status, "rules", "%s",
+                     status == RK_EINVAL
+                         ? error.text
+                         : "out of memory while reading the rules; retry later");
+    return false;
+}
+
+/* A secret in one of these fields would reach the Raft log, and perhaps token.list. Names
+ * that exist already stay usable. */
+static bool check_fields(const struct rk_access *access, const struct rk_request *request,
+                         struct rk_reply *reply)
+{
+    const struct rk_machine *machine = rk_access_machine(access);
+    struct rk_token_view token;
+    struct rk_reader rules;
+    const char *field = NULL;
+    bool is_known = machine != NULL && (rk_machine_token(machine, request->name, &token) ||
+                                        rk_machine_role(machine, request->name, &rules));
+    if (!is_known && rk_access_has_secret(access, request->name)) field = "name";
+    is_known = machine != NULL && rk_machine_role(machine, request->role, &rules);
+    if (!is_known && rk_access_has_secret(access, request->role)) field = "role";
+    if (rk_access_has_secret(access, request->hash)) field = "hash";
+    for (uint32_t i = 0; i < request->rules.count; i++)
+        if (rk_access_has_secret(access, request->rules.items[i])) field = "rules";
+    if (field == NULL) return true;
+    rk_reply_problem(reply, request->op, RK_EINVAL, field,
+                     "%s appears to contain a token secret; pass only the token's name, "
+                     "which is the part before the last dot",
+                     field);
+    return false;
+}
+
+bool rk_access_prepare(struct rk_access *access, const struct rk_call *call,
+                       struct rk_request *request, struct rk_reply *reply)
+{
+    if (!check_fields(access, request, reply)) return false;
+    if (request->op == RK_OP_ROLE_SET) return check_role(request, reply);
+    if (request->op == RK_OP_ROLE_DELETE || request->op == RK_OP_TOKEN_REVOKE) return true;
+    if (is_lockout(access, request)) {
+        rk_reply_problem(reply, request->op, RK_EINVAL, "role",
+                         "the first token must have the role admin and no expiry, because "
+                         "creating it enables authentication");
+        return false;
+    }
+    struct rk_limits limits;
+    if (rk_limits_parse(&limits, request->limits) != RK_OK) {
+        rk_reply_problem(
+            reply, request->op, RK_EINVAL, "limits",
+            "limits: expected one or more of calls=N,in_flight=N,connections=N");
+        return false;
+    }
+    if (request->hash.size > 0) return true;
+    struct secret *secret = rk_calloc(1, sizeof(*secret));
+    enum rk_status status =
+        secret == NULL ? RK_ENOMEM
+                       : rk_access_secret_make(secret->token, secret->hash, request->name);
+    if (status != RK_OK) {
+        rk_free(secret);
+        rk_reply_problem(reply, request->op, status, NULL,
+                         "cannot generate a token secret; retry later");
+        return false;
+    }
+    secret->call = call;
+    rk_list_push_back(&access->secrets, &secret->link);
+    request->hash = rk_slice_of_string(secret->hash);
+    RK_SET(request, HASH);
+    return true;
+}
+
+static struct secret *secret_of(struct rk_access *access, const struct rk_call *call)
+{
+    rk_list_each (link, &access->secrets) {
+        struct secret *secret = RK_CONTAINER(link, struct secret, link);
+        if (secret->call == call) return secret;
+    }
+    return NULL;
+}
+
+void rk_access_finish(struct rk_access *access, const struct rk_call *call,
+                      struct rk_reply *reply)
+{
+    struct secret *secret = secret_of(access, call);
+    if (secret == NULL || reply->status != RK_OK) return;
+    if (rk_slice_is_equal(reply->hash, rk_slice_of_string(secret->hash))) {
+        reply->token = rk_slice_of_string(secret->token);
+        return;
+    }
+    /* The same call came before, with another secret, and that answer was lost. */
+    rk_reply_problem(reply, (enum rk_op)call->op, RK_EEXIST, "name",
+                     "an earlier attempt of this request succeeded, but the response with "
+                     "the secret was lost; rotate the token to get a new secret");
+}
+
+void rk_access_forget(struct rk_access *access, const struct rk_call *call)
+{
+    rk_access_delegations_end(access, call);
+    rk_list_each_safe (link, &access->secrets) {
+        struct secret *secret = RK_CONTAINER(link, struct secret, link);
+        if (call == NULL || secret->call == call) secret_free(secret);
+    }
+}

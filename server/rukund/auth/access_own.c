@@ -1,0 +1,109 @@
+/* Names by which callers come back to what is theirs: the id under which a request may be
+ * repeated, and the session that holds their locks. The cluster asks nobody for more than
+ * the name, so one token must not be able to say those of another. */
+#include "rukund/auth/access_internal.h"
+
+#include "rukund/runtime/worker.h"
+
+#include <inttypes.h>
+#include <openssl/sha.h>
+#include <stdio.h>
+#include <sys/random.h>
+
+enum {
+    OWN_BYTES = 20, /* of the digest: nobody finds another id for the same */
+    OWN_SIZE = 1 + 2 * OWN_BYTES,
+    NONCE_BYTES = 16,
+    SERIAL_SIZE = 17, /* "#" and 16 hex digits */
+};
+
+static char *print_hex(char *out, const uint8_t *bytes, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        (void)snprintf(out + 2 * i, 3, "%02x", bytes[i]);
+    return out + 2 * count;
+}
+
+/* Maps the id into a namespace of the token. Tokens from before machine version 6 have no
+ * serial, so that old and new nodes map their ids alike. */
+static bool make_private(const struct rk_access *access, const struct rk_who *who,
+                         struct rk_slice *client)
+{
+    uint8_t digest[SHA256_DIGEST_LENGTH];
+    char text[2 * RK_ACCESS_NAME_MAX + SERIAL_SIZE + 2];
+    if (client->size == 0) return true;
+    /* With its NUL, so that no other pair is the same text. */
+    size_t size =
+        1 + (size_t)(who->serial != 0 ? snprintf(text, sizeof(text), "%s#%" PRIx64,
+                                                 who->name, who->serial)
+                                      : snprintf(text, sizeof(text), "%s", who->name));
+    char *own = rk_arena_alloc(&access->worker->arena, OWN_SIZE + 1);
+    if (own == NULL || client->size > sizeof(text) - size) return false;
+    memcpy(text + size, client->data, client->size);
+    (void)SHA256((const uint8_t *)text, size + client->size, digest);
+    own[0] = '=';
+    (void)print_hex(own + 1, digest, OWN_BYTES);
+    *client = rk_slice_of(own, OWN_SIZE);
+    return true;
+}
+
+/* Tokens that may do everything with data share their ids, but cannot spell a private one.
+ */
+bool rk_access_own_client(const struct rk_access *access, const struct rk_login *login,
+                          struct rk_slice *client)
+{
+    bool is_shared =
+        client->size == 0 || (rk_rights_are_wide(&login->who->rights) &&
+                              (client->size != OWN_SIZE || client->data[0] != '='));
+    return is_shared || make_private(access, login->who, client);
+}
+
+/* What is in the name of a session goes into its id, and is told to nobody. */
+static bool hide_session(const struct rk_access *access, struct rk_request *request)
+{
+    uint8_t nonce[NONCE_BYTES];
+    size_t most = RK_NAME_MAX - 2 * NONCE_BYTES, size = request->name.size;
+    if (size > most) size = most;
+    char *name = rk_arena_alloc(&access->worker->arena, 2 * NONCE_BYTES + size + 1);
+    if (name == NULL || getrandom(nonce, sizeof(nonce), 0) != sizeof(nonce)) return false;
+    char *end = print_hex(name, nonce, sizeof(nonce));
+    if (size > 0) memcpy(end, request->name.data, size);
+    request->name = rk_slice_of(name, 2 * NONCE_BYTES + size);
+    RK_SET(request, NAME);
+    return true;
+}
+
+/* Tenants may use the same owner names. Their waits must not look like one deadlock. */
+static void scope_owner(const struct rk_access *access, const struct rk_who *who,
+                        struct rk_request *request)
+{
+    const struct rk_host *host = access->worker->host;
+    const struct rk_machine *machine = host != NULL ? rk_host_machine(host, 0) : NULL;
+    uint8_t digest[SHA256_DIGEST_LENGTH];
+    if (rk_rights_are_wide(&who->rights) || machine == NULL ||
+        rk_machine_version(machine) < 6)
+        return;
+    (void)SHA256((const uint8_t *)who->name, strlen(who->name), digest);
+    request->number = rk_take_u64(digest) | 1;
+    RK_SET(request, NUMBER);
+}
+
+bool rk_access_own(const struct rk_access *access, const struct rk_login *login,
+                   struct rk_request *request, struct rk_reply *reply)
+{
+    if (request->op == RK_OP_LOCK_ACQUIRE) scope_owner(access, login->who, request);
+    /* Else a token for data could use up an administrator's id in advance, and the
+     * revocation sent under it would be taken for a retry. */
+    bool is_private =
+        rk_access_is_of_secrets(request->op) ||
+        (request->op >= RK_OP_CLUSTER_ADD && request->op <= RK_OP_CLUSTER_REPLACE);
+    if ((is_private && login->who->name[0] != '\0'
+             ? make_private(access, login->who, &request->client)
+             : rk_access_own_client(access, login, &request->client)) &&
+        rk_access_own_client(access, login, &request->target_client) &&
+        (request->op != RK_OP_SESSION_OPEN || hide_session(access, request)))
+        return true;
+    rk_reply_problem(reply, request->op, RK_ENOMEM, NULL,
+                     "out of memory while reading the request; retry later");
+    return false;
+}

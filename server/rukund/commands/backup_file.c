@@ -1,0 +1,162 @@
+#include "rukund/commands/backup_file.h"
+
+#include "base/alloc.h"
+#include "host/restore.h"
+#include "raft/wire.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <time.h>
+#include <unistd.h>
+
+enum { SLICE_BYTES = 256 << 10, FIRST_TERM = 1 };
+
+struct writer {
+    int fd;
+    const char *path;
+    struct rk_backup_encoder *encoder;
+    rk_backup_file_source source;
+    void *context;
+    struct rk_storage_error *error;
+};
+
+static enum rk_status put(struct writer *writer, struct rk_slice bytes)
+{
+    while (bytes.size > 0) {
+        ssize_t done = write(writer->fd, bytes.data, bytes.size);
+        if (done < 0 && errno == EINTR) continue;
+        if (done <= 0)
+            return rk_storage_fail(writer->error, errno == ENOSPC ? RK_EFULL : RK_EIO,
+                                   "%s: %s", writer->path, strerror(errno));
+        bytes = rk_slice_of(bytes.data + done, bytes.size - (size_t)done);
+    }
+    return RK_OK;
+}
+
+static enum rk_status block_put(struct writer *writer, struct rk_snapshot_encoder *encoder)
+{
+    struct rk_snapshot_block block;
+    rk_snapshot_encoder_take(encoder, &block);
+    enum rk_status status = put(writer, rk_buf_slice(&block.bytes));
+    rk_backup_bytes(writer->encoder, rk_buf_slice(&block.bytes));
+    rk_buf_fini(&block.bytes);
+    return status;
+}
+
+static enum rk_status records_put(struct writer *writer, struct rk_machine *machine,
+                                  struct rk_snapshot_encoder *encoder)
+{
+    struct rk_buf slice;
+    bool is_done = false;
+    rk_buf_init(&slice);
+    enum rk_status status = rk_machine_snapshot_begin(machine);
+    while (status == RK_OK && !is_done) {
+        struct rk_reader in;
+        rk_buf_reset(&slice);
+        status = rk_machine_snapshot_step(machine, &slice, SLICE_BYTES, &is_done);
+        rk_reader_init(&in, rk_buf_slice(&slice));
+        while (status == RK_OK && rk_reader_left(&in) > 0)
+            status = rk_snapshot_encoder_add(encoder, rk_read_blob(&in));
+        if (status == RK_OK && is_done) status = rk_snapshot_encoder_finish(encoder);
+        if (status == RK_OK) status = block_put(writer, encoder);
+    }
+    rk_machine_snapshot_end(machine);
+    rk_buf_fini(&slice);
+    return status;
+}
+
+static enum rk_status group_put(struct writer *writer, uint32_t group)
+{
+    struct rk_snapshot_encoder encoder = {0};
+    struct rk_snapshot_header header = {.id = {.group = group, .term = FIRST_TERM}};
+    const struct rk_raft_conf_state conf = {0};
+    struct rk_machine *machine = NULL;
+    struct rk_buf bytes;
+    enum rk_status status =
+        writer->source(writer->context, &machine, &header.id.index, group, writer->error);
+    if (status != RK_OK) return status;
+    (void)rk_storage_fail(writer->error, RK_ENOMEM, "group %u: cannot encode its snapshot",
+                          group);
+    rk_buf_init(&bytes);
+    rk_raft_conf_state_encode(&bytes, &conf);
+    header.conf = rk_buf_slice(&bytes);
+    rk_backup_part(writer->encoder, header.id);
+    status = rk_buf_check(&bytes);
+    if (status == RK_OK) status = rk_snapshot_encoder_init(&encoder, &header);
+    if (status == RK_OK) status = records_put(writer, machine, &encoder);
+    rk_snapshot_encoder_fini(&encoder);
+    rk_buf_fini(&bytes);
+    return status;
+}
+
+static enum rk_status all_put(struct writer *writer, const struct rk_backup_header *header)
+{
+    struct rk_buf out;
+    rk_buf_init(&out);
+    enum rk_status status = rk_backup_begin(writer->encoder, header, &out);
+    if (status == RK_OK) status = put(writer, rk_buf_slice(&out));
+    for (uint32_t i = 0; status == RK_OK && i < header->group_count; i++)
+        status = group_put(writer, i);
+    rk_buf_reset(&out);
+    if (status == RK_OK) status = rk_backup_end(writer->encoder, &out);
+    if (status == RK_OK) status = put(writer, rk_buf_slice(&out));
+    rk_buf_fini(&out);
+    return status;
+}
+
+static enum rk_status sync_and_check(struct writer *writer)
+{
+    if (fsync(writer->fd) != 0)
+        return rk_storage_fail(writer->error, RK_EIO, "%s: %s", writer->path,
+                               strerror(errno));
+    return rk_restore_verify(rk_fs_posix(), writer->path, NULL, writer->error);
+}
+
+/* Only a complete file gets the final name. */
+static enum rk_status finish(const char *from, const char *to,
+                             struct rk_storage_error *error)
+{
+    if (link(from, to) != 0)
+        return rk_storage_fail(error, errno == EEXIST ? RK_EEXIST : RK_EIO, "%s: %s", to,
+                               strerror(errno));
+    const char *slash = strrchr(to, '/');
+    char dir[RK_FS_PATH_MAX] = ".";
+    if (slash != NULL) (void)snprintf(dir, sizeof(dir), "%.*s", (int)(slash - to) + 1, to);
+    struct rk_fs *fs = rk_fs_posix();
+    if (fs->sync_dir(fs, dir) == RK_OK) return RK_OK;
+    (void)unlink(to); /* it would look like a whole one */
+    return rk_storage_fail(error, RK_EIO, "%s: cannot sync the directory to disk", dir);
+}
+
+enum rk_status rk_backup_file_write(const char *path, struct rk_backup_header header,
+                                    rk_backup_file_source source, void *context,
+                                    struct rk_storage_error *error)
+{
+    char part[RK_FS_PATH_MAX];
+    struct timespec now;
+    enum rk_status status;
+    (void)clock_gettime(CLOCK_REALTIME, &now);
+    header.saved_ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+    header.program = RK_SLICE_LITERAL("rukund " RK_VERSION);
+    int size = snprintf(part, sizeof(part), "%s.part", path);
+    if (size < 0 || (size_t)size >= sizeof(part))
+        return rk_storage_fail(error, RK_ERANGE, "%s: the path is too long", path);
+    struct writer writer = {
+        .path = part, .source = source, .context = context, .error = error};
+    writer.encoder = rk_calloc(1, sizeof(*writer.encoder));
+    if (writer.encoder == NULL) return rk_storage_fail(error, RK_ENOMEM, "out of memory");
+    writer.fd = open(part, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    if (writer.fd < 0) {
+        status = rk_storage_fail(error, RK_EIO, "%s: %s", part, strerror(errno));
+    } else {
+        (void)rk_storage_fail(error, RK_ENOMEM, "out of memory");
+        status = all_put(&writer, &header);
+        if (status == RK_OK) status = sync_and_check(&writer);
+        (void)close(writer.fd);
+        if (status == RK_OK) status = finish(part, path, error);
+        (void)unlink(part);
+    }
+    rk_free(writer.encoder);
+    return status;
+}

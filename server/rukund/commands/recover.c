@@ -1,0 +1,258 @@
+/* The work is done in a child process. If that dies in a log entry, shared memory tells the
+ * parent which one, and the parent starts another child that stops before it. */
+#include "rukund/commands/recover.h"
+
+#include "host/replay.h"
+#include "rukund/commands/backup_file.h"
+#include "rukund/commands/backups.h"
+#include "rukund/sys/hide.h"
+#include "rukund/commands/read_only_fs.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/file.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/random.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+enum { DIRS_MAX = 16, GROUPS = RK_HOST_GROUPS_MAX + 1 };
+
+struct recovery {
+    const char *dirs[DIRS_MAX];
+    uint32_t dir_count;
+    const char *path;
+    uint64_t before[GROUPS]; /* the first entry that is left out; UINT64_MAX: none */
+    uint64_t *applying;      /* shared with the child */
+    /* In the child. */
+    struct rk_replay *replays[DIRS_MAX];
+    struct rk_machine *machine;
+};
+
+/* The directory whose log of the group is the most up to date, as an election decides it
+ * (Raft thesis, section 3.6.1). Among a majority, that log has every acknowledged entry. */
+static uint32_t best_dir(const struct recovery *recovery, uint32_t group)
+{
+    uint32_t best = 0;
+    for (uint32_t i = 1; i < recovery->dir_count; i++) {
+        struct rk_replay_group a = rk_replay_group(recovery->replays[best], group);
+        struct rk_replay_group b = rk_replay_group(recovery->replays[i], group);
+        if (b.last_term != a.last_term ? b.last_term > a.last_term
+                                       : b.last_index > a.last_index)
+            best = i;
+    }
+    return best;
+}
+
+static enum rk_status group_replay(void *context, struct rk_machine **out, uint64_t *index,
+                                   uint32_t group, struct rk_storage_error *error)
+{
+    struct recovery *recovery = context;
+    rk_machine_free(recovery->machine);
+    recovery->machine = NULL;
+    enum rk_status status =
+        rk_replay_run(recovery->replays[best_dir(recovery, group)], &recovery->machine,
+                      group, recovery->before[group], recovery->applying, error);
+    if (status != RK_OK) return status;
+    *out = recovery->machine;
+    *index = rk_machine_index(*out) != 0 ? rk_machine_index(*out) : 1;
+    return RK_OK;
+}
+
+static enum rk_status group_report(const struct recovery *recovery, uint32_t group,
+                                   struct rk_storage_error *error)
+{
+    uint64_t counts[RK_OP_MAX] = {0}, before = recovery->before[group];
+    uint32_t dir = best_dir(recovery, group);
+    struct rk_replay_group log = rk_replay_group(recovery->replays[dir], group);
+    uint64_t last = before <= log.last_index ? before - 1 : log.last_index;
+    (void)printf("group %" PRIu32 ": %s up to entry %" PRIu64 ", from %s", group,
+                 last == log.last_index ? "complete" : "INCOMPLETE", last,
+                 recovery->dirs[dir]);
+    if (last > log.commit_index)
+        (void)printf(" (the last %" PRIu64 " may not have been acknowledged)",
+                     last - log.commit_index);
+    (void)printf("\n");
+    if (last == log.last_index) return RK_OK;
+    enum rk_status status =
+        rk_replay_count(recovery->replays[dir], counts, group, before, error);
+    if (status != RK_OK) return status;
+    (void)printf("  omitted: entries %" PRIu64 " to %" PRIu64, before, log.last_index);
+    for (int op = 0; op < RK_OP_MAX; op++) {
+        if (counts[op] == 0) continue;
+        (void)printf(", %" PRIu64 " %s", counts[op],
+                     op == RK_OP_NONE ? "other" : rk_op_info((enum rk_op)op)->name);
+    }
+    (void)printf("\n");
+    return RK_OK;
+}
+
+static enum rk_status dirs_open(struct recovery *recovery, struct rk_fs *fs,
+                                struct rk_storage_error *error)
+{
+    for (uint32_t i = 0; i < recovery->dir_count; i++) {
+        enum rk_status status =
+            rk_replay_open(&recovery->replays[i], fs, recovery->dirs[i], error);
+        if (status != RK_OK) return status;
+        struct rk_backup_header a = rk_replay_header(recovery->replays[0]);
+        struct rk_backup_header b = rk_replay_header(recovery->replays[i]);
+        if (a.cluster_high != b.cluster_high || a.cluster_low != b.cluster_low ||
+            a.history != b.history)
+            return rk_storage_fail(error, RK_EINVAL,
+                                   "%s and %s belong to different clusters",
+                                   recovery->dirs[0], recovery->dirs[i]);
+    }
+    uint32_t count = rk_replay_header(recovery->replays[0]).group_count;
+    for (uint32_t group = count; group < GROUPS; group++)
+        if (recovery->before[group] != UINT64_MAX)
+            return rk_storage_fail(error, RK_EINVAL,
+                                   "--before: there is no group %" PRIu32
+                                   "; the cluster has groups 0 to %" PRIu32,
+                                   group, count - 1);
+    return RK_OK;
+}
+
+static enum rk_status backup_write(struct recovery *recovery,
+                                   struct rk_storage_error *error)
+{
+    struct rk_backup_header header = rk_replay_header(recovery->replays[0]);
+    header.node = RK_SLICE_LITERAL("recover");
+    if (getrandom(&header.id, sizeof(header.id), 0) != sizeof(header.id))
+        return rk_storage_fail(error, RK_EIO, "getrandom: %s", strerror(errno));
+    header.id |= 1;
+    enum rk_status status =
+        rk_backup_file_write(recovery->path, header, group_replay, recovery, error);
+    for (uint32_t group = 0; status == RK_OK && group < header.group_count; group++)
+        status = group_report(recovery, group, error);
+    if (status != RK_OK) return status;
+    (void)printf(
+        "Wrote and verified %s. Restore it on every node: rukund restore %s --data DIR\n"
+        "Unless you passed the directories of a majority, writes stored only on other "
+        "nodes are missing.\n"
+        "With the Redis engine, queues, caches and locks are in Redis and not in this "
+        "backup.\n",
+        recovery->path, recovery->path);
+    return RK_OK;
+}
+
+static int child_run(struct recovery *recovery)
+{
+    struct rk_storage_error error = {""};
+    struct rk_fs fs;
+    rk_read_only_fs_init(&fs);
+    enum rk_status status = dirs_open(recovery, &fs, &error);
+    if (status == RK_OK) status = backup_write(recovery, &error);
+    rk_machine_free(recovery->machine);
+    for (uint32_t i = 0; i < recovery->dir_count; i++)
+        rk_replay_free(recovery->replays[i]);
+    return status == RK_OK ? 0 : rk_backup_fail(status, &error);
+}
+
+/* Each attempt but the last lowers the limit of one group. */
+static int attempts_run(struct recovery *recovery)
+{
+    char part[RK_FS_PATH_MAX];
+    (void)snprintf(part, sizeof(part), "%s.part", recovery->path);
+    (void)signal(SIGCHLD, SIG_DFL);
+    for (;;) {
+        int status = 0;
+        *recovery->applying = 0;
+        pid_t child = fork();
+        if (child == 0) {
+            (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
+            return child_run(recovery);
+        }
+        if (child < 0 || waitpid(child, &status, 0) < 0) {
+            perror("rukund: cannot start the log replay");
+            return 2;
+        }
+        uint64_t entry = *recovery->applying;
+        int number = WIFSIGNALED(status) ? WTERMSIG(status) : 0;
+        if (number != 0) {
+            (void)unlink(part);
+            (void)fprintf(stderr, "rukund: the log replay crashed: %s\n",
+                          strsignal(number));
+        }
+        if (number == SIGINT || number == SIGTERM || number == SIGHUP) return 2;
+        if (entry == 0) return number != 0 ? 2 : WEXITSTATUS(status);
+        recovery->before[rk_host_entry_group(entry)] = rk_host_entry_index(entry);
+        (void)fprintf(stderr,
+                      "rukund: trying again with --before %" PRIu32 ":%" PRIu64 "\n",
+                      rk_host_entry_group(entry), rk_host_entry_index(entry));
+    }
+}
+
+/* The locks are held until the process exits. A copy of a directory may have no lock file.
+ */
+static bool dirs_lock(const struct recovery *recovery)
+{
+    for (uint32_t i = 0; i < recovery->dir_count; i++) {
+        char path[RK_FS_PATH_MAX];
+        if (rk_fs_join(path, recovery->dirs[i], "lock") != RK_OK) continue;
+        int fd = open(path, O_RDONLY | O_CLOEXEC);
+        if (fd < 0 || flock(fd, LOCK_SH | LOCK_NB) == 0 || errno != EWOULDBLOCK) continue;
+        (void)fprintf(stderr, "rukund: %s is in use: stop its node first\n",
+                      recovery->dirs[i]);
+        return false;
+    }
+    return true;
+}
+
+static bool before_parse(struct recovery *recovery, const char *text)
+{
+    char *end = NULL;
+    if (text[0] < '0' || text[0] > '9') return false;
+    errno = 0;
+    unsigned long group = strtoul(text, &end, 10);
+    if (group >= GROUPS || end[0] != ':' || end[1] < '1' || end[1] > '9') return false;
+    uint64_t index = strtoull(end + 1, &end, 10);
+    if (index < recovery->before[group]) recovery->before[group] = index;
+    return errno == 0 && end[0] == '\0';
+}
+
+static bool arguments_parse(struct recovery *recovery, int argc, char *const *argv)
+{
+    for (uint32_t group = 0; group < GROUPS; group++)
+        recovery->before[group] = UINT64_MAX;
+    for (int i = 0; i < argc; i++) {
+        const char *value = NULL;
+        if ((value = rk_backup_option("--to", argc, argv, &i)) != NULL) {
+            recovery->path = value;
+        } else if ((value = rk_backup_option("--before", argc, argv, &i)) != NULL) {
+            if (!before_parse(recovery, value)) return false;
+        } else if (argv[i][0] != '-' && recovery->dir_count < DIRS_MAX) {
+            recovery->dirs[recovery->dir_count++] = argv[i];
+        } else {
+            return false;
+        }
+    }
+    return recovery->dir_count > 0 && recovery->path != NULL && recovery->path[0] != '\0' &&
+           strlen(recovery->path) + sizeof(".part") <= RK_FS_PATH_MAX;
+}
+
+int rk_recover_main(int argc, char *const *argv)
+{
+    struct recovery recovery = {0};
+    if (!arguments_parse(&recovery, argc, argv)) {
+        (void)fputs("usage: rukund recover DIR... --to FILE [--before GROUP:INDEX]...\n",
+                    stderr);
+        return 2;
+    }
+    if (access(recovery.path, F_OK) == 0) {
+        (void)fprintf(stderr, "rukund: %s already exists; choose another file name\n",
+                      recovery.path);
+        return 1;
+    }
+    if (!dirs_lock(&recovery)) return 1;
+    rk_hide_memory(); /* a crash is expected, and its core dump would hold all the data */
+    recovery.applying = mmap(NULL, sizeof(*recovery.applying), PROT_READ | PROT_WRITE,
+                             MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    if (recovery.applying != MAP_FAILED) return attempts_run(&recovery);
+    perror("rukund: mmap");
+    return 2;
+}

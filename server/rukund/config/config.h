@@ -1,0 +1,84 @@
+/* config.h - the settings of a node: settings.def filled from flags, environment and file.
+ *
+ * A flag wins over the environment, the environment over the file, the file over the
+ * default. A name is spelt --redis-url, `redis-url = ...`, RUKUND_REDIS_URL. */
+#ifndef RK_RUKUND_CONFIG_H
+#define RK_RUKUND_CONFIG_H
+
+#include "base/bytes.h"
+#include "host/host.h"
+#include "rukund/sys/address.h"
+
+#include <stdio.h>
+
+enum { RK_CONFIG_ERROR_MAX = 512 };
+
+enum rk_config_action {
+    RK_CONFIG_RUN,
+    RK_CONFIG_HELP,
+    RK_CONFIG_VERSION,
+    RK_CONFIG_CHECK,     /* --check-config: print the settings and end */
+    RK_CONFIG_REFERENCE, /* --print-reference: docs/reference/configuration.md */
+    RK_CONFIG_METRICS,   /* --print-metrics-reference: docs/reference/metrics.md */
+    RK_CONFIG_MAN,       /* --print-man: the manual page rukund(8) */
+    RK_CONFIG_FILE,      /* --print-config: a file with all defaults, commented out */
+};
+
+struct rk_config_peer {
+    char name[RK_NODE_NAME_MAX + 1];
+    char peer[RK_ADDRESS_MAX];
+};
+
+/* Where the value of a setting came from. */
+struct rk_config_origin {
+    const char *source; /* "default", "file", "environment" or "flag" */
+    bool is_standard;   /* given under the standard name of RK_ALIAS */
+};
+
+struct rk_config {
+#define RK_TEXT(field, name, fallback, arg, help)           char *field;
+#define RK_UINT(field, name, fallback, min, max, arg, help) uint64_t field;
+#define RK_SWITCH(field, name, fallback, help)              bool field;
+#define RK_CHOICE(field, name, fallback, words, help)       char *field;
+#include "rukund/config/settings.def"
+#undef RK_TEXT
+#undef RK_UINT
+#undef RK_SWITCH
+#undef RK_CHOICE
+    enum rk_config_action action;
+    struct rk_config_origin *origins;               /* one per setting; owned */
+    struct rk_config_peer nodes[RK_HOST_PEERS_MAX]; /* parsed peers */
+    uint32_t node_count;
+};
+
+/* Reads everything and checks it. error gets one line for RK_EINVAL; RK_ENOMEM. Always
+ * followed by rk_config_fini. argv[0] is skipped. */
+RK_MUST_CHECK enum rk_status rk_config_load(struct rk_config *config, int argc,
+                                            char *const *argv, char *const *environment,
+                                            char error[RK_CONFIG_ERROR_MAX]);
+void rk_config_fini(struct rk_config *config);
+
+/* Prints a line for each RUKUND_ variable that names no setting. Such a variable does not
+ * stop the node, because orchestrators and scripts set their own. */
+void rk_config_warn_unknown(char *const *environment, FILE *out);
+
+enum rk_config_tls { RK_CONFIG_TLS_OFF, RK_CONFIG_TLS_PREFER, RK_CONFIG_TLS_REQUIRE };
+
+/* config_tls.c: what `tls` comes to, and whether the settings for it go together. */
+enum rk_config_tls rk_config_tls(const struct rk_config *config);
+RK_MUST_CHECK enum rk_status rk_config_check_tls(const struct rk_config *config,
+                                                 char error[RK_CONFIG_ERROR_MAX]);
+
+/* What an address that others reach lacks yet; NULL: nothing. */
+const char *rk_config_open_needs(const struct rk_config *config);
+
+/* --help, the effective settings as a file, and the reference in Markdown. */
+void rk_config_print_help(struct rk_buf *out);
+/* has_secrets: passwords, too. */
+void rk_config_print(struct rk_buf *out, const struct rk_config *config, bool has_secrets);
+void rk_config_print_reference(struct rk_buf *out);
+
+/* config_pages.c: what an installed node comes with. */
+void rk_config_print_man(struct rk_buf *out);
+void rk_config_print_file(struct rk_buf *out);
+#endif

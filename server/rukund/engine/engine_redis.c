@@ -1,0 +1,546 @@
+/* The redis engine: queues and caches are Redis's, run from whichever node was asked.
+ * Sessions and locks are decided by the leader's host, which keeps their records in Redis.
+ * Members, tokens, roles and the audit log are in the Raft log of group 0, as with the
+ * embedded engine, so they work while Redis is down. */
+#include "rukund/runtime/engine.h"
+
+#include "base/alloc.h"
+#include "base/slot.h"
+#include "redis/caches/caches.h"
+#include "redis/queues/store.h"
+#include "rukund/metrics/figures.h"
+#include "rukund/engine/lock_store.h"
+#include "rukund/engine/redis_events.h"
+#include "rukund/engine/redis_metrics.h"
+#include "rukund/runtime/worker.h"
+
+#include <stdio.h>
+
+enum { MARGIN_MS = 10000 }; /* past wait_ms, for calls without a deadline, as the host's */
+
+struct rk_redis_engine {
+    struct rk_worker *worker;
+    struct rk_redis_url url;
+    struct rk_redis *redis;
+    struct rk_redis_caches *caches;
+    struct rk_store *store; /* of queues */
+    struct rk_lock_store *locks;
+    struct rk_redis_events events;
+    char client_name[RK_NODE_NAME_MAX + 8];
+    char policy[512];     /* why Redis must not be used: it evicts; "": it does not */
+    bool is_known;        /* since it was connected to, Redis said whose data it holds */
+    bool is_known_wanted; /* calls of caches wait for that */
+};
+
+/* Why calls are refused although Redis answers; "": they are not. */
+static const char *refusal_of(const struct rk_redis_engine *engine)
+{
+    return engine->policy[0] != '\0' ? engine->policy : rk_store_refusal(engine->store);
+}
+
+/* The nodes of a Redis Cluster pass messages on to each other, and lose them without a word
+ * when a connection between them breaks: silence would say nothing. */
+static bool hears_all(const struct rk_redis_engine *engine)
+{
+    return engine->url.kind != RK_REDIS_CLUSTER;
+}
+
+/* --- Redis speaks -------------------------------------------------------------------- */
+
+static void on_log(void *context, enum rk_redis_level level, const char *text)
+{
+    static const enum rk_log_level levels[] = {RK_LOG_INFO, RK_LOG_WARN, RK_LOG_ERROR};
+    struct rk_redis_engine *engine = context;
+    rk_log_line(&engine->worker->log, levels[level], text);
+}
+
+static void on_state(void *context, bool is_up)
+{
+    struct rk_redis_engine *engine = context;
+    char text[512];
+    rk_redis_url_print(text, sizeof(text), &engine->url);
+    if (is_up)
+        rk_log_event(&engine->worker->log, RK_LOG_INFO, "connected to Redis",
+                     RK_LOG_TEXT("url", text));
+    else
+        rk_log_event(&engine->worker->log, RK_LOG_WARN,
+                     "Redis is unreachable; requests wait until it reconnects",
+                     RK_LOG_TEXT("url", text),
+                     RK_LOG_TEXT("reason", rk_redis_reason(engine->redis)));
+}
+
+/* A Redis that evicts would lose what was promised: refused, not warned of. */
+static void check_policy(struct rk_redis_engine *engine)
+{
+    char why[sizeof(engine->policy)] = "";
+    for (uint32_t i = 1; i <= rk_redis_node_count(engine->redis) && why[0] == '\0'; i++) {
+        const struct rk_redis_server *server = rk_redis_master(engine->redis, i);
+        if (server != NULL && server->policy[0] != '\0' &&
+            strcmp(server->policy, "noeviction") != 0)
+            (void)snprintf(why, sizeof(why),
+                           "Redis at %s has maxmemory-policy %s, which can evict data; set "
+                           "it to noeviction",
+                           server->address, server->policy);
+    }
+    /* A master that can not be asked now is taken for what it was. */
+    if (why[0] == '\0' && !rk_redis_is_up(engine->redis)) return;
+    if (strcmp(why, engine->policy) == 0) return;
+    memcpy(engine->policy, why, sizeof(why));
+    if (why[0] != '\0')
+        rk_log_line(&engine->worker->log, RK_LOG_ERROR, why);
+    else
+        rk_log_line(&engine->worker->log, RK_LOG_INFO,
+                    "maxmemory-policy is now noeviction; accepting requests again");
+}
+
+static void on_facts(void *context)
+{
+    struct rk_redis_engine *engine = context;
+    check_policy(engine);
+    rk_store_check(engine->store);
+}
+
+static void want_known(struct rk_redis_engine *engine);
+
+static void on_server(void *context, const struct rk_redis_server *server)
+{
+    struct rk_redis_engine *engine = context;
+    if (server->policy[0] == '\0')
+        rk_log_event(
+            &engine->worker->log, RK_LOG_WARN,
+            "cannot read maxmemory-policy from Redis; make sure that it is noeviction",
+            RK_LOG_TEXT("server", server->address));
+    /* It may be another Redis than before: the copies go, and calls wait until it is known
+     * whose data it holds. */
+    rk_redis_caches_history(engine->caches, 0);
+    rk_redis_caches_reset(engine->caches);
+    rk_store_server(engine->store, server);
+    engine->is_known = false;
+    want_known(engine);
+    /* What it lost, if it did, nobody is told. */
+    rk_redis_events_lost(&engine->events);
+    if (hears_all(engine)) (void)rk_redis_events_ask(&engine->events);
+}
+
+/* --- the caches ask ------------------------------------------------------------------ */
+
+static void on_reply(void *context, uint64_t number, const struct rk_reply *reply)
+{
+    struct rk_redis_engine *engine = context;
+    rk_calls_answer(engine->worker, number, reply);
+}
+
+static uint32_t deadline_of(const struct rk_request *request)
+{
+    uint64_t span =
+        request->deadline_ms != 0 ? request->deadline_ms : request->wait_ms + MARGIN_MS;
+    return (uint32_t)(span < RK_DEADLINE_MAX_MS ? span : RK_DEADLINE_MAX_MS);
+}
+
+/* Doubts do not stop the caches: until Redis says otherwise it is what it was. */
+static bool is_known(struct rk_redis_engine *engine)
+{
+    engine->is_known = engine->is_known || rk_store_is_known(engine->store);
+    return engine->is_known;
+}
+
+static void on_known(void *context)
+{
+    struct rk_redis_engine *engine = context;
+    engine->is_known_wanted = false;
+    rk_worker_touch(engine->worker);
+    if (refusal_of(engine)[0] != '\0')
+        rk_redis_caches_refuse(engine->caches, refusal_of(engine));
+    else if (is_known(engine))
+        rk_redis_caches_history(engine->caches, rk_host_history(engine->worker->host));
+}
+
+/* The caches work once it is known whose data Redis holds. */
+static void want_known(struct rk_redis_engine *engine)
+{
+    if (is_known(engine)) {
+        rk_redis_caches_history(engine->caches, rk_host_history(engine->worker->host));
+    } else if (!engine->is_known_wanted) {
+        engine->is_known_wanted = true;
+        if (rk_store_when_known(engine->store, on_known, engine) != RK_OK)
+            engine->is_known_wanted = false;
+    }
+}
+
+static void call_cache(struct rk_redis_engine *engine, uint64_t number,
+                       const struct rk_request *request)
+{
+    want_known(engine);
+    rk_redis_caches_call(engine->caches, number, request, deadline_of(request));
+}
+
+static uint32_t group_of(void *context, struct rk_slice key)
+{
+    struct rk_redis_engine *engine = context;
+    return rk_host_group_of(engine->worker->host, rk_slot_of_name(key));
+}
+
+/* --- the queues ask ------------------------------------------------------------------ */
+
+/* --- changes ------------------------------------------------------------------------- */
+
+static void on_changed(void *context, const struct rk_redis_caches_change *change)
+{
+    struct rk_redis_engine *engine = context;
+    const struct rk_event event = {
+        .kind = RK_EVENT_INVALIDATE,
+        /* Copies of this very version are too old where a life began anew. */
+        .index = change->version + change->is_touched,
+        .version = change->version,
+        .cache = change->cache.size != 0 ? change->cache : RK_SLICE_LITERAL("default"),
+        .key = change->key,
+        .is_stored = change->is_stored,
+    };
+    rk_redis_events_put(&engine->events, group_of(engine, change->key), &event);
+}
+
+static void on_ready(void *context, struct rk_slice topic)
+{
+    struct rk_redis_engine *engine = context;
+    const struct rk_event event = {.kind = RK_EVENT_TOPIC_READY, .topic = topic};
+    uint32_t group = rk_host_group_of(engine->worker->host, rk_slot_of_topic(topic));
+    rk_redis_events_put(&engine->events, group, &event);
+}
+
+static void on_marked(void *context, uint64_t mark, uint64_t at_us)
+{
+    struct rk_redis_engine *engine = context;
+    rk_redis_events_marked(&engine->events, mark, at_us);
+}
+
+static void on_hears(void *context, bool is_up)
+{
+    struct rk_redis_engine *engine = context;
+    rk_redis_events_lost(&engine->events);
+    if (is_up && hears_all(engine)) (void)rk_redis_events_ask(&engine->events);
+}
+
+static const struct rk_feed *feed(struct rk_worker *worker, uint32_t group)
+{
+    struct rk_redis_engine *engine = worker->redis;
+    if (!hears_all(engine)) return NULL;
+    if (!engine->events.is_whole) (void)rk_redis_events_seen(&engine->events);
+    return &engine->events.feeds[group];
+}
+
+static uint64_t feed_index(struct rk_worker *worker, uint32_t group)
+{
+    return rk_redis_events_index(&worker->redis->events, group);
+}
+
+static uint64_t fresh_ask(struct rk_worker *worker)
+{
+    return rk_redis_events_ask(&worker->redis->events);
+}
+
+static uint64_t fresh_seen(struct rk_worker *worker)
+{
+    return rk_redis_events_seen(&worker->redis->events);
+}
+
+static void listen_topic(struct rk_worker *worker, struct rk_slice topic)
+{
+    rk_store_listen(worker->redis->store, topic);
+}
+
+/* What concerns all topics or all caches is looked after where the first slot is led. */
+static bool leads_first(void *context)
+{
+    const struct rk_redis_engine *engine = context;
+    const struct rk_host *host = engine->worker->host;
+    return rk_host_leads(host, rk_host_group_of(host, 0));
+}
+
+static const char *cluster_of(void *context)
+{
+    struct rk_redis_engine *engine = context;
+    struct rk_host_status status;
+    rk_host_status(engine->worker->host, &status);
+    return status.cluster;
+}
+
+static bool is_led_here(void *context, uint32_t slot)
+{
+    struct rk_redis_engine *engine = context;
+    const struct rk_host *host = engine->worker->host;
+    return rk_host_leads(host, rk_host_group_of(host, slot));
+}
+
+/* --- the engine ---------------------------------------------------------------------- */
+
+static void refuse(struct rk_worker *worker, uint64_t number, enum rk_op op,
+                   enum rk_status status, const char *field, const char *text)
+{
+    struct rk_reply reply;
+    rk_reply_problem(&reply, op, status, field, "%s", text);
+    if (status == RK_EUNAVAILABLE) reply.retry_after_ms = 1000;
+    rk_calls_answer(worker, number, &reply);
+}
+
+static bool is_area(enum rk_op op, const char *area)
+{
+    const struct rk_op_info *info = rk_op_info(op);
+    return info->area_size == strlen(area) &&
+           memcmp(info->name, area, info->area_size) == 0;
+}
+
+static void call(struct rk_worker *worker, uint64_t number,
+                 const struct rk_request *request)
+{
+    struct rk_redis_engine *engine = worker->redis;
+    const char *field = NULL;
+    const char *why = rk_redis_refusal(request, &field);
+    const char *refusal = refusal_of(engine);
+    rk_worker_touch(worker);
+    bool is_cache = is_area(request->op, "cache"), is_queue = is_area(request->op, "queue");
+    bool is_lock = is_area(request->op, "lock") || is_area(request->op, "session");
+    if (is_lock ? refusal[0] == '\0' : !is_cache && !is_queue) {
+        rk_host_call(worker->host, number, request);
+    } else if (why != NULL) {
+        char text[256];
+        (void)snprintf(text, sizeof(text), "%s: not supported by the Redis engine: %s",
+                       field, why);
+        refuse(worker, number, request->op, RK_EUNSUPPORTED, field, text);
+    } else if (refusal[0] != '\0') {
+        refuse(worker, number, request->op, RK_EUNAVAILABLE, NULL, refusal);
+    } else if (is_cache) {
+        call_cache(engine, number, request);
+    } else {
+        rk_store_call(engine->store, number, request);
+    }
+}
+
+static void drop(struct rk_worker *worker, uint64_t number)
+{
+    rk_worker_touch(worker);
+    rk_redis_caches_drop(worker->redis->caches, number);
+    rk_store_drop(worker->redis->store, number);
+    rk_host_drop(worker->host, number);
+}
+
+/* Why calls on data are not served, "": they are. */
+static const char *reason(struct rk_worker *worker)
+{
+    struct rk_redis_engine *engine = worker->redis;
+    const char *refusal = refusal_of(engine);
+    if (!rk_redis_is_up(engine->redis)) return rk_redis_reason(engine->redis);
+    if (refusal[0] != '\0') return refusal;
+    return is_known(engine) ? ""
+                            : "the node has not yet verified that the data in Redis "
+                              "belongs to this cluster";
+}
+
+/* Cache writes are rejected from 90% of maxmemory on, see cache_headroom.lua. */
+static bool is_store_full(struct rk_worker *worker)
+{
+    struct rk_redis *redis = worker->redis->redis;
+    for (uint32_t i = 1; i <= rk_redis_node_count(redis); i++) {
+        const struct rk_redis_server *server = rk_redis_master(redis, i);
+        if (server != NULL && server->maxmemory != 0 &&
+            server->memory_used > server->maxmemory / 10 * 9)
+            return true;
+    }
+    return false;
+}
+
+static void status(struct rk_worker *worker, struct rk_host_status *out)
+{
+    rk_host_status(worker->host, out);
+    out->has_quorum = out->has_quorum && reason(worker)[0] == '\0';
+}
+
+static enum rk_status open_caches(struct rk_redis_engine *engine)
+{
+    struct rk_worker *worker = engine->worker;
+    struct rk_redis_caches_options options = {
+        .struct_size = sizeof(options),
+        .base = worker->base,
+        .redis = engine->redis,
+        .prefix = engine->url.prefix,
+        .node = worker->config->name,
+        .lru_bytes = worker->config->lru_bytes,
+        /* The values are copied twice on their way to the client. */
+        .get_bytes = rk_memory_bound(&worker->memory) / 4,
+        .wait = engine->url.wait,
+        .io = {engine, on_reply, group_of, leads_first, on_log, on_changed, on_marked,
+               on_hears},
+    };
+    enum rk_status status = rk_redis_caches_new(&engine->caches, &options);
+    engine->events.caches = engine->caches;
+    return status;
+}
+
+static enum rk_status open_store(struct rk_redis_engine *engine)
+{
+    struct rk_worker *worker = engine->worker;
+    struct rk_store_options options = {
+        .struct_size = sizeof(options),
+        .base = worker->base,
+        .redis = engine->redis,
+        .prefix = engine->url.prefix,
+        .wait = engine->url.wait,
+        .seed = rk_random_next(&worker->random),
+        .io = {engine, on_reply, on_log, cluster_of, is_led_here, on_ready},
+    };
+    return rk_store_new(&engine->store, &options);
+}
+
+/* --- the keeper of locks -------------------------------------------------------------- */
+
+static void on_record(void *context, uint64_t number, struct rk_slice record)
+{
+    struct rk_redis_engine *engine = context;
+    rk_worker_touch(engine->worker);
+    rk_host_store_record(engine->worker->host, number, record);
+}
+
+static void on_loaded(void *context, const struct rk_host_store_answer *answer,
+                      const struct rk_host_store_found *found)
+{
+    struct rk_redis_engine *engine = context;
+    rk_worker_touch(engine->worker);
+    rk_host_store_loaded(engine->worker->host, answer, found);
+}
+
+static void on_stored(void *context, const struct rk_host_store_answer *answer)
+{
+    struct rk_redis_engine *engine = context;
+    rk_worker_touch(engine->worker);
+    rk_host_stored(engine->worker->host, answer);
+}
+
+static const char *why_not(void *context)
+{
+    return refusal_of(context);
+}
+
+static enum rk_status open_locks(struct rk_redis_engine *engine)
+{
+    const struct rk_lock_store_options options = {
+        .struct_size = sizeof(options),
+        .redis = engine->redis,
+        .prefix = engine->url.prefix,
+        .wait = engine->url.wait,
+        .io = {engine, on_record, on_loaded, on_stored, cluster_of, why_not},
+    };
+    return rk_lock_store_new(&engine->locks, &options);
+}
+
+static void store_claim(struct rk_worker *worker, const struct rk_host_store_claim *claim)
+{
+    rk_lock_store_claim(worker->redis->locks, claim);
+}
+
+static void store_write(struct rk_worker *worker, const struct rk_host_store_batch *batch)
+{
+    rk_lock_store_write(worker->redis->locks, batch);
+}
+
+static enum rk_status open_engine(struct rk_worker *worker)
+{
+    struct rk_redis_error error = {""};
+    struct rk_redis_engine *engine = rk_calloc(1, sizeof(*engine));
+    if (engine == NULL) return RK_ENOMEM;
+    worker->redis = engine;
+    engine->worker = worker;
+    rk_redis_events_init(&engine->events);
+    (void)snprintf(engine->client_name, sizeof(engine->client_name), "rukund-%s",
+                   worker->config->name);
+    enum rk_status status =
+        rk_redis_url_parse(&engine->url, worker->config->redis_url, &error);
+    struct rk_redis_options options = {
+        .struct_size = sizeof(options),
+        .base = worker->base,
+        .dns = worker->dns,
+        .url = &engine->url,
+        .client_name = engine->client_name,
+        .seed = rk_random_next(&worker->random),
+        .io = {engine, on_log, on_state, on_server, on_facts},
+    };
+    if (status == RK_OK) status = rk_redis_new(&engine->redis, &options, &error);
+    if (status == RK_OK) status = open_caches(engine);
+    if (status == RK_OK) status = open_store(engine);
+    if (status == RK_OK) status = open_locks(engine);
+    if (status != RK_OK)
+        rk_log_event(&worker->log, RK_LOG_ERROR, "cannot start the Redis engine",
+                     RK_LOG_TEXT("reason", error.text),
+                     RK_LOG_TEXT("code", rk_status_text(status)));
+    return status;
+}
+
+static void close_engine(struct rk_worker *worker)
+{
+    struct rk_redis_engine *engine = worker->redis;
+    if (engine == NULL) return;
+    rk_redis_caches_free(engine->caches);
+    rk_store_free(engine->store);
+    rk_lock_store_free(engine->locks);
+    rk_redis_free(engine->redis);
+    rk_redis_url_fini(&engine->url);
+    rk_redis_events_fini(&engine->events);
+    rk_free(engine);
+    worker->redis = NULL;
+}
+
+static struct rk_redis_sources sources_of(const struct rk_worker *worker)
+{
+    const struct rk_redis_engine *engine = worker->redis;
+    return (struct rk_redis_sources){.redis = engine->redis,
+                                     .caches = engine->caches,
+                                     .store = engine->store,
+                                     .host = worker->host,
+                                     .wait = engine->url.wait};
+}
+
+static void print_durability(struct rk_worker *worker, struct rk_buf *out)
+{
+    const struct rk_redis_sources sources = sources_of(worker);
+    rk_redis_print_durability(&sources, out);
+}
+
+static void figures(struct rk_worker *worker, struct rk_figures *out, uint32_t max)
+{
+    struct rk_store_figures topics;
+    want_known(worker->redis);
+    rk_store_figures(worker->redis->store, max, &topics);
+    for (uint32_t i = 0; i < topics.topic_count; i++) {
+        out->topics[i] = topics.topics[i];
+        if (out->topics[i].oldest_ms != 0) out->topics[i].oldest_ms += topics.age_ms;
+    }
+    out->topic_count = topics.topic_count;
+    out->topic_totals = topics.totals;
+    out->topics_all = topics.topics_all;
+    out->cache_count = rk_redis_caches_figures(worker->redis->caches, max, out->caches);
+}
+
+static void print_metrics(struct rk_worker *worker, struct rk_buf *out)
+{
+    const struct rk_redis_sources sources = sources_of(worker);
+    rk_redis_print_metrics(&sources, out);
+}
+
+const struct rk_engine rk_engine_redis = {
+    .name = "redis",
+    .open = open_engine,
+    .close = close_engine,
+    .call = call,
+    .drop = drop,
+    .status = status,
+    .reason = reason,
+    .is_store_full = is_store_full,
+    .print_durability = print_durability,
+    .feed = feed,
+    .feed_index = feed_index,
+    .fresh_ask = fresh_ask,
+    .fresh_seen = fresh_seen,
+    .listen = listen_topic,
+    .figures = figures,
+    .print_metrics = print_metrics,
+    .store_claim = store_claim,
+    .store_write = store_write,
+};

@@ -1,0 +1,148 @@
+/* The documents of the node: GET endpoints. */
+#include "rukund/http/http_internal.h"
+
+#include "rukund/runtime/documents.h"
+
+struct page {
+    const char *path;
+    /* Appends the document; false: status 503. */
+    bool (*print)(struct rk_buf *out, struct rk_worker *worker);
+    const char *type; /* NULL: JSON, or msgpack where that is asked for */
+    uint32_t right;   /* needed to see it; 0: none */
+};
+
+static bool print_raft(struct rk_buf *out, struct rk_worker *worker)
+{
+    rk_document_raft(out, worker);
+    return true;
+}
+
+static bool print_cluster(struct rk_buf *out, struct rk_worker *worker)
+{
+    rk_document_cluster(out, worker, false);
+    return true;
+}
+
+static bool print_live(struct rk_buf *out, struct rk_worker *worker)
+{
+    rk_buf_append_string(out, "{\"status\":\"ok\",\"node\":");
+    rk_json_text(out, worker->config->name);
+    rk_buf_append_string(out, "}");
+    return true;
+}
+
+static bool print_metrics(struct rk_buf *out, struct rk_worker *worker)
+{
+    rk_metrics_print(out, worker);
+    return true;
+}
+
+static const char open_metrics[] = "application/openmetrics-text";
+
+/* Who can read both names both; then it is what Prometheus itself prefers. */
+static bool print_open_metrics(struct rk_buf *out, struct rk_worker *worker)
+{
+    struct rk_buf text;
+    rk_buf_init(&text);
+    rk_metrics_print(&text, worker);
+    rk_metrics_open(out, rk_buf_slice(&text));
+    if (text.is_failed) out->is_failed = true;
+    rk_buf_fini(&text);
+    return true;
+}
+
+static bool print_openapi(struct rk_buf *out, struct rk_worker *worker)
+{
+    (void)worker;
+    rk_api_print_openapi(out);
+    return true;
+}
+
+static bool print_ui(struct rk_buf *out, struct rk_worker *worker)
+{
+    (void)worker;
+    rk_buf_append_slice(out, rk_document_ui());
+    return true;
+}
+
+static const struct page pages[] = {
+    {"/raft/state", print_raft, NULL, RK_OP_CLUSTER_INFO},
+    {"/health", rk_document_health, NULL, 0},
+    {"/readyz", rk_document_health, NULL, 0},
+    {"/livez", print_live, NULL, 0},
+    {"/cluster", print_cluster, NULL, RK_OP_CLUSTER_INFO},
+    {"/metrics", print_metrics, "text/plain; version=0.0.4; charset=utf-8",
+     RK_RIGHT_METRICS},
+    {"/openapi.json", print_openapi, "application/json", 0},
+    {"/ui", print_ui, "text/html; charset=utf-8", 0},
+    {"/", print_ui, "text/html; charset=utf-8", 0},
+};
+
+static void send_page(struct http_request *in, const struct page *page)
+{
+    struct rk_worker *worker = in->http->worker;
+    struct rk_buf *text = &worker->scratch;
+    const char *type = page->type;
+    rk_buf_reset(text);
+    bool is_ok = page->print(text, worker);
+    if (page->print == rk_document_health && rk_http_is_stranger(in)) {
+        rk_buf_reset(text); /* the status alone */
+        rk_buf_printf(text, "{\"status\":\"%s\"}", is_ok ? "ok" : "unavailable");
+    }
+    struct rk_slice body = rk_buf_slice(text);
+    if (text->is_failed) {
+        rk_http_problem(in, RK_ENOMEM, NULL,
+                        "out of memory while generating %s; retry later", page->path);
+        return;
+    }
+    if (type == NULL) type = rk_media_json.type;
+    if (page->type == NULL && in->answer.encoding == RK_ENCODING_MSGPACK) {
+        struct rk_value json = {body, RK_ENCODING_JSON}, packed;
+        rk_arena_reset(&worker->reply_arena);
+        if (rk_value_convert(&packed, json, RK_ENCODING_MSGPACK, &worker->reply_arena) ==
+            RK_OK) {
+            body = packed.bytes;
+            type = in->answer.type;
+        }
+    }
+    if (page->print == print_ui)
+        (void)evhttp_add_header(evhttp_request_get_output_headers(in->request),
+                                "Content-Security-Policy", rk_ui_policy);
+    if (!is_ok)
+        (void)evhttp_add_header(evhttp_request_get_output_headers(in->request),
+                                "Retry-After", "1");
+    rk_http_send(in->request, is_ok ? 200 : 503, type, body);
+}
+
+static bool may_see(struct http_request *in, const struct page *page)
+{
+    bool is_open = page->right == 0 || (page->right == RK_RIGHT_METRICS &&
+                                        in->http->worker->config->open_metrics);
+    return is_open || (rk_http_login(in) && rk_http_may(in, page->right));
+}
+
+static const struct page open_metrics_page = {
+    "/metrics", print_open_metrics,
+    "application/openmetrics-text; version=1.0.0; charset=utf-8", RK_RIGHT_METRICS};
+
+static const struct page *page_for(struct http_request *in, const struct page *page)
+{
+    const char *accept = rk_http_header(in->request, "Accept");
+    bool is_open = page->print == print_metrics && accept != NULL &&
+                   strstr(accept, open_metrics) != NULL;
+    return is_open ? &open_metrics_page : page;
+}
+
+bool rk_http_page(struct http_request *in)
+{
+    size_t size = strlen(in->path);
+    if (size > 1 && in->path[size - 1] == '/') size--; /* as people type it */
+    for (size_t i = 0; i < sizeof(pages) / sizeof(pages[0]); i++) {
+        if (strlen(pages[i].path) != size || memcmp(in->path, pages[i].path, size) != 0)
+            continue;
+        if (rk_http_allow(in, "GET, HEAD") && may_see(in, &pages[i]))
+            send_page(in, page_for(in, &pages[i]));
+        return true;
+    }
+    return false;
+}

@@ -1,0 +1,261 @@
+#include "rukund/listener/strangers.h"
+
+#include "base/alloc.h"
+#include "rukund/auth/access.h"
+#include "rukund/rpc/rpc_message.h"
+#include "rukund/runtime/worker.h"
+
+#include <errno.h>
+#include <event2/event.h>
+#include <netdb.h>
+#include <netinet/in.h>
+#include <unistd.h>
+
+enum {
+    REFUSED_MAX = 64, /* that are told why at a time; others are closed at once */
+    REFUSED_US = 1000000,
+    REFUSED_AGAIN_MS = 1000,
+    QUIET_US = 10000000,
+};
+
+/* For the first whole message. */
+static const uint64_t patience_us[RK_DOOR_COUNT] = {
+    [RK_DOOR_HTTP] = 10000000,
+    [RK_DOOR_RPC] = 5000000,
+};
+
+struct rk_place {
+    struct rk_map_node node; /* in strangers->places, by */
+    struct rk_network network;
+    uint32_t count;
+};
+
+/* --- addresses ----------------------------------------------------------------------- */
+
+void rk_network_of(struct rk_network *out, const struct sockaddr *address)
+{
+    const struct sockaddr_in *four = (const void *)address;
+    const struct sockaddr_in6 *six = (const void *)address;
+    bool is_six = address->sa_family == AF_INET6;
+    *out = (struct rk_network){.bytes = {4}};
+    if (is_six && !IN6_IS_ADDR_V4MAPPED(&six->sin6_addr)) {
+        out->bytes[0] = 6;
+        memcpy(out->bytes + 1, &six->sin6_addr, 8);
+        out->is_loopback = IN6_IS_ADDR_LOOPBACK(&six->sin6_addr);
+        return;
+    }
+    memcpy(out->bytes + 1,
+           is_six ? &six->sin6_addr.s6_addr[12] : (const uint8_t *)&four->sin_addr, 4);
+    out->is_loopback = out->bytes[1] == 127;
+}
+
+bool rk_network_of_peer(struct rk_network *out, int fd)
+{
+    struct sockaddr_storage address;
+    socklen_t size = sizeof(address);
+    if (fd < 0 || getpeername(fd, (struct sockaddr *)&address, &size) != 0) return false;
+    rk_network_of(out, (struct sockaddr *)&address);
+    return true;
+}
+
+/* --- who is counted ------------------------------------------------------------------ */
+
+void rk_strangers_init(struct rk_strangers *strangers, struct rk_worker *worker)
+{
+    strangers->worker = worker;
+    rk_map_init(&strangers->places);
+    rk_list_init(&strangers->refused);
+    for (int i = 0; i < RK_DOOR_COUNT; i++)
+        rk_list_init(&strangers->waiting[i]);
+}
+
+static struct rk_place *place_of(struct rk_strangers *strangers,
+                                 const struct rk_network *network)
+{
+    struct rk_slice key = rk_slice_of(network->bytes, sizeof(network->bytes));
+    struct rk_map_node *node = rk_map_find(&strangers->places, key);
+    if (node != NULL) return RK_CONTAINER(node, struct rk_place, node);
+    struct rk_place *place = rk_calloc(1, sizeof(*place));
+    if (place == NULL) return NULL;
+    place->network = *network;
+    place->node.key = rk_slice_of(place->network.bytes, sizeof(place->network.bytes));
+    if (rk_map_insert(&strangers->places, &place->node) == RK_OK) return place;
+    rk_free(place);
+    return NULL;
+}
+
+bool rk_strangers_take(struct rk_strangers *strangers, enum rk_door door,
+                       struct rk_stranger *stranger, int fd)
+{
+    const struct rk_worker *worker = strangers->worker;
+    uint64_t most = worker->config->max_strangers;
+    struct rk_network network;
+    if (rk_access_is_open(worker->access)) return true;
+    if (most > 0 && rk_network_of_peer(&network, fd) && !network.is_loopback) {
+        struct rk_place *place = place_of(strangers, &network);
+        if (place != NULL && place->count >= most) return false;
+        if (place != NULL) place->count++;
+        stranger->place = place;
+    }
+    stranger->until_us = rk_worker_us() + patience_us[door];
+    rk_list_push_back(&strangers->waiting[door], &stranger->link);
+    return true;
+}
+
+void rk_strangers_heard(struct rk_stranger *stranger)
+{
+    rk_list_remove(&stranger->link);
+}
+
+void rk_strangers_leave(struct rk_strangers *strangers, struct rk_stranger *stranger)
+{
+    struct rk_place *place = stranger->place;
+    rk_list_remove(&stranger->link);
+    stranger->place = NULL;
+    if (place == NULL || --place->count > 0) return;
+    rk_map_remove(&strangers->places, &place->node);
+    rk_free(place);
+}
+
+void rk_strangers_run(struct rk_strangers *strangers)
+{
+    uint64_t now_us = strangers->worker->turn_us;
+    for (int i = 0; i < RK_DOOR_COUNT; i++) {
+        struct rk_list *link;
+        while ((link = rk_list_first(&strangers->waiting[i])) != NULL) {
+            struct rk_stranger *stranger = RK_CONTAINER(link, struct rk_stranger, link);
+            if (stranger->until_us > now_us) break;
+            rk_list_remove(link);
+            strangers->late[i](stranger);
+        }
+    }
+}
+
+/* --- one too many -------------------------------------------------------------------- */
+
+struct refusal {
+    struct rk_list link; /* in strangers->refused */
+    struct rk_strangers *strangers;
+    struct event *event;
+    int fd;
+    enum rk_door door;
+    bool is_told;
+    uint64_t until_us;
+};
+
+static void refusal_free(struct refusal *refusal)
+{
+    rk_list_remove(&refusal->link);
+    refusal->strangers->refused_count--;
+    if (refusal->event != NULL) event_free(refusal->event);
+    (void)close(refusal->fd);
+    rk_free(refusal);
+}
+
+static void write_words(struct rk_worker *worker, enum rk_door door)
+{
+    static const char head[] = "HTTP/1.1 429 Too Many Requests\r\nRetry-After: 1\r\n"
+                               "Connection: close\r\n"
+                               "Content-Type: application/problem+json\r\n\r\n";
+    struct rk_buf *out = &worker->reply_buf;
+    struct rk_reply reply;
+    enum rk_status status;
+    rk_reply_problem(&reply, RK_OP_NONE, RK_EBUSY, NULL,
+                     "too many unauthenticated connections from this address; authenticate "
+                     "or close some, then retry");
+    reply.retry_after_ms = REFUSED_AGAIN_MS;
+    rk_buf_reset(out);
+    rk_arena_reset(&worker->reply_arena);
+    if (door == RK_DOOR_HTTP) {
+        rk_buf_append_string(out, head);
+        status = rk_reply_to_json(out, &reply, &worker->reply_arena);
+    } else { /* [1, nil, problem, nil]: the end of the connection */
+        rk_rpc_write_array(out, 4);
+        rk_rpc_write_uint(out, 1);
+        rk_rpc_write_nil(out);
+        status = rk_reply_to_msgpack(out, &reply, &worker->reply_arena);
+        rk_rpc_write_nil(out);
+    }
+    if (status != RK_OK || out->is_failed) rk_buf_reset(out);
+}
+
+static void tell(const struct refusal *refusal, enum rk_tls_first first)
+{
+    /* A fatal alert, "user canceled": the one for what has nothing to do with TLS. */
+    static const uint8_t alert[] = {21, 3, 1, 0, 2, 2, 90};
+    struct rk_worker *worker = refusal->strangers->worker;
+    struct rk_slice words = rk_slice_of(alert, sizeof(alert));
+    if (first != RK_TLS_FIRST_TLS || worker->secure.tls == NULL) {
+        write_words(worker, refusal->door);
+        words = rk_buf_slice(&worker->reply_buf);
+    }
+    (void)send(refusal->fd, words.data, words.size, MSG_NOSIGNAL);
+    (void)shutdown(refusal->fd, SHUT_WR);
+}
+
+/* What comes is read until the other end closes: else the socket would be reset, and the
+ * words lost. */
+static void on_refused(evutil_socket_t fd, short what, void *context)
+{
+    struct refusal *refusal = context;
+    char bytes[4096];
+    bool is_over = (what & EV_TIMEOUT) != 0 || rk_worker_us() > refusal->until_us;
+    enum rk_tls_first first =
+        is_over || refusal->is_told ? RK_TLS_FIRST_END : rk_tls_peek(fd);
+    if (first == RK_TLS_FIRST_NONE) return;
+    if (first != RK_TLS_FIRST_END) {
+        tell(refusal, first);
+        refusal->is_told = true;
+    }
+    ssize_t size = is_over ? 0 : recv(fd, bytes, sizeof(bytes), 0);
+    if (size == 0 || (size < 0 && errno != EAGAIN && errno != EINTR)) refusal_free(refusal);
+}
+
+static void note(struct rk_strangers *strangers, int fd)
+{
+    struct rk_worker *worker = strangers->worker;
+    struct sockaddr_storage address;
+    socklen_t size = sizeof(address);
+    char host[NI_MAXHOST] = "";
+    uint64_t now_us = rk_worker_us();
+    worker->metrics.strangers_refused++;
+    if (now_us < strangers->quiet_until_us) return;
+    strangers->quiet_until_us = now_us + QUIET_US;
+    if (getpeername(fd, (struct sockaddr *)&address, &size) == 0)
+        (void)getnameinfo((struct sockaddr *)&address, size, host, sizeof(host), NULL, 0,
+                          NI_NUMERICHOST);
+    rk_log_event(&worker->log, RK_LOG_WARN,
+                 "rejecting connections: too many unauthenticated connections from one "
+                 "address (--max-unauthenticated-connections)",
+                 RK_LOG_TEXT("address", host),
+                 RK_LOG_NUMBER("max-strangers", worker->config->max_strangers));
+}
+
+void rk_strangers_refuse(struct rk_strangers *strangers, enum rk_door door, int fd)
+{
+    static const struct timeval patience = {REFUSED_US / 1000000, REFUSED_US % 1000000};
+    struct refusal *refusal = NULL;
+    note(strangers, fd);
+    if (strangers->refused_count < REFUSED_MAX) refusal = rk_calloc(1, sizeof(*refusal));
+    if (refusal == NULL) {
+        (void)close(fd);
+        return;
+    }
+    refusal->strangers = strangers;
+    refusal->fd = fd;
+    refusal->door = door;
+    refusal->until_us = rk_worker_us() + REFUSED_US;
+    rk_list_push_back(&strangers->refused, &refusal->link);
+    strangers->refused_count++;
+    refusal->event =
+        event_new(strangers->worker->base, fd, EV_READ | EV_PERSIST, on_refused, refusal);
+    if (refusal->event == NULL || event_add(refusal->event, &patience) != 0)
+        refusal_free(refusal);
+}
+
+void rk_strangers_fini(struct rk_strangers *strangers)
+{
+    rk_list_each_safe (link, &strangers->refused)
+        refusal_free(RK_CONTAINER(link, struct refusal, link));
+    rk_map_fini(&strangers->places);
+}

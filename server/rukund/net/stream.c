@@ -1,0 +1,525 @@
+#include "rukund/net/stream.h"
+
+#include "base/alloc.h"
+#include "base/assert.h"
+
+#include <errno.h>
+#include <event2/event.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <poll.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+enum {
+    READ_CHUNK_FIRST = 4 << 10,
+    READ_CHUNK = 64 << 10,
+    READ_CHUNK_LARGE = 256 << 10, /* once the buffer holds part of something big */
+    WRITE_SHARE = 256 << 10,      /* given to a socket in a turn */
+    KEEP_BYTES = 256 << 10,       /* empty buffers above this are given back */
+    GIVE_BYTES = 16 << 10,        /* from here on a buffer changes hands */
+    RESET_CHECK_US = 200000,
+};
+
+struct queued {
+    struct rk_list link; /* in stream->queue */
+    struct rk_buf bytes;
+};
+
+void rk_streams_init(struct rk_streams *streams, struct event_base *base)
+{
+    memset(streams, 0, sizeof(*streams));
+    streams->base = base;
+    rk_list_init(&streams->urgent);
+    rk_list_init(&streams->dirty);
+    rk_list_init(&streams->left);
+}
+
+static void give_back(const struct rk_stream *stream, struct rk_buf *buf)
+{
+    rk_buf_reset(buf);
+    if (buf->capacity > (stream->is_counted ? RK_BUFFERS_SMALL / 2 : KEEP_BYTES))
+        rk_buf_fini(buf);
+}
+
+static void note_size(struct rk_stream *stream, bool has_moved)
+{
+    size_t out_size = stream->is_busy ? stream->out.capacity : stream->out.size;
+    rk_account_set(&stream->account, stream->in.capacity + out_size + stream->queue_size,
+                   has_moved);
+}
+
+static void show_input(struct rk_stream *stream)
+{
+    if (stream->in.size == 0 || stream->is_paused) return;
+    stream->in_wanted = 0;
+    size_t used = stream->handler->data(stream, rk_buf_slice(&stream->in));
+    if (!rk_stream_is_open(stream) || used == 0) return;
+    RK_ASSERT(used <= stream->in.size);
+    size_t left = stream->in.size - used;
+    if (left == 0) {
+        give_back(stream, &stream->in);
+    } else {
+        memmove(stream->in.data, stream->in.data + used, left);
+        stream->in.size = left;
+    }
+    note_size(stream, true);
+}
+
+/* Bytes that were taken from the socket already, so that it will not tell of them. */
+static bool has_more(const struct rk_stream *stream)
+{
+    return stream->tls != NULL && !stream->is_paused && rk_tls_has_more(stream->tls);
+}
+
+/* What shakes hands costs as much as many calls. */
+static void note_work(const struct rk_stream *stream, bool was_ready)
+{
+    const struct rk_streams *streams = stream->streams;
+    if (!was_ready && streams->shaken != NULL) streams->shaken(streams->context);
+}
+
+static ssize_t read_secure(struct rk_stream *stream, void *to, size_t size)
+{
+    bool was_ready = rk_tls_is_ready(stream->tls);
+    ssize_t result = rk_tls_read(stream->tls, to, size);
+    int error_number = errno;
+    note_work(stream, was_ready);
+    /* A write may have waited for what has just come. */
+    if (rk_stream_pending(stream) > 0 && !stream->is_write_armed) rk_stream_touch(stream);
+    errno = error_number;
+    return result;
+}
+
+static ssize_t write_secure(struct rk_stream *stream, const void *from, size_t size)
+{
+    bool was_ready = rk_tls_is_ready(stream->tls);
+    ssize_t result = rk_tls_write(stream->tls, from, size);
+    int error_number = errno;
+    note_work(stream, was_ready);
+    errno = error_number;
+    return result;
+}
+
+/* False: there is nothing to read yet, or no connection any more. */
+static bool shake(struct rk_stream *stream)
+{
+    if (stream->tls == NULL || rk_tls_is_ready(stream->tls)) return true;
+    bool is_ready = rk_tls_shake(stream->tls);
+    int error_number = errno;
+    note_work(stream, false);
+    if (!is_ready && error_number != EAGAIN) stream->handler->gone(stream, error_number);
+    if (is_ready && rk_stream_pending(stream) > 0) rk_stream_touch(stream);
+    return is_ready;
+}
+
+/* Most of what comes is small, and many who come say little or nothing. */
+static size_t chunk_of(const struct rk_stream *stream)
+{
+    size_t room = stream->in.capacity - stream->in.size;
+    if (stream->in.size >= READ_CHUNK)
+        return room > 0 && room < READ_CHUNK_LARGE ? room : READ_CHUNK_LARGE;
+    if (stream->in.capacity == 0) return READ_CHUNK_FIRST;
+    bool is_enough = !stream->is_filled && room >= READ_CHUNK_FIRST / 2;
+    return is_enough && room < READ_CHUNK ? room : READ_CHUNK;
+}
+
+static void receive(struct rk_stream *stream)
+{
+    if (!shake(stream)) return;
+    if (stream->account.resume != NULL &&
+        !rk_account_may_read(&stream->account, stream->in.size)) {
+        rk_stream_pause(stream);
+        return;
+    }
+    size_t chunk = chunk_of(stream), room = chunk;
+    if (stream->in_wanted > stream->in.size + room)
+        room = stream->in_wanted - stream->in.size;
+    if (rk_buf_reserve(&stream->in, room) != RK_OK) {
+        stream->handler->gone(stream, ENOMEM);
+        return;
+    }
+    uint8_t *to = stream->in.data + stream->in.size;
+    ssize_t size = stream->tls == NULL ? recv(stream->fd, to, chunk, 0)
+                                       : read_secure(stream, to, chunk);
+    stream->is_filled = size == (ssize_t)chunk;
+    if (size > 0) {
+        stream->in.size += (size_t)size;
+        stream->streams->bytes_in += (uint64_t)size;
+    } else if (size == 0 || (errno != EAGAIN && errno != EINTR)) {
+        stream->handler->gone(stream, size == 0 ? 0 : errno);
+        return;
+    }
+    if (stream->in.size == 0) give_back(stream, &stream->in);
+    note_size(stream, size > 0);
+    show_input(stream);
+    if (rk_stream_is_open(stream) && has_more(stream)) rk_stream_again(stream);
+}
+
+/* The first bytes say what is spoken. False: nothing is to be read now. */
+static bool choose(struct rk_stream *stream)
+{
+    const struct rk_stream_door *door = stream->door;
+    enum rk_tls_first first = rk_tls_peek(stream->fd);
+    if (first == RK_TLS_FIRST_NONE) return false;
+    stream->door = NULL;
+    int error_number = 0;
+    if (first == RK_TLS_FIRST_TLS &&
+        rk_stream_secure(stream, door->tls, door->role, NULL) != RK_OK)
+        error_number = ENOMEM;
+    if (first == RK_TLS_FIRST_PLAIN && !door->takes_plain) error_number = EPROTONOSUPPORT;
+    if (first == RK_TLS_FIRST_PLAIN) stream->streams->plain_count++;
+    if (error_number != 0) stream->handler->gone(stream, error_number);
+    return error_number == 0;
+}
+
+static void on_read(evutil_socket_t fd, short what, void *context)
+{
+    struct rk_stream *stream = context;
+    (void)fd;
+    (void)what;
+    if (rk_list_is_linked(&stream->left)) return;
+    if (stream->door == NULL || choose(stream)) receive(stream);
+}
+
+static void on_closed(evutil_socket_t fd, short what, void *context)
+{
+    struct rk_stream *stream = context;
+    if (stream->is_paused && rk_socket_is_gone(fd, what)) stream->handler->gone(stream, 0);
+}
+
+static ssize_t write_some(struct rk_stream *stream, const void *from, size_t size)
+{
+    return stream->tls == NULL ? send(stream->fd, from, size, MSG_NOSIGNAL)
+                               : write_secure(stream, from, size);
+}
+
+/* Small things join; nothing large is moved. */
+static bool enqueue(struct rk_stream *stream, struct rk_buf *bytes)
+{
+    struct queued *last = NULL;
+    size_t size = bytes->size;
+    if (stream->queue_size > 0)
+        last = RK_CONTAINER(stream->queue.prev, struct queued, link);
+    if (last != NULL && last->bytes.size + size <= KEEP_BYTES) {
+        if (rk_buf_reserve(&last->bytes, size) != RK_OK) return false;
+        rk_buf_append_slice(&last->bytes, rk_buf_slice(bytes));
+        rk_buf_reset(bytes);
+    } else {
+        last = rk_calloc(1, sizeof(*last));
+        if (last == NULL) return false;
+        last->bytes = *bytes;
+        rk_buf_init(bytes);
+        rk_list_push_back(&stream->queue, &last->link);
+    }
+    stream->queue_size += size;
+    return true;
+}
+
+/* The first of the queue takes the place of `out`. */
+static void dequeue(struct rk_stream *stream)
+{
+    struct queued *first = RK_CONTAINER(stream->queue.next, struct queued, link);
+    rk_buf_fini(&stream->out);
+    stream->out = first->bytes;
+    stream->out_at = 0;
+    stream->queue_size -= first->bytes.size;
+    rk_list_remove(&first->link);
+    rk_free(first);
+}
+
+static void drop_output(struct rk_stream *stream)
+{
+    while (stream->queue_size > 0)
+        dequeue(stream);
+    rk_buf_fini(&stream->out);
+    stream->out_at = 0;
+}
+
+bool rk_stream_give(struct rk_stream *stream, struct rk_buf *bytes)
+{
+    struct rk_buf *out = &stream->out;
+    RK_ASSERT(bytes->size > 0);
+    if (stream->queue_size > 0 || (out->size > 0 && out->size + bytes->size > KEEP_BYTES))
+        return enqueue(stream, bytes);
+    if (out->size == 0 && bytes->size >= GIVE_BYTES) {
+        struct rk_buf empty = *out;
+        *out = *bytes;
+        *bytes = empty;
+        return true;
+    }
+    if (rk_buf_reserve(out, bytes->size) != RK_OK) return false;
+    rk_buf_append_slice(out, rk_buf_slice(bytes));
+    rk_buf_reset(bytes);
+    return true;
+}
+
+size_t rk_stream_write(struct rk_stream *stream, struct rk_slice bytes)
+{
+    size_t done = 0;
+    if (!rk_stream_is_open(stream) || rk_stream_pending(stream) > 0) return 0;
+    while (done < bytes.size && done < WRITE_SHARE) {
+        ssize_t size = write_some(stream, bytes.data + done, bytes.size - done);
+        if (size <= 0) break; /* what is left goes the usual way, which sees why */
+        done += (size_t)size;
+    }
+    stream->streams->bytes_out += done;
+    return done;
+}
+
+static void write_out(struct rk_stream *stream)
+{
+    size_t end = stream->out.size;
+    bool has_moved = false;
+    if (end - stream->out_at > WRITE_SHARE) end = stream->out_at + WRITE_SHARE;
+    while (stream->out_at < end) {
+        const uint8_t *from = stream->out.data + stream->out_at;
+        size_t left = end - stream->out_at;
+        ssize_t size = write_some(stream, from, left);
+        if (size < 0 && errno == EINTR) continue;
+        if (size < 0) {
+            if (errno == EAGAIN) break;
+            /* The reader sees the end in the next turn and tells the owner. */
+            (void)shutdown(stream->fd, SHUT_RDWR);
+            drop_output(stream);
+            note_size(stream, false);
+            return;
+        }
+        stream->out_at += (size_t)size;
+        stream->streams->bytes_out += (uint64_t)size;
+        has_moved = true;
+    }
+    if (stream->out_at == stream->out.size && stream->queue_size > 0) dequeue(stream);
+    if (stream->out_at < stream->out.size) {
+        bool awaits_read = stream->tls != NULL && rk_tls_awaits_read(stream->tls);
+        if (awaits_read && stream->is_write_armed) {
+            (void)event_del(stream->write_event);
+            stream->is_write_armed = false;
+        }
+        if (!awaits_read && !stream->is_write_armed &&
+            event_add(stream->write_event, NULL) == 0)
+            stream->is_write_armed = true;
+        note_size(stream, has_moved);
+        return;
+    }
+    if (stream->is_busy)
+        rk_buf_reset(&stream->out);
+    else
+        give_back(stream, &stream->out);
+    stream->out_at = 0;
+    note_size(stream, has_moved);
+    if (stream->is_write_armed) (void)event_del(stream->write_event);
+    stream->is_write_armed = false;
+    if (stream->handler->drained != NULL) stream->handler->drained(stream);
+}
+
+static void on_write(evutil_socket_t fd, short what, void *context)
+{
+    (void)fd;
+    (void)what;
+    write_out(context);
+}
+
+void rk_stream_again(struct rk_stream *stream)
+{
+    if (!rk_stream_is_open(stream) || rk_list_is_linked(&stream->left)) return;
+    rk_list_push_back(&stream->streams->left, &stream->left);
+    stream->left_in = stream->streams->turn;
+}
+
+void rk_streams_look(struct rk_streams *streams, const bool *is_late)
+{
+    do {
+        struct rk_list *first = rk_list_first(&streams->left);
+        if (first == NULL) break;
+        struct rk_stream *stream = RK_CONTAINER(first, struct rk_stream, left);
+        if (stream->left_in == streams->turn) break; /* it had its share of this turn */
+        rk_list_remove(first);
+        show_input(stream);
+        if (rk_stream_is_open(stream) && !rk_list_is_linked(&stream->left) &&
+            has_more(stream))
+            receive(stream);
+    } while (!*is_late);
+    streams->turn++;
+}
+
+bool rk_streams_have_input(const struct rk_streams *streams)
+{
+    return !rk_list_is_empty(&streams->left);
+}
+
+/* For the first streams of the list. Returns how many it has looked at. */
+static size_t write_ahead(struct rk_list *list)
+{
+    struct rk_tls_piece pieces[RK_TLS_AHEAD_COUNT_MAX];
+    size_t count = 0, seen = 0;
+    rk_list_each_safe (at, list) {
+        const struct rk_stream *stream = RK_CONTAINER(at, struct rk_stream, dirty);
+        size_t size = stream->out.size - stream->out_at;
+        if (stream->tls != NULL && !stream->is_write_armed && size > 0 &&
+            size <= RK_TLS_AHEAD_SIZE_MAX)
+            pieces[count++] = (struct rk_tls_piece){
+                stream->tls, rk_slice_of(stream->out.data + stream->out_at, size)};
+        if (++seen == RK_TLS_AHEAD_COUNT_MAX) break;
+    }
+    if (count > 1) rk_tls_write_ahead(pieces, count);
+    return seen;
+}
+
+static void flush(struct rk_list *list)
+{
+    for (size_t ahead = 0; !rk_list_is_empty(list); ahead--) {
+        if (ahead == 0) ahead = write_ahead(list);
+        struct rk_stream *stream =
+            RK_CONTAINER(rk_list_first(list), struct rk_stream, dirty);
+        rk_list_remove(&stream->dirty);
+        /* While the socket is full its own event writes. */
+        if (!stream->is_write_armed) write_out(stream);
+    }
+}
+
+void rk_streams_flush_first(struct rk_streams *streams)
+{
+    flush(&streams->urgent);
+}
+
+void rk_streams_flush(struct rk_streams *streams)
+{
+    flush(&streams->urgent);
+    flush(&streams->dirty);
+}
+
+enum rk_status rk_stream_open(struct rk_stream *stream, struct rk_streams *streams, int fd,
+                              const struct rk_stream_handler *handler)
+{
+    memset(stream, 0, sizeof(*stream));
+    stream->streams = streams;
+    stream->handler = handler;
+    stream->fd = -1;
+    rk_list_init(&stream->dirty);
+    rk_list_init(&stream->left);
+    rk_list_init(&stream->queue);
+    rk_buf_init(&stream->in);
+    rk_buf_init(&stream->out);
+    stream->read_event =
+        event_new(streams->base, fd, EV_READ | EV_PERSIST, on_read, stream);
+    stream->write_event =
+        event_new(streams->base, fd, EV_WRITE | EV_PERSIST, on_write, stream);
+    stream->closed_event =
+        event_new(streams->base, fd, EV_CLOSED | EV_PERSIST, on_closed, stream);
+    if (stream->read_event == NULL || stream->write_event == NULL ||
+        stream->closed_event == NULL || event_add(stream->read_event, NULL) != 0) {
+        rk_stream_close(stream);
+        return RK_ENOMEM;
+    }
+    stream->fd = fd;
+    return RK_OK;
+}
+
+void rk_stream_count(struct rk_stream *stream, struct rk_buffers *buffers)
+{
+    rk_account_init(&stream->account, buffers, stream->fd);
+    stream->is_counted = true;
+}
+
+void rk_stream_expect(struct rk_stream *stream, const struct rk_stream_door *door)
+{
+    stream->door = door->tls != NULL ? door : NULL;
+}
+
+enum rk_status rk_stream_secure(struct rk_stream *stream, struct rk_tls *tls,
+                                enum rk_tls_role role, const char *node)
+{
+    return rk_tls_begin(&stream->tls, tls, role, stream->fd, node);
+}
+
+void rk_stream_finish(struct rk_stream *stream)
+{
+    if (stream->tls != NULL) rk_tls_finish(stream->tls);
+    (void)shutdown(stream->fd, SHUT_WR);
+}
+
+static void free_event(struct event **event)
+{
+    if (*event != NULL) event_free(*event);
+    *event = NULL;
+}
+
+void rk_stream_close(struct rk_stream *stream)
+{
+    if (stream->streams == NULL) return;
+    free_event(&stream->read_event);
+    free_event(&stream->write_event);
+    free_event(&stream->closed_event);
+    rk_list_remove(&stream->dirty);
+    rk_list_remove(&stream->left);
+    rk_account_fini(&stream->account);
+    rk_prefault_end(&stream->prefault);
+    rk_buf_fini(&stream->in);
+    drop_output(stream);
+    rk_tls_free_link(stream->tls);
+    stream->tls = NULL;
+    if (stream->fd >= 0) (void)close(stream->fd);
+    stream->fd = -1;
+    stream->streams = NULL;
+}
+
+void rk_stream_touch(struct rk_stream *stream)
+{
+    if (!rk_stream_is_open(stream)) return;
+    note_size(stream, false);
+    if (!rk_list_is_linked(&stream->dirty))
+        rk_list_push_back(&stream->streams->dirty, &stream->dirty);
+}
+
+void rk_stream_touch_first(struct rk_stream *stream)
+{
+    if (!rk_stream_is_open(stream)) return;
+    rk_list_remove(&stream->dirty);
+    rk_list_push_front(&stream->streams->urgent, &stream->dirty);
+}
+
+void rk_stream_pause(struct rk_stream *stream)
+{
+    if (stream->is_paused || !rk_stream_is_open(stream)) return;
+    stream->is_paused = true;
+    (void)event_del(stream->read_event);
+    rk_socket_watch(stream->closed_event);
+}
+
+void rk_stream_hold(struct rk_stream *stream)
+{
+    if (stream->is_paused || !rk_stream_is_open(stream)) return;
+    stream->is_paused = true;
+    (void)event_del(stream->read_event);
+}
+
+void rk_stream_resume(struct rk_stream *stream)
+{
+    if (!stream->is_paused || !rk_stream_is_open(stream)) return;
+    stream->is_paused = false;
+    (void)event_del(stream->closed_event);
+    (void)event_add(stream->read_event, NULL);
+    if (stream->in.size > 0 || has_more(stream)) rk_stream_again(stream);
+}
+
+void rk_socket_watch(struct event *closed)
+{
+    static const struct timeval interval = {0, RESET_CHECK_US};
+    (void)event_add(closed, &interval);
+}
+
+bool rk_socket_is_gone(int fd, short what)
+{
+    struct pollfd state = {.fd = fd}; /* POLLERR and POLLHUP need no request */
+    return (what & EV_CLOSED) != 0 || poll(&state, 1, 0) == 1;
+}
+
+void rk_socket_tune(int fd, unsigned user_timeout_ms)
+{
+    int yes = 1;
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &yes, sizeof(yes));
+    (void)setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &yes, sizeof(yes));
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &user_timeout_ms,
+                     sizeof(user_timeout_ms));
+}

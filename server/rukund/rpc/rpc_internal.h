@@ -1,0 +1,129 @@
+/* rpc_internal.h - connections of the RPC door, for its own sources. */
+#ifndef RK_RUKUND_RPC_INTERNAL_H
+#define RK_RUKUND_RPC_INTERNAL_H
+
+#include "rukund/auth/access.h"
+#include "rukund/rpc/rpc.h"
+#include "rukund/rpc/rpc_events.h"
+#include "rukund/rpc/rpc_message.h"
+#include "rukund/runtime/worker.h"
+
+enum {
+    RK_RPC_LINGER_MS = 1000,
+    RK_RPC_HELLO_MAX = 16 << 10, /* bytes of the first message */
+};
+
+struct rk_rpc {
+    struct rk_worker *worker;
+    struct evconnlistener *listener;
+    struct rk_events events;
+    struct rk_list connections;
+    struct rk_list ready; /* connections with answers that wait, and room for a piece */
+    uint64_t turn_size;   /* bytes of values that were encoded in this turn */
+    struct rk_list spare; /* freed calls, for the next */
+    uint32_t spare_count;
+    struct rk_buf hello_text, hello_packed; /* the last answer to a hello, as msgpack too */
+};
+
+/* What a message asks for. */
+struct rpc_request {
+    const struct rk_op_info *info; /* NULL: no operation */
+    enum rk_status status;         /* of the request */
+    struct rk_request request;
+    struct rk_api_error error;
+};
+
+struct rpc_reading;
+
+struct rpc_connection {
+    struct rk_stream stream;
+    struct rk_rpc *rpc;
+    struct rk_list link;   /* in rpc->connections */
+    struct rk_list ready;  /* in rpc->ready */
+    struct rk_list calls;  /* struct rpc_call */
+    struct rk_list behind; /* see rk_call.behind */
+    struct rk_list rights;
+    uint32_t right_count;
+    struct rk_answers answers;
+    uint32_t in_flight;
+    uint32_t busy_count; /* of them, those that do not wait for something to happen */
+    size_t reply_size;   /* of the largest answers of late */
+    struct rk_msgpack_scan scan; /* of the message that is coming in */
+    struct rk_stranger stranger; /* until it has said hello */
+    struct rk_login login;
+    struct rk_caller *client;    /* by the name in its hello; NULL before */
+    struct rk_doubt doubt;       /* while it waits to be greeted */
+    bool is_sure;                /* of the doubt: that is over */
+    struct rpc_reading *reading; /* a large one, or NULL */
+    bool is_greeted;
+    bool has_json;        /* its client knows "<name>_json" */
+    bool is_closing;      /* what comes in is thrown away */
+    struct event *linger; /* while closing: the end of patience */
+    struct rk_rpc_stream streams[RK_RPC_STREAMS];
+};
+
+struct rpc_call {
+    struct rk_call call;
+    struct rk_list link; /* in connection->calls, or rpc->spare */
+    struct rpc_connection *connection;
+    uint64_t id;
+    bool is_notification;
+    bool is_wait;
+    struct rpc_right *right; /* that it may get, or NULL */
+};
+
+/* --- rpc_rights.c */
+void rk_rpc_right_ask(struct rpc_call *call, const struct rk_request *request);
+void rk_rpc_right_done(struct rpc_call *call, const struct rk_reply *reply); /* or NULL */
+/* is_told: they go to others. */
+void rk_rpc_rights_end(struct rpc_connection *connection, bool is_told);
+
+/* --- rpc_hello.c */
+void rk_rpc_greet(struct rpc_connection *connection, const struct rk_rpc_message *message);
+/* A request that becomes no call. */
+void rk_rpc_count_refused(struct rpc_connection *connection);
+
+/* --- rpc.c */
+
+/* Ends a connection without entering the host; see there. */
+void rk_rpc_begin_close(struct rpc_connection *connection, unsigned patience_ms);
+void rk_rpc_drop_calls(struct rpc_connection *connection); /* enters the host */
+void rk_rpc_write_reply(struct rpc_connection *connection, bool has_id, uint64_t id,
+                        const struct rk_reply *reply);
+
+/* For a message that is no call's answer: behind a large one that is leaving. NULL without
+ * memory. */
+struct rk_buf *rk_rpc_begin_message(struct rpc_connection *connection, size_t *start);
+/* It is whole, or nothing of it leaves. */
+void rk_rpc_end_message(struct rpc_connection *connection, struct rk_buf *out,
+                        size_t start);
+/* message: NULL if it could not be read. */
+__attribute__((format(printf, 6, 7))) void
+rk_rpc_refuse(struct rpc_connection *connection, const struct rk_rpc_message *message,
+              enum rk_op op, enum rk_status status, const char *field, const char *format,
+              ...);
+/* Stops reading, and goes on, by what is under way and what waits to leave. */
+void rk_rpc_check_load(struct rpc_connection *connection);
+
+/* Takes a message apart, but for those that are no operation. */
+void rk_rpc_read_request(struct rpc_request *out, const struct rk_rpc_message *message,
+                         struct rk_arena *arena);
+void rk_rpc_start(struct rpc_connection *connection, const struct rk_rpc_message *message,
+                  struct rpc_request *asked);
+/* What came is no message: the connection ends. */
+void rk_rpc_refuse_message(struct rpc_connection *connection);
+
+/* --- rpc_read.c */
+
+/* bytes: one whole message. False: there is no memory for that. */
+bool rk_rpc_read_aside(struct rpc_connection *connection, struct rk_slice bytes);
+void rk_rpc_reading_drop(struct rpc_connection *connection);
+
+/* --- rpc_listen.c */
+
+/* False: it is another message. */
+bool rk_rpc_take_events(struct rpc_connection *connection,
+                        const struct rk_rpc_message *message);
+/* Closes the connections that listen for events, so that their clients use another node. */
+void rk_rpc_close_listeners(struct rk_rpc *rpc);
+#endif

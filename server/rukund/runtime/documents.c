@@ -1,0 +1,282 @@
+#include "rukund/runtime/documents.h"
+
+#include "base/slot.h"
+#include "rukund/runtime/events.h"
+#include "rukund/peer/peers.h"
+#include "rukund/runtime/worker.h"
+
+extern const uint8_t rk_ui_page[];
+extern const uint32_t rk_ui_page_size;
+
+struct rk_slice rk_document_ui(void)
+{
+    return rk_slice_of(rk_ui_page, rk_ui_page_size);
+}
+
+static void text_field(struct rk_buf *out, const char *name, const char *value)
+{
+    rk_buf_printf(out, "\"%s\":", name);
+    rk_json_text(out, value);
+}
+
+static void number_field(struct rk_buf *out, const char *name, uint64_t value)
+{
+    rk_buf_printf(out, "\"%s\":%llu", name, (unsigned long long)value);
+}
+
+/* As in positions; empty before the birth of the cluster. */
+static void history_field(struct rk_buf *out, uint64_t history)
+{
+    if (history == 0)
+        rk_buf_append_string(out, "\"history\":\"\"");
+    else
+        rk_buf_printf(out, "\"history\":\"%llx\"", (unsigned long long)history);
+}
+
+static const char *const level_names[] = {
+    [RK_LEVEL_CALM] = "calm", [RK_LEVEL_HIGH] = "high", [RK_LEVEL_FULL] = "full"};
+
+/* What is not known is left out. */
+static void print_figures(struct rk_buf *out, const struct rk_host_node_status *node)
+{
+    static const char *const names[RK_FIGURE_COUNT] = {
+        [RK_FIGURE_MEMORY_USED] = "memory_used",
+        [RK_FIGURE_MEMORY_BOUND] = "memory_bound",
+        [RK_FIGURE_DISK_FREE] = "disk_free",
+        [RK_FIGURE_DISK_SIZE] = "disk_size",
+    };
+    for (int i = 0; i < RK_FIGURE_COUNT; i++) {
+        /* Nothing is left on a full disk, which is to be said. */
+        int known_by = i == RK_FIGURE_DISK_FREE ? RK_FIGURE_DISK_SIZE : i;
+        if (node->figures[known_by] != 0)
+            rk_buf_printf(out, ",\"%s\":%llu", names[i],
+                          (unsigned long long)node->figures[i]);
+    }
+    if (node->bounds[RK_ROOM_DISK] != 0)
+        rk_buf_printf(out, ",\"disk_bound\":%llu",
+                      (unsigned long long)node->bounds[RK_ROOM_DISK]);
+    if (node->behind != UINT64_MAX)
+        rk_buf_printf(out, ",\"behind\":%llu", (unsigned long long)node->behind);
+    if (node->knows_version != 0)
+        rk_buf_printf(out, ",\"knows_version\":%u", node->knows_version);
+    rk_buf_printf(out, ",\"clock_ms\":%lld", (long long)node->clock_ms);
+}
+
+static void print_nodes(struct rk_buf *out, const struct rk_host_status *status)
+{
+    rk_buf_append_string(out, ",\"nodes\":[");
+    const char *comma = "";
+    for (uint32_t i = 0; i < status->node_count; i++) {
+        const struct rk_host_node_status *node = &status->nodes[i];
+        if (strcmp(node->role, "removed") == 0) continue;
+        rk_buf_printf(out, "%s{", comma);
+        comma = ",";
+        text_field(out, "name", node->name);
+        rk_buf_append_string(out, ",");
+        number_field(out, "number", node->number);
+        rk_buf_append_string(out, ",");
+        text_field(out, "http", node->http);
+        rk_buf_append_string(out, ",");
+        text_field(out, "rpc", node->rpc);
+        rk_buf_append_string(out, ",");
+        text_field(out, "peer", node->peer);
+        rk_buf_append_string(out, ",");
+        text_field(out, "role", node->role);
+        rk_buf_printf(out, ",\"up\":%s,\"damaged\":%s,\"memory\":\"%s\",\"disk\":\"%s\"",
+                      node->is_up ? "true" : "false", node->is_damaged ? "true" : "false",
+                      level_names[node->levels[RK_ROOM_MEMORY]],
+                      level_names[node->levels[RK_ROOM_DISK]]);
+        print_figures(out, node);
+        rk_buf_append_string(out, "}");
+    }
+    rk_buf_append_string(out, "]");
+}
+
+/* Thousands of ranges, and hardly ever other ones: the text is kept. */
+static void print_slots(struct rk_buf *to, struct rk_worker *worker,
+                        const struct rk_host_status *status)
+{
+    struct rk_buf *out = &worker->slots_text;
+    const uint16_t *slots = status->group_count > 0 ? status->slots : NULL;
+    uint64_t version = slots != NULL ? status->map_version : 0;
+    if (out->size > 0 && !out->is_failed && worker->slots_version == version) {
+        rk_buf_append_slice(to, rk_buf_slice(out));
+        return;
+    }
+    rk_buf_reset(out);
+    worker->slots_version = version;
+    rk_buf_append_string(out, ",\"slots\":[");
+    for (uint32_t first = 0; slots != NULL && first < RK_SLOT_COUNT;) {
+        uint32_t last = first;
+        while (last + 1 < RK_SLOT_COUNT && slots[last + 1] == slots[first])
+            last++;
+        rk_buf_printf(out, "%s[%u,%u,%u]", first == 0 ? "" : ",", first, last,
+                      slots[first]);
+        first = last + 1;
+    }
+    rk_buf_append_string(out, "]");
+    rk_buf_append_slice(to, rk_buf_slice(out));
+    if (out->is_failed) to->is_failed = true;
+}
+
+void rk_document_cluster(struct rk_buf *out, struct rk_worker *worker, bool is_hello)
+{
+    struct rk_host_status status;
+    worker->engine->status(worker, &status);
+    rk_buf_append_string(out, "{");
+    text_field(out, "cluster", status.cluster);
+    rk_buf_append_string(out, ",");
+    history_field(out, status.history);
+    rk_buf_append_string(out, ",");
+    number_field(out, "map_version", status.map_version);
+    if (is_hello) {
+        rk_buf_append_string(out, ",");
+        text_field(out, "node", status.name);
+        rk_buf_append_string(out, ",\"protocol\":1,\"json\":true");
+        if (rk_events_are_here(worker, RK_PART_LOCKS))
+            rk_buf_append_string(out, ",\"events\":true");
+        else if (rk_events_are_here(worker, RK_PART_DATA))
+            rk_buf_append_string(out, ",\"changes\":true");
+        /* Beyond these an RPC message ends its connection: clients refuse it themselves. */
+        rk_buf_printf(out, ",\"message_bytes\":%llu,\"message_depth\":%d",
+                      (unsigned long long)worker->config->max_body_bytes,
+                      RK_DEPTH_MAX + RK_FRAME_DEPTH);
+    }
+    rk_buf_append_string(out, ",");
+    text_field(out, "engine", worker->engine->name);
+    rk_buf_append_string(out, ",\"durability\":\"");
+    worker->engine->print_durability(worker, out); /* nothing that JSON would escape */
+    rk_buf_append_string(out, "\",");
+    text_field(out, "version", RK_VERSION);
+    rk_buf_append_string(out, ",");
+    number_field(out, "members_version", status.members_version);
+    rk_buf_printf(out, ",\"reconciled\":%s", status.is_reconciled ? "true" : "false");
+    print_nodes(out, &status);
+    rk_buf_append_string(out, ",\"groups\":[");
+    for (uint32_t i = 0; i < status.group_count; i++) {
+        rk_buf_printf(out, "%s{\"id\":%u,", i == 0 ? "" : ",", status.groups[i].id);
+        text_field(out, "leader", status.groups[i].leader);
+        rk_buf_printf(out, ",\"term\":%llu}", (unsigned long long)status.groups[i].term);
+    }
+    rk_buf_append_string(out, "]");
+    print_slots(out, worker, &status);
+    rk_buf_append_string(out, "}");
+}
+
+static void print_group(struct rk_buf *out, const struct rk_host_group_status *group)
+{
+    text_field(out, "role", group->role);
+    rk_buf_append_string(out, ",");
+    number_field(out, "term", group->term);
+    rk_buf_append_string(out, ",");
+    text_field(out, "leader", group->leader);
+    rk_buf_append_string(out, ",");
+    number_field(out, "commit", group->commit);
+    rk_buf_append_string(out, ",");
+    number_field(out, "applied", group->applied);
+}
+
+void rk_document_raft(struct rk_buf *out, struct rk_worker *worker)
+{
+    struct rk_host_status status;
+    worker->engine->status(worker, &status);
+    rk_buf_append_string(out, "{");
+    text_field(out, "node", status.name);
+    rk_buf_append_string(out, ",");
+    number_field(out, "number", status.number);
+    rk_buf_append_string(out, ",");
+    text_field(out, "state", status.state);
+    rk_buf_append_string(out, ",");
+    if (status.group_count > 0) {
+        print_group(out, &status.groups[0]);
+        rk_buf_append_string(out, ",");
+    }
+    rk_buf_append_string(out, "\"groups\":[");
+    for (uint32_t i = 0; i < status.group_count; i++) {
+        const struct rk_host_group_status *group = &status.groups[i];
+        rk_buf_printf(out, "%s{\"id\":%u,", i == 0 ? "" : ",", group->id);
+        print_group(out, group);
+        rk_buf_append_string(out, ",");
+        number_field(out, "first_index", group->first_index);
+        rk_buf_append_string(out, ",");
+        number_field(out, "last_index", group->last_index);
+        rk_buf_append_string(out, ",");
+        number_field(out, "voters", group->voter_count);
+        rk_buf_append_string(out, ",");
+        number_field(out, "learners", group->learner_count);
+        rk_buf_append_string(out, ",");
+        number_field(out, "bytes", group->bytes);
+        rk_buf_append_string(out, ",");
+        number_field(out, "objects", group->objects);
+        rk_buf_append_string(out, ",");
+        number_field(out, "machine_version", group->machine_version);
+        rk_buf_append_string(out, "}");
+    }
+    rk_buf_append_string(out, "]}");
+}
+
+/* For rukun doctor: the peers that this node cannot connect to, and when its TLS expires.
+ */
+static void print_connectivity(struct rk_buf *out, struct rk_worker *worker,
+                               const struct rk_host_status *status)
+{
+    const char *comma = "";
+    rk_buf_append_string(out, ",\"peer_errors\":[");
+    for (uint32_t i = 0; worker->peers != NULL && i < status->node_count; i++) {
+        const char *error = rk_peers_error(worker->peers, status->nodes[i].name);
+        if (error[0] == '\0') continue;
+        rk_buf_printf(out, "%s{", comma);
+        comma = ",";
+        text_field(out, "node", status->nodes[i].name);
+        rk_buf_append_string(out, ",");
+        text_field(out, "error", error);
+        rk_buf_append_string(out, "}");
+    }
+    rk_buf_append_string(out, "]");
+    if (worker->secure.tls == NULL) return;
+    const struct rk_tls_life life = rk_tls_life(worker->secure.tls);
+    rk_buf_append_string(out, ",\"tls_expiry\":{");
+    text_field(out, "file", life.file);
+    rk_buf_printf(out, ",\"not_before\":%lld,\"not_after\":%lld}", (long long)life.begin,
+                  (long long)life.end);
+}
+
+bool rk_document_health(struct rk_buf *out, struct rk_worker *worker)
+{
+    struct rk_host_status status;
+    worker->engine->status(worker, &status);
+    bool is_ready = status.has_quorum && status.is_caught_up && !status.is_damaged &&
+                    !worker->is_stopping;
+    rk_buf_printf(out, "{\"status\":\"%s\",", is_ready ? "ok" : "unavailable");
+    text_field(out, "node", status.name);
+    rk_buf_append_string(out, ",");
+    text_field(out, "state", worker->is_stopping ? "stopping" : status.state);
+    rk_buf_printf(out, ",\"quorum\":%s", status.has_quorum ? "true" : "false");
+    rk_buf_printf(out, ",\"memory\":{\"level\":\"%s\",\"used\":%llu,\"bound\":%llu}",
+                  level_names[worker->memory.level],
+                  (unsigned long long)worker->memory.used,
+                  (unsigned long long)worker->memory.bound);
+    struct rk_fs_space space;
+    rk_disk_space(worker->disk, &space);
+    rk_buf_printf(out, ",\"disk\":{\"level\":\"%s\"",
+                  level_names[worker->is_full ? RK_LEVEL_FULL : RK_LEVEL_CALM]);
+    if (space.total_bytes != 0)
+        rk_buf_printf(out, ",\"free\":%llu,\"size\":%llu",
+                      (unsigned long long)space.free_bytes,
+                      (unsigned long long)space.total_bytes);
+    rk_buf_printf(out, ",\"bound\":%llu}",
+                  (unsigned long long)rk_worker_disk_bound(worker));
+    print_connectivity(out, worker, &status);
+    if (worker->engine->is_store_full != NULL && worker->engine->is_store_full(worker))
+        rk_buf_append_string(out, ",\"redis_full\":true");
+    const char *reason =
+        worker->engine->reason != NULL ? worker->engine->reason(worker) : "";
+    if (reason[0] == '\0' && status.has_quorum && !status.is_caught_up)
+        reason = "the node is catching up with the cluster";
+    if (reason[0] != '\0') {
+        rk_buf_append_string(out, ",");
+        text_field(out, "reason", reason);
+    }
+    rk_buf_append_string(out, "}");
+    return is_ready;
+}
