@@ -138,8 +138,19 @@ echo "$(basename $0) $*" >>"$APT_LOG"
 case "$(basename $0) $*" in
 "apt-get install --simulate"*) [ -z "$APT_LACKS" ] || { echo "E: Unable to locate package $APT_LACKS"; exit 100; } ;;
 "apt-cache policy cmake") printf '  Candidate: %s\\n' "$APT_CMAKE" ;;
+"apt-cache show $APT_KNOWS") echo "Version: 1" ;;
 esac
 """
+
+
+@pytest.mark.parametrize("known, chosen", [("libllhttp-dev", "libllhttp-dev"),
+                                           ("other", "node-llhttp")])
+def test_an_alternative_package_is_chosen_by_what_apt_knows(dev, tmp_path, known, chosen):
+    (tmp_path / "apt-cache").write_text(APT)
+    (tmp_path / "apt-cache").chmod(0o755)
+    dev.environment |= {"PATH": f"{tmp_path}:{os.environ['PATH']}", "APT_KNOWS": known,
+                        "APT_LOG": str(tmp_path / "apt.log")}
+    assert [name for name in dev("packages", "build").split() if "llhttp" in name] == [chosen]
 
 
 @pytest.mark.parametrize("lacks, cmake, says", [

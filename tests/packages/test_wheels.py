@@ -107,6 +107,10 @@ def test_the_address_of_a_repository(nodes, tmp_path):
     script = ADAPTERS.replace("rukun://", f"rukun://{nodes}")
     assert run(tmp_path / "v/bin/python", "-c", script, **options) == "cached stored\n"
 
+    run(tmp_path / "v/bin/pip", "install",
+        f"git+file://localhost{repository}#subdirectory=bindings/python/rukun-server")
+    assert run(tmp_path / "v/bin/rukund", "--version").startswith("rukund ")
+
     # The adapters can still be installed by themselves, and no index is asked for the SDK.
     run("/usr/bin/python3", "-m", "venv", tmp_path / "alone")
     adapters = repository.glob("bindings/python/*-rukun")
