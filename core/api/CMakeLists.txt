@@ -2,14 +2,17 @@ pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET GLOBAL jansson)
 
 rk_library(rk_api
     SOURCES
-        table.c reply_table.c fault.c position.c delivery_id.c cache_policy.c
-        in_json.c json.c json_text.c json_number.c in_msgpack.c msgpack_keys.c scan.c
-        out.c real.c base64.c value.c
-        request_read.c request_check.c request_write.c request_log.c
-        reply_read.c reply_write.c reply_log.c lines.c found.c kept.c rights.c
-        schema.c schema_documents.c schema_released.c schema_routes.c schema_problem.c
-        operation_docs.c markdown.c print.c print_errors.c print_reference.c engines.c
+        table.c reply_table.c fault.c position.c delivery_id.c cache_policy.c engines.c
+        request_log.c reply_log.c lines.c kept.c rights.c scan.c
+        encoding/in_json.c encoding/json.c encoding/json_text.c encoding/json_number.c
+        encoding/in_msgpack.c encoding/msgpack_keys.c
+        encoding/out.c encoding/real.c encoding/base64.c encoding/value.c
+        encoding/request_read.c encoding/request_check.c encoding/request_write.c
+        encoding/reply_read.c encoding/reply_write.c encoding/found.c
+        docs/schema.c docs/schema_documents.c docs/schema_released.c docs/schema_routes.c
+        docs/schema_problem.c docs/operation_docs.c docs/markdown.c docs/print.c
+        docs/print_errors.c docs/print_reference.c
     DEPENDS rk_base PkgConfig::JANSSON m)
 
-add_executable(rk_api_docs api_docs.c)
+add_executable(rk_api_docs docs/api_docs.c)
 target_link_libraries(rk_api_docs PRIVATE rk_flags rk_api)

@@ -6,7 +6,7 @@
 #ifndef RK_STATE_SEARCH_H
 #define RK_STATE_SEARCH_H
 
-#include "api/found.h"
+#include "api/encoding/found.h"
 #include "state/machine.h"
 
 /* Looks at the topics after `after`, in the order of names. True: that was all that can

@@ -4,7 +4,7 @@
 
 #include "api/api.h"
 #include "api/delivery_id.h"
-#include "api/out.h"
+#include "api/encoding/out.h"
 #include "rukund/sys/address.h"
 
 #include <stdlib.h>

@@ -3,7 +3,7 @@
 #include "redis/caches/caches_internal.h"
 
 #include "api/cache_policy.h"
-#include "api/found.h"
+#include "api/encoding/found.h"
 
 #include <inttypes.h>
 #include <stdio.h>

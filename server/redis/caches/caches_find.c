@@ -2,7 +2,7 @@
  * some pages of SCAN and says where to go on: number of the master and cursor. */
 #include "redis/caches/caches_internal.h"
 
-#include "api/found.h"
+#include "api/encoding/found.h"
 
 #include <inttypes.h>
 #include <stdio.h>

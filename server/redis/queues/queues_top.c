@@ -2,7 +2,7 @@
  */
 #include "redis/queues/queues_internal.h"
 
-#include "api/found.h"
+#include "api/encoding/found.h"
 
 #include <stdlib.h>
 

@@ -2,8 +2,8 @@
  * and `engines` regenerate it. */
 #include "body.h"
 
-#include "api/operation_docs.h"
-#include "api/schema.h"
+#include "api/docs/operation_docs.h"
+#include "api/docs/schema.h"
 
 static void compare(const char *name, void (*print)(struct rk_buf *out))
 {

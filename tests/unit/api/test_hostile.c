@@ -1,7 +1,7 @@
 /* Input that wishes us ill: cut, deep, twice, huge, random; and no memory. */
 #include "sample_reply.h"
 
-#include "api/in.h"
+#include "api/encoding/in.h"
 
 struct fixture {
     struct rk_arena arena;

@@ -1,6 +1,6 @@
 /* JSON is read as jansson reads it: the same is refused, and the same comes out. */
-#include "api/in.h"
-#include "api/out.h"
+#include "api/encoding/in.h"
+#include "api/encoding/out.h"
 #include "base/random.h"
 
 #include <jansson.h>

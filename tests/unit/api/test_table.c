@@ -1,6 +1,6 @@
 #include "body.h"
 
-#include "api/schema.h"
+#include "api/docs/schema.h"
 
 static void test_every_operation_is_found(void **state)
 {

@@ -1,6 +1,6 @@
 #include "body.h"
 
-#include "api/out.h"
+#include "api/encoding/out.h"
 
 static int set_up(void **state)
 {

@@ -1,5 +1,5 @@
 /* The schemas of documents.def. */
-#include "api/schema.h"
+#include "api/docs/schema.h"
 
 enum type {
     TYPE_DOCUMENT, /* not a member: the next document begins */
@@ -23,7 +23,7 @@ static const struct row {
 #define RK_MEMBER(name, type, presence, doc) {name, TYPE_##type, presence, NULL, doc},
 #define RK_NESTED(name, type, presence, nested, doc)                                       \
     {name, TYPE_##type, presence, nested, doc},
-#include "api/documents.def"
+#include "api/docs/documents.def"
 };
 
 static json_t *list_of(json_t *items)

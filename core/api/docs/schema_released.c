@@ -2,7 +2,7 @@
  * released schema name says, so the routes use a corrected schema under a new name, and the
  * released name stays, deprecated and unused. It is a copy of the corrected schema with
  * only the statements below put back: any other change shows in the compatibility tests. */
-#include "api/schema.h"
+#include "api/docs/schema.h"
 
 #include <stdio.h>
 

@@ -1,7 +1,7 @@
 /* Replies on the client side: what the shape names is taken, what it does not is ignored,
  * so that a newer node may say more. */
-#include "api/in.h"
-#include "api/out.h"
+#include "api/encoding/in.h"
+#include "api/encoding/out.h"
 #include "api/table.h"
 
 #include <stddef.h>

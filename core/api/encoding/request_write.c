@@ -1,5 +1,5 @@
 /* Requests of the client side as msgpack or JSON: what is given and is not the default. */
-#include "api/out.h"
+#include "api/encoding/out.h"
 #include "api/request_parts.h"
 
 static void write_strings(struct rk_out *out, const struct rk_strings *strings)

@@ -1,5 +1,5 @@
 /* Replies as JSON or msgpack, straight into the output buffer. */
-#include "api/out.h"
+#include "api/encoding/out.h"
 #include "api/table.h"
 #include "base/assert.h"
 #include "base/token.h"

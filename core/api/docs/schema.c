@@ -1,15 +1,15 @@
 /* The OpenAPI document: its frame, and the operations from their table. */
-#include "api/schema.h"
+#include "api/docs/schema.h"
 
 #include "api/http_limits.h"
-#include "api/operation_docs.h"
+#include "api/docs/operation_docs.h"
 
 #include <stdio.h>
 
 static const struct rk_field_note notes[] = {
 #define RK_FIELD_NOTE(op_, field_, ...)                                                    \
     {.op = RK_OP_##op_, .field = RK_FIELD_##field_, __VA_ARGS__},
-#include "api/field_notes.def"
+#include "api/docs/field_notes.def"
 };
 
 struct rk_field_note rk_field_note(enum rk_op op, const struct rk_field_rule *rule)

@@ -1,5 +1,5 @@
 /* Real numbers as JSON has them. */
-#include "api/out.h"
+#include "api/encoding/out.h"
 
 #include <stdio.h>
 #include <stdlib.h>

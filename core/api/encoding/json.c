@@ -1,4 +1,4 @@
-#include "api/json.h"
+#include "api/encoding/json.h"
 
 #include "api/api.h"
 #include "base/alloc.h"

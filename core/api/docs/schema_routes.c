@@ -1,6 +1,6 @@
 /* The OpenAPI description of the HTTP routes that are not operations: raw bytes, events,
  * backups, the status of a node and the web UI. */
-#include "api/schema.h"
+#include "api/docs/schema.h"
 
 #include <stdio.h>
 

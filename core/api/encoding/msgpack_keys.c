@@ -1,5 +1,5 @@
 /* Finds a key that occurs twice in one map of a msgpack value, in a single pass. */
-#include "api/in.h"
+#include "api/encoding/in.h"
 
 #include "base/alloc.h"
 

@@ -1,5 +1,5 @@
 /* The table in print: OpenAPI as JSON and as YAML. */
-#include "api/schema.h"
+#include "api/docs/schema.h"
 
 static int dump_append(const char *data, size_t size, void *out)
 {

@@ -1,7 +1,7 @@
 /* docs/reference/api.md. */
-#include "api/markdown.h"
-#include "api/operation_docs.h"
-#include "api/schema.h"
+#include "api/docs/markdown.h"
+#include "api/docs/operation_docs.h"
+#include "api/docs/schema.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -6,7 +6,7 @@
 #define RK_API_IN_H
 
 #include "api/api.h"
-#include "api/json.h"
+#include "api/encoding/json.h"
 
 enum rk_in_type {
     RK_IN_NIL = 1,

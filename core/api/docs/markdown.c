@@ -1,4 +1,4 @@
-#include "api/markdown.h"
+#include "api/docs/markdown.h"
 
 enum { COLUMNS = 100 };
 

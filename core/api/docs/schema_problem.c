@@ -1,5 +1,5 @@
 /* The schema of an error response. Its descriptions also appear in errors.md. */
-#include "api/schema.h"
+#include "api/docs/schema.h"
 
 static json_t *of_type(const char *type)
 {

@@ -1,6 +1,6 @@
 /* A user's value from one encoding into another. */
-#include "api/in.h"
-#include "api/out.h"
+#include "api/encoding/in.h"
+#include "api/encoding/out.h"
 
 #include <math.h>
 #include <stdio.h>

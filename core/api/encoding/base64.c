@@ -1,5 +1,5 @@
 /* RFC 4648, section 4, with padding. */
-#include "api/out.h"
+#include "api/encoding/out.h"
 
 #include "base/arena.h"
 

@@ -1,6 +1,6 @@
-#include "api/found.h"
+#include "api/encoding/found.h"
 
-#include "api/out.h"
+#include "api/encoding/out.h"
 #include "api/rights.h"
 
 /* --- which --- */

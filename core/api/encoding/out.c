@@ -1,4 +1,4 @@
-#include "api/out.h"
+#include "api/encoding/out.h"
 
 #include <stdio.h>
 #include <stdlib.h>

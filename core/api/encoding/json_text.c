@@ -1,5 +1,5 @@
 /* Strings of a JSON text: their escapes and what they stand for. */
-#include "api/json.h"
+#include "api/encoding/json.h"
 
 static int hex_digit(uint8_t byte)
 {

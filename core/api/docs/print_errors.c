@@ -1,6 +1,6 @@
 /* docs/reference/errors.md. */
-#include "api/markdown.h"
-#include "api/schema.h"
+#include "api/docs/markdown.h"
+#include "api/docs/schema.h"
 
 #define RK_ERROR_DOC(name, cause, remedy)                                                  \
     static const char cause_##name[] = "**Cause:** " cause;                                \

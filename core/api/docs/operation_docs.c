@@ -1,4 +1,4 @@
-#include "api/operation_docs.h"
+#include "api/docs/operation_docs.h"
 
 #include "api/rights.h"
 

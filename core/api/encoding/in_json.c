@@ -1,4 +1,4 @@
-#include "api/in.h"
+#include "api/encoding/in.h"
 
 #include <jansson.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
 /* Bodies of clients into a request, by the table. */
-#include "api/in.h"
-#include "api/out.h"
+#include "api/encoding/in.h"
+#include "api/encoding/out.h"
 #include "api/request_parts.h"
 
 #include <stdio.h>

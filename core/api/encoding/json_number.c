@@ -1,5 +1,5 @@
 /* Numbers of a JSON text. */
-#include "api/json.h"
+#include "api/encoding/json.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -6,79 +6,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-void rk_request_init(struct rk_request *request, enum rk_op op)
-{
-    memset(request, 0, sizeof(*request));
-    request->op = op;
-    request->forward = true;
-}
-
-uint64_t rk_field_number(const struct rk_field_info *info, const void *base)
-{
-    const uint8_t *at = (const uint8_t *)base + info->offset;
-    switch (info->kind) {
-    case RK_KIND_U64:
-    case RK_KIND_I64: {
-        uint64_t value;
-        memcpy(&value, at, sizeof(value));
-        return value;
-    }
-    case RK_KIND_I32: {
-        int32_t value;
-        memcpy(&value, at, sizeof(value));
-        return (uint64_t)(int64_t)value;
-    }
-    default: return *at;
-    }
-}
-
-void rk_field_set_number(const struct rk_field_info *info, void *base, uint64_t number)
-{
-    uint8_t *at = (uint8_t *)base + info->offset;
-    switch (info->kind) {
-    case RK_KIND_U64:
-    case RK_KIND_I64: memcpy(at, &number, sizeof(number)); return;
-    case RK_KIND_I32: {
-        int32_t value = (int32_t)(int64_t)number;
-        memcpy(at, &value, sizeof(value));
-        return;
-    }
-    default: *at = (uint8_t)number;
-    }
-}
-
-bool rk_field_is_number(const struct rk_field_info *info)
-{
-    switch (info->kind) {
-    case RK_KIND_U64:
-    case RK_KIND_U8:
-    case RK_KIND_I64:
-    case RK_KIND_I32:
-    case RK_KIND_BOOL:
-    case RK_KIND_WORD: return true;
-    default: return false;
-    }
-}
-
-bool rk_field_is_valued(const struct rk_field_info *info, const void *base)
-{
-    const void *at = (const uint8_t *)base + info->offset;
-    const struct rk_request *request = base;
-    const struct rk_message_in *message = base;
-    switch (info->kind) {
-    case RK_KIND_TEXT: return ((const struct rk_slice *)at)->data != NULL;
-    case RK_KIND_VALUE: return ((const struct rk_value *)at)->encoding != RK_ENCODING_NONE;
-    case RK_KIND_STRINGS: return ((const struct rk_strings *)at)->count != 0;
-    case RK_KIND_MESSAGES: return request->message_count != 0;
-    case RK_KIND_RESOURCES: return request->resource_count != 0;
-    case RK_KIND_DUE: return request->due_count != 0;
-    case RK_KIND_POSITION: return request->position.history != 0;
-    case RK_KIND_HEADERS: return message->headers.count != 0;
-    case RK_KIND_UNIQUE: return message->unique_key.data != NULL;
-    default: return rk_field_number(info, base) != 0;
-    }
-}
-
 /* What was read has its bit; what was built in C may have a value only. */
 static bool is_given(const struct rk_place *place, const struct rk_field_rule *rule,
                      const void *base)
@@ -136,14 +63,6 @@ enum rk_status rk_check_text(const struct rk_place *place, const struct rk_field
                         "must be valid UTF-8 without NUL bytes");
     if (info->words == NULL || rk_field_word(info, text) >= 0) return RK_OK;
     return rk_fault_words(place, info, text);
-}
-
-int rk_field_word(const struct rk_field_info *info, struct rk_slice text)
-{
-    if (text.size == 0) return -1;
-    for (int i = 0; info->words[i] != NULL; i++)
-        if (rk_slice_is_equal(text, rk_slice_of_string(info->words[i]))) return i;
-    return -1;
 }
 
 enum rk_status rk_fault_words(const struct rk_place *place,
