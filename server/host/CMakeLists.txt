@@ -1,6 +1,7 @@
 rk_library(rk_host
     SOURCES
-        asked.c host.c loop.c outside.c status.c
+        driver/asked.c driver/host.c driver/outside.c driver/status.c
+        loop/loop.c
         shard/calls.c shard/clock.c shard/crowd.c shard/deadlines.c shard/dispatch.c shard/eviction.c
         shard/feed.c shard/fills.c shard/fresh.c shard/groups.c shard/holders.c
         shard/keeper.c shard/keeper_run.c shard/large.c shard/machine.c shard/parked.c shard/pool.c

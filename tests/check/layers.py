@@ -22,7 +22,7 @@ HOST = {f"server/host/{name}" for name in ("host.h", "host_metrics.def", "feed.h
 SHARD_DOOR = {"server/host/shard/shard.h", "server/host/shard/call.h"}
 NODE_DOOR = {"server/host/node/node.h", "server/host/node/member.h"}
 FILES_DOOR = {"server/host/files/files.h"}
-ROOM = HOST | {"server/host/loop.h"}
+ROOM = HOST | {"server/host/loop/loop.h"}
 
 # Folder: (folders and files it may include, system headers it may include; None is any).
 LAYERS = {
@@ -35,13 +35,15 @@ LAYERS = {
     "core/state": ({"core/base", "core/api", "core/state"}, PURE),
     # Of raft only the types that are stored: what is called goes through the host.
     "core/storage": ({"core/base", "core/raft", "core/storage"}, PURE | FILES),
+    "server/host": (CORE | HOST, PURE),
+    "server/host/loop": (CORE | ROOM, PURE),
     "server/host/shard": (CORE - {"core/ring", "core/storage"} | ROOM
                           | {"core/storage/entry_log.h", "server/host/shard"}, PURE),
     "server/host/node": (CORE - {"core/storage"} | ROOM | SHARD_DOOR
                          | {"server/host/node"}, PURE),
     "server/host/files": (CORE | ROOM | SHARD_DOOR | NODE_DOOR | {"server/host/files"}, PURE),
-    "server/host": (CORE | ROOM | SHARD_DOOR | NODE_DOOR | FILES_DOOR
-                    | {"server/host/host_internal.h"}, PURE),
+    "server/host/driver": (CORE | ROOM | SHARD_DOOR | NODE_DOOR | FILES_DOOR
+                           | {"server/host/driver"}, PURE),
     "server/redis": ({"core/base", "core/pem", "core/api", "core/ring", "server/redis"}, None),
     "server": (CORE | HOST | {"core/pem", "server/redis", "server/rukund"}, None),
     "clients/c": ({"core/base", "core/pem", "core/api", "clients/c"}, None),

@@ -64,30 +64,33 @@ def test_rooms_of_the_host(findings):
     shard, node, files = ('#include "host/shard/shard.h"\n', '#include "host/node/node.h"\n',
                           '#include "host/files/files.h"\n')
     inside = '#include "host/shard/shard_internal.h"\n'
+    driver = '#include "host/driver/host_internal.h"\n'
     assert findings(layers.check_includes, {
         "server/host/shard/shard.h": "",
         "server/host/shard/shard_internal.h": shard,
-        "server/host/shard/a.c": inside + node + files + '#include "host/host_internal.h"\n',
+        "server/host/shard/a.c": inside + node + files + driver,
         "server/host/shard/b.c": '#include "storage/entry_log.h"\n#include "storage/snapshot.h"\n',
         "server/host/node/node.h": shard,
         "server/host/node/c.c": node + inside + files,
         "server/host/files/files.h": shard + node,
         "server/host/files/d.c": files + inside,
-        "server/host/host_internal.h": shard + node + files,
-        "server/host/host.c": '#include "host/host_internal.h"\n' + inside,
+        "server/host/driver/host_internal.h": shard + node + files,
+        "server/host/driver/host.c": driver + inside,
         "server/rukund/e.c": shard,
         "core/storage/entry_log.h": "",
         "core/storage/snapshot.h": "",
     }) == [
+        "server/host/driver/host.c:2: server/host/driver may not include "
+        "server/host/shard/shard_internal.h",
         "server/host/files/d.c:2: server/host/files may not include "
         "server/host/shard/shard_internal.h",
-        "server/host/host.c:2: server/host may not include server/host/shard/shard_internal.h",
         "server/host/node/c.c:2: server/host/node may not include "
         "server/host/shard/shard_internal.h",
         "server/host/node/c.c:3: server/host/node may not include server/host/files/files.h",
         "server/host/shard/a.c:2: server/host/shard may not include server/host/node/node.h",
         "server/host/shard/a.c:3: server/host/shard may not include server/host/files/files.h",
-        "server/host/shard/a.c:4: server/host/shard may not include server/host/host_internal.h",
+        "server/host/shard/a.c:4: server/host/shard may not include "
+        "server/host/driver/host_internal.h",
         "server/host/shard/b.c:2: server/host/shard may not include core/storage/snapshot.h",
         "server/rukund/e.c:1: server may not include server/host/shard/shard.h",
     ]

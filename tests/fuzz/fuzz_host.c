@@ -7,7 +7,7 @@
 
 #include "cluster.h"
 #include "fuzz_host.h"
-#include "host/host_internal.h"
+#include "host/driver/host_internal.h"
 
 int LLVMFuzzerInitialize(int *argc, char ***argv);
 

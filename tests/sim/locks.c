@@ -3,7 +3,7 @@
 #include "client.h"
 
 #include "base/assert.h"
-#include "host/host_internal.h"
+#include "host/driver/host_internal.h"
 #include "host/shard/shard_internal.h"
 
 #include <inttypes.h>

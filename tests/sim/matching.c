@@ -5,7 +5,7 @@
 
 #include "base/assert.h"
 #include "base/hash.h"
-#include "host/host_internal.h"
+#include "host/driver/host_internal.h"
 #include "host/shard/shard_internal.h"
 
 #include <inttypes.h>

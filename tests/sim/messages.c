@@ -9,7 +9,7 @@
 #include "sim.h"
 
 #include "base/assert.h"
-#include "host/host_internal.h"
+#include "host/driver/host_internal.h"
 #include "raft/wire.h"
 
 #include <stdlib.h>

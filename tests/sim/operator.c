@@ -4,7 +4,7 @@
 #include "client.h"
 
 #include "base/assert.h"
-#include "host/host_internal.h"
+#include "host/driver/host_internal.h"
 #include "host/node/node_internal.h"
 
 #include <inttypes.h>

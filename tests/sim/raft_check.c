@@ -2,7 +2,7 @@
 #include "sim.h"
 
 #include "base/assert.h"
-#include "host/host_internal.h"
+#include "host/driver/host_internal.h"
 #include "host/node/node_internal.h"
 #include "host/shard/shard_internal.h"
 #include "raft/internal.h"

@@ -5,7 +5,7 @@
 #define RK_HOST_NODE_MEMBER_H
 
 #include "base/list.h"
-#include "host/loop.h"
+#include "host/loop/loop.h"
 
 enum { RK_HOST_ADDRESS_MAX = 256 };
 

@@ -7,7 +7,7 @@
 #ifndef RK_HOST_SHARD_SHARD_H
 #define RK_HOST_SHARD_SHARD_H
 
-#include "host/loop.h"
+#include "host/loop/loop.h"
 #include "host/shard/call.h"
 #include "raft/raft.h"
 #include "state/machine.h"

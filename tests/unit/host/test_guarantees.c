@@ -2,7 +2,7 @@
  * outcome of an error, and calls at a node that is being removed. */
 #include "cluster.h"
 
-#include "host/host_internal.h"
+#include "host/driver/host_internal.h"
 #include "host/shard/shard_internal.h"
 #include "state/object.h"
 

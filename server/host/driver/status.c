@@ -1,4 +1,4 @@
-#include "host/host_internal.h"
+#include "host/driver/host_internal.h"
 
 #include <inttypes.h>
 #include <stdio.h>

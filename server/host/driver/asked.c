@@ -1,4 +1,4 @@
-#include "host/host_internal.h"
+#include "host/driver/host_internal.h"
 
 /* What host.h and store.h promise and one of the rooms does. */
 

@@ -3,12 +3,12 @@
  * host.c open, close, turn; outside.c how the rooms reach each other; status.c what others
  * see. Each room is a folder with a header that says what may be asked of it: shard/shard.h
  * groups and their calls, node/node.h the other nodes, files/files.h snapshots and backups;
- * loop.h is what they have in common. Who may include which, `./dev check layers` knows. */
+ * loop/loop.h is what they have in common. `./dev check layers` enforces the order. */
 #ifndef RK_HOST_HOST_INTERNAL_H
 #define RK_HOST_HOST_INTERNAL_H
 
 #include "host/files/files.h"
-#include "host/loop.h"
+#include "host/loop/loop.h"
 #include "host/node/node.h"
 #include "host/shard/shard.h"
 

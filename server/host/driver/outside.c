@@ -1,4 +1,4 @@
-#include "host/host_internal.h"
+#include "host/driver/host_internal.h"
 
 /* How the rooms reach each other: a shard leaves what it wants of the others with the first
  * table, the node what it wants of the files with the second. */
