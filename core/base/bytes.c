@@ -140,3 +140,231 @@ enum rk_status rk_buf_check(const struct rk_buf *buf)
 {
     return buf->is_failed ? RK_ENOMEM : RK_OK;
 }
+
+/* The reading half of bytes.h. Every read goes through take(), which checks the bounds. */
+
+void rk_reader_init(struct rk_reader *reader, struct rk_slice input)
+{
+    reader->at = input.data;
+    reader->end = input.size != 0 ? input.data + input.size : input.data;
+    reader->is_failed = false;
+}
+
+/* The next size bytes, or NULL with the reader failed and nothing left in it. */
+static const uint8_t *take(struct rk_reader *reader, size_t size)
+{
+    if (reader->is_failed || rk_reader_left(reader) < size) {
+        reader->is_failed = true;
+        reader->at = reader->end;
+        return NULL;
+    }
+    const uint8_t *at = reader->at;
+    reader->at = size != 0 ? at + size : at;
+    return at;
+}
+
+static void fail(struct rk_reader *reader)
+{
+    reader->is_failed = true;
+    reader->at = reader->end;
+}
+
+uint8_t rk_read_past(struct rk_reader *reader)
+{
+    fail(reader);
+    return 0;
+}
+
+uint16_t rk_read_u16(struct rk_reader *reader)
+{
+    const uint8_t *at = take(reader, 2);
+    return at != NULL ? rk_take_u16(at) : 0;
+}
+
+uint32_t rk_read_u32(struct rk_reader *reader)
+{
+    const uint8_t *at = take(reader, 4);
+    return at != NULL ? rk_take_u32(at) : 0;
+}
+
+uint64_t rk_read_u64(struct rk_reader *reader)
+{
+    const uint8_t *at = take(reader, 8);
+    return at != NULL ? rk_take_u64(at) : 0;
+}
+
+uint64_t rk_read_varint_long(struct rk_reader *reader)
+{
+    uint64_t value = 0;
+    const uint8_t *at = reader->is_failed ? reader->end : reader->at;
+    for (unsigned shift = 0; shift < 64 && at != reader->end; shift += 7) {
+        uint8_t byte = *at++;
+        /* The tenth byte holds one bit; a last byte of zero is an overlong form. */
+        if ((shift == 63 && byte > 1) || (shift > 0 && byte == 0)) break;
+        value |= (uint64_t)(byte & 0x7f) << shift;
+        if (byte >= 0x80) continue;
+        reader->at = at;
+        return value;
+    }
+    fail(reader);
+    return 0;
+}
+
+int64_t rk_read_zigzag(struct rk_reader *reader)
+{
+    uint64_t value = rk_read_varint(reader);
+    uint64_t sign = (value & 1) != 0 ? UINT64_MAX : 0;
+    return (int64_t)((value >> 1) ^ sign);
+}
+
+struct rk_slice rk_read_blob(struct rk_reader *reader)
+{
+    uint64_t size = rk_read_varint(reader);
+    if (size > rk_reader_left(reader)) {
+        fail(reader);
+        return RK_SLICE_EMPTY;
+    }
+    return rk_read_bytes(reader, (size_t)size);
+}
+
+struct rk_slice rk_read_bytes(struct rk_reader *reader, size_t size)
+{
+    const uint8_t *at = take(reader, size);
+    return at != NULL ? rk_slice_of(at, size) : RK_SLICE_EMPTY;
+}
+
+enum rk_status rk_reader_check(const struct rk_reader *reader, bool must_end)
+{
+    if (reader->is_failed) return RK_EPROTO;
+    if (must_end && reader->at != reader->end) return RK_EPROTO;
+    return RK_OK;
+}
+
+/* The size of the well-formed sequence at `at`, 0 if there is none. The ranges are those
+ * of RFC 3629 section 4: no overlong forms, no surrogates, nothing above U+10FFFF. */
+static size_t sequence_size(const uint8_t *at, size_t left)
+{
+    uint8_t first = at[0];
+    size_t size;
+    uint8_t low = 0x80, high = 0xbf; /* bounds of the second byte */
+    if (first >= 0xc2 && first <= 0xdf) {
+        size = 2;
+    } else if (first >= 0xe0 && first <= 0xef) {
+        size = 3;
+        if (first == 0xe0) low = 0xa0;
+        if (first == 0xed) high = 0x9f;
+    } else if (first >= 0xf0 && first <= 0xf4) {
+        size = 4;
+        if (first == 0xf0) low = 0x90;
+        if (first == 0xf4) high = 0x8f;
+    } else {
+        return 0;
+    }
+    if (left < size || at[1] < low || at[1] > high) return 0;
+    for (size_t i = 2; i < size; i++)
+        if ((at[i] & 0xc0) != 0x80) return 0;
+    return size;
+}
+
+#define EACH_BYTE(byte) (UINT64_C(0x0101010101010101) * (byte))
+
+/* Not 0 if one of the eight bytes is below bound (1 to 128). A byte above it may be marked,
+ * too, but only behind one that is. */
+static uint64_t find_below(uint64_t bytes, uint8_t bound)
+{
+    return (bytes - EACH_BYTE(bound)) & ~bytes & EACH_BYTE(0x80);
+}
+
+static uint64_t take_eight(const uint8_t *at)
+{
+    uint64_t bytes;
+    memcpy(&bytes, at, sizeof(bytes));
+    return bytes;
+}
+
+/* Values of megabytes are looked at by these: 64 bytes at once. */
+typedef uint8_t rk_bytes16 __attribute__((vector_size(16)));
+typedef int8_t rk_signs16 __attribute__((vector_size(16)));
+enum { BLOCK = 64 };
+
+static rk_bytes16 take_sixteen(const uint8_t *at)
+{
+    rk_bytes16 bytes;
+    memcpy(&bytes, at, sizeof(bytes));
+    return bytes;
+}
+
+static rk_bytes16 fill_sixteen(uint8_t byte)
+{
+    return (rk_bytes16){0} + byte;
+}
+
+static bool has_any(rk_signs16 found)
+{
+    uint64_t halves[2];
+    memcpy(halves, &found, sizeof(halves));
+    return (halves[0] | halves[1]) != 0;
+}
+
+static bool is_ascii_block(const uint8_t *at)
+{
+    rk_signs16 found = {0};
+    for (size_t i = 0; i < BLOCK; i += 16) {
+        rk_bytes16 bytes = take_sixteen(at + i);
+        found |= (rk_signs16)bytes < (rk_signs16){0};
+        found |= bytes == fill_sixteen(0);
+    }
+    return !has_any(found);
+}
+
+static bool is_plain_block(const uint8_t *at)
+{
+    rk_signs16 found = {0};
+    for (size_t i = 0; i < BLOCK; i += 16) {
+        rk_bytes16 bytes = take_sixteen(at + i);
+        found |= bytes < fill_sixteen(' ');
+        found |= bytes == fill_sixteen('"');
+        found |= bytes == fill_sixteen('\\');
+    }
+    return !has_any(found);
+}
+
+bool rk_slice_is_utf8(struct rk_slice slice)
+{
+    size_t at = 0;
+    while (at < slice.size) {
+        while (slice.size - at >= BLOCK && is_ascii_block(slice.data + at))
+            at += BLOCK;
+        if (at == slice.size) break;
+        if (slice.size - at >= 8) {
+            uint64_t bytes = take_eight(slice.data + at);
+            if (((bytes & EACH_BYTE(0x80)) | find_below(bytes, 1)) == 0) {
+                at += 8;
+                continue;
+            }
+        }
+        uint8_t byte = slice.data[at];
+        if (byte == 0) return false;
+        size_t size = byte < 0x80 ? 1 : sequence_size(slice.data + at, slice.size - at);
+        if (size == 0) return false;
+        at += size;
+    }
+    return true;
+}
+
+size_t rk_slice_plain_size(struct rk_slice slice)
+{
+    size_t at = 0;
+    while (slice.size - at >= BLOCK && is_plain_block(slice.data + at))
+        at += BLOCK;
+    for (; slice.size - at >= 8; at += 8) {
+        uint64_t bytes = take_eight(slice.data + at);
+        if ((find_below(bytes, ' ') | find_below(bytes ^ EACH_BYTE('"'), 1) |
+             find_below(bytes ^ EACH_BYTE('\\'), 1)) != 0)
+            break;
+    }
+    while (at < slice.size && slice.data[at] >= ' ' && slice.data[at] != '"' &&
+           slice.data[at] != '\\')
+        at++;
+    return at;
+}
