@@ -1,15 +1,22 @@
+# The headers here are the interface. Each directory uses only those listed before it.
 rk_library(rk_state
     SOURCES
-        changes.c command.c contents.c contents_fill.c dedup.c dedup_body.c dedup_record.c dedup_table.c
-        explain.c figures.c machine.c members.c object.c retire.c sessions.c shared_values.c snapshot.c
-        timers.c
-        audit.c tokens.c tokens_record.c
-        locks.c locks_break.c locks_grant.c locks_graph.c locks_query.c locks_record.c locks_table.c
-        fences.c floors.c jobs.c jobs_topics.c memories.c names.c parties.c
-        queues.c queues_admin.c queues_dedup.c queues_deliver.c queues_gone.c queues_publish.c queues_read.c
-        queues_headers.c queues_topic.c
-        caches.c caches_evict.c caches_gone.c caches_read.c caches_record.c caches_sweep.c caches_write.c
+        error_texts.c
+        kernel/changes.c kernel/command.c kernel/names.c kernel/object.c kernel/shared_values.c
+        kernel/snapshot.c kernel/timers.c
+        members/members.c
+        auth/audit.c auth/tokens.c auth/tokens_record.c
+        idempotency/dedup.c idempotency/dedup_body.c idempotency/dedup_record.c
+        idempotency/dedup_table.c
+        fences/fences.c
+        queues/jobs.c queues/jobs_topics.c queues/queues.c queues/queues_admin.c
+        queues/queues_dedup.c queues/queues_deliver.c queues/queues_gone.c queues/queues_headers.c
+        queues/queues_publish.c queues/queues_read.c queues/queues_topic.c
+        caches/caches.c caches/caches_evict.c caches/caches_gone.c caches/caches_read.c
+        caches/caches_record.c caches/caches_sweep.c caches/caches_write.c caches/floors.c
+        locks/locks.c locks/locks_break.c locks/locks_grant.c locks/locks_graph.c
+        locks/locks_query.c locks/locks_record.c locks/locks_table.c locks/parties.c
+        locks/sessions.c
+        machine/contents.c machine/contents_fill.c machine/explain.c machine/figures.c
+        machine/machine.c machine/memories.c machine/retire.c machine/search.c
     DEPENDS rk_base rk_api)
-
-# For people: nothing of it is replicated.
-target_sources(rk_state PRIVATE error_texts.c search.c)

@@ -29,7 +29,7 @@ def stored_texts():
 
 
 def source_texts():
-    paths = [path for path in STATE.glob("*.[ch]")
+    paths = [path for path in STATE.rglob("*.[ch]")
              if path.name not in NOT_STORED and path.stem != "error_texts"]
     return {text for path in paths for text in literals(path.read_text())}
 

@@ -42,7 +42,7 @@ def setting(name):
 
 def from_constants():
     request, table = constants("core/api/request.h"), constants("core/api/table.h")
-    queues, caches = constants("core/state/queues.h"), constants("core/state/caches.h")
+    queues, caches = constants("core/state/queues/queues.h"), constants("core/state/caches/caches.h")
     machine, tokens = constants("core/state/machine.h"), constants("core/state/tokens.h")
     shard, pressure = constants("server/host/shard/shard.h"), "server/host/node/pressure.c"
     client = constants("clients/c/src/internal.h")
@@ -59,10 +59,10 @@ def from_constants():
         "Request deadline": request("RK_DEADLINE_MAX_MS"),
         "`wait_ms`": [constant("core/api/http_limits.h", "RK_HTTP_WAIT_MAX_MS"),
                       *request("RK_DEADLINE_MAX_MS")],
-        "Waiters for one lock": [constant("core/state/locks.h", "RK_LOCK_WAITERS_MAX")],
-        "Holders and waiters": constants("core/state/locks_query.c")(
+        "Waiters for one lock": [constant("core/state/locks/locks.h", "RK_LOCK_WAITERS_MAX")],
+        "Holders and waiters": constants("core/state/locks/locks_query.c")(
             "INFO_HOLDERS_MAX", "INFO_WAITERS_MAX"),
-        "Edges in": [constant("core/state/locks_graph.c", "EDGES_MAX")],
+        "Edges in": [constant("core/state/locks/locks_graph.c", "EDGES_MAX")],
         "Messages or bytes in a topic": [],
         "Headers of a message": table("RK_HEADERS_MAX") + request("RK_NAME_MAX")
         + table("RK_HEADER_VALUE_MAX"),
@@ -100,9 +100,9 @@ def from_constants():
         "Response stored": machine("RK_KEY_MS", "RK_KEY_LEAST_MS", "RK_DEDUP_ROOM"),
         "Response to a publish": [constant("server/redis/queues/store.h", "RK_STORE_KEEP_MS")],
         "All stored responses": machine("RK_DEDUP_MAX", "RK_CLIENT_BYTES_MAX"),
-        "Highest fencing token": constants("core/state/fences.h")(
+        "Highest fencing token": constants("core/state/fences/fences.h")(
             "RK_FENCE_IDLE_MS", "RK_FENCE_LEAST_MS", "RK_FENCES_ROOM"),
-        "Records of finished jobs": [constant("core/state/jobs.h", "RK_JOBS_ENDED")],
+        "Records of finished jobs": [constant("core/state/queues/jobs.h", "RK_JOBS_ENDED")],
         "Events for resuming": [constant("server/host/feed.h", "RK_FEED_EVENTS")],
         "Audit entries": tokens("RK_NOTES_MAX", "RK_NOTES_MAX"),
     }
@@ -126,7 +126,7 @@ def from_fields(document):
         "`min_hold_ms`": shared("lock.acquire", "min_hold_ms", "max_hold_ms"),
         "`lock_delay_ms`": field("lock.acquire", "lock_delay_ms"),
         "Semaphore": field("lock.acquire", "limit"),
-        "Deliveries": [constant("core/state/queues.h", "RK_TOPIC_DELIVERIES_MAX"),
+        "Deliveries": [constant("core/state/queues/queues.h", "RK_TOPIC_DELIVERIES_MAX"),
                        *field("queue.configure", "deliveries_max")],
         "Visibility": field("queue.consume", "visibility_ms", *both),
         "`delay_ms`": field("queue.publish", "delay_ms"),

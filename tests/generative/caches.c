@@ -1,7 +1,7 @@
 /* Checks the promises of caches with the policy "none" around each log entry. */
 #include "generative.h"
 
-#include "state/caches.h"
+#include "state/caches/caches.h"
 
 struct cache_marks cache_marks_take(struct rk_machine *machine)
 {

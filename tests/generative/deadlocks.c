@@ -2,7 +2,7 @@
  * future in which every thread releases everything once its requests are granted. */
 #include "generative.h"
 
-#include "state/parties.h"
+#include "state/locks/parties.h"
 
 enum { WAITS_MAX = 64 }; /* larger states are not checked: the search is cubic */
 

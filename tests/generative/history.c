@@ -5,8 +5,8 @@
 
 #include "base/alloc.h"
 #include "base/hash.h"
-#include "state/caches.h"
-#include "state/locks.h"
+#include "state/caches/caches.h"
+#include "state/locks/locks.h"
 #include "state/members.h"
 
 #include <inttypes.h>

@@ -2,7 +2,7 @@
 #include "generator.h"
 
 #include "base/alloc.h"
-#include "state/locks.h"
+#include "state/locks/locks.h"
 
 #include <stdio.h>
 

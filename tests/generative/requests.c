@@ -8,7 +8,7 @@
 #include "api/table.h"
 #include "base/hash.h"
 #include "host/host.h"
-#include "state/caches.h"
+#include "state/caches/caches.h"
 
 #include <stdio.h>
 
@@ -59,7 +59,7 @@ static struct rk_slice draw_name(struct generator *generator,
 static struct rk_slice draw_owner(struct generator *generator,
                                   const struct rk_field_rule *rule)
 {
-    /* The second and third are one thread; see state/parties.h. */
+    /* The second and third are one thread; see state/locks/parties.h. */
     static const char *const threads[] = {"p/x.t2", "p/x.t1-1", "p/x.t1-2"};
     if (generator->salt % 3 == 0 && chance(generator->random, 40))
         return copy(generator, threads[below(generator->random, 3)]);

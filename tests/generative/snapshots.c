@@ -3,7 +3,7 @@
 
 #include "base/alloc.h"
 #include "state/contents.h"
-#include "state/object.h"
+#include "state/kernel/object.h"
 
 struct stored {
     uint64_t id;

@@ -5,7 +5,7 @@
 #include "base/crc32c.h"
 #include "raft/wire.h"
 #include "state/machine.h"
-#include "state/object.h"
+#include "state/kernel/object.h"
 #include "storage/entry_log.h"
 #include "storage/snapshot.h"
 

@@ -3,9 +3,9 @@
 #include "api/table.h"
 #include "base/alloc.h"
 #include "base/assert.h"
-#include "state/caches.h"
+#include "state/caches/caches.h"
 #include "state/members.h"
-#include "state/queues.h"
+#include "state/queues/queues.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -5,7 +5,7 @@
 
 #include "base/arena.h"
 #include "base/random.h"
-#include "state/object.h"
+#include "state/kernel/object.h"
 
 enum {
     WORKLOAD_POOL = 24,

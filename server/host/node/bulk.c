@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* The least share of a cache that a group bounds (state/caches.h has the same). */
+/* The least share of a cache that a group bounds (state/caches/caches.h has the same). */
 #define SHARE_MIN (64u << 10)
 
 /* Calls over several groups: ids and keys are dealt to their groups, lists and counters

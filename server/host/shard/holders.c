@@ -1,8 +1,9 @@
 /* holders.c - tells a data group whether a write's fencing token belongs to a held lock.
  *
- * A token below the group's floor is accepted only from a lock holder (state/fences.h).
- * Every node has a copy of the locks, but the copy lags. So a write that depends on the
- * floor waits for a ReadIndex round of group 0 that started after the write arrived. */
+ * A token below the group's floor is accepted only from a lock holder
+ * (state/fences/fences.h). Every node has a copy of the locks, but the copy lags. So a
+ * write that depends on the floor waits for a ReadIndex round of group 0 that started after
+ * the write arrived. */
 #include "host/shard/shard_internal.h"
 
 /* Without a round this is good enough where the floor is unlikely to decide: while group 0

@@ -4,7 +4,7 @@
 -- A message is ready, delayed or in flight; of an ordering group only the oldest can be
 -- handed out. What can be handed out ("poppable") stands in a list for each priority, in
 -- publish order, or, if it came back between others, in the sorted set `back`. The rules
--- are those of core/state/queues*.c; users' bytes are never looked at.
+-- are those of core/state/queues; users' bytes are never looked at.
 --
 -- KEYS: 1 the topic's ready list, whose name begins all its other keys; 2 its deliveries;
 -- 3 one that never exists. While its slot moves to another server of a Cluster, Redis runs a

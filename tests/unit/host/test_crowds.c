@@ -4,7 +4,7 @@
 
 #include "host/driver/host_internal.h"
 #include "host/shard/shard_internal.h"
-#include "state/object.h"
+#include "state/kernel/object.h"
 
 #include <inttypes.h>
 #include <setjmp.h>

@@ -1,7 +1,7 @@
 /* How caches stay within their bounds, and what they keep. */
 #include "cache_bench.h"
 
-#include "state/caches.h"
+#include "state/caches/caches.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

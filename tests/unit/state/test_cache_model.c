@@ -5,7 +5,7 @@
 
 #include "base/hash.h"
 #include "base/random.h"
-#include "state/caches.h"
+#include "state/caches/caches.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,7 +1,7 @@
 /* Caches with the policy "none": they reject writes at their limit and keep every entry. */
 #include "cache_bench.h"
 
-#include "state/caches.h"
+#include "state/caches/caches.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 /* Deadlocks that form without a new wait, and waits that only look like one. */
-#include "state/locks.h"
+#include "state/locks/locks.h"
 #include "world.h"
 
 #include <stdio.h>

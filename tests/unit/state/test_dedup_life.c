@@ -1,7 +1,7 @@
 /* How long clients and answers are remembered from machine version 2 on. */
 #include "world.h"
 
-#include "state/object.h"
+#include "state/kernel/object.h"
 
 #include <stdio.h>
 

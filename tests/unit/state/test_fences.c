@@ -6,8 +6,8 @@
 #include <cmocka.h>
 
 #include "cache_bench.h"
-#include "state/fences.h"
-#include "state/queues.h"
+#include "state/fences/fences.h"
+#include "state/queues/queues.h"
 
 #include <stdio.h>
 

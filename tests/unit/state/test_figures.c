@@ -9,7 +9,7 @@
 #include "cache_bench.h"
 #include "queue_bench.h"
 #include "state/figures.h"
-#include "state/queues.h"
+#include "state/queues/queues.h"
 
 #include <stdio.h>
 

@@ -8,7 +8,7 @@
 #include "base/alloc.h"
 #include "base/random.h"
 #include "cache_bench.h"
-#include "state/floors.h"
+#include "state/caches/floors.h"
 
 #include <stdio.h>
 #include <string.h>

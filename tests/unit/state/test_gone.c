@@ -7,8 +7,8 @@
 
 #include "cache_bench.h"
 #include "queue_bench.h"
-#include "state/caches.h"
-#include "state/queues.h"
+#include "state/caches/caches.h"
+#include "state/queues/queues.h"
 
 #include <stdio.h>
 

@@ -1,5 +1,5 @@
 #include "base/random.h"
-#include "state/locks.h"
+#include "state/locks/locks.h"
 #include "world.h"
 
 #include <stdio.h>

@@ -1,4 +1,4 @@
-#include "state/names.h"
+#include "state/kernel/names.h"
 
 #include "base/random.h"
 

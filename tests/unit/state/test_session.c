@@ -1,6 +1,6 @@
 #include "world.h"
 
-#include "state/sessions.h"
+#include "state/locks/sessions.h"
 
 static struct rk_request in_session(const char *resource, const char *owner,
                                     const char *session, uint64_t wait_ms)

@@ -2,8 +2,8 @@
  */
 #include "world.h"
 
-#include "state/caches.h"
-#include "state/queues.h"
+#include "state/caches/caches.h"
+#include "state/queues/queues.h"
 
 #include <stdio.h>
 

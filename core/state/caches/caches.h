@@ -1,0 +1,298 @@
+/* caches.h - inside core/state: caches (namespaces), their entries, and what they evict.
+ *
+ * A version is the group index of the write: it never goes back, also not over a delete.
+ * What a fill token must not overwrite after the entry is gone is kept as floors: the
+ * highest version that was removed, for each of a fixed number of key hashes. Eviction is
+ * part of apply and uses replicated counters only: S3-FIFO (Yang et al., SOSP 2023) or LRU.
+ * A cache with the policy "none" rejects writes at its limit instead.
+ */
+#ifndef RK_STATE_CACHES_H
+#define RK_STATE_CACHES_H
+
+#include "api/cache_policy.h"
+#include "state/fences/fences.h"
+#include "state/caches/floors.h"
+#include "state/kernel/names.h"
+#include "state/kernel/object.h"
+#include "state/kernel/ranks.h"
+
+enum {
+    RK_CACHES_MAX = 4096,          /* a group, machine version 1 */
+    RK_CACHE_BYTES_MAX = 64 << 20, /* a group's share of a cache that nobody configured */
+    RK_CACHE_BYTES_MIN = 64 << 10, /* smallest share: configured below it, this counts */
+    RK_CACHE_ITEM_DIVISOR = 8,     /* of its share is the largest entry */
+    RK_CACHE_SMALL_DIVISOR = 10,   /* of its share is the target of the small queue */
+    RK_CACHE_FREQUENCY_MAX = 3,
+    RK_CACHE_GHOSTS = 8192,      /* evicted keys that are remembered */
+    RK_CACHE_SAMPLES_MAX = 512,  /* keys in one batch of recency */
+    RK_CACHE_SAMPLE_DIVISOR = 4, /* recency is collected above this part of the share */
+
+    /* Logical bytes beside names and values, near what the allocator gives: version 1. */
+    RK_CACHE_BYTES = 1024,
+    RK_ENTRY_BYTES = 320,
+};
+
+enum rk_cache_queue { RK_CACHE_SMALL = 0, RK_CACHE_MAIN = 1 }; /* stored in records */
+
+/* A remembered eviction: when its place is taken over or long ago, it does not count. */
+struct rk_ghost {
+    uint32_t fingerprint;
+    uint32_t at; /* the eviction's number; 0: empty */
+};
+
+struct rk_cache {
+    struct rk_object object; /* first */
+    struct rk_map_node node;
+    struct rk_name_node name_node;
+    uint64_t bytes_max; /* of this group */
+    uint64_t ttl_ms;    /* of entries put without one; 0: none */
+    uint8_t policy;     /* enum rk_cache_policy */
+    uint64_t order;     /* the last one given to an entry */
+    uint64_t evicted, expired;
+    uint32_t evictions;      /* counts what entered the ghosts */
+    uint64_t floor_all;      /* no token from before it is valid */
+    uint64_t mark;           /* as of a topic, see queues.h */
+    uint64_t purged_order;   /* entries up to it are gone; their memory follows in slices */
+    struct rk_ghost *ghosts; /* RK_CACHE_GHOSTS, or NULL */
+    struct rk_floors floors;
+
+    /* Derived. */
+    struct rk_map entries;
+    struct rk_list queues[2]; /* by enum rk_cache_queue; oldest first */
+    uint64_t queue_bytes[2];
+    struct rk_list purged[2]; /* as queues; in neither them nor entries */
+    struct rk_list sweeps;    /* of caches_sweep.c */
+
+    /* Of this node only: never in records. */
+    uint64_t hits, misses;
+    uint64_t fills; /* since this node started */
+    struct rk_rank by_size;
+    struct rk_rank by_evictable;
+    struct rk_list changed; /* in rk_caches.changed while not in the totals */
+    struct rk_list samples; /* entries that were read since the last batch */
+    uint32_t sample_count;
+    struct rk_list sampled_link; /* in rk_caches.sampled while there are samples */
+
+    size_t name_size;
+    uint8_t name[];
+};
+
+struct rk_entry {
+    struct rk_object object; /* first */
+    struct rk_map_node node;
+    struct rk_cache *cache;
+    struct rk_list queue_link;
+    struct rk_list sample_link;
+    uint64_t cache_id;
+    uint64_t order; /* place in its queue */
+    uint64_t version;
+    uint64_t expires_at; /* group time; 0: never */
+    uint64_t soft_at;    /* stale from then on; 0: never */
+    uint8_t *value;      /* a blob, held */
+    uint32_t value_size;
+    uint8_t encoding;
+    uint8_t queue;     /* enum rk_cache_queue */
+    uint8_t frequency; /* touches since it entered or was looked at for eviction */
+    uint32_t key_size;
+    uint8_t key[];
+};
+
+struct rk_caches {
+    struct rk_names names;
+    uint64_t hits, misses; /* of caches that are gone; of this node only */
+    struct rk_map by_name;
+    struct rk_list sampled; /* caches with samples, longest waiting first */
+    struct rk_ranks by_size;
+    struct rk_cache_stats totals; /* of all caches but the changed ones, see figures.c */
+    uint64_t evictable_bytes;     /* likewise */
+    struct rk_ranks by_evictable; /* up to date while no cache is in `changed` */
+    struct rk_list changed;
+    uint32_t changed_count;
+};
+
+/* --- caches.c */
+
+/* The name that counts: "default" for none. */
+struct rk_slice rk_cache_name_of(const struct rk_request *request);
+struct rk_cache *rk_cache_find(const struct rk_machine *machine, struct rk_slice name);
+struct rk_entry *rk_entry_find(const struct rk_cache *cache, struct rk_slice key);
+static inline struct rk_slice rk_cache_name(const struct rk_cache *cache)
+{
+    return rk_slice_of(cache->name, cache->name_size);
+}
+static inline uint64_t rk_cache_bytes(const struct rk_cache *cache)
+{
+    return cache->queue_bytes[RK_CACHE_SMALL] + cache->queue_bytes[RK_CACHE_MAIN];
+}
+static inline bool rk_cache_evicts(const struct rk_cache *cache)
+{
+    return cache->policy != RK_CACHE_NO_EVICTION;
+}
+static inline struct rk_slice rk_entry_key(const struct rk_entry *entry)
+{
+    return rk_slice_of(entry->key, entry->key_size);
+}
+static inline bool rk_entry_is_expired(const struct rk_entry *entry, uint64_t now)
+{
+    return entry->expires_at != 0 && now >= entry->expires_at;
+}
+/* Enters a cache with default settings. RK_ENOMEM. */
+RK_MUST_CHECK enum rk_status rk_cache_enter(struct rk_machine *machine,
+                                            struct rk_slice name, uint64_t id,
+                                            struct rk_cache **out);
+/* Makes an entry without cache, order or queue; copies key and value. RK_ENOMEM. */
+RK_MUST_CHECK enum rk_status rk_entry_enter(struct rk_machine *machine, struct rk_slice key,
+                                            struct rk_slice value, uint64_t id,
+                                            struct rk_entry **out);
+uint32_t rk_entry_cost(size_t key_size, size_t value_size);
+/* Takes it out of its cache, leaves and frees it; its version becomes a floor. Near caches
+ * are told to drop what is not above `version`; 0: they are told otherwise. The cache is
+ * touched already. RK_ENOMEM. */
+RK_MUST_CHECK enum rk_status rk_entry_remove(struct rk_machine *machine,
+                                             struct rk_apply *apply, struct rk_entry *entry,
+                                             uint64_t version);
+/* Logical bytes of the cache itself, as it is now. */
+void rk_cache_count(struct rk_machine *machine, struct rk_cache *cache);
+/* The lowest index of a fill token that may still put the key. */
+uint64_t rk_cache_floor(const struct rk_cache *cache, struct rk_slice key);
+/* No token from below index may put the key any more. RK_ENOMEM. */
+RK_MUST_CHECK enum rk_status rk_cache_raise_floor(struct rk_machine *machine,
+                                                  struct rk_cache *cache,
+                                                  struct rk_slice key, uint64_t index);
+/* Tells near caches to drop what they have up to version; an empty key means all. */
+void rk_cache_tell(struct rk_apply *apply, const struct rk_cache *cache,
+                   struct rk_slice key, uint64_t version);
+/* Likewise, but they may keep the version that the entry has now. */
+void rk_cache_tell_stored(struct rk_apply *apply, const struct rk_entry *entry);
+uint32_t rk_cache_key_hash(struct rk_slice cache, struct rk_slice key);
+
+/* --- caches_write.c */
+
+enum rk_status rk_cache_put(struct rk_machine *machine, struct rk_apply *apply);
+enum rk_status rk_cache_add(struct rk_machine *machine, struct rk_apply *apply);
+enum rk_status rk_cache_delete(struct rk_machine *machine, struct rk_apply *apply);
+enum rk_status rk_cache_touch(struct rk_machine *machine, struct rk_apply *apply);
+enum rk_status rk_cache_invalidate(struct rk_machine *machine, struct rk_apply *apply);
+/* Removes the entries whose keys begin with the request's prefix. */
+RK_MUST_CHECK enum rk_status rk_cache_clear(struct rk_machine *machine,
+                                            struct rk_apply *apply, struct rk_cache *cache);
+enum rk_status rk_cache_configure(struct rk_machine *machine, struct rk_apply *apply);
+/* Its hard ttl ran out. */
+enum rk_status rk_entry_due(struct rk_machine *machine, struct rk_apply *apply,
+                            struct rk_object *object);
+
+/* --- caches_gone.c */
+
+/* From machine version 2 on its timer looks at it now and then. */
+void rk_cache_watch(struct rk_machine *machine, struct rk_cache *cache);
+/* Machine version 2 begins: the caches that are there are looked at in turn. */
+RK_MUST_CHECK enum rk_status rk_caches_begin(struct rk_machine *machine);
+enum rk_status rk_cache_due(struct rk_machine *machine, struct rk_apply *apply,
+                            struct rk_object *object);
+static inline bool rk_entry_is_purged(const struct rk_entry *entry)
+{
+    return entry->order <= entry->cache->purged_order;
+}
+/* Whether so much is to go that one entry of the log can not remove it. */
+bool rk_cache_is_vast(const struct rk_machine *machine, const struct rk_cache *cache);
+/* All entries are gone at once, and their memory is given back from now on. The cache is
+ * touched already. */
+void rk_cache_purge(struct rk_machine *machine, struct rk_cache *cache, uint64_t now);
+/* One that was purged. RK_ENOMEM. */
+RK_MUST_CHECK enum rk_status rk_entry_sweep(struct rk_machine *machine,
+                                            struct rk_entry *entry);
+/* RK_OP_CACHE_DROP */
+enum rk_status rk_cache_drop(struct rk_machine *machine, struct rk_apply *apply);
+
+/* --- caches_sweep.c */
+
+/* Entries with the request's prefix are gone from now on, and leave one after the other.
+ * The request is answered when all have. The cache is touched already. */
+RK_MUST_CHECK enum rk_status rk_cache_sweep(struct rk_machine *machine,
+                                            struct rk_apply *apply, struct rk_cache *cache);
+/* An invalidation that is under way means it. */
+bool rk_entry_is_swept(const struct rk_entry *entry);
+/* The entry is about to leave its queue; it is about to go for good. */
+void rk_cache_sweeps_unlink(struct rk_cache *cache, const struct rk_entry *entry);
+RK_MUST_CHECK enum rk_status rk_cache_sweeps_count(struct rk_machine *machine,
+                                                   struct rk_cache *cache,
+                                                   const struct rk_entry *entry,
+                                                   uint64_t now);
+/* All entries are gone, or about to go: who waits is answered. */
+RK_MUST_CHECK enum rk_status rk_cache_sweeps_end(struct rk_machine *machine,
+                                                 struct rk_apply *apply,
+                                                 struct rk_cache *cache);
+/* Nobody waits any more; what was invalidated goes all the same. */
+RK_MUST_CHECK enum rk_status rk_sweep_cancel(struct rk_machine *machine,
+                                             struct rk_apply *apply,
+                                             struct rk_object *object);
+/* The history ends, and all that is under way is done at once. */
+RK_MUST_CHECK enum rk_status rk_caches_retire(struct rk_machine *machine,
+                                              struct rk_apply *apply);
+enum rk_status rk_sweep_due(struct rk_machine *machine, struct rk_apply *apply,
+                            struct rk_object *object);
+void rk_sweep_encode(const struct rk_machine *machine, const struct rk_object *object,
+                     struct rk_buf *out);
+enum rk_status rk_sweep_restore(struct rk_machine *machine, struct rk_reader *body,
+                                uint64_t id, struct rk_object **out);
+void rk_sweep_free(struct rk_machine *machine, struct rk_object *object);
+/* Whether nobody finds it any more. */
+static inline bool rk_entry_is_gone(const struct rk_entry *entry, uint64_t now)
+{
+    return rk_entry_is_expired(entry, now) ||
+           (!rk_list_is_empty(&entry->cache->sweeps) && rk_entry_is_swept(entry));
+}
+
+/* --- caches_evict.c */
+
+/* Puts an entry, whose bytes are counted, at the end of the queue where it belongs. */
+void rk_cache_admit(struct rk_cache *cache, struct rk_entry *entry);
+/* It was read or written. RK_ENOMEM. */
+RK_MUST_CHECK enum rk_status rk_cache_note_use(struct rk_machine *machine,
+                                               struct rk_entry *entry);
+/* Evicts until the cache is within its bound; `keep` (may be NULL) stays. A cache
+ * that does not evict stays as it is. RK_ENOMEM. */
+RK_MUST_CHECK enum rk_status rk_cache_shrink(struct rk_machine *machine,
+                                             struct rk_apply *apply, struct rk_cache *cache,
+                                             const struct rk_entry *keep);
+enum rk_status rk_cache_touch_batch(struct rk_machine *machine, struct rk_apply *apply);
+/* RK_OP_EVICT */
+enum rk_status rk_caches_evict(struct rk_machine *machine, struct rk_apply *apply);
+
+/* --- caches_record.c */
+
+void rk_cache_encode(const struct rk_machine *machine, const struct rk_object *object,
+                     struct rk_buf *out);
+enum rk_status rk_cache_restore(struct rk_machine *machine, struct rk_reader *body,
+                                uint64_t id, struct rk_object **out);
+void rk_cache_free(struct rk_machine *machine, struct rk_object *object);
+void rk_entry_encode(const struct rk_machine *machine, const struct rk_object *object,
+                     struct rk_buf *out);
+enum rk_status rk_entry_restore(struct rk_machine *machine, struct rk_reader *body,
+                                uint64_t id, struct rk_object **out);
+void rk_entry_free(struct rk_machine *machine, struct rk_object *object);
+
+/* --- figures.c */
+
+enum rk_status rk_cache_top(struct rk_machine *machine, const struct rk_request *request,
+                            uint64_t now, struct rk_arena *arena, struct rk_reply *reply);
+
+/* Before anything of its stats changes; rk_object_touch of it or of an entry does so. */
+void rk_cache_uncount(struct rk_machine *machine, struct rk_cache *cache);
+/* Counts changed ones again until `most` are left. Not in the midst of a change. */
+void rk_caches_count_down(struct rk_machine *machine, uint32_t most);
+
+/* --- caches_read.c */
+
+void rk_cache_stats_add(struct rk_cache_stats *sum, const struct rk_cache *cache);
+static inline void rk_cache_rank(struct rk_machine *machine, struct rk_cache *cache)
+{
+    rk_ranks_put(&machine->caches->by_size, &cache->by_size, 1 + rk_cache_bytes(cache));
+}
+
+enum rk_status rk_cache_get(struct rk_machine *machine, const struct rk_request *request,
+                            uint64_t now, struct rk_arena *arena, struct rk_reply *reply);
+enum rk_status rk_cache_stats_read(struct rk_machine *machine,
+                                   const struct rk_request *request, uint64_t now,
+                                   struct rk_arena *arena, struct rk_reply *reply);
+#endif

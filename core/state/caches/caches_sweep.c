@@ -1,0 +1,285 @@
+/* An invalidation by prefix of a cache with very many entries: those that it means are gone
+ * at once for everybody, and are looked for and removed in steps. Who asked is answered at
+ * the end, with how many there were. */
+#include "base/alloc.h"
+#include "state/caches/caches.h"
+#include "state/idempotency/dedup.h"
+#include "state/kernel/waits.h"
+
+enum {
+    SLICE_COST = 1024, /* of one entry of the log; a look costs 1, */
+    REMOVAL_COST = 4,  /* and that much more who goes */
+    SWEEP_BYTES = 256  /* logical, beside its texts */
+};
+
+struct sweep {
+    struct rk_object object; /* first */
+    struct rk_list link;     /* in cache->sweeps */
+    struct rk_cache *cache;
+    uint64_t index; /* of the invalidation: what was written later stays */
+    uint64_t count; /* of entries that it removed */
+    uint64_t seq;   /* whom to answer, with client; 0: nobody */
+    uint64_t order; /* up to it `queue` was looked through */
+    uint8_t queue;  /* enum rk_cache_queue */
+
+    /* Derived: the last entry that was looked at, or the queue itself; NULL: not known. */
+    struct rk_list *at;
+    size_t client_size, prefix_size;
+    uint8_t text[]; /* client, prefix */
+};
+_Static_assert(sizeof(struct sweep) <= SWEEP_BYTES, "logical bytes follow memory");
+
+static struct rk_slice client_of(const struct sweep *sweep)
+{
+    return rk_slice_of(sweep->text, sweep->client_size);
+}
+
+static struct rk_slice prefix_of(const struct sweep *sweep)
+{
+    return rk_slice_of(sweep->text + sweep->client_size, sweep->prefix_size);
+}
+
+static struct sweep *of_link(struct rk_list *link)
+{
+    return RK_CONTAINER(link, struct sweep, link);
+}
+
+static bool is_meant(const struct sweep *sweep, const struct rk_entry *entry)
+{
+    return entry->version < sweep->index &&
+           rk_slice_has_prefix(rk_entry_key(entry), prefix_of(sweep));
+}
+
+bool rk_entry_is_swept(const struct rk_entry *entry)
+{
+    rk_list_each (link, &entry->cache->sweeps)
+        if (is_meant(of_link(link), entry)) return true;
+    return false;
+}
+
+void rk_cache_sweeps_unlink(struct rk_cache *cache, const struct rk_entry *entry)
+{
+    rk_list_each (link, &cache->sweeps)
+        if (of_link(link)->at == &entry->queue_link)
+            of_link(link)->at = entry->queue_link.prev;
+}
+
+enum rk_status rk_cache_sweeps_count(struct rk_machine *machine, struct rk_cache *cache,
+                                     const struct rk_entry *entry, uint64_t now)
+{
+    rk_list_each (link, &cache->sweeps) {
+        struct sweep *sweep = of_link(link);
+        if (!is_meant(sweep, entry)) continue;
+        enum rk_status status = rk_object_touch(machine, &sweep->object);
+        if (status == RK_OK && !rk_entry_is_expired(entry, now)) sweep->count++;
+        return status;
+    }
+    return RK_OK;
+}
+
+static void count(struct rk_machine *machine, struct sweep *sweep)
+{
+    rk_object_count(machine, &sweep->object,
+                    (uint32_t)(SWEEP_BYTES + sweep->client_size + sweep->prefix_size));
+}
+
+static enum rk_status sweep_new(struct rk_machine *machine, struct rk_cache *cache,
+                                struct rk_slice client, struct rk_slice prefix, uint64_t id,
+                                struct sweep **out)
+{
+    struct sweep *sweep = rk_calloc(1, sizeof(*sweep) + client.size + prefix.size);
+    if (sweep == NULL) return RK_ENOMEM;
+    enum rk_status status = rk_object_enter(machine, &sweep->object, RK_OBJECT_SWEEP, id);
+    if (status != RK_OK) {
+        rk_free(sweep);
+        return status;
+    }
+    if (client.size != 0) memcpy(sweep->text, client.data, client.size);
+    memcpy(sweep->text + client.size, prefix.data, prefix.size);
+    sweep->client_size = client.size;
+    sweep->prefix_size = prefix.size;
+    sweep->cache = cache;
+    rk_list_push_back(&cache->sweeps, &sweep->link);
+    count(machine, sweep);
+    *out = sweep;
+    return RK_OK;
+}
+
+enum rk_status rk_cache_sweep(struct rk_machine *machine, struct rk_apply *apply,
+                              struct rk_cache *cache)
+{
+    struct sweep *sweep;
+    enum rk_status status = sweep_new(machine, cache, apply->command->client,
+                                      apply->request->prefix, 0, &sweep);
+    if (status != RK_OK) return status;
+    sweep->index = apply->index;
+    sweep->seq = apply->command->seq;
+    sweep->at = &cache->queues[RK_CACHE_SMALL];
+    apply->is_pending = true;
+    apply->wait = &sweep->object;
+    rk_timer_start(machine, &sweep->object, apply->now, 0);
+    return RK_OK;
+}
+
+static enum rk_status answer(struct rk_machine *machine, struct rk_apply *apply,
+                             struct sweep *sweep, struct rk_reply *reply)
+{
+    if (sweep->client_size == 0) return RK_OK;
+    enum rk_status status =
+        rk_answer_pending(machine, apply, client_of(sweep), sweep->seq, reply);
+    memmove(sweep->text, sweep->text + sweep->client_size, sweep->prefix_size);
+    sweep->client_size = 0;
+    sweep->seq = 0;
+    count(machine, sweep);
+    return status;
+}
+
+static enum rk_status finish(struct rk_machine *machine, struct rk_apply *apply,
+                             struct sweep *sweep)
+{
+    struct rk_reply reply = {
+        .op = RK_OP_CACHE_INVALIDATE, .ok = true, .count = sweep->count};
+    enum rk_status status = answer(machine, apply, sweep, &reply);
+    rk_list_remove(&sweep->link);
+    rk_object_leave(machine, &sweep->object);
+    rk_free(sweep);
+    return status;
+}
+
+enum rk_status rk_cache_sweeps_end(struct rk_machine *machine, struct rk_apply *apply,
+                                   struct rk_cache *cache)
+{
+    enum rk_status status = RK_OK;
+    while (status == RK_OK && !rk_list_is_empty(&cache->sweeps)) {
+        struct sweep *sweep = of_link(rk_list_first(&cache->sweeps));
+        status = rk_object_touch(machine, &sweep->object);
+        if (status == RK_OK) status = finish(machine, apply, sweep);
+    }
+    return status;
+}
+
+/* After a restore. */
+static struct rk_list *place_of(const struct sweep *sweep)
+{
+    struct rk_list *queue = &sweep->cache->queues[sweep->queue], *at = queue;
+    while (at->next != queue &&
+           RK_CONTAINER(at->next, struct rk_entry, queue_link)->order <= sweep->order)
+        at = at->next;
+    return at;
+}
+
+/* The next entry to look at, or NULL. */
+static struct rk_entry *step(struct sweep *sweep)
+{
+    if (sweep->at == NULL) sweep->at = place_of(sweep);
+    if (sweep->queue == RK_CACHE_SMALL &&
+        sweep->at->next == &sweep->cache->queues[RK_CACHE_SMALL]) {
+        sweep->queue = RK_CACHE_MAIN;
+        sweep->order = 0;
+        sweep->at = &sweep->cache->queues[RK_CACHE_MAIN];
+    }
+    if (sweep->at->next == &sweep->cache->queues[sweep->queue]) return NULL;
+    sweep->at = sweep->at->next;
+    struct rk_entry *entry = RK_CONTAINER(sweep->at, struct rk_entry, queue_link);
+    sweep->order = entry->order;
+    return entry;
+}
+
+static enum rk_status run(struct rk_machine *machine, struct rk_apply *apply,
+                          struct sweep *sweep, uint64_t most)
+{
+    enum rk_status status = rk_object_touch(machine, &sweep->cache->object);
+    for (uint64_t cost = 0; status == RK_OK && cost < most; cost++) {
+        struct rk_entry *entry = step(sweep);
+        if (entry == NULL) return finish(machine, apply, sweep);
+        if (!is_meant(sweep, entry)) continue;
+        cost += REMOVAL_COST;
+        status = rk_entry_remove(machine, apply, entry, 0);
+    }
+    rk_timer_start(machine, &sweep->object, apply->now, 0);
+    return status;
+}
+
+enum rk_status rk_sweep_due(struct rk_machine *machine, struct rk_apply *apply,
+                            struct rk_object *object)
+{
+    return run(machine, apply, RK_CONTAINER(object, struct sweep, object),
+               rk_machine_step(machine, SLICE_COST));
+}
+
+enum rk_status rk_caches_retire(struct rk_machine *machine, struct rk_apply *apply)
+{
+    struct rk_map_cursor cursor;
+    enum rk_status status = RK_OK;
+    rk_map_each (node, &machine->caches->by_name, &cursor) {
+        struct rk_cache *cache = RK_CONTAINER(node, struct rk_cache, node);
+        while (status == RK_OK && !rk_list_is_empty(&cache->sweeps)) {
+            struct sweep *sweep = of_link(rk_list_first(&cache->sweeps));
+            status = rk_object_touch(machine, &sweep->object);
+            if (status == RK_OK) status = run(machine, apply, sweep, UINT64_MAX);
+        }
+    }
+    return status;
+}
+
+enum rk_status rk_sweep_cancel(struct rk_machine *machine, struct rk_apply *apply,
+                               struct rk_object *object)
+{
+    struct sweep *sweep = RK_CONTAINER(object, struct sweep, object);
+    struct rk_reply reply = {.op = RK_OP_CACHE_INVALIDATE};
+    (void)rk_refuse(&reply, RK_ECANCELLED, NULL, "it goes on, and nobody waits for it");
+    reply.outcome = RK_OUTCOME_UNKNOWN;
+    enum rk_status status = rk_object_touch(machine, object);
+    return status == RK_OK ? answer(machine, apply, sweep, &reply) : status;
+}
+
+/* --- records */
+
+void rk_sweep_encode(const struct rk_machine *machine, const struct rk_object *object,
+                     struct rk_buf *out)
+{
+    (void)machine;
+    const struct sweep *sweep = RK_CONTAINER_CONST(object, struct sweep, object);
+    rk_buf_varint(out, sweep->cache->object.id);
+    rk_buf_varint(out, sweep->index);
+    rk_buf_varint(out, sweep->count);
+    rk_buf_varint(out, sweep->order);
+    rk_buf_u8(out, sweep->queue);
+    rk_buf_varint(out, sweep->seq);
+    rk_buf_blob(out, client_of(sweep));
+    rk_buf_blob(out, prefix_of(sweep));
+}
+
+enum rk_status rk_sweep_restore(struct rk_machine *machine, struct rk_reader *body,
+                                uint64_t id, struct rk_object **out)
+{
+    struct rk_object *cache =
+        rk_object_find(machine, RK_OBJECT_CACHE, rk_read_varint(body));
+    uint64_t index = rk_read_varint(body), count = rk_read_varint(body);
+    uint64_t order = rk_read_varint(body);
+    uint8_t queue = rk_read_u8(body);
+    uint64_t seq = rk_read_varint(body);
+    struct rk_slice client = rk_read_blob(body), prefix = rk_read_blob(body);
+    enum rk_status status = rk_reader_check(body, true);
+    if (status != RK_OK) return status;
+    if (cache == NULL || queue > RK_CACHE_MAIN || client.size > RK_CLIENT_NAME_MAX ||
+        prefix.size == 0 || prefix.size > RK_NAME_MAX || (seq == 0) != (client.size == 0))
+        return RK_EPROTO;
+    struct sweep *sweep;
+    status = sweep_new(machine, RK_CONTAINER(cache, struct rk_cache, object), client,
+                       prefix, id, &sweep);
+    if (status != RK_OK) return status;
+    sweep->index = index;
+    sweep->count = count;
+    sweep->order = order;
+    sweep->queue = queue;
+    sweep->seq = seq;
+    *out = &sweep->object;
+    return RK_OK;
+}
+
+void rk_sweep_free(struct rk_machine *machine, struct rk_object *object)
+{
+    (void)machine;
+    rk_free(RK_CONTAINER(object, struct sweep, object));
+}

@@ -1,0 +1,163 @@
+/* dedup.h - inside core/state: clients and the answers kept for them.
+ *
+ * A mutation is named (client, seq). Its answer is kept until the client says, by its
+ * first unanswered seq, that it has it; until then the same request gets the same answer.
+ * A waiting acquire has a pending answer, a cancelled request one that says so.
+ *
+ * Commands carry a deadline, after which they are not carried out. So a client and its
+ * answers are needed as long as one of its requests can still come, and go then. What was
+ * asked under a key (rk_command.is_kept) is kept for an hour from its last use; where room
+ * is short the oldest of those go, after ten minutes at least. Machine version 1 keeps all
+ * for an hour from the client's last request, and refuses more than so many clients. */
+#ifndef RK_STATE_DEDUP_H
+#define RK_STATE_DEDUP_H
+
+#include "api/kept.h"
+#include "state/kernel/names.h"
+#include "state/kernel/object.h"
+
+enum {
+    RK_FORGET_STEP = 16, /* answers of one client that go in one entry, or in one timer */
+};
+
+struct rk_client {
+    struct rk_object object; /* its timer runs unless others' hold the client */
+    struct rk_map_node node; /* machine->clients; key is the name */
+    struct rk_names answers; /* struct rk_answer by seq */
+    uint64_t first_unanswered;
+    uint64_t active_ms; /* group time of its last request under machine version 1 */
+    uint64_t until_ms;  /* group time after which none of its requests can come */
+    uint64_t bytes;     /* logical, of its answers */
+    uint32_t answer_count;
+    uint32_t pending_count;
+    uint32_t kept_count; /* given, and kept for their own time */
+    uint8_t name[];      /* node.key.size bytes */
+};
+
+enum rk_answer_state { /* fixed: stands in records */
+                       RK_ANSWER_GIVEN = 1,
+                       RK_ANSWER_PENDING = 2,
+                       RK_ANSWER_CANCELLED = 3, /* before the request was seen */
+};
+
+enum { RK_ANSWER_KEY_SIZE = 8 };
+
+struct rk_answer {
+    struct rk_object object;   /* its timer runs while it is in machine->kept */
+    struct rk_name_node order; /* in client->answers */
+    struct rk_heap_node kept;  /* in machine->kept: given, and is_kept */
+    struct rk_client *client;
+    struct rk_object *wait;     /* RK_ANSWER_PENDING: what waits */
+    uint8_t *body;              /* RK_ANSWER_GIVEN: the encoded reply; `own`, or owned */
+    struct rk_kept_reply *held; /* owned; in place of body, or NULL */
+    uint64_t seq;
+    uint64_t until_ms;  /* group time until which it is needed; 0: of machine version 1 */
+    uint32_t body_size; /* encoded, also of what is held */
+    uint8_t state;
+    bool is_kept;
+    uint8_t key[RK_ANSWER_KEY_SIZE]; /* seq, the highest byte first */
+    uint8_t own[];                   /* a body that was known from the beginning */
+};
+
+/* What an answer is to say: one of the two, or neither where it is not given. */
+struct rk_answer_body {
+    struct rk_slice bytes;      /* borrowed */
+    struct rk_kept_reply *held; /* the answer takes it over, also when that fails */
+};
+
+extern const struct rk_object_class rk_dedup_classes[]; /* ends with {0} */
+
+/* --- dedup.c: what apply asks */
+
+/* Before the handler. *is_done: the entry was answered, re-attached or refused and there
+ * is nothing to execute; else *client takes the answer. apply->reply may be filled. */
+RK_MUST_CHECK enum rk_status rk_dedup_begin(struct rk_machine *machine,
+                                            struct rk_apply *apply,
+                                            struct rk_client **client, bool *is_done);
+/* After the handler: remembers the answer, or that it is pending. */
+RK_MUST_CHECK enum rk_status rk_dedup_end(struct rk_machine *machine,
+                                          struct rk_apply *apply, struct rk_client *client);
+/* RK_OP_CALL_CANCEL and RK_OP_LOCK_CANCEL. */
+RK_MUST_CHECK enum rk_status rk_dedup_cancel(struct rk_machine *machine,
+                                             struct rk_apply *apply);
+/* RK_OP_CALL_CLOSE. */
+RK_MUST_CHECK enum rk_status rk_dedup_close(struct rk_machine *machine,
+                                            struct rk_apply *apply);
+
+/* --- dedup_table.c: clients, answers, and how long they stay */
+
+struct rk_client *rk_client_find(const struct rk_machine *machine, struct rk_slice name);
+struct rk_answer *rk_answer_find(const struct rk_client *client, uint64_t seq);
+/* NULL: no memory. id 0 unless restoring. */
+struct rk_client *rk_client_enter(struct rk_machine *machine, struct rk_slice name,
+                                  uint64_t id);
+struct rk_answer *rk_answer_enter(struct rk_machine *machine, struct rk_client *client,
+                                  uint64_t seq, enum rk_answer_state state,
+                                  struct rk_answer_body body, uint64_t id);
+/* Its memory only. */
+void rk_answer_free(struct rk_answer *answer);
+/* To one that was pending. */
+RK_MUST_CHECK enum rk_status rk_answer_give(struct rk_machine *machine,
+                                            struct rk_answer *answer,
+                                            struct rk_answer_body body);
+/* Nothing may be pending there. */
+RK_MUST_CHECK enum rk_status rk_answer_drop(struct rk_machine *machine,
+                                            struct rk_answer *answer);
+/* Answers below first_unanswered are not needed any more, and up to `max` of them go. A
+ * wait among them was given up. */
+RK_MUST_CHECK enum rk_status rk_client_forget(struct rk_machine *machine,
+                                              struct rk_apply *apply,
+                                              struct rk_client *client,
+                                              uint64_t first_unanswered, uint32_t max);
+/* With all its answers. */
+RK_MUST_CHECK enum rk_status rk_client_drop(struct rk_machine *machine,
+                                            struct rk_apply *apply,
+                                            struct rk_client *client);
+/* Machine version 2: a request of the client that can come until then was seen. */
+void rk_client_need(struct rk_client *client, uint64_t until_ms);
+/* Machine version 2: the answer was just given or used; it is needed until until_ms, or for
+ * its own time. The client's timer is set where nothing else holds the client. */
+RK_MUST_CHECK enum rk_status rk_answer_need(struct rk_machine *machine,
+                                            struct rk_answer *answer, uint64_t now,
+                                            uint64_t until_ms);
+/* Machine version 2: its timer runs if it has to. */
+void rk_client_watch(struct rk_machine *machine, struct rk_client *client, uint64_t now);
+/* Machine version 2: the oldest kept answers go until all answers take `room` bytes, at
+ * most *steps of them, which is counted down; none that was used in the last ten minutes.
+ */
+RK_MUST_CHECK enum rk_status rk_answers_give(struct rk_machine *machine, uint64_t now,
+                                             uint64_t room, uint32_t *steps);
+bool rk_answers_can_give(const struct rk_machine *machine, uint64_t now);
+bool rk_answer_is_before(const struct rk_heap_node *a, const struct rk_heap_node *b);
+enum rk_status rk_client_due(struct rk_machine *machine, struct rk_apply *apply,
+                             struct rk_object *object);
+enum rk_status rk_answer_due(struct rk_machine *machine, struct rk_apply *apply,
+                             struct rk_object *object);
+
+/* --- dedup_body.c */
+
+/* Its bytes lie in machine->scratch. RK_ENOMEM. */
+RK_MUST_CHECK enum rk_status rk_answer_body_make(struct rk_machine *machine,
+                                                 struct rk_answer_body *out,
+                                                 const struct rk_reply *reply);
+/* Of a record's bytes. RK_ENOMEM, RK_EPROTO. */
+RK_MUST_CHECK enum rk_status rk_answer_body_restore(struct rk_machine *machine,
+                                                    struct rk_answer_body *out,
+                                                    struct rk_slice bytes);
+void rk_answer_body_put(struct rk_buf *out,
+                        const struct rk_answer *answer); /* for a record */
+void rk_answer_held_free(struct rk_kept_reply *held);    /* NULL is fine */
+/* Of one that is given; slices point into it. */
+RK_MUST_CHECK enum rk_status rk_answer_show(struct rk_reply *out,
+                                            const struct rk_answer *answer,
+                                            struct rk_arena *arena);
+
+/* --- dedup_record.c */
+
+/* After a restore. RK_EPROTO: something would never go. */
+RK_MUST_CHECK enum rk_status rk_answers_restored(const struct rk_machine *machine);
+/* The history ends: clients of group 0 are forgotten, whose answers are grants and sessions
+ * of that history; of others what they consumed. Nothing may be pending. */
+RK_MUST_CHECK enum rk_status rk_dedup_retire(struct rk_machine *machine,
+                                             struct rk_apply *apply);
+#endif

@@ -1,0 +1,472 @@
+#include "state/queues/jobs.h"
+
+#include "base/alloc.h"
+#include "base/blob.h"
+#include "base/slot.h"
+#include "api/delivery_id.h"
+#include "state/kernel/shared_values.h"
+#include "state/kernel/snapshot.h"
+
+#include <stdlib.h>
+
+static struct rk_job *job_find(const struct rk_machine *machine, uint64_t number)
+{
+    uint8_t key[8];
+    if (machine->queues->jobs.count == 0) return NULL;
+    rk_put_u64(key, number);
+    struct rk_map_node *node =
+        rk_map_find(&machine->queues->jobs, rk_slice_of(key, sizeof(key)));
+    return node != NULL ? RK_CONTAINER(node, struct rk_job, node) : NULL;
+}
+
+static struct rk_slice text_of(const struct rk_job *job, enum rk_job_text which)
+{
+    return rk_slice_of(job->texts[which].data, job->texts[which].size);
+}
+
+/* --- one job */
+
+static void job_count(struct rk_machine *machine, struct rk_job *job)
+{
+    size_t size = 0;
+    for (int i = 0; i < RK_JOB_TEXTS; i++)
+        size += (job->texts[i].size + 15) / 16 * 16;
+    if (job->state != RK_JOB_LIVE) machine->queues->ended_bytes -= job->object.bytes;
+    rk_object_count(machine, &job->object, (uint32_t)(RK_JOB_BYTES + size));
+    if (job->state != RK_JOB_LIVE) machine->queues->ended_bytes += job->object.bytes;
+}
+
+/* Of a touched job, which takes over the caller's hold on the blob. */
+static void text_take(struct rk_machine *machine, struct rk_job *job,
+                      enum rk_job_text which, uint8_t *blob, size_t size)
+{
+    rk_blob_drop(job->texts[which].data);
+    job->texts[which] = (struct rk_text){blob, (uint32_t)size};
+    job_count(machine, job);
+}
+
+static enum rk_status text_set(struct rk_machine *machine, struct rk_job *job,
+                               enum rk_job_text which, struct rk_slice text)
+{
+    uint8_t *copy = text.size != 0 ? rk_blob_new(text) : NULL;
+    if (text.size != 0 && copy == NULL) return RK_ENOMEM;
+    text_take(machine, job, which, copy, text.size);
+    return which == RK_JOB_TOPIC ? rk_job_topic_join(machine, job, text) : RK_OK;
+}
+
+/* One request may give a value of megabytes to a thousand jobs: they share one copy. */
+static enum rk_status value_set(struct rk_machine *machine, struct rk_apply *apply,
+                                struct rk_job *job, enum rk_job_text which)
+{
+    const struct rk_value *value = &apply->request->value;
+    if (value->encoding == RK_ENCODING_NONE) return RK_OK;
+    if (apply->shared_value == NULL) {
+        uint8_t *bytes = rk_blob_alloc(value->bytes.size + 1);
+        if (bytes == NULL) return RK_ENOMEM;
+        bytes[0] = value->encoding;
+        if (value->bytes.size != 0) memcpy(bytes + 1, value->bytes.data, value->bytes.size);
+        apply->shared_value = bytes;
+    }
+    rk_blob_hold(apply->shared_value);
+    text_take(machine, job, which, apply->shared_value, value->bytes.size + 1);
+    return RK_OK;
+}
+
+static enum rk_status job_enter(struct rk_machine *machine, uint64_t number, uint64_t id,
+                                struct rk_job **out)
+{
+    struct rk_job *job = rk_calloc(1, sizeof(*job));
+    if (job == NULL) return RK_ENOMEM;
+    job->number = number;
+    rk_put_u64(job->key, number);
+    job->node.key = rk_slice_of(job->key, sizeof(job->key));
+    enum rk_status status = rk_map_insert(&machine->queues->jobs, &job->node);
+    if (status == RK_OK) {
+        status = rk_object_enter(machine, &job->object, RK_OBJECT_JOB, id);
+        if (status != RK_OK) rk_map_remove(&machine->queues->jobs, &job->node);
+    }
+    if (status != RK_OK) {
+        rk_free(job);
+        return status == RK_EEXIST ? RK_EPROTO : status;
+    }
+    job_count(machine, job);
+    *out = job;
+    return RK_OK;
+}
+
+void rk_job_free(struct rk_machine *machine, struct rk_object *object)
+{
+    (void)machine;
+    struct rk_job *job = RK_CONTAINER(object, struct rk_job, object);
+    for (int i = 0; i < RK_JOB_TEXTS; i++)
+        rk_blob_drop(job->texts[i].data);
+    rk_free(job);
+}
+
+enum rk_status rk_job_remove(struct rk_machine *machine, struct rk_job *job)
+{
+    enum rk_status status = rk_object_touch(machine, &job->object);
+    if (status != RK_OK) return status;
+    if (job->state != RK_JOB_LIVE) machine->queues->ended_bytes -= job->object.bytes;
+    rk_list_remove(&job->ended);
+    rk_job_topic_leave(machine, job);
+    rk_map_remove(&machine->queues->jobs, &job->node);
+    rk_object_leave(machine, &job->object);
+    rk_job_free(machine, &job->object);
+    return RK_OK;
+}
+
+enum rk_status rk_job_due(struct rk_machine *machine, struct rk_apply *apply,
+                          struct rk_object *object)
+{
+    (void)apply;
+    return rk_job_remove(machine, RK_CONTAINER(object, struct rk_job, object));
+}
+
+enum rk_status rk_jobs_retire(struct rk_machine *machine)
+{
+    enum rk_status status = RK_OK;
+    rk_list_each_safe (link, &machine->objects) {
+        struct rk_object *object = RK_CONTAINER(link, struct rk_object, link);
+        if (status == RK_OK && object->kind == RK_OBJECT_JOB)
+            status = rk_job_remove(machine, RK_CONTAINER(object, struct rk_job, object));
+    }
+    return status;
+}
+
+/* --- its life */
+
+enum rk_status rk_job_taken(struct rk_machine *machine, struct rk_apply *apply,
+                            const struct rk_message *message)
+{
+    uint64_t keep_ms = message->topic->settings.keep_ms;
+    struct rk_job *job = job_find(machine, message->object.id);
+    enum rk_status status = RK_OK;
+    if (job != NULL && rk_job_is_dropped(job)) { /* its message was redriven elsewhere */
+        status = rk_job_remove(machine, job);
+        if (status != RK_OK) return status;
+        job = NULL;
+    }
+    if (job == NULL && (keep_ms == 0 || message->topic->is_dead)) return RK_OK;
+    if (job == NULL) {
+        status = job_enter(machine, message->object.id, 0, &job);
+        if (status == RK_OK)
+            status = text_set(machine, job, RK_JOB_TOPIC, rk_topic_name(message->topic));
+    } else {
+        status = rk_object_touch(machine, &job->object);
+    }
+    if (status != RK_OK) return status;
+    if (keep_ms != 0) job->keep_ms = keep_ms;
+    job->published_ms = message->published_ms;
+    job->attempts = message->attempt;
+    job->taken_ms = apply->now;
+    struct rk_slice consumer = apply->request->consumer;
+    if (consumer.size == 0) consumer = apply->command->client;
+    return text_set(machine, job, RK_JOB_CONSUMER, consumer);
+}
+
+/* Each: varint begin and end in group time, u8 enum rk_try_end, blobs consumer and reason.
+ */
+static enum rk_status try_add(struct rk_machine *machine, struct rk_apply *apply,
+                              struct rk_job *job, enum rk_try_end end,
+                              struct rk_slice reason)
+{
+    struct rk_slice old = text_of(job, RK_JOB_TRIED);
+    struct rk_buf all;
+    struct rk_reader reader;
+    uint32_t count = 0;
+    size_t starts[RK_JOB_TRIES + 1];
+    rk_reader_init(&reader, old);
+    for (; rk_reader_left(&reader) != 0 && count <= RK_JOB_TRIES; count++) {
+        starts[count] = old.size - rk_reader_left(&reader);
+        (void)rk_read_varint(&reader);
+        (void)rk_read_varint(&reader);
+        (void)rk_read_u8(&reader);
+        (void)rk_read_blob(&reader);
+        (void)rk_read_blob(&reader);
+    }
+    size_t from = count == RK_JOB_TRIES ? starts[1] : 0;
+    rk_buf_init(&all);
+    if (old.size > from) rk_buf_append(&all, old.data + from, old.size - from);
+    rk_buf_varint(&all, job->taken_ms);
+    rk_buf_varint(&all, apply->now);
+    rk_buf_u8(&all, (uint8_t)end);
+    rk_buf_blob(&all, text_of(job, RK_JOB_CONSUMER));
+    rk_buf_blob(&all, reason);
+    enum rk_status status = rk_buf_check(&all);
+    if (status == RK_OK) status = text_set(machine, job, RK_JOB_TRIED, rk_buf_slice(&all));
+    rk_buf_fini(&all);
+    return status;
+}
+
+enum rk_status rk_job_failed(struct rk_machine *machine, struct rk_apply *apply,
+                             const struct rk_message *message, enum rk_try_end end)
+{
+    struct rk_job *job = job_find(machine, message->object.id);
+    if (job == NULL) return RK_OK;
+    struct rk_slice reason = end == RK_TRY_FAILED ? apply->request->reason : RK_SLICE_EMPTY;
+    enum rk_status status = rk_object_touch(machine, &job->object);
+    if (status == RK_OK) status = try_add(machine, apply, job, end, reason);
+    if (status != RK_OK) return status;
+    job->failures = message->failures;
+    return text_set(machine, job, RK_JOB_REASON, reason);
+}
+
+static bool is_before(const struct rk_job *a, const struct rk_job *b)
+{
+    return a->ended_ms != b->ended_ms ? a->ended_ms < b->ended_ms
+                                      : a->object.id < b->object.id;
+}
+
+/* Several that end in one millisecond stand in the order of their ids, as after a restore.
+ */
+static void ended_insert(struct rk_queues *queues, struct rk_job *job)
+{
+    struct rk_list *before = queues->ended_jobs.prev;
+    while (before != &queues->ended_jobs &&
+           is_before(job, RK_CONTAINER(before, struct rk_job, ended)))
+        before = before->prev;
+    rk_list_insert_between(&job->ended, before, before->next);
+}
+
+enum rk_status rk_jobs_give(struct rk_machine *machine, uint64_t room, uint32_t *steps)
+{
+    struct rk_queues *queues = machine->queues;
+    enum rk_status status = RK_OK;
+    for (; status == RK_OK && queues->ended_bytes > room && *steps > 0; (*steps)--)
+        status = rk_job_remove(machine,
+                               RK_CONTAINER(queues->ended_jobs.next, struct rk_job, ended));
+    return status;
+}
+
+static enum rk_status job_end(struct rk_machine *machine, struct rk_apply *apply,
+                              struct rk_job *job, enum rk_job_state state)
+{
+    struct rk_queues *queues = machine->queues;
+    job->state = (uint8_t)state;
+    job->ended_ms = apply->now;
+    queues->ended_bytes += job->object.bytes;
+    ended_insert(queues, job);
+    rk_timer_start_at(machine, &job->object, apply->now + job->keep_ms);
+    uint32_t steps = UINT32_MAX;
+    return rk_jobs_give(machine, RK_JOBS_ENDED, &steps);
+}
+
+enum rk_status rk_job_done(struct rk_machine *machine, struct rk_apply *apply,
+                           const struct rk_message *message)
+{
+    struct rk_job *job = job_find(machine, message->object.id);
+    if (job == NULL) return RK_OK;
+    enum rk_status status = rk_object_touch(machine, &job->object);
+    if (status == RK_OK) status = value_set(machine, apply, job, RK_JOB_RESULT);
+    return status == RK_OK ? job_end(machine, apply, job, RK_JOB_DONE) : status;
+}
+
+enum rk_status rk_job_message_gone(struct rk_machine *machine, struct rk_apply *apply,
+                                   const struct rk_message *message)
+{
+    struct rk_job *job = job_find(machine, message->object.id);
+    if (job == NULL || job->state != RK_JOB_LIVE) return RK_OK;
+    enum rk_status status = rk_object_touch(machine, &job->object);
+    return status == RK_OK ? job_end(machine, apply, job, RK_JOB_REMOVED) : status;
+}
+
+enum rk_status rk_queue_progress_one(struct rk_machine *machine, struct rk_apply *apply,
+                                     struct rk_message *message)
+{
+    struct rk_job *job = job_find(machine, message->object.id);
+    if (job == NULL) return RK_OK; /* its topic keeps nothing */
+    enum rk_status status = rk_object_touch(machine, &job->object);
+    return status == RK_OK ? value_set(machine, apply, job, RK_JOB_PROGRESS) : status;
+}
+
+/* --- records */
+
+void rk_job_encode(const struct rk_machine *machine, const struct rk_object *object,
+                   struct rk_buf *out)
+{
+    const struct rk_job *job = (const void *)object;
+    rk_buf_varint(out, job->number);
+    rk_buf_u8(out, job->state);
+    rk_buf_varint(out, job->keep_ms);
+    rk_buf_varint(out, job->published_ms);
+    rk_buf_varint(out, job->taken_ms);
+    rk_buf_varint(out, job->ended_ms);
+    rk_buf_varint(out, job->attempts);
+    rk_buf_varint(out, job->failures);
+    for (int i = 0; i < RK_JOB_RESULT; i++)
+        rk_buf_blob(out, text_of(job, (enum rk_job_text)i));
+    rk_record_value(machine, out, text_of(job, RK_JOB_RESULT),
+                    job->texts[RK_JOB_RESULT].data);
+}
+
+static enum rk_status text_restore(struct rk_machine *machine, struct rk_job *job,
+                                   enum rk_job_text which, struct rk_slice text)
+{
+    if (which < RK_JOB_PROGRESS || text.size < RK_SHARED_VALUE_MIN)
+        return text_set(machine, job, which, text);
+    uint8_t *blob = rk_shared_value(&machine->restored_values, text);
+    if (blob == NULL) return RK_ENOMEM;
+    rk_blob_hold(blob);
+    text_take(machine, job, which, blob, text.size);
+    return RK_OK;
+}
+
+enum rk_status rk_job_restore(struct rk_machine *machine, struct rk_reader *body,
+                              uint64_t id, struct rk_object **out)
+{
+    struct rk_job fields = {.number = rk_read_varint(body), .state = rk_read_u8(body)};
+    struct rk_slice texts[RK_JOB_TEXTS];
+    fields.keep_ms = rk_read_varint(body);
+    fields.published_ms = rk_read_varint(body);
+    fields.taken_ms = rk_read_varint(body);
+    fields.ended_ms = rk_read_varint(body);
+    fields.attempts = rk_record_u32(body);
+    fields.failures = rk_record_u32(body);
+    for (int i = 0; i < RK_JOB_TEXTS; i++)
+        texts[i] = rk_read_blob(body);
+    enum rk_status status = rk_reader_check(body, true);
+    if (status != RK_OK) return status;
+    if (fields.state > RK_JOB_REMOVED || texts[RK_JOB_TOPIC].size == 0) return RK_EPROTO;
+    for (int i = RK_JOB_PROGRESS; i <= RK_JOB_RESULT; i++)
+        if (texts[i].size != 0 &&
+            (texts[i].data[0] == RK_ENCODING_NONE || texts[i].data[0] > RK_ENCODING_RAW))
+            return RK_EPROTO;
+    struct rk_job *job;
+    status = job_enter(machine, fields.number, id, &job);
+    for (int i = 0; status == RK_OK && i < RK_JOB_TEXTS; i++)
+        status = text_restore(machine, job, (enum rk_job_text)i, texts[i]);
+    if (status != RK_OK) return status;
+    job->state = fields.state;
+    job->keep_ms = fields.keep_ms;
+    job->published_ms = fields.published_ms;
+    job->taken_ms = fields.taken_ms;
+    job->ended_ms = fields.ended_ms;
+    job->attempts = fields.attempts;
+    job->failures = fields.failures;
+    if (job->state != RK_JOB_LIVE) machine->queues->ended_bytes += job->object.bytes;
+    *out = &job->object;
+    return RK_OK;
+}
+
+static int by_end(const void *a, const void *b)
+{
+    const struct rk_job *left = *(struct rk_job *const *)a;
+    const struct rk_job *right = *(struct rk_job *const *)b;
+    return is_before(left, right) ? -1 : 1;
+}
+
+enum rk_status rk_jobs_restored(struct rk_machine *machine)
+{
+    struct rk_queues *queues = machine->queues;
+    struct rk_map_cursor cursor;
+    size_t count = 0;
+    struct rk_job **jobs = rk_calloc(queues->jobs.count + 1, sizeof(struct rk_job *));
+    if (jobs == NULL) return RK_ENOMEM;
+    rk_map_each (node, &queues->jobs, &cursor) {
+        struct rk_job *job = RK_CONTAINER(node, struct rk_job, node);
+        if (job->state != RK_JOB_LIVE) jobs[count++] = job;
+    }
+    if (count != 0) qsort(jobs, count, sizeof(struct rk_job *), by_end);
+    for (size_t i = 0; i < count; i++)
+        rk_list_push_back(&queues->ended_jobs, &jobs[i]->ended);
+    rk_free(jobs);
+    return RK_OK;
+}
+
+/* --- queue.job */
+
+static struct rk_value value_of(const struct rk_job *job, enum rk_job_text which)
+{
+    struct rk_slice text = text_of(job, which);
+    if (text.size == 0) return (struct rk_value){.encoding = RK_ENCODING_NONE};
+    return (struct rk_value){rk_slice_of(text.data + 1, text.size - 1), text.data[0]};
+}
+
+static enum rk_status tries_show(const struct rk_job *job, struct rk_arena *arena,
+                                 struct rk_reply *reply)
+{
+    struct rk_reader reader;
+    rk_reader_init(&reader, text_of(job, RK_JOB_TRIED));
+    reply->tries = rk_arena_calloc(arena, RK_JOB_TRIES, sizeof(*reply->tries));
+    if (reply->tries == NULL) return RK_ENOMEM;
+    while (rk_reader_left(&reader) != 0 && reply->try_count < RK_JOB_TRIES) {
+        struct rk_try_out *line = &reply->tries[reply->try_count++];
+        line->taken_at = rk_read_varint(&reader);
+        line->ended_at = rk_read_varint(&reader);
+        line->end = rk_read_u8(&reader) == RK_TRY_FAILED ? RK_SLICE_LITERAL("failed")
+                                                         : RK_SLICE_LITERAL("timed_out");
+        line->consumer = rk_read_blob(&reader);
+        line->reason = rk_read_blob(&reader);
+    }
+    return RK_OK;
+}
+
+/* What the message itself knows; the last reason stands among its headers. */
+static enum rk_status message_fill(const struct rk_machine *machine,
+                                   const struct rk_message *message, struct rk_arena *arena,
+                                   struct rk_job_out *out)
+{
+    struct rk_delivery_out line;
+    enum rk_status status = rk_message_show(machine, message, false, arena, &line);
+    if (status != RK_OK) return status;
+    out->topic = rk_topic_name(message->topic);
+    out->state = line.state;
+    out->attempts = message->attempt;
+    out->failures = message->failures;
+    out->published_at = message->published_ms;
+    for (uint32_t i = 0; i < line.headers.count; i++)
+        if (rk_slice_is_equal(line.headers.items[i].name, RK_MESSAGE_REASON))
+            out->reason = line.headers.items[i].value;
+    return RK_OK;
+}
+
+static void job_fill(const struct rk_job *job, bool has_message, struct rk_job_out *out)
+{
+    if (!has_message) {
+        out->topic = text_of(job, RK_JOB_TOPIC);
+        out->state = job->state == RK_JOB_DONE ? RK_SLICE_LITERAL("done")
+                                               : RK_SLICE_LITERAL("removed");
+        out->attempts = job->attempts;
+        out->failures = job->failures;
+        out->published_at = job->published_ms;
+        out->reason = text_of(job, RK_JOB_REASON);
+    }
+    out->consumer = text_of(job, RK_JOB_CONSUMER);
+    out->taken_at = job->taken_ms;
+    out->ended_at = job->ended_ms;
+    out->progress = value_of(job, RK_JOB_PROGRESS);
+    out->result = value_of(job, RK_JOB_RESULT);
+}
+
+enum rk_status rk_queue_job(struct rk_machine *machine, const struct rk_request *request,
+                            uint64_t now, struct rk_arena *arena, struct rk_reply *reply)
+{
+    (void)now;
+    struct rk_delivery_id id;
+    if (rk_delivery_id_parse(&id, request->id) != RK_OK)
+        return rk_refuse(reply, RK_ERANGE, "id", "this is no message or delivery id");
+    const struct rk_job *job = job_find(machine, id.message);
+    if (job != NULL && rk_job_is_dropped(job)) job = NULL;
+    struct rk_object *object = rk_object_find(machine, RK_OBJECT_MESSAGE, id.message);
+    const struct rk_message *message =
+        object != NULL ? RK_CONTAINER(object, struct rk_message, object) : NULL;
+    if (message != NULL && rk_message_is_purged(message)) message = NULL;
+    if (id.history != machine->history || (job == NULL && message == NULL))
+        return rk_refuse(reply, RK_ENOENT, "id",
+                         "there is no such job, or it is not kept any more");
+    struct rk_job_out *out = rk_arena_calloc(arena, 1, sizeof(*out));
+    if (out == NULL) return RK_ENOMEM;
+    enum rk_status status = RK_OK;
+    if (message != NULL) status = message_fill(machine, message, arena, out);
+    if (status == RK_OK && job != NULL) {
+        job_fill(job, message != NULL, out);
+        status = tries_show(job, arena, reply);
+    }
+    /* Whoever may ask about some topics only has to name one, and hears of no other. */
+    if (status == RK_OK && request->topic.size != 0 &&
+        !rk_slice_is_equal(rk_topic_base(out->topic), rk_topic_base(request->topic)))
+        return rk_refuse(reply, RK_ENOENT, "id", "there is no such job of that topic");
+    reply->job = out;
+    return status;
+}

@@ -1,0 +1,109 @@
+/* jobs.h - inside core/state: what became of messages, for topics that keep it.
+ *
+ * A job exists from the first delivery of its message on, while the message does and for
+ * the topic's keep_ms after it. All of it since machine version 4. */
+#ifndef RK_STATE_JOBS_H
+#define RK_STATE_JOBS_H
+
+#include "state/queues/queues.h"
+
+enum {
+    RK_JOB_BYTES = 384,       /* logical, beside its texts and values */
+    RK_JOB_TRIES = 8,         /* that are kept; the oldest go */
+    RK_JOBS_ENDED = 64 << 20, /* logical bytes of ended jobs, a group; the oldest go */
+};
+
+/* Stand in records. */
+enum rk_job_state { RK_JOB_LIVE = 0, RK_JOB_DONE = 1, RK_JOB_REMOVED = 2 };
+enum rk_try_end { RK_TRY_FAILED = 0, RK_TRY_TIMED_OUT = 1 };
+
+enum rk_job_text {
+    RK_JOB_TOPIC,    /* where the message was handed out first */
+    RK_JOB_CONSUMER, /* who has it, or had it last */
+    RK_JOB_TRIED,    /* ended attempts: see jobs.c */
+    RK_JOB_REASON,   /* of the last failure */
+    RK_JOB_PROGRESS, /* encoding, then the value */
+    RK_JOB_RESULT,   /* likewise */
+    RK_JOB_TEXTS
+};
+
+struct rk_job {
+    struct rk_object object; /* first */
+    struct rk_map_node node;
+    struct rk_list ended; /* by (ended_ms, id), in rk_queues.ended_jobs */
+    struct rk_job_topic *topic;
+    struct rk_list topic_link; /* by id */
+    uint8_t key[8];            /* the message's number */
+    uint64_t number;
+    uint64_t keep_ms;
+    uint64_t published_ms, taken_ms, ended_ms; /* group time; the last two may be 0 */
+    uint32_t attempts, failures;
+    uint8_t state; /* enum rk_job_state */
+    struct rk_text {
+        uint8_t *data; /* a blob, held; the jobs of one ack share their result */
+        uint32_t size;
+    } texts[RK_JOB_TEXTS];
+};
+
+/* A delivery begins; the message's own counters are up to date. RK_ENOMEM, as all here. */
+RK_MUST_CHECK enum rk_status rk_job_taken(struct rk_machine *machine,
+                                          struct rk_apply *apply,
+                                          const struct rk_message *message);
+/* It ended without an ack. */
+RK_MUST_CHECK enum rk_status rk_job_failed(struct rk_machine *machine,
+                                           struct rk_apply *apply,
+                                           const struct rk_message *message,
+                                           enum rk_try_end end);
+/* The message is acknowledged, with the request's value as its result. */
+RK_MUST_CHECK enum rk_status rk_job_done(struct rk_machine *machine, struct rk_apply *apply,
+                                         const struct rk_message *message);
+/* The message goes; without an ack before, it was removed. */
+RK_MUST_CHECK enum rk_status rk_job_message_gone(struct rk_machine *machine,
+                                                 struct rk_apply *apply,
+                                                 const struct rk_message *message);
+enum rk_status rk_queue_progress_one(struct rk_machine *machine, struct rk_apply *apply,
+                                     struct rk_message *message);
+enum rk_status rk_queue_job(struct rk_machine *machine, const struct rk_request *request,
+                            uint64_t now, struct rk_arena *arena, struct rk_reply *reply);
+/* The oldest ended ones go until the others take `room` bytes, at most *steps of them,
+ * which is counted down. */
+RK_MUST_CHECK enum rk_status rk_jobs_give(struct rk_machine *machine, uint64_t room,
+                                          uint32_t *steps);
+/* The history ends, and with it all ids. */
+RK_MUST_CHECK enum rk_status rk_jobs_retire(struct rk_machine *machine);
+
+RK_MUST_CHECK enum rk_status rk_job_remove(struct rk_machine *machine, struct rk_job *job);
+
+/* Its class of objects. */
+void rk_job_encode(const struct rk_machine *machine, const struct rk_object *object,
+                   struct rk_buf *out);
+enum rk_status rk_job_restore(struct rk_machine *machine, struct rk_reader *body,
+                              uint64_t id, struct rk_object **out);
+enum rk_status rk_job_due(struct rk_machine *machine, struct rk_apply *apply,
+                          struct rk_object *object);
+void rk_job_free(struct rk_machine *machine, struct rk_object *object);
+/* Their order after a restore. RK_ENOMEM. */
+RK_MUST_CHECK enum rk_status rk_jobs_restored(struct rk_machine *machine);
+
+/* --- jobs_topics.c: the jobs of each topic name */
+
+/* Lists the newest job under its topic. */
+RK_MUST_CHECK enum rk_status rk_job_topic_join(struct rk_machine *machine,
+                                               struct rk_job *job, struct rk_slice name);
+void rk_job_topic_leave(struct rk_machine *machine, struct rk_job *job);
+void rk_job_topics_free(struct rk_queues *queues);
+/* The jobs of the topic are gone at once, and are removed in steps. */
+RK_MUST_CHECK enum rk_status rk_jobs_drop(struct rk_machine *machine,
+                                          struct rk_apply *apply, struct rk_slice name);
+/* Its topic was dropped, and it is not removed yet. */
+bool rk_job_is_dropped(const struct rk_job *job);
+
+/* The class of a drop in progress. */
+void rk_job_drop_encode(const struct rk_machine *machine, const struct rk_object *object,
+                        struct rk_buf *out);
+enum rk_status rk_job_drop_restore(struct rk_machine *machine, struct rk_reader *body,
+                                   uint64_t id, struct rk_object **out);
+enum rk_status rk_job_drop_due(struct rk_machine *machine, struct rk_apply *apply,
+                               struct rk_object *object);
+void rk_job_drop_free(struct rk_machine *machine, struct rk_object *object);
+#endif

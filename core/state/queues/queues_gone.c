@@ -1,0 +1,150 @@
+/* Topics that go, by themselves or because somebody says so. */
+#include "base/alloc.h"
+#include "base/mutant.h"
+#include "state/queues/jobs.h"
+
+enum { PASS_MAX = 64 }; /* topics looked at for the next one that nobody watches */
+
+bool rk_topics_are_full(const struct rk_machine *machine, struct rk_apply *apply,
+                        const char *field)
+{
+    if (machine->version >= 2 || machine->queues->topics.count < RK_TOPICS_MAX)
+        return false;
+    return rk_refuse(apply->reply, RK_ELIMIT, field, "%d topics exist already",
+                     RK_TOPICS_MAX) == RK_OK;
+}
+
+/* Rises with all that happens to it; never 0. */
+static uint64_t activity_of(const struct rk_topic *topic)
+{
+    return 1 + topic->order + topic->delivered + topic->acked + topic->failed +
+           topic->expired;
+}
+
+static bool is_configured(const struct rk_topic *topic)
+{
+    const struct rk_topic_settings usual = rk_topic_settings_usual(topic->is_dead);
+    return topic->is_paused || memcmp(&topic->settings, &usual, sizeof(usual)) != 0;
+}
+
+/* Its dead letters are asked for by its name. */
+static bool can_go(const struct rk_machine *machine, const struct rk_topic *topic)
+{
+    return topic->message_count == 0 && rk_list_is_empty(&topic->purged) &&
+           !is_configured(topic) && rk_topic_dead(machine, topic) == NULL;
+}
+
+void rk_topic_watch(struct rk_machine *machine, struct rk_topic *topic)
+{
+    if (machine->version < 2 || rk_timer_is_armed(&topic->object)) return;
+    if (topic->mark == 0) topic->mark = activity_of(topic);
+    rk_timer_start(machine, &topic->object, machine->time_ms, RK_NAMES_IDLE_MS);
+}
+
+/* Those that are older than machine version 2 are watched by nobody yet. One at a time is
+ * woken, by the one before it in the order of names, so that no entry looks at all. Where
+ * many newer ones stand in between the last of them carries on. */
+static enum rk_status pass_on(struct rk_machine *machine, const struct rk_topic *from)
+{
+    struct rk_slice after = from != NULL ? rk_topic_name(from) : RK_SLICE_EMPTY;
+    struct rk_topic *topic = NULL;
+    for (int i = 0; i < PASS_MAX; i++) {
+        struct rk_name_node *node =
+            rk_names_next(&machine->queues->names, RK_SLICE_EMPTY, after);
+        if (node == NULL) return RK_OK;
+        topic = RK_CONTAINER(node, struct rk_topic, name_node);
+        if (topic->mark == 0) break;
+        after = node->name;
+    }
+    enum rk_status status = rk_object_touch(machine, &topic->object);
+    if (status != RK_OK) return status;
+    topic->mark = 0;
+    rk_timer_start(machine, &topic->object, machine->time_ms, 0);
+    return RK_OK;
+}
+
+enum rk_status rk_topics_begin(struct rk_machine *machine)
+{
+    return pass_on(machine, NULL);
+}
+
+static void counters_leave(struct rk_machine *machine, struct rk_topic *topic)
+{
+    struct rk_gone *gone = &machine->gone;
+    gone->published += topic->is_dead ? 0 : topic->published;
+    gone->delivered += topic->delivered;
+    gone->acked += topic->acked;
+    gone->failed += topic->failed;
+    gone->expired += topic->expired;
+    topic->published = topic->delivered = topic->acked = topic->failed = topic->expired = 0;
+}
+
+static enum rk_status topic_remove(struct rk_machine *machine, struct rk_topic *topic)
+{
+    enum rk_status status = topic->mark == 0 ? pass_on(machine, topic) : RK_OK;
+    if (status == RK_OK) status = rk_object_touch(machine, &topic->object);
+    if (status != RK_OK) return status;
+    rk_topic_forget_figures(machine, topic);
+    counters_leave(machine, topic);
+    rk_names_remove(&machine->queues->names, &topic->name_node);
+    rk_map_remove(&machine->queues->topics, &topic->node);
+    rk_object_leave(machine, &topic->object);
+    rk_map_fini(&topic->groups);
+    rk_heap_fini(&topic->returned);
+    rk_free(topic);
+    return RK_OK;
+}
+
+enum rk_status rk_topic_due(struct rk_machine *machine, struct rk_apply *apply,
+                            struct rk_object *object)
+{
+    struct rk_topic *topic = RK_CONTAINER(object, struct rk_topic, object);
+    enum rk_status status = rk_topic_sweep(machine, apply, topic);
+    if (status != RK_OK || machine->version < 2) return status;
+    bool is_first = topic->mark == 0;
+    uint64_t activity = activity_of(topic);
+    if (is_first) status = pass_on(machine, topic);
+    if (status != RK_OK) return status;
+    if (!rk_list_is_empty(&topic->purged)) { /* it goes on with them at once */
+        if (is_first) topic->mark = activity;
+        return RK_OK;
+    }
+    if (!is_first && topic->mark == activity && can_go(machine, topic) &&
+        !RK_MUTANT(topics_kept))
+        return topic_remove(machine, topic);
+    topic->mark = activity;
+    if (!is_configured(topic)) rk_topic_watch(machine, topic);
+    return RK_OK;
+}
+
+/* What is in flight, too: late acks find it gone. One with very many messages is empty at
+ * once, and goes when their memory is given back. */
+static enum rk_status topic_drop(struct rk_machine *machine, struct rk_apply *apply,
+                                 struct rk_topic *topic)
+{
+    enum rk_status status = rk_object_touch(machine, &topic->object);
+    if (status != RK_OK) return status;
+    apply->reply->count += topic->message_count;
+    counters_leave(machine, topic);
+    topic->settings = rk_topic_settings_usual(topic->is_dead);
+    topic->is_paused = false;
+    rk_topic_purge(topic);
+    status = rk_topic_sweep(machine, apply, topic);
+    if (status != RK_OK) return status;
+    if (can_go(machine, topic)) return topic_remove(machine, topic);
+    if (topic->mark != 0) topic->mark = activity_of(topic);
+    rk_topic_watch(machine, topic);
+    return RK_OK;
+}
+
+enum rk_status rk_queue_drop(struct rk_machine *machine, struct rk_apply *apply)
+{
+    struct rk_topic *topic = rk_topic_find(machine, apply->request->topic);
+    apply->reply->ok = true;
+    struct rk_topic *dead = topic != NULL ? rk_topic_dead(machine, topic) : NULL;
+    enum rk_status status = dead != NULL ? topic_drop(machine, apply, dead) : RK_OK;
+    /* The topic may have gone by itself, and its jobs may still be there. */
+    if (status == RK_OK && topic != NULL) status = topic_drop(machine, apply, topic);
+    if (status != RK_OK || machine->version < 6) return status;
+    return rk_jobs_drop(machine, apply, apply->request->topic);
+}
