@@ -19,7 +19,7 @@ struct http_stream {
     struct rk_http *http;
     struct evhttp_request *request;
     struct rk_login login;
-    struct rk_listener listener;
+    struct rk_subscriber listener;
     struct rk_buf out; /* of this turn */
     uint64_t beat_us;
     struct event *closed; /* watches the socket; or NULL */
@@ -103,7 +103,7 @@ static size_t pending(const struct http_stream *stream)
     return stream->out.size + evbuffer_get_length(bufferevent_get_output(buffer));
 }
 
-static bool on_event(struct rk_listener *listener, const struct rk_told *told)
+static bool on_event(struct rk_subscriber *listener, const struct rk_told *told)
 {
     struct http_stream *stream = RK_CONTAINER(listener, struct http_stream, listener);
     struct rk_buf *out = &stream->out;
@@ -121,7 +121,7 @@ static bool on_event(struct rk_listener *listener, const struct rk_told *told)
     return true;
 }
 
-static void on_complete(struct rk_listener *listener, uint64_t age_us)
+static void on_complete(struct rk_subscriber *listener, uint64_t age_us)
 {
     struct http_stream *stream = RK_CONTAINER(listener, struct http_stream, listener);
     if (pending(stream) > OUT_MAX) return;

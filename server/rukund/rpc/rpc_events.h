@@ -10,7 +10,7 @@ enum { RK_RPC_STREAMS = 2 }; /* of events, a connection */
 
 /* Embedded in the connection, zeroed. */
 struct rk_rpc_stream {
-    struct rk_listener listener;
+    struct rk_subscriber listener;
     uint32_t number;
     bool is_asked; /* whether it was told all, by the request `asked` */
     uint64_t asked;

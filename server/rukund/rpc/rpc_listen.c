@@ -6,7 +6,7 @@ static struct rpc_connection *connection_of(struct rk_rpc_stream *stream)
     return RK_CONTAINER(stream - stream->number, struct rpc_connection, streams[0]);
 }
 
-static bool on_event(struct rk_listener *listener, const struct rk_told *told)
+static bool on_event(struct rk_subscriber *listener, const struct rk_told *told)
 {
     struct rk_rpc_stream *stream = RK_CONTAINER(listener, struct rk_rpc_stream, listener);
     struct rpc_connection *connection = connection_of(stream);
@@ -21,7 +21,7 @@ static bool on_event(struct rk_listener *listener, const struct rk_told *told)
     return true;
 }
 
-static void on_complete(struct rk_listener *listener, uint64_t age_us)
+static void on_complete(struct rk_subscriber *listener, uint64_t age_us)
 {
     struct rk_rpc_stream *stream = RK_CONTAINER(listener, struct rk_rpc_stream, listener);
     struct rpc_connection *connection = connection_of(stream);

@@ -120,7 +120,7 @@ static uint32_t groups_of(const struct rk_events *events, int part, uint32_t *fi
     return end;
 }
 
-void rk_events_place(const struct rk_events *events, const struct rk_listener *listener,
+void rk_events_place(const struct rk_events *events, const struct rk_subscriber *listener,
                      struct rk_position_item items[static RK_HOST_GROUPS_MAX + 1],
                      struct rk_position *out)
 {
@@ -156,7 +156,7 @@ static void unlisten(struct rk_events *events, struct rk_listened *listened)
     rk_free(named);
 }
 
-static enum rk_status listen_for(struct rk_events *events, struct rk_listener *listener,
+static enum rk_status listen_for(struct rk_events *events, struct rk_subscriber *listener,
                                  uint8_t kind, struct rk_slice name)
 {
     bool is_data = kind == BY_CACHE || kind == BY_TOPIC;
@@ -186,8 +186,9 @@ static enum rk_status listen_for(struct rk_events *events, struct rk_listener *l
     return RK_OK;
 }
 
-static enum rk_status listen_for_all(struct rk_events *events, struct rk_listener *listener,
-                                     uint8_t kind, struct rk_strings names)
+static enum rk_status listen_for_all(struct rk_events *events,
+                                     struct rk_subscriber *listener, uint8_t kind,
+                                     struct rk_strings names)
 {
     enum rk_status status = RK_OK;
     for (uint32_t i = 0; i < names.count && status == RK_OK; i++)
@@ -196,7 +197,7 @@ static enum rk_status listen_for_all(struct rk_events *events, struct rk_listene
 }
 
 static enum rk_status listen_for_wish(struct rk_events *events,
-                                      struct rk_listener *listener,
+                                      struct rk_subscriber *listener,
                                       const struct rk_event_wish *wish)
 {
     if (wish->locks.count > RK_WISH_NAMES_MAX || wish->caches.count > RK_WISH_NAMES_MAX ||
@@ -223,7 +224,7 @@ const char *rk_events_refusal(enum rk_status status)
     return "this node is not a member of a running cluster; use another node";
 }
 
-void rk_events_end(struct rk_events *events, struct rk_listener *listener)
+void rk_events_end(struct rk_events *events, struct rk_subscriber *listener)
 {
     for (uint32_t i = 0; i < listener->name_count; i++)
         unlisten(events, &listener->names[i]);
@@ -267,7 +268,7 @@ static void named_by(const struct rk_events *events, const struct rk_event *even
     }
 }
 
-static void tell_one(struct rk_events *events, struct rk_listener *listener,
+static void tell_one(struct rk_events *events, struct rk_subscriber *listener,
                      const struct rk_told *told)
 {
     int part = told->group == 0 ? RK_PART_LOCKS : RK_PART_DATA;
@@ -281,7 +282,7 @@ static void tell_one(struct rk_events *events, struct rk_listener *listener,
 }
 
 static void tell(struct rk_events *events, const struct rk_told *told,
-                 const struct rk_listener *only)
+                 const struct rk_subscriber *only)
 {
     const struct named *named[NAMED_MAX];
     named_by(events, told->event, named);
@@ -289,7 +290,7 @@ static void tell(struct rk_events *events, const struct rk_told *told,
     for (int i = 0; i < NAMED_MAX; i++) {
         if (named[i] == NULL) continue;
         rk_list_each (link, &named[i]->listened) {
-            struct rk_listener *listener =
+            struct rk_subscriber *listener =
                 RK_CONTAINER(link, struct rk_listened, link)->listener;
             if ((only != NULL && only != listener) || listener->last == events->told)
                 continue;
@@ -306,7 +307,7 @@ static void run_group(struct rk_events *events, uint32_t group, const struct rk_
         struct rk_told gap = {.group = group, .is_place = true};
         *at = feed->first;
         rk_list_each (link, &events->listeners)
-            tell_one(events, RK_CONTAINER(link, struct rk_listener, link), &gap);
+            tell_one(events, RK_CONTAINER(link, struct rk_subscriber, link), &gap);
     }
     if (events->names.count == 0) *at = feed->next;
     for (; *at < feed->next; ++*at) {
@@ -329,7 +330,7 @@ static void run_behind(struct rk_events *events)
         rk_list_push_back(&behind, link);
     }
     rk_list_each_safe (link, &behind) {
-        struct rk_listener *listener = RK_CONTAINER(link, struct rk_listener, behind);
+        struct rk_subscriber *listener = RK_CONTAINER(link, struct rk_subscriber, behind);
         rk_list_remove(link);
         for (uint32_t part = 0; part < RK_PART_COUNT; part++) {
             struct rk_told gap = {.group = part, .is_place = true};
@@ -364,7 +365,7 @@ static void round_look(struct rk_events *events, int part)
     if (round->asked > round->seen) round_begin(events, part);
 }
 
-void rk_events_ask(struct rk_events *events, struct rk_listener *listener)
+void rk_events_ask(struct rk_events *events, struct rk_subscriber *listener)
 {
     rk_worker_touch(events->worker);
     for (int part = 0; part < RK_PART_COUNT; part++) {
@@ -384,7 +385,7 @@ static void answer_complete(struct rk_events *events)
     for (int part = 0; part < RK_PART_COUNT; part++)
         round_look(events, part);
     rk_list_each_safe (link, &events->asking) {
-        struct rk_listener *listener = RK_CONTAINER(link, struct rk_listener, asking);
+        struct rk_subscriber *listener = RK_CONTAINER(link, struct rk_subscriber, asking);
         uint64_t since_us = now_us;
         bool is_complete = true;
         for (int part = 0; part < RK_PART_COUNT; part++) {
@@ -427,7 +428,7 @@ void rk_events_run(struct rk_events *events)
 
 /* --- a new listener ------------------------------------------------------------------ */
 
-static bool resume_group(struct rk_events *events, const struct rk_listener *listener,
+static bool resume_group(struct rk_events *events, const struct rk_subscriber *listener,
                          const struct rk_event_wish *wish, uint32_t group)
 {
     const struct rk_feed *feed = feed_of(events, group);
@@ -451,7 +452,7 @@ static bool resume_group(struct rk_events *events, const struct rk_listener *lis
 }
 
 /* Whether the listener is told all that came behind the place which it names. */
-static bool resume(struct rk_events *events, const struct rk_listener *listener,
+static bool resume(struct rk_events *events, const struct rk_subscriber *listener,
                    const struct rk_event_wish *wish, const struct rk_event_start *now)
 {
     bool is_all = wish->after.history == now->history;
@@ -463,7 +464,7 @@ static bool resume(struct rk_events *events, const struct rk_listener *listener,
     return is_all;
 }
 
-enum rk_status rk_events_listen(struct rk_events *events, struct rk_listener *listener,
+enum rk_status rk_events_listen(struct rk_events *events, struct rk_subscriber *listener,
                                 const struct rk_event_wish *wish,
                                 struct rk_event_start *out)
 {

@@ -14,7 +14,7 @@
 
 struct rk_login;
 struct rk_worker;
-struct rk_listener;
+struct rk_subscriber;
 
 /* Locks and sessions are in group 0, cache keys and topics in all others. */
 enum rk_event_part { RK_PART_LOCKS, RK_PART_DATA, RK_PART_COUNT };
@@ -43,7 +43,7 @@ struct rk_events {
 
 struct rk_listened {
     struct rk_list link; /* among those who listen for the same name */
-    struct rk_listener *listener;
+    struct rk_subscriber *listener;
     struct named *named; /* NULL: for none */
 };
 
@@ -54,13 +54,13 @@ struct rk_told {
 };
 
 /* Embedded in the door's own struct, zeroed. */
-struct rk_listener {
+struct rk_subscriber {
     /* Must not end a listener. False: there is no room, and it was not told. It is told of
      * a gap as soon as there is. */
-    bool (*told)(struct rk_listener *listener, const struct rk_told *told);
+    bool (*told)(struct rk_subscriber *listener, const struct rk_told *told);
     /* All that was answered at any node before rk_events_ask, and concerns this listener,
      * it was told by now. age_us: how long ago that was, at most. */
-    void (*complete)(struct rk_listener *listener, uint64_t age_us);
+    void (*complete)(struct rk_subscriber *listener, uint64_t age_us);
     const struct rk_login *login; /* it hears only what that may see */
     struct rk_list link, behind, asking;
     struct rk_listened *names; /* owned */
@@ -108,20 +108,20 @@ bool rk_events_are_here(struct rk_worker *worker, enum rk_event_part part);
  * about what this node does not know of. RK_ERANGE: a name is too
  * long, or there are too many. RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_events_listen(struct rk_events *events,
-                                              struct rk_listener *listener,
+                                              struct rk_subscriber *listener,
                                               const struct rk_event_wish *wish,
                                               struct rk_event_start *out);
-void rk_events_end(struct rk_events *events, struct rk_listener *listener);
+void rk_events_end(struct rk_events *events, struct rk_subscriber *listener);
 /* Why rk_events_listen refused. */
 const char *rk_events_refusal(enum rk_status status);
 /* listener->complete is called once, when it can be said; never while no majority is
  * there. */
-void rk_events_ask(struct rk_events *events, struct rk_listener *listener);
+void rk_events_ask(struct rk_events *events, struct rk_subscriber *listener);
 /* Tells what is new: after each flush of the host. */
 void rk_events_run(struct rk_events *events);
 void rk_events_now(const struct rk_events *events, struct rk_event_start *out);
 /* Up to where a listener was told all: an item for each group that concerns it. */
-void rk_events_place(const struct rk_events *events, const struct rk_listener *listener,
+void rk_events_place(const struct rk_events *events, const struct rk_subscriber *listener,
                      struct rk_position_item items[static RK_HOST_GROUPS_MAX + 1],
                      struct rk_position *out);
 #endif
