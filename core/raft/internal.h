@@ -16,7 +16,6 @@
 #define RK_RAFT_APPLY_THREAD  (UINT64_MAX - 1)
 
 enum {
-    RK_RAFT_LEASE_ROUNDS = 8,
     RK_RAFT_EARLY_TRIES = 8,
     RK_RAFT_ROOM = 3 * RK_RAFT_MEMBERS_MAX, /* messages one call surely can leave behind */
 };
@@ -56,14 +55,8 @@ struct rk_raft_reads {
     struct rk_raft_read *items; /* owned; in order of arrival */
     size_t count;
     size_t capacity;
-    size_t begun;         /* the first so many have a round */
-    uint64_t round;       /* the last number used; rises for the life of the raft */
-    uint64_t lease_start; /* tick at which the last confirmed round began; 0: none */
-    bool is_lease_void;   /* a transfer began in this term */
-    struct {
-        uint64_t round;
-        uint64_t tick;
-    } lease_rounds[RK_RAFT_LEASE_ROUNDS];
+    size_t begun;   /* the first so many have a round */
+    uint64_t round; /* the last number used; rises for the life of the raft */
 };
 
 struct rk_raft_read_list {
@@ -84,7 +77,6 @@ struct rk_raft {
     struct rk_raft_tracker tracker;
     struct rk_random random;
 
-    uint64_t now; /* ticks since open, from 1 */
     uint32_t election_elapsed;
     uint32_t heartbeat_elapsed;
     uint32_t election_timeout; /* with this round's jitter */
@@ -204,7 +196,6 @@ enum rk_status rk_raft_handle_snapshot(struct rk_raft *raft,
 /* reads.c */
 RK_MUST_CHECK enum rk_status rk_raft_reads_add(struct rk_raft *raft, uint64_t request,
                                                uint64_t from);
-bool rk_raft_has_lease(const struct rk_raft *raft);
 bool rk_raft_reads_are_due(const struct rk_raft *raft);
 void rk_raft_reads_flush(struct rk_raft *raft);
 /* The context of a heartbeat sent now, after counting it as a round if need be. */

@@ -373,11 +373,9 @@ static void handle_transfer(struct rk_raft *raft, struct rk_raft_peer *peer)
     if (peer->is_learner || peer->id == raft->transferee) return;
     raft->transferee = RK_RAFT_NONE;
     if (peer->id == raft->id) return;
-    /* Rule 12: an election timeout for it, counted from now. Rule 14: no lease any more in
-     * this term, since the forced election does not respect it. */
+    /* Rule 12: an election timeout for it, counted from now. */
     raft->election_elapsed = 0;
     raft->transferee = peer->id;
-    raft->reads.is_lease_void = !RK_MUTANT(lease_survives_transfer);
     if (peer->match == rk_raft_log_last(&raft->log) || RK_MUTANT(transfer_too_early))
         send_timeout_now(raft, peer);
     else

@@ -14,8 +14,6 @@ void rk_raft_options_init(struct rk_raft_options *options)
     options->heartbeat_tick = 10;
     options->prevote_retry = 25;
     options->early_jitter = 2;
-    options->drift_ticks = 15;
-    options->restart_ticks = 100;
     options->disk_stall_ticks = 300;
     options->max_inflight_messages = 256;
     options->max_inflight_bytes = 32 * 1024 * 1024;
@@ -40,11 +38,8 @@ static bool is_valid(const struct rk_raft_options *options)
     if (options->max_inflight_bytes != 0 &&
         options->max_inflight_bytes < options->max_message_bytes)
         return false;
-    bool has_lease = options->read_mode == RK_RAFT_READ_LEASE;
     /* Such a host would send answers that wait for entries of a later ready. */
     if (options->max_append_bytes != 0 && options->host_keeps_after) return false;
-    if (has_lease && (!options->check_quorum || options->early_vote)) return false; /* 14 */
-    if (has_lease && options->drift_ticks >= options->election_tick) return false;
     return !options->early_vote || options->pre_vote;
 }
 
@@ -94,7 +89,6 @@ enum rk_status rk_raft_open(struct rk_raft **out, const struct rk_raft_options *
     if (raft == NULL) return RK_ENOMEM;
     raft->options = *options;
     raft->id = options->id;
-    raft->now = 1;
     rk_random_init(&raft->random, options->seed);
     rk_arena_init(&raft->arena);
     rk_arena_init(&raft->lent_arena);
@@ -215,7 +209,6 @@ static void tick_leader(struct rk_raft *raft)
 
 enum rk_status rk_raft_tick(struct rk_raft *raft)
 {
-    raft->now++;
     if (rk_raft_waits_for_disk(raft))
         raft->stall_elapsed++;
     else
@@ -230,11 +223,6 @@ enum rk_status rk_raft_tick(struct rk_raft *raft)
     else
         tick_election(raft);
     return RK_OK;
-}
-
-void rk_raft_skip(struct rk_raft *raft, uint64_t ticks)
-{
-    if (!RK_MUTANT(lease_while_stopped)) raft->now += ticks;
 }
 
 /* Rules on terms, before the message is looked at. False: it is dealt with. */
@@ -358,9 +346,7 @@ static void step_follower(struct rk_raft *raft, const struct rk_raft_message *me
     case RK_RAFT_MSG_TRANSFER_LEADER:
         if (raft->leader != RK_RAFT_NONE) forward(raft, message);
         break;
-    case RK_RAFT_MSG_FORGET_LEADER:
-        if (raft->options.read_mode != RK_RAFT_READ_LEASE) raft->leader = RK_RAFT_NONE;
-        break;
+    case RK_RAFT_MSG_FORGET_LEADER: raft->leader = RK_RAFT_NONE; break;
     case RK_RAFT_MSG_TIMEOUT_NOW:
         /* No pre-vote: the leader itself asks, nobody comes back from a partition. */
         rk_raft_hup(raft, false, RK_RAFT_CAMPAIGN_TRANSFER);

@@ -138,11 +138,6 @@ struct rk_raft_store {
     enum rk_status (*snapshot)(void *context, struct rk_raft_snapshot *out);
 };
 
-enum rk_raft_read_mode {
-    RK_RAFT_READ_SAFE = 0,  /* a quorum confirms the leadership for each batch of reads */
-    RK_RAFT_READ_LEASE = 1, /* trusts clocks within drift_ticks; needs check_quorum */
-};
-
 struct rk_raft_options {
     uint32_t struct_size;
     uint64_t id;              /* of this node, not 0 */
@@ -152,10 +147,6 @@ struct rk_raft_options {
     uint32_t heartbeat_tick;  /* less than election_tick */
     uint32_t prevote_retry;   /* a pre-candidate asks again after so many ticks; 0: never */
     uint32_t early_jitter;    /* early vote: random ticks to wait, 0..this */
-    uint32_t drift_ticks;     /* lease reads: what clocks may differ in election_tick */
-    uint32_t restart_ticks;   /* lease reads: so long after its start a node acts as if it
-                               * heard a leader, as it may have just before; election_tick,
-                               * unless no node ever starts again */
     uint32_t
         disk_stall_ticks; /* outstanding append so long: the leader steps down; 0: off */
     uint32_t max_inflight_messages; /* appends on the way to one follower */
@@ -170,10 +161,9 @@ struct rk_raft_options {
                                  * and the append come with the next; 0: no limit */
     uint64_t max_cached_bytes;  /* durable entries kept in memory for followers and apply */
     uint32_t max_pending_reads; /* reads waiting for confirmation */
-    enum rk_raft_read_mode read_mode;
     bool check_quorum;
     bool pre_vote;
-    bool early_vote; /* needs pre_vote; excludes lease reads */
+    bool early_vote; /* needs pre_vote */
     bool step_down_on_removal;
     bool must_not_vote; /* data failed a checksum: neither votes nor leads */
     /* Hand out committed entries before they are durable here. The log must then not be
@@ -284,8 +274,6 @@ struct rk_raft_status {
     /* Rule 4: the leader's no-op is committed. Before, no read, membership change, expiry
      * or keepalive may be answered. */
     bool has_committed_in_term;
-    bool has_lease; /* lease reads: nobody else can lead by now, reads are answered at once
-                     */
     struct rk_raft_conf_state conf;
     uint32_t progress_count;                               /* 0 unless leader */
     struct rk_raft_progress progress[RK_RAFT_MEMBERS_MAX]; /* ascending ids */
@@ -333,9 +321,6 @@ void rk_raft_free(struct rk_raft *raft);
 
 /* One tick of time passed. RK_ENOMEM: the tick counted, what was due is tried next time. */
 enum rk_status rk_raft_tick(struct rk_raft *raft);
-/* So many more passed in which nothing could be done, as while the process was stopped.
- * They bring no election nearer, but a lease to its end. */
-void rk_raft_skip(struct rk_raft *raft, uint64_t ticks);
 
 /* A message from a peer, already checked to be of this cluster and group. Unfit messages
  * are ignored as if lost.
@@ -382,7 +367,7 @@ RK_MUST_CHECK enum rk_status rk_raft_read_index(struct rk_raft *raft, uint64_t r
  * RK_ENOTLEADER. RK_ENOENT: no such voter. RK_EEXIST: it leads already. RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_raft_transfer(struct rk_raft *raft, uint64_t to);
 
-/* A follower forgets its leader, so that it grants votes at once. Nothing with leases. */
+/* A follower forgets its leader, so that it grants votes at once. */
 enum rk_status rk_raft_forget_leader(struct rk_raft *raft);
 /* Campaigns now, by pre-vote if configured. */
 enum rk_status rk_raft_campaign(struct rk_raft *raft);

@@ -83,10 +83,6 @@ struct rk_host_options {
     uint64_t verify_ms;         /* all snapshots are read back within so long; 0: never */
     uint64_t uncommitted_bytes; /* of one group's proposals at most; 0: default */
     uint64_t bounds[RK_ROOM_COUNT]; /* in bytes, for who is refused; 0: not known */
-    /* Reads and keepalives are answered without a round as long as nobody else can lead, by
-     * clocks that differ by 5 % at most; who leads after a failure is then decided by the
-     * election timeout alone. Not offered by rukund. */
-    bool has_lease_reads;
     uint32_t machine_version; /* newest that this node takes part in; 0: all it knows */
     bool has_slices;          /* see rk_host_slice */
     /* Sessions and locks are kept in a store, see store.h: io has its two effects. */

@@ -51,8 +51,6 @@ static void default_options(struct rk_raft_options *options)
     options->election_jitter = 3;
     options->heartbeat_tick = 1;
     options->prevote_retry = 0;
-    options->drift_ticks = 1;
-    options->restart_ticks = 0;
     options->disk_stall_ticks = 0;
     options->max_inflight_messages = INT32_MAX;
     options->max_inflight_bytes = 0;
@@ -88,13 +86,6 @@ static const char *set_option(struct interaction *state, struct env_kind *added,
                        ? NULL
                        : interaction_refuse(state, "not a flag: ", value);
 
-    if (strcmp(key, "read-only") == 0) {
-        bool is_lease = strcmp(value, "lease-based") == 0;
-        if (!is_lease && strcmp(value, "safe") != 0)
-            return interaction_refuse(state, "invalid read-only option ", value);
-        options->read_mode = is_lease ? RK_RAFT_READ_LEASE : RK_RAFT_READ_SAFE;
-        return NULL;
-    }
     const char *error = NULL;
     if (interaction_own_option(state, added, key, value, &error)) return error;
     added->is_bootstrap = true;

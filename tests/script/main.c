@@ -203,6 +203,8 @@ static void add_path(struct paths *paths, const char *path)
     if (!S_ISDIR(info.st_mode)) {
         size_t size = strlen(path);
         if (size < 4 || strcmp(path + size - 4, ".txt") != 0) return;
+        /* core/raft does not implement the lease-based reads of etcd-io/raft. */
+        if (strstr(path, "read_only_lease_based") != NULL) return;
         RK_ASSERT(paths->count < PATHS_MAX);
         paths->items[paths->count++] = rk_strdup(path);
         return;

@@ -53,7 +53,7 @@ uint64_t sim_faults_pick(struct sim *sim)
                                                                              : 45;
         if (sim_chance(sim, percent)) faults |= UINT64_C(1) << fault;
     }
-    if (sim->config.has_leases)
+    if (sim->config.isolates_leaders)
         faults |= UINT64_C(1) << FAULT_PARTITION | UINT64_C(1) << FAULT_ONE_WAY;
     return faults;
 }
@@ -167,7 +167,7 @@ static void partition(struct sim *sim)
             if ((side >> from & 1) != (side >> to & 1)) cut_for(sim, from, to, us);
 }
 
-/* Its lease is to end before the others may choose another one. */
+/* The leader must serve no stale read while the others elect a new one. */
 static void leader_alone(struct sim *sim)
 {
     struct sim_node *node = sim_some_leader(sim);
@@ -421,7 +421,7 @@ static void full(struct sim *sim, struct sim_node *node)
 void sim_faults_handed_over(struct sim_node *node)
 {
     struct sim *sim = node->sim;
-    if (!sim->config.has_leases || sim->is_healed || sim_chance(sim, 50)) return;
+    if (!sim->config.isolates_leaders || sim->is_healed || sim_chance(sim, 50)) return;
     uint64_t us = sim_between(sim, election_us(sim) / 4, election_us(sim));
     for (uint32_t i = 0; i < sim->config.slots; i++)
         cut_for(sim, i, node->at, us);
@@ -478,7 +478,7 @@ static void next(struct sim *sim, struct sim_node *node, void *context, uint64_t
             fault != FAULT_MEMBERS)
             faults[count++] = (enum fault)fault;
     if (count == 0) return;
-    if (sim->config.has_leases && sim_chance(sim, 30))
+    if (sim->config.isolates_leaders && sim_chance(sim, 30))
         leader_alone(sim);
     else
         inflict(sim, faults[sim_below(sim, count)]);

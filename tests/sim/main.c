@@ -37,7 +37,6 @@ static void place_print(const struct sim *sim)
     fprintf(stderr, "sim: again with: sim --seed %" PRIu64 " --verbose", sim->seed);
     if (given.nodes != 0) fprintf(stderr, " --nodes %u", given.nodes);
     if (given.run_ms != 0) fprintf(stderr, " --time %" PRIu64, given.run_ms);
-    if (given.has_leases) fprintf(stderr, " --leases");
     if (given.days != 0) fprintf(stderr, " --days %" PRIu64, given.days);
     for (int i = 0; i < SIM_RULES; i++)
         if (is_left_out[i]) fprintf(stderr, " --without %s", rules[i]);
@@ -151,7 +150,7 @@ static uint64_t number_of(const char *text, const char **end)
 static void usage(void)
 {
     fprintf(stderr, "usage: sim --seed N | --seeds A-B  [--time MS] [--nodes 3|5] "
-                    "[--leases] [--days N] [--verbose] [--repeat] [--keep-going] "
+                    "[--days N] [--verbose] [--repeat] [--keep-going] "
                     "[--without RULE]\nrules:");
     for (int i = 0; i < SIM_RULES; i++)
         fprintf(stderr, " %s", rules[i]);
@@ -189,10 +188,6 @@ static void options_parse(struct options *options, int count, char **arguments)
         }
         if (strcmp(name, "--repeat") == 0) {
             options->must_repeat = true;
-            continue;
-        }
-        if (strcmp(name, "--leases") == 0) {
-            options->fixed.has_leases = true;
             continue;
         }
         if (strcmp(name, "--keep-going") == 0) {

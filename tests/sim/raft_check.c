@@ -351,23 +351,6 @@ static void match_check(struct sim_node *node, uint32_t id,
     }
 }
 
-/* Rule 14: who answers reads by its lease has no successor. What came before a pause may
- * still be answered after it. */
-static void lease_check(struct sim_node *node, uint32_t id,
-                        const struct rk_raft_status *status)
-{
-    struct sim *sim = node->sim;
-    const struct sim_history *history = &sim->histories[id];
-    if (!status->has_lease || node->unpaused_us >= node->turn_us) return;
-    for (uint64_t term = status->hard_state.term + 1; term < history->leader_capacity;
-         term++)
-        if (history->leaders[term] != 0)
-            sim_fail(sim,
-                     "%s answers reads of group %u by its lease of term %" PRIu64
-                     ", number %" PRIu64 " leads term %" PRIu64,
-                     node->name, id, status->hard_state.term, history->leaders[term], term);
-}
-
 /* Rule 20: a leader that waits for its disk for long is one no more. */
 static void disk_check(struct sim_node *node, uint32_t id)
 {
@@ -448,7 +431,6 @@ static void view_check(struct sim_node *node, uint32_t id)
      */
     if (!is_leader || node->host->node->is_removed) return;
     contact_check(node, id);
-    lease_check(node, id, &status);
     disk_check(node, id);
     match_check(node, id, &status);
 }

@@ -61,7 +61,7 @@ struct sim_config {
     uint64_t run_ms;            /* under faults */
     uint64_t uncommitted_bytes; /* of a leader's proposals; 0: the host's own bound */
     uint64_t reserve_bytes;     /* each disk keeps back; 0: disks never fill up */
-    bool has_leases;            /* reads trust clocks; no early vote */
+    bool isolates_leaders;      /* leaders are cut off especially often */
     uint32_t resources, topics, keys;
     uint64_t days;           /* of ordinary use instead, see soak.c */
     bool has_message_faults; /* of every thousand messages so many: */
@@ -155,7 +155,6 @@ struct sim_node {
     bool is_cleanly_idle;
     struct rk_list backlog; /* of a paused node */
     uint64_t timer;         /* number of the timer that counts */
-    uint64_t turn_us;       /* when the last turn began */
     uint64_t rate_ppm;      /* 1,000,000: exact */
     uint64_t clock_from_us, clock_base_us, boot_ms;
     int64_t wall_lead_ms;

@@ -48,7 +48,7 @@ void sim_soak_config(struct sim_config *config, uint64_t days)
     config->heartbeat_ms = ELECTION_MS / 10;
     config->fault_ms = 4 * 3600000;
     config->faults = sim_faults_daily();
-    config->has_leases = false;
+    config->isolates_leaders = false;
     config->uncommitted_bytes = 0;
     config->snapshot_bytes = 400001;
     config->segment_bytes = 1 << 20;

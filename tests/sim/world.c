@@ -194,7 +194,6 @@ void sim_node_touch(struct sim_node *node)
     struct sim *sim = node->sim;
     if (node->is_turn_open || !sim_node_is_up(node)) return;
     node->is_turn_open = true;
-    node->turn_us = sim->now_us;
     rk_host_tick(node->host, time_of(node));
     sim_after(sim, sim_below(sim, TURN_US), node, flush, NULL, 0);
 }
@@ -285,9 +284,6 @@ static void clock_begin(struct sim_node *node, bool is_new_boot)
     node->clock_from_us = sim->now_us;
     node->rate_ppm =
         1000000 + sim_between(sim, 0, 2 * sim->config.drift_ppm) - sim->config.drift_ppm;
-    if (sim->config.has_leases) /* they stand or fall by it */
-        node->rate_ppm = sim_chance(sim, 50) ? 1000000 - sim->config.drift_ppm
-                                             : 1000000 + sim->config.drift_ppm;
     if (node->rate_ppm < 999000 || node->rate_ppm > 1001000) sim->counts.skewed++;
 }
 
@@ -328,7 +324,6 @@ static void options_fill(struct sim_node *node, struct rk_host_options *options,
         .calls_step = sim->seed % 5 < 2 ? 1 : 0, /* a few calls are a crowd */
         .segment_bytes = sim->config.segment_bytes,
         .uncommitted_bytes = sim->config.uncommitted_bytes,
-        .has_lease_reads = sim->config.has_leases,
         .fs = rk_memfs_fs(node->disk),
     };
 }
@@ -497,7 +492,7 @@ struct sim_node *sim_some_leader(struct sim *sim)
 
 /* --- the world ----------------------------------------------------------------------- */
 
-static void config_pick(struct sim *sim, bool has_leases)
+static void config_pick(struct sim *sim)
 {
     struct sim_config *config = &sim->config;
     static const uint32_t timeouts[3] = {200, 300, 1000};
@@ -518,8 +513,7 @@ static void config_pick(struct sim *sim, bool has_leases)
         (sim_chance(sim, 70) ? sim_between(sim, 100, 2000) : sim_between(sim, 2000, 20000));
     config->drift_ppm = sim_chance(sim, 50) ? sim_below(sim, 25000) : 100;
     config->fault_ms = config->election_ms * sim_between(sim, 1, 6) / 2;
-    config->has_leases = sim_chance(sim, 10) || has_leases;
-    if (config->has_leases) config->drift_ppm = 25000;
+    config->isolates_leaders = sim_chance(sim, 10);
     config->uncommitted_bytes = sim_chance(sim, 30) ? sim_between(sim, 200, 3000) : 0;
     config->faults = sim_faults_pick(sim);
     if (sim_faults_fill_disks(sim)) config->segment_bytes = 16384;
@@ -542,7 +536,7 @@ struct sim *sim_new(uint64_t seed, const struct sim_config *fixed)
     rk_random_init(&sim->random, rk_hash_mix(seed, 0x72756b756e));
     rk_heap_init(&sim->events, event_before);
     rk_arena_init(&sim->arena);
-    config_pick(sim, fixed->has_leases);
+    config_pick(sim);
     if (fixed->nodes != 0) {
         sim->config.slots += fixed->nodes - sim->config.nodes;
         sim->config.nodes = fixed->nodes;

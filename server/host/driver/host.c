@@ -171,7 +171,6 @@ static enum rk_status rooms_make(struct rk_host *host,
     of_shard.context = of_node.context = host;
     const struct rk_shard_options shard = {.outside = &of_shard,
                                            .uncommitted_bytes = options->uncommitted_bytes,
-                                           .has_lease_reads = options->has_lease_reads,
                                            .has_store = options->has_store,
                                            .store_hold_ms = options->store_hold_ms};
     enum rk_status status = rk_shard_new(&host->shard, &host->loop, &shard);
@@ -285,10 +284,9 @@ void rk_host_tick(struct rk_host *host, struct rk_host_time now)
     if (ticks > 0) {
         host->ticked_ms += ticks * loop->tick_ms;
         /* After a pause of the whole process a follower first hears what came meanwhile. */
-        uint64_t skipped = ticks > 8 ? ticks - 8 : 0;
-        ticks -= skipped;
+        if (ticks > 8) ticks = 8;
         if (loop->is_running)
-            rk_shard_tick(host->shard, rk_node_is_removed(host->node) ? 0 : ticks, skipped);
+            rk_shard_tick(host->shard, rk_node_is_removed(host->node) ? 0 : ticks);
         if (!rk_wal_batch_is_empty(loop->filling)) loop->is_urgent = true;
     }
     beat(host);

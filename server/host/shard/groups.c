@@ -16,9 +16,6 @@
 /* An object that an entry changes takes as long as so many bytes of it. */
 enum { OBJECT_COST = 32 };
 
-/* Lease reads: what clocks may differ, and ticks of which only a part has passed. */
-enum { DRIFT_PERCENT = 5, DRIFT_TICKS = 3 };
-
 /* --- raft's view of the log ---------------------------------------------------------- */
 
 static uint64_t store_first(void *context)
@@ -116,11 +113,8 @@ static void raft_options(const struct rk_group *group, struct rk_raft_options *o
     options->max_committed_bytes_per_ready = RK_HOST_APPLY_SIZE;
     options->check_quorum = true;
     options->pre_vote = true;
-    options->early_vote = !shard->has_lease_reads;
+    options->early_vote = true;
     options->step_down_on_removal = !RK_MUTANT(removed_leads);
-    options->read_mode = shard->has_lease_reads ? RK_RAFT_READ_LEASE : RK_RAFT_READ_SAFE;
-    options->restart_ticks = options->election_tick;
-    options->drift_ticks = options->election_tick * DRIFT_PERCENT / 100 + DRIFT_TICKS;
     if (shard->uncommitted_bytes != 0)
         options->max_uncommitted_bytes = shard->uncommitted_bytes;
 }

@@ -13,7 +13,6 @@ enum rk_status rk_shard_new(struct rk_shard **out, struct rk_loop *loop,
     shard->loop = loop;
     shard->outside = *options->outside;
     shard->uncommitted_bytes = options->uncommitted_bytes;
-    shard->has_lease_reads = options->has_lease_reads;
     rk_shard_calls_init(shard);
     if (options->has_store && rk_keeper_new(shard, options->store_hold_ms) != RK_OK) {
         rk_shard_free(shard);
@@ -66,11 +65,10 @@ static void tick(struct rk_group *group)
     (void)rk_raft_tick(group->raft);
 }
 
-void rk_shard_tick(struct rk_shard *shard, uint64_t ticks, uint64_t skipped)
+void rk_shard_tick(struct rk_shard *shard, uint64_t ticks)
 {
     for (uint32_t id = 0; id <= shard->loop->group_count; id++) {
         struct rk_group *group = shard->groups[id];
-        rk_raft_skip(group->raft, skipped);
         for (uint64_t i = 0; i < ticks; i++)
             tick(group);
         group->is_dirty = true;

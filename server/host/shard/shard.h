@@ -100,7 +100,6 @@ struct rk_shard_outside {
 struct rk_shard_options {
     const struct rk_shard_outside *outside; /* copied */
     uint64_t uncommitted_bytes;             /* of a group's proposals; 0: raft's default */
-    bool has_lease_reads;
     bool has_store;
     uint32_t store_hold_ms;
 };
@@ -112,8 +111,8 @@ void rk_shard_free(struct rk_shard *shard); /* may be NULL */
 void rk_shard_start(struct rk_shard *shard);
 /* The process stood still; what is read now may have come long before. */
 void rk_shard_stood(struct rk_shard *shard, uint64_t ms);
-/* So many ticks have passed; of those skipped the groups only learn the time. */
-void rk_shard_tick(struct rk_shard *shard, uint64_t ticks, uint64_t skipped);
+/* So many ticks have passed. */
+void rk_shard_tick(struct rk_shard *shard, uint64_t ticks);
 void rk_shard_beat(struct rk_shard *shard); /* with each heartbeat */
 /* Timers of the groups' states and of calls. */
 void rk_shard_timers(struct rk_shard *shard);

@@ -148,8 +148,7 @@ struct rk_shard {
     struct rk_loop *loop;
     struct rk_shard_outside outside;
     struct rk_group *groups[RK_HOST_GROUPS_MAX + 1];
-    uint32_t pass_at; /* the group that is next */
-    bool has_lease_reads;
+    uint32_t pass_at;   /* the group that is next */
     bool has_new_table; /* group 0 has applied one */
     uint64_t uncommitted_bytes;
 

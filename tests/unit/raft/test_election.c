@@ -408,12 +408,9 @@ static void test_options(void **state)
     assert_int_equal(rk_raft_open(&raft, &options, &face), RK_EINVAL); /* no id */
     options.id = 1;
     options.early_vote = true;
-    options.read_mode = RK_RAFT_READ_LEASE;
-    assert_int_equal(rk_raft_open(&raft, &options, &face), RK_EINVAL); /* rule 14 */
-    options.early_vote = false;
-    options.check_quorum = false;
+    options.pre_vote = false;
     assert_int_equal(rk_raft_open(&raft, &options, &face), RK_EINVAL);
-    options.check_quorum = true;
+    options.pre_vote = true;
     options.hard_state = (struct rk_raft_hard_state){3, 1, 9};
     assert_int_equal(rk_raft_open(&raft, &options, &face), RK_ECORRUPT); /* no such log */
     mem_store_fini(&store);
