@@ -42,10 +42,17 @@ void rk_ring_fini(struct rk_ring *ring)
     rk_ring_init(ring);
 }
 
+static bool has_member(const struct rk_ring *ring, uint64_t member)
+{
+    for (uint32_t i = 0; i < point_count(ring); i++)
+        if (ring->points[i].member == member) return true;
+    return false;
+}
+
 enum rk_status rk_ring_add(struct rk_ring *ring, uint64_t member)
 {
     RK_ASSERT(member != 0);
-    if (rk_ring_has(ring, member)) return RK_EEXIST;
+    if (has_member(ring, member)) return RK_EEXIST;
     if (ring->member_count == RK_RING_MEMBERS_MAX) return RK_ELIMIT;
 
     uint32_t old_count = point_count(ring);
@@ -59,51 +66,6 @@ enum rk_status rk_ring_add(struct rk_ring *ring, uint64_t member)
     ring->member_count++;
     qsort(points, point_count(ring), sizeof(*points), point_compare);
     return RK_OK;
-}
-
-enum rk_status rk_ring_remove(struct rk_ring *ring, uint64_t member)
-{
-    if (!rk_ring_has(ring, member)) return RK_ENOENT;
-    uint32_t kept = 0;
-    for (uint32_t i = 0; i < point_count(ring); i++)
-        if (ring->points[i].member != member) ring->points[kept++] = ring->points[i];
-    ring->member_count--;
-    RK_ASSERT(kept == point_count(ring));
-    return RK_OK;
-}
-
-bool rk_ring_has(const struct rk_ring *ring, uint64_t member)
-{
-    for (uint32_t i = 0; i < point_count(ring); i++)
-        if (ring->points[i].member == member) return true;
-    return false;
-}
-
-uint64_t rk_ring_owner(const struct rk_ring *ring, struct rk_slice key)
-{
-    if (ring->member_count == 0) return 0;
-    return rk_ring_member_at(ring, rk_ring_place(ring, rk_hash(key)));
-}
-
-static bool contains(const uint64_t *members, uint32_t count, uint64_t member)
-{
-    for (uint32_t i = 0; i < count; i++)
-        if (members[i] == member) return true;
-    return false;
-}
-
-uint32_t rk_ring_owners(uint64_t *out, uint32_t max, const struct rk_ring *ring,
-                        struct rk_slice key)
-{
-    if (ring->member_count == 0) return 0;
-    if (max > ring->member_count) max = ring->member_count;
-    uint32_t count = 0;
-    uint32_t first = rk_ring_place(ring, rk_hash(key));
-    for (uint32_t i = 0; i < point_count(ring) && count < max; i++) {
-        uint64_t member = rk_ring_member_at(ring, first + i);
-        if (!contains(out, count, member)) out[count++] = member;
-    }
-    return count;
 }
 
 uint32_t rk_ring_place(const struct rk_ring *ring, uint64_t hash)

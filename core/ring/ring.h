@@ -27,19 +27,6 @@ void rk_ring_fini(struct rk_ring *ring);
  * RK_EEXIST: it is there already. RK_ELIMIT: RK_RING_MEMBERS_MAX reached. RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_ring_add(struct rk_ring *ring, uint64_t member);
 
-/* Removes a member; needs no memory. RK_ENOENT: it is not there. */
-RK_MUST_CHECK enum rk_status rk_ring_remove(struct rk_ring *ring, uint64_t member);
-
-bool rk_ring_has(const struct rk_ring *ring, uint64_t member);
-
-/* The owner of a key, 0 if the ring is empty: no member has id 0. */
-uint64_t rk_ring_owner(const struct rk_ring *ring, struct rk_slice key);
-
-/* The owner and those who would own the key if the ones before them left, in that order:
- * at most `max` ids go to `out`, each member once. Returns how many. */
-uint32_t rk_ring_owners(uint64_t *out, uint32_t max, const struct rk_ring *ring,
-                        struct rk_slice key);
-
 /* A walk round the ring: the place where a hash stands, and who is there. Places go on
  * without end, place + 1 is the next point; the ring is not empty. */
 uint32_t rk_ring_place(const struct rk_ring *ring, uint64_t hash);

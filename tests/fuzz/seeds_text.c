@@ -2,7 +2,6 @@
 #include "seeds.h"
 
 #include "api/delivery_id.h"
-#include "ring/slots.h"
 #include "state/command.h"
 
 static void seed_text(const char *target, const char *name, uint8_t kind,
@@ -37,9 +36,6 @@ static void seed_ids(void)
 
 static void seed_tables(void)
 {
-    static struct rk_slot_map map;
-    static const uint32_t counts[] = {1, 8};
-    static const uint8_t ranges[] = {0, 0, 255, 3, 1, 0, 0, 4, 255, 15, 2, 0};
     const struct rk_command command = {.client = RK_SLICE_LITERAL("client"),
                                        .seq = 5,
                                        .first_unanswered = 4,
@@ -49,14 +45,6 @@ static void seed_tables(void)
                                        .request = RK_SLICE_LITERAL("request")};
     struct rk_buf out;
     rk_buf_init(&out);
-    for (size_t i = 0; i < 2; i++) {
-        rk_buf_reset(&out);
-        RK_ASSERT(rk_slot_map_lay(&map, counts[i]) == RK_OK);
-        rk_slot_map_encode(&map, &out);
-        seed_text("entry", i == 0 ? "one_group" : "groups", 0, rk_buf_slice(&out));
-    }
-    seed_text("entry", "ranges", 1, rk_slice_of(ranges, sizeof(ranges)));
-    rk_buf_reset(&out);
     rk_command_encode(&out, &command);
     seed_text("entry", "command", 2, rk_buf_slice(&out));
     rk_buf_fini(&out);

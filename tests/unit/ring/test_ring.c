@@ -1,6 +1,7 @@
 #include "ring/ring.h"
 
 #include "base/alloc.h"
+#include "base/hash.h"
 
 #include <stdarg.h>
 #include <stddef.h>
@@ -21,7 +22,8 @@ static struct rk_slice key_of(char text[32], int number)
 static uint64_t owner_of(const struct rk_ring *ring, int number)
 {
     char text[32];
-    return rk_ring_owner(ring, key_of(text, number));
+    if (ring->member_count == 0) return 0;
+    return rk_ring_member_at(ring, rk_ring_place(ring, rk_hash(key_of(text, number))));
 }
 
 static void add_range(struct rk_ring *ring, uint64_t first, uint64_t last)
@@ -30,22 +32,15 @@ static void add_range(struct rk_ring *ring, uint64_t first, uint64_t last)
         assert_int_equal(rk_ring_add(ring, member), RK_OK);
 }
 
-static void test_empty_and_single(void **state)
+static void test_single_member(void **state)
 {
     (void)state;
     struct rk_ring ring;
-    uint64_t owners[4];
     rk_ring_init(&ring);
-    assert_int_equal(owner_of(&ring, 1), 0);
-    assert_int_equal(rk_ring_owners(owners, 4, &ring, RK_SLICE_EMPTY), 0);
-    assert_int_equal(rk_ring_remove(&ring, 7), RK_ENOENT);
     add_range(&ring, 7, 7);
     for (int i = 0; i < 100; i++)
         assert_int_equal(owner_of(&ring, i), 7);
-    assert_int_equal(rk_ring_owners(owners, 4, &ring, RK_SLICE_EMPTY), 1);
     assert_int_equal(rk_ring_add(&ring, 7), RK_EEXIST);
-    assert_int_equal(rk_ring_remove(&ring, 7), RK_OK);
-    assert_int_equal(owner_of(&ring, 1), 0);
     rk_ring_fini(&ring);
     rk_ring_fini(&ring);
 }
@@ -57,10 +52,8 @@ static void test_order_of_adding_does_not_matter(void **state)
     rk_ring_init(&up);
     rk_ring_init(&down);
     add_range(&up, 1, 9);
-    for (uint64_t member = 20; member >= 1; member--)
+    for (uint64_t member = 9; member >= 1; member--)
         assert_int_equal(rk_ring_add(&down, member), RK_OK);
-    for (uint64_t member = 10; member <= 20; member++)
-        assert_int_equal(rk_ring_remove(&down, member), RK_OK);
     for (int i = 0; i < KEY_COUNT; i++)
         assert_int_equal(owner_of(&up, i), owner_of(&down, i));
     rk_ring_fini(&up);
@@ -81,48 +74,24 @@ static void test_shares(void **state)
     rk_ring_fini(&ring);
 }
 
-static void test_leaving_moves_only_its_own(void **state)
+static void test_new_member_takes_only_its_share(void **state)
 {
     (void)state;
-    struct rk_ring ring;
-    static uint64_t before[KEY_COUNT], next[KEY_COUNT];
-    rk_ring_init(&ring);
-    add_range(&ring, 1, 7);
-    for (int i = 0; i < KEY_COUNT; i++) {
-        char text[32];
-        uint64_t owners[2];
-        assert_int_equal(rk_ring_owners(owners, 2, &ring, key_of(text, i)), 2);
-        before[i] = owner_of(&ring, i);
-        next[i] = owners[1];
-        assert_int_equal(owners[0], before[i]);
-    }
-    assert_int_equal(rk_ring_remove(&ring, 4), RK_OK);
-    assert_false(rk_ring_has(&ring, 4));
+    struct rk_ring six, seven;
+    rk_ring_init(&six);
+    rk_ring_init(&seven);
+    add_range(&six, 1, 6);
+    add_range(&seven, 1, 7);
     int moved_count = 0;
     for (int i = 0; i < KEY_COUNT; i++) {
-        if (before[i] == 4) moved_count++;
-        assert_int_equal(owner_of(&ring, i), before[i] == 4 ? next[i] : before[i]);
+        if (owner_of(&seven, i) == 7)
+            moved_count++;
+        else
+            assert_int_equal(owner_of(&seven, i), owner_of(&six, i));
     }
     assert_in_range(moved_count, KEY_COUNT / 7 * 6 / 10, KEY_COUNT / 7 * 14 / 10);
-    rk_ring_fini(&ring);
-}
-
-static void test_owners_are_distinct(void **state)
-{
-    (void)state;
-    struct rk_ring ring;
-    rk_ring_init(&ring);
-    add_range(&ring, 1, 6);
-    for (int i = 0; i < 200; i++) {
-        char text[32];
-        uint64_t owners[10];
-        unsigned seen = 0;
-        assert_int_equal(rk_ring_owners(owners, 10, &ring, key_of(text, i)), 6);
-        for (int j = 0; j < 6; j++)
-            seen |= 1u << owners[j];
-        assert_int_equal(seen, 0x7e);
-    }
-    rk_ring_fini(&ring);
+    rk_ring_fini(&six);
+    rk_ring_fini(&seven);
 }
 
 static void test_limit_and_memory(void **state)
@@ -140,21 +109,16 @@ static void test_limit_and_memory(void **state)
         assert_int_equal(rk_ring_add(&ring, member), RK_OK);
     }
     assert_int_equal(rk_ring_add(&ring, 1000), RK_ELIMIT);
-    rk_alloc_fail(0, 1);
-    assert_int_equal(rk_ring_remove(&ring, 9), RK_OK);
-    rk_alloc_fail(-1, 0);
-    assert_int_equal(rk_ring_add(&ring, 1000), RK_OK);
     rk_ring_fini(&ring);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_empty_and_single),
+        cmocka_unit_test(test_single_member),
         cmocka_unit_test(test_order_of_adding_does_not_matter),
         cmocka_unit_test(test_shares),
-        cmocka_unit_test(test_leaving_moves_only_its_own),
-        cmocka_unit_test(test_owners_are_distinct),
+        cmocka_unit_test(test_new_member_takes_only_its_share),
         cmocka_unit_test(test_limit_and_memory),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
