@@ -1,4 +1,4 @@
-foreach(tier unit golden script sim generative fuzz bench client cluster redis page)
+foreach(tier support unit golden script sim generative fuzz bench client cluster redis page)
     if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${tier}/CMakeLists.txt)
         add_subdirectory(${tier})
     endif()

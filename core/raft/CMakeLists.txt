@@ -2,7 +2,6 @@ rk_library(rk_raft
     SOURCES
         calls.c
         confchange.c
-        describe.c
         election.c
         follower.c
         leader.c

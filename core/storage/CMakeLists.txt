@@ -4,6 +4,3 @@ rk_library(rk_storage
             wal.c wal_scan.c wal_open.c entry_log.c snapshot_format.c snapshot_check.c snapshot_encode.c
             snapshot_read.c snapshot_file.c backup.c reserve.c inspect.c
     DEPENDS rk_base)
-
-# A misbehaving disk in memory, for tests and the simulator only.
-rk_library(rk_memfs SOURCES memfs.c memfs_disk.c DEPENDS rk_storage)

@@ -1,10 +1,10 @@
 /* fs.h - every system call that storage makes, behind one table.
  *
- * rk_fs_posix() is the real one. Tests and the simulator use memfs.h, which loses what
- * was not synced, tears writes, flips bits, fills up and fails. Statuses, everywhere:
- * RK_EIO any failure of the device or a call not listed; RK_EFULL no space or quota;
- * RK_ENOENT, RK_EEXIST, RK_EDENIED, RK_ENOMEM as their names say; RK_EBUSY a lock held by
- * another process. Paths are NUL-terminated and below RK_FS_PATH_MAX bytes.
+ * rk_fs_posix() is the real one. Tests and the simulator use tests/support/memfs.h, which
+ * loses what was not synced, tears writes, flips bits, fills up and fails. Statuses,
+ * everywhere: RK_EIO any failure of the device or a call not listed; RK_EFULL no space or
+ * quota; RK_ENOENT, RK_EEXIST, RK_EDENIED, RK_ENOMEM as their names say; RK_EBUSY a lock
+ * held by another process. Paths are NUL-terminated and below RK_FS_PATH_MAX bytes.
  *
  * Threads: the table itself is constant. Different files may be used from different
  * threads; one file may be read by several threads and written by one at the same time

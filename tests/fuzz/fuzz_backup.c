@@ -6,7 +6,7 @@
 
 #include "base/crc32c.h"
 #include "storage/backup.h"
-#include "storage/memfs.h"
+#include "support/memfs.h"
 #include "storage/snapshot_format.h"
 
 enum { FLAG_SEAL = 1, FLAG_COUNT = 2, LAST_FIXED = 20, PART_SIZE = 28 };

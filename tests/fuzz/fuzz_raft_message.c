@@ -2,7 +2,7 @@
  * membership. Each that is taken has exactly one encoding. */
 #include "fuzz.h"
 
-#include "raft/describe.h"
+#include "support/describe.h"
 #include "raft/wire.h"
 
 /* size: how much of the input was taken. */

@@ -10,7 +10,7 @@
 #include "fuzz_wal.h"
 #include "storage/entry_log.h"
 #include "storage/inspect.h"
-#include "storage/memfs.h"
+#include "support/memfs.h"
 #include "storage/wal_format.h"
 
 #include <stdio.h>

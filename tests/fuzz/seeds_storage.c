@@ -4,7 +4,7 @@
 #include "fuzz_snapshot.h"
 #include "fuzz_wal.h"
 #include "storage/backup.h"
-#include "storage/memfs.h"
+#include "support/memfs.h"
 #include "storage/snapshot.h"
 #include "storage/wal.h"
 

@@ -6,7 +6,7 @@
 #include "base/alloc.h"
 #include "host/host.h"
 #include "state/machine.h"
-#include "storage/memfs.h"
+#include "support/memfs.h"
 
 #include <dirent.h>
 #include <setjmp.h>

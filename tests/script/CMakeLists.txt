@@ -12,7 +12,7 @@ add_executable(script_runner
     quorum_script.c
     store.c)
 rk_test_code(script_runner)
-target_link_libraries(script_runner PRIVATE rk_flags rk_raft)
+target_link_libraries(script_runner PRIVATE rk_flags rk_raft_describe)
 target_include_directories(script_runner PRIVATE ${PROJECT_SOURCE_DIR}/tests)
 target_compile_definitions(script_runner PRIVATE
     SCRIPT_FOLDER="${PROJECT_SOURCE_DIR}/../shared/conformance"

@@ -3,7 +3,7 @@
 #include "script/script.h"
 
 #include "raft/confchange.h"
-#include "raft/describe.h"
+#include "support/describe.h"
 
 #include "base/alloc.h"
 #include "base/assert.h"

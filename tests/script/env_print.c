@@ -1,7 +1,7 @@
 /* What the cluster in memory shows of its messages and readies. */
 #include "script/env.h"
 
-#include "raft/describe.h"
+#include "support/describe.h"
 
 #include <inttypes.h>
 #include <stdarg.h>

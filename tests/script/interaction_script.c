@@ -3,7 +3,7 @@
 #include "script/interaction.h"
 #include "script/script.h"
 
-#include "raft/describe.h"
+#include "support/describe.h"
 
 #include "base/alloc.h"
 

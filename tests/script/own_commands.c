@@ -2,7 +2,7 @@
  * host makes them, for our own traces. */
 #include "script/interaction.h"
 
-#include "raft/describe.h"
+#include "support/describe.h"
 
 #include <inttypes.h>
 

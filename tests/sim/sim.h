@@ -17,7 +17,7 @@
 #include "base/map.h"
 #include "base/random.h"
 #include "host/host.h"
-#include "storage/memfs.h"
+#include "support/memfs.h"
 #include "storage/reserve.h"
 
 #include <stdbool.h>

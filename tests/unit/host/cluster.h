@@ -7,7 +7,7 @@
 #include "fake_store.h"
 #include "host/host.h"
 #include "state/machine.h"
-#include "storage/memfs.h"
+#include "support/memfs.h"
 #include "watch_fs.h"
 
 enum { CLUSTER_NODES_MAX = 7, CLUSTER_CALLS_MAX = 200000 };

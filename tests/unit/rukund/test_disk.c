@@ -2,7 +2,7 @@
 #include "rukund/sys/disk.h"
 
 #include "base/alloc.h"
-#include "storage/memfs.h"
+#include "support/memfs.h"
 
 #include <event2/event.h>
 #include <setjmp.h>

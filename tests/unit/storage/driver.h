@@ -5,7 +5,7 @@
 
 #include "base/random.h"
 #include "storage/entry_log.h"
-#include "storage/memfs.h"
+#include "support/memfs.h"
 
 enum {
     DRIVER_GROUPS = 3,

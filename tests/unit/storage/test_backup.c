@@ -1,7 +1,7 @@
 /* Backups: what is written is read, and damage of any byte is found and named. */
 #include "base/alloc.h"
 #include "storage/backup.h"
-#include "storage/memfs.h"
+#include "support/memfs.h"
 #include "storage/snapshot_format.h"
 
 #include <setjmp.h>

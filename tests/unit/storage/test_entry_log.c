@@ -1,7 +1,7 @@
 /* One group's log in memory: bounds, loans, places that come back late. */
 #include "base/alloc.h"
 #include "storage/entry_log.h"
-#include "storage/memfs.h"
+#include "support/memfs.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -2,7 +2,7 @@
  * a crash at any operation leaves the old snapshot or the new one. */
 #include "base/alloc.h"
 #include "base/random.h"
-#include "storage/memfs.h"
+#include "support/memfs.h"
 #include "storage/snapshot_format.h"
 #include "storage/entry_log.h"
 

@@ -1,4 +1,4 @@
-#include "storage/memfs_private.h"
+#include "support/memfs_private.h"
 
 #include "base/alloc.h"
 

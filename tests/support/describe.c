@@ -1,4 +1,4 @@
-#include "raft/describe.h"
+#include "support/describe.h"
 
 #include "raft/internal.h"
 

@@ -3,7 +3,7 @@
 #define RK_STORAGE_MEMFS_PRIVATE_H
 
 #include "base/random.h"
-#include "storage/memfs.h"
+#include "support/memfs.h"
 
 /* How the cache stands to the disk, for each sector. */
 enum { SECTOR_CLEAN, SECTOR_DIRTY, SECTOR_LOST };

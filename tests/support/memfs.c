@@ -1,9 +1,9 @@
-#include "storage/memfs.h"
+#include "support/memfs.h"
 
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "base/list.h"
-#include "storage/memfs_private.h"
+#include "support/memfs_private.h"
 
 struct memfs_file {
     struct rk_file file;

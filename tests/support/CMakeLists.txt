@@ -1,0 +1,10 @@
+# Code that several test suites share. It is optimized like the product, for the simulator's sake.
+
+# An in-memory file system that injects disk faults.
+rk_library(rk_memfs SOURCES memfs.c memfs_disk.c DEPENDS rk_storage)
+# Raft messages and state as text.
+rk_library(rk_raft_describe SOURCES describe.c DEPENDS rk_raft)
+
+foreach(library rk_memfs rk_raft_describe)
+    target_include_directories(${library} PUBLIC ${PROJECT_SOURCE_DIR}/tests)
+endforeach()
