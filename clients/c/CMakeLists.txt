@@ -3,48 +3,17 @@ pkg_check_modules(LIBEVENT REQUIRED IMPORTED_TARGET libevent)
 pkg_check_modules(OPENSSL REQUIRED IMPORTED_TARGET openssl)
 pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
 
+# Each directory uses only those above it in this list.
 set(client_sources
-    src/acquire.c
-    src/async.c
-    src/by_id.c src/cache.c
-    src/call.c
-    src/channel.c
-    src/client.c
-    src/completions.c
-    src/drive.c
-    src/election.c
-    src/endpoint.c
-    src/envelope.c
-    src/extend.c
-    src/failure.c
-    src/fetch.c
-    src/here.c
-    src/holds.c
-    src/io.c
-    src/keepalive.c
-    src/latch.c
-    src/learn.c
-    src/leases.c
-    src/link.c
-    src/lock.c
-    src/lookup.c
-    src/lost.c
-    src/mismatch.c
-    src/near.c
-    src/near_stream.c
-    src/near_table.c
-    src/options.c
-    src/platform.c
-    src/process.c
-    src/queue.c
-    src/released.c
-    src/route.c
-    src/send.c
-    src/session.c
-    src/settle.c
-    src/told.c
-    src/topology.c
-    src/watch.c)
+    src/util/holds.c src/util/platform.c src/util/process.c src/util/released.c
+    src/net/channel.c src/net/endpoint.c src/net/envelope.c src/net/fetch.c src/net/here.c
+    src/net/http.c
+    src/by_id.c src/cache.c src/call.c src/client.c src/drive.c src/failure.c src/io.c
+    src/keepalive.c src/latch.c src/learn.c src/leases.c src/link.c src/lookup.c src/lost.c
+    src/mismatch.c src/near.c src/near_stream.c src/near_table.c src/options.c src/queue.c
+    src/route.c src/send.c src/session.c src/settle.c src/told.c src/topology.c src/watch.c
+    src/lock/acquire.c src/lock/election.c src/lock/extend.c src/lock/lock.c
+    src/async/async.c src/async/completions.c)
 
 add_library(rukun_client_objects OBJECT ${client_sources})
 target_link_libraries(rukun_client_objects
@@ -69,11 +38,11 @@ target_link_libraries(rukun_shared PRIVATE rukun_client_objects rk_flags)
 target_include_directories(rukun_shared PUBLIC $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include>)
 set_target_properties(rukun_shared PROPERTIES
     OUTPUT_NAME rukun VERSION ${PROJECT_VERSION} SOVERSION 0
-    LINK_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/src/librukun.map)
+    LINK_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/librukun.map)
 # Apple's linker has no version scripts, and rejects undefined symbols by default.
 if(NOT APPLE)
     target_link_options(rukun_shared PRIVATE
-        -Wl,--version-script=${CMAKE_CURRENT_SOURCE_DIR}/src/librukun.map)
+        -Wl,--version-script=${CMAKE_CURRENT_SOURCE_DIR}/librukun.map)
     if(NOT RK_SANITIZE AND NOT RK_FUZZ)
         target_link_options(rukun_shared PRIVATE -Wl,-z,defs)
     endif()

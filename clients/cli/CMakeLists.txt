@@ -2,11 +2,19 @@
 pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
 pkg_check_modules(OPENSSL REQUIRED IMPORTED_TARGET openssl)
 
-add_executable(rukun cache.c certs.c certs_files.c certs_make.c cluster.c complete.c guard.c help.c
-               http.c lines.c lock.c main.c mask.c once.c options.c output.c queue.c
-               screen.c snapshot.c spawn.c token.c top.c tree.c value.c worker.c)
-target_link_libraries(rukun
-    PRIVATE rk_flags rk_base rk_commit rk_api rk_pem rukun_client PkgConfig::JANSSON PkgConfig::OPENSSL)
+# The commands are at the top level. They use the subdirectories, and never the reverse.
+add_executable(rukun
+    bench.c cache.c certs.c cluster.c complete.c diagnosis.c diagnosis_node.c diagnosis_tls.c
+    doctor.c help.c lines.c lock.c main.c manual.c manual_markdown.c manual_roff.c mask.c once.c
+    options.c output.c queue.c snapshot.c token.c top.c value.c view.c view_cluster.c
+    view_failures.c view_generic.c worker.c
+    node/connection.c node/probe.c node/survey.c
+    pki/certs_files.c pki/certs_make.c
+    process/guard.c process/spawn.c process/tree.c
+    terminal/cell.c terminal/progress.c terminal/screen.c terminal/table.c)
+target_include_directories(rukun PRIVATE ..)
+target_link_libraries(rukun PRIVATE rk_flags rk_base rk_commit rk_api rk_pem rukun_client
+                      PkgConfig::JANSSON PkgConfig::OPENSSL Threads::Threads)
 
 # What the tool says of itself, made from its own tables.
 include(GNUInstallDirs)
@@ -26,10 +34,3 @@ install(FILES ${texts}/rukun.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/man1)
 install(FILES ${texts}/rukun DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions)
 install(FILES ${texts}/_rukun DESTINATION ${CMAKE_INSTALL_DATADIR}/zsh/site-functions)
 install(FILES ${texts}/rukun.fish DESTINATION ${CMAKE_INSTALL_DATADIR}/fish/vendor_completions.d)
-
-# What people do with it at a terminal.
-target_sources(rukun PRIVATE bench.c connection.c diagnosis.c diagnosis_node.c diagnosis_tls.c
-               doctor.c probe.c progress.c survey.c)
-target_sources(rukun PRIVATE cell.c manual.c manual_markdown.c manual_roff.c table.c view.c
-               view_cluster.c view_failures.c view_generic.c)
-target_link_libraries(rukun PRIVATE Threads::Threads)

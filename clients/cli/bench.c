@@ -12,7 +12,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "spawn.h"
+#include "cli/process/spawn.h"
 
 enum {
     CALLERS = 16,

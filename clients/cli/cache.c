@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "screen.h"
+#include "cli/terminal/screen.h"
 
 static int cache_get(struct cli *cli)
 {

@@ -1,5 +1,5 @@
 /* certs.c - rukun certs ...: certificates for those who have no authority of their own. */
-#include "certs.h"
+#include "cli/pki/certs.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -97,7 +97,6 @@ int cli_migrate(int count, char **words);
 rukun_client *cli_client(struct cli *cli, int *code);
 /* Prints "rukun: <message>" and gives the exit code for the status. */
 int cli_fail(const rukun_error *err);
-#define CLI_TOKEN_HINT " (set RUKUN_TOKEN to a valid token)"
 /* Calls an operation with a JSON request made from printf-like text; prints the answer. */
 int cli_call(struct cli *cli, const char *operation, const char *request);
 /* `rukun call`: the same, but the response keeps the API's field names and units. */
@@ -139,11 +138,6 @@ void cli_print(const struct cli *cli, const char *operation, const char *json, s
 /* With -o json, prints the object on one line. Always releases it. */
 void cli_print_object(const struct cli *cli, struct json_t *object);
 void cli_print_base64(const unsigned char *data, size_t size);
-/* GET over HTTP; the body goes to out. The status of a whole answer; 0 if there is none,
- * and error says why. */
-enum { CLI_HTTP_ERROR_SIZE = 512 };
-int cli_http_get(const struct cli *cli, const char *address, const char *path, FILE *out,
-                 uint64_t *size, char error[CLI_HTTP_ERROR_SIZE]);
 
 /* From now on, what looks like the secret of a token is masked on stderr. */
 void cli_mask_errors(void);

@@ -7,7 +7,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "progress.h"
+#include "cli/terminal/progress.h"
 
 enum { POLL_MS = 200 };
 

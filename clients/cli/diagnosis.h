@@ -3,7 +3,7 @@
 #define RUKUN_CLI_DIAGNOSIS_H
 
 #include "cli.h"
-#include "survey.h"
+#include "cli/node/survey.h"
 
 struct diagnosis {
     struct survey *survey;

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "screen.h"
+#include "cli/terminal/screen.h"
 
 enum {
     CLOCK_APART_MS = 2000,

@@ -3,8 +3,8 @@
 
 #include <stdlib.h>
 
-#include "progress.h"
-#include "table.h"
+#include "cli/terminal/progress.h"
+#include "cli/terminal/table.h"
 
 enum { INDENT = 2 };
 

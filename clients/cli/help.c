@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "table.h"
+#include "cli/terminal/table.h"
 
 enum { OPTION_WIDTH = 24, COMMAND_WIDTH = 40 };
 

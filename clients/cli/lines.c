@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "base/encoding.h"
-#include "progress.h"
+#include "cli/terminal/progress.h"
 
 enum {
     BATCH_MAX = 1000,

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "progress.h"
-#include "spawn.h"
+#include "cli/terminal/progress.h"
+#include "cli/process/spawn.h"
 
 enum { BEAT_MS = 200 };
 

@@ -9,7 +9,7 @@
 
 #include "base/commit.h"
 #include "base/near.h"
-#include "spawn.h"
+#include "cli/process/spawn.h"
 
 enum { GRACE_MS = 5000 };
 

@@ -1,7 +1,7 @@
 /* docs/reference/cli.md */
 #include "manual.h"
 
-#include "table.h"
+#include "cli/terminal/table.h"
 
 static void print_row(FILE *out, const char *term, const char *text)
 {

@@ -8,7 +8,7 @@
 
 #include "base/alloc.h"
 #include "base/token.h"
-#include "screen.h"
+#include "cli/terminal/screen.h"
 
 enum { SECRET_MIN = 8 }; /* a shorter one would match ordinary words */
 

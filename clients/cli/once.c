@@ -20,7 +20,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "spawn.h"
+#include "cli/process/spawn.h"
 
 enum {
     MARK_SIZE = 600,

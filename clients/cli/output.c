@@ -7,10 +7,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cell.h"
-#include "progress.h"
-#include "screen.h"
-#include "spawn.h"
+#include "cli/node/probe.h"
+#include "cli/terminal/cell.h"
+#include "cli/terminal/progress.h"
+#include "cli/terminal/screen.h"
+#include "cli/process/spawn.h"
 #include "view.h"
 
 rukun_client *cli_client(struct cli *cli, int *code)

@@ -7,8 +7,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "progress.h"
-#include "screen.h"
+#include "cli/terminal/progress.h"
+#include "cli/terminal/screen.h"
 
 void cli_publish_opts(rukun_publish_opts *opts, const struct cli *cli)
 {

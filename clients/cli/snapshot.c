@@ -14,8 +14,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "probe.h"
-#include "screen.h"
+#include "cli/node/probe.h"
+#include "cli/terminal/screen.h"
 
 static int complain(const char *path, const char *text)
 {
@@ -150,10 +150,42 @@ static void print_problem(const char *address, FILE *file)
     json_decref(problem);
 }
 
+enum { SILENCE_S = 60 };
+
+/* Writes the body to out. Returns the HTTP status, or 0 with the cause in error. */
+static int download(const struct cli *cli, const char *address, FILE *out, uint64_t *size,
+                    char error[CONNECTION_ERROR_SIZE])
+{
+    struct connection_settings settings;
+    struct connection connection;
+    struct rk_endpoint endpoint;
+    struct rk_endpoint_error invalid;
+    struct rk_slice typed = rk_slice_of_string(address);
+    const char *endpoints = cli->endpoints;
+    int status = 0;
+    *size = 0;
+    if (rk_endpoint_take(&endpoint, &typed, &invalid) != RK_OK) {
+        (void)snprintf(error, CONNECTION_ERROR_SIZE,
+                       "invalid address: expected HOST:PORT or a URL");
+        return 0;
+    }
+    if (endpoints == NULL) endpoints = getenv("RUKUN_ENDPOINTS");
+    if (endpoints == NULL || endpoint.tls != RK_TLS_UNSAID) endpoints = address;
+    if (!connection_settings_init(&settings, endpoints, error)) return 0;
+    (void)signal(SIGPIPE, SIG_IGN); /* OpenSSL writes without MSG_NOSIGNAL */
+    if (connection_open(&connection, &settings, endpoint.address, SILENCE_S))
+        status = connection_get(&connection, &settings, endpoint.address, "/snapshot", out,
+                                size);
+    (void)snprintf(error, CONNECTION_ERROR_SIZE, "%s", connection.error);
+    connection_close(&connection);
+    connection_settings_fini(&settings);
+    return status;
+}
+
 static int fetch(const struct cli *cli, const char *address, const char *path,
                  uint64_t *size)
 {
-    char error[CLI_HTTP_ERROR_SIZE] = "";
+    char error[CONNECTION_ERROR_SIZE] = "";
     int fd = open(path, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     FILE *file = fd < 0 ? NULL : fdopen(fd, "w+");
     if (file == NULL) {
@@ -161,7 +193,7 @@ static int fetch(const struct cli *cli, const char *address, const char *path,
         return complain(path, strerror(errno));
     }
     int code = EXIT_DONE;
-    int status = cli_http_get(cli, address, "/snapshot", file, size, error);
+    int status = download(cli, address, file, size, error);
     if (status == 0 && ferror(file)) {
         code = complain(path, error);
     } else if (status == 0) {

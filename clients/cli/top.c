@@ -9,8 +9,8 @@
 #include <unistd.h>
 
 #include "diagnosis.h"
-#include "screen.h"
-#include "spawn.h"
+#include "cli/terminal/screen.h"
+#include "cli/process/spawn.h"
 
 enum {
     EVERY_MS = 2000,

@@ -9,7 +9,7 @@
 #include <strings.h>
 
 #include "base/encoding.h"
-#include "progress.h"
+#include "cli/terminal/progress.h"
 
 static enum rk_status read_all(struct rk_buf *out, FILE *in)
 {

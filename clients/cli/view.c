@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "screen.h"
-#include "table.h"
+#include "cli/terminal/screen.h"
+#include "cli/terminal/table.h"
 
 enum { LABEL_WIDTH = 16 };
 

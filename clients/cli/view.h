@@ -2,7 +2,7 @@
 #ifndef RUKUN_CLI_VIEW_H
 #define RUKUN_CLI_VIEW_H
 
-#include "cell.h"
+#include "cli/terminal/cell.h"
 #include "cli.h"
 
 /* A line of a summary, or a column of a table. Arrays of these end with a NULL key. */

@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-#include "probe.h"
+#include "cli/node/probe.h"
 
 static const struct view_field summary_fields[] = {
     {"cluster", "cluster", CELL_TEXT},       {"version", "version", CELL_TEXT},

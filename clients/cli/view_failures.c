@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "screen.h"
+#include "cli/terminal/screen.h"
 
 /* A reason comes from a worker and can contain anything, so it is always escaped. */
 static void print_line(const char *text, size_t size)

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "table.h"
+#include "cli/terminal/table.h"
 
 enum {
     LABEL_WIDTH = 16,

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "spawn.h"
+#include "cli/process/spawn.h"
 
 enum {
     VISIBILITY_MS = 30000, /* of a topic that says nothing */

@@ -47,9 +47,9 @@ LAYERS = {
     "server/redis": ({"core/base", "core/pem", "core/api", "core/ring", "server/redis"}, None),
     "server": (CORE | HOST | {"core/pem", "server/redis", "server/rukund"}, None),
     "clients/c": ({"core/base", "core/pem", "core/api", "clients/c"}, None),
-    # Commands that contact single nodes read endpoints and msgpack with librukun's code.
-    "clients/cli": ({"core/base", "core/pem", "clients/c/include", "clients/c/src/endpoint.h",
-                     "clients/c/src/here.h", "core/api/api.h", "clients/cli"}, None),
+    # Commands that contact single nodes use librukun's code for endpoints, HTTP and msgpack.
+    "clients/cli": ({"core/base", "core/pem", "clients/c/include", "clients/c/src/net",
+                     "core/api/api.h", "clients/cli"}, None),
     "bindings": ({"clients/c/include", "bindings"}, None),
 }
 

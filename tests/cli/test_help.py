@@ -133,7 +133,8 @@ def test_the_reference_is_current():
     with open(f"{ROOT}/docs/reference/cli.md") as file:
         assert file.read() == text
     assert [option for option in all_options() if not re.search(rf"\| `{option}[ `]", text)] == []
-    sources = "".join(path.read_text() for path in pathlib.Path(ROOT, "clients/cli").glob("*.[ch]"))
+    sources = "".join(path.read_text()
+                      for path in pathlib.Path(ROOT, "clients/cli").rglob("*.[ch]"))
     variables = re.findall(r'[gs]etenv\("(RUKUN_\w+)"', sources)
     codes = re.findall(r"EXIT_\w+ = (\d+)", sources)
     assert [term for term in variables + codes if f"| `{term}` |" not in text] == []

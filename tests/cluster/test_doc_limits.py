@@ -95,7 +95,7 @@ def from_constants():
         "Endpoints": client("RK_ENDPOINTS_MAX"),
         "Calls in flight": client("RK_CALLS_MAX"),
         "Size of a response": request("RK_ANSWER_MAX"),
-        "Election": [constant("clients/c/src/election.c", "VALUE_MAX")],
+        "Election": [constant("clients/c/src/lock/election.c", "VALUE_MAX")],
         "Response to an SDK": machine("RK_RETRY_MARGIN_MS"),
         "Response stored": machine("RK_KEY_MS", "RK_KEY_LEAST_MS", "RK_DEDUP_ROOM"),
         "Response to a publish": [constant("server/redis/queues/store.h", "RK_STORE_KEEP_MS")],

@@ -12,7 +12,7 @@
 
 #include "base/alloc.h"
 #include "base/token.h"
-#include "here.h"
+#include "net/here.h"
 #include "options.h"
 #include "pem/trust.h"
 

@@ -8,7 +8,7 @@
 
 #include "api/table.h"
 #include "base/token.h"
-#include "envelope.h"
+#include "net/envelope.h"
 
 enum { UTF8_SEQUENCE_MAX = 4 };
 

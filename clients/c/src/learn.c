@@ -2,20 +2,16 @@
  * the cluster is known. */
 #include "internal.h"
 
-#include <event2/buffer.h>
-#include <event2/http.h>
 #include <jansson.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/alloc.h"
-#include "fetch.h"
+#include "net/fetch.h"
 
 #define ANSWER_MS       2000
 #define ANSWER_HASTY_MS 500 /* while the name has further addresses */
 #define PAUSE_MS        250
-#define BODY_MAX        (4 << 20)
 
 struct rk_learner {
     struct rukun_client *client;
@@ -23,8 +19,7 @@ struct rk_learner {
     struct rk_lookup *lookup;
     struct addrinfo *found; /* owned */
     struct addrinfo *next;
-    struct evhttp_connection *connection; /* freed at the next tick, not in its callback */
-    struct rk_fetch *fetch;               /* with TLS, likewise */
+    struct rk_fetch *fetch; /* freed at the next tick, not in its callback */
     bool is_asking;
     bool has_failed; /* at all addresses, once at least */
     uint64_t retry_ms;
@@ -76,11 +71,18 @@ static void fail_login(struct rk_learner *learner, const char *why)
     pthread_mutex_unlock(&client->lock);
 }
 
-/* code 0: none came, and why says more. */
-static void take_answer(struct rk_learner *learner, int code, struct rk_slice text,
-                        const char *why)
+static void on_fetched(void *context, const struct rk_fetch_result *result)
 {
+    struct rk_learner *learner = context;
     struct rukun_client *client = learner->client;
+    struct rk_slice text = result->body;
+    int code = result->status;
+    const char *why = client->trust != NULL ? result->why : "no response";
+    if (code == 0 && (client->trust != NULL || result->was_connected)) {
+        /* The port does not speak HTTP, so it may be the node's RPC port. */
+        struct rk_link *link = rk_link_of(client, learner->address);
+        if (link != NULL) link->is_known = true;
+    }
     learner->is_asking = false;
     if (code != 200) {
         char status[200];
@@ -92,7 +94,7 @@ static void take_answer(struct rk_learner *learner, int code, struct rk_slice te
                          strstr(detail, "TLS") != NULL;
         if (code == 401)
             fail_login(learner, detail != NULL ? detail : status);
-        else if (needs_tls || (code == 0 && rk_fetch_is_mismatch(learner->fetch)))
+        else if (needs_tls || (code == 0 && result->is_mismatch))
             rk_mismatch_report(&learner->mismatch, client, learner->found, learner->address,
                                needs_tls ? RK_MISMATCH_TLS_REQUIRED : why);
         else
@@ -106,73 +108,24 @@ static void take_answer(struct rk_learner *learner, int code, struct rk_slice te
         note(learner, "GET /cluster did not return a Rukun cluster document");
 }
 
-static void on_answer(struct evhttp_request *request, void *context)
-{
-    struct evbuffer *body =
-        request != NULL ? evhttp_request_get_input_buffer(request) : NULL;
-    struct rk_slice text = RK_SLICE_EMPTY;
-    if (body != NULL)
-        text = rk_slice_of(evbuffer_pullup(body, -1), evbuffer_get_length(body));
-    take_answer(context, request != NULL ? evhttp_request_get_response_code(request) : 0,
-                text, "no response");
-}
-
-/* Someone is there who speaks no HTTP, perhaps the node's other protocol. */
-static void on_error(enum evhttp_request_error error, void *context)
-{
-    struct rk_learner *learner = context;
-    struct rk_link *link = rk_link_of(learner->client, learner->address);
-    (void)error;
-    if (link != NULL) link->is_known = true;
-}
-
-static void on_fetched(void *context, int status, struct rk_slice body, const char *why)
-{
-    struct rk_learner *learner = context;
-    if (status == 0) on_error(EVREQ_HTTP_INVALID_HEADER, learner);
-    take_answer(learner, status, body, why);
-}
-
-static void ask_secure(struct rk_learner *learner, const struct addrinfo *to)
-{
-    learner->fetch =
-        rk_fetch_new(learner->client, learner->address, to, ANSWER_MS, on_fetched, learner);
-    learner->is_asking = learner->fetch != NULL;
-}
-
 static void ask(struct rk_learner *learner)
 {
+    struct rukun_client *client = learner->client;
     const struct addrinfo *to = learner->next;
-    char host[128], port[sizeof("65535")]; /* both are numeric */
     learner->next = to->ai_next;
     rk_mismatch_attempt(&learner->mismatch, to);
-    if (learner->client->trust != NULL) {
-        ask_secure(learner, to);
-        return;
-    }
-    if (getnameinfo(to->ai_addr, to->ai_addrlen, host, sizeof(host), port, sizeof(port),
-                    NI_NUMERICHOST | NI_NUMERICSERV) != 0)
-        return;
-    learner->connection = evhttp_connection_base_new(learner->client->base, NULL, host,
-                                                     (uint16_t)strtoul(port, NULL, 10));
-    if (learner->connection == NULL) return;
-    bool is_hasty = learner->next != NULL && !learner->has_failed;
-    long limit_ms = is_hasty ? ANSWER_HASTY_MS : ANSWER_MS;
-    struct timeval limit = {limit_ms / 1000, (limit_ms % 1000) * 1000};
-    evhttp_connection_set_timeout_tv(learner->connection, &limit);
-    evhttp_connection_set_max_body_size(learner->connection, BODY_MAX);
-    struct evhttp_request *request = evhttp_request_new(on_answer, learner);
-    if (request == NULL) return;
-    evhttp_request_set_error_cb(request, on_error);
-    evhttp_add_header(evhttp_request_get_output_headers(request), "Host", learner->address);
-    char authorization[RK_FETCH_AUTHORIZATION_SIZE];
-    rk_fetch_authorization(authorization, learner->client);
-    if (authorization[0] != '\0')
-        evhttp_add_header(evhttp_request_get_output_headers(request), "Authorization",
-                          authorization);
-    learner->is_asking = true; /* before the call, which may end it already */
-    if (evhttp_make_request(learner->connection, request, EVHTTP_REQ_GET, "/cluster") != 0)
-        learner->is_asking = false;
+    bool is_hasty = client->trust == NULL && learner->next != NULL && !learner->has_failed;
+    const struct rk_fetch_options options = {.base = client->base,
+                                             .trust = client->trust,
+                                             .token = client->token,
+                                             .address = learner->address,
+                                             .timeout_ms =
+                                                 is_hasty ? ANSWER_HASTY_MS : ANSWER_MS,
+                                             .done = on_fetched,
+                                             .context = learner};
+    learner->fetch = rk_fetch_new(&options, to);
+    learner->is_asking = learner->fetch != NULL;
+    if (!learner->is_asking && client->trust == NULL) note(learner, "no response");
 }
 
 static void on_found(void *context, struct addrinfo *found, const char *why)
@@ -186,8 +139,6 @@ static void on_found(void *context, struct addrinfo *found, const char *why)
 
 static void hang_up(struct rk_learner *learner)
 {
-    if (learner->connection != NULL) evhttp_connection_free(learner->connection);
-    learner->connection = NULL;
     rk_fetch_free(learner->fetch);
     learner->fetch = NULL;
     learner->is_asking = false;

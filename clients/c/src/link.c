@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
-#include "envelope.h"
+#include "net/envelope.h"
 #include "locks.h"
 
 #define RECONNECT_FIRST_MS 20

@@ -6,7 +6,7 @@
 
 #include "base/alloc.h"
 #include "calls.h"
-#include "envelope.h"
+#include "net/envelope.h"
 #include "options.h"
 
 #define STALE_MIN_MS 100

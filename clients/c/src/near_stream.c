@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "envelope.h"
+#include "net/envelope.h"
 
 enum { ASK_MIN_MS = 25, AGAIN_MS = 100 };
 

@@ -6,7 +6,7 @@
 #include "base/alloc.h"
 #include "base/hash.h"
 #include "base/mutant.h"
-#include "platform.h"
+#include "util/platform.h"
 
 enum { SPINS = 200, BUCKETS_FIRST = 64 };
 

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <sys/socket.h>
 
-#include "envelope.h"
+#include "net/envelope.h"
 #include "locks.h"
 
 enum { KEPT_MAX = 65536 }; /* bytes of memory that a link keeps for what it sends */

@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
-#include "envelope.h"
+#include "net/envelope.h"
 
 enum { QUESTIONS_MAX = 64 };
 

@@ -1,6 +1,6 @@
 /* Which locks a client believes in: never one that is lost for longer than it takes to hear
  * of it, and never none that it has. */
-#include "holds.h"
+#include "util/holds.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

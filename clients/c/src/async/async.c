@@ -1,0 +1,325 @@
+/* async.c - the functions that start a call and return at once. */
+#include "async/completions.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/alloc.h"
+
+/* What every call is begun with. */
+struct begin {
+    rukun_pending **out;
+    rukun_client *client;
+    rukun_completions *to;
+    void *context;
+};
+
+/* The status says whether the call could be made; then it is under way from here on. */
+static rukun_status start(const struct begin *begin, enum rk_gives gives, uint32_t goes,
+                          enum rk_status status, struct rk_call *call, rukun_error *err)
+{
+    if (begin->out != NULL) *begin->out = NULL;
+    if (status != RK_OK) return (rukun_status)status;
+    struct rukun_pending *pending = NULL;
+    status = rk_pending_new(&pending, begin->client, begin->to, begin->context, err);
+    if (status != RK_OK) {
+        rk_call_free(call);
+        return (rukun_status)status;
+    }
+    pending->gives = gives;
+    pending->goes = goes;
+    pending->call = call;
+    if (begin->out != NULL) *begin->out = pending;
+    rk_pending_start(pending);
+    return RUKUN_OK;
+}
+
+/* --- locks */
+
+static rukun_status acquire(const struct begin *begin, const struct rk_wanted *wanted,
+                            rukun_error *err)
+{
+    rukun_lock_opts own;
+    struct rukun_pending *pending = NULL;
+    if (begin->out != NULL) *begin->out = NULL;
+    enum rk_status status =
+        rk_pending_new(&pending, begin->client, begin->to, begin->context, err);
+    if (status != RK_OK) return (rukun_status)status;
+    pending->gives = RK_GIVES_LOCK;
+    status = rk_lock_prepare(&pending->lock, begin->client, wanted, &own, err);
+    if (status == RK_OK)
+        status = rk_acquire_new(&pending->acquire, pending->lock, &own, rk_pending_acquired,
+                                pending, err);
+    if (status != RK_OK) {
+        rk_pending_destroy(pending);
+        return (rukun_status)status;
+    }
+    if (begin->out != NULL) *begin->out = pending;
+    rk_pending_start(pending);
+    return RUKUN_OK;
+}
+
+rukun_status rukun_lock_acquire_start(rukun_pending **out, rukun_client *client,
+                                      const char *resource, const rukun_lock_opts *opts,
+                                      rukun_completions *to, void *context,
+                                      rukun_error *err)
+{
+    return acquire(&(struct begin){out, client, to, context},
+                   &(struct rk_wanted){resource, NULL, 0, opts, false}, err);
+}
+
+rukun_status rukun_lock_acquire_many_start(rukun_pending **out, rukun_client *client,
+                                           const rukun_resource *resources, size_t count,
+                                           const rukun_lock_opts *opts,
+                                           rukun_completions *to, void *context,
+                                           rukun_error *err)
+{
+    return acquire(&(struct begin){out, client, to, context},
+                   &(struct rk_wanted){NULL, resources, count, opts, false}, err);
+}
+
+rukun_status rukun_lock_release_start(rukun_pending **out, rukun_lock *lock,
+                                      rukun_completions *to, void *context,
+                                      rukun_error *err)
+{
+    if (out != NULL) *out = NULL;
+    if (lock == NULL) return (rukun_status)rk_error_set(err, RK_EINVAL, "lock is NULL");
+    struct begin begin = {out, lock->client, to, context};
+    struct rk_call *call = NULL;
+    enum rk_status status = rk_release_call(&call, lock, err);
+    return start(&begin, RK_GIVES_NOTHING, 0, status, call, err);
+}
+
+/* status is the result of beginning the operation. */
+static rukun_status start_extend(const struct begin *begin, enum rk_status status,
+                                 const struct rk_extend *extend, rukun_error *err)
+{
+    if (begin->out != NULL) *begin->out = NULL;
+    if (status != RK_OK) return (rukun_status)status;
+    struct rukun_pending *pending = NULL;
+    status = rk_pending_new(&pending, extend->lock->client, begin->to, begin->context, err);
+    if (status != RK_OK) return (rukun_status)status;
+    pending->extend = *extend;
+    status = rk_extend_call(&pending->call, &pending->extend, err);
+    if (status != RK_OK) {
+        rk_pending_destroy(pending);
+        return (rukun_status)status;
+    }
+    if (begin->out != NULL) *begin->out = pending;
+    rk_pending_start(pending);
+    return RUKUN_OK;
+}
+
+rukun_status rukun_lock_extend_start(rukun_pending **out, rukun_lock *lock,
+                                     uint64_t lease_ms, rukun_completions *to,
+                                     void *context, rukun_error *err)
+{
+    struct rk_extend extend;
+    enum rk_status status = rk_extend_begin(&extend, lock, lease_ms, err);
+    return start_extend(&(struct begin){out, NULL, to, context}, status, &extend, err);
+}
+
+rukun_status rukun_lock_upgrade_start(rukun_pending **out, rukun_lock *lock,
+                                      uint64_t wait_ms, rukun_completions *to,
+                                      void *context, rukun_error *err)
+{
+    struct rk_extend extend;
+    enum rk_status status = rk_extend_begin_upgrade(&extend, lock, wait_ms, err);
+    return start_extend(&(struct begin){out, NULL, to, context}, status, &extend, err);
+}
+
+/* --- queues */
+
+rukun_status rukun_queue_publish_start(rukun_pending **out, rukun_client *client,
+                                       const char *topic, const rukun_message *message,
+                                       const rukun_publish_opts *opts,
+                                       rukun_completions *to, void *context,
+                                       rukun_error *err)
+{
+    struct begin begin = {out, client, to, context};
+    struct rk_call *call = NULL;
+    enum rk_status status = rk_publish_call(&call, client, topic, message, opts, err);
+    return start(&begin, RK_GIVES_IDS, 0, status, call, err);
+}
+
+rukun_status rukun_queue_publish_many_start(rukun_pending **out, rukun_client *client,
+                                            const char *topic,
+                                            const rukun_message *messages, size_t count,
+                                            const rukun_publish_opts *opts,
+                                            rukun_completions *to, void *context,
+                                            rukun_error *err)
+{
+    struct begin begin = {out, client, to, context};
+    struct rk_call *call = NULL;
+    enum rk_status status =
+        rk_publish_many_call(&call, client, topic, messages, count, opts, err);
+    return start(&begin, RK_GIVES_IDS, 0, status, call, err);
+}
+
+/* One request waits at most so long: a longer wait is several of the same. */
+static uint64_t wait_share(uint64_t wait_ms, uint32_t *goes)
+{
+    const uint64_t most = RK_DEADLINE_MAX_MS / 2;
+    *goes = 0;
+    if (wait_ms <= most) return wait_ms;
+    *goes = wait_ms / most < UINT32_MAX ? (uint32_t)(wait_ms / most) : UINT32_MAX;
+    return *goes < UINT32_MAX ? wait_ms / (*goes + 1) + 1 : most;
+}
+
+rukun_status rukun_queue_consume_start(rukun_pending **out, rukun_client *client,
+                                       const char *topic, const rukun_consume_opts *opts,
+                                       rukun_completions *to, void *context,
+                                       rukun_error *err)
+{
+    struct begin begin = {out, client, to, context};
+    struct rk_call *call = NULL;
+    uint32_t goes = 0;
+    uint64_t wait_ms = wait_share(opts != NULL ? opts->wait_ms : 0, &goes);
+    enum rk_status status = rk_consume_call(&call, client, topic, opts, wait_ms, err);
+    return start(&begin, RK_GIVES_DELIVERIES, goes, status, call, err);
+}
+
+rukun_status rukun_queue_ack_start(rukun_pending **out, rukun_client *client,
+                                   const char *id, rukun_completions *to, void *context,
+                                   rukun_error *err)
+{
+    struct begin begin = {out, client, to, context};
+    struct rk_call *call = NULL;
+    enum rk_status status = rk_settle_call(&call, client, RK_OP_QUEUE_ACK, id, 0, err);
+    return start(&begin, RK_GIVES_NOTHING, 0, status, call, err);
+}
+
+rukun_status rukun_queue_nack_start(rukun_pending **out, rukun_client *client,
+                                    const char *id, uint64_t delay_ms,
+                                    rukun_completions *to, void *context, rukun_error *err)
+{
+    struct begin begin = {out, client, to, context};
+    struct rk_call *call = NULL;
+    enum rk_status status =
+        rk_settle_call(&call, client, RK_OP_QUEUE_NACK, id, delay_ms, err);
+    return start(&begin, RK_GIVES_NOTHING, 0, status, call, err);
+}
+
+rukun_status rukun_queue_fail_start(rukun_pending **out, rukun_client *client,
+                                    const char *id, uint64_t delay_ms, const char *reason,
+                                    rukun_completions *to, void *context, rukun_error *err)
+{
+    struct begin begin = {out, client, to, context};
+    struct rk_call *call = NULL;
+    enum rk_status status = rk_fail_call(&call, client, id, delay_ms, reason, err);
+    return start(&begin, RK_GIVES_NOTHING, 0, status, call, err);
+}
+
+rukun_status rukun_queue_extend_start(rukun_pending **out, rukun_client *client,
+                                      const char *id, uint64_t visibility_ms,
+                                      rukun_completions *to, void *context,
+                                      rukun_error *err)
+{
+    struct begin begin = {out, client, to, context};
+    struct rk_call *call = NULL;
+    enum rk_status status =
+        rk_settle_call(&call, client, RK_OP_QUEUE_EXTEND, id, visibility_ms, err);
+    return start(&begin, RK_GIVES_NOTHING, 0, status, call, err);
+}
+
+/* --- caches */
+
+rukun_status rukun_cache_put_start(rukun_pending **out, rukun_client *client,
+                                   const char *cache, const char *key,
+                                   const rukun_message *value, const rukun_put_opts *opts,
+                                   rukun_completions *to, void *context, rukun_error *err)
+{
+    struct begin begin = {out, client, to, context};
+    struct rk_call *call = NULL;
+    enum rk_status status = rk_put_call(&call, client, cache, key, value, opts, err);
+    return start(&begin, RK_GIVES_VERSION, 0, status, call, err);
+}
+
+rukun_status rukun_cache_get_start(rukun_pending **out, rukun_client *client,
+                                   const char *cache, const char *key,
+                                   rukun_completions *to, void *context, rukun_error *err)
+{
+    struct begin begin = {out, client, to, context};
+    struct rk_call *call = NULL;
+    enum rk_status status = rk_get_call(&call, client, cache, key, err);
+    return start(&begin, RK_GIVES_VALUE, 0, status, call, err);
+}
+
+static enum rk_status near_read_new(struct rk_near_read **out, struct rk_call **call,
+                                    const struct rk_near_read *begun, rukun_error *err)
+{
+    size_t size = strlen(begun->key) + 1;
+    struct rk_near_read *read = rk_malloc(sizeof(*read) + size);
+    enum rk_status status = RK_ENOMEM;
+    if (read == NULL)
+        (void)rk_error_set(err, status, "out of memory");
+    else
+        status = rk_near_call(call, begun, err);
+    if (status != RK_OK) {
+        rk_free(read);
+        return status;
+    }
+    *read = *begun;
+    read->key = memcpy(read + 1, begun->key, size);
+    *out = read;
+    return RK_OK;
+}
+
+rukun_status rukun_near_get_start(rukun_pending **out, rukun_near *near, const char *key,
+                                  rukun_completions *to, void *context, rukun_error *err)
+{
+    if (out != NULL) *out = NULL;
+    if (near == NULL || key == NULL)
+        return (rukun_status)rk_error_set(err, RK_EINVAL, "an argument is NULL");
+    struct rukun_pending *pending = NULL;
+    enum rk_status status = rk_pending_new(&pending, near->client, to, context, err);
+    if (status != RK_OK) return (rukun_status)status;
+    struct rk_near_read begun;
+    pending->gives = RK_GIVES_VALUE;
+    if (!rk_near_begin(&pending->value, &begun, near, key)) {
+        status = near_read_new(&pending->read, &pending->call, &begun, err);
+        if (status != RK_OK) {
+            rk_near_release(near);
+            rk_pending_destroy(pending);
+            return (rukun_status)status;
+        }
+    }
+    if (out != NULL) *out = pending;
+    rk_pending_start(pending);
+    return RUKUN_OK;
+}
+
+rukun_status rukun_cache_delete_start(rukun_pending **out, rukun_client *client,
+                                      const char *cache, const char *key,
+                                      uint64_t if_version, rukun_completions *to,
+                                      void *context, rukun_error *err)
+{
+    struct begin begin = {out, client, to, context};
+    struct rk_call *call = NULL;
+    enum rk_status status = rk_delete_call(&call, client, cache, key, if_version, err);
+    return start(&begin, RK_GIVES_DELETED, 0, status, call, err);
+}
+
+rukun_status rukun_cache_add_start(rukun_pending **out, rukun_client *client,
+                                   const char *cache, const char *key, int64_t delta,
+                                   int64_t initial, uint64_t ttl_ms, rukun_completions *to,
+                                   void *context, rukun_error *err)
+{
+    struct begin begin = {out, client, to, context};
+    struct rk_call *call = NULL;
+    enum rk_status status =
+        rk_add_call(&call, client, cache, key, delta, initial, ttl_ms, err);
+    return start(&begin, RK_GIVES_NUMBER, 0, status, call, err);
+}
+
+/* --- all else */
+
+rukun_status rukun_call_start(rukun_pending **out, rukun_client *client,
+                              const char *operation, const char *request,
+                              rukun_completions *to, void *context, rukun_error *err)
+{
+    struct begin begin = {out, client, to, context};
+    struct rk_call *call = NULL;
+    enum rk_status status = rk_named_call(&call, client, operation, request, err);
+    return start(&begin, RK_GIVES_TEXT, 0, status, call, err);
+}

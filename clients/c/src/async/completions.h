@@ -1,0 +1,61 @@
+/* completions.h - what is under way for a queue of completions, and how it ends there.
+ * async.c starts it. */
+#ifndef RUKUN_COMPLETIONS_H
+#define RUKUN_COMPLETIONS_H
+
+#include "calls.h"
+#include "lock/extend.h"
+#include "locks.h"
+#include "near.h"
+#include "rukun/async.h"
+
+/* What an answer is turned into. */
+enum rk_gives {
+    RK_GIVES_NOTHING = 0,
+    RK_GIVES_LOCK,
+    RK_GIVES_DELIVERIES,
+    RK_GIVES_VALUE,
+    RK_GIVES_TEXT,
+    RK_GIVES_IDS,
+    RK_GIVES_VERSION,
+    RK_GIVES_NUMBER,
+    RK_GIVES_DELETED,
+};
+
+struct rukun_pending {
+    struct rk_list link;          /* in to->under_way, then in to->ended (to) */
+    struct rukun_completions *to; /* retained */
+    struct rukun_client *client;  /* retained */
+    void *context;
+    enum rk_gives gives;
+    bool has_ended;    /* (to) */
+    bool is_cancelled; /* (to) */
+    bool is_forgotten; /* (to) nobody will ask for it */
+    uint32_t goes;     /* requests that follow when this one's wait is over */
+    /* One of both; after the end the call holds the answer. */
+    struct rk_call *call;
+    struct rk_acquire *acquire;
+    struct rk_near_read *read; /* of a near cache; its key is behind it */
+    struct rk_extend extend;   /* of an extension or upgrade; otherwise its lock is NULL */
+    /* The end. */
+    enum rk_status status;
+    rukun_error *err; /* NULL where it went well, or without memory */
+    struct rukun_lock *lock;
+    rukun_deliveries *deliveries;
+    rukun_value *value;
+    rukun_text *text;
+    char *ids;
+    size_t id_count;
+    int64_t number;
+};
+
+/* Something that is not started yet. */
+enum rk_status rk_pending_new(struct rukun_pending **out, struct rukun_client *client,
+                              struct rukun_completions *to, void *context,
+                              rukun_error *err);
+/* With a call or with an acquire, which end there from now on; without any it has ended. */
+void rk_pending_start(struct rukun_pending *pending);
+void rk_pending_destroy(struct rukun_pending *pending);
+/* For rk_acquire_new. */
+void rk_pending_acquired(void *context, enum rk_status status, const rukun_error *err);
+#endif

@@ -1,0 +1,90 @@
+#include "net/http.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <strings.h>
+
+size_t rk_get_format(char out[RK_GET_REQUEST_SIZE], const char *address, const char *path,
+                     const char *token)
+{
+    char safe[256];
+    (void)snprintf(safe, sizeof(safe), "%s", token);
+    /* A line break would end the header. No valid token has one, so the node rejects it. */
+    for (char *at = safe; *at != '\0'; at++)
+        if ((unsigned char)*at < ' ') *at = '?';
+    return (size_t)snprintf(
+        out, RK_GET_REQUEST_SIZE,
+        "GET %.200s HTTP/1.1\r\nHost: %.263s%s%s\r\nConnection: close\r\n\r\n", path,
+        address, safe[0] != '\0' ? "\r\nAuthorization: Bearer " : "", safe);
+}
+
+static void parse_header(struct rk_get_response *response, const char *line)
+{
+    if (strncasecmp(line, "Transfer-Encoding:", 18) == 0) {
+        response->is_chunked = strstr(line, "chunked") != NULL;
+    } else if (strncasecmp(line, "Content-Length:", 15) == 0) {
+        response->has_length = true;
+        response->left_size = strtoull(line + 15, NULL, 10);
+    } else if (line[0] == '\0') {
+        response->state = response->is_chunked      ? RK_GET_CHUNK_SIZE
+                          : !response->has_length   ? RK_GET_BODY_UNTIL_CLOSE
+                          : response->left_size > 0 ? RK_GET_BODY
+                                                    : RK_GET_DONE;
+    }
+}
+
+static const char *parse_line(struct rk_get_response *response, const char *line)
+{
+    char *end;
+    switch (response->state) {
+    case RK_GET_STATUS_LINE:
+        response->is_http_1_0 = strncmp(line, "HTTP/1.0 ", 9) == 0;
+        if (!response->is_http_1_0 && strncmp(line, "HTTP/1.1 ", 9) != 0)
+            return RK_GET_NOT_HTTP;
+        response->status = (int)strtol(line + 9, NULL, 10);
+        response->state = RK_GET_HEADERS;
+        return NULL;
+    case RK_GET_HEADERS: parse_header(response, line); return NULL;
+    case RK_GET_CHUNK_SIZE: /* RFC 9112, section 7.1 */
+        response->left_size = strtoull(line, &end, 16);
+        if (end == line || (*end != '\0' && *end != ';'))
+            return "invalid HTTP response: malformed chunk";
+        response->state = response->left_size > 0 ? RK_GET_BODY : RK_GET_DONE;
+        return NULL;
+    default: response->state = RK_GET_CHUNK_SIZE; return NULL;
+    }
+}
+
+const char *rk_get_parse(struct rk_get_response *response, struct rk_slice *input,
+                         struct rk_slice *body)
+{
+    *body = rk_slice_of(input->data, 0);
+    if (response->state == RK_GET_BODY || response->state == RK_GET_BODY_UNTIL_CLOSE) {
+        body->size = input->size;
+        if (response->state == RK_GET_BODY) {
+            if (body->size > response->left_size) body->size = (size_t)response->left_size;
+            response->left_size -= body->size;
+            if (response->left_size == 0)
+                response->state = response->is_chunked ? RK_GET_CHUNK_END : RK_GET_DONE;
+        }
+        *input = rk_slice_of(input->data + body->size, input->size - body->size);
+        return NULL;
+    }
+    while (input->size > 0) {
+        char c = (char)input->data[0];
+        *input = rk_slice_of(input->data + 1, input->size - 1);
+        if (c == '\n') {
+            size_t size = response->line_size;
+            if (size > 0 && response->line[size - 1] == '\r') size--;
+            response->line[size] = '\0';
+            response->line_size = 0;
+            return parse_line(response, response->line);
+        }
+        /* A proxy may add long headers, of which the beginning is enough. */
+        if (response->line_size < RK_GET_LINE_MAX - 1)
+            response->line[response->line_size++] = c;
+        else if (response->state != RK_GET_HEADERS)
+            return "invalid HTTP response: a line is too long";
+    }
+    return NULL;
+}

@@ -1,0 +1,273 @@
+#include "cli/node/connection.h"
+
+#include <errno.h>
+#include <netdb.h>
+#include <openssl/err.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/time.h>
+#include <unistd.h>
+
+#include "base/token.h"
+#include "c/src/net/http.h"
+#include "pem/pem.h"
+
+static bool take_token(char out[CONNECTION_TOKEN_SIZE])
+{
+    const char *typed = getenv("RUKUN_TOKEN");
+    struct rk_slice token = rk_token_trim(rk_slice_of_string(typed != NULL ? typed : ""));
+    if (token.size >= CONNECTION_TOKEN_SIZE) return false;
+    /* A line break would end an HTTP header. No valid token has one. */
+    for (size_t i = 0; i < token.size; i++)
+        out[i] = (char)(token.data[i] < ' ' ? '?' : token.data[i]);
+    out[token.size] = '\0';
+    return true;
+}
+
+bool connection_settings_init(struct connection_settings *out, const char *endpoints,
+                              char error[CONNECTION_ERROR_SIZE])
+{
+    const struct rk_trust_options files = {.ca = getenv("RUKUN_CA"),
+                                           .cert = getenv("RUKUN_CERT"),
+                                           .key = getenv("RUKUN_KEY"),
+                                           .home = getenv("HOME")};
+    struct rk_slice list = rk_slice_of_string(endpoints);
+    struct rk_endpoint endpoint;
+    struct rk_endpoint_error invalid;
+    bool said[RK_TLS_NO + 1] = {false};
+    enum rk_status status;
+    memset(out, 0, sizeof(*out));
+    while ((status = rk_endpoint_take(&endpoint, &list, &invalid)) == RK_OK)
+        said[endpoint.tls] = true;
+    if (status == RK_EINVAL || (said[RK_TLS_YES] && said[RK_TLS_NO])) {
+        (void)snprintf(error, CONNECTION_ERROR_SIZE,
+                       "invalid --endpoints or RUKUN_ENDPOINTS: %.200s",
+                       status == RK_EINVAL ? invalid.text
+                                           : "TLS and plaintext schemes cannot be mixed");
+        return false;
+    }
+    if (!take_token(out->token)) {
+        (void)snprintf(error, CONNECTION_ERROR_SIZE, "RUKUN_TOKEN is longer than %d bytes",
+                       CONNECTION_TOKEN_SIZE - 1);
+        return false;
+    }
+    bool has_ca = files.ca != NULL && files.ca[0] != '\0';
+    if (said[RK_TLS_NO] || (!said[RK_TLS_YES] && !has_ca)) return true;
+    if (rk_trust_new(&out->trust, &files, error) == RK_OK) return true;
+    size_t size = strlen(error);
+    if (strstr(error, "RUKUN_") == NULL)
+        (void)snprintf(error + size, CONNECTION_ERROR_SIZE - size, " (check %s)",
+                       strncmp(error, "ca", 2) == 0 ? "RUKUN_CA"
+                                                    : "RUKUN_CERT and RUKUN_KEY");
+    return false;
+}
+
+void connection_settings_fini(struct connection_settings *settings)
+{
+    rk_trust_free(settings->trust);
+    settings->trust = NULL;
+}
+
+bool connection_fail(struct connection *connection, enum connection_failure failure,
+                     const char *error)
+{
+    if (connection->failure != CONNECTION_OK) return false;
+    connection->failure = failure;
+    (void)snprintf(connection->error, sizeof(connection->error), "%.255s", error);
+    return false;
+}
+
+static bool is_certificate_alert(int reason)
+{
+    return reason == SSL_R_TLSV13_ALERT_CERTIFICATE_REQUIRED ||
+           reason == SSL_R_TLSV1_ALERT_UNKNOWN_CA ||
+           reason == SSL_R_TLSV1_ALERT_DECRYPT_ERROR ||
+           (reason >= SSL_R_SSLV3_ALERT_BAD_CERTIFICATE &&
+            reason <= SSL_R_SSLV3_ALERT_CERTIFICATE_UNKNOWN);
+}
+
+/* After a failed read, write or handshake; errno was 0 before it. */
+static bool explain(struct connection *connection)
+{
+    int number = errno;
+    char text[CONNECTION_ERROR_SIZE];
+    unsigned long code = ERR_peek_last_error();
+    int reason = ERR_GET_LIB(code) == ERR_LIB_SSL ? ERR_GET_REASON(code) : 0;
+    const char *words = reason != 0 ? ERR_reason_error_string(code) : NULL;
+    long verdict =
+        connection->ssl != NULL ? SSL_get_verify_result(connection->ssl) : X509_V_OK;
+    ERR_clear_error();
+    if (verdict != X509_V_OK) {
+        (void)snprintf(text, sizeof(text),
+                       "the node's certificate is not accepted: %s (RUKUN_CA must be the "
+                       "CA that issued it)",
+                       X509_verify_cert_error_string(verdict));
+        return connection_fail(connection, CONNECTION_UNTRUSTED, text);
+    }
+    if (reason == SSL_R_WRONG_VERSION_NUMBER)
+        return connection_fail(connection, CONNECTION_BROKEN,
+                               "the port does not use TLS: use tcp:// or http:// in "
+                               "RUKUN_ENDPOINTS, or unset RUKUN_CA");
+    if (words != NULL && reason != SSL_R_UNEXPECTED_EOF_WHILE_READING) {
+        bool is_rejected = is_certificate_alert(reason);
+        (void)snprintf(text, sizeof(text), "%s: %s%s",
+                       is_rejected ? "the client certificate is not accepted" : "TLS error",
+                       words, is_rejected ? " (check RUKUN_CERT and RUKUN_KEY)" : "");
+        return connection_fail(connection,
+                               is_rejected ? CONNECTION_REJECTED : CONNECTION_BROKEN, text);
+    }
+    if (number == EAGAIN)
+        return connection_fail(connection, CONNECTION_SILENT, "no response");
+    return connection_fail(connection, CONNECTION_BROKEN,
+                           number != 0 ? strerror(number)
+                                       : "the node closed the connection; see its log");
+}
+
+static bool dial(struct connection *connection, const char *host, const char *port,
+                 int timeout_s)
+{
+    const struct timeval timeout = {timeout_s, 0};
+    struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *found = NULL;
+    int code = getaddrinfo(host, port, &hints, &found), number = 0;
+    if (code != 0)
+        return connection_fail(connection, CONNECTION_UNREACHABLE, gai_strerror(code));
+    for (const struct addrinfo *at = found; at != NULL; at = at->ai_next) {
+        int fd = socket(at->ai_family, at->ai_socktype | SOCK_CLOEXEC, at->ai_protocol);
+        if (fd >= 0 &&
+            setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof(timeout)) == 0 &&
+            setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof(timeout)) == 0 &&
+            connect(fd, at->ai_addr, at->ai_addrlen) == 0) {
+            connection->fd = fd;
+            break;
+        }
+        number = errno == EINPROGRESS ? ETIMEDOUT : errno;
+        if (fd >= 0) (void)close(fd);
+    }
+    freeaddrinfo(found);
+    return connection->fd >= 0 ||
+           connection_fail(connection, CONNECTION_UNREACHABLE, strerror(number));
+}
+
+void connection_describe(struct connection_certificate *out, const X509 *cert)
+{
+    rk_pem_common_name(cert, out->name, sizeof(out->name));
+    out->begin = rk_pem_seconds(X509_get0_notBefore(cert));
+    out->end = rk_pem_seconds(X509_get0_notAfter(cert));
+}
+
+/* Only records the chain: OpenSSL's verdict stands. */
+static int on_verified(int is_valid, X509_STORE_CTX *store)
+{
+    const SSL *ssl =
+        X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx());
+    struct connection *connection = SSL_get_app_data(ssl);
+    const STACK_OF(X509) *chain = X509_STORE_CTX_get0_chain(store);
+    int count = 0;
+    for (; count < sk_X509_num(chain) && count < CONNECTION_CHAIN_MAX; count++)
+        connection_describe(&connection->chain[count], sk_X509_value(chain, count));
+    connection->chain_count = count;
+    return is_valid;
+}
+
+bool connection_open(struct connection *out, const struct connection_settings *settings,
+                     const char *address, int timeout_s)
+{
+    char host[RK_ADDRESS_SIZE];
+    const char *port;
+    *out = (struct connection){.fd = -1};
+    if (!rk_address_split(address, host, &port))
+        return connection_fail(out, CONNECTION_UNREACHABLE,
+                               "invalid address: expected HOST:PORT");
+    if (!dial(out, host, port, timeout_s)) return false;
+    if (settings->trust == NULL) return true;
+    host[strcspn(host, "%")] = '\0'; /* an IPv6 zone is not part of the name */
+    out->ssl = rk_trust_begin(settings->trust, host);
+    if (out->ssl == NULL || SSL_set_fd(out->ssl, out->fd) != 1)
+        return connection_fail(out, CONNECTION_BROKEN, "out of memory");
+    (void)SSL_set_app_data(out->ssl, out);
+    SSL_set_verify(out->ssl, SSL_VERIFY_PEER, on_verified);
+    ERR_clear_error();
+    errno = 0;
+    return SSL_connect(out->ssl) == 1 || explain(out);
+}
+
+size_t connection_read(struct connection *connection, void *to, size_t size)
+{
+    ssize_t got;
+    do {
+        errno = 0;
+        got = connection->ssl != NULL ? SSL_read(connection->ssl, to, (int)size)
+                                      : recv(connection->fd, to, size, 0);
+    } while (got < 0 && errno == EINTR);
+    if (got > 0) return (size_t)got;
+    (void)explain(connection);
+    return 0;
+}
+
+bool connection_write(struct connection *connection, const void *data, size_t size)
+{
+    errno = 0;
+    ssize_t sent = connection->ssl != NULL ? SSL_write(connection->ssl, data, (int)size)
+                                           : send(connection->fd, data, size, MSG_NOSIGNAL);
+    if (sent == (ssize_t)size) return true;
+    /* With TLS 1.3, the alert that rejects a client certificate comes after the handshake.
+     */
+    char byte;
+    if (connection->ssl != NULL && (errno == EPIPE || errno == ECONNRESET)) {
+        ERR_clear_error();
+        (void)connection_read(connection, &byte, 1);
+    }
+    return explain(connection);
+}
+
+void connection_close(struct connection *connection)
+{
+    SSL_free(connection->ssl);
+    if (connection->fd >= 0) (void)close(connection->fd);
+    connection->ssl = NULL;
+    connection->fd = -1;
+}
+
+/* Reads until the response is complete, or until its end is known to be undetectable. */
+static bool read_response(struct connection *connection, struct rk_get_response *response,
+                          FILE *out, uint64_t *size)
+{
+    char buffer[64 << 10];
+    struct rk_slice input = RK_SLICE_EMPTY, body;
+    while (response->state != RK_GET_DONE) {
+        /* Only a TLS port's rejection of plaintext has a body without framing. */
+        if (response->state == RK_GET_BODY_UNTIL_CLOSE &&
+            (response->status != 400 || *size >= RK_GET_LINE_MAX))
+            break;
+        if (input.size == 0)
+            input =
+                rk_slice_of(buffer, connection_read(connection, buffer, sizeof(buffer)));
+        if (input.size == 0) return false;
+        const char *error = rk_get_parse(response, &input, &body);
+        if (response->is_http_1_0 || (error != NULL && strcmp(error, RK_GET_NOT_HTTP) == 0))
+            error = RK_GET_NOT_HTTP "; use the node's HTTP port";
+        if (error == NULL && fwrite(body.data, 1, body.size, out) != body.size)
+            error = strerror(errno);
+        if (error != NULL) return connection_fail(connection, CONNECTION_BROKEN, error);
+        *size += body.size;
+    }
+    return true;
+}
+
+int connection_get(struct connection *connection,
+                   const struct connection_settings *settings, const char *address,
+                   const char *path, FILE *out, uint64_t *size)
+{
+    char request[RK_GET_REQUEST_SIZE];
+    struct rk_get_response response = {0};
+    size_t request_size = rk_get_format(request, address, path, settings->token);
+    *size = 0;
+    if (!connection_write(connection, request, request_size)) return 0;
+    if (!read_response(connection, &response, out, size) &&
+        response.state != RK_GET_BODY_UNTIL_CLOSE)
+        return 0;
+    connection->failure = CONNECTION_OK;
+    connection->error[0] = '\0';
+    return response.status;
+}

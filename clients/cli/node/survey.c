@@ -1,0 +1,181 @@
+#include "cli/node/survey.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "c/src/net/here.h"
+
+/* A little more than the default election timeout, after which a node counts as down. */
+static const struct timespec notice_time = {1, 200000000};
+
+bool survey_is_bootstrapped(const json_t *cluster)
+{
+    return document_text(cluster, "cluster")[0] != '\0';
+}
+
+static size_t rank_of(const json_t *cluster)
+{
+    size_t i, up = 0;
+    json_t *node;
+    if (json_object_get(cluster, "nodes") == NULL) return 0;
+    json_array_foreach(json_object_get(cluster, "nodes"), i, node)
+    {
+        up += document_is_true(node, "up");
+    }
+    return 1 + up + (survey_is_bootstrapped(cluster) ? SURVEY_NODES_MAX : 0);
+}
+
+/* Of equally good documents, the later one is taken. */
+static void choose(struct survey *survey, json_t *cluster)
+{
+    if (rank_of(cluster) == 0 || rank_of(cluster) < rank_of(survey->cluster)) return;
+    json_incref(cluster);
+    json_decref(survey->cluster);
+    survey->cluster = cluster;
+}
+
+static void ask_endpoints(struct survey *survey)
+{
+    probe_run(survey->endpoints, survey->endpoint_count, &survey->settings);
+    for (size_t i = survey->endpoint_count; i-- > 0;)
+        choose(survey, survey->endpoints[i].document);
+}
+
+/* librukun accepts an HTTP port where it expects an RPC port, and the reverse. */
+static void try_other_protocol(struct survey *survey)
+{
+    struct probe *others = calloc(survey->endpoint_count + 1, sizeof(*others));
+    if (others == NULL) return;
+    for (size_t i = 0; i < survey->endpoint_count; i++) {
+        const struct probe *first = &survey->endpoints[i];
+        memcpy(others[i].address, first->address, sizeof(first->address));
+        others[i].path = first->path == NULL ? "/cluster" : NULL;
+        others[i].is_due = first->connection.failure == CONNECTION_SILENT ||
+                           first->connection.failure == CONNECTION_BROKEN;
+    }
+    probe_run(others, survey->endpoint_count, &survey->settings);
+    for (size_t i = 0; i < survey->endpoint_count; i++) {
+        if (others[i].document != NULL || others[i].problem != NULL)
+            survey->endpoints[i] = others[i];
+        choose(survey, others[i].document);
+    }
+    free(others);
+}
+
+static size_t port_count(const struct survey *survey)
+{
+    size_t count = json_array_size(survey->nodes);
+    return (count < SURVEY_NODES_MAX ? count : SURVEY_NODES_MAX) * SURVEY_PORTS;
+}
+
+/* The nodes' own documents are newer than the one that named them, so they replace it. */
+static void ask_nodes(struct survey *survey)
+{
+    json_t *former = survey->cluster;
+    survey->cluster = NULL;
+    probe_run(survey->ports, port_count(survey), &survey->settings);
+    for (size_t i = SURVEY_RPC; i < port_count(survey); i += SURVEY_PORTS) {
+        json_t *own = survey->ports[i].document;
+        if (!survey_is_bootstrapped(former) ||
+            strcmp(document_text(own, "cluster"), document_text(former, "cluster")) == 0)
+            choose(survey, own);
+    }
+    if (survey->cluster == NULL) survey->cluster = json_incref(former);
+    json_decref(former);
+}
+
+/* The others may not have noticed yet that a node has just failed. */
+static bool is_outdated(const struct survey *survey)
+{
+    size_t i;
+    json_t *node;
+    json_array_foreach(json_object_get(survey->cluster, "nodes"), i, node)
+    {
+        if (document_is_true(node, "up") &&
+            !survey_has_response(survey, document_text(node, "name")))
+            return true;
+    }
+    return false;
+}
+
+static void visit_nodes(struct survey *survey)
+{
+    survey->nodes = json_incref(json_object_get(survey->cluster, "nodes"));
+    for (size_t i = 0; i < port_count(survey); i++) {
+        struct probe *probe = &survey->ports[i];
+        bool is_http = i % SURVEY_PORTS == SURVEY_HTTP;
+        const json_t *node = json_array_get(survey->nodes, i / SURVEY_PORTS);
+        (void)snprintf(probe->address, sizeof(probe->address), "%s",
+                       document_text(node, is_http ? "http" : "rpc"));
+        probe->path = is_http ? "/health" : NULL;
+        probe->is_due = probe->address[0] != '\0';
+    }
+    ask_nodes(survey);
+    if (!is_outdated(survey)) return;
+    (void)nanosleep(&notice_time, NULL);
+    for (size_t i = 0; i < port_count(survey); i++)
+        survey->ports[i].is_due = survey->ports[i].document != NULL;
+    ask_nodes(survey);
+}
+
+struct survey *survey_new(const char *endpoints, char error[CONNECTION_ERROR_SIZE])
+{
+    struct rk_endpoint endpoint;
+    struct rk_endpoint_error invalid;
+    if (endpoints == NULL) endpoints = getenv("RUKUN_ENDPOINTS");
+    if (endpoints == NULL || endpoints[0] == '\0') endpoints = rk_endpoints_here();
+    struct rk_slice list = rk_slice_of_string(endpoints);
+    struct survey *survey = calloc(1, sizeof(*survey));
+    (void)snprintf(error, CONNECTION_ERROR_SIZE, "out of memory");
+    if (survey == NULL || !connection_settings_init(&survey->settings, endpoints, error)) {
+        free(survey);
+        return NULL;
+    }
+    while (survey->endpoint_count < SURVEY_ENDPOINTS_MAX &&
+           rk_endpoint_take(&endpoint, &list, &invalid) == RK_OK) {
+        struct probe *probe = &survey->endpoints[survey->endpoint_count++];
+        memcpy(probe->address, endpoint.address, sizeof(probe->address));
+        probe->path = endpoint.is_http ? "/cluster" : NULL;
+        probe->is_due = true;
+    }
+    if (survey->endpoint_count == 0) {
+        (void)snprintf(error, CONNECTION_ERROR_SIZE,
+                       "no endpoints given; set --endpoints or RUKUN_ENDPOINTS");
+        survey_free(survey);
+        return NULL;
+    }
+    ask_endpoints(survey);
+    if (survey->cluster == NULL) try_other_protocol(survey);
+    if (survey->cluster != NULL) visit_nodes(survey);
+    return survey;
+}
+
+void survey_free(struct survey *survey)
+{
+    if (survey == NULL) return;
+    for (size_t i = 0; i < survey->endpoint_count; i++)
+        probe_fini(&survey->endpoints[i]);
+    for (size_t i = 0; i < port_count(survey); i++)
+        probe_fini(&survey->ports[i]);
+    json_decref(survey->nodes);
+    json_decref(survey->cluster);
+    connection_settings_fini(&survey->settings);
+    free(survey);
+}
+
+const struct probe *survey_probe(const struct survey *survey, const char *node,
+                                 enum survey_port port)
+{
+    static const struct probe none;
+    for (size_t i = 0; i < port_count(survey) / SURVEY_PORTS; i++)
+        if (strcmp(document_text(json_array_get(survey->nodes, i), "name"), node) == 0)
+            return &survey->ports[i * SURVEY_PORTS + port];
+    return &none;
+}
+
+bool survey_has_response(const struct survey *survey, const char *node)
+{
+    return probe_has_response(survey_probe(survey, node, SURVEY_RPC)) ||
+           probe_has_response(survey_probe(survey, node, SURVEY_HTTP));
+}

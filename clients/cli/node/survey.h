@@ -1,0 +1,30 @@
+/* survey.h - probes the endpoints, and then every node that they name. */
+#ifndef RUKUN_CLI_SURVEY_H
+#define RUKUN_CLI_SURVEY_H
+
+#include "cli/node/probe.h"
+
+enum { SURVEY_ENDPOINTS_MAX = 64, SURVEY_NODES_MAX = 64 };
+enum survey_port { SURVEY_RPC, SURVEY_HTTP, SURVEY_PORTS };
+
+struct survey {
+    struct connection_settings settings;
+    /* The cluster as seen by the node that reaches the most others; NULL: none told. */
+    json_t *cluster;
+    json_t *nodes; /* the nodes that were probed, in the order of `ports` */
+    size_t endpoint_count;
+    struct probe endpoints[SURVEY_ENDPOINTS_MAX];
+    struct probe ports[SURVEY_NODES_MAX * SURVEY_PORTS]; /* hello and /health of each */
+};
+
+/* endpoints: NULL for the environment's or this machine's. NULL: error says which setting
+ * is invalid. */
+struct survey *survey_new(const char *endpoints, char error[CONNECTION_ERROR_SIZE]);
+void survey_free(struct survey *survey);
+
+/* Never NULL. The address is "" if the node's port is unknown and was not probed. */
+const struct probe *survey_probe(const struct survey *survey, const char *node,
+                                 enum survey_port port);
+bool survey_has_response(const struct survey *survey, const char *node);
+bool survey_is_bootstrapped(const json_t *cluster);
+#endif

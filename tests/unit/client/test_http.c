@@ -1,0 +1,99 @@
+/* The HTTP client's requests, and its parser with the input split at every size. */
+#include "net/http.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#define CHUNKED "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"
+
+/* expected is the body, or the error if there is one. */
+static void check(const char *text, enum rk_get_state state, int status,
+                  const char *expected)
+{
+    size_t size = strlen(text);
+    for (size_t step = 1; step <= size; step++) {
+        struct rk_get_response response = {0};
+        struct rk_slice input = rk_slice_of(text, 0), part;
+        const char *error = NULL;
+        char body[64] = "";
+        size_t at = 0, body_size = 0;
+        while (error == NULL && response.state != RK_GET_DONE &&
+               (input.size || at < size)) {
+            if (input.size == 0) {
+                input = rk_slice_of(text + at, size - at < step ? size - at : step);
+                at += input.size;
+            }
+            error = rk_get_parse(&response, &input, &part);
+            memcpy(body + body_size, part.data, part.size);
+            body_size += part.size;
+        }
+        assert_string_equal(error != NULL ? error : body, expected);
+        assert_int_equal(response.state, state);
+        assert_int_equal(response.status, status);
+    }
+}
+
+static void test_each_kind_of_framing(void **state)
+{
+    (void)state;
+    check("HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nabcd", RK_GET_DONE, 200, "ab");
+    check("HTTP/1.1 401 No\nContent-Length: 0\n\n", RK_GET_DONE, 401, "");
+    check("HTTP/1.0 400 Bad\r\n\r\na\r\nb", RK_GET_BODY_UNTIL_CLOSE, 400, "a\r\nb");
+    check(CHUNKED "2;x=y\r\nab\r\nA\r\n0123456789\r\n0\r\n\r\n", RK_GET_DONE, 200,
+          "ab0123456789");
+}
+
+static void test_a_truncated_response_is_not_done(void **state)
+{
+    (void)state;
+    check("HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\nab", RK_GET_BODY, 200, "ab");
+    check(CHUNKED "2\r\nab\r\n", RK_GET_CHUNK_SIZE, 200, "ab");
+}
+
+static void test_invalid_responses(void **state)
+{
+    (void)state;
+    check("SSH-2.0-OpenSSH\r\n", RK_GET_STATUS_LINE, 0, RK_GET_NOT_HTTP);
+    check(CHUNKED "2x\r\n", RK_GET_CHUNK_SIZE, 200,
+          "invalid HTTP response: malformed chunk");
+}
+
+static void test_only_headers_may_exceed_the_line_limit(void **state)
+{
+    char text[RK_GET_LINE_MAX + 100];
+    (void)state;
+    (void)snprintf(text, sizeof(text), "HTTP/1.1 200 OK\r\nA: %*d\r\n\r\nab",
+                   RK_GET_LINE_MAX, 1);
+    check(text, RK_GET_BODY_UNTIL_CLOSE, 200, "ab");
+    (void)snprintf(text, sizeof(text), "%*d", RK_GET_LINE_MAX, 1);
+    check(text, RK_GET_STATUS_LINE, 0, "invalid HTTP response: a line is too long");
+}
+
+static void test_a_token_cannot_add_a_header(void **state)
+{
+    char request[RK_GET_REQUEST_SIZE];
+    (void)state;
+    size_t size = rk_get_format(request, "n1:7401", "/cluster", "a\r\nB: c");
+    assert_int_equal(size, strlen(request));
+    assert_string_equal(request,
+                        "GET /cluster HTTP/1.1\r\nHost: n1:7401\r\n"
+                        "Authorization: Bearer a??B: c\r\nConnection: close\r\n\r\n");
+    (void)rk_get_format(request, "n1:7401", "/cluster", "");
+    assert_null(strstr(request, "Authorization"));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_each_kind_of_framing),
+        cmocka_unit_test(test_a_truncated_response_is_not_done),
+        cmocka_unit_test(test_invalid_responses),
+        cmocka_unit_test(test_only_headers_may_exceed_the_line_limit),
+        cmocka_unit_test(test_a_token_cannot_add_a_header),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
