@@ -8,6 +8,7 @@
 #include "rukund/http/http.h"
 #include "rukund/peer/peers.h"
 #include "rukund/rpc/rpc.h"
+#include "storage/reserve.h"
 
 #include <event2/dns.h>
 #include <event2/event.h>
@@ -64,10 +65,10 @@ static void io_write(void *context, struct rk_wal *wal, struct rk_wal_batch *bat
 /* A quarter of the disk's time at most, as of the loop's. */
 static void run_work(void *work)
 {
-    uint64_t start_us = rk_worker_us();
+    uint64_t start_us = rk_clock_us();
     rk_host_work_run(work);
     if (!rk_host_work_has_time(work)) return;
-    uint64_t rest_us = WRITE_RESTS * (rk_worker_us() - start_us);
+    uint64_t rest_us = WRITE_RESTS * (rk_clock_us() - start_us);
     if (rest_us > WRITE_REST_MAX_US) rest_us = WRITE_REST_MAX_US;
     const struct timespec rest = {0, (long)rest_us * 1000};
     (void)nanosleep(&rest, NULL);
@@ -82,13 +83,21 @@ static void io_work(void *context, struct rk_host_work *work)
 static void on_work_done(void *context, void *work)
 {
     struct rk_worker *worker = context;
-    rk_worker_touch(worker);
+    rk_reactor_touch(&worker->reactor);
     rk_host_work_done(worker->host, work);
 }
 
 static void io_reply(void *context, uint64_t call, const struct rk_reply *reply)
 {
-    rk_calls_answer(context, call, reply);
+    struct rk_worker *worker = context;
+    rk_calls_answer(&worker->calls, call, reply);
+}
+
+static bool io_prefault(void *context, struct rk_prefault *prefault,
+                        struct rk_prefault_need need)
+{
+    struct rk_worker *worker = context;
+    return rk_reactor_prefault(&worker->reactor, prefault, need);
 }
 
 static void io_log(void *context, enum rk_log_level level, const char *text)
@@ -130,7 +139,7 @@ static void on_written(void *context, enum rk_status status, const char *text)
         rk_log_event(&worker->log, RK_LOG_ERROR, "cannot write the write-ahead log",
                      RK_LOG_TEXT("reason", text),
                      RK_LOG_TEXT("code", rk_status_text(status)));
-    rk_worker_touch(worker);
+    rk_reactor_touch(&worker->reactor);
     rk_host_written(worker->host, status);
 }
 
@@ -155,27 +164,28 @@ static void on_disk_failed(void *context, enum rk_status status, const char *tex
 
 static void on_alarm(void *context)
 {
-    rk_worker_listen_again(context);
-    rk_worker_touch(context);
+    struct rk_worker *worker = context;
+    rk_worker_listen_again(worker);
+    rk_reactor_touch(&worker->reactor);
 }
 
 static void on_signal(evutil_socket_t number, short what, void *context)
 {
     struct rk_worker *worker = context;
     (void)what;
-    if (worker->is_stopping) {
+    if (worker->reactor.is_stopping) {
         rk_log_line(&worker->log, RK_LOG_WARN,
                     "received a second stop signal; exiting immediately");
-        worker->is_over = true;
+        worker->reactor.is_over = true;
         return;
     }
     rk_log_event(&worker->log, RK_LOG_INFO, "stopping",
                  RK_LOG_TEXT("signal", number == SIGINT ? "SIGINT" : "SIGTERM"));
-    worker->is_stopping = true;
-    worker->stop_by_us = rk_worker_us() + STOP_US;
+    worker->reactor.is_stopping = true;
+    worker->stop_by_us = rk_clock_us() + STOP_US;
     rk_http_stop(worker->http);
     rk_rpc_stop(worker->rpc);
-    rk_worker_touch(worker);
+    rk_reactor_touch(&worker->reactor);
     rk_host_stop(worker->host);
 }
 
@@ -185,27 +195,27 @@ static void on_signal(evutil_socket_t number, short what, void *context)
 static bool has_useless_backup(struct rk_worker *worker)
 {
     char path[RK_FS_PATH_MAX];
-    if (worker->engine == &rk_engine_embedded ||
+    if (rk_engine_is_embedded(&worker->engine) ||
         rk_fs_join(path, worker->config->data, "backup") != RK_OK ||
         !rk_backup_has_data(path))
         return false;
     rk_log_event(
         &worker->log, RK_LOG_ERROR,
         "a backup with queues or caches can only be restored with the embedded engine",
-        RK_LOG_TEXT("backup", path), RK_LOG_TEXT("engine", worker->engine->name));
+        RK_LOG_TEXT("backup", path), RK_LOG_TEXT("engine", worker->engine.ops->name));
     return true;
 }
 
 static void io_store_claim(void *context, const struct rk_host_store_claim *claim)
 {
     struct rk_worker *worker = context;
-    worker->engine->store_claim(worker, claim);
+    worker->engine.ops->store_claim(&worker->engine, claim);
 }
 
 static void io_store_write(void *context, const struct rk_host_store_batch *batch)
 {
     struct rk_worker *worker = context;
-    worker->engine->store_write(worker, batch);
+    worker->engine.ops->store_write(&worker->engine, batch);
 }
 
 static enum rk_status open_host(struct rk_worker *worker)
@@ -239,16 +249,16 @@ static enum rk_status open_host(struct rk_worker *worker)
         .snapshot_bytes = config->snapshot_bytes,
         .verify_ms = config->verify_seconds * 1000,
         .has_slices = true,
-        .has_store = worker->engine->store_write != NULL,
+        .has_store = !rk_engine_is_embedded(&worker->engine),
         .store_hold_ms = (uint32_t)config->redis_hold_ms,
         .side_bytes = part_of_memory(worker, SIDE_SHARE, SIDE_MIN, SIDE_MAX),
         .uncommitted_bytes = part_of_memory(worker, OPEN_SHARE, OPEN_MIN, OPEN_MAX),
-        .bounds = {[RK_ROOM_DISK] = rk_worker_disk_bound(worker),
+        .bounds = {[RK_ROOM_DISK] = worker->pressure.disk_bound,
                    [RK_ROOM_MEMORY] = rk_memory_bound(&worker->memory)},
         .fs = rk_fs_posix(),
     };
-    worker->warm_most = part_of_memory(worker, WARM_SHARE, 0, WARM_MAX);
-    rk_alloc_keep_warm(worker->warm_most);
+    worker->pressure.warm_size = part_of_memory(worker, WARM_SHARE, 0, WARM_MAX);
+    rk_alloc_keep_warm(worker->pressure.warm_size);
     worker->answers_most = part_of_memory(worker, HELD_SHARE, HELD_MIN, HELD_MAX);
     if (getrandom(&options.seed, sizeof(options.seed), 0) != sizeof(options.seed))
         return RK_EIO;
@@ -261,7 +271,7 @@ static enum rk_status open_host(struct rk_worker *worker)
                             .log = io_log,
                             .fatal = io_fatal,
                             .is_spent = rk_worker_is_spent,
-                            .prefault = rk_worker_prefault,
+                            .prefault = io_prefault,
                             .store_claim = io_store_claim,
                             .store_write = io_store_write};
     char error[256] = "";
@@ -278,18 +288,19 @@ static enum rk_status open_loop(struct rk_worker *worker)
 {
     static const int signals[2] = {SIGTERM, SIGINT};
     static const char *const names[RK_HOST_LANES] = {"snapshot", "transfer", "background"};
-    worker->base = event_base_new();
+    worker->base = worker->reactor.base = event_base_new();
     if (worker->base == NULL) return RK_ENOMEM;
     rk_streams_init(&worker->streams, worker->base);
-    worker->dns = evdns_base_new(worker->base, EVDNS_BASE_INITIALIZE_NAMESERVERS |
-                                                   EVDNS_BASE_DISABLE_WHEN_INACTIVE);
+    worker->reactor.dns = evdns_base_new(
+        worker->base, EVDNS_BASE_INITIALIZE_NAMESERVERS | EVDNS_BASE_DISABLE_WHEN_INACTIVE);
     /* Without name servers the hosts file is still of use. */
-    if (worker->dns == NULL)
-        worker->dns = evdns_base_new(worker->base, EVDNS_BASE_DISABLE_WHEN_INACTIVE);
+    if (worker->reactor.dns == NULL)
+        worker->reactor.dns =
+            evdns_base_new(worker->base, EVDNS_BASE_DISABLE_WHEN_INACTIVE);
     /* On an IPv6-only network the A query runs through all search domains and may get no
      * response. By default libevent waits 3 s for it, longer than a connection attempt. */
-    if (worker->dns != NULL)
-        (void)evdns_base_set_option(worker->dns, "getaddrinfo-allow-skew:", "0.2");
+    if (worker->reactor.dns != NULL)
+        (void)evdns_base_set_option(worker->reactor.dns, "getaddrinfo-allow-skew:", "0.2");
     struct rk_disk_options disk = {.base = worker->base,
                                    .fs = rk_fs_posix(),
                                    .data = worker->config->data,
@@ -305,7 +316,6 @@ static enum rk_status open_loop(struct rk_worker *worker)
             &worker->lanes[i],
             &(struct rk_background_options){worker->base, names[i], worker, on_work_done});
     if (status == RK_OK) status = rk_converter_new(&worker->converter, worker->base);
-    worker->answers.converter = worker->converter;
     for (int i = 0; status == RK_OK && i < 2; i++) {
         worker->signals[i] = evsignal_new(worker->base, signals[i], on_signal, worker);
         if (worker->signals[i] == NULL || evsignal_add(worker->signals[i], NULL) != 0)
@@ -352,19 +362,58 @@ static bool open_data(struct rk_worker *worker)
     return true;
 }
 
-static enum rk_status open_engine(struct rk_worker *worker)
+static void start_own_call(void *context, struct rk_call *call, struct rk_request *request)
 {
-    return worker->engine->open != NULL ? worker->engine->open(worker) : RK_OK;
+    struct rk_worker *worker = context;
+    rk_calls_start(&worker->calls, call, RK_DOOR_HTTP, request);
+}
+
+static void call_engine(void *context, uint64_t number, const struct rk_request *request)
+{
+    struct rk_worker *worker = context;
+    worker->engine.ops->call(&worker->engine, number, request);
+}
+
+static const char *peer_error(void *context, const char *node)
+{
+    struct rk_worker *worker = context;
+    return worker->peers != NULL ? rk_peers_error(worker->peers, node) : "";
+}
+
+enum rk_status rk_worker_open_services(struct rk_worker *worker)
+{
+    struct rk_services *services = &worker->services;
+    struct rk_engine *engine = &worker->engine;
+    services->host = engine->host = worker->pressure.host = worker->host;
+    services->converter = worker->answers.converter = worker->converter;
+    engine->memory_bound = rk_memory_bound(&worker->memory);
+    worker->pressure.disk = worker->disk;
+    worker->documents.tls = worker->secure.tls;
+    const struct rk_access_options access = {
+        .config = worker->config,
+        .log = &worker->log,
+        .metrics = &worker->metrics,
+        .reactor = &worker->reactor,
+        .host = worker->host,
+        .arena = &worker->arena,
+        .has_messages = rk_engine_is_embedded(engine),
+        .context = worker,
+        .start = start_own_call,
+        .allow = call_engine,
+        .reject = io_reply,
+    };
+    enum rk_status status = engine->ops->open != NULL ? engine->ops->open(engine) : RK_OK;
+    if (status == RK_OK) status = rk_access_new(&worker->access, &access);
+    services->access = worker->access;
+    return status;
 }
 
 static enum rk_status open_doors(struct rk_worker *worker, const int sockets[3])
 {
     /* Each takes its socket over, also when it fails. */
     enum rk_status status = rk_peers_new(&worker->peers, worker, sockets[0]);
-    enum rk_status access = rk_access_new(&worker->access, worker);
     enum rk_status http = rk_http_new(&worker->http, worker, sockets[1]);
     enum rk_status rpc = rk_rpc_new(&worker->rpc, worker, sockets[2]);
-    if (status == RK_OK) status = access;
     if (status == RK_OK) status = http;
     return status == RK_OK ? rpc : status;
 }
@@ -373,13 +422,50 @@ void rk_worker_init(struct rk_worker *worker, const struct rk_config *config)
 {
     memset(worker, 0, sizeof(*worker));
     worker->config = config;
-    worker->engine =
-        strcmp(config->engine, "redis") == 0 ? &rk_engine_redis : &rk_engine_embedded;
+    worker->reactor = (struct rk_reactor){.begin = rk_worker_begin,
+                                          .context = worker,
+                                          .copy_wait_us = config->heartbeat_ms * 1000};
+    worker->engine = (struct rk_engine){
+        .ops =
+            strcmp(config->engine, "redis") == 0 ? &rk_engine_redis : &rk_engine_embedded,
+        .config = config,
+        .log = &worker->log,
+        .reactor = &worker->reactor,
+        .random = &worker->random,
+        .respond = io_reply,
+        .context = worker,
+    };
+    worker->pressure = (struct rk_pressure){
+        .log = &worker->log,
+        .memory = &worker->memory,
+        .buffers = &worker->buffers,
+        .body_size_max = config->max_body_bytes,
+        .disk_bound =
+            config->reserve_bytes != 0 ? config->reserve_bytes : RK_RESERVE_DEFAULT,
+    };
+    worker->documents = (struct rk_documents){.peer_error = peer_error, .context = worker};
+    worker->services = (struct rk_services){
+        .config = config,
+        .log = &worker->log,
+        .metrics = &worker->metrics,
+        .reactor = &worker->reactor,
+        .streams = &worker->streams,
+        .buffers = &worker->buffers,
+        .answers = &worker->answers,
+        .engine = &worker->engine,
+        .calls = &worker->calls,
+        .documents = &worker->documents,
+        .pressure = &worker->pressure,
+        .arena = &worker->arena,
+        .reply_arena = &worker->reply_arena,
+        .reply_buf = &worker->reply_buf,
+        .scratch = &worker->scratch,
+    };
     rk_log_init(&worker->log, config->log_level, strcmp(config->log_format, "json") == 0,
                 config->name);
-    rk_calls_init(&worker->calls);
-    rk_callers_init(&worker->clients);
-    rk_callers_init(&worker->tokens);
+    rk_calls_init(&worker->calls, &worker->services);
+    rk_callers_init(&worker->metrics.clients);
+    rk_callers_init(&worker->metrics.tokens);
     rk_strangers_init(&worker->strangers, worker);
     rk_buffers_init(&worker->buffers);
     rk_answers_all_init(&worker->answers);
@@ -387,14 +473,13 @@ void rk_worker_init(struct rk_worker *worker, const struct rk_config *config)
     rk_arena_init(&worker->arena);
     rk_arena_init(&worker->reply_arena);
     rk_buf_init(&worker->scratch);
-    rk_buf_init(&worker->slots_text);
     rk_buf_init(&worker->reply_buf);
 }
 
 static void close_all(struct rk_worker *worker)
 {
-    worker->is_over = true; /* no turn begins any more, whatever ends now */
-    if (worker->host != NULL) rk_calls_end(worker);
+    worker->reactor.is_over = true; /* no turn begins any more, whatever ends now */
+    if (worker->host != NULL) rk_calls_end(&worker->calls);
     if (worker->streams.base != NULL) rk_streams_flush(&worker->streams);
     /* Answers of evhttp leave in the loop; one pass is theirs, and with TLS further ones
      * are for the way from there to the client. */
@@ -402,7 +487,7 @@ static void close_all(struct rk_worker *worker)
         (void)event_base_loop(worker->base, EVLOOP_NONBLOCK);
         if (i > 0) rk_streams_flush(&worker->streams);
     }
-    if (worker->engine->close != NULL) worker->engine->close(worker);
+    if (worker->engine.ops->close != NULL) worker->engine.ops->close(&worker->engine);
     rk_disk_free(worker->disk);
     for (int i = 0; i < RK_HOST_LANES; i++)
         rk_background_free(worker->lanes[i]);
@@ -418,18 +503,18 @@ static void close_all(struct rk_worker *worker)
     rk_alarm_close(&worker->alarm);
     for (int i = 0; i < 2; i++)
         if (worker->signals[i] != NULL) event_free(worker->signals[i]);
-    if (worker->dns != NULL) evdns_base_free(worker->dns, 0);
+    if (worker->reactor.dns != NULL) evdns_base_free(worker->reactor.dns, 0);
     if (worker->base != NULL) {
         (void)event_base_loop(worker->base, EVLOOP_NONBLOCK); /* deferred frees */
         event_base_free(worker->base);
     }
     rk_calls_fini(&worker->calls);
-    rk_callers_fini(&worker->clients);
-    rk_callers_fini(&worker->tokens);
+    rk_callers_fini(&worker->metrics.clients);
+    rk_callers_fini(&worker->metrics.tokens);
     rk_arena_fini(&worker->arena);
     rk_arena_fini(&worker->reply_arena);
     rk_buf_fini(&worker->scratch);
-    rk_buf_fini(&worker->slots_text);
+    rk_buf_fini(&worker->documents.slots_text);
     rk_buf_fini(&worker->reply_buf);
     rk_memory_close(&worker->memory);
     rk_log_line(&worker->log, RK_LOG_INFO, "stopped");
@@ -454,7 +539,7 @@ int rk_worker_run(const struct rk_config *config)
     if (sockets[1] >= 0) sockets[2] = rk_worker_listen(&worker, "rpc", config->rpc, &rpc);
     bool is_open = sockets[2] >= 0 && rk_worker_advertise(&worker, &http, &rpc, &peer) &&
                    open_data(&worker) && open_loop(&worker) == RK_OK &&
-                   rk_secure_open(&worker) && open_engine(&worker) == RK_OK;
+                   rk_secure_open(&worker) && rk_worker_open_services(&worker) == RK_OK;
     if (is_open) {
         is_open = open_doors(&worker, sockets) == RK_OK;
     } else {

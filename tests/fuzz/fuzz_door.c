@@ -109,14 +109,14 @@ static void open_node(void)
     rk_worker_init(&worker, &config);
     worker.descriptor_max = INT32_MAX;
     worker.host = open_host();
-    worker.base = event_base_new();
+    worker.base = worker.reactor.base = event_base_new();
     rk_streams_init(&worker.streams, worker.base);
     open_disk();
     open_tls();
     int http = rk_worker_listen(&worker, "http", "127.0.0.1:0", &addresses[RK_DOOR_HTTP]);
     int rpc = rk_worker_listen(&worker, "rpc", "127.0.0.1:0", &addresses[RK_DOOR_RPC]);
-    worker.is_turn_open = true; /* the host's clock is the cluster's, and stands still */
-    RK_ASSERT(http >= 0 && rpc >= 0 && rk_access_new(&worker.access, &worker) == RK_OK &&
+    worker.reactor.is_open = true; /* the host's clock is the cluster's, and stands still */
+    RK_ASSERT(http >= 0 && rpc >= 0 && rk_worker_open_services(&worker) == RK_OK &&
               rk_http_new(&worker.http, &worker, http) == RK_OK &&
               rk_rpc_new(&worker.rpc, &worker, rpc) == RK_OK);
     RK_ASSERT(!rk_access_is_open(worker.access));
@@ -135,10 +135,10 @@ static void settle(void)
 
 static void turn(void)
 {
-    worker.turn_us = rk_worker_us();
-    worker.is_late = false;
+    worker.reactor.start_us = rk_worker_us();
+    worker.reactor.is_late = false;
     (void)event_base_loop(worker.base, EVLOOP_ONCE | EVLOOP_NONBLOCK);
-    rk_streams_look(&worker.streams, &worker.is_late);
+    rk_streams_look(&worker.streams, &worker.reactor.is_late);
     settle();
     rk_strangers_run(&worker.strangers);
     rk_rpc_run(worker.rpc);

@@ -5,7 +5,6 @@
 #include "base/token.h"
 #include "pem/pem.h"
 #include "rukund/sys/hide.h"
-#include "rukund/runtime/worker.h"
 
 #include <openssl/crypto.h>
 #include <openssl/sha.h>
@@ -21,7 +20,7 @@ void rk_access_hash(uint8_t out[RK_TOKEN_HASH_SIZE], struct rk_slice token)
 
 const struct rk_machine *rk_access_machine(const struct rk_access *access)
 {
-    return access->worker->host != NULL ? rk_host_machine(access->worker->host, 0) : NULL;
+    return rk_host_machine(access->options.host, 0);
 }
 
 uint32_t rk_access_token_count(const struct rk_access *access)
@@ -150,7 +149,7 @@ static struct rk_who *who_of(struct rk_access *access, const struct rk_token_vie
     if (rk_limits_parse(&who->limits, token->limits) != RK_OK)
         who->limits = (struct rk_limits){0, 0, 0};
     if (rk_map_insert(&access->whos, &who->node) == RK_OK) {
-        who->caller = rk_callers_take(&access->worker->tokens, token->name);
+        who->caller = rk_callers_take(&access->options.metrics->tokens, token->name);
         return who;
     }
     rk_rights_fini(&who->rights);
@@ -164,7 +163,7 @@ static void who_free(struct rk_access *access, struct rk_who *who)
         rk_list_remove(&who->replaced);
     else
         rk_map_remove(&access->whos, &who->node);
-    rk_caller_leave(&access->worker->tokens, who->caller);
+    rk_caller_leave(&access->options.metrics->tokens, who->caller);
     rk_rights_fini(&who->rights);
     who->is_gone = true;
     if (who->in_flight == 0) rk_free(who);
@@ -229,7 +228,7 @@ enum rk_status rk_access_login(struct rk_access *access, struct rk_login *out,
     bool is_free = access->anyone.is_known;
     if (is_free && rk_access_token_count(access) == 0) return RK_OK;
     if (!is_last) return RK_EBUSY;
-    if (is_free) access->worker->metrics.login_failures++;
+    if (is_free) access->options.metrics->login_failures++;
     return is_free ? RK_OK : RK_EAUTH;
 }
 
@@ -253,7 +252,7 @@ enum rk_status rk_access_login_tls(struct rk_access *access, struct rk_login *ou
 void rk_access_refuse(struct rk_access *access, int fd, bool is_certain,
                       struct rk_reply *reply)
 {
-    access->worker->metrics.login_failures++;
+    access->options.metrics->login_failures++;
     rk_access_failed(access, fd);
     if (!is_certain)
         rk_reply_problem(reply, RK_OP_NONE, RK_EUNAVAILABLE, NULL,
@@ -304,7 +303,7 @@ static bool is_exposed(const struct rk_config *config)
 /* Who comes without a token may do all, or nothing. */
 static bool refresh_anyone(struct rk_access *access)
 {
-    const struct rk_config *config = access->worker->config;
+    const struct rk_config *config = access->options.config;
     const char *mode = config->tokens;
     bool is_open = strcmp(mode, "optional") == 0 ||
                    (strcmp(mode, "auto") == 0 && !access->has_file && !is_exposed(config) &&
@@ -331,30 +330,30 @@ static bool refresh(struct rk_access *access)
 
 void rk_access_doubt(struct rk_access *access, struct rk_doubt *doubt)
 {
-    rk_worker_touch(access->worker);
-    doubt->asked = rk_host_fresh_ask(access->worker->host, 0);
-    doubt->after_us = rk_worker_us() + rk_access_penalty_us(access, doubt->fd);
-    doubt->until_us = rk_worker_us() + DOUBT_US;
+    rk_reactor_touch(access->options.reactor);
+    doubt->asked = rk_host_fresh_ask(access->options.host, 0);
+    doubt->after_us = rk_clock_us() + rk_access_penalty_us(access, doubt->fd);
+    doubt->until_us = rk_clock_us() + DOUBT_US;
     rk_list_push_back(&access->doubts, &doubt->link);
 }
 
 /* After a start the first answer of the others, or their silence, makes it sure. */
 static void look_sure(struct rk_access *access)
 {
-    struct rk_host *host = access->worker->host;
+    struct rk_host *host = access->options.host;
     if (access->asked == 0) {
         access->asked = rk_host_fresh_ask(host, 0);
-        access->sure_us = rk_worker_us() + DOUBT_US;
+        access->sure_us = rk_clock_us() + DOUBT_US;
     }
     access->is_sure = access->asked != 0 && (rk_host_fresh_seen(host, 0) >= access->asked ||
-                                             rk_worker_us() >= access->sure_us);
+                                             rk_clock_us() >= access->sure_us);
 }
 
 /* True if one was settled: its call may have entered the host. */
 static bool settle(struct rk_access *access)
 {
     bool has_some = false;
-    uint64_t seen = rk_host_fresh_seen(access->worker->host, 0), now_us = rk_worker_us();
+    uint64_t seen = rk_host_fresh_seen(access->options.host, 0), now_us = rk_clock_us();
     rk_list_each_safe (link, &access->doubts) {
         struct rk_doubt *doubt = RK_CONTAINER(link, struct rk_doubt, link);
         doubt->is_answered |= doubt->asked != 0 && doubt->asked <= seen;
@@ -386,7 +385,7 @@ bool rk_access_run(struct rk_access *access)
 
 static enum rk_status read_file(struct rk_access *access)
 {
-    const char *typed = access->worker->config->admin_token;
+    const char *typed = access->options.config->admin_token;
     char *path = typed[0] != '\0' ? rk_pem_path(typed, getenv("HOME")) : NULL;
     char why[RK_PEM_WHY_MAX] = "must contain exactly one token of 32 to 255 characters";
     struct rk_buf file, token;
@@ -402,7 +401,7 @@ static enum rk_status read_file(struct rk_access *access)
     if (status == RK_OK)
         rk_access_hash(access->file_hash, rk_buf_slice(&token));
     else
-        rk_log_event(&access->worker->log, RK_LOG_ERROR,
+        rk_log_event(access->options.log, RK_LOG_ERROR,
                      "cannot load the admin token file (--admin-token-file)",
                      RK_LOG_TEXT("file", path),
                      RK_LOG_TEXT("reason", status == RK_EINVAL ? why : "out of memory"));
@@ -414,11 +413,12 @@ static enum rk_status read_file(struct rk_access *access)
     return status;
 }
 
-enum rk_status rk_access_new(struct rk_access **out, struct rk_worker *worker)
+enum rk_status rk_access_new(struct rk_access **out,
+                             const struct rk_access_options *options)
 {
     struct rk_access *access = rk_calloc(1, sizeof(*access));
     if (access == NULL) return RK_ENOMEM;
-    access->worker = worker;
+    access->options = *options;
     rk_map_init(&access->whos);
     rk_list_init(&access->replaced);
     rk_list_init(&access->delegations);
@@ -432,8 +432,8 @@ enum rk_status rk_access_new(struct rk_access **out, struct rk_worker *worker)
     access->of_file.is_known = true;
     set_text(access->of_file.name, RK_SLICE_LITERAL("admin-token"));
     access->of_file.caller =
-        rk_callers_take(&worker->tokens, RK_SLICE_LITERAL("admin-token"));
-    access->anyone.caller = rk_callers_take(&worker->tokens, RK_SLICE_EMPTY);
+        rk_callers_take(&options->metrics->tokens, RK_SLICE_LITERAL("admin-token"));
+    access->anyone.caller = rk_callers_take(&options->metrics->tokens, RK_SLICE_EMPTY);
     set_role(access, &access->of_file, RK_SLICE_LITERAL("admin"));
     enum rk_status status = read_file(access);
     if (status != RK_OK) {

@@ -9,13 +9,10 @@
 #include "api/rights.h"
 #include "base/list.h"
 #include "base/map.h"
+#include "rukund/auth/call.h"
 #include "state/machine.h"
 
 struct rk_tls_link;
-struct rk_worker;
-struct rk_call;
-struct rk_access;
-struct rk_caller;
 
 enum { RK_ACCESS_NAME_MAX = 64, RK_ACCESS_TOKEN_MAX = 255 };
 
@@ -71,9 +68,25 @@ struct rk_doubt {
     void (*settled)(struct rk_doubt *doubt);
 };
 
+struct rk_access_options { /* all pointers are borrowed */
+    const struct rk_config *config;
+    struct rk_log *log;
+    struct rk_metrics *metrics;
+    struct rk_reactor *reactor;
+    struct rk_host *host;
+    struct rk_arena *arena; /* of the request being decoded */
+    bool has_messages;      /* the host stores the queues */
+    void *context;
+    /* Starts the call that creates the cluster's first token. */
+    void (*start)(void *context, struct rk_call *call, struct rk_request *request);
+    /* One of these ends the wait of rk_access_delegate. */
+    void (*allow)(void *context, uint64_t number, const struct rk_request *request);
+    void (*reject)(void *context, uint64_t number, const struct rk_reply *reply);
+};
+
 /* RK_EINVAL: the settings do not work, the log says why. RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_access_new(struct rk_access **out,
-                                           struct rk_worker *worker);
+                                           const struct rk_access_options *options);
 void rk_access_free(struct rk_access *access); /* NULL is fine */
 /* After each flush of the host. True: something ended, which the host has to hear. */
 bool rk_access_run(struct rk_access *access);

@@ -2,7 +2,6 @@
 #include "rukund/auth/access_internal.h"
 
 #include "base/alloc.h"
-#include "rukund/runtime/worker.h"
 
 #include <openssl/crypto.h>
 #include <stdio.h>
@@ -47,7 +46,7 @@ static bool allows_names(const struct rk_access *access, struct rk_call *call,
                          struct rk_request *request, struct rk_reply *reply)
 {
     const struct rk_who *who = call->login->who;
-    struct rk_arena *arena = &access->worker->arena;
+    struct rk_arena *arena = access->options.arena;
     struct rk_slice name = RK_SLICE_EMPTY;
     enum rk_op op = request->op;
     if ((is_by_ids(request) || op == RK_OP_QUEUE_FIND) &&
@@ -77,7 +76,7 @@ bool rk_access_allows(const struct rk_access *access, struct rk_call *call,
     call->has_next = false;
     call->is_filtered = !has_all || is_blind;
     if (is_blind && op == RK_OP_SESSION_LIST &&
-        rk_access_blind_sessions(request, &access->worker->arena) != RK_OK)
+        rk_access_blind_sessions(request, access->options.arena) != RK_OK)
         return refuse_memory(reply, op);
     if (has_all) return true;
     if (rk_rights_have(who->rights.some, op))

@@ -6,10 +6,8 @@
 #include "rukund/auth/access_internal.h"
 
 #include "base/alloc.h"
-#include "rukund/runtime/worker.h"
 
 #include <inttypes.h>
-#include <time.h>
 
 struct delegation {
     struct rk_list link; /* in access->delegations */
@@ -99,9 +97,7 @@ static bool has_limits(const struct check *check, struct rk_slice text, const ch
 /* Group time follows the leader's clock, and advances only with log entries. */
 static uint64_t now_ms(const struct rk_machine *machine)
 {
-    struct timespec now;
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    uint64_t own_ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+    uint64_t own_ms = rk_clock_read_ms(CLOCK_REALTIME);
     return own_ms > rk_machine_time(machine) ? own_ms : rk_machine_time(machine);
 }
 
@@ -175,7 +171,7 @@ void rk_access_delegations_end(struct rk_access *access, const struct rk_call *c
 static void on_settled(struct rk_doubt *barrier)
 {
     struct delegation *delegation = RK_CONTAINER(barrier, struct delegation, barrier);
-    struct rk_worker *worker = delegation->access->worker;
+    const struct rk_access_options *options = &delegation->access->options;
     const struct rk_request *request = &delegation->request;
     uint64_t number = delegation->call->number;
     struct rk_reply reply;
@@ -187,11 +183,11 @@ static void on_settled(struct rk_doubt *barrier)
         rk_reply_problem(&reply, request->op, RK_EUNAVAILABLE, NULL,
                          "cannot check permissions: node %s cannot reach a majority; "
                          "retry, or use another node",
-                         worker->config->name);
+                         options->config->name);
     if (is_current && may_do(&check))
-        worker->engine->call(worker, number, request);
+        options->allow(options->context, number, request);
     else
-        rk_calls_answer(worker, number, &reply);
+        options->reject(options->context, number, &reply);
     delegation_free(delegation);
 }
 
@@ -238,7 +234,7 @@ void rk_access_delegate(struct rk_access *access, struct rk_call *call,
         if (delegation != NULL) delegation_free(delegation);
         rk_reply_problem(&reply, request->op, status, NULL,
                          "cannot copy the request for the permission check; retry later");
-        rk_calls_answer(access->worker, call->number, &reply);
+        access->options.reject(access->options.context, call->number, &reply);
         return;
     }
     delegation->access = access;

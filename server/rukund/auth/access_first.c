@@ -2,8 +2,6 @@
  * makes it, and leaves it in its data folder for who has the machine. */
 #include "rukund/auth/access_internal.h"
 
-#include "rukund/runtime/worker.h"
-
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -13,7 +11,7 @@ enum { AGAIN_US = 1000000 };
 
 static void path_of(const struct rk_access *access, char out[RK_FS_PATH_MAX])
 {
-    (void)snprintf(out, RK_FS_PATH_MAX, "%s/admin-token", access->worker->config->data);
+    (void)snprintf(out, RK_FS_PATH_MAX, "%s/admin-token", access->options.config->data);
 }
 
 /* Before the cluster knows it: a token that nobody has would lock everybody out. */
@@ -33,7 +31,7 @@ static void on_done(struct rk_call *call, const struct rk_reply *reply)
     char path[RK_FS_PATH_MAX];
     path_of(access, path);
     if (reply->status == RK_OK) {
-        rk_log_event(&access->worker->log, RK_LOG_INFO,
+        rk_log_event(access->options.log, RK_LOG_INFO,
                      "created the cluster's first admin token", RK_LOG_TEXT("file", path));
     } else if (reply->status != RK_EUNKNOWN) {
         (void)unlink(path);
@@ -42,26 +40,24 @@ static void on_done(struct rk_call *call, const struct rk_reply *reply)
 
 static bool is_wanted(const struct rk_access *access, uint64_t now_us)
 {
-    const struct rk_worker *worker = access->worker;
-    const struct rk_machine *machine =
-        worker->host != NULL ? rk_host_machine(worker->host, 0) : NULL;
+    const struct rk_machine *machine = rk_access_machine(access);
     return !access->anyone.is_known && !access->has_file && machine != NULL &&
            access->is_sure && access->first.number == 0 && now_us >= access->first_us &&
-           !worker->is_stopping && rk_machine_token_count(machine) == 0 &&
-           rk_machine_version(machine) >= 4 && rk_host_leads(worker->host, 0);
+           !access->options.reactor->is_stopping && rk_machine_token_count(machine) == 0 &&
+           rk_machine_version(machine) >= 4 && rk_host_leads(access->options.host, 0);
 }
 
 bool rk_access_first_run(struct rk_access *access)
 {
     char path[RK_FS_PATH_MAX], token[RK_ACCESS_TOKEN_MAX + 1];
     char hash[2 * RK_TOKEN_HASH_SIZE + 1];
-    uint64_t now_us = rk_worker_us();
+    uint64_t now_us = rk_clock_us();
     if (!is_wanted(access, now_us)) return false;
     access->first_us = now_us + AGAIN_US;
     path_of(access, path);
     if (rk_access_secret_make(token, hash, RK_SLICE_LITERAL("admin")) != RK_OK ||
         !write_file(path, token)) {
-        rk_log_event(&access->worker->log, RK_LOG_ERROR,
+        rk_log_event(access->options.log, RK_LOG_ERROR,
                      "cannot write the first admin token to its file",
                      RK_LOG_TEXT("file", path), RK_LOG_TEXT("reason", strerror(errno)));
         return false;
@@ -75,7 +71,7 @@ bool rk_access_first_run(struct rk_access *access)
     RK_SET(&request, HASH);
     access->first_login = (struct rk_login){.who = &access->of_file, .fd = -1};
     access->first = (struct rk_call){.done = on_done, .login = &access->first_login};
-    rk_worker_touch(access->worker);
-    rk_calls_start(access->worker, &access->first, RK_DOOR_HTTP, &request);
+    rk_reactor_touch(access->options.reactor);
+    access->options.start(access->options.context, &access->first, &request);
     return true;
 }

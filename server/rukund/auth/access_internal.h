@@ -3,7 +3,10 @@
 #define RK_RUKUND_ACCESS_INTERNAL_H
 
 #include "rukund/auth/access.h"
-#include "rukund/runtime/calls.h"
+#include "rukund/config/config.h"
+#include "rukund/metrics/metrics.h"
+#include "rukund/net/reactor.h"
+#include "rukund/sys/log.h"
 #include "state/tokens.h"
 
 /* Wrong tokens from an address, or from some that share the place. */
@@ -14,7 +17,7 @@ struct rk_failures {
 enum { RK_FAILURES = 256 };
 
 struct rk_access {
-    struct rk_worker *worker;
+    struct rk_access_options options;
     struct rk_map whos;         /* tokens of the cluster that were used here */
     struct rk_list replaced;    /* struct rk_who, whose logins end in this iteration */
     struct rk_list delegations; /* struct delegation */

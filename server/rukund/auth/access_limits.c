@@ -3,7 +3,6 @@
 
 #include "base/alloc.h"
 #include "base/hash.h"
-#include "rukund/runtime/worker.h"
 
 enum {
     BURST_US = 1000000,
@@ -26,7 +25,7 @@ static uint32_t place_of(int fd)
 uint64_t rk_access_penalty_us(const struct rk_access *access, int fd)
 {
     const struct rk_failures *failures = &access->failures[place_of(fd)];
-    if (failures->count == 0 || rk_worker_us() - failures->last_us > FAILURES_FORGOTTEN_US)
+    if (failures->count == 0 || rk_clock_us() - failures->last_us > FAILURES_FORGOTTEN_US)
         return 0;
     uint32_t step =
         failures->count < FAILURE_STEPS ? failures->count : (uint32_t)FAILURE_STEPS;
@@ -36,7 +35,7 @@ uint64_t rk_access_penalty_us(const struct rk_access *access, int fd)
 void rk_access_failed(struct rk_access *access, int fd)
 {
     struct rk_failures *failures = &access->failures[place_of(fd)];
-    uint64_t now_us = rk_worker_us();
+    uint64_t now_us = rk_clock_us();
     if (now_us - failures->last_us > FAILURES_FORGOTTEN_US) failures->count = 0;
     failures->last_us = now_us;
     failures->count++;
@@ -131,7 +130,7 @@ static bool charge(struct rk_who *who, uint64_t now_us, struct rk_reply *reply)
 
 bool rk_access_charge(const struct rk_login *login, struct rk_reply *reply)
 {
-    return charge(login->who, rk_worker_us(), reply);
+    return charge(login->who, rk_clock_us(), reply);
 }
 
 bool rk_access_admit(const struct rk_access *access, struct rk_call *call,

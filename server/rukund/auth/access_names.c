@@ -5,7 +5,6 @@
 #include "api/delivery_id.h"
 #include "base/alloc.h"
 #include "base/slot.h"
-#include "rukund/runtime/worker.h"
 
 /* Sorts behind every name that begins with what stands before it: U+10FFFF. */
 static const struct rk_slice last_letter = {(const uint8_t *)"\xf4\x8f\xbf\xbf", 4};
@@ -116,11 +115,11 @@ void rk_access_refuse_id(struct rk_reply *reply, enum rk_op op, const struct rk_
 bool rk_access_allows_ids(const struct rk_access *access, const struct rk_login *login,
                           const struct rk_request *request, struct rk_reply *reply)
 {
-    const struct rk_worker *worker = access->worker;
-    if (worker->engine != &rk_engine_embedded) return true;
+    if (!access->options.has_messages) return true;
     for (uint32_t i = 0; i < request->ids.count; i++) {
         struct rk_slice topic;
-        enum rk_status status = topic_of(worker->host, request->ids.items[i], &topic);
+        enum rk_status status =
+            topic_of(access->options.host, request->ids.items[i], &topic);
         if (status == RK_EBUSY) {
             rk_reply_problem(reply, request->op, RK_EUNAVAILABLE, "id",
                              "the message has not been replicated to this node yet; retry");

@@ -4,8 +4,6 @@
 
 #include "base/alloc.h"
 #include "rukund/sys/address.h"
-#include "rukund/runtime/call_log.h"
-#include "rukund/runtime/worker.h"
 
 #include <arpa/inet.h>
 #include <stdio.h>
@@ -94,7 +92,7 @@ static void log_note(struct rk_access *access, const struct note *note,
         RK_LOG_TEXT("answer", status == RK_OK ? "ok" : rk_status_text(status)),
         RK_LOG_TEXT("traceparent", note->trace)};
     size_t count = sizeof(fields) / sizeof(fields[0]);
-    rk_log_write(&access->worker->log, RK_LOG_INFO, "audit", fields,
+    rk_log_write(access->options.log, RK_LOG_INFO, "audit", fields,
                  note->trace[0] != '\0' ? count : count - 1);
 }
 
@@ -103,7 +101,7 @@ void rk_access_note_right(struct rk_access *access, const struct rk_login *login
 {
     struct note *note = note_new(access, login, right);
     if (note == NULL) return;
-    (void)snprintf(note->name, sizeof(note->name), "%s", access->worker->config->name);
+    (void)snprintf(note->name, sizeof(note->name), "%s", access->options.config->name);
     log_note(access, note, RK_OK);
 }
 
@@ -141,8 +139,8 @@ bool rk_access_notes_run(struct rk_access *access)
         set_text(&request, &request.name, RK_FIELD_BIT_NAME, note->token);
         set_text(&request, &request.resource, RK_FIELD_BIT_RESOURCE, note->name);
         set_text(&request, &request.owner, RK_FIELD_BIT_OWNER, note->from);
-        rk_worker_touch(access->worker);
-        rk_host_note(access->worker->host, &request);
+        rk_reactor_touch(access->options.reactor);
+        rk_host_note(access->options.host, &request);
         note_free(note);
         has_some = true;
     }

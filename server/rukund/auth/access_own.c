@@ -3,8 +3,6 @@
  * the name, so one token must not be able to say those of another. */
 #include "rukund/auth/access_internal.h"
 
-#include "rukund/runtime/worker.h"
-
 #include <inttypes.h>
 #include <openssl/sha.h>
 #include <stdio.h>
@@ -37,7 +35,7 @@ static bool make_private(const struct rk_access *access, const struct rk_who *wh
         1 + (size_t)(who->serial != 0 ? snprintf(text, sizeof(text), "%s#%" PRIx64,
                                                  who->name, who->serial)
                                       : snprintf(text, sizeof(text), "%s", who->name));
-    char *own = rk_arena_alloc(&access->worker->arena, OWN_SIZE + 1);
+    char *own = rk_arena_alloc(access->options.arena, OWN_SIZE + 1);
     if (own == NULL || client->size > sizeof(text) - size) return false;
     memcpy(text + size, client->data, client->size);
     (void)SHA256((const uint8_t *)text, size + client->size, digest);
@@ -64,7 +62,7 @@ static bool hide_session(const struct rk_access *access, struct rk_request *requ
     uint8_t nonce[NONCE_BYTES];
     size_t most = RK_NAME_MAX - 2 * NONCE_BYTES, size = request->name.size;
     if (size > most) size = most;
-    char *name = rk_arena_alloc(&access->worker->arena, 2 * NONCE_BYTES + size + 1);
+    char *name = rk_arena_alloc(access->options.arena, 2 * NONCE_BYTES + size + 1);
     if (name == NULL || getrandom(nonce, sizeof(nonce), 0) != sizeof(nonce)) return false;
     char *end = print_hex(name, nonce, sizeof(nonce));
     if (size > 0) memcpy(end, request->name.data, size);
@@ -77,8 +75,7 @@ static bool hide_session(const struct rk_access *access, struct rk_request *requ
 static void scope_owner(const struct rk_access *access, const struct rk_who *who,
                         struct rk_request *request)
 {
-    const struct rk_host *host = access->worker->host;
-    const struct rk_machine *machine = host != NULL ? rk_host_machine(host, 0) : NULL;
+    const struct rk_machine *machine = rk_access_machine(access);
     uint8_t digest[SHA256_DIGEST_LENGTH];
     if (rk_rights_are_wide(&who->rights) || machine == NULL ||
         rk_machine_version(machine) < 6)

@@ -1,35 +1,36 @@
 /* The embedded engine: every call goes to this node's host. */
-#include "rukund/runtime/engine.h"
-#include "rukund/runtime/worker.h"
+#include "rukund/engine/engine.h"
+#include "rukund/engine/search.h"
 
-static void call(struct rk_worker *worker, uint64_t number,
+static void call(struct rk_engine *engine, uint64_t number,
                  const struct rk_request *request)
 {
-    rk_worker_touch(worker);
-    rk_host_call(worker->host, number, request);
+    if (rk_search_call(engine, number, request)) return;
+    rk_reactor_touch(engine->reactor);
+    rk_host_call(engine->host, number, request);
 }
 
-static void drop(struct rk_worker *worker, uint64_t number)
+static void drop(struct rk_engine *engine, uint64_t number)
 {
-    rk_worker_touch(worker);
-    rk_host_drop(worker->host, number);
+    rk_reactor_touch(engine->reactor);
+    rk_host_drop(engine->host, number);
 }
 
-static void status(struct rk_worker *worker, struct rk_host_status *out)
+static void print_durability(struct rk_engine *engine, struct rk_buf *out)
 {
-    rk_host_status(worker->host, out);
-}
-
-static void print_durability(struct rk_worker *worker, struct rk_buf *out)
-{
-    (void)worker;
+    (void)engine;
     rk_buf_append_string(out, "fsync on a majority");
 }
 
-const struct rk_engine rk_engine_embedded = {
+static void figures(struct rk_engine *engine, struct rk_figures *out, uint32_t max)
+{
+    rk_figures_add_data(out, engine->host, max);
+}
+
+const struct rk_engine_ops rk_engine_embedded = {
     .name = "embedded",
     .call = call,
     .drop = drop,
-    .status = status,
+    .figures = figures,
     .print_durability = print_durability,
 };

@@ -2,24 +2,23 @@
  * Sessions and locks are decided by the leader's host, which keeps their records in Redis.
  * Members, tokens, roles and the audit log are in the Raft log of group 0, as with the
  * embedded engine, so they work while Redis is down. */
-#include "rukund/runtime/engine.h"
+#include "rukund/engine/engine.h"
 
 #include "base/alloc.h"
 #include "base/slot.h"
 #include "redis/caches/caches.h"
 #include "redis/queues/store.h"
-#include "rukund/metrics/figures.h"
 #include "rukund/engine/lock_store.h"
 #include "rukund/engine/redis_events.h"
 #include "rukund/engine/redis_metrics.h"
-#include "rukund/runtime/worker.h"
+#include "rukund/sys/problem.h"
 
 #include <stdio.h>
 
 enum { MARGIN_MS = 10000 }; /* past wait_ms, for calls without a deadline, as the host's */
 
 struct rk_redis_engine {
-    struct rk_worker *worker;
+    struct rk_engine *base;
     struct rk_redis_url url;
     struct rk_redis *redis;
     struct rk_redis_caches *caches;
@@ -31,6 +30,11 @@ struct rk_redis_engine {
     bool is_known;        /* since it was connected to, Redis said whose data it holds */
     bool is_known_wanted; /* calls of caches wait for that */
 };
+
+static struct rk_redis_engine *redis_of(const struct rk_engine *base)
+{
+    return base->state;
+}
 
 /* Why calls are refused although Redis answers; "": they are not. */
 static const char *refusal_of(const struct rk_redis_engine *engine)
@@ -51,7 +55,7 @@ static void on_log(void *context, enum rk_redis_level level, const char *text)
 {
     static const enum rk_log_level levels[] = {RK_LOG_INFO, RK_LOG_WARN, RK_LOG_ERROR};
     struct rk_redis_engine *engine = context;
-    rk_log_line(&engine->worker->log, levels[level], text);
+    rk_log_line(engine->base->log, levels[level], text);
 }
 
 static void on_state(void *context, bool is_up)
@@ -60,10 +64,10 @@ static void on_state(void *context, bool is_up)
     char text[512];
     rk_redis_url_print(text, sizeof(text), &engine->url);
     if (is_up)
-        rk_log_event(&engine->worker->log, RK_LOG_INFO, "connected to Redis",
+        rk_log_event(engine->base->log, RK_LOG_INFO, "connected to Redis",
                      RK_LOG_TEXT("url", text));
     else
-        rk_log_event(&engine->worker->log, RK_LOG_WARN,
+        rk_log_event(engine->base->log, RK_LOG_WARN,
                      "Redis is unreachable; requests wait until it reconnects",
                      RK_LOG_TEXT("url", text),
                      RK_LOG_TEXT("reason", rk_redis_reason(engine->redis)));
@@ -87,9 +91,9 @@ static void check_policy(struct rk_redis_engine *engine)
     if (strcmp(why, engine->policy) == 0) return;
     memcpy(engine->policy, why, sizeof(why));
     if (why[0] != '\0')
-        rk_log_line(&engine->worker->log, RK_LOG_ERROR, why);
+        rk_log_line(engine->base->log, RK_LOG_ERROR, why);
     else
-        rk_log_line(&engine->worker->log, RK_LOG_INFO,
+        rk_log_line(engine->base->log, RK_LOG_INFO,
                     "maxmemory-policy is now noeviction; accepting requests again");
 }
 
@@ -107,7 +111,7 @@ static void on_server(void *context, const struct rk_redis_server *server)
     struct rk_redis_engine *engine = context;
     if (server->policy[0] == '\0')
         rk_log_event(
-            &engine->worker->log, RK_LOG_WARN,
+            engine->base->log, RK_LOG_WARN,
             "cannot read maxmemory-policy from Redis; make sure that it is noeviction",
             RK_LOG_TEXT("server", server->address));
     /* It may be another Redis than before: the copies go, and calls wait until it is known
@@ -127,7 +131,7 @@ static void on_server(void *context, const struct rk_redis_server *server)
 static void on_reply(void *context, uint64_t number, const struct rk_reply *reply)
 {
     struct rk_redis_engine *engine = context;
-    rk_calls_answer(engine->worker, number, reply);
+    engine->base->respond(engine->base->context, number, reply);
 }
 
 static uint32_t deadline_of(const struct rk_request *request)
@@ -148,18 +152,18 @@ static void on_known(void *context)
 {
     struct rk_redis_engine *engine = context;
     engine->is_known_wanted = false;
-    rk_worker_touch(engine->worker);
+    rk_reactor_touch(engine->base->reactor);
     if (refusal_of(engine)[0] != '\0')
         rk_redis_caches_refuse(engine->caches, refusal_of(engine));
     else if (is_known(engine))
-        rk_redis_caches_history(engine->caches, rk_host_history(engine->worker->host));
+        rk_redis_caches_history(engine->caches, rk_host_history(engine->base->host));
 }
 
 /* The caches work once it is known whose data Redis holds. */
 static void want_known(struct rk_redis_engine *engine)
 {
     if (is_known(engine)) {
-        rk_redis_caches_history(engine->caches, rk_host_history(engine->worker->host));
+        rk_redis_caches_history(engine->caches, rk_host_history(engine->base->host));
     } else if (!engine->is_known_wanted) {
         engine->is_known_wanted = true;
         if (rk_store_when_known(engine->store, on_known, engine) != RK_OK)
@@ -177,10 +181,8 @@ static void call_cache(struct rk_redis_engine *engine, uint64_t number,
 static uint32_t group_of(void *context, struct rk_slice key)
 {
     struct rk_redis_engine *engine = context;
-    return rk_host_group_of(engine->worker->host, rk_slot_of_name(key));
+    return rk_host_group_of(engine->base->host, rk_slot_of_name(key));
 }
-
-/* --- the queues ask ------------------------------------------------------------------ */
 
 /* --- changes ------------------------------------------------------------------------- */
 
@@ -203,7 +205,7 @@ static void on_ready(void *context, struct rk_slice topic)
 {
     struct rk_redis_engine *engine = context;
     const struct rk_event event = {.kind = RK_EVENT_TOPIC_READY, .topic = topic};
-    uint32_t group = rk_host_group_of(engine->worker->host, rk_slot_of_topic(topic));
+    uint32_t group = rk_host_group_of(engine->base->host, rk_slot_of_topic(topic));
     rk_redis_events_put(&engine->events, group, &event);
 }
 
@@ -220,39 +222,39 @@ static void on_hears(void *context, bool is_up)
     if (is_up && hears_all(engine)) (void)rk_redis_events_ask(&engine->events);
 }
 
-static const struct rk_feed *feed(struct rk_worker *worker, uint32_t group)
+static const struct rk_feed *feed(struct rk_engine *base, uint32_t group)
 {
-    struct rk_redis_engine *engine = worker->redis;
+    struct rk_redis_engine *engine = base->state;
     if (!hears_all(engine)) return NULL;
     if (!engine->events.is_whole) (void)rk_redis_events_seen(&engine->events);
     return &engine->events.feeds[group];
 }
 
-static uint64_t feed_index(struct rk_worker *worker, uint32_t group)
+static uint64_t feed_index(struct rk_engine *base, uint32_t group)
 {
-    return rk_redis_events_index(&worker->redis->events, group);
+    return rk_redis_events_index(&redis_of(base)->events, group);
 }
 
-static uint64_t fresh_ask(struct rk_worker *worker)
+static uint64_t fresh_ask(struct rk_engine *base)
 {
-    return rk_redis_events_ask(&worker->redis->events);
+    return rk_redis_events_ask(&redis_of(base)->events);
 }
 
-static uint64_t fresh_seen(struct rk_worker *worker)
+static uint64_t fresh_seen(struct rk_engine *base)
 {
-    return rk_redis_events_seen(&worker->redis->events);
+    return rk_redis_events_seen(&redis_of(base)->events);
 }
 
-static void listen_topic(struct rk_worker *worker, struct rk_slice topic)
+static void listen_topic(struct rk_engine *base, struct rk_slice topic)
 {
-    rk_store_listen(worker->redis->store, topic);
+    rk_store_listen(redis_of(base)->store, topic);
 }
 
 /* What concerns all topics or all caches is looked after where the first slot is led. */
 static bool leads_first(void *context)
 {
     const struct rk_redis_engine *engine = context;
-    const struct rk_host *host = engine->worker->host;
+    const struct rk_host *host = engine->base->host;
     return rk_host_leads(host, rk_host_group_of(host, 0));
 }
 
@@ -260,26 +262,26 @@ static const char *cluster_of(void *context)
 {
     struct rk_redis_engine *engine = context;
     struct rk_host_status status;
-    rk_host_status(engine->worker->host, &status);
+    rk_host_status(engine->base->host, &status);
     return status.cluster;
 }
 
 static bool is_led_here(void *context, uint32_t slot)
 {
     struct rk_redis_engine *engine = context;
-    const struct rk_host *host = engine->worker->host;
+    const struct rk_host *host = engine->base->host;
     return rk_host_leads(host, rk_host_group_of(host, slot));
 }
 
 /* --- the engine ---------------------------------------------------------------------- */
 
-static void refuse(struct rk_worker *worker, uint64_t number, enum rk_op op,
+static void refuse(struct rk_engine *base, uint64_t number, enum rk_op op,
                    enum rk_status status, const char *field, const char *text)
 {
     struct rk_reply reply;
     rk_reply_problem(&reply, op, status, field, "%s", text);
     if (status == RK_EUNAVAILABLE) reply.retry_after_ms = 1000;
-    rk_calls_answer(worker, number, &reply);
+    base->respond(base->context, number, &reply);
 }
 
 static bool is_area(enum rk_op op, const char *area)
@@ -289,25 +291,24 @@ static bool is_area(enum rk_op op, const char *area)
            memcmp(info->name, area, info->area_size) == 0;
 }
 
-static void call(struct rk_worker *worker, uint64_t number,
-                 const struct rk_request *request)
+static void call(struct rk_engine *base, uint64_t number, const struct rk_request *request)
 {
-    struct rk_redis_engine *engine = worker->redis;
+    struct rk_redis_engine *engine = base->state;
     const char *field = NULL;
     const char *why = rk_redis_refusal(request, &field);
     const char *refusal = refusal_of(engine);
-    rk_worker_touch(worker);
+    rk_reactor_touch(base->reactor);
     bool is_cache = is_area(request->op, "cache"), is_queue = is_area(request->op, "queue");
     bool is_lock = is_area(request->op, "lock") || is_area(request->op, "session");
     if (is_lock ? refusal[0] == '\0' : !is_cache && !is_queue) {
-        rk_host_call(worker->host, number, request);
+        rk_host_call(base->host, number, request);
     } else if (why != NULL) {
         char text[256];
         (void)snprintf(text, sizeof(text), "%s: not supported by the Redis engine: %s",
                        field, why);
-        refuse(worker, number, request->op, RK_EUNSUPPORTED, field, text);
+        refuse(base, number, request->op, RK_EUNSUPPORTED, field, text);
     } else if (refusal[0] != '\0') {
-        refuse(worker, number, request->op, RK_EUNAVAILABLE, NULL, refusal);
+        refuse(base, number, request->op, RK_EUNAVAILABLE, NULL, refusal);
     } else if (is_cache) {
         call_cache(engine, number, request);
     } else {
@@ -315,18 +316,18 @@ static void call(struct rk_worker *worker, uint64_t number,
     }
 }
 
-static void drop(struct rk_worker *worker, uint64_t number)
+static void drop(struct rk_engine *base, uint64_t number)
 {
-    rk_worker_touch(worker);
-    rk_redis_caches_drop(worker->redis->caches, number);
-    rk_store_drop(worker->redis->store, number);
-    rk_host_drop(worker->host, number);
+    rk_reactor_touch(base->reactor);
+    rk_redis_caches_drop(redis_of(base)->caches, number);
+    rk_store_drop(redis_of(base)->store, number);
+    rk_host_drop(base->host, number);
 }
 
 /* Why calls on data are not served, "": they are. */
-static const char *reason(struct rk_worker *worker)
+static const char *reason(struct rk_engine *base)
 {
-    struct rk_redis_engine *engine = worker->redis;
+    struct rk_redis_engine *engine = base->state;
     const char *refusal = refusal_of(engine);
     if (!rk_redis_is_up(engine->redis)) return rk_redis_reason(engine->redis);
     if (refusal[0] != '\0') return refusal;
@@ -336,9 +337,9 @@ static const char *reason(struct rk_worker *worker)
 }
 
 /* Cache writes are rejected from 90% of maxmemory on, see cache_headroom.lua. */
-static bool is_store_full(struct rk_worker *worker)
+static bool is_store_full(struct rk_engine *base)
 {
-    struct rk_redis *redis = worker->redis->redis;
+    struct rk_redis *redis = redis_of(base)->redis;
     for (uint32_t i = 1; i <= rk_redis_node_count(redis); i++) {
         const struct rk_redis_server *server = rk_redis_master(redis, i);
         if (server != NULL && server->maxmemory != 0 &&
@@ -348,24 +349,18 @@ static bool is_store_full(struct rk_worker *worker)
     return false;
 }
 
-static void status(struct rk_worker *worker, struct rk_host_status *out)
-{
-    rk_host_status(worker->host, out);
-    out->has_quorum = out->has_quorum && reason(worker)[0] == '\0';
-}
-
 static enum rk_status open_caches(struct rk_redis_engine *engine)
 {
-    struct rk_worker *worker = engine->worker;
+    struct rk_engine *base = engine->base;
     struct rk_redis_caches_options options = {
         .struct_size = sizeof(options),
-        .base = worker->base,
+        .base = base->reactor->base,
         .redis = engine->redis,
         .prefix = engine->url.prefix,
-        .node = worker->config->name,
-        .lru_bytes = worker->config->lru_bytes,
+        .node = base->config->name,
+        .lru_bytes = base->config->lru_bytes,
         /* The values are copied twice on their way to the client. */
-        .get_bytes = rk_memory_bound(&worker->memory) / 4,
+        .get_bytes = base->memory_bound / 4,
         .wait = engine->url.wait,
         .io = {engine, on_reply, group_of, leads_first, on_log, on_changed, on_marked,
                on_hears},
@@ -377,14 +372,14 @@ static enum rk_status open_caches(struct rk_redis_engine *engine)
 
 static enum rk_status open_store(struct rk_redis_engine *engine)
 {
-    struct rk_worker *worker = engine->worker;
+    struct rk_engine *base = engine->base;
     struct rk_store_options options = {
         .struct_size = sizeof(options),
-        .base = worker->base,
+        .base = base->reactor->base,
         .redis = engine->redis,
         .prefix = engine->url.prefix,
         .wait = engine->url.wait,
-        .seed = rk_random_next(&worker->random),
+        .seed = rk_random_next(base->random),
         .io = {engine, on_reply, on_log, cluster_of, is_led_here, on_ready},
     };
     return rk_store_new(&engine->store, &options);
@@ -395,23 +390,23 @@ static enum rk_status open_store(struct rk_redis_engine *engine)
 static void on_record(void *context, uint64_t number, struct rk_slice record)
 {
     struct rk_redis_engine *engine = context;
-    rk_worker_touch(engine->worker);
-    rk_host_store_record(engine->worker->host, number, record);
+    rk_reactor_touch(engine->base->reactor);
+    rk_host_store_record(engine->base->host, number, record);
 }
 
 static void on_loaded(void *context, const struct rk_host_store_answer *answer,
                       const struct rk_host_store_found *found)
 {
     struct rk_redis_engine *engine = context;
-    rk_worker_touch(engine->worker);
-    rk_host_store_loaded(engine->worker->host, answer, found);
+    rk_reactor_touch(engine->base->reactor);
+    rk_host_store_loaded(engine->base->host, answer, found);
 }
 
 static void on_stored(void *context, const struct rk_host_store_answer *answer)
 {
     struct rk_redis_engine *engine = context;
-    rk_worker_touch(engine->worker);
-    rk_host_stored(engine->worker->host, answer);
+    rk_reactor_touch(engine->base->reactor);
+    rk_host_stored(engine->base->host, answer);
 }
 
 static const char *why_not(void *context)
@@ -431,35 +426,35 @@ static enum rk_status open_locks(struct rk_redis_engine *engine)
     return rk_lock_store_new(&engine->locks, &options);
 }
 
-static void store_claim(struct rk_worker *worker, const struct rk_host_store_claim *claim)
+static void store_claim(struct rk_engine *base, const struct rk_host_store_claim *claim)
 {
-    rk_lock_store_claim(worker->redis->locks, claim);
+    rk_lock_store_claim(redis_of(base)->locks, claim);
 }
 
-static void store_write(struct rk_worker *worker, const struct rk_host_store_batch *batch)
+static void store_write(struct rk_engine *base, const struct rk_host_store_batch *batch)
 {
-    rk_lock_store_write(worker->redis->locks, batch);
+    rk_lock_store_write(redis_of(base)->locks, batch);
 }
 
-static enum rk_status open_engine(struct rk_worker *worker)
+static enum rk_status open_engine(struct rk_engine *base)
 {
     struct rk_redis_error error = {""};
     struct rk_redis_engine *engine = rk_calloc(1, sizeof(*engine));
     if (engine == NULL) return RK_ENOMEM;
-    worker->redis = engine;
-    engine->worker = worker;
+    base->state = engine;
+    engine->base = base;
     rk_redis_events_init(&engine->events);
     (void)snprintf(engine->client_name, sizeof(engine->client_name), "rukund-%s",
-                   worker->config->name);
+                   base->config->name);
     enum rk_status status =
-        rk_redis_url_parse(&engine->url, worker->config->redis_url, &error);
+        rk_redis_url_parse(&engine->url, base->config->redis_url, &error);
     struct rk_redis_options options = {
         .struct_size = sizeof(options),
-        .base = worker->base,
-        .dns = worker->dns,
+        .base = base->reactor->base,
+        .dns = base->reactor->dns,
         .url = &engine->url,
         .client_name = engine->client_name,
-        .seed = rk_random_next(&worker->random),
+        .seed = rk_random_next(base->random),
         .io = {engine, on_log, on_state, on_server, on_facts},
     };
     if (status == RK_OK) status = rk_redis_new(&engine->redis, &options, &error);
@@ -467,15 +462,15 @@ static enum rk_status open_engine(struct rk_worker *worker)
     if (status == RK_OK) status = open_store(engine);
     if (status == RK_OK) status = open_locks(engine);
     if (status != RK_OK)
-        rk_log_event(&worker->log, RK_LOG_ERROR, "cannot start the Redis engine",
+        rk_log_event(base->log, RK_LOG_ERROR, "cannot start the Redis engine",
                      RK_LOG_TEXT("reason", error.text),
                      RK_LOG_TEXT("code", rk_status_text(status)));
     return status;
 }
 
-static void close_engine(struct rk_worker *worker)
+static void close_engine(struct rk_engine *base)
 {
-    struct rk_redis_engine *engine = worker->redis;
+    struct rk_redis_engine *engine = base->state;
     if (engine == NULL) return;
     rk_redis_caches_free(engine->caches);
     rk_store_free(engine->store);
@@ -484,30 +479,30 @@ static void close_engine(struct rk_worker *worker)
     rk_redis_url_fini(&engine->url);
     rk_redis_events_fini(&engine->events);
     rk_free(engine);
-    worker->redis = NULL;
+    base->state = NULL;
 }
 
-static struct rk_redis_sources sources_of(const struct rk_worker *worker)
+static struct rk_redis_sources sources_of(const struct rk_engine *base)
 {
-    const struct rk_redis_engine *engine = worker->redis;
+    const struct rk_redis_engine *engine = base->state;
     return (struct rk_redis_sources){.redis = engine->redis,
                                      .caches = engine->caches,
                                      .store = engine->store,
-                                     .host = worker->host,
+                                     .host = base->host,
                                      .wait = engine->url.wait};
 }
 
-static void print_durability(struct rk_worker *worker, struct rk_buf *out)
+static void print_durability(struct rk_engine *base, struct rk_buf *out)
 {
-    const struct rk_redis_sources sources = sources_of(worker);
+    const struct rk_redis_sources sources = sources_of(base);
     rk_redis_print_durability(&sources, out);
 }
 
-static void figures(struct rk_worker *worker, struct rk_figures *out, uint32_t max)
+static void figures(struct rk_engine *base, struct rk_figures *out, uint32_t max)
 {
     struct rk_store_figures topics;
-    want_known(worker->redis);
-    rk_store_figures(worker->redis->store, max, &topics);
+    want_known(redis_of(base));
+    rk_store_figures(redis_of(base)->store, max, &topics);
     for (uint32_t i = 0; i < topics.topic_count; i++) {
         out->topics[i] = topics.topics[i];
         if (out->topics[i].oldest_ms != 0) out->topics[i].oldest_ms += topics.age_ms;
@@ -515,22 +510,21 @@ static void figures(struct rk_worker *worker, struct rk_figures *out, uint32_t m
     out->topic_count = topics.topic_count;
     out->topic_totals = topics.totals;
     out->topics_all = topics.topics_all;
-    out->cache_count = rk_redis_caches_figures(worker->redis->caches, max, out->caches);
+    out->cache_count = rk_redis_caches_figures(redis_of(base)->caches, max, out->caches);
 }
 
-static void print_metrics(struct rk_worker *worker, struct rk_buf *out)
+static void print_metrics(struct rk_engine *base, struct rk_buf *out)
 {
-    const struct rk_redis_sources sources = sources_of(worker);
+    const struct rk_redis_sources sources = sources_of(base);
     rk_redis_print_metrics(&sources, out);
 }
 
-const struct rk_engine rk_engine_redis = {
+const struct rk_engine_ops rk_engine_redis = {
     .name = "redis",
     .open = open_engine,
     .close = close_engine,
     .call = call,
     .drop = drop,
-    .status = status,
     .reason = reason,
     .is_store_full = is_store_full,
     .print_durability = print_durability,

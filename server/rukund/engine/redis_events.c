@@ -1,7 +1,7 @@
 #include "rukund/engine/redis_events.h"
 
 #include "redis/caches/caches.h"
-#include "rukund/runtime/worker.h"
+#include "rukund/sys/clock.h"
 
 enum {
     MARK_AGAIN_MS = 500,
@@ -28,7 +28,7 @@ uint64_t rk_redis_events_index(const struct rk_redis_events *events, uint32_t gr
 
 static void send_mark(struct rk_redis_events *events)
 {
-    events->sent_ms = rk_worker_us() / 1000;
+    events->sent_ms = rk_clock_us() / 1000;
     events->running = events->asked;
     if (events->first == 0) events->first = events->running;
     rk_redis_caches_mark(events->caches, events->running);
@@ -37,7 +37,7 @@ static void send_mark(struct rk_redis_events *events)
 void rk_redis_events_init(struct rk_redis_events *events)
 {
     /* Above all numbers that this node gave before it was started again. */
-    events->asked = events->running = events->seen = rk_worker_us();
+    events->asked = events->running = events->seen = rk_clock_us();
 }
 
 void rk_redis_events_fini(struct rk_redis_events *events)
@@ -93,7 +93,7 @@ uint64_t rk_redis_events_ask(struct rk_redis_events *events)
 
 uint64_t rk_redis_events_seen(struct rk_redis_events *events)
 {
-    bool is_late = rk_worker_us() / 1000 >= events->sent_ms + MARK_AGAIN_MS;
+    bool is_late = rk_clock_us() / 1000 >= events->sent_ms + MARK_AGAIN_MS;
     if (events->seen < events->asked && is_late) {
         events->asked++; /* what was asked since goes with it */
         send_mark(events);

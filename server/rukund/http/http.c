@@ -323,7 +323,7 @@ enum rk_status rk_http_new(struct rk_http **out, struct rk_worker *worker, int l
     rk_list_init(&http->relays);
     rk_list_init(&http->answered);
     rk_list_init(&http->logins);
-    rk_events_init(&http->events, worker);
+    rk_events_init(&http->events, &worker->services);
     worker->strangers.late[RK_DOOR_HTTP] = rk_http_late;
     http->server = evhttp_new(worker->base);
     if (http->server == NULL) goto fail;
@@ -386,7 +386,7 @@ void rk_http_free(struct rk_http *http)
     rk_http_login_free(http);
     rk_list_each_safe (link, &http->calls) {
         struct http_call *call = RK_CONTAINER(link, struct http_call, link);
-        rk_calls_drop(http->worker, &call->call);
+        rk_calls_drop(&http->worker->calls, &call->call);
         rk_list_remove(&call->link);
         if (call->closed != NULL) event_free(call->closed);
         rk_access_logout(&call->login);

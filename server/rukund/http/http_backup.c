@@ -167,7 +167,7 @@ bool rk_http_backup(struct http_request *in)
 {
     if (strcmp(in->path, "/snapshot") != 0) return false;
     if (!rk_http_allow(in, "GET, HEAD") || !rk_http_may(in, RK_RIGHT_BACKUP)) return true;
-    if (in->http->worker->engine != &rk_engine_embedded)
+    if (!rk_engine_is_embedded(&in->http->worker->engine))
         rk_http_problem(
             in, RK_EUNSUPPORTED, NULL,
             "with the Redis engine the data is stored in Redis; back up Redis instead");

@@ -30,7 +30,7 @@ static void reply_not_leader(struct http_call *call, const struct rk_reply *repl
     struct rk_worker *worker = call->http->worker;
     struct rk_reply told = *reply;
     struct rk_host_status status;
-    worker->engine->status(worker, &status);
+    rk_engine_status(&worker->engine, &status);
     for (uint32_t i = 0; i < status.node_count; i++)
         if (rk_slice_is_equal(reply->leader, rk_slice_of_string(status.nodes[i].rpc)))
             told.leader = rk_slice_of_string(status.nodes[i].http);
@@ -61,7 +61,7 @@ static void on_left(evutil_socket_t fd, short what, void *context)
     struct evhttp_connection *connection = evhttp_request_get_connection(call->request);
     (void)fd;
     if (!rk_http_has_left(call->closed, what)) return;
-    rk_calls_drop(call->http->worker, &call->call);
+    rk_calls_drop(&call->http->worker->calls, &call->call);
     free_call(call);
     if (connection != NULL) evhttp_connection_free(connection); /* with the request */
 }
@@ -72,7 +72,7 @@ static void on_logged_out(struct rk_login *login)
     struct http_call *call = RK_CONTAINER(login, struct http_call, login);
     struct rk_reply reply;
     if (call->closed == NULL) return; /* it is answered soon */
-    rk_calls_drop(call->http->worker, &call->call);
+    rk_calls_drop(&call->http->worker->calls, &call->call);
     rk_reply_problem(&reply, RK_OP_NONE, RK_EAUTH, NULL,
                      "the token was revoked, has expired or had its permissions changed; "
                      "authenticate again");
@@ -217,9 +217,9 @@ void rk_http_start(struct http_request *in, struct rk_request *request,
     rk_http_trace(in, request);
     call->call.client = rk_http_caller(in);
     name_consumer(call->call.client, request);
-    if (rk_call_is_traced(http->worker, request->op))
+    if (rk_call_is_traced(&http->worker->services, request->op))
         call->call.trace = rk_http_trace_parent(in);
-    rk_calls_start(http->worker, &call->call, RK_DOOR_HTTP, request);
+    rk_calls_start(&http->worker->calls, &call->call, RK_DOOR_HTTP, request);
 }
 
 bool rk_http_operation(struct http_request *in)

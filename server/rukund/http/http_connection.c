@@ -88,7 +88,7 @@ static void connection_free(struct http_connection *connection)
     rk_http_relay_leave(connection);
     rk_account_fini(&connection->account);
     rk_http_forget_token(connection);
-    rk_caller_leave(&connection->http->worker->clients, connection->client);
+    rk_caller_leave(&connection->http->worker->metrics.clients, connection->client);
     rk_strangers_leave(&connection->http->worker->strangers, &connection->stranger);
     if (connection->node.key.size > 0)
         rk_map_remove(&connection->http->made, &connection->node);
@@ -218,8 +218,9 @@ struct rk_caller *rk_http_caller(const struct http_request *in)
     if (connection == NULL) return NULL;
     if (connection->client == NULL) {
         const char *name = rk_http_header(in->request, "User-Agent");
-        connection->client = rk_callers_take_program(
-            &in->http->worker->clients, rk_slice_of_string(name != NULL ? name : ""));
+        connection->client =
+            rk_callers_take_program(&in->http->worker->metrics.clients,
+                                    rk_slice_of_string(name != NULL ? name : ""));
     }
     return connection->client;
 }

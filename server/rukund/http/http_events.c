@@ -190,7 +190,7 @@ static void beat(struct http_stream *stream, uint64_t now_us)
 
 void rk_http_events_run(struct rk_http *http)
 {
-    uint64_t now_us = http->worker->turn_us;
+    uint64_t now_us = http->worker->reactor.start_us;
     rk_events_run(&http->events);
     if (rk_host_is_removed(http->worker->host)) {
         rk_list_each_safe (link, &http->streams)
@@ -327,7 +327,7 @@ bool rk_http_events(struct http_request *in)
     struct rk_event_wish wish;
     if (strcmp(in->path, "/events") != 0) return false;
     if (!rk_http_allow(in, "GET, HEAD")) return true;
-    if (!rk_events_are_here(in->http->worker, RK_PART_DATA))
+    if (!rk_events_are_here(&in->http->worker->services, RK_PART_DATA))
         rk_http_problem(in, RK_EUNSUPPORTED, NULL,
                         "event streams are not supported with Redis Cluster, which can "
                         "silently drop pub/sub messages between its nodes");

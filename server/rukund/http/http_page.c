@@ -6,61 +6,61 @@
 struct page {
     const char *path;
     /* Appends the document; false: status 503. */
-    bool (*print)(struct rk_buf *out, struct rk_worker *worker);
+    bool (*print)(struct rk_buf *out, const struct rk_services *services);
     const char *type; /* NULL: JSON, or msgpack where that is asked for */
     uint32_t right;   /* needed to see it; 0: none */
 };
 
-static bool print_raft(struct rk_buf *out, struct rk_worker *worker)
+static bool print_raft(struct rk_buf *out, const struct rk_services *services)
 {
-    rk_document_raft(out, worker);
+    rk_document_raft(out, services);
     return true;
 }
 
-static bool print_cluster(struct rk_buf *out, struct rk_worker *worker)
+static bool print_cluster(struct rk_buf *out, const struct rk_services *services)
 {
-    rk_document_cluster(out, worker, false);
+    rk_document_cluster(out, services, false);
     return true;
 }
 
-static bool print_live(struct rk_buf *out, struct rk_worker *worker)
+static bool print_live(struct rk_buf *out, const struct rk_services *services)
 {
     rk_buf_append_string(out, "{\"status\":\"ok\",\"node\":");
-    rk_json_text(out, worker->config->name);
+    rk_json_text(out, services->config->name);
     rk_buf_append_string(out, "}");
     return true;
 }
 
-static bool print_metrics(struct rk_buf *out, struct rk_worker *worker)
+static bool print_metrics(struct rk_buf *out, const struct rk_services *services)
 {
-    rk_metrics_print(out, worker);
+    rk_document_metrics(out, services);
     return true;
 }
 
 static const char open_metrics[] = "application/openmetrics-text";
 
 /* Who can read both names both; then it is what Prometheus itself prefers. */
-static bool print_open_metrics(struct rk_buf *out, struct rk_worker *worker)
+static bool print_open_metrics(struct rk_buf *out, const struct rk_services *services)
 {
     struct rk_buf text;
     rk_buf_init(&text);
-    rk_metrics_print(&text, worker);
+    rk_document_metrics(&text, services);
     rk_metrics_open(out, rk_buf_slice(&text));
     if (text.is_failed) out->is_failed = true;
     rk_buf_fini(&text);
     return true;
 }
 
-static bool print_openapi(struct rk_buf *out, struct rk_worker *worker)
+static bool print_openapi(struct rk_buf *out, const struct rk_services *services)
 {
-    (void)worker;
+    (void)services;
     rk_api_print_openapi(out);
     return true;
 }
 
-static bool print_ui(struct rk_buf *out, struct rk_worker *worker)
+static bool print_ui(struct rk_buf *out, const struct rk_services *services)
 {
-    (void)worker;
+    (void)services;
     rk_buf_append_slice(out, rk_document_ui());
     return true;
 }
@@ -84,7 +84,7 @@ static void send_page(struct http_request *in, const struct page *page)
     struct rk_buf *text = &worker->scratch;
     const char *type = page->type;
     rk_buf_reset(text);
-    bool is_ok = page->print(text, worker);
+    bool is_ok = page->print(text, &worker->services);
     if (page->print == rk_document_health && rk_http_is_stranger(in)) {
         rk_buf_reset(text); /* the status alone */
         rk_buf_printf(text, "{\"status\":\"%s\"}", is_ok ? "ok" : "unavailable");

@@ -64,7 +64,7 @@ bool rk_worker_is_crowded(const struct rk_worker *worker)
 void rk_worker_accepted(struct rk_worker *worker)
 {
     rk_worker_count(worker);
-    if (worker->is_over || !worker->is_late || worker->has_callers) return;
+    if (worker->reactor.is_over || !worker->reactor.is_late || worker->has_callers) return;
     worker->has_callers = true;
     /* libevent takes one connection after the other until its listener is disabled. */
     for (int i = 0; i < RK_WORKER_LISTENERS; i++)

@@ -9,20 +9,10 @@
 #include "base/list.h"
 #include "base/map.h"
 #include "rukund/runtime/calls.h"
-
-#include <sys/socket.h>
+#include "rukund/sys/address.h"
 
 struct rk_worker;
 struct rk_place;
-
-/* An address, or the network that one of IPv6 has to itself. */
-struct rk_network {
-    uint8_t bytes[9]; /* 4 or 6, and what all of it have in common */
-    bool is_loopback;
-};
-void rk_network_of(struct rk_network *out, const struct sockaddr *address);
-/* Of the other end of a socket. False: it is not known. */
-bool rk_network_of_peer(struct rk_network *out, int fd);
 
 /* Embedded in a connection, zeroed. */
 struct rk_stranger {

@@ -3,7 +3,7 @@
 #include "base/alloc.h"
 #include "base/token.h"
 #include "rukund/metrics/metrics.h"
-#include "rukund/runtime/worker.h"
+#include "rukund/sys/clock.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -104,7 +104,7 @@ struct rk_caller *rk_callers_take_program(struct rk_callers *callers, struct rk_
 void rk_caller_leave(struct rk_callers *callers, struct rk_caller *caller)
 {
     if (caller == NULL || caller == &callers->rest || --caller->users > 0) return;
-    caller->left_us = rk_worker_us();
+    caller->left_us = rk_clock_us();
     rk_list_push_back(&callers->idle, &caller->idle);
 }
 
@@ -159,7 +159,7 @@ static int compare(const void *a, const void *b)
 static uint32_t choose(struct rk_callers *callers, struct rk_caller **out, uint32_t max)
 {
     uint32_t count = 0;
-    uint64_t now_us = rk_worker_us();
+    uint64_t now_us = rk_clock_us();
     struct rk_map_cursor cursor;
     rk_list_each_safe (link, &callers->idle) {
         struct rk_caller *caller = RK_CONTAINER(link, struct rk_caller, idle);

@@ -1,12 +1,6 @@
 #include "rukund/metrics/figures.h"
 
-#include "rukund/runtime/worker.h"
-
-struct taking {
-    struct rk_figures *out;
-    struct rk_worker *worker;
-    uint32_t max;
-};
+#include "host/host.h"
 
 static void topic_totals_add(struct rk_topic_stats *sum, const struct rk_topic_stats *more)
 {
@@ -23,18 +17,17 @@ static void topic_totals_add(struct rk_topic_stats *sum, const struct rk_topic_s
 }
 
 /* Room is for two groups: the best so far, and those of the next one. */
-static void topics_take(const struct taking *taking, struct rk_machine *machine,
+static void topics_take(struct rk_figures *out, uint32_t max, struct rk_machine *machine,
                         uint64_t now)
 {
-    struct rk_figures *out = taking->out;
     struct rk_topic_stats totals;
     uint64_t count;
     rk_machine_topic_totals(machine, &totals, &count);
     topic_totals_add(&out->topic_totals, &totals);
     out->topics_all += count;
-    out->topic_count += rk_machine_largest_topics(machine, now, taking->max,
-                                                  out->topics + out->topic_count);
-    out->topic_count = rk_topic_lines_sort(out->topics, out->topic_count, taking->max);
+    out->topic_count +=
+        rk_machine_largest_topics(machine, now, max, out->topics + out->topic_count);
+    out->topic_count = rk_topic_lines_sort(out->topics, out->topic_count, max);
 }
 
 /* A cache has a share in each group. */
@@ -53,18 +46,17 @@ static void cache_add(struct rk_cache_line *sum, const struct rk_cache_line *sha
 }
 
 /* The largest of any group, then what all groups have of them. */
-static void caches_take(const struct taking *taking, uint32_t groups)
+static void caches_take(struct rk_figures *out, uint32_t max, struct rk_host *host,
+                        uint32_t groups)
 {
-    struct rk_host *host = taking->worker->host;
-    struct rk_figures *out = taking->out;
     struct rk_machine *machine;
     uint64_t now;
     for (uint32_t id = 1; id < groups; id++) {
         machine = rk_host_figures(host, id, &now);
         if (machine == NULL) continue;
         out->cache_count +=
-            rk_machine_largest_caches(machine, taking->max, out->caches + out->cache_count);
-        out->cache_count = rk_cache_lines_sort(out->caches, out->cache_count, taking->max);
+            rk_machine_largest_caches(machine, max, out->caches + out->cache_count);
+        out->cache_count = rk_cache_lines_sort(out->caches, out->cache_count, max);
         struct rk_cache_line share = {.name = RK_SLICE_EMPTY};
         struct rk_cache_line sum = {.stats = out->cache_totals};
         rk_machine_cache_totals(machine, &share.stats);
@@ -80,36 +72,35 @@ static void caches_take(const struct taking *taking, uint32_t groups)
         }
         out->caches[i] = sum;
     }
-    out->cache_count = rk_cache_lines_sort(out->caches, out->cache_count, taking->max);
+    out->cache_count = rk_cache_lines_sort(out->caches, out->cache_count, max);
 }
 
-enum rk_status rk_figures_take(struct rk_figures *out, struct rk_worker *worker,
-                               uint32_t max, struct rk_arena *arena)
+enum rk_status rk_figures_begin(struct rk_figures *out, struct rk_host *host, uint32_t max,
+                                struct rk_arena *arena)
 {
-    const struct taking taking = {out, worker, max};
-    struct rk_host_status status;
     uint64_t now;
     memset(out, 0, sizeof(*out));
     out->topics = rk_arena_calloc(arena, 2 * (size_t)max + 1, sizeof(*out->topics));
     out->caches = rk_arena_calloc(arena, 2 * (size_t)max + 1, sizeof(*out->caches));
     out->locks = rk_arena_calloc(arena, (size_t)max + 1, sizeof(*out->locks));
     if (out->topics == NULL || out->caches == NULL || out->locks == NULL) return RK_ENOMEM;
-    rk_host_status(worker->host, &status);
-    struct rk_machine *machine = rk_host_figures(worker->host, 0, &now);
-    out->has_locks = machine != NULL && rk_host_leads(worker->host, 0);
+    struct rk_machine *machine = rk_host_figures(host, 0, &now);
+    out->has_locks = machine != NULL && rk_host_leads(host, 0);
     if (out->has_locks) {
         out->lock_count = rk_machine_waited_locks(machine, max, out->locks);
         rk_machine_lock_totals(machine, &out->lock_totals);
     }
-    if (worker->engine->figures != NULL) {
-        worker->engine->figures(worker, out, max);
-        return RK_OK;
-    }
-    for (uint32_t id = 1; id < status.group_count; id++) {
-        machine = rk_host_figures(worker->host, id, &now);
-        if (machine != NULL && rk_host_leads(worker->host, id))
-            topics_take(&taking, machine, now);
-    }
-    caches_take(&taking, status.group_count);
     return RK_OK;
+}
+
+void rk_figures_add_data(struct rk_figures *out, struct rk_host *host, uint32_t max)
+{
+    struct rk_host_status status;
+    uint64_t now;
+    rk_host_status(host, &status);
+    for (uint32_t id = 1; id < status.group_count; id++) {
+        struct rk_machine *machine = rk_host_figures(host, id, &now);
+        if (machine != NULL && rk_host_leads(host, id)) topics_take(out, max, machine, now);
+    }
+    caches_take(out, max, host, status.group_count);
 }

@@ -5,7 +5,7 @@
 #include "base/arena.h"
 #include "state/figures.h"
 
-struct rk_worker;
+struct rk_host;
 
 struct rk_figures {
     struct rk_topic_line *topics; /* the largest first */
@@ -21,12 +21,12 @@ struct rk_figures {
     bool has_locks; /* group 0 is among the groups */
 };
 
-/* At most max of each kind, of the groups that this node leads, so that the sum over all
- * nodes is right. Hits and misses of caches are those of all reads at this node. Names are
- * lent until the next apply or turn, arrays stand in the arena. RK_ENOMEM. */
-RK_MUST_CHECK enum rk_status rk_figures_take(struct rk_figures *out,
-                                             struct rk_worker *worker, uint32_t max,
-                                             struct rk_arena *arena);
-/* Appends them to /metrics: of the groups led here. */
-void rk_metrics_print_state(struct rk_buf *out, struct rk_worker *worker);
+/* Allocates the arrays in the arena for at most max of each kind, and collects the locks.
+ * Only groups that this node leads count, so that the sum over all nodes is right. Names
+ * are borrowed until the host runs again. RK_ENOMEM. */
+RK_MUST_CHECK enum rk_status rk_figures_begin(struct rk_figures *out, struct rk_host *host,
+                                              uint32_t max, struct rk_arena *arena);
+/* Adds the host's topics and caches. Hits and misses count all reads at this node. */
+void rk_figures_add_data(struct rk_figures *out, struct rk_host *host, uint32_t max);
+void rk_metrics_print_state(struct rk_buf *out, const struct rk_figures *figures);
 #endif

@@ -1,8 +1,6 @@
 #include "rukund/metrics/metrics.h"
 
-#include "rukund/auth/access.h"
-#include "rukund/metrics/figures.h"
-#include "rukund/runtime/worker.h"
+#include "rukund/sys/clock.h"
 
 #include <dirent.h>
 #include <fcntl.h>
@@ -75,7 +73,7 @@ void rk_metrics_turn(struct rk_metrics *metrics, uint64_t now_us, uint64_t wall_
     if (cpu_us > metrics->turn_cpu.present_us) metrics->turn_cpu.present_us = cpu_us;
 }
 
-static void print_one(struct rk_buf *out, const char *name, uint64_t value)
+void rk_metrics_print_one(struct rk_buf *out, const char *name, uint64_t value)
 {
     rk_metrics_head(out, name);
     rk_buf_printf(out, "%s %llu\n", name, (unsigned long long)value);
@@ -148,35 +146,21 @@ static void print_turns(struct rk_buf *out, struct rk_metrics *metrics)
     print_histogram(out, turn, NULL, &metrics->turn);
     rk_metrics_head(out, run);
     print_histogram(out, run, NULL, &metrics->turn_run);
-    window_move(metrics, rk_worker_us());
+    window_move(metrics, rk_clock_us());
     rk_metrics_head(out, longest);
     rk_buf_printf(out, "%s{of=\"clock\"} %.6f\n%s{of=\"processor\"} %.6f\n", longest,
                   longest_seconds(&metrics->turn_wall), longest,
                   longest_seconds(&metrics->turn_cpu));
 }
 
-static void print_groups(struct rk_buf *out, const struct rk_host_status *status)
+void rk_metrics_print_requests(struct rk_buf *out, struct rk_metrics *metrics,
+                               uint32_t name_count)
 {
-    enum column { LEADER, TERM, COMMIT, APPLIED, BYTES, OBJECTS, COLUMN_COUNT };
-    static const char *const names[COLUMN_COUNT] = {
-        [LEADER] = "rukun_group_leader",       [TERM] = "rukun_group_term",
-        [COMMIT] = "rukun_group_commit_index", [APPLIED] = "rukun_group_applied_index",
-        [BYTES] = "rukun_group_state_bytes",   [OBJECTS] = "rukun_group_state_objects",
-    };
-    for (int column = 0; column < COLUMN_COUNT; column++) {
-        rk_metrics_head(out, names[column]);
-        for (uint32_t i = 0; i < status->group_count; i++) {
-            const struct rk_host_group_status *group = &status->groups[i];
-            uint64_t value = column == LEADER    ? strcmp(group->role, "leader") == 0
-                             : column == TERM    ? group->term
-                             : column == COMMIT  ? group->commit
-                             : column == APPLIED ? group->applied
-                             : column == BYTES   ? group->bytes
-                                                 : group->objects;
-            rk_buf_printf(out, "%s{group=\"%u\"} %llu\n", names[column], group->id,
-                          (unsigned long long)value);
-        }
-    }
+    print_calls(out, metrics);
+    print_latency(out, metrics);
+    print_turns(out, metrics);
+    rk_callers_print(out, &metrics->clients, "client", name_count);
+    rk_callers_print(out, &metrics->tokens, "token", name_count);
 }
 
 static uint64_t open_descriptors(void)
@@ -210,89 +194,22 @@ static void memory_pages(uint64_t *total, uint64_t *resident)
     *resident = strtoull(end, NULL, 10);
 }
 
-static void print_process(struct rk_buf *out)
+void rk_metrics_print_process(struct rk_buf *out)
 {
     uint64_t total, resident;
     struct rusage usage;
     struct rlimit limit;
     memory_pages(&total, &resident);
     uint64_t page = (uint64_t)sysconf(_SC_PAGESIZE);
-    print_one(out, "process_virtual_memory_bytes", total * page);
-    print_one(out, "process_resident_memory_bytes", resident * page);
-    print_one(out, "process_open_fds", open_descriptors());
+    rk_metrics_print_one(out, "process_virtual_memory_bytes", total * page);
+    rk_metrics_print_one(out, "process_resident_memory_bytes", resident * page);
+    rk_metrics_print_one(out, "process_open_fds", open_descriptors());
     if (getrlimit(RLIMIT_NOFILE, &limit) == 0)
-        print_one(out, "process_max_fds", limit.rlim_cur);
+        rk_metrics_print_one(out, "process_max_fds", limit.rlim_cur);
     if (getrusage(RUSAGE_SELF, &usage) == 0) {
         rk_metrics_head(out, "process_cpu_seconds_total");
         rk_buf_printf(out, "process_cpu_seconds_total %.3f\n",
                       (double)(usage.ru_utime.tv_sec + usage.ru_stime.tv_sec) +
                           (double)(usage.ru_utime.tv_usec + usage.ru_stime.tv_usec) / 1e6);
     }
-}
-
-static void print_memory(struct rk_buf *out, const struct rk_memory *memory)
-{
-    print_one(out, "rukun_memory_used_bytes", memory->used);
-    print_one(out, "rukun_memory_bound_bytes", memory->bound);
-    print_one(out, "rukun_memory_level", memory->level);
-}
-
-static void print_disk(struct rk_buf *out, const struct rk_worker *worker)
-{
-    struct rk_fs_space space;
-    rk_disk_space(worker->disk, &space);
-    print_one(out, "rukun_disk_bound_bytes", rk_worker_disk_bound(worker));
-    if (space.total_bytes == 0) return; /* not looked at yet */
-    print_one(out, "rukun_disk_free_bytes", space.free_bytes);
-    print_one(out, "rukun_disk_size_bytes", space.total_bytes);
-}
-
-void rk_metrics_print(struct rk_buf *out, struct rk_worker *worker)
-{
-    struct rk_metrics *metrics = &worker->metrics;
-    struct rk_host_status status;
-    worker->engine->status(worker, &status);
-    rk_metrics_head(out, "rukun_build_info");
-    rk_buf_printf(out, "rukun_build_info{version=\"%s\",engine=\"%s\"} 1\n", RK_VERSION,
-                  worker->engine->name);
-    print_one(out, "rukun_quorum", status.has_quorum);
-    print_one(out, "rukun_disk_full", rk_disk_is_full(worker->disk));
-    print_disk(out, worker);
-    print_memory(out, &worker->memory);
-    print_one(out, "rukun_answers_held_bytes", worker->answers.left_size);
-    print_one(out, "rukun_slow_readers_cut_total",
-              worker->answers.cut_count + worker->buffers.cut_count);
-    print_one(out, "rukun_connection_buffers_bytes", worker->buffers.size);
-    print_one(out, "rukun_connection_buffers_limit_bytes", worker->buffers.limit);
-#define RK_METRIC(field, name) print_one(out, name, metrics->field);
-#include "rukund/metrics/metrics.def"
-#undef RK_METRIC
-    const struct rk_host_metrics *host = rk_host_metrics(worker->host);
-#define RK_HOST_METRIC(field, name) print_one(out, name, host->field);
-#define RK_HOST_METRIC_MS(field, name)                                                     \
-    rk_metrics_head(out, name);                                                            \
-    rk_buf_printf(out, "%s %.3f\n", name, (double)host->field / 1000);
-#include "host/host_metrics.def"
-#undef RK_HOST_METRIC_MS
-#undef RK_HOST_METRIC
-    print_one(out, "rukun_stream_received_bytes_total", worker->streams.bytes_in);
-    print_one(out, "rukun_stream_sent_bytes_total", worker->streams.bytes_out);
-    print_one(out, "rukun_plain_connections_total", worker->streams.plain_count);
-    rk_metrics_head(out, "rukun_log_lines_total");
-    static const char *const levels[] = {"debug", "info", "warn", "error"};
-    for (int i = 0; i < 4; i++)
-        rk_buf_printf(out, "rukun_log_lines_total{level=\"%s\"} %llu\n", levels[i],
-                      (unsigned long long)worker->log.lines[i]);
-    print_groups(out, &status);
-    print_calls(out, metrics);
-    print_latency(out, metrics);
-    print_turns(out, metrics);
-    uint32_t names = (uint32_t)worker->config->metrics_clients;
-    rk_callers_print(out, &worker->clients, "client", names);
-    rk_callers_print(out, &worker->tokens, "token", names);
-    rk_metrics_print_state(out, worker);
-    print_process(out);
-    if (worker->engine->print_metrics != NULL) worker->engine->print_metrics(worker, out);
-    rk_access_mask(worker->access, out->data,
-                   out->size); /* labels are names from clients */
 }

@@ -2,9 +2,10 @@
 #ifndef RK_RUKUND_METRICS_H
 #define RK_RUKUND_METRICS_H
 
-#include "rukund/runtime/calls.h"
+#include "api/api.h"
+#include "rukund/metrics/callers.h"
 
-struct rk_worker;
+enum rk_door { RK_DOOR_HTTP = 0, RK_DOOR_RPC = 1, RK_DOOR_COUNT };
 
 enum {
     RK_METRICS_CLASSES = 5, /* session, lock, queue, cache, cluster */
@@ -32,6 +33,7 @@ struct rk_metrics {
     struct rk_histogram turn, turn_run; /* of the event loop, waiting excluded */
     struct rk_longest turn_wall, turn_cpu;
     uint64_t turn_half_us; /* when the present half of their window began */
+    struct rk_callers clients, tokens;
 };
 
 /* One answered call. */
@@ -47,8 +49,12 @@ void rk_metrics_head(struct rk_buf *out, const char *name);
 void rk_metrics_print_reference(struct rk_buf *out);
 /* A name as the value of a label: it may hold anything. */
 void rk_metrics_label(struct rk_buf *out, struct rk_slice name);
-/* The whole text of /metrics. */
-void rk_metrics_print(struct rk_buf *out, struct rk_worker *worker);
-/* That text as OpenMetrics 1.0. */
+/* A metric with one sample and no labels. */
+void rk_metrics_print_one(struct rk_buf *out, const char *name, uint64_t value);
+/* The request and event loop metrics, with at most name_count clients and tokens. */
+void rk_metrics_print_requests(struct rk_buf *out, struct rk_metrics *metrics,
+                               uint32_t name_count);
+void rk_metrics_print_process(struct rk_buf *out);
+/* The text of /metrics as OpenMetrics 1.0. */
 void rk_metrics_open(struct rk_buf *out, struct rk_slice text);
 #endif

@@ -1,6 +1,6 @@
 /* /metrics, second part: topics, caches and locks. */
 #include "rukund/metrics/figures.h"
-#include "rukund/runtime/worker.h"
+#include "rukund/metrics/metrics.h"
 
 typedef unsigned long long number;
 
@@ -84,8 +84,7 @@ static void print_topics(struct rk_buf *out, const struct rk_figures *figures)
 {
     static const char oldest[] = "rukun_topic_oldest_ready_seconds";
     static const char paused[] = "rukun_topic_paused";
-    rk_metrics_head(out, "rukun_topics");
-    rk_buf_printf(out, "rukun_topics %llu\n", (number)figures->topics_all);
+    rk_metrics_print_one(out, "rukun_topics", figures->topics_all);
     for (size_t i = 0; i < sizeof(topic_rows) / sizeof(topic_rows[0]); i++)
         print_topic_row(out, figures, &topic_rows[i]);
     rk_metrics_head(out, oldest);
@@ -98,11 +97,9 @@ static void print_topics(struct rk_buf *out, const struct rk_figures *figures)
         named(out, paused, "{topic=\"", figures->topics[i].name);
         rk_buf_printf(out, "%d\n", figures->topics[i].stats.paused);
     }
-    for (size_t i = 0; i < sizeof(all_rows) / sizeof(all_rows[0]); i++) {
-        rk_metrics_head(out, all_rows[i].name);
-        rk_buf_printf(out, "%s %llu\n", all_rows[i].name,
-                      (number)field(&figures->topic_totals, all_rows[i].offset));
-    }
+    for (size_t i = 0; i < sizeof(all_rows) / sizeof(all_rows[0]); i++)
+        rk_metrics_print_one(out, all_rows[i].name,
+                             field(&figures->topic_totals, all_rows[i].offset));
 }
 
 /* --- caches */
@@ -164,10 +161,8 @@ static void print_locks(struct rk_buf *out, const struct rk_figures *figures)
         {"rukun_lock_deadlocks_total", totals->deadlocks},
         {"rukun_lock_wait_timeouts_total", totals->timeouts},
     };
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-        rk_metrics_head(out, rows[i].name);
-        rk_buf_printf(out, "%s %llu\n", rows[i].name, (number)rows[i].value);
-    }
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
+        rk_metrics_print_one(out, rows[i].name, rows[i].value);
     print_spread(out, "rukun_lock_wait_seconds", &totals->waits);
     print_spread(out, "rukun_lock_hold_seconds", &totals->holds);
     rk_metrics_head(out, waiters);
@@ -177,16 +172,9 @@ static void print_locks(struct rk_buf *out, const struct rk_figures *figures)
     }
 }
 
-void rk_metrics_print_state(struct rk_buf *out, struct rk_worker *worker)
+void rk_metrics_print_state(struct rk_buf *out, const struct rk_figures *figures)
 {
-    struct rk_figures figures;
-    rk_arena_reset(&worker->reply_arena);
-    if (rk_figures_take(&figures, worker, (uint32_t)worker->config->metrics_names,
-                        &worker->reply_arena) != RK_OK) {
-        out->is_failed = true;
-        return;
-    }
-    if (figures.has_locks) print_locks(out, &figures);
-    print_topics(out, &figures);
-    print_caches(out, &figures);
+    if (figures->has_locks) print_locks(out, figures);
+    print_topics(out, figures);
+    print_caches(out, figures);
 }

@@ -356,15 +356,15 @@ static void start(struct peer_out *out)
     }
     hints.ai_flags = 0;
     out->state = OUT_RESOLVING;
-    if (worker->dns == NULL) {
+    if (worker->reactor.dns == NULL) {
         fail_here(out, "cannot start the DNS lookup");
         return;
     }
     /* Names are looked up at each attempt, the hosts file too: containers move. */
-    evdns_base_clear_host_addresses(worker->dns);
-    (void)evdns_base_load_hosts(worker->dns, "/etc/hosts");
-    struct evdns_getaddrinfo_request *request =
-        evdns_getaddrinfo(worker->dns, address.host, port, &hints, on_resolved, out);
+    evdns_base_clear_host_addresses(worker->reactor.dns);
+    (void)evdns_base_load_hosts(worker->reactor.dns, "/etc/hosts");
+    struct evdns_getaddrinfo_request *request = evdns_getaddrinfo(
+        worker->reactor.dns, address.host, port, &hints, on_resolved, out);
     /* The callback may have run already; then there is nothing to cancel. */
     if (out->state == OUT_RESOLVING) out->resolving = request;
 }

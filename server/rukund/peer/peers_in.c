@@ -116,7 +116,7 @@ static size_t on_frames(struct rk_stream *stream, struct rk_slice input)
     struct rk_worker *worker = in->peers->worker;
     size_t at = 0;
     while (at < input.size && !in->is_refused) {
-        if (at > 0 && worker->is_late) {
+        if (at > 0 && worker->reactor.is_late) {
             rk_stream_again(stream);
             break;
         }
@@ -153,7 +153,7 @@ static size_t on_frames(struct rk_stream *stream, struct rk_slice input)
         worker->metrics.peer_frames_received++;
         rk_worker_touch(worker);
         rk_host_receive(worker->host, in->name, in->link, payload);
-        rk_worker_pace(worker, rk_worker_us());
+        rk_worker_pace(worker, rk_clock_us());
     }
     return in->is_refused ? input.size : at;
 }

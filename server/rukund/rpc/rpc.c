@@ -44,7 +44,7 @@ void rk_rpc_drop_calls(struct rpc_connection *connection)
 {
     rk_list_each_safe (link, &connection->calls) {
         struct rpc_call *call = RK_CONTAINER(link, struct rpc_call, link);
-        rk_calls_drop(connection->rpc->worker, &call->call);
+        rk_calls_drop(&connection->rpc->worker->calls, &call->call);
         free_call(connection->rpc, call);
     }
     connection->in_flight = connection->busy_count = 0;
@@ -58,7 +58,7 @@ static void close_connection(struct rpc_connection *connection)
     for (int i = 0; i < RK_RPC_STREAMS; i++)
         rk_events_end(&rpc->events, &connection->streams[i].listener);
     rk_access_logout(&connection->login);
-    rk_caller_leave(&rpc->worker->clients, connection->client);
+    rk_caller_leave(&rpc->worker->metrics.clients, connection->client);
     rk_list_remove(&connection->doubt.link);
     rk_strangers_leave(&rpc->worker->strangers, &connection->stranger);
     rk_list_remove(&connection->link);
@@ -165,7 +165,7 @@ static void abandon(struct rpc_connection *connection, struct rk_slice params)
     rk_list_each_safe (link, &connection->calls) {
         struct rpc_call *call = RK_CONTAINER(link, struct rpc_call, link);
         if (call->is_notification || call->id != id) continue;
-        rk_calls_drop(connection->rpc->worker, &call->call);
+        rk_calls_drop(&connection->rpc->worker->calls, &call->call);
         end_call(call);
         return;
     }
@@ -260,7 +260,7 @@ void rk_rpc_start(struct rpc_connection *connection, const struct rk_rpc_message
     if (!call->is_wait) connection->busy_count++;
     rk_list_push_back(&connection->calls, &call->link);
     rk_rpc_right_ask(call, request);
-    rk_calls_start(rpc->worker, &call->call, RK_DOOR_RPC, &asked->request);
+    rk_calls_start(&rpc->worker->calls, &call->call, RK_DOOR_RPC, &asked->request);
 }
 
 static void start(struct rpc_connection *connection, const struct rk_rpc_message *message)
@@ -335,7 +335,7 @@ static size_t on_data(struct rk_stream *stream, struct rk_slice in)
     size_t at = 0;
     for (int taken = 0; at < in.size && !connection->is_closing && !stream->is_paused;
          taken++) {
-        if (taken == SHARE_CALLS || (taken > 0 && worker->is_late)) {
+        if (taken == SHARE_CALLS || (taken > 0 && worker->reactor.is_late)) {
             rk_stream_again(stream);
             break;
         }
@@ -486,7 +486,7 @@ enum rk_status rk_rpc_new(struct rk_rpc **out, struct rk_worker *worker, int lis
         return RK_ENOMEM;
     }
     rpc->worker = worker;
-    rk_events_init(&rpc->events, worker);
+    rk_events_init(&rpc->events, &worker->services);
     rk_list_init(&rpc->connections);
     worker->strangers.late[RK_DOOR_RPC] = on_late;
     rk_list_init(&rpc->ready);

@@ -190,7 +190,7 @@ void rk_rpc_write_event(struct rk_buf *out, const struct rk_events *events,
     } else {
         rk_rpc_write_map(out, 3 + field_count(event) + (stream->number != 0 ? 1u : 0u));
         (void)snprintf(position, sizeof(position), "%" PRIx64 ":%u=%" PRIu64,
-                       rk_host_history(events->worker->host), told->group, event->index);
+                       rk_host_history(events->services->host), told->group, event->index);
         write_text(out, "kind", rk_slice_of_string(rk_event_name(event->kind)));
         write_text(out, "position", rk_slice_of_string(position));
         write_uint(out, "ordinal", event->ordinal);

@@ -11,7 +11,7 @@ static struct rk_value hello_document(struct rk_rpc *rpc)
     struct rk_worker *worker = rpc->worker;
     struct rk_value packed;
     rk_buf_reset(&worker->scratch);
-    rk_document_cluster(&worker->scratch, worker, true);
+    rk_document_cluster(&worker->scratch, &worker->services, true);
     struct rk_value text = {rk_buf_slice(&worker->scratch), RK_ENCODING_JSON};
     if (!rk_slice_is_equal(text.bytes, rk_buf_slice(&rpc->hello_text))) {
         rk_buf_reset(&rpc->hello_text);
@@ -98,7 +98,8 @@ static void take_name(struct rpc_connection *connection,
     if (rk_rpc_map_find(message->params, "client", &value) &&
         rk_rpc_read_text(&name, value) != RK_OK)
         name = RK_SLICE_EMPTY;
-    connection->client = rk_callers_take_program(&connection->rpc->worker->clients, name);
+    connection->client =
+        rk_callers_take_program(&connection->rpc->worker->metrics.clients, name);
 }
 
 void rk_rpc_greet(struct rpc_connection *connection, const struct rk_rpc_message *message)

@@ -90,7 +90,7 @@ bool rk_rpc_take_events(struct rpc_connection *connection,
     bool is_question =
         rk_slice_is_equal(message->method, RK_SLICE_LITERAL("events.complete"));
     uint32_t number;
-    if (!rk_events_are_here(worker, RK_PART_DATA) ||
+    if (!rk_events_are_here(&worker->services, RK_PART_DATA) ||
         (!is_question && !rk_slice_is_equal(message->method, RK_SLICE_LITERAL("events"))))
         return false;
     rk_arena_reset(&worker->arena);

@@ -4,7 +4,7 @@
 
 #include "api/kept.h"
 #include "base/alloc.h"
-#include "rukund/runtime/worker.h"
+#include "rukund/runtime/services.h"
 
 enum { LOOKS_MAX = 128 }; /* in a turn */
 
@@ -16,10 +16,10 @@ struct rk_held_answer {
     uint32_t position_group;
 };
 
-bool rk_calls_hold(struct rk_worker *worker, struct rk_call *call,
+bool rk_calls_hold(struct rk_calls *calls, struct rk_call *call,
                    const struct rk_reply *reply)
 {
-    if ((rk_list_is_empty(&worker->calls.held) && rk_buffers_may_grow(&worker->buffers)) ||
+    if ((rk_list_is_empty(&calls->held) && rk_buffers_may_grow(calls->services->buffers)) ||
         rk_reply_blob_size(reply) <= RK_BUFFERS_ANSWER)
         return false;
     struct rk_held_answer *held = rk_malloc(sizeof(*held));
@@ -32,7 +32,7 @@ bool rk_calls_hold(struct rk_worker *worker, struct rk_call *call,
         rk_free(held);
         return false;
     }
-    rk_list_push_back(&worker->calls.held, &held->link);
+    rk_list_push_back(&calls->held, &held->link);
     call->held = held;
     return true;
 }
@@ -45,9 +45,9 @@ void rk_held_answer_free(struct rk_held_answer *held)
     rk_free(held);
 }
 
-bool rk_calls_have_more(const struct rk_worker *worker)
+bool rk_calls_have_more(const struct rk_calls *calls)
 {
-    return !rk_list_is_empty(&worker->calls.held) && rk_buffers_may_grow(&worker->buffers);
+    return !rk_list_is_empty(&calls->held) && rk_buffers_may_grow(calls->services->buffers);
 }
 
 void rk_calls_go_on(struct rk_calls *calls, struct rk_list *behind)
@@ -70,12 +70,11 @@ static struct rk_held_answer *next_of(struct rk_calls *calls)
     return NULL;
 }
 
-void rk_calls_run(struct rk_worker *worker)
+void rk_calls_run(struct rk_calls *calls)
 {
     struct rk_arena arena;
     struct rk_reply reply;
-    struct rk_held_answer *held =
-        rk_calls_have_more(worker) ? next_of(&worker->calls) : NULL;
+    struct rk_held_answer *held = rk_calls_have_more(calls) ? next_of(calls) : NULL;
     if (held == NULL) return;
     rk_arena_init(&arena);
     if (rk_kept_show(&reply, &held->kept, &arena) == RK_OK) {
@@ -83,7 +82,7 @@ void rk_calls_run(struct rk_worker *worker)
         reply.position_index = held->position_index;
         reply.position_group = held->position_group;
         held->call->held = NULL;
-        rk_calls_finish(worker, held->call, &reply);
+        rk_calls_finish(calls, held->call, &reply);
         rk_held_answer_free(held);
     }
     rk_arena_fini(&arena);

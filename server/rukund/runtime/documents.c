@@ -2,8 +2,7 @@
 
 #include "base/slot.h"
 #include "rukund/runtime/events.h"
-#include "rukund/peer/peers.h"
-#include "rukund/runtime/worker.h"
+#include "rukund/runtime/services.h"
 
 extern const uint8_t rk_ui_page[];
 extern const uint32_t rk_ui_page_size;
@@ -93,18 +92,18 @@ static void print_nodes(struct rk_buf *out, const struct rk_host_status *status)
 }
 
 /* Thousands of ranges, and hardly ever other ones: the text is kept. */
-static void print_slots(struct rk_buf *to, struct rk_worker *worker,
+static void print_slots(struct rk_buf *to, struct rk_documents *documents,
                         const struct rk_host_status *status)
 {
-    struct rk_buf *out = &worker->slots_text;
+    struct rk_buf *out = &documents->slots_text;
     const uint16_t *slots = status->group_count > 0 ? status->slots : NULL;
     uint64_t version = slots != NULL ? status->map_version : 0;
-    if (out->size > 0 && !out->is_failed && worker->slots_version == version) {
+    if (out->size > 0 && !out->is_failed && documents->slots_version == version) {
         rk_buf_append_slice(to, rk_buf_slice(out));
         return;
     }
     rk_buf_reset(out);
-    worker->slots_version = version;
+    documents->slots_version = version;
     rk_buf_append_string(out, ",\"slots\":[");
     for (uint32_t first = 0; slots != NULL && first < RK_SLOT_COUNT;) {
         uint32_t last = first;
@@ -119,10 +118,11 @@ static void print_slots(struct rk_buf *to, struct rk_worker *worker,
     if (out->is_failed) to->is_failed = true;
 }
 
-void rk_document_cluster(struct rk_buf *out, struct rk_worker *worker, bool is_hello)
+void rk_document_cluster(struct rk_buf *out, const struct rk_services *services,
+                         bool is_hello)
 {
     struct rk_host_status status;
-    worker->engine->status(worker, &status);
+    rk_engine_status(services->engine, &status);
     rk_buf_append_string(out, "{");
     text_field(out, "cluster", status.cluster);
     rk_buf_append_string(out, ",");
@@ -133,19 +133,20 @@ void rk_document_cluster(struct rk_buf *out, struct rk_worker *worker, bool is_h
         rk_buf_append_string(out, ",");
         text_field(out, "node", status.name);
         rk_buf_append_string(out, ",\"protocol\":1,\"json\":true");
-        if (rk_events_are_here(worker, RK_PART_LOCKS))
+        if (rk_events_are_here(services, RK_PART_LOCKS))
             rk_buf_append_string(out, ",\"events\":true");
-        else if (rk_events_are_here(worker, RK_PART_DATA))
+        else if (rk_events_are_here(services, RK_PART_DATA))
             rk_buf_append_string(out, ",\"changes\":true");
         /* Beyond these an RPC message ends its connection: clients refuse it themselves. */
         rk_buf_printf(out, ",\"message_bytes\":%llu,\"message_depth\":%d",
-                      (unsigned long long)worker->config->max_body_bytes,
+                      (unsigned long long)services->config->max_body_bytes,
                       RK_DEPTH_MAX + RK_FRAME_DEPTH);
     }
     rk_buf_append_string(out, ",");
-    text_field(out, "engine", worker->engine->name);
+    text_field(out, "engine", services->engine->ops->name);
     rk_buf_append_string(out, ",\"durability\":\"");
-    worker->engine->print_durability(worker, out); /* nothing that JSON would escape */
+    /* This text needs no JSON escapes. */
+    services->engine->ops->print_durability(services->engine, out);
     rk_buf_append_string(out, "\",");
     text_field(out, "version", RK_VERSION);
     rk_buf_append_string(out, ",");
@@ -159,7 +160,7 @@ void rk_document_cluster(struct rk_buf *out, struct rk_worker *worker, bool is_h
         rk_buf_printf(out, ",\"term\":%llu}", (unsigned long long)status.groups[i].term);
     }
     rk_buf_append_string(out, "]");
-    print_slots(out, worker, &status);
+    print_slots(out, services->documents, &status);
     rk_buf_append_string(out, "}");
 }
 
@@ -176,10 +177,10 @@ static void print_group(struct rk_buf *out, const struct rk_host_group_status *g
     number_field(out, "applied", group->applied);
 }
 
-void rk_document_raft(struct rk_buf *out, struct rk_worker *worker)
+void rk_document_raft(struct rk_buf *out, const struct rk_services *services)
 {
     struct rk_host_status status;
-    worker->engine->status(worker, &status);
+    rk_engine_status(services->engine, &status);
     rk_buf_append_string(out, "{");
     text_field(out, "node", status.name);
     rk_buf_append_string(out, ",");
@@ -217,13 +218,14 @@ void rk_document_raft(struct rk_buf *out, struct rk_worker *worker)
 
 /* For rukun doctor: the peers that this node cannot connect to, and when its TLS expires.
  */
-static void print_connectivity(struct rk_buf *out, struct rk_worker *worker,
+static void print_connectivity(struct rk_buf *out, const struct rk_documents *documents,
                                const struct rk_host_status *status)
 {
     const char *comma = "";
     rk_buf_append_string(out, ",\"peer_errors\":[");
-    for (uint32_t i = 0; worker->peers != NULL && i < status->node_count; i++) {
-        const char *error = rk_peers_error(worker->peers, status->nodes[i].name);
+    for (uint32_t i = 0; i < status->node_count; i++) {
+        const char *error =
+            documents->peer_error(documents->context, status->nodes[i].name);
         if (error[0] == '\0') continue;
         rk_buf_printf(out, "%s{", comma);
         comma = ",";
@@ -233,44 +235,44 @@ static void print_connectivity(struct rk_buf *out, struct rk_worker *worker,
         rk_buf_append_string(out, "}");
     }
     rk_buf_append_string(out, "]");
-    if (worker->secure.tls == NULL) return;
-    const struct rk_tls_life life = rk_tls_life(worker->secure.tls);
+    if (documents->tls == NULL) return;
+    const struct rk_tls_life life = rk_tls_life(documents->tls);
     rk_buf_append_string(out, ",\"tls_expiry\":{");
     text_field(out, "file", life.file);
     rk_buf_printf(out, ",\"not_before\":%lld,\"not_after\":%lld}", (long long)life.begin,
                   (long long)life.end);
 }
 
-bool rk_document_health(struct rk_buf *out, struct rk_worker *worker)
+bool rk_document_health(struct rk_buf *out, const struct rk_services *services)
 {
+    const struct rk_pressure *pressure = services->pressure;
+    struct rk_engine *engine = services->engine;
     struct rk_host_status status;
-    worker->engine->status(worker, &status);
+    rk_engine_status(services->engine, &status);
     bool is_ready = status.has_quorum && status.is_caught_up && !status.is_damaged &&
-                    !worker->is_stopping;
+                    !services->reactor->is_stopping;
     rk_buf_printf(out, "{\"status\":\"%s\",", is_ready ? "ok" : "unavailable");
     text_field(out, "node", status.name);
     rk_buf_append_string(out, ",");
-    text_field(out, "state", worker->is_stopping ? "stopping" : status.state);
+    text_field(out, "state", services->reactor->is_stopping ? "stopping" : status.state);
     rk_buf_printf(out, ",\"quorum\":%s", status.has_quorum ? "true" : "false");
     rk_buf_printf(out, ",\"memory\":{\"level\":\"%s\",\"used\":%llu,\"bound\":%llu}",
-                  level_names[worker->memory.level],
-                  (unsigned long long)worker->memory.used,
-                  (unsigned long long)worker->memory.bound);
+                  level_names[pressure->memory->level],
+                  (unsigned long long)pressure->memory->used,
+                  (unsigned long long)pressure->memory->bound);
     struct rk_fs_space space;
-    rk_disk_space(worker->disk, &space);
+    rk_disk_space(pressure->disk, &space);
     rk_buf_printf(out, ",\"disk\":{\"level\":\"%s\"",
-                  level_names[worker->is_full ? RK_LEVEL_FULL : RK_LEVEL_CALM]);
+                  level_names[pressure->is_disk_full ? RK_LEVEL_FULL : RK_LEVEL_CALM]);
     if (space.total_bytes != 0)
         rk_buf_printf(out, ",\"free\":%llu,\"size\":%llu",
                       (unsigned long long)space.free_bytes,
                       (unsigned long long)space.total_bytes);
-    rk_buf_printf(out, ",\"bound\":%llu}",
-                  (unsigned long long)rk_worker_disk_bound(worker));
-    print_connectivity(out, worker, &status);
-    if (worker->engine->is_store_full != NULL && worker->engine->is_store_full(worker))
+    rk_buf_printf(out, ",\"bound\":%llu}", (unsigned long long)pressure->disk_bound);
+    print_connectivity(out, services->documents, &status);
+    if (engine->ops->is_store_full != NULL && engine->ops->is_store_full(engine))
         rk_buf_append_string(out, ",\"redis_full\":true");
-    const char *reason =
-        worker->engine->reason != NULL ? worker->engine->reason(worker) : "";
+    const char *reason = engine->ops->reason != NULL ? engine->ops->reason(engine) : "";
     if (reason[0] == '\0' && status.has_quorum && !status.is_caught_up)
         reason = "the node is catching up with the cluster";
     if (reason[0] != '\0') {

@@ -2,8 +2,7 @@
 
 #include "base/alloc.h"
 #include "host/feed.h"
-#include "rukund/auth/access.h"
-#include "rukund/runtime/worker.h"
+#include "rukund/runtime/services.h"
 
 /* What is listened for by name: of what kind it is stands before it. */
 enum {
@@ -34,9 +33,9 @@ const char *rk_event_name(enum rk_event_kind kind)
     return names[kind];
 }
 
-void rk_events_init(struct rk_events *events, struct rk_worker *worker)
+void rk_events_init(struct rk_events *events, const struct rk_services *services)
 {
-    *events = (struct rk_events){.worker = worker};
+    *events = (struct rk_events){.services = services};
     rk_map_init(&events->names);
     rk_list_init(&events->listeners);
     rk_list_init(&events->behind);
@@ -48,11 +47,11 @@ void rk_events_fini(struct rk_events *events)
     rk_map_fini(&events->names);
 }
 
-bool rk_events_are_here(struct rk_worker *worker, enum rk_event_part part)
+bool rk_events_are_here(const struct rk_services *services, enum rk_event_part part)
 {
-    if (worker->engine->store_write == NULL) return true;
-    return part == RK_PART_DATA && worker->engine->feed != NULL &&
-           worker->engine->feed(worker, 1) != NULL;
+    struct rk_engine *engine = services->engine;
+    return rk_engine_is_embedded(engine) ||
+           (part == RK_PART_DATA && engine->ops->feed(engine, 1) != NULL);
 }
 
 /* --- where events come from: the state of this node, or what another engine hears ------
@@ -64,43 +63,42 @@ enum { SLACK_US = 1000000 };
 
 static bool is_heard(const struct rk_events *events, uint32_t group)
 {
-    return group != 0 && events->worker->engine->feed != NULL;
+    return group != 0 && !rk_engine_is_embedded(events->services->engine);
 }
 
 static const struct rk_feed *feed_of(const struct rk_events *events, uint32_t group)
 {
-    struct rk_worker *worker = events->worker;
-    if (!is_heard(events, group)) return rk_host_feed(worker->host, group);
-    return rk_host_machine(worker->host, group) != NULL
-               ? worker->engine->feed(worker, group)
-               : NULL;
+    struct rk_engine *engine = events->services->engine;
+    if (!is_heard(events, group)) return rk_host_feed(engine->host, group);
+    return rk_host_machine(engine->host, group) != NULL ? engine->ops->feed(engine, group)
+                                                        : NULL;
 }
 
 /* All up to there is in the feed. */
 static uint64_t index_of(const struct rk_events *events, uint32_t group)
 {
-    struct rk_worker *worker = events->worker;
-    return is_heard(events, group) ? worker->engine->feed_index(worker, group)
-                                   : rk_machine_index(rk_host_machine(worker->host, group));
+    struct rk_engine *engine = events->services->engine;
+    return is_heard(events, group) ? engine->ops->feed_index(engine, group)
+                                   : rk_machine_index(rk_host_machine(engine->host, group));
 }
 
 static uint64_t fresh_ask(const struct rk_events *events, uint32_t group)
 {
-    struct rk_worker *worker = events->worker;
-    return is_heard(events, group) ? worker->engine->fresh_ask(worker)
-                                   : rk_host_fresh_ask(worker->host, group);
+    struct rk_engine *engine = events->services->engine;
+    return is_heard(events, group) ? engine->ops->fresh_ask(engine)
+                                   : rk_host_fresh_ask(engine->host, group);
 }
 
 static uint64_t fresh_seen(const struct rk_events *events, uint32_t group)
 {
-    struct rk_worker *worker = events->worker;
-    return is_heard(events, group) ? worker->engine->fresh_seen(worker)
-                                   : rk_host_fresh_seen(worker->host, group);
+    struct rk_engine *engine = events->services->engine;
+    return is_heard(events, group) ? engine->ops->fresh_seen(engine)
+                                   : rk_host_fresh_seen(engine->host, group);
 }
 
 void rk_events_now(const struct rk_events *events, struct rk_event_start *out)
 {
-    const struct rk_machine *machine = rk_host_machine(events->worker->host, 0);
+    const struct rk_machine *machine = rk_host_machine(events->services->host, 0);
     *out = (struct rk_event_start){.is_gap = true};
     if (machine == NULL) return;
     out->history = rk_machine_history(machine);
@@ -115,7 +113,7 @@ static uint32_t groups_of(const struct rk_events *events, int part, uint32_t *fi
     *first = part == RK_PART_LOCKS ? 0 : 1;
     if (part == RK_PART_DATA)
         while (end <= RK_HOST_GROUPS_MAX &&
-               rk_host_machine(events->worker->host, end) != NULL)
+               rk_host_machine(events->services->host, end) != NULL)
             end++;
     return end;
 }
@@ -124,7 +122,7 @@ void rk_events_place(const struct rk_events *events, const struct rk_subscriber 
                      struct rk_position_item items[static RK_HOST_GROUPS_MAX + 1],
                      struct rk_position *out)
 {
-    *out = (struct rk_position){rk_host_history(events->worker->host), items, 0};
+    *out = (struct rk_position){rk_host_history(events->services->host), items, 0};
     for (int part = 0; part < RK_PART_COUNT; part++) {
         uint32_t group, end = groups_of(events, part, &group);
         for (; listener->parts[part] && group < end; group++)
@@ -163,7 +161,7 @@ static enum rk_status listen_for(struct rk_events *events, struct rk_subscriber 
     enum rk_event_part part = is_data ? RK_PART_DATA : RK_PART_LOCKS;
     if (name.size == 0) return RK_OK;
     if (name.size > NAME_MAX) return RK_ERANGE;
-    if (!rk_events_are_here(events->worker, part)) return RK_EUNSUPPORTED;
+    if (!rk_events_are_here(events->services, part)) return RK_EUNSUPPORTED;
     struct named *named = find(events, kind, name);
     if (named == NULL) {
         named = rk_malloc(sizeof(*named) + name.size + 1);
@@ -346,7 +344,7 @@ static void round_begin(struct rk_events *events, int part)
     struct rk_event_round *round = &events->rounds[part];
     uint32_t group, end = groups_of(events, part, &group);
     round->running = round->asked;
-    round->running_us = rk_worker_us();
+    round->running_us = rk_clock_us();
     for (; group < end; group++)
         round->numbers[group] = fresh_ask(events, group);
 }
@@ -367,7 +365,7 @@ static void round_look(struct rk_events *events, int part)
 
 void rk_events_ask(struct rk_events *events, struct rk_subscriber *listener)
 {
-    rk_worker_touch(events->worker);
+    rk_reactor_touch(events->services->reactor);
     for (int part = 0; part < RK_PART_COUNT; part++) {
         struct rk_event_round *round = &events->rounds[part];
         if (!listener->parts[part]) continue;
@@ -381,7 +379,7 @@ void rk_events_ask(struct rk_events *events, struct rk_subscriber *listener)
 
 static void answer_complete(struct rk_events *events)
 {
-    uint64_t now_us = rk_worker_us();
+    uint64_t now_us = rk_clock_us();
     for (int part = 0; part < RK_PART_COUNT; part++)
         round_look(events, part);
     rk_list_each_safe (link, &events->asking) {
@@ -403,14 +401,15 @@ static void answer_complete(struct rk_events *events)
 /* Redis tells of a topic while it knows that somebody waits for it. */
 static void await_topics(struct rk_events *events)
 {
+    struct rk_engine *engine = events->services->engine;
     struct rk_map_cursor cursor;
-    uint64_t now_us = rk_worker_us();
+    uint64_t now_us = rk_clock_us();
     if (events->names.count == 0 || now_us < events->await_us) return;
     events->await_us = now_us + RK_EVENTS_AWAIT_US;
     rk_map_each (node, &events->names, &cursor)
         if (node->key.data[0] == BY_TOPIC)
-            events->worker->engine->listen(
-                events->worker, rk_slice_of(node->key.data + 1, node->key.size - 1));
+            engine->ops->listen(engine,
+                                rk_slice_of(node->key.data + 1, node->key.size - 1));
 }
 
 void rk_events_run(struct rk_events *events)
@@ -423,7 +422,7 @@ void rk_events_run(struct rk_events *events)
     }
     if (!rk_list_is_empty(&events->behind)) run_behind(events);
     if (!rk_list_is_empty(&events->asking)) answer_complete(events);
-    if (events->worker->engine->listen != NULL) await_topics(events);
+    if (!rk_engine_is_embedded(events->services->engine)) await_topics(events);
 }
 
 /* --- a new listener ------------------------------------------------------------------ */
@@ -471,7 +470,7 @@ enum rk_status rk_events_listen(struct rk_events *events, struct rk_subscriber *
     rk_events_end(events, listener);
     rk_events_run(events); /* from here on it hears what comes */
     rk_events_now(events, out);
-    if (out->history == 0 || rk_host_is_removed(events->worker->host))
+    if (out->history == 0 || rk_host_is_removed(events->services->host))
         return RK_EUNAVAILABLE;
     enum rk_status status = listen_for_wish(events, listener, wish);
     if (status != RK_OK || listener->name_count == 0) {

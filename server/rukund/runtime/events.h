@@ -13,8 +13,8 @@
 #include "state/machine.h"
 
 struct rk_login;
-struct rk_worker;
 struct rk_subscriber;
+struct rk_services;
 
 /* Locks and sessions are in group 0, cache keys and topics in all others. */
 enum rk_event_part { RK_PART_LOCKS, RK_PART_DATA, RK_PART_COUNT };
@@ -29,7 +29,7 @@ struct rk_event_round {
 };
 
 struct rk_events {
-    struct rk_worker *worker;
+    const struct rk_services *services;
     struct rk_map names;      /* struct named, see events.c */
     struct rk_list listeners; /* all of them */
     struct rk_list behind;    /* those that had no room */
@@ -99,10 +99,10 @@ struct rk_event_start {
 /* "lock.lost" and so on, as clients read it. */
 const char *rk_event_name(enum rk_event_kind kind);
 
-void rk_events_init(struct rk_events *events, struct rk_worker *worker);
+void rk_events_init(struct rk_events *events, const struct rk_services *services);
 void rk_events_fini(struct rk_events *events); /* after all listeners */
 /* Whether this node knows what happens to locks and sessions, and to caches and topics. */
-bool rk_events_are_here(struct rk_worker *worker, enum rk_event_part part);
+bool rk_events_are_here(const struct rk_services *services, enum rk_event_part part);
 /* In the place of what it listened for before; for nothing: ends it. What was missed is
  * told within the call. RK_EUNAVAILABLE: there is no state yet. RK_EUNSUPPORTED: it is
  * about what this node does not know of. RK_ERANGE: a name is too

@@ -8,34 +8,17 @@
 #ifndef RK_RUKUND_WORKER_H
 #define RK_RUKUND_WORKER_H
 
-#include "base/arena.h"
-#include "base/random.h"
-#include "host/host.h"
-#include "rukund/sys/alarm.h"
-#include "rukund/net/answers.h"
-#include "rukund/sys/background.h"
-#include "rukund/metrics/callers.h"
-#include "rukund/runtime/calls.h"
-#include "rukund/config/config.h"
-#include "rukund/sys/convert.h"
-#include "rukund/sys/disk.h"
-#include "rukund/runtime/engine.h"
-#include "rukund/sys/log.h"
-#include "rukund/sys/memory.h"
-#include "rukund/metrics/metrics.h"
 #include "rukund/listener/secure.h"
 #include "rukund/listener/strangers.h"
-#include "rukund/net/stream.h"
+#include "rukund/runtime/services.h"
+#include "rukund/sys/alarm.h"
+#include "rukund/sys/background.h"
 
 struct event;
-struct event_base;
 struct evconnlistener;
-struct evdns_base;
 struct rk_peers;
-struct rk_access;
 struct rk_http;
 struct rk_rpc;
-struct rk_redis_engine;
 
 enum { RK_WORKER_LISTENERS = 3, RK_WORKER_RESERVED = 128 };
 
@@ -43,10 +26,12 @@ struct rk_worker {
     const struct rk_config *config;
     struct rk_log log;
     struct event_base *base;
-    struct evdns_base *dns;
+    struct rk_reactor reactor;
+    struct rk_services services;
+    struct rk_documents documents;
+    struct rk_pressure pressure;
     struct rk_host *host;
-    const struct rk_engine *engine;
-    struct rk_redis_engine *redis; /* the redis engine's own; NULL with the embedded one */
+    struct rk_engine engine;
     struct rk_disk *disk;
     struct rk_wal *wal;
     struct rk_wal_batch *batch; /* for the disk at the end of this turn, or NULL */
@@ -60,22 +45,16 @@ struct rk_worker {
     struct rk_secure secure;
     struct rk_strangers strangers;
     struct rk_calls calls;
-    struct rk_callers clients,
-        tokens;                /* who asks, by what they call themselves and by token */
-    struct rk_buffers buffers; /* of clients' connections */
-    uint64_t cuts_said, cuts_said_us; /* of those, in the log */
-    struct rk_answers_all answers;    /* large ones that wait for their readers */
-    uint64_t warm_most;               /* see rk_alloc_keep_warm */
-    uint64_t answers_most;            /* bytes of values that only they hold */
+    struct rk_buffers buffers;     /* of clients' connections */
+    struct rk_answers_all answers; /* large ones that wait for their readers */
+    uint64_t answers_most;         /* bytes of values that only they hold */
     struct rk_metrics metrics;
     struct rk_memory memory;
     struct rk_random random;
     struct rk_arena arena;       /* of the request being decoded */
     struct rk_arena reply_arena; /* of the reply being encoded */
     struct rk_buf reply_buf;
-    struct rk_buf scratch;    /* of the document being made */
-    struct rk_buf slots_text; /* part of a document, of this version of the slot map: */
-    uint64_t slots_version;
+    struct rk_buf scratch; /* of the document being made */
     struct rk_alarm alarm;
     struct event *signals[2];
     struct evconnlistener *listeners[RK_WORKER_LISTENERS];
@@ -85,21 +64,12 @@ struct rk_worker {
     int descriptor_max;  /* for clients; those above are for files and peers */
     uint64_t stop_by_us; /* while stopping: give up waiting then */
     int exit_code;
-    bool is_turn_open;
-    bool is_late;       /* this turn takes no further calls */
-    uint64_t turn_us;   /* when it began */
-    size_t copy_size;   /* of the large copies of this turn */
-    uint64_t take_turn; /* before it they are the host's */
-    uint64_t flush_us;  /* and when the flush of the host did */
-    uint64_t asked_us;  /* when that last asked for its time */
-    uint64_t cpu_us;    /* processor time of this thread at the end of the last one */
-    uint64_t slice_us;  /* before which no slices are taken that are not urgent */
-    bool is_full;       /* as told to the host */
-    bool is_restless;   /* do not sleep before the next turn */
-    bool is_stopping;
-    bool is_resting;  /* HTTP takes no connections: there are too many */
-    bool has_callers; /* more of them may wait: they are for the next turn */
-    bool is_over;
+    uint64_t flush_us; /* when the host's flush began */
+    uint64_t cpu_us;   /* processor time of this thread at the end of the last one */
+    uint64_t slice_us; /* before which no slices are taken that are not urgent */
+    bool is_restless;  /* do not sleep before the next turn */
+    bool is_resting;   /* HTTP takes no connections: there are too many */
+    bool has_callers;  /* more of them may wait: they are for the next turn */
 };
 
 /* All that needs neither a loop nor a host. */
@@ -107,26 +77,22 @@ void rk_worker_init(struct rk_worker *worker, const struct rk_config *config);
 /* Runs a node until it is told to stop; the process's exit code. */
 int rk_worker_run(const struct rk_config *config);
 
-/* Opens the turn: sets the host's clock, once a turn. */
-void rk_worker_touch(struct rk_worker *worker);
-/* room.c: what it uses of disk and memory, at the beginning of a turn. */
-void rk_worker_look(struct rk_worker *worker);
-/* With less free disk growth is refused. */
-uint64_t rk_worker_disk_bound(const struct rk_worker *worker);
-/* Ends the turn soon if what it did so far took long; now_us as of rk_worker_us. */
-void rk_worker_pace(struct rk_worker *worker, uint64_t now_us);
-/* Both, for work that the host knows nothing of. */
-void rk_worker_count(struct rk_worker *worker);
+/* Opens the engine and access control, once the host and the event base exist. */
+RK_MUST_CHECK enum rk_status rk_worker_open_services(struct rk_worker *worker);
+/* The reactor's `begin` hook. */
+void rk_worker_begin(void *context);
 /* Turns, until the node is over. */
 void rk_worker_loop(struct rk_worker *worker);
 /* Of struct rk_host_io; the context is the worker. */
 bool rk_worker_is_spent(void *context);
-bool rk_worker_prefault(void *context, struct rk_prefault *prefault,
-                        struct rk_prefault_need need);
-/* Before a whole message of the stream is copied. False: it is shown again. */
-bool rk_worker_may_take(struct rk_worker *worker, struct rk_stream *stream, size_t size);
-/* CLOCK_MONOTONIC in microseconds. */
-uint64_t rk_worker_us(void);
+
+/* For code that does not take struct rk_services yet. */
+#define rk_worker_us()              rk_clock_us()
+#define rk_worker_touch(worker)     rk_reactor_touch(&(worker)->reactor)
+#define rk_worker_count(worker)     rk_reactor_count(&(worker)->reactor)
+#define rk_worker_pace(worker, now) rk_reactor_pace(&(worker)->reactor, now)
+#define rk_worker_may_take(worker, stream, size)                                           \
+    rk_reactor_may_take(&(worker)->reactor, stream, size)
 
 /* Guards a listener: when accept fails, as for want of descriptors, it rests until
  * rk_worker_listen_again instead of failing in every turn. Undone before it is freed. */

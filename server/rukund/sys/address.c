@@ -68,3 +68,29 @@ bool rk_node_name_is_valid(const char *name)
     return strspn(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
                         "0123456789._-") == size;
 }
+
+void rk_network_of(struct rk_network *out, const struct sockaddr *address)
+{
+    const struct sockaddr_in *four = (const void *)address;
+    const struct sockaddr_in6 *six = (const void *)address;
+    bool is_six = address->sa_family == AF_INET6;
+    *out = (struct rk_network){.bytes = {4}};
+    if (is_six && !IN6_IS_ADDR_V4MAPPED(&six->sin6_addr)) {
+        out->bytes[0] = 6;
+        memcpy(out->bytes + 1, &six->sin6_addr, 8);
+        out->is_loopback = IN6_IS_ADDR_LOOPBACK(&six->sin6_addr);
+        return;
+    }
+    memcpy(out->bytes + 1,
+           is_six ? &six->sin6_addr.s6_addr[12] : (const uint8_t *)&four->sin_addr, 4);
+    out->is_loopback = out->bytes[1] == 127;
+}
+
+bool rk_network_of_peer(struct rk_network *out, int fd)
+{
+    struct sockaddr_storage address;
+    socklen_t size = sizeof(address);
+    if (fd < 0 || getpeername(fd, (struct sockaddr *)&address, &size) != 0) return false;
+    rk_network_of(out, (struct sockaddr *)&address);
+    return true;
+}

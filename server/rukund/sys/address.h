@@ -23,6 +23,16 @@ void rk_address_print(char out[RK_ADDRESS_MAX], const struct rk_address *address
 bool rk_address_is_any(const struct rk_address *address);
 bool rk_address_is_loopback(const struct rk_address *address);
 
+/* An IPv4 address, or the /64 network of an IPv6 address. */
+struct rk_network {
+    uint8_t bytes[9]; /* 4 or 6, then the common prefix */
+    bool is_loopback;
+};
+struct sockaddr;
+void rk_network_of(struct rk_network *out, const struct sockaddr *address);
+/* For the remote end of a socket. False: it is not known. */
+bool rk_network_of_peer(struct rk_network *out, int fd);
+
 /* 1 to RK_NODE_NAME_MAX letters, digits, '.', '_', '-'. */
 bool rk_node_name_is_valid(const char *name);
 #endif

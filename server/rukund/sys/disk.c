@@ -2,6 +2,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "rukund/sys/clock.h"
 #include "storage/reserve.h"
 
 #include <errno.h>
@@ -44,13 +45,6 @@ struct rk_disk {
     bool is_tended;
     uint64_t polled_ms;
 };
-
-static uint64_t monotonic_ms(void)
-{
-    struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
 
 static void wake_loop(struct rk_disk *disk)
 {
@@ -112,7 +106,7 @@ static void poll_reserve(struct rk_disk *disk)
     struct rk_storage_error error = {""};
     enum rk_reserve_level level = RK_RESERVE_OK;
     bool more = false;
-    uint64_t now_ms = monotonic_ms();
+    uint64_t now_ms = rk_clock_read_ms(CLOCK_MONOTONIC);
     if (now_ms - disk->polled_ms < RK_RESERVE_POLL_MS) return;
     disk->polled_ms = now_ms;
     struct rk_fs_space space;

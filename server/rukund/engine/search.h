@@ -5,11 +5,9 @@
 #ifndef RK_RUKUND_SEARCH_H
 #define RK_RUKUND_SEARCH_H
 
-#include "api/api.h"
+#include "rukund/engine/engine.h"
 
-struct rk_worker;
-
-/* False: the request is none of these. The reply's texts stand in the worker's scratch. */
-bool rk_search_answer(struct rk_worker *worker, const struct rk_request *request,
-                      struct rk_reply *reply);
+/* Responds to one of these requests. False: the request is of another operation. */
+bool rk_search_call(struct rk_engine *engine, uint64_t number,
+                    const struct rk_request *request);
 #endif

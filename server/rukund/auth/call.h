@@ -1,0 +1,51 @@
+/* call.h - one request in flight, as access control sees it. runtime/calls.h runs it. */
+#ifndef RK_RUKUND_CALL_H
+#define RK_RUKUND_CALL_H
+
+#include "base/list.h"
+#include "rukund/sys/problem.h"
+#include "state/error_texts.h"
+
+struct rk_access;
+
+enum {
+    RK_TRACE_SIZE = 55, /* "00-<32 digits>-<16 digits>-<2 digits>" */
+    RK_SUBJECT_MAX = 128,
+};
+
+/* Embedded in a protocol's own struct. The protocol sets the fields up to `trace`. */
+struct rk_call {
+    /* Receives the borrowed response once, unless the call is dropped. It may run within
+     * rk_calls_start, and must not start, drop or finish calls. */
+    void (*done)(struct rk_call *call, const struct rk_reply *reply);
+    /* Optional. While the connection has other responses to send, returns the list in which
+     * this one waits until rk_calls_go_on. Otherwise returns NULL. */
+    struct rk_list *(*behind)(struct rk_call *call);
+    const struct rk_login *login; /* borrowed until the call is done */
+    struct rk_caller *client;     /* likewise, or NULL */
+    const char *trace; /* the traceparent, borrowed during rk_calls_start, or NULL */
+
+    struct rk_call_notes *notes; /* for the debug log, or NULL */
+    uint64_t number;             /* 0: not in flight */
+    uint64_t started_us;
+    uint64_t size;               /* of its values, if they count toward the buffer limit */
+    struct rk_held_answer *held; /* the response while it waits for buffer space, or NULL */
+    struct rk_who *counted;      /* the token whose in-flight limit it uses, or NULL */
+    struct rk_error_context error_context;
+    uint16_t narrowed; /* a list narrowed to the role's rule with this number, from 1 */
+    bool is_filtered;  /* the response passes through rk_access_filter */
+    bool has_next;     /* another rule follows */
+    bool is_wait;      /* a long poll */
+    uint8_t door;      /* enum rk_door */
+    uint8_t op;
+};
+
+/* Copies a name for a log line: secrets are masked, and it is truncated to valid UTF-8. */
+void rk_call_subject_put(char out[RK_SUBJECT_MAX + 1], const struct rk_access *access,
+                         struct rk_slice subject);
+/* These write a W3C traceparent, or "" if there is no valid one. The second prefers that
+ * of the request's first message to the call's own. */
+void rk_trace_of_headers(char out[RK_TRACE_SIZE + 1], struct rk_headers headers);
+void rk_call_trace_put(char out[RK_TRACE_SIZE + 1], const struct rk_call *call,
+                       const struct rk_request *request);
+#endif

@@ -1,0 +1,80 @@
+/* engine.h - the storage engine interface: where a request goes after access control.
+ *
+ * The embedded engine keeps all state in the host, which replicates it with Raft. The Redis
+ * engine keeps locks, queues and caches in Redis. Loop thread only. */
+#ifndef RK_RUKUND_ENGINE_H
+#define RK_RUKUND_ENGINE_H
+
+#include "base/random.h"
+#include "host/host.h"
+#include "rukund/config/config.h"
+#include "rukund/metrics/figures.h"
+#include "rukund/net/reactor.h"
+#include "rukund/sys/log.h"
+
+struct rk_feed;
+
+/* The owner sets everything except `state` before it calls ops->open. */
+struct rk_engine {
+    const struct rk_engine_ops *ops;
+    void *state; /* private to the engine */
+    const struct rk_config *config;
+    struct rk_log *log;
+    struct rk_reactor *reactor;
+    struct rk_host *host;
+    struct rk_random *random;
+    uint64_t memory_bound;
+    void (*respond)(void *context, uint64_t number, const struct rk_reply *reply);
+    void *context;
+};
+
+struct rk_engine_ops {
+    const char *name;
+    /* Starts a request, which is borrowed. The engine calls `respond` once with the same
+     * number, possibly before this function returns. */
+    void (*call)(struct rk_engine *engine, uint64_t number,
+                 const struct rk_request *request);
+    /* The client disconnected and needs no response. */
+    void (*drop)(struct rk_engine *engine, uint64_t number);
+    /* One line on the durability of an acknowledged write. */
+    void (*print_durability)(struct rk_engine *engine, struct rk_buf *out);
+    /* Adds the largest topics and caches after rk_figures_begin, at most max of each. */
+    void (*figures)(struct rk_engine *engine, struct rk_figures *out, uint32_t max);
+
+    /* The rest is for an engine with an external store, and NULL in the embedded one. */
+    enum rk_status (*open)(struct rk_engine *engine); /* logs why it failed */
+    void (*close)(struct rk_engine *engine);          /* also without a successful open */
+    /* Why the engine cannot serve although the nodes have a quorum, or "". */
+    const char *(*reason)(struct rk_engine *engine);
+    bool (*is_store_full)(struct rk_engine *engine);
+    void (*print_metrics)(struct rk_engine *engine, struct rk_buf *out);
+    /* These replace rk_host_feed, rk_machine_index, rk_host_fresh_ask and
+     * rk_host_fresh_seen for data groups. `feed` returns NULL if the store cannot report
+     * changes. */
+    const struct rk_feed *(*feed)(struct rk_engine *engine, uint32_t group);
+    uint64_t (*feed_index)(struct rk_engine *engine, uint32_t group);
+    uint64_t (*fresh_ask)(struct rk_engine *engine);
+    uint64_t (*fresh_seen)(struct rk_engine *engine);
+    /* The topic has a subscriber. Repeated every RK_EVENTS_AWAIT_US. */
+    void (*listen)(struct rk_engine *engine, struct rk_slice topic);
+    /* The store of sessions and locks; see host/store.h. */
+    void (*store_claim)(struct rk_engine *engine, const struct rk_host_store_claim *claim);
+    void (*store_write)(struct rk_engine *engine, const struct rk_host_store_batch *batch);
+};
+
+extern const struct rk_engine_ops rk_engine_embedded;
+extern const struct rk_engine_ops rk_engine_redis;
+
+static inline bool rk_engine_is_embedded(const struct rk_engine *engine)
+{
+    return engine->ops->store_write == NULL;
+}
+
+/* The host's status, without a quorum while the engine cannot serve. */
+static inline void rk_engine_status(struct rk_engine *engine, struct rk_host_status *out)
+{
+    rk_host_status(engine->host, out);
+    if (out->has_quorum && engine->ops->reason != NULL)
+        out->has_quorum = engine->ops->reason(engine)[0] == '\0';
+}
+#endif

@@ -1,0 +1,98 @@
+#include "rukund/runtime/pressure.h"
+
+#include "base/alloc.h"
+
+enum {
+    BUFFERS_PERCENT =
+        70,             /* of the memory limit, so that buffers never evict cache entries */
+    BUFFERS_SHARE = 16, /* buffers get at least this fraction of the limit, */
+    BUFFERS_BODIES = 3, /* and space for this many of the largest requests */
+    LOG_INTERVAL_US = 10000000,
+};
+
+static void check_disk(struct rk_pressure *pressure)
+{
+    bool is_full = rk_disk_is_full(pressure->disk);
+    struct rk_fs_space space;
+    if (is_full == pressure->is_disk_full) return;
+    pressure->is_disk_full = is_full;
+    rk_disk_space(pressure->disk, &space);
+    rk_log_event(pressure->log, RK_LOG_WARN,
+                 is_full
+                     ? "disk is full; rejecting writes that add data until space is freed"
+                     : "disk space is available again; accepting all writes",
+                 RK_LOG_NUMBER("free", space.free_bytes),
+                 RK_LOG_NUMBER("bound", pressure->disk_bound));
+    rk_host_set_level(pressure->host, RK_ROOM_DISK,
+                      is_full ? RK_LEVEL_FULL : RK_LEVEL_CALM);
+}
+
+/* When memory was just measured. */
+static void limit_buffers(struct rk_pressure *pressure)
+{
+    const struct rk_memory *memory = pressure->memory;
+    struct rk_buffers *buffers = pressure->buffers;
+    if (memory->bound == 0) return;
+    uint64_t least = BUFFERS_BODIES * pressure->body_size_max;
+    if (least < memory->bound / BUFFERS_SHARE) least = memory->bound / BUFFERS_SHARE;
+    uint64_t end = memory->bound / 100 * BUFFERS_PERCENT;
+    uint64_t others = memory->used > buffers->size ? memory->used - buffers->size : 0;
+    buffers->limit = end > others + least ? end - others : least;
+}
+
+static void check_buffers(struct rk_pressure *pressure, uint64_t now_us)
+{
+    const struct rk_buffers *buffers = pressure->buffers;
+    if (pressure->memory->looked_us == now_us) limit_buffers(pressure);
+    if (buffers->cut_count == pressure->logged_cut_count ||
+        now_us - pressure->logged_cut_us < LOG_INTERVAL_US)
+        return;
+    rk_log_event(pressure->log, RK_LOG_WARN,
+                 "closed connections because their buffers exceeded the limit; check for "
+                 "slow clients, or raise --memory-bytes",
+                 RK_LOG_NUMBER("ended", buffers->cut_count - pressure->logged_cut_count),
+                 RK_LOG_NUMBER("limit", buffers->limit));
+    pressure->logged_cut_count = buffers->cut_count;
+    pressure->logged_cut_us = now_us;
+}
+
+static void check_memory(struct rk_pressure *pressure, uint64_t now_us, int64_t live)
+{
+    static const char *const messages[] = {
+        [RK_LEVEL_CALM] = "memory usage is back to normal; accepting all writes",
+        [RK_LEVEL_HIGH] = ("memory is near the limit (--memory-bytes); rejecting new "
+                           "messages and cache entries"),
+        [RK_LEVEL_FULL] =
+            "memory is at the limit (--memory-bytes); rejecting all writes that add data",
+    };
+    struct rk_memory *memory = pressure->memory;
+    rk_alloc_cool(now_us / 1000);
+    if (!rk_memory_look(memory, now_us, live)) return;
+    rk_alloc_keep_warm(memory->level == RK_LEVEL_CALM ? pressure->warm_size : 0);
+    rk_log_event(pressure->log, memory->level == RK_LEVEL_CALM ? RK_LOG_INFO : RK_LOG_WARN,
+                 messages[memory->level], RK_LOG_NUMBER("used", memory->used),
+                 RK_LOG_NUMBER("bound", memory->bound));
+    rk_host_set_level(pressure->host, RK_ROOM_MEMORY, memory->level);
+}
+
+/* The host shares these numbers with the other nodes, for /cluster. */
+static void report_usage(struct rk_pressure *pressure)
+{
+    struct rk_fs_space space;
+    rk_disk_space(pressure->disk, &space);
+    const uint64_t figures[RK_FIGURE_COUNT] = {
+        [RK_FIGURE_MEMORY_USED] = pressure->memory->used,
+        [RK_FIGURE_MEMORY_BOUND] = pressure->memory->bound,
+        [RK_FIGURE_DISK_FREE] = space.free_bytes,
+        [RK_FIGURE_DISK_SIZE] = space.total_bytes,
+    };
+    rk_host_set_figures(pressure->host, figures);
+}
+
+void rk_pressure_check(struct rk_pressure *pressure, uint64_t now_us, int64_t live)
+{
+    check_disk(pressure);
+    check_memory(pressure, now_us, live);
+    check_buffers(pressure, now_us);
+    report_usage(pressure);
+}

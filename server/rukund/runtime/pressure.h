@@ -1,0 +1,30 @@
+/* pressure.h - watches free memory and disk space.
+ *
+ * A change of level is logged and reported to the host, which rejects writes and informs
+ * the other nodes. Loop thread only. */
+#ifndef RK_RUKUND_PRESSURE_H
+#define RK_RUKUND_PRESSURE_H
+
+#include "rukund/net/buffers.h"
+#include "rukund/sys/disk.h"
+#include "rukund/sys/log.h"
+#include "rukund/sys/memory.h"
+
+struct rk_pressure {
+    /* Set by the owner. */
+    struct rk_log *log;
+    struct rk_host *host;
+    const struct rk_disk *disk;
+    struct rk_memory *memory;
+    struct rk_buffers *buffers; /* their limit follows the free memory */
+    uint64_t body_size_max;
+    uint64_t disk_bound; /* with less free space, writes that add data are rejected */
+    uint64_t warm_size;  /* see rk_alloc_keep_warm */
+
+    bool is_disk_full; /* as reported to the host */
+    uint64_t logged_cut_count, logged_cut_us;
+};
+
+/* Runs at the start of each iteration. live: bytes in use by all threads. */
+void rk_pressure_check(struct rk_pressure *pressure, uint64_t now_us, int64_t live);
+#endif
