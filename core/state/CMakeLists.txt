@@ -2,8 +2,8 @@
 rk_library(rk_state
     SOURCES
         error_texts.c
-        kernel/changes.c kernel/command.c kernel/names.c kernel/object.c kernel/shared_values.c
-        kernel/snapshot.c kernel/timers.c
+        kernel/apply.c kernel/changes.c kernel/command.c kernel/names.c kernel/object.c
+        kernel/shared_values.c kernel/snapshot.c kernel/timers.c
         members/members.c
         auth/audit.c auth/tokens.c auth/tokens_record.c
         idempotency/dedup.c idempotency/dedup_body.c idempotency/dedup_record.c
@@ -11,12 +11,13 @@ rk_library(rk_state
         fences/fences.c
         queues/jobs.c queues/jobs_topics.c queues/queues.c queues/queues_admin.c
         queues/queues_dedup.c queues/queues_deliver.c queues/queues_gone.c queues/queues_headers.c
-        queues/queues_publish.c queues/queues_read.c queues/queues_topic.c
+        queues/queues_publish.c queues/queues_read.c queues/queues_stats.c queues/queues_topic.c
         caches/caches.c caches/caches_evict.c caches/caches_gone.c caches/caches_read.c
-        caches/caches_record.c caches/caches_sweep.c caches/caches_write.c caches/floors.c
+        caches/caches_record.c caches/caches_stats.c caches/caches_sweep.c caches/caches_write.c
+        caches/floors.c
         locks/locks.c locks/locks_break.c locks/locks_grant.c locks/locks_graph.c
-        locks/locks_query.c locks/locks_record.c locks/locks_table.c locks/parties.c
-        locks/sessions.c
-        machine/contents.c machine/contents_fill.c machine/explain.c machine/figures.c
-        machine/machine.c machine/memories.c machine/retire.c machine/search.c
+        locks/locks_query.c locks/locks_record.c locks/locks_stats.c locks/locks_table.c
+        locks/parties.c locks/sessions.c
+        machine/contents.c machine/contents_fill.c machine/explain.c machine/machine.c
+        machine/memories.c machine/retire.c machine/search.c
     DEPENDS rk_base rk_api)

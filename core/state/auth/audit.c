@@ -12,7 +12,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { NOTE_BYTES = 192, LIST_DEFAULT = 100, AFTER_SIZE = 24 };
+enum { NOTE_BYTES = 192, AFTER_SIZE = 24 };
 
 enum pool { POOL_DATA, POOL_SECURITY };
 
@@ -212,7 +212,7 @@ static enum rk_status query_list(struct rk_machine *machine,
 {
     (void)now;
     const struct rk_list *notes = &machine->tokens->notes;
-    uint64_t limit = request->limit != 0 ? request->limit : LIST_DEFAULT;
+    uint64_t limit = rk_list_limit(request);
     uint64_t below = number_of(request->after), last = 0;
     reply->notes = rk_arena_calloc(arena, limit, sizeof(*reply->notes));
     char *after = rk_arena_alloc(arena, AFTER_SIZE);
@@ -267,12 +267,6 @@ static enum rk_status note_restore(struct rk_machine *machine, struct rk_reader 
     return status;
 }
 
-static void note_free(struct rk_machine *machine, struct rk_object *object)
-{
-    (void)machine;
-    rk_free(RK_CONTAINER(object, struct note, object));
-}
-
 const struct rk_op_handler rk_audit_handlers[] = {
     {RK_OP_AUDIT, apply_note, NULL},
     {RK_OP_AUDIT_LIST, NULL, query_list},
@@ -280,6 +274,6 @@ const struct rk_op_handler rk_audit_handlers[] = {
 };
 
 const struct rk_object_class rk_audit_classes[] = {
-    {RK_OBJECT_NOTE, "note", note_encode, note_restore, note_due, note_free},
-    {0, NULL, NULL, NULL, NULL, NULL},
+    {RK_OBJECT_NOTE, "note", note_encode, note_restore, .due = note_due},
+    {0},
 };

@@ -4,29 +4,19 @@
 
 enum { RIGHT_BYTES = 256 }; /* logical, beside names and rules */
 
-enum rk_status rk_tokens_new(struct rk_tokens **out)
+void rk_tokens_init(struct rk_tokens *tokens)
 {
-    struct rk_tokens *tokens = rk_calloc(1, sizeof(*tokens));
-    if (tokens == NULL) return RK_ENOMEM;
     rk_map_init(&tokens->tokens);
     rk_map_init(&tokens->roles);
     rk_list_init(&tokens->notes);
     rk_map_init(&tokens->note_series);
-    *out = tokens;
-    return RK_OK;
 }
 
-void rk_tokens_free(struct rk_tokens *tokens)
+void rk_tokens_fini(struct rk_tokens *tokens)
 {
     rk_map_fini(&tokens->tokens);
     rk_map_fini(&tokens->roles);
     rk_audit_fini(tokens);
-    rk_free(tokens);
-}
-
-void rk_tokens_restored(struct rk_machine *machine, uint64_t index)
-{
-    machine->tokens->version = index;
 }
 
 /* --- what nodes ask ------------------------------------------------------------------ */

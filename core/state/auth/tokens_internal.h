@@ -70,4 +70,11 @@ void rk_audit_fini(struct rk_tokens *tokens);
 enum rk_status rk_tokens_query(struct rk_machine *machine, const struct rk_request *request,
                                uint64_t now, struct rk_arena *arena,
                                struct rk_reply *reply);
+
+/* --- for the machine */
+
+void rk_tokens_init(struct rk_tokens *tokens);
+void rk_tokens_fini(struct rk_tokens *tokens);
+extern const struct rk_op_handler rk_token_handlers[], rk_audit_handlers[];
+extern const struct rk_object_class rk_token_classes[], rk_audit_classes[];
 #endif

@@ -3,8 +3,6 @@
 
 #include "base/alloc.h"
 
-enum { LIST_DEFAULT = 100 };
-
 static void token_line(const struct rk_token *token, struct rk_right_out *out)
 {
     *out = (struct rk_right_out){.name = token->node.key,
@@ -40,7 +38,7 @@ enum rk_status rk_tokens_query(struct rk_machine *machine, const struct rk_reque
     bool is_roles = request->op == RK_OP_ROLE_LIST;
     const struct rk_names *names =
         is_roles ? &machine->tokens->role_names : &machine->tokens->token_names;
-    uint64_t limit = request->limit != 0 ? request->limit : LIST_DEFAULT;
+    uint64_t limit = rk_list_limit(request);
     struct rk_slice after = request->after;
     struct rk_name_node *node;
     reply->rights = rk_arena_calloc(arena, limit, sizeof(*reply->rights));
@@ -119,12 +117,6 @@ static enum rk_status token_restore(struct rk_machine *machine, struct rk_reader
     return rk_token_index(machine, token);
 }
 
-static void token_free(struct rk_machine *machine, struct rk_object *object)
-{
-    (void)machine;
-    rk_free(RK_CONTAINER(object, struct rk_token, object));
-}
-
 static void role_encode(const struct rk_machine *machine, const struct rk_object *object,
                         struct rk_buf *out)
 {
@@ -164,14 +156,20 @@ static enum rk_status role_restore(struct rk_machine *machine, struct rk_reader 
     return rk_role_index(machine, role);
 }
 
-static void role_object_free(struct rk_machine *machine, struct rk_object *object)
+static void role_object_free(struct rk_object *object)
 {
-    (void)machine;
     rk_role_free(RK_CONTAINER(object, struct rk_role, object));
 }
 
+static enum rk_status tokens_restored(struct rk_machine *machine)
+{
+    machine->tokens->version = machine->index;
+    return RK_OK;
+}
+
 const struct rk_object_class rk_token_classes[] = {
-    {RK_OBJECT_TOKEN, "token", token_encode, token_restore, rk_token_due, token_free},
-    {RK_OBJECT_ROLE, "role", role_encode, role_restore, NULL, role_object_free},
-    {0, NULL, NULL, NULL, NULL, NULL},
+    {RK_OBJECT_TOKEN, "token", token_encode, token_restore, .due = rk_token_due,
+     .restored = tokens_restored},
+    {RK_OBJECT_ROLE, "role", role_encode, role_restore, .free = role_object_free},
+    {0},
 };

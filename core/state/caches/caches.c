@@ -4,36 +4,22 @@
 #include "base/blob.h"
 #include "base/hash.h"
 
-#include <stdlib.h>
-
 _Static_assert(sizeof(struct rk_entry) <= RK_ENTRY_BYTES, "logical bytes follow memory");
 _Static_assert(sizeof(struct rk_cache) <= RK_CACHE_BYTES, "logical bytes follow memory");
 
-enum rk_status rk_caches_new(struct rk_caches **out)
+void rk_caches_init(struct rk_caches *caches)
 {
-    struct rk_caches *caches = rk_calloc(1, sizeof(*caches));
-    if (caches == NULL) return RK_ENOMEM;
     rk_map_init(&caches->by_name);
     rk_list_init(&caches->sampled);
     rk_ranks_init(&caches->by_size);
     rk_ranks_init(&caches->by_evictable);
     rk_list_init(&caches->changed);
-    *out = caches;
-    return RK_OK;
 }
 
 /* The objects are freed by the machine, before or after: neither looks at the other. */
-void rk_caches_free(struct rk_machine *machine, struct rk_caches *caches)
+void rk_caches_fini(struct rk_caches *caches)
 {
-    (void)machine;
-    if (caches == NULL) return;
     rk_map_fini(&caches->by_name);
-    rk_free(caches);
-}
-
-struct rk_slice rk_cache_name_of(const struct rk_request *request)
-{
-    return request->cache.size != 0 ? request->cache : RK_SLICE_LITERAL("default");
 }
 
 struct rk_cache *rk_cache_find(const struct rk_machine *machine, struct rk_slice name)
@@ -204,63 +190,6 @@ enum rk_status rk_entry_remove(struct rk_machine *machine, struct rk_apply *appl
     return RK_OK;
 }
 
-/* --- after a restore */
-
-static int by_cache_queue_order(const void *a, const void *b)
-{
-    const struct rk_entry *left = *(struct rk_entry *const *)a;
-    const struct rk_entry *right = *(struct rk_entry *const *)b;
-    if (left->cache_id != right->cache_id) return left->cache_id < right->cache_id ? -1 : 1;
-    if (left->queue != right->queue) return left->queue < right->queue ? -1 : 1;
-    if (left->order != right->order) return left->order < right->order ? -1 : 1;
-    return 0;
-}
-
-static enum rk_status attach_restored(struct rk_machine *machine, struct rk_entry *entry)
-{
-    struct rk_object *object = rk_object_find(machine, RK_OBJECT_CACHE, entry->cache_id);
-    if (object == NULL) return RK_EPROTO;
-    struct rk_cache *cache = RK_CONTAINER(object, struct rk_cache, object);
-    if (entry->order > cache->order) return RK_EPROTO;
-    bool is_purged = entry->order <= cache->purged_order;
-    struct rk_list *queue =
-        is_purged ? &cache->purged[entry->queue] : &cache->queues[entry->queue];
-    if (!rk_list_is_empty(queue) &&
-        RK_CONTAINER(queue->prev, struct rk_entry, queue_link)->order >= entry->order)
-        return RK_EPROTO;
-    enum rk_status status =
-        is_purged ? RK_OK : rk_map_insert(&cache->entries, &entry->node);
-    if (status != RK_OK) return status == RK_EEXIST ? RK_EPROTO : status;
-    entry->cache = cache;
-    rk_list_push_back(queue, &entry->queue_link);
-    if (is_purged) return RK_OK;
-    cache->queue_bytes[entry->queue] += entry->object.bytes;
-    rk_cache_rank(machine, cache);
-    return RK_OK;
-}
-
-enum rk_status rk_caches_restored(struct rk_machine *machine)
-{
-    size_t count = 0;
-    rk_list_each (link, &machine->objects)
-        count += RK_CONTAINER(link, struct rk_object, link)->kind == RK_OBJECT_ENTRY;
-    struct rk_entry **entries = rk_calloc(count + 1, sizeof(struct rk_entry *));
-    if (entries == NULL) return RK_ENOMEM;
-    count = 0;
-    rk_list_each (link, &machine->objects) {
-        struct rk_object *object = RK_CONTAINER(link, struct rk_object, link);
-        if (object->kind == RK_OBJECT_ENTRY)
-            entries[count++] = RK_CONTAINER(object, struct rk_entry, object);
-    }
-    qsort(entries, count, sizeof(struct rk_entry *), by_cache_queue_order);
-    enum rk_status status = RK_OK;
-    for (size_t i = 0; status == RK_OK && i < count; i++)
-        status = attach_restored(machine, entries[i]);
-    rk_free(entries);
-    rk_caches_count_down(machine, 0); /* here, and not in a turn of the loop */
-    return status;
-}
-
 /* --- tables */
 
 const struct rk_op_handler rk_cache_handlers[] = {
@@ -272,19 +201,8 @@ const struct rk_op_handler rk_cache_handlers[] = {
     {RK_OP_CACHE_CONFIGURE, rk_cache_configure, NULL},
     {RK_OP_CACHE_DROP, rk_cache_drop, NULL},
     {RK_OP_TOUCH, rk_cache_touch_batch, NULL},
-    {RK_OP_EVICT, rk_caches_evict, NULL},
     {RK_OP_CACHE_GET, NULL, rk_cache_get},
     {RK_OP_CACHE_STATS, NULL, rk_cache_stats_read},
     {RK_OP_CACHE_TOP, NULL, rk_cache_top},
     {RK_OP_NONE, NULL, NULL},
-};
-
-const struct rk_object_class rk_cache_classes[] = {
-    {RK_OBJECT_CACHE, "cache", rk_cache_encode, rk_cache_restore, rk_cache_due,
-     rk_cache_free},
-    {RK_OBJECT_ENTRY, "entry", rk_entry_encode, rk_entry_restore, rk_entry_due,
-     rk_entry_free},
-    {RK_OBJECT_SWEEP, "sweep", rk_sweep_encode, rk_sweep_restore, rk_sweep_due,
-     rk_sweep_free},
-    {0},
 };

@@ -26,6 +26,7 @@ enum {
     RK_CACHE_GHOSTS = 8192,      /* evicted keys that are remembered */
     RK_CACHE_SAMPLES_MAX = 512,  /* keys in one batch of recency */
     RK_CACHE_SAMPLE_DIVISOR = 4, /* recency is collected above this part of the share */
+    RK_EVICT_CACHES_MAX = 32,    /* caches named in one RK_OP_EVICT */
 
     /* Logical bytes beside names and values, near what the allocator gives: version 1. */
     RK_CACHE_BYTES = 1024,
@@ -103,7 +104,7 @@ struct rk_caches {
     struct rk_map by_name;
     struct rk_list sampled; /* caches with samples, longest waiting first */
     struct rk_ranks by_size;
-    struct rk_cache_stats totals; /* of all caches but the changed ones, see figures.c */
+    struct rk_cache_stats totals; /* without the changed caches, see caches_stats.c */
     uint64_t evictable_bytes;     /* likewise */
     struct rk_ranks by_evictable; /* up to date while no cache is in `changed` */
     struct rk_list changed;
@@ -112,8 +113,6 @@ struct rk_caches {
 
 /* --- caches.c */
 
-/* The name that counts: "default" for none. */
-struct rk_slice rk_cache_name_of(const struct rk_request *request);
 struct rk_cache *rk_cache_find(const struct rk_machine *machine, struct rk_slice name);
 struct rk_entry *rk_entry_find(const struct rk_cache *cache, struct rk_slice key);
 static inline struct rk_slice rk_cache_name(const struct rk_cache *cache)
@@ -222,20 +221,9 @@ RK_MUST_CHECK enum rk_status rk_cache_sweeps_count(struct rk_machine *machine,
 RK_MUST_CHECK enum rk_status rk_cache_sweeps_end(struct rk_machine *machine,
                                                  struct rk_apply *apply,
                                                  struct rk_cache *cache);
-/* Nobody waits any more; what was invalidated goes all the same. */
-RK_MUST_CHECK enum rk_status rk_sweep_cancel(struct rk_machine *machine,
-                                             struct rk_apply *apply,
-                                             struct rk_object *object);
 /* The history ends, and all that is under way is done at once. */
 RK_MUST_CHECK enum rk_status rk_caches_retire(struct rk_machine *machine,
                                               struct rk_apply *apply);
-enum rk_status rk_sweep_due(struct rk_machine *machine, struct rk_apply *apply,
-                            struct rk_object *object);
-void rk_sweep_encode(const struct rk_machine *machine, const struct rk_object *object,
-                     struct rk_buf *out);
-enum rk_status rk_sweep_restore(struct rk_machine *machine, struct rk_reader *body,
-                                uint64_t id, struct rk_object **out);
-void rk_sweep_free(struct rk_machine *machine, struct rk_object *object);
 /* Whether nobody finds it any more. */
 static inline bool rk_entry_is_gone(const struct rk_entry *entry, uint64_t now)
 {
@@ -256,24 +244,23 @@ RK_MUST_CHECK enum rk_status rk_cache_shrink(struct rk_machine *machine,
                                              struct rk_apply *apply, struct rk_cache *cache,
                                              const struct rk_entry *keep);
 enum rk_status rk_cache_touch_batch(struct rk_machine *machine, struct rk_apply *apply);
-/* RK_OP_EVICT */
+/* The names of the largest evicting caches, and their count. Call it after
+ * rk_machine_evictable_bytes, which updates the ranking. */
+uint32_t rk_caches_to_evict(const struct rk_machine *machine,
+                            struct rk_slice names[RK_EVICT_CACHES_MAX]);
+/* RK_OP_EVICT with at least one cache name. */
 enum rk_status rk_caches_evict(struct rk_machine *machine, struct rk_apply *apply);
 
 /* --- caches_record.c */
 
-void rk_cache_encode(const struct rk_machine *machine, const struct rk_object *object,
-                     struct rk_buf *out);
-enum rk_status rk_cache_restore(struct rk_machine *machine, struct rk_reader *body,
-                                uint64_t id, struct rk_object **out);
-void rk_cache_free(struct rk_machine *machine, struct rk_object *object);
-void rk_entry_encode(const struct rk_machine *machine, const struct rk_object *object,
-                     struct rk_buf *out);
-enum rk_status rk_entry_restore(struct rk_machine *machine, struct rk_reader *body,
-                                uint64_t id, struct rk_object **out);
-void rk_entry_free(struct rk_machine *machine, struct rk_object *object);
+void rk_cache_free(struct rk_object *object);
+void rk_entry_free(struct rk_object *object);
 
-/* --- figures.c */
+/* --- caches_stats.c */
 
+enum rk_status rk_cache_stats_read(struct rk_machine *machine,
+                                   const struct rk_request *request, uint64_t now,
+                                   struct rk_arena *arena, struct rk_reply *reply);
 enum rk_status rk_cache_top(struct rk_machine *machine, const struct rk_request *request,
                             uint64_t now, struct rk_arena *arena, struct rk_reply *reply);
 
@@ -284,7 +271,6 @@ void rk_caches_count_down(struct rk_machine *machine, uint32_t most);
 
 /* --- caches_read.c */
 
-void rk_cache_stats_add(struct rk_cache_stats *sum, const struct rk_cache *cache);
 static inline void rk_cache_rank(struct rk_machine *machine, struct rk_cache *cache)
 {
     rk_ranks_put(&machine->caches->by_size, &cache->by_size, 1 + rk_cache_bytes(cache));
@@ -292,7 +278,11 @@ static inline void rk_cache_rank(struct rk_machine *machine, struct rk_cache *ca
 
 enum rk_status rk_cache_get(struct rk_machine *machine, const struct rk_request *request,
                             uint64_t now, struct rk_arena *arena, struct rk_reply *reply);
-enum rk_status rk_cache_stats_read(struct rk_machine *machine,
-                                   const struct rk_request *request, uint64_t now,
-                                   struct rk_arena *arena, struct rk_reply *reply);
+
+/* --- for the machine */
+
+void rk_caches_init(struct rk_caches *caches);
+void rk_caches_fini(struct rk_caches *caches);
+extern const struct rk_op_handler rk_cache_handlers[];
+extern const struct rk_object_class rk_cache_classes[], rk_sweep_classes[];
 #endif

@@ -2,11 +2,8 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "state/caches/caches.h"
-#include "state/machine/memories.h"
-#include "state/queues/queues.h"
 
 enum {
-    GIVERS_MAX = 32, /* caches that give room back in one entry */
     GIVER_MIN =
         256 << 10 /* in a smaller cache a ghost table costs more than evictions free */
 };
@@ -203,8 +200,6 @@ enum rk_status rk_caches_evict(struct rk_machine *machine, struct rk_apply *appl
 {
     const struct rk_strings names = apply->request->keys;
     uint64_t steps = rk_machine_step(machine, RK_PURGE_SLICE);
-    apply->reply->ok = true;
-    if (names.count == 0) return rk_memories_give(machine, apply);
     uint64_t each = apply->request->number / names.count;
     for (uint32_t i = 0; i < names.count; i++) {
         struct rk_cache *cache = rk_cache_find(machine, names.items[i]);
@@ -221,39 +216,20 @@ enum rk_status rk_caches_evict(struct rk_machine *machine, struct rk_apply *appl
 
 /* The largest of about one size: those of half of it have their turn when these are as
  * small. Returns how many. */
-static uint32_t givers_find(const struct rk_machine *machine,
-                            struct rk_slice names[GIVERS_MAX])
+uint32_t rk_caches_to_evict(const struct rk_machine *machine,
+                            struct rk_slice names[RK_EVICT_CACHES_MAX])
 {
     const struct rk_ranks *ranks = &machine->caches->by_evictable;
     struct rk_rank *rank = rk_ranks_next(ranks, NULL);
     uint64_t least = machine->version >= 6 ? 1 : GIVER_MIN;
     uint32_t count = 0;
-    for (uint8_t level = rank != NULL ? rank->level : 0; rank != NULL && count < GIVERS_MAX;
-         rank = rk_ranks_next(ranks, rank)) {
+    for (uint8_t level = rank != NULL ? rank->level : 0;
+         rank != NULL && count < RK_EVICT_CACHES_MAX; rank = rk_ranks_next(ranks, rank)) {
         const struct rk_cache *cache = RK_CONTAINER(rank, struct rk_cache, by_evictable);
         if (rank->level != level || rk_cache_bytes(cache) < least) break;
         names[count++] = rk_cache_name(cache);
     }
     return count;
-}
-
-bool rk_machine_make_room(struct rk_machine *machine, uint64_t keep, uint64_t bytes,
-                          struct rk_buf *out)
-{
-    struct rk_slice names[GIVERS_MAX];
-    struct rk_request request = {.op = RK_OP_EVICT, .number = bytes, .is_bulk = true};
-    if (machine->version < 4 || bytes == 0) return false;
-    if (!rk_memories_can_give(machine)) {
-        uint64_t evictable = rk_machine_evictable_bytes(machine);
-        if (evictable <= keep) return false;
-        if (bytes > evictable - keep) request.number = evictable - keep;
-        request.keys = (struct rk_strings){names, givers_find(machine, names)};
-        if (request.keys.count == 0) return false;
-        RK_SET(&request, KEYS);
-    }
-    RK_SET(&request, NUMBER);
-    rk_request_encode(out, &request);
-    return true;
 }
 
 /* --- recency */

@@ -3,7 +3,6 @@
 #include "base/alloc.h"
 #include "base/mutant.h"
 #include "state/caches/caches.h"
-#include "state/queues/queues.h"
 
 enum { PASS_MAX = 64 };
 
@@ -79,7 +78,7 @@ enum rk_status rk_entry_sweep(struct rk_machine *machine, struct rk_entry *entry
     if (status != RK_OK) return status;
     rk_list_remove(&entry->queue_link);
     rk_object_leave(machine, &entry->object);
-    rk_entry_free(machine, &entry->object);
+    rk_entry_free(&entry->object);
     return RK_OK;
 }
 
@@ -135,7 +134,7 @@ static enum rk_status cache_remove(struct rk_machine *machine, struct rk_apply *
     rk_names_remove(&machine->caches->names, &cache->name_node);
     rk_map_remove(&machine->caches->by_name, &cache->node);
     rk_object_leave(machine, &cache->object);
-    rk_cache_free(machine, &cache->object);
+    rk_cache_free(&cache->object);
     return RK_OK;
 }
 

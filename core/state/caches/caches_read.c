@@ -1,9 +1,6 @@
 #include "base/alloc.h"
 #include "state/caches/caches.h"
-#include "state/figures.h"
 #include "api/delivery_id.h"
-
-enum { READ_CHANGED_MAX = 1024 }; /* caches that are read and not counted again */
 
 /* Notes a read for the next batch of recency, where that may change what is evicted: in a
  * cache that fills up, for an entry whose counter can still rise. */
@@ -76,7 +73,7 @@ enum rk_status rk_cache_get(struct rk_machine *machine, const struct rk_request 
     struct rk_cache *cache = rk_cache_find(machine, rk_cache_name_of(request));
     uint32_t count = request->keys.count;
     if (cache != NULL) {
-        rk_caches_count_down(machine, READ_CHANGED_MAX);
+        rk_caches_count_down(machine, RK_UNCOUNTED_MAX);
         rk_cache_uncount(machine, cache); /* for its hits and misses */
     }
     const struct rk_slice *keys = request->keys.items;
@@ -101,36 +98,4 @@ enum rk_status rk_cache_get(struct rk_machine *machine, const struct rk_request 
     if (last != NULL && last->soft_at > now) reply->lease_ms = last->soft_at - now;
     bool is_filling = request->fill_ms != 0 && (!first->found || first->stale);
     return is_filling ? give_token(machine, request, keys[0], arena, reply) : RK_OK;
-}
-
-void rk_cache_stats_add(struct rk_cache_stats *sum, const struct rk_cache *cache)
-{
-    sum->entries += cache->entries.count;
-    sum->bytes += rk_cache_bytes(cache);
-    sum->bytes_max += cache->bytes_max;
-    sum->hits += cache->hits;
-    sum->misses += cache->misses;
-    sum->evicted += cache->evicted;
-    sum->expired += cache->expired;
-}
-
-enum rk_status rk_cache_stats_read(struct rk_machine *machine,
-                                   const struct rk_request *request, uint64_t now,
-                                   struct rk_arena *arena, struct rk_reply *reply)
-{
-    (void)now;
-    struct rk_cache_stats *stats = rk_arena_calloc(arena, 1, sizeof(*stats));
-    if (stats == NULL) return RK_ENOMEM;
-    reply->cache_stats = stats;
-    if (request->cache.size != 0) {
-        const struct rk_cache *cache = rk_cache_find(machine, request->cache);
-        if (cache != NULL) rk_cache_stats_add(stats, cache);
-        /* An older node could not decode a forwarded response with this field. */
-        if (machine->version >= 7)
-            reply->policy =
-                rk_cache_policy_name(cache != NULL ? cache->policy : RK_CACHE_S3FIFO);
-        return RK_OK;
-    }
-    rk_machine_cache_totals(machine, stats);
-    return RK_OK;
 }

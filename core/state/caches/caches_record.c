@@ -57,8 +57,8 @@ static enum rk_status ghosts_decode(struct rk_reader *body, struct rk_cache *cac
     return RK_OK;
 }
 
-void rk_cache_encode(const struct rk_machine *machine, const struct rk_object *object,
-                     struct rk_buf *out)
+static void cache_encode(const struct rk_machine *machine, const struct rk_object *object,
+                         struct rk_buf *out)
 {
     (void)machine;
     const struct rk_cache *cache = (const void *)object;
@@ -77,8 +77,8 @@ void rk_cache_encode(const struct rk_machine *machine, const struct rk_object *o
     if (cache->purged_order != 0) rk_buf_varint(out, cache->purged_order);
 }
 
-enum rk_status rk_cache_restore(struct rk_machine *machine, struct rk_reader *body,
-                                uint64_t id, struct rk_object **out)
+static enum rk_status cache_restore(struct rk_machine *machine, struct rk_reader *body,
+                                    uint64_t id, struct rk_object **out)
 {
     struct rk_slice name = rk_read_blob(body);
     if (name.size == 0 || name.size > RK_NAME_MAX) return RK_EPROTO;
@@ -112,9 +112,8 @@ enum rk_status rk_cache_restore(struct rk_machine *machine, struct rk_reader *bo
     return RK_OK;
 }
 
-void rk_cache_free(struct rk_machine *machine, struct rk_object *object)
+void rk_cache_free(struct rk_object *object)
 {
-    (void)machine;
     struct rk_cache *cache = RK_CONTAINER(object, struct rk_cache, object);
     rk_map_fini(&cache->entries);
     rk_floors_fini(&cache->floors);
@@ -122,8 +121,8 @@ void rk_cache_free(struct rk_machine *machine, struct rk_object *object)
     rk_free(cache);
 }
 
-void rk_entry_encode(const struct rk_machine *machine, const struct rk_object *object,
-                     struct rk_buf *out)
+static void entry_encode(const struct rk_machine *machine, const struct rk_object *object,
+                         struct rk_buf *out)
 {
     const struct rk_entry *entry = (const void *)object;
     rk_buf_varint(out, entry->cache_id);
@@ -139,8 +138,8 @@ void rk_entry_encode(const struct rk_machine *machine, const struct rk_object *o
                     entry->value);
 }
 
-enum rk_status rk_entry_restore(struct rk_machine *machine, struct rk_reader *body,
-                                uint64_t id, struct rk_object **out)
+static enum rk_status entry_restore(struct rk_machine *machine, struct rk_reader *body,
+                                    uint64_t id, struct rk_object **out)
 {
     uint64_t numbers[5];
     for (int i = 0; i < 5; i++)
@@ -170,10 +169,72 @@ enum rk_status rk_entry_restore(struct rk_machine *machine, struct rk_reader *bo
     return RK_OK;
 }
 
-void rk_entry_free(struct rk_machine *machine, struct rk_object *object)
+void rk_entry_free(struct rk_object *object)
 {
-    (void)machine;
     struct rk_entry *entry = RK_CONTAINER(object, struct rk_entry, object);
     rk_blob_leave(entry->value);
     rk_free(entry);
 }
+
+/* --- after a restore */
+
+static int by_cache_queue_order(const void *a, const void *b)
+{
+    const struct rk_entry *left = *(struct rk_entry *const *)a;
+    const struct rk_entry *right = *(struct rk_entry *const *)b;
+    if (left->cache_id != right->cache_id) return left->cache_id < right->cache_id ? -1 : 1;
+    if (left->queue != right->queue) return left->queue < right->queue ? -1 : 1;
+    if (left->order != right->order) return left->order < right->order ? -1 : 1;
+    return 0;
+}
+
+static enum rk_status attach_restored(struct rk_machine *machine,
+                                      struct rk_object *restored)
+{
+    struct rk_entry *entry = RK_CONTAINER(restored, struct rk_entry, object);
+    struct rk_object *object = rk_object_find(machine, RK_OBJECT_CACHE, entry->cache_id);
+    if (object == NULL) return RK_EPROTO;
+    struct rk_cache *cache = RK_CONTAINER(object, struct rk_cache, object);
+    if (entry->order > cache->order) return RK_EPROTO;
+    bool is_purged = entry->order <= cache->purged_order;
+    struct rk_list *queue =
+        is_purged ? &cache->purged[entry->queue] : &cache->queues[entry->queue];
+    if (!rk_list_is_empty(queue) &&
+        RK_CONTAINER(queue->prev, struct rk_entry, queue_link)->order >= entry->order)
+        return RK_EPROTO;
+    enum rk_status status =
+        is_purged ? RK_OK : rk_map_insert(&cache->entries, &entry->node);
+    if (status != RK_OK) return status == RK_EEXIST ? RK_EPROTO : status;
+    entry->cache = cache;
+    rk_list_push_back(queue, &entry->queue_link);
+    if (is_purged) return RK_OK;
+    cache->queue_bytes[entry->queue] += entry->object.bytes;
+    rk_cache_rank(machine, cache);
+    return RK_OK;
+}
+
+static enum rk_status entries_restored(struct rk_machine *machine)
+{
+    enum rk_status status =
+        rk_restore_attach(machine, RK_OBJECT_ENTRY, by_cache_queue_order, attach_restored);
+    rk_caches_count_down(machine, 0); /* now, so that it does not stall the event loop */
+    return status;
+}
+
+static void cache_touch(struct rk_machine *machine, struct rk_object *object)
+{
+    rk_cache_uncount(machine, RK_CONTAINER(object, struct rk_cache, object));
+}
+
+static void entry_touch(struct rk_machine *machine, struct rk_object *object)
+{
+    rk_cache_uncount(machine, RK_CONTAINER(object, struct rk_entry, object)->cache);
+}
+
+const struct rk_object_class rk_cache_classes[] = {
+    {RK_OBJECT_CACHE, "cache", cache_encode, cache_restore, .due = rk_cache_due,
+     .free = rk_cache_free, .touch = cache_touch},
+    {RK_OBJECT_ENTRY, "entry", entry_encode, entry_restore, .due = rk_entry_due,
+     .free = rk_entry_free, .restored = entries_restored, .touch = entry_touch},
+    {0},
+};

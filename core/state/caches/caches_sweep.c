@@ -4,7 +4,6 @@
 #include "base/alloc.h"
 #include "state/caches/caches.h"
 #include "state/idempotency/dedup.h"
-#include "state/kernel/waits.h"
 
 enum {
     SLICE_COST = 1024, /* of one entry of the log; a look costs 1, */
@@ -200,8 +199,8 @@ static enum rk_status run(struct rk_machine *machine, struct rk_apply *apply,
     return status;
 }
 
-enum rk_status rk_sweep_due(struct rk_machine *machine, struct rk_apply *apply,
-                            struct rk_object *object)
+static enum rk_status sweep_due(struct rk_machine *machine, struct rk_apply *apply,
+                                struct rk_object *object)
 {
     return run(machine, apply, RK_CONTAINER(object, struct sweep, object),
                rk_machine_step(machine, SLICE_COST));
@@ -222,8 +221,9 @@ enum rk_status rk_caches_retire(struct rk_machine *machine, struct rk_apply *app
     return status;
 }
 
-enum rk_status rk_sweep_cancel(struct rk_machine *machine, struct rk_apply *apply,
-                               struct rk_object *object)
+/* Nobody waits any more; what was invalidated goes all the same. */
+static enum rk_status sweep_cancel(struct rk_machine *machine, struct rk_apply *apply,
+                                   struct rk_object *object)
 {
     struct sweep *sweep = RK_CONTAINER(object, struct sweep, object);
     struct rk_reply reply = {.op = RK_OP_CACHE_INVALIDATE};
@@ -235,8 +235,8 @@ enum rk_status rk_sweep_cancel(struct rk_machine *machine, struct rk_apply *appl
 
 /* --- records */
 
-void rk_sweep_encode(const struct rk_machine *machine, const struct rk_object *object,
-                     struct rk_buf *out)
+static void sweep_encode(const struct rk_machine *machine, const struct rk_object *object,
+                         struct rk_buf *out)
 {
     (void)machine;
     const struct sweep *sweep = RK_CONTAINER_CONST(object, struct sweep, object);
@@ -250,8 +250,8 @@ void rk_sweep_encode(const struct rk_machine *machine, const struct rk_object *o
     rk_buf_blob(out, prefix_of(sweep));
 }
 
-enum rk_status rk_sweep_restore(struct rk_machine *machine, struct rk_reader *body,
-                                uint64_t id, struct rk_object **out)
+static enum rk_status sweep_restore(struct rk_machine *machine, struct rk_reader *body,
+                                    uint64_t id, struct rk_object **out)
 {
     struct rk_object *cache =
         rk_object_find(machine, RK_OBJECT_CACHE, rk_read_varint(body));
@@ -278,8 +278,8 @@ enum rk_status rk_sweep_restore(struct rk_machine *machine, struct rk_reader *bo
     return RK_OK;
 }
 
-void rk_sweep_free(struct rk_machine *machine, struct rk_object *object)
-{
-    (void)machine;
-    rk_free(RK_CONTAINER(object, struct sweep, object));
-}
+const struct rk_object_class rk_sweep_classes[] = {
+    {RK_OBJECT_SWEEP, "sweep", sweep_encode, sweep_restore, .due = sweep_due,
+     .cancel = sweep_cancel},
+    {0},
+};

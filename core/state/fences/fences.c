@@ -3,8 +3,6 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "base/mutant.h"
-#include "state/caches/caches.h"
-#include "state/queues/queues.h"
 
 enum { FENCE_BYTES = 224 }; /* logical bytes beside the name: machine version 1 */
 
@@ -77,7 +75,7 @@ static enum rk_status name_of(struct rk_slice *out, struct rk_arena *arena,
 
 static struct rk_fence *fence_find(const struct rk_machine *machine, struct rk_slice name)
 {
-    struct rk_map_node *node = rk_map_find(&machine->queues->fences.by_name, name);
+    struct rk_map_node *node = rk_map_find(&machine->fences->by_name, name);
     return node != NULL ? fence_of_node(node) : NULL;
 }
 
@@ -87,7 +85,7 @@ static enum rk_status check_unknown(struct rk_machine *machine, struct rk_apply 
 {
     uint64_t fence = apply->request->fence, floor = machine->fence_floor;
     if (machine->version < 2) {
-        if (machine->queues->fences.by_name.count < RK_FENCES_MAX) return RK_OK;
+        if (machine->fences->by_name.count < RK_FENCES_MAX) return RK_OK;
         *is_passed = false;
         return rk_refuse(apply->reply, RK_ELIMIT, "fence",
                          "%d fences are remembered already", RK_FENCES_MAX);
@@ -129,33 +127,33 @@ static enum rk_status fence_enter(struct rk_machine *machine, struct rk_slice na
     memcpy(fence->name, name.data, name.size);
     fence->name_size = name.size;
     fence->node.key = rk_slice_of(fence->name, name.size);
-    enum rk_status status = rk_map_insert(&machine->queues->fences.by_name, &fence->node);
+    enum rk_status status = rk_map_insert(&machine->fences->by_name, &fence->node);
     if (status != RK_OK) {
         rk_free(fence);
         return status == RK_EEXIST ? RK_EPROTO : status;
     }
     status = rk_object_enter(machine, &fence->object, RK_OBJECT_FENCE, id);
     if (status != RK_OK) {
-        rk_map_remove(&machine->queues->fences.by_name, &fence->node);
+        rk_map_remove(&machine->fences->by_name, &fence->node);
         rk_free(fence);
         return status;
     }
     rk_object_count(machine, &fence->object, (uint32_t)(FENCE_BYTES + name.size));
-    machine->queues->fences.bytes += fence->object.bytes;
+    machine->fences->bytes += fence->object.bytes;
     *out = fence;
     return RK_OK;
 }
 
 static void fence_raise(struct rk_machine *machine, struct rk_fence *fence, uint64_t token)
 {
-    struct rk_fences *fences = &machine->queues->fences;
+    struct rk_fences *fences = machine->fences;
     if (token > fence->highest) fence->highest = token;
     if (token > fences->ceiling) fences->ceiling = token;
 }
 
 static void fence_forget(struct rk_machine *machine, struct rk_fence *fence)
 {
-    struct rk_fences *fences = &machine->queues->fences;
+    struct rk_fences *fences = machine->fences;
     if (machine->version >= 2 && machine->fence_floor < fence->highest)
         machine->fence_floor = fence->highest;
     rk_heap_remove(&fences->by_use, &fence->use);
@@ -168,7 +166,7 @@ static void fence_forget(struct rk_machine *machine, struct rk_fence *fence)
 static enum rk_status fence_use(struct rk_machine *machine, struct rk_fence *fence,
                                 uint64_t now)
 {
-    struct rk_fences *fences = &machine->queues->fences;
+    struct rk_fences *fences = machine->fences;
     if (machine->version < 2) {
         rk_timer_start(machine, &fence->object, now, RK_FENCE_IDLE_MS);
         return RK_OK;
@@ -184,7 +182,7 @@ static enum rk_status fence_use(struct rk_machine *machine, struct rk_fence *fen
 
 bool rk_fences_can_give(const struct rk_machine *machine, uint64_t now)
 {
-    struct rk_heap_node *top = rk_heap_top(&machine->queues->fences.by_use);
+    struct rk_heap_node *top = rk_heap_top(&machine->fences->by_use);
     return top != NULL &&
            RK_CONTAINER(top, struct rk_fence, use)->used_ms + RK_FENCE_LEAST_MS <= now;
 }
@@ -211,7 +209,7 @@ enum rk_floor_risk rk_machine_floor_risk(const struct rk_machine *machine, uint6
     struct rk_request decoded;
     bool is_below = fence < machine->fence_floor;
     if (!is_below &&
-        (fence >= machine->queues->fences.ceiling || !rk_fences_can_give(machine, now)))
+        (fence >= machine->fences->ceiling || !rk_fences_can_give(machine, now)))
         return RK_FLOOR_CLEAR;
     if (rk_request_decode(&decoded, request, arena) == RK_OK &&
         is_name_recent(machine, &decoded, now, arena))
@@ -222,7 +220,7 @@ enum rk_floor_risk rk_machine_floor_risk(const struct rk_machine *machine, uint6
 enum rk_status rk_fences_give(struct rk_machine *machine, uint64_t now, uint64_t room,
                               uint32_t *steps)
 {
-    struct rk_fences *fences = &machine->queues->fences;
+    struct rk_fences *fences = machine->fences;
     for (; fences->bytes > room && *steps > 0 && rk_fences_can_give(machine, now);
          (*steps)--) {
         struct rk_fence *fence =
@@ -278,8 +276,8 @@ uint64_t rk_fence_highest(const struct rk_fence *fence)
     return fence->highest;
 }
 
-void rk_fence_encode(const struct rk_machine *machine, const struct rk_object *object,
-                     struct rk_buf *out)
+static void fence_encode(const struct rk_machine *machine, const struct rk_object *object,
+                         struct rk_buf *out)
 {
     (void)machine;
     const struct rk_fence *fence = (const void *)object;
@@ -288,8 +286,8 @@ void rk_fence_encode(const struct rk_machine *machine, const struct rk_object *o
     if (fence->used_ms != 0) rk_buf_varint(out, fence->used_ms);
 }
 
-enum rk_status rk_fence_restore(struct rk_machine *machine, struct rk_reader *body,
-                                uint64_t id, struct rk_object **out)
+static enum rk_status fence_restore(struct rk_machine *machine, struct rk_reader *body,
+                                    uint64_t id, struct rk_object **out)
 {
     struct rk_slice name = rk_read_blob(body);
     uint64_t highest = rk_read_varint(body);
@@ -304,19 +302,18 @@ enum rk_status rk_fence_restore(struct rk_machine *machine, struct rk_reader *bo
     fence_raise(machine, fence, highest);
     fence->used_ms = used_ms;
     *out = &fence->object;
-    return has_use ? rk_heap_push(&machine->queues->fences.by_use, &fence->use) : RK_OK;
+    return has_use ? rk_heap_push(&machine->fences->by_use, &fence->use) : RK_OK;
 }
 
-void rk_fence_free(struct rk_machine *machine, struct rk_object *object)
-{
-    (void)machine;
-    rk_free(fence_of_object(object));
-}
-
-enum rk_status rk_fence_due(struct rk_machine *machine, struct rk_apply *apply,
-                            struct rk_object *object)
+static enum rk_status fence_due(struct rk_machine *machine, struct rk_apply *apply,
+                                struct rk_object *object)
 {
     (void)apply;
     fence_forget(machine, fence_of_object(object));
     return RK_OK;
 }
+
+const struct rk_object_class rk_fence_classes[] = {
+    {RK_OBJECT_FENCE, "fence", fence_encode, fence_restore, .due = fence_due},
+    {0},
+};

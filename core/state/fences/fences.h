@@ -61,12 +61,6 @@ bool rk_fences_can_give(const struct rk_machine *machine, uint64_t now);
 /* Its name, of which fences.c knows the parts, and the highest one seen. */
 struct rk_slice rk_fence_name(const struct rk_fence *fence);
 uint64_t rk_fence_highest(const struct rk_fence *fence);
-/* Its class of objects. */
-void rk_fence_encode(const struct rk_machine *machine, const struct rk_object *object,
-                     struct rk_buf *out);
-enum rk_status rk_fence_restore(struct rk_machine *machine, struct rk_reader *body,
-                                uint64_t id, struct rk_object **out);
-enum rk_status rk_fence_due(struct rk_machine *machine, struct rk_apply *apply,
-                            struct rk_object *object);
-void rk_fence_free(struct rk_machine *machine, struct rk_object *object);
+
+extern const struct rk_object_class rk_fence_classes[];
 #endif

@@ -2,7 +2,6 @@
 
 #include "base/assert.h"
 #include "base/mutant.h"
-#include "state/kernel/waits.h"
 
 enum { FULL_AGAIN_MS = 1000 };
 
@@ -41,7 +40,10 @@ static enum rk_status answer_again(struct rk_machine *machine, struct rk_apply *
         return rk_answer_show(apply->reply, answer, apply->arena);
     }
     apply->is_pending = true;
-    enum rk_status status = rk_wait_rehome(machine, answer->wait, apply->command->home);
+    const struct rk_object_class *class = machine->classes[answer->wait->kind];
+    enum rk_status status = RK_OK;
+    if (class->rehome != NULL)
+        status = class->rehome(machine, answer->wait, apply->command->home);
     const struct rk_machine_output *output = apply->output;
     if (status == RK_OK && output != NULL && output->pending != NULL)
         output->pending(output->context, apply->command->client, answer->seq,
@@ -302,7 +304,7 @@ enum rk_status rk_dedup_cancel(struct rk_machine *machine, struct rk_apply *appl
     if (answer->state == RK_ANSWER_GIVEN) return tell_answer(apply, answer);
     apply->reply->cancelled = true;
     if (answer->state == RK_ANSWER_CANCELLED) return RK_OK;
-    return rk_wait_cancel(machine, apply, answer->wait);
+    return machine->classes[answer->wait->kind]->cancel(machine, apply, answer->wait);
 }
 
 /* Its answers go. The name stays a little: a request that was asked at several nodes may be

@@ -77,6 +77,11 @@ RK_MUST_CHECK enum rk_status rk_dedup_begin(struct rk_machine *machine,
 /* After the handler: remembers the answer, or that it is pending. */
 RK_MUST_CHECK enum rk_status rk_dedup_end(struct rk_machine *machine,
                                           struct rk_apply *apply, struct rk_client *client);
+/* Answers a request that was pending: remembers the answer and calls output->reply. */
+RK_MUST_CHECK enum rk_status rk_answer_pending(struct rk_machine *machine,
+                                               struct rk_apply *apply,
+                                               struct rk_slice client, uint64_t seq,
+                                               struct rk_reply *reply);
 /* RK_OP_CALL_CANCEL and RK_OP_LOCK_CANCEL. */
 RK_MUST_CHECK enum rk_status rk_dedup_cancel(struct rk_machine *machine,
                                              struct rk_apply *apply);
@@ -154,8 +159,6 @@ RK_MUST_CHECK enum rk_status rk_answer_show(struct rk_reply *out,
 
 /* --- dedup_record.c */
 
-/* After a restore. RK_EPROTO: something would never go. */
-RK_MUST_CHECK enum rk_status rk_answers_restored(const struct rk_machine *machine);
 /* The history ends: clients of group 0 are forgotten, whose answers are grants and sessions
  * of that history; of others what they consumed. Nothing may be pending. */
 RK_MUST_CHECK enum rk_status rk_dedup_retire(struct rk_machine *machine,

@@ -6,7 +6,6 @@
 #include "api/delivery_id.h"
 #include "base/alloc.h"
 #include "base/assert.h"
-#include "state/queues/queues.h"
 #include "state/kernel/shared_values.h"
 
 enum { HOLD_SIZE = 512 }; /* bytes of messages from which it is worth it */
@@ -35,10 +34,10 @@ static void find_blob(const struct rk_machine *machine, struct rk_delivery_out *
     if (rk_delivery_id_parse(&id, delivery->message_id) != RK_OK) return;
     struct rk_object *object = rk_object_find(machine, RK_OBJECT_MESSAGE, id.message);
     if (object == NULL) return;
-    const struct rk_message *message = RK_CONTAINER(object, struct rk_message, object);
-    if (!rk_slice_is_equal(rk_message_data(message), delivery->message.bytes)) return;
-    delivery->message.bytes = rk_message_data(message);
-    delivery->blob = message;
+    struct rk_slice payload = machine->classes[RK_OBJECT_MESSAGE]->payload(object);
+    if (!rk_slice_is_equal(payload, delivery->message.bytes)) return;
+    delivery->message.bytes = payload;
+    delivery->blob = object;
 }
 
 /* A message that is gone may have been delivered many times. */

@@ -66,12 +66,6 @@ enum rk_status rk_dedup_retire(struct rk_machine *machine, struct rk_apply *appl
     return status;
 }
 
-static void free_client(struct rk_machine *machine, struct rk_object *object)
-{
-    (void)machine;
-    rk_free(RK_CONTAINER(object, struct rk_client, object));
-}
-
 static void encode_answer(const struct rk_machine *machine, const struct rk_object *object,
                           struct rk_buf *out)
 {
@@ -124,13 +118,12 @@ static enum rk_status restore_answer(struct rk_machine *machine, struct rk_reade
     return RK_OK;
 }
 
-static void free_answer(struct rk_machine *machine, struct rk_object *object)
+static void free_answer(struct rk_object *object)
 {
-    (void)machine;
     rk_answer_free(RK_CONTAINER(object, struct rk_answer, object));
 }
 
-enum rk_status rk_answers_restored(const struct rk_machine *machine)
+static enum rk_status answers_restored(struct rk_machine *machine)
 {
     struct rk_map_cursor cursor;
     if (machine->version < 2) return RK_OK;
@@ -149,7 +142,8 @@ enum rk_status rk_answers_restored(const struct rk_machine *machine)
 }
 
 const struct rk_object_class rk_dedup_classes[] = {
-    {RK_OBJECT_CLIENT, "client", encode_client, restore_client, rk_client_due, free_client},
-    {RK_OBJECT_ANSWER, "answer", encode_answer, restore_answer, rk_answer_due, free_answer},
-    {0, NULL, NULL, NULL, NULL, NULL},
+    {RK_OBJECT_CLIENT, "client", encode_client, restore_client, .due = rk_client_due},
+    {RK_OBJECT_ANSWER, "answer", encode_answer, restore_answer, .due = rk_answer_due,
+     .free = free_answer, .restored = answers_restored},
+    {0},
 };

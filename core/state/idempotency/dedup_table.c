@@ -3,7 +3,6 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "base/mutant.h"
-#include "state/kernel/waits.h"
 
 enum {
     CLIENT_BYTES = 160, /* logical, beside the name */
@@ -164,7 +163,8 @@ enum rk_status rk_client_forget(struct rk_machine *machine, struct rk_apply *app
         if (answer == NULL || answer->seq >= client->first_unanswered) break;
         enum rk_status status = RK_OK;
         if (answer->state == RK_ANSWER_PENDING)
-            status = rk_wait_cancel(machine, apply, answer->wait);
+            status =
+                machine->classes[answer->wait->kind]->cancel(machine, apply, answer->wait);
         if (status == RK_OK) status = rk_answer_drop(machine, answer);
         if (status != RK_OK) return status;
     }

@@ -77,7 +77,8 @@ enum rk_status rk_object_touch(struct rk_machine *machine, struct rk_object *obj
     machine->work++;
     if (machine->snapshot.is_running) rk_snapshot_save(machine, object);
     rk_changes_note(machine, object);
-    rk_figures_uncount(machine, object);
+    const struct rk_object_class *class = machine->classes[object->kind];
+    if (class->touch != NULL) class->touch(machine, object);
     return RK_OK;
 }
 

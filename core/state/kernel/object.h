@@ -36,6 +36,14 @@ enum rk_object_kind {
     RK_OBJECT_KIND_MAX = 64
 };
 
+/* Shared by topics and caches. */
+enum {
+    RK_NAMES_IDLE_MS = 600000, /* since version 2, an empty and unconfigured one is deleted
+                                  after one to two such periods without activity */
+    RK_PURGE_SLICE = 4096,   /* objects that one entry removes; larger purges take steps */
+    RK_UNCOUNTED_MAX = 1024, /* changed ones that may be missing from the totals */
+};
+
 struct rk_timer {
     struct rk_heap_node node; /* in the heap: armed */
     uint64_t deadline_ms;     /* this node's opinion; only the leader acts on it */
@@ -62,7 +70,8 @@ struct rk_object {
 
 struct rk_apply; /* one entry being applied */
 
-/* What a kind of object can do. */
+/* How the kernel calls the subsystem that owns a kind of object. The hooks from `due` on
+ * are optional. The struct rk_object is the first member of every object. */
 struct rk_object_class {
     uint8_t kind;
     const char *name;
@@ -79,8 +88,23 @@ struct rk_object_class {
      * already. NULL: has no timer. */
     enum rk_status (*due)(struct rk_machine *machine, struct rk_apply *apply,
                           struct rk_object *object);
-    /* The machine goes: gives the memory back and looks at no other object. */
-    void (*free)(struct rk_machine *machine, struct rk_object *object);
+    /* Frees it without looking at other objects. NULL: rk_free(object) is enough. */
+    void (*free)(struct rk_object *object);
+    /* Called once after the last record of a restore, in the order of kinds. Rebuilds
+     * derived state and checks references (RK_EPROTO). */
+    enum rk_status (*restored)(struct rk_machine *machine);
+    /* Called by rk_object_touch, before the object changes. */
+    void (*touch)(struct rk_machine *machine, struct rk_object *object);
+    /* For objects that a pending request waits on: responds to it as cancelled. */
+    enum rk_status (*cancel)(struct rk_machine *machine, struct rk_apply *apply,
+                             struct rk_object *object);
+    /* The client of that request reconnected to node `home`. */
+    enum rk_status (*rehome)(struct rk_machine *machine, struct rk_object *object,
+                             uint64_t home);
+    /* The duration to which a keepalive resets the timer. */
+    uint64_t (*ttl_ms)(const struct rk_object *object);
+    /* For objects that are blobs: the bytes that a stored response may share. */
+    struct rk_slice (*payload)(const struct rk_object *object);
 };
 
 /* One entry being applied, and its answer. */
@@ -102,9 +126,6 @@ struct rk_apply {
                                consume) */
 };
 
-/* --- offered by machine/dedup/timers (object.c, machine.c, dedup.c) to locks, queues,
- * caches */
-
 /* Enters a new object (memory is the caller's, zeroed): gives it its id unless restoring
  * (id != 0), puts it in the list and id table. RK_ENOMEM: nothing changed. */
 RK_MUST_CHECK enum rk_status rk_object_enter(struct rk_machine *machine,
@@ -113,10 +134,6 @@ RK_MUST_CHECK enum rk_status rk_object_enter(struct rk_machine *machine,
 /* Must be called before the first change of an object in an apply, and before removal. */
 RK_MUST_CHECK enum rk_status rk_object_touch(struct rk_machine *machine,
                                              struct rk_object *object);
-/* By touch: a topic or cache is about to change, so it leaves the totals (figures.c). */
-void rk_figures_uncount(struct rk_machine *machine, struct rk_object *object);
-struct rk_topic;
-void rk_topic_uncount(struct rk_machine *machine, struct rk_topic *topic);
 /* Leaves list, id table and timer; counted bytes go. Call touch first. Does not free. */
 void rk_object_leave(struct rk_machine *machine, struct rk_object *object);
 /* NULL if there is none of that kind. */
@@ -142,11 +159,6 @@ static inline bool rk_timer_is_armed(const struct rk_object *object)
     return rk_heap_has(&object->timer.node);
 }
 
-/* Answers a request that was pending: remembers the answer and calls output->reply. */
-RK_MUST_CHECK enum rk_status rk_answer_pending(struct rk_machine *machine,
-                                               struct rk_apply *apply,
-                                               struct rk_slice client, uint64_t seq,
-                                               struct rk_reply *reply);
 /* Sets status, field and a formatted text in the reply; returns RK_OK, so that a handler
  * can `return rk_refuse(...)`: a refused request is a successful apply. */
 __attribute__((format(printf, 4, 5))) enum rk_status rk_refuse(struct rk_reply *reply,
@@ -155,26 +167,10 @@ __attribute__((format(printf, 4, 5))) enum rk_status rk_refuse(struct rk_reply *
                                                                const char *format, ...);
 void rk_event_emit(struct rk_apply *apply,
                    struct rk_event *event); /* index, ordinal set here */
-
-/* --- offered by locks.c, queues*.c, caches*.c to the machine */
-
-struct rk_sessions;
-struct rk_locks;
-struct rk_queues;
-struct rk_caches;
-struct rk_tokens;
-
-RK_MUST_CHECK enum rk_status rk_sessions_new(struct rk_sessions **out);
-void rk_sessions_free(struct rk_machine *machine, struct rk_sessions *sessions);
-
-RK_MUST_CHECK enum rk_status rk_locks_new(struct rk_locks **out);
-void rk_locks_free(struct rk_machine *machine, struct rk_locks *locks);
-RK_MUST_CHECK enum rk_status rk_queues_new(struct rk_queues **out);
-void rk_queues_free(struct rk_machine *machine, struct rk_queues *queues);
-RK_MUST_CHECK enum rk_status rk_caches_new(struct rk_caches **out);
-void rk_caches_free(struct rk_machine *machine, struct rk_caches *caches);
-RK_MUST_CHECK enum rk_status rk_tokens_new(struct rk_tokens **out);
-void rk_tokens_free(struct rk_tokens *tokens);
+/* The request's cache, or "default". */
+struct rk_slice rk_cache_name_of(const struct rk_request *request);
+/* The request's page size, or the default. */
+uint64_t rk_list_limit(const struct rk_request *request);
 
 /* Handlers of the operations of each area; the machine's table says which op goes where.
  * They fill apply->reply. Anything but RK_OK stops the node (memory). */
@@ -184,31 +180,12 @@ typedef enum rk_status (*rk_query_handler)(struct rk_machine *machine,
                                            const struct rk_request *request, uint64_t now,
                                            struct rk_arena *arena, struct rk_reply *reply);
 
+/* A table of these ends with {RK_OP_NONE}, and a table of classes with {0}. */
 struct rk_op_handler {
     enum rk_op op;
     rk_apply_handler apply; /* NULL: a read */
     rk_query_handler query; /* NULL: a write */
 };
-
-extern const struct rk_op_handler rk_session_handlers[]; /* each ends with {RK_OP_NONE} */
-extern const struct rk_op_handler rk_member_handlers[];
-extern const struct rk_op_handler rk_lock_handlers[];
-extern const struct rk_op_handler rk_queue_handlers[];
-extern const struct rk_op_handler rk_cache_handlers[];
-extern const struct rk_op_handler rk_token_handlers[];
-extern const struct rk_op_handler rk_audit_handlers[];
-extern const struct rk_object_class rk_session_classes[]; /* each ends with {0} */
-extern const struct rk_object_class rk_lock_classes[];
-extern const struct rk_object_class rk_queue_classes[];
-extern const struct rk_object_class rk_cache_classes[];
-extern const struct rk_object_class rk_token_classes[];
-extern const struct rk_object_class rk_audit_classes[];
-/* After a restore: rebuild what is derived, check references. RK_EPROTO: they do not hold.
- */
-RK_MUST_CHECK enum rk_status rk_locks_restored(struct rk_machine *machine);
-RK_MUST_CHECK enum rk_status rk_queues_restored(struct rk_machine *machine);
-RK_MUST_CHECK enum rk_status rk_caches_restored(struct rk_machine *machine);
-void rk_tokens_restored(struct rk_machine *machine, uint64_t index);
 
 /* The running snapshot. Its stream stands in creation order whatever changes meanwhile. */
 struct rk_snapshot_run {
@@ -285,7 +262,8 @@ struct rk_machine {
     uint64_t restored_bytes; /* what the restored machine's own record promises */
     uint64_t restored_count;
     struct rk_map restored_values; /* see shared_values.h; empty unless is_restoring */
-    struct rk_sessions *sessions;
+    /* The state of the subsystems, opaque to the kernel. */
+    struct rk_fences *fences;
     struct rk_locks *locks;
     struct rk_queues *queues;
     struct rk_caches *caches;

@@ -5,9 +5,10 @@
 #include "base/blob.h"
 #include "base/hash.h"
 #include "base/mutant.h"
-#include "state/idempotency/dedup.h"
 #include "state/kernel/shared_values.h"
 #include "state/kernel/timers.h"
+
+#include <stdlib.h>
 
 enum { TIMER_ARMED = 1, TIMER_ABSOLUTE = 2 };
 
@@ -373,20 +374,41 @@ enum rk_status rk_machine_restore(struct rk_machine *machine, struct rk_slice re
     return rk_reader_check(&reader, true);
 }
 
+enum rk_status rk_restore_attach(struct rk_machine *machine, uint8_t kind,
+                                 int (*compare)(const void *, const void *),
+                                 enum rk_status (*attach)(struct rk_machine *,
+                                                          struct rk_object *))
+{
+    size_t count = 0;
+    rk_list_each (link, &machine->objects)
+        count += object_at(link)->kind == kind;
+    struct rk_object **objects = rk_calloc(count + 1, sizeof(struct rk_object *));
+    if (objects == NULL) return RK_ENOMEM;
+    count = 0;
+    rk_list_each (link, &machine->objects)
+        if (object_at(link)->kind == kind) objects[count++] = object_at(link);
+    qsort(objects, count, sizeof(struct rk_object *), compare);
+    enum rk_status status = RK_OK;
+    for (size_t i = 0; status == RK_OK && i < count; i++)
+        status = attach(machine, objects[i]);
+    rk_free(objects);
+    return status;
+}
+
 enum rk_status rk_machine_restore_finish(struct rk_machine *machine, uint64_t index)
 {
     if (!machine->is_restoring) return RK_EPROTO;
     rk_shared_values_clear(&machine->restored_values);
-    enum rk_status status = rk_answers_restored(machine);
-    if (status == RK_OK) status = rk_locks_restored(machine);
-    if (status == RK_OK) status = rk_queues_restored(machine);
-    if (status == RK_OK) status = rk_caches_restored(machine);
-    if (status != RK_OK) return status;
+    machine->index = index;
+    for (int kind = 0; kind < RK_OBJECT_KIND_MAX; kind++) {
+        const struct rk_object_class *class = machine->classes[kind];
+        if (class == NULL || class->restored == NULL) continue;
+        enum rk_status status = class->restored(machine);
+        if (status != RK_OK) return status;
+    }
     if (machine->object_count != machine->restored_count) return RK_EPROTO;
     if (machine->bytes != machine->restored_bytes) return RK_EPROTO;
     machine->is_restoring = false;
-    rk_tokens_restored(machine, index);
-    machine->index = index;
     return RK_OK;
 }
 

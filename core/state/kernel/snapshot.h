@@ -45,6 +45,13 @@ void rk_record_bytes(const struct rk_machine *machine, struct rk_buf *out,
 void rk_record_value(const struct rk_machine *machine, struct rk_buf *out,
                      struct rk_slice bytes, const void *blob);
 
+/* For `restored` hooks: calls attach for each object of a kind until one call fails.
+ * compare defines the order, and receives two `struct rk_object **`. */
+RK_MUST_CHECK enum rk_status
+rk_restore_attach(struct rk_machine *machine, uint8_t kind,
+                  int (*compare)(const void *, const void *),
+                  enum rk_status (*attach)(struct rk_machine *, struct rk_object *));
+
 void rk_snapshot_init(struct rk_machine *machine);
 /* Before a change or removal: keeps the object's record as of begin, once, if the cursor
  * has not passed it. Without memory the snapshot ends, not the apply. */

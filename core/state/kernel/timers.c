@@ -2,7 +2,6 @@
 
 #include "base/assert.h"
 #include "base/mutant.h"
-#include "state/locks/sessions.h"
 
 /* A new leader begins every duration anew: it can not know what the former one granted
  * without the log. So that leaders who come and go do not keep a dead owner's lease for
@@ -143,7 +142,7 @@ void rk_timer_restore(struct rk_machine *machine, struct rk_object *object,
         is_absolute ? duration_ms : add_time(machine->time_ms, duration_ms));
 }
 
-bool rk_timer_is_proposed(const struct rk_machine *machine, const struct rk_object *object)
+static bool is_proposed(const struct rk_machine *machine, const struct rk_object *object)
 {
     return machine->lead_count != 0 && object->timer.proposed_lead == machine->lead_count;
 }
@@ -152,7 +151,7 @@ bool rk_timer_prolong(struct rk_machine *machine, struct rk_object *object, uint
                       uint64_t full_ms)
 {
     struct rk_timer *timer = &object->timer;
-    if (!rk_timer_is_armed(object) || rk_timer_is_proposed(machine, object)) return false;
+    if (!rk_timer_is_armed(object) || is_proposed(machine, object)) return false;
     /* What was answered now would be shorter at the next leader. */
     if (timer->duration_ms != full_ms ||
         (machine->lead_count != 0 && timer->noted_lead == machine->lead_count)) {
@@ -277,7 +276,7 @@ enum rk_status rk_timers_apply_elapsed(struct rk_machine *machine, struct rk_app
         struct rk_object *object = rk_object_find(machine, due->kind, due->id);
         if (object == NULL || !rk_timer_is_armed(object) || object->timer.is_absolute ||
             object->generation != due->generation ||
-            (number == 0 ? object->kind != RK_OBJECT_SESSION
+            (number == 0 ? machine->classes[object->kind]->ttl_ms == NULL
                          : object->timer.duration_ms <= number))
             continue;
         enum rk_status status = rk_object_touch(machine, object);
@@ -286,8 +285,7 @@ enum rk_status rk_timers_apply_elapsed(struct rk_machine *machine, struct rk_app
         if (number > 0)
             object->timer.duration_ms -= number;
         else
-            object->timer.duration_ms =
-                RK_CONTAINER(object, struct rk_session, object)->ttl_ms;
+            object->timer.duration_ms = machine->classes[object->kind]->ttl_ms(object);
     }
     return RK_OK;
 }

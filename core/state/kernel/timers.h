@@ -13,8 +13,6 @@ void rk_timers_init(struct rk_machine *machine);
 /* As the record says; a duration begins again at the machine's time. Same generation. */
 void rk_timer_restore(struct rk_machine *machine, struct rk_object *object,
                       bool is_absolute, uint64_t duration_ms);
-/* True while this leader's proposal to let it run out is under way. */
-bool rk_timer_is_proposed(const struct rk_machine *machine, const struct rk_object *object);
 /* Leader only, same generation: the full duration from now. False: it is stopped, or its
  * end is proposed, or part of it was written off, so that it first has to be proposed that
  * it begins again. */

@@ -1,7 +1,6 @@
 #include "state/locks/locks.h"
 
 #include "base/assert.h"
-#include "state/caches/caches.h"
 
 #include <stdio.h>
 
@@ -407,32 +406,6 @@ static enum rk_status apply_return(struct rk_machine *machine, struct rk_apply *
         return rk_refuse(apply->reply, RK_ENOTOWNER, "owner", "its owner knows of it");
     enum rk_status status = rk_grant_release(machine, apply, hold->grant);
     return status == RK_OK ? rk_locks_settle(machine, apply) : status;
-}
-
-enum rk_status rk_wait_cancel(struct rk_machine *machine, struct rk_apply *apply,
-                              struct rk_object *object)
-{
-    if (object->kind == RK_OBJECT_SWEEP) return rk_sweep_cancel(machine, apply, object);
-    struct rk_wait *wait = RK_CONTAINER(object, struct rk_wait, object);
-    struct rk_reply reply;
-    memset(&reply, 0, sizeof(reply));
-    reply.op = RK_OP_LOCK_ACQUIRE;
-    reply.is_bulk = wait->is_bulk;
-    enum rk_status status =
-        rk_refuse(&reply, RK_ECANCELLED, NULL, "the wait was cancelled");
-    if (status == RK_OK) status = rk_wait_finish(machine, apply, wait, &reply);
-    return status == RK_OK ? rk_locks_settle(machine, apply) : status;
-}
-
-enum rk_status rk_wait_rehome(struct rk_machine *machine, struct rk_object *object,
-                              uint64_t home)
-{
-    if (object->kind == RK_OBJECT_SWEEP) return RK_OK; /* it ends whoever waits */
-    struct rk_wait *wait = RK_CONTAINER(object, struct rk_wait, object);
-    if (wait->home == home) return RK_OK;
-    enum rk_status status = rk_object_touch(machine, object);
-    if (status == RK_OK) wait->home = home;
-    return status;
 }
 
 void rk_machine_waits_look(struct rk_machine *machine, uint64_t count,

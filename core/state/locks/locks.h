@@ -9,7 +9,6 @@
 #include "state/figures.h"
 #include "state/kernel/ranks.h"
 #include "state/locks/sessions.h"
-#include "state/kernel/waits.h"
 
 enum {
     RK_LOCK_WAITERS_MAX = 100000, /* for one lock; more are refused (busy) */
@@ -152,6 +151,8 @@ struct rk_want {
 struct rk_locks {
     struct rk_map by_name;
     struct rk_names names;
+    struct rk_map sessions; /* by id */
+    struct rk_names session_names;
     struct rk_map holds;
     struct rk_map by_fence; /* struct rk_grant */
     struct rk_map owners;
@@ -338,11 +339,18 @@ RK_MUST_CHECK enum rk_status rk_locks_query_info(struct rk_machine *machine,
                                                  struct rk_reply *reply);
 /* As lists show it. */
 struct rk_listed rk_lock_line(const struct rk_lock *lock);
-/* figures.c */
+/* locks_stats.c */
 enum rk_status rk_lock_top(struct rk_machine *machine, const struct rk_request *request,
                            uint64_t now, struct rk_arena *arena, struct rk_reply *reply);
 RK_MUST_CHECK enum rk_status rk_locks_query_list(struct rk_machine *machine,
                                                  const struct rk_request *request,
                                                  uint64_t now, struct rk_arena *arena,
                                                  struct rk_reply *reply);
+
+/* --- for the machine */
+
+void rk_locks_init(struct rk_locks *locks);
+void rk_locks_fini(struct rk_locks *locks);
+extern const struct rk_op_handler rk_lock_handlers[];
+extern const struct rk_object_class rk_lock_classes[];
 #endif

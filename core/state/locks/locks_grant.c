@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/mutant.h"
+#include "state/idempotency/dedup.h"
 #include "state/kernel/changes.h"
 
 static uint32_t step_of(const struct rk_machine *machine)

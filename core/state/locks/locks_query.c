@@ -1,6 +1,6 @@
 #include "state/locks/locks.h"
 
-enum { LIST_DEFAULT = 100, INFO_WAITERS_MAX = 1000, INFO_HOLDERS_MAX = 1000 };
+enum { INFO_WAITERS_MAX = 1000, INFO_HOLDERS_MAX = 1000 };
 
 static bool is_named(const struct rk_hold *hold, const struct rk_request *request)
 {
@@ -109,7 +109,7 @@ enum rk_status rk_locks_query_list(struct rk_machine *machine,
                                    struct rk_arena *arena, struct rk_reply *reply)
 {
     (void)now;
-    uint64_t limit = request->limit != 0 ? request->limit : LIST_DEFAULT;
+    uint64_t limit = rk_list_limit(request);
     if (limit > RK_BATCH_MAX) limit = RK_BATCH_MAX;
     reply->listed = rk_arena_calloc(arena, limit, sizeof(struct rk_listed));
     if (reply->listed == NULL) return RK_ENOMEM;

@@ -59,12 +59,6 @@ static enum rk_status lock_due(struct rk_machine *machine, struct rk_apply *appl
     return status == RK_OK ? rk_locks_settle(machine, apply) : status;
 }
 
-static void free_lock(struct rk_machine *machine, struct rk_object *object)
-{
-    (void)machine;
-    rk_free(RK_CONTAINER(object, struct rk_lock, object));
-}
-
 static void encode_owner(const struct rk_owner *owner, struct rk_buf *out)
 {
     rk_buf_varint(out, owner->session != NULL ? owner->session->object.id : 0);
@@ -203,12 +197,6 @@ static enum rk_status grant_due(struct rk_machine *machine, struct rk_apply *app
     return status == RK_OK ? rk_locks_settle(machine, apply) : status;
 }
 
-static void free_grant(struct rk_machine *machine, struct rk_object *object)
-{
-    (void)machine;
-    rk_free(RK_CONTAINER(object, struct rk_grant, object));
-}
-
 static void encode_wait(const struct rk_machine *machine, const struct rk_object *object,
                         struct rk_buf *out)
 {
@@ -289,14 +277,32 @@ static enum rk_status wait_due(struct rk_machine *machine, struct rk_apply *appl
     return status == RK_OK ? rk_locks_settle(machine, apply) : status;
 }
 
-static void free_wait(struct rk_machine *machine, struct rk_object *object)
+static enum rk_status wait_cancel(struct rk_machine *machine, struct rk_apply *apply,
+                                  struct rk_object *object)
 {
-    (void)machine;
-    rk_free(RK_CONTAINER(object, struct rk_wait, object));
+    struct rk_wait *wait = RK_CONTAINER(object, struct rk_wait, object);
+    struct rk_reply reply;
+    memset(&reply, 0, sizeof(reply));
+    reply.op = RK_OP_LOCK_ACQUIRE;
+    reply.is_bulk = wait->is_bulk;
+    enum rk_status status =
+        rk_refuse(&reply, RK_ECANCELLED, NULL, "the wait was cancelled");
+    if (status == RK_OK) status = rk_wait_finish(machine, apply, wait, &reply);
+    return status == RK_OK ? rk_locks_settle(machine, apply) : status;
+}
+
+static enum rk_status wait_rehome(struct rk_machine *machine, struct rk_object *object,
+                                  uint64_t home)
+{
+    struct rk_wait *wait = RK_CONTAINER(object, struct rk_wait, object);
+    if (wait->home == home) return RK_OK;
+    enum rk_status status = rk_object_touch(machine, object);
+    if (status == RK_OK) wait->home = home;
+    return status;
 }
 
 /* Queues, counters and owners were rebuilt record by record. */
-enum rk_status rk_locks_restored(struct rk_machine *machine)
+static enum rk_status locks_restored(struct rk_machine *machine)
 {
     struct rk_map_cursor cursor;
     rk_map_each (node, &machine->locks->by_name, &cursor) {
@@ -312,8 +318,10 @@ enum rk_status rk_locks_restored(struct rk_machine *machine)
 }
 
 const struct rk_object_class rk_lock_classes[] = {
-    {RK_OBJECT_LOCK, "lock", encode_lock, restore_lock, lock_due, free_lock},
-    {RK_OBJECT_GRANT, "grant", encode_grant, restore_grant, grant_due, free_grant},
-    {RK_OBJECT_WAIT, "wait", encode_wait, restore_wait, wait_due, free_wait},
-    {0, NULL, NULL, NULL, NULL, NULL},
+    {RK_OBJECT_LOCK, "lock", encode_lock, restore_lock, .due = lock_due,
+     .restored = locks_restored},
+    {RK_OBJECT_GRANT, "grant", encode_grant, restore_grant, .due = grant_due},
+    {RK_OBJECT_WAIT, "wait", encode_wait, restore_wait, .due = wait_due,
+     .cancel = wait_cancel, .rehome = wait_rehome},
+    {0},
 };

@@ -16,11 +16,10 @@ enum {
 
 enum { NUMBER_SIZE = 8 }; /* of the number that a key begins with */
 
-enum rk_status rk_locks_new(struct rk_locks **out)
+void rk_locks_init(struct rk_locks *locks)
 {
-    struct rk_locks *locks = rk_calloc(1, sizeof(*locks));
-    if (locks == NULL) return RK_ENOMEM;
     rk_map_init(&locks->by_name);
+    rk_map_init(&locks->sessions);
     rk_map_init(&locks->holds);
     rk_map_init(&locks->by_fence);
     rk_map_init(&locks->owners);
@@ -30,13 +29,10 @@ enum rk_status rk_locks_new(struct rk_locks **out)
     rk_list_init(&locks->suspects);
     rk_list_init(&locks->waits);
     rk_ranks_init(&locks->by_waiters);
-    *out = locks;
-    return RK_OK;
 }
 
-void rk_locks_free(struct rk_machine *machine, struct rk_locks *locks)
+void rk_locks_fini(struct rk_locks *locks)
 {
-    (void)machine;
     struct rk_map_cursor cursor;
     rk_map_each (node, &locks->owners, &cursor) {
         rk_map_remove(&locks->owners, node);
@@ -48,11 +44,11 @@ void rk_locks_free(struct rk_machine *machine, struct rk_locks *locks)
     }
     rk_map_fini(&locks->owner_names);
     rk_map_fini(&locks->by_name);
+    rk_map_fini(&locks->sessions);
     rk_map_fini(&locks->holds);
     rk_map_fini(&locks->by_fence);
     rk_map_fini(&locks->owners);
     rk_parties_free(locks);
-    rk_free(locks);
 }
 
 struct rk_lock *rk_lock_find(const struct rk_machine *machine, struct rk_slice name)

@@ -2,6 +2,7 @@
 
 #include "base/alloc.h"
 #include "base/hash.h"
+#include "state/kernel/timers.h"
 #include "state/locks/locks.h"
 
 enum {
@@ -9,33 +10,11 @@ enum {
     SALT_DIGITS = 12,
     SALT_DIGITS_BEFORE = 6, /* before machine version 4 */
     TTL_DEFAULT_MS = 10000,
-    LIST_DEFAULT = 100,
 };
-
-struct rk_sessions {
-    struct rk_map ids;
-    struct rk_names names;
-};
-
-enum rk_status rk_sessions_new(struct rk_sessions **out)
-{
-    struct rk_sessions *sessions = rk_calloc(1, sizeof(*sessions));
-    if (sessions == NULL) return RK_ENOMEM;
-    rk_map_init(&sessions->ids);
-    *out = sessions;
-    return RK_OK;
-}
-
-void rk_sessions_free(struct rk_machine *machine, struct rk_sessions *sessions)
-{
-    (void)machine;
-    rk_map_fini(&sessions->ids);
-    rk_free(sessions);
-}
 
 struct rk_session *rk_session_find(const struct rk_machine *machine, struct rk_slice id)
 {
-    struct rk_map_node *node = rk_map_find(&machine->sessions->ids, id);
+    struct rk_map_node *node = rk_map_find(&machine->locks->sessions, id);
     return node != NULL ? RK_CONTAINER(node, struct rk_session, node) : NULL;
 }
 
@@ -85,15 +64,15 @@ static enum rk_status index_session(struct rk_machine *machine, struct rk_sessio
     session->order.name = session->node.key;
     rk_object_count(machine, &session->object, SESSION_BYTES + session->name_size);
     if (session->is_over) return RK_OK;
-    enum rk_status status = rk_map_insert(&machine->sessions->ids, &session->node);
-    if (status == RK_OK) rk_names_insert(&machine->sessions->names, &session->order);
+    enum rk_status status = rk_map_insert(&machine->locks->sessions, &session->node);
+    if (status == RK_OK) rk_names_insert(&machine->locks->session_names, &session->order);
     return status;
 }
 
 static void unindex_session(struct rk_machine *machine, struct rk_session *session)
 {
-    rk_names_remove(&machine->sessions->names, &session->order);
-    rk_map_remove(&machine->sessions->ids, &session->node);
+    rk_names_remove(&machine->locks->session_names, &session->order);
+    rk_map_remove(&machine->locks->sessions, &session->node);
 }
 
 static enum rk_status apply_open(struct rk_machine *machine, struct rk_apply *apply)
@@ -166,17 +145,27 @@ enum rk_status rk_session_renew(struct rk_machine *machine, struct rk_session *s
     return RK_OK;
 }
 
+enum rk_status rk_machine_keepalive(struct rk_machine *machine, struct rk_slice id,
+                                    uint64_t now, uint64_t *ttl_ms)
+{
+    struct rk_session *session = rk_session_find(machine, id);
+    if (session == NULL) return RK_ESESSION;
+    *ttl_ms = session->ttl_ms;
+    return rk_timer_prolong(machine, &session->object, now, session->ttl_ms) ? RK_OK
+                                                                             : RK_EBUSY;
+}
+
 static enum rk_status query_list(struct rk_machine *machine,
                                  const struct rk_request *request, uint64_t now,
                                  struct rk_arena *arena, struct rk_reply *reply)
 {
     (void)now;
-    uint64_t limit = request->limit != 0 ? request->limit : LIST_DEFAULT;
+    uint64_t limit = rk_list_limit(request);
     if (limit > RK_BATCH_MAX) limit = RK_BATCH_MAX;
     reply->listed = rk_arena_calloc(arena, limit, sizeof(struct rk_listed));
     if (reply->listed == NULL) return RK_ENOMEM;
     struct rk_slice after = request->after;
-    const struct rk_names *names = &machine->sessions->names;
+    const struct rk_names *names = &machine->locks->session_names;
     struct rk_name_node *node;
     while ((node = rk_names_next(names, request->prefix, after)) != NULL) {
         if (reply->listed_count == limit) {
@@ -232,10 +221,9 @@ static enum rk_status restore_session(struct rk_machine *machine, struct rk_read
     return index_session(machine, session, text.size);
 }
 
-static void free_session(struct rk_machine *machine, struct rk_object *object)
+static uint64_t session_ttl_ms(const struct rk_object *object)
 {
-    (void)machine;
-    rk_free(RK_CONTAINER(object, struct rk_session, object));
+    return RK_CONTAINER_CONST(object, struct rk_session, object)->ttl_ms;
 }
 
 const struct rk_op_handler rk_session_handlers[] = {
@@ -246,7 +234,7 @@ const struct rk_op_handler rk_session_handlers[] = {
 };
 
 const struct rk_object_class rk_session_classes[] = {
-    {RK_OBJECT_SESSION, "session", encode_session, restore_session, session_due,
-     free_session},
-    {0, NULL, NULL, NULL, NULL, NULL},
+    {RK_OBJECT_SESSION, "session", encode_session, restore_session, .due = session_due,
+     .ttl_ms = session_ttl_ms},
+    {0},
 };

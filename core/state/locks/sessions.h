@@ -40,4 +40,7 @@ RK_MUST_CHECK enum rk_status rk_session_renew(struct rk_machine *machine,
 RK_MUST_CHECK enum rk_status rk_session_end(struct rk_machine *machine,
                                             struct rk_apply *apply,
                                             struct rk_session *session, bool is_expired);
+
+extern const struct rk_op_handler rk_session_handlers[];
+extern const struct rk_object_class rk_session_classes[];
 #endif

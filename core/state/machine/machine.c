@@ -4,19 +4,19 @@
 #include "base/assert.h"
 #include "base/blob.h"
 #include "base/mutant.h"
+#include "state/auth/tokens_internal.h"
 #include "state/caches/caches.h"
-#include "state/kernel/changes.h"
 #include "state/idempotency/dedup.h"
-#include "state/locks/locks.h"
-#include "state/locks/parties.h"
-#include "state/queues/queues.h"
-#include "state/locks/sessions.h"
+#include "state/kernel/changes.h"
 #include "state/kernel/shared_values.h"
 #include "state/kernel/snapshot.h"
 #include "state/kernel/timers.h"
-
-#include <stdarg.h>
-#include <stdio.h>
+#include "state/locks/locks.h"
+#include "state/locks/parties.h"
+#include "state/locks/sessions.h"
+#include "state/machine/memories.h"
+#include "state/members/handlers.h"
+#include "state/queues/jobs.h"
 
 static const uint64_t YEAR_2020_MS = UINT64_C(1577836800000);
 enum { FENCE_SHIFT = 20 };
@@ -54,7 +54,24 @@ static const struct rk_op_handler machine_handlers[] = {
     {RK_OP_CALL_CANCEL, rk_dedup_cancel, NULL},
     {RK_OP_LOCK_CANCEL, rk_dedup_cancel, NULL},
     {RK_OP_CALL_CLOSE, rk_dedup_close, NULL},
+    {RK_OP_EVICT, rk_memories_evict, NULL},
     {RK_OP_NONE, NULL, NULL},
+};
+
+static const struct rk_object_class *const class_tables[] = {
+    rk_token_classes, rk_audit_classes,         rk_dedup_classes,   rk_fence_classes,
+    rk_queue_classes, rk_publish_dedup_classes, rk_job_classes,     rk_job_drop_classes,
+    rk_cache_classes, rk_sweep_classes,         rk_session_classes, rk_lock_classes,
+};
+
+/* The machine and the state of its subsystems share one allocation. */
+struct storage {
+    struct rk_machine machine; /* first */
+    struct rk_tokens tokens;
+    struct rk_fences fences;
+    struct rk_queues queues;
+    struct rk_caches caches;
+    struct rk_locks locks;
 };
 
 static void add_handlers(struct rk_machine *machine, const struct rk_op_handler *handlers)
@@ -76,8 +93,9 @@ static void add_classes(struct rk_machine *machine, const struct rk_object_class
 enum rk_status rk_machine_new(struct rk_machine **out,
                               const struct rk_machine_options *options)
 {
-    struct rk_machine *machine = rk_calloc(1, sizeof(*machine));
-    if (machine == NULL) return RK_ENOMEM;
+    struct storage *storage = rk_calloc(1, sizeof(*storage));
+    if (storage == NULL) return RK_ENOMEM;
+    struct rk_machine *machine = &storage->machine;
     machine->group = options->group;
     machine->version = RK_MACHINE_VERSION_FIRST;
     machine->version_max =
@@ -100,22 +118,13 @@ enum rk_status rk_machine_new(struct rk_machine **out,
     add_handlers(machine, rk_cache_handlers);
     add_handlers(machine, rk_token_handlers);
     add_handlers(machine, rk_audit_handlers);
-    add_classes(machine, rk_dedup_classes);
-    add_classes(machine, rk_session_classes);
-    add_classes(machine, rk_lock_classes);
-    add_classes(machine, rk_queue_classes);
-    add_classes(machine, rk_cache_classes);
-    add_classes(machine, rk_token_classes);
-    add_classes(machine, rk_audit_classes);
-    enum rk_status status = rk_sessions_new(&machine->sessions);
-    if (status == RK_OK) status = rk_locks_new(&machine->locks);
-    if (status == RK_OK) status = rk_queues_new(&machine->queues);
-    if (status == RK_OK) status = rk_caches_new(&machine->caches);
-    if (status == RK_OK) status = rk_tokens_new(&machine->tokens);
-    if (status != RK_OK) {
-        rk_machine_free(machine);
-        return status;
-    }
+    for (size_t i = 0; i < sizeof(class_tables) / sizeof(class_tables[0]); i++)
+        add_classes(machine, class_tables[i]);
+    rk_tokens_init(machine->tokens = &storage->tokens);
+    rk_fences_init(machine->fences = &storage->fences);
+    rk_queues_init(machine->queues = &storage->queues);
+    rk_caches_init(machine->caches = &storage->caches);
+    rk_locks_init(machine->locks = &storage->locks);
     *out = machine;
     return RK_OK;
 }
@@ -127,13 +136,17 @@ void rk_machine_free(struct rk_machine *machine)
     rk_changes_free(machine);
     rk_list_each_safe (link, &machine->objects) {
         struct rk_object *object = RK_CONTAINER(link, struct rk_object, link);
-        machine->classes[object->kind]->free(machine, object);
+        const struct rk_object_class *class = machine->classes[object->kind];
+        if (class->free != NULL)
+            class->free(object);
+        else
+            rk_free(object);
     }
-    if (machine->tokens != NULL) rk_tokens_free(machine->tokens);
-    if (machine->caches != NULL) rk_caches_free(machine, machine->caches);
-    if (machine->queues != NULL) rk_queues_free(machine, machine->queues);
-    if (machine->locks != NULL) rk_locks_free(machine, machine->locks);
-    if (machine->sessions != NULL) rk_sessions_free(machine, machine->sessions);
+    rk_tokens_fini(machine->tokens);
+    rk_fences_fini(machine->fences);
+    rk_queues_fini(machine->queues);
+    rk_caches_fini(machine->caches);
+    rk_locks_fini(machine->locks);
     rk_heap_fini(&machine->snapshot.side);
     rk_array_fini(&machine->timers.nodes); /* its members are gone already */
     rk_array_fini(&machine->kept.nodes);
@@ -144,27 +157,6 @@ void rk_machine_free(struct rk_machine *machine)
     rk_buf_fini(&machine->members);
     rk_array_fini(&machine->ids);
     rk_free(machine);
-}
-
-enum rk_status rk_refuse(struct rk_reply *reply, enum rk_status status, const char *field,
-                         const char *format, ...)
-{
-    reply->status = status;
-    reply->outcome = RK_OUTCOME_NOT_DONE;
-    reply->field = field != NULL ? rk_slice_of_string(field) : RK_SLICE_EMPTY;
-    va_list arguments;
-    va_start(arguments, format);
-    (void)vsnprintf(reply->text, sizeof(reply->text), format, arguments);
-    va_end(arguments);
-    return RK_OK;
-}
-
-void rk_event_emit(struct rk_apply *apply, struct rk_event *event)
-{
-    event->index = apply->index;
-    event->ordinal = apply->ordinal++;
-    const struct rk_machine_output *output = apply->output;
-    if (output != NULL && output->event != NULL) output->event(output->context, event);
 }
 
 /* The request itself, or what dedup has to say instead. */
@@ -229,7 +221,8 @@ enum rk_status rk_machine_apply(struct rk_machine *machine, uint64_t index,
                                  .arena = &machine->arena};
         machine->index = index; /* handlers take versions from it */
         machine->work = 0;
-        rk_figures_count_some(machine);
+        rk_topics_count_down(machine, RK_UNCOUNTED_MAX);
+        rk_caches_count_down(machine, RK_UNCOUNTED_MAX);
         status = apply_command(machine, &apply, &command);
         rk_blob_drop(apply.shared_value);
         if (status != RK_OK) return status;
@@ -249,16 +242,6 @@ enum rk_status rk_machine_query(struct rk_machine *machine,
     const struct rk_op_handler *handler = machine->handlers[request->op];
     if (handler == NULL || handler->query == NULL) return RK_EUNSUPPORTED;
     return handler->query(machine, request, now, arena, reply);
-}
-
-enum rk_status rk_machine_keepalive(struct rk_machine *machine, struct rk_slice id,
-                                    uint64_t now, uint64_t *ttl_ms)
-{
-    struct rk_session *session = rk_session_find(machine, id);
-    if (session == NULL) return RK_ESESSION;
-    *ttl_ms = session->ttl_ms;
-    return rk_timer_prolong(machine, &session->object, now, session->ttl_ms) ? RK_OK
-                                                                             : RK_EBUSY;
 }
 
 uint64_t rk_machine_work(const struct rk_machine *machine)
@@ -309,4 +292,9 @@ uint64_t rk_machine_object_count(const struct rk_machine *machine)
 struct rk_slice rk_machine_members(const struct rk_machine *machine)
 {
     return rk_buf_slice(&machine->members);
+}
+
+void rk_machine_counted(struct rk_machine *machine, uint64_t index)
+{
+    machine->counted_index = index;
 }

@@ -1,14 +1,10 @@
-/* memories.h - inside core/state: what is only remembered gives way before anybody is
- * refused for want of memory. */
+/* memories.h - eviction under memory pressure, across subsystems. */
 #ifndef RK_STATE_MEMORIES_H
 #define RK_STATE_MEMORIES_H
 
 #include "state/kernel/object.h"
 
-/* RK_OP_EVICT without names of caches: ended jobs go first, then fences and answers under
- * keys that nobody used for ten minutes; of each the oldest. */
-RK_MUST_CHECK enum rk_status rk_memories_give(struct rk_machine *machine,
-                                              struct rk_apply *apply);
-/* There is something to go. */
-bool rk_memories_can_give(const struct rk_machine *machine);
+/* RK_OP_EVICT. Evicts from the named caches. Without names it removes the oldest finished
+ * jobs, then fencing token and idempotency records that were unused for ten minutes. */
+enum rk_status rk_memories_evict(struct rk_machine *machine, struct rk_apply *apply);
 #endif

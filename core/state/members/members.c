@@ -2,7 +2,7 @@
 
 #include "base/assert.h"
 #include "base/mutant.h"
-#include "state/kernel/object.h"
+#include "state/members/handlers.h"
 
 void rk_member_table_encode(struct rk_buf *out, const struct rk_member_table *table)
 {

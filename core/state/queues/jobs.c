@@ -7,8 +7,6 @@
 #include "state/kernel/shared_values.h"
 #include "state/kernel/snapshot.h"
 
-#include <stdlib.h>
-
 static struct rk_job *job_find(const struct rk_machine *machine, uint64_t number)
 {
     uint8_t key[8];
@@ -94,9 +92,8 @@ static enum rk_status job_enter(struct rk_machine *machine, uint64_t number, uin
     return RK_OK;
 }
 
-void rk_job_free(struct rk_machine *machine, struct rk_object *object)
+static void job_free(struct rk_object *object)
 {
-    (void)machine;
     struct rk_job *job = RK_CONTAINER(object, struct rk_job, object);
     for (int i = 0; i < RK_JOB_TEXTS; i++)
         rk_blob_drop(job->texts[i].data);
@@ -112,12 +109,12 @@ enum rk_status rk_job_remove(struct rk_machine *machine, struct rk_job *job)
     rk_job_topic_leave(machine, job);
     rk_map_remove(&machine->queues->jobs, &job->node);
     rk_object_leave(machine, &job->object);
-    rk_job_free(machine, &job->object);
+    job_free(&job->object);
     return RK_OK;
 }
 
-enum rk_status rk_job_due(struct rk_machine *machine, struct rk_apply *apply,
-                          struct rk_object *object)
+static enum rk_status job_due(struct rk_machine *machine, struct rk_apply *apply,
+                              struct rk_object *object)
 {
     (void)apply;
     return rk_job_remove(machine, RK_CONTAINER(object, struct rk_job, object));
@@ -282,8 +279,8 @@ enum rk_status rk_queue_progress_one(struct rk_machine *machine, struct rk_apply
 
 /* --- records */
 
-void rk_job_encode(const struct rk_machine *machine, const struct rk_object *object,
-                   struct rk_buf *out)
+static void job_encode(const struct rk_machine *machine, const struct rk_object *object,
+                       struct rk_buf *out)
 {
     const struct rk_job *job = (const void *)object;
     rk_buf_varint(out, job->number);
@@ -312,8 +309,8 @@ static enum rk_status text_restore(struct rk_machine *machine, struct rk_job *jo
     return RK_OK;
 }
 
-enum rk_status rk_job_restore(struct rk_machine *machine, struct rk_reader *body,
-                              uint64_t id, struct rk_object **out)
+static enum rk_status job_restore(struct rk_machine *machine, struct rk_reader *body,
+                                  uint64_t id, struct rk_object **out)
 {
     struct rk_job fields = {.number = rk_read_varint(body), .state = rk_read_u8(body)};
     struct rk_slice texts[RK_JOB_TEXTS];
@@ -356,23 +353,24 @@ static int by_end(const void *a, const void *b)
     return is_before(left, right) ? -1 : 1;
 }
 
-enum rk_status rk_jobs_restored(struct rk_machine *machine)
+static enum rk_status attach_restored(struct rk_machine *machine, struct rk_object *object)
 {
-    struct rk_queues *queues = machine->queues;
-    struct rk_map_cursor cursor;
-    size_t count = 0;
-    struct rk_job **jobs = rk_calloc(queues->jobs.count + 1, sizeof(struct rk_job *));
-    if (jobs == NULL) return RK_ENOMEM;
-    rk_map_each (node, &queues->jobs, &cursor) {
-        struct rk_job *job = RK_CONTAINER(node, struct rk_job, node);
-        if (job->state != RK_JOB_LIVE) jobs[count++] = job;
-    }
-    if (count != 0) qsort(jobs, count, sizeof(struct rk_job *), by_end);
-    for (size_t i = 0; i < count; i++)
-        rk_list_push_back(&queues->ended_jobs, &jobs[i]->ended);
-    rk_free(jobs);
+    struct rk_job *job = RK_CONTAINER(object, struct rk_job, object);
+    if (job->state != RK_JOB_LIVE)
+        rk_list_push_back(&machine->queues->ended_jobs, &job->ended);
     return RK_OK;
 }
+
+static enum rk_status jobs_restored(struct rk_machine *machine)
+{
+    return rk_restore_attach(machine, RK_OBJECT_JOB, by_end, attach_restored);
+}
+
+const struct rk_object_class rk_job_classes[] = {
+    {RK_OBJECT_JOB, "job", job_encode, job_restore, .due = job_due, .free = job_free,
+     .restored = jobs_restored},
+    {0},
+};
 
 /* --- queue.job */
 

@@ -74,17 +74,6 @@ RK_MUST_CHECK enum rk_status rk_jobs_retire(struct rk_machine *machine);
 
 RK_MUST_CHECK enum rk_status rk_job_remove(struct rk_machine *machine, struct rk_job *job);
 
-/* Its class of objects. */
-void rk_job_encode(const struct rk_machine *machine, const struct rk_object *object,
-                   struct rk_buf *out);
-enum rk_status rk_job_restore(struct rk_machine *machine, struct rk_reader *body,
-                              uint64_t id, struct rk_object **out);
-enum rk_status rk_job_due(struct rk_machine *machine, struct rk_apply *apply,
-                          struct rk_object *object);
-void rk_job_free(struct rk_machine *machine, struct rk_object *object);
-/* Their order after a restore. RK_ENOMEM. */
-RK_MUST_CHECK enum rk_status rk_jobs_restored(struct rk_machine *machine);
-
 /* --- jobs_topics.c: the jobs of each topic name */
 
 /* Lists the newest job under its topic. */
@@ -98,12 +87,5 @@ RK_MUST_CHECK enum rk_status rk_jobs_drop(struct rk_machine *machine,
 /* Its topic was dropped, and it is not removed yet. */
 bool rk_job_is_dropped(const struct rk_job *job);
 
-/* The class of a drop in progress. */
-void rk_job_drop_encode(const struct rk_machine *machine, const struct rk_object *object,
-                        struct rk_buf *out);
-enum rk_status rk_job_drop_restore(struct rk_machine *machine, struct rk_reader *body,
-                                   uint64_t id, struct rk_object **out);
-enum rk_status rk_job_drop_due(struct rk_machine *machine, struct rk_apply *apply,
-                               struct rk_object *object);
-void rk_job_drop_free(struct rk_machine *machine, struct rk_object *object);
+extern const struct rk_object_class rk_job_classes[], rk_job_drop_classes[];
 #endif

@@ -92,8 +92,8 @@ static struct rk_job *first_dropped(const struct rk_job_topic *topic)
     return job != NULL && rk_job_is_dropped(job) ? job : NULL;
 }
 
-enum rk_status rk_job_drop_due(struct rk_machine *machine, struct rk_apply *apply,
-                               struct rk_object *object)
+static enum rk_status job_drop_due(struct rk_machine *machine, struct rk_apply *apply,
+                                   struct rk_object *object)
 {
     struct rk_job_topic *topic = RK_CONTAINER(object, struct rk_job_topic, drop);
     for (uint32_t left = rk_machine_step(machine, RK_PURGE_SLICE);
@@ -123,18 +123,18 @@ enum rk_status rk_jobs_drop(struct rk_machine *machine, struct rk_apply *apply,
         rk_object_leave(machine, &topic->drop);
     }
     status = drop_begin(machine, topic, 0);
-    return status == RK_OK ? rk_job_drop_due(machine, apply, &topic->drop) : status;
+    return status == RK_OK ? job_drop_due(machine, apply, &topic->drop) : status;
 }
 
-void rk_job_drop_encode(const struct rk_machine *machine, const struct rk_object *object,
-                        struct rk_buf *out)
+static void job_drop_encode(const struct rk_machine *machine,
+                            const struct rk_object *object, struct rk_buf *out)
 {
     (void)machine;
     rk_buf_blob(out, RK_CONTAINER_CONST(object, struct rk_job_topic, drop)->node.key);
 }
 
-enum rk_status rk_job_drop_restore(struct rk_machine *machine, struct rk_reader *body,
-                                   uint64_t id, struct rk_object **out)
+static enum rk_status job_drop_restore(struct rk_machine *machine, struct rk_reader *body,
+                                       uint64_t id, struct rk_object **out)
 {
     struct rk_slice name = rk_read_blob(body);
     if (body->is_failed || name.size == 0 || name.size > RK_NAME_MAX) return RK_EPROTO;
@@ -146,8 +146,13 @@ enum rk_status rk_job_drop_restore(struct rk_machine *machine, struct rk_reader 
 }
 
 /* Its memory goes with rk_job_topics_free. */
-void rk_job_drop_free(struct rk_machine *machine, struct rk_object *object)
+static void job_drop_free(struct rk_object *object)
 {
-    (void)machine;
     (void)object;
 }
+
+const struct rk_object_class rk_job_drop_classes[] = {
+    {RK_OBJECT_JOB_DROP, "job drop", job_drop_encode, job_drop_restore, .due = job_drop_due,
+     .free = job_drop_free},
+    {0},
+};

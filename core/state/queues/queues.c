@@ -6,41 +6,30 @@
 #include "state/queues/jobs.h"
 #include "state/kernel/snapshot.h"
 
-#include <stdlib.h>
-
 _Static_assert(sizeof(struct rk_message) <= RK_MESSAGE_BYTES,
                "logical bytes follow memory");
 _Static_assert(sizeof(struct rk_topic) <= RK_TOPIC_BYTES, "logical bytes follow memory");
 _Static_assert(sizeof(struct rk_dedup) <= RK_DEDUP_BYTES, "logical bytes follow memory");
 
-enum rk_status rk_queues_new(struct rk_queues **out)
+void rk_queues_init(struct rk_queues *queues)
 {
-    struct rk_queues *queues = rk_calloc(1, sizeof(*queues));
-    if (queues == NULL) return RK_ENOMEM;
     rk_map_init(&queues->topics);
     rk_map_init(&queues->dedups);
     rk_map_init(&queues->jobs);
     rk_map_init(&queues->job_topics);
     rk_list_init(&queues->ended_jobs);
-    rk_fences_init(&queues->fences);
     rk_list_init(&queues->changed);
     rk_ranks_init(&queues->by_size);
     rk_ranks_init(&queues->by_traffic);
-    *out = queues;
-    return RK_OK;
 }
 
 /* The objects are freed by the machine, before or after: neither looks at the other. */
-void rk_queues_free(struct rk_machine *machine, struct rk_queues *queues)
+void rk_queues_fini(struct rk_queues *queues)
 {
-    (void)machine;
-    if (queues == NULL) return;
     rk_map_fini(&queues->topics);
     rk_map_fini(&queues->dedups);
     rk_map_fini(&queues->jobs);
     rk_job_topics_free(queues);
-    rk_fences_fini(&queues->fences);
-    rk_free(queues);
 }
 
 /* --- records */
@@ -126,9 +115,8 @@ static enum rk_status topic_restore(struct rk_machine *machine, struct rk_reader
     return RK_OK;
 }
 
-static void topic_free(struct rk_machine *machine, struct rk_object *object)
+static void topic_free(struct rk_object *object)
 {
-    (void)machine;
     struct rk_topic *topic = RK_CONTAINER(object, struct rk_topic, object);
     struct rk_map_cursor cursor;
     struct rk_map_node *node = rk_map_first(&topic->groups, &cursor);
@@ -225,9 +213,8 @@ static enum rk_status message_restore(struct rk_machine *machine, struct rk_read
     return status == RK_OK ? rk_message_enter(machine, &fields, parts, id, out) : status;
 }
 
-static void message_free(struct rk_machine *machine, struct rk_object *object)
+static void message_free(struct rk_object *object)
 {
-    (void)machine;
     struct rk_message *message = RK_CONTAINER(object, struct rk_message, object);
     rk_free(message->reason);
     rk_blob_drop(message);
@@ -245,8 +232,9 @@ static int by_topic_and_order(const void *a, const void *b)
 }
 
 static enum rk_status attach_restored(struct rk_machine *machine,
-                                      struct rk_message *message)
+                                      struct rk_object *restored)
 {
+    struct rk_message *message = RK_CONTAINER(restored, struct rk_message, object);
     struct rk_object *object = rk_object_find(machine, RK_OBJECT_TOPIC, message->topic_id);
     if (object == NULL) return RK_EPROTO;
     struct rk_topic *topic = RK_CONTAINER(object, struct rk_topic, object);
@@ -260,33 +248,10 @@ static enum rk_status attach_restored(struct rk_machine *machine,
 
 /* Messages are attached in publish order, whatever order their records stood in: one that
  * was moved to the dead letters is older than the topic in which it stands. */
-enum rk_status rk_queues_restored(struct rk_machine *machine)
+static enum rk_status messages_restored(struct rk_machine *machine)
 {
-    size_t count = 0;
-    rk_list_each (link, &machine->objects)
-        count += RK_CONTAINER(link, struct rk_object, link)->kind == RK_OBJECT_MESSAGE;
-    struct rk_message **messages = rk_calloc(count + 1, sizeof(struct rk_message *));
-    if (messages == NULL) return RK_ENOMEM;
-    count = 0;
-    rk_list_each (link, &machine->objects) {
-        struct rk_object *object = RK_CONTAINER(link, struct rk_object, link);
-        if (object->kind == RK_OBJECT_MESSAGE)
-            messages[count++] = RK_CONTAINER(object, struct rk_message, object);
-    }
-    qsort(messages, count, sizeof(struct rk_message *), by_topic_and_order);
-    enum rk_status status = RK_OK;
-    for (size_t i = 0; status == RK_OK && i < count; i++)
-        status = attach_restored(machine, messages[i]);
-    rk_free(messages);
-    if (status == RK_OK) status = rk_jobs_restored(machine);
-    rk_list_each (link, &machine->objects) {
-        if (status != RK_OK) break;
-        struct rk_object *object = RK_CONTAINER(link, struct rk_object, link);
-        if (object->kind == RK_OBJECT_DEDUP)
-            status =
-                rk_dedup_restored(machine, RK_CONTAINER(object, struct rk_dedup, object));
-    }
-    return status;
+    return rk_restore_attach(machine, RK_OBJECT_MESSAGE, by_topic_and_order,
+                             attach_restored);
 }
 
 /* --- tables */
@@ -316,16 +281,20 @@ const struct rk_op_handler rk_queue_handlers[] = {
     {RK_OP_NONE, NULL, NULL},
 };
 
+static void topic_touch(struct rk_machine *machine, struct rk_object *object)
+{
+    rk_topic_uncount(machine, RK_CONTAINER(object, struct rk_topic, object));
+}
+
+static struct rk_slice message_payload(const struct rk_object *object)
+{
+    return rk_message_data(RK_CONTAINER_CONST(object, struct rk_message, object));
+}
+
 const struct rk_object_class rk_queue_classes[] = {
-    {RK_OBJECT_TOPIC, "topic", topic_encode, topic_restore, rk_topic_due, topic_free},
-    {RK_OBJECT_MESSAGE, "message", message_encode, message_restore, rk_message_due,
-     message_free},
-    {RK_OBJECT_DEDUP, "dedup", rk_dedup_encode, rk_dedup_restore, rk_dedup_due,
-     rk_dedup_free},
-    {RK_OBJECT_JOB, "job", rk_job_encode, rk_job_restore, rk_job_due, rk_job_free},
-    {RK_OBJECT_JOB_DROP, "job drop", rk_job_drop_encode, rk_job_drop_restore,
-     rk_job_drop_due, rk_job_drop_free},
-    {RK_OBJECT_FENCE, "fence", rk_fence_encode, rk_fence_restore, rk_fence_due,
-     rk_fence_free},
+    {RK_OBJECT_TOPIC, "topic", topic_encode, topic_restore, .due = rk_topic_due,
+     .free = topic_free, .touch = topic_touch},
+    {RK_OBJECT_MESSAGE, "message", message_encode, message_restore, .due = rk_message_due,
+     .free = message_free, .restored = messages_restored, .payload = message_payload},
     {0},
 };

@@ -13,13 +13,10 @@
 #include "state/kernel/ranks.h"
 
 enum {
-    RK_TOPICS_MAX = 100000,    /* a group, machine version 1; dead letters' come on top */
-    RK_NAMES_IDLE_MS = 600000, /* since version 2: topics and caches that are empty, idle
-                                  for that long and not configured go; twice that at most */
+    RK_TOPICS_MAX = 100000, /* a group, machine version 1; dead letters' come on top */
     RK_CONSUME_BYTES_MAX = 1 << 20, /* of bodies in one answer, after the first message */
     RK_CONSUME_COST_MAX = 4 * RK_CONSUME_BYTES_MAX, /* likewise, with their headers */
     RK_PRIORITY_COUNT = 10,
-    RK_PURGE_SLICE = 4096, /* messages removed by one entry; a purge of more goes on */
 
     RK_TOPIC_VISIBILITY_MS = 30000, /* the settings of a topic that nobody configured */
     RK_TOPIC_DELIVERIES_MAX = 16,
@@ -140,13 +137,12 @@ struct rk_queues {
     struct rk_map topics; /* by name */
     struct rk_names names;
     struct rk_map dedups;
-    struct rk_fences fences;   /* of caches too */
     struct rk_map jobs;        /* struct rk_job by number of the message */
     struct rk_map job_topics;  /* see jobs_topics.c */
     struct rk_list ended_jobs; /* derived: the oldest first */
     uint64_t ended_bytes;      /* likewise: logical bytes of these */
 
-    /* Derived, see figures.c. */
+    /* Derived, see queues_stats.c. */
     struct rk_topic_stats totals; /* of all topics but the changed ones */
     struct rk_list changed;
     uint32_t changed_count;
@@ -155,11 +151,12 @@ struct rk_queues {
     struct rk_ranks by_size, by_traffic;
 };
 
-/* --- figures.c */
+/* --- queues_stats.c */
 
-/* Counts some of the changed topics and caches again, between two entries, so that nobody
- * who asks has very many to count. */
-void rk_figures_count_some(struct rk_machine *machine);
+/* Subtracts the topic from the totals before it changes. rk_object_touch does this. */
+void rk_topic_uncount(struct rk_machine *machine, struct rk_topic *topic);
+/* Adds changed topics to the totals until `most` remain. Call it between entries. */
+void rk_topics_count_down(struct rk_machine *machine, uint32_t most);
 /* It goes. */
 void rk_topic_forget_figures(struct rk_machine *machine, struct rk_topic *topic);
 enum rk_status rk_queue_top(struct rk_machine *machine, const struct rk_request *request,
@@ -290,16 +287,6 @@ RK_MUST_CHECK enum rk_status rk_dedup_fill(struct rk_machine *machine,
 /* Gives up the unique key that goes with the message, if any. RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_dedup_release(struct rk_machine *machine,
                                               struct rk_message *message);
-RK_MUST_CHECK enum rk_status rk_dedup_restored(struct rk_machine *machine,
-                                               struct rk_dedup *dedup);
-/* Its class of objects. */
-void rk_dedup_encode(const struct rk_machine *machine, const struct rk_object *object,
-                     struct rk_buf *out);
-enum rk_status rk_dedup_restore(struct rk_machine *machine, struct rk_reader *body,
-                                uint64_t id, struct rk_object **out);
-enum rk_status rk_dedup_due(struct rk_machine *machine, struct rk_apply *apply,
-                            struct rk_object *object);
-void rk_dedup_free(struct rk_machine *machine, struct rk_object *object);
 
 /* --- queues_publish.c */
 
@@ -353,4 +340,11 @@ void rk_topic_stats_of(const struct rk_machine *machine, const struct rk_topic *
                        struct rk_topic_stats *out);
 enum rk_status rk_queue_stats(struct rk_machine *machine, const struct rk_request *request,
                               uint64_t now, struct rk_arena *arena, struct rk_reply *reply);
+
+/* --- for the machine */
+
+void rk_queues_init(struct rk_queues *queues);
+void rk_queues_fini(struct rk_queues *queues);
+extern const struct rk_op_handler rk_queue_handlers[];
+extern const struct rk_object_class rk_queue_classes[], rk_publish_dedup_classes[];
 #endif

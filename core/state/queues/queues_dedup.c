@@ -130,8 +130,8 @@ enum rk_status rk_dedup_release(struct rk_machine *machine, struct rk_message *m
     return dedup != NULL ? dedup_remove(machine, dedup) : RK_OK;
 }
 
-void rk_dedup_encode(const struct rk_machine *machine, const struct rk_object *object,
-                     struct rk_buf *out)
+static void dedup_encode(const struct rk_machine *machine, const struct rk_object *object,
+                         struct rk_buf *out)
 {
     (void)machine;
     const struct rk_dedup *dedup = (const void *)object;
@@ -141,8 +141,8 @@ void rk_dedup_encode(const struct rk_machine *machine, const struct rk_object *o
     rk_buf_u8(out, dedup->scope);
 }
 
-enum rk_status rk_dedup_restore(struct rk_machine *machine, struct rk_reader *body,
-                                uint64_t id, struct rk_object **out)
+static enum rk_status dedup_restore(struct rk_machine *machine, struct rk_reader *body,
+                                    uint64_t id, struct rk_object **out)
 {
     struct rk_slice key = rk_read_blob(body);
     uint64_t message = rk_read_varint(body);
@@ -162,7 +162,7 @@ enum rk_status rk_dedup_restore(struct rk_machine *machine, struct rk_reader *bo
     return RK_OK;
 }
 
-enum rk_status rk_dedup_restored(struct rk_machine *machine, struct rk_dedup *dedup)
+static enum rk_status dedup_attach(struct rk_machine *machine, struct rk_dedup *dedup)
 {
     /* Topics are removed since machine version 2. A window outlives its topic, and so does
      * the unique key of a dead letter that was redriven. */
@@ -178,15 +178,26 @@ enum rk_status rk_dedup_restored(struct rk_machine *machine, struct rk_dedup *de
     return RK_OK;
 }
 
-enum rk_status rk_dedup_due(struct rk_machine *machine, struct rk_apply *apply,
-                            struct rk_object *object)
+static enum rk_status dedup_due(struct rk_machine *machine, struct rk_apply *apply,
+                                struct rk_object *object)
 {
     (void)apply;
     return dedup_remove(machine, RK_CONTAINER(object, struct rk_dedup, object));
 }
 
-void rk_dedup_free(struct rk_machine *machine, struct rk_object *object)
+static enum rk_status dedups_restored(struct rk_machine *machine)
 {
-    (void)machine;
-    rk_free(RK_CONTAINER(object, struct rk_dedup, object));
+    enum rk_status status = RK_OK;
+    rk_list_each (link, &machine->objects) {
+        struct rk_object *object = RK_CONTAINER(link, struct rk_object, link);
+        if (status == RK_OK && object->kind == RK_OBJECT_DEDUP)
+            status = dedup_attach(machine, RK_CONTAINER(object, struct rk_dedup, object));
+    }
+    return status;
 }
+
+const struct rk_object_class rk_publish_dedup_classes[] = {
+    {RK_OBJECT_DEDUP, "dedup", dedup_encode, dedup_restore, .due = dedup_due,
+     .restored = dedups_restored},
+    {0},
+};

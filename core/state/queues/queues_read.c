@@ -89,7 +89,7 @@ static enum rk_status peek_page(const struct rk_machine *machine,
             return rk_refuse(reply, RK_EGONE, "after", "that message is gone");
         at = after->topic_link.next;
     }
-    uint64_t limit = request->limit != 0 ? request->limit : 100;
+    uint64_t limit = rk_list_limit(request);
     if (limit > topic->message_count) limit = topic->message_count;
     reply->messages = rk_arena_calloc(arena, limit + 1, sizeof(*reply->messages));
     if (reply->messages == NULL) return RK_ENOMEM;
@@ -172,7 +172,7 @@ enum rk_status rk_queue_list(struct rk_machine *machine, const struct rk_request
                              uint64_t now, struct rk_arena *arena, struct rk_reply *reply)
 {
     (void)now;
-    uint64_t limit = request->limit != 0 ? request->limit : 100;
+    uint64_t limit = rk_list_limit(request);
     if (limit > machine->queues->topics.count) limit = machine->queues->topics.count;
     reply->is_bulk = true;
     reply->listed = rk_arena_calloc(arena, limit + 1, sizeof(*reply->listed));

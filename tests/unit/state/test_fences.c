@@ -65,7 +65,7 @@ static void test_where_room_is_short_the_oldest_go(void **state)
 {
     enum { EACH_MS = 4, LEAST = RK_FENCE_LEAST_MS / EACH_MS, COUNT = LEAST + 20000 };
     struct bench *bench = *state;
-    const struct rk_fences *fences = &bench->machine->queues->fences;
+    const struct rk_fences *fences = bench->machine->fences;
     char key[32];
     bench_raise(bench, 2);
     for (uint64_t i = 1; i <= COUNT; i++) {
@@ -80,7 +80,7 @@ static void test_where_room_is_short_the_oldest_go(void **state)
     assert_int_equal(put(bench, key, COUNT), RK_OK);
     bench_restore(bench);
     bench_pass(bench, RK_FENCE_IDLE_MS);
-    assert_int_equal(bench->machine->queues->fences.by_name.count, 0);
+    assert_int_equal(bench->machine->fences->by_name.count, 0);
     assert_int_equal(put(bench, "new", COUNT - 1), RK_EFENCE);
 }
 
@@ -97,7 +97,7 @@ static void test_where_memory_is_short_the_unused_go(void **state)
     bench_pass(bench, RK_FENCE_LEAST_MS);
     assert_int_equal(put(bench, "new", 200), RK_OK);
     assert_true(bench_make_room(bench, UINT64_MAX, 1 << 20));
-    assert_int_equal(bench->machine->queues->fences.by_name.count, 1);
+    assert_int_equal(bench->machine->fences->by_name.count, 1);
     assert_int_equal(put(bench, "order-1", 99), RK_EFENCE);
     assert_false(bench_make_room(bench, UINT64_MAX, 1 << 20));
 }

@@ -1,0 +1,133 @@
+/* Cache statistics for metrics, cache.stats and cache.top. They are not replicated.
+ *
+ * A cache is subtracted from the totals before it changes, and added again on demand. */
+#include "state/caches/caches.h"
+
+#include "state/figures.h"
+
+static void stats_add(struct rk_cache_stats *sum, const struct rk_cache *cache)
+{
+    sum->entries += cache->entries.count;
+    sum->bytes += rk_cache_bytes(cache);
+    sum->bytes_max += cache->bytes_max;
+    sum->hits += cache->hits;
+    sum->misses += cache->misses;
+    sum->evicted += cache->evicted;
+    sum->expired += cache->expired;
+}
+
+static void cache_totals_add(struct rk_cache_stats *sum, const struct rk_cache *cache,
+                             uint64_t sign)
+{
+    struct rk_cache_stats own = {0};
+    stats_add(&own, cache);
+    sum->entries += sign * own.entries;
+    sum->bytes += sign * own.bytes;
+    sum->bytes_max += sign * own.bytes_max;
+    sum->hits += sign * own.hits;
+    sum->misses += sign * own.misses;
+    sum->evicted += sign * own.evicted;
+    sum->expired += sign * own.expired;
+}
+
+static uint64_t evictable_bytes(const struct rk_cache *cache)
+{
+    return rk_cache_evicts(cache) ? rk_cache_bytes(cache) : 0;
+}
+
+void rk_cache_uncount(struct rk_machine *machine, struct rk_cache *cache)
+{
+    struct rk_caches *caches = machine->caches;
+    if (rk_list_is_linked(&cache->changed)) return;
+    cache_totals_add(&caches->totals, cache, UINT64_MAX);
+    caches->evictable_bytes -= evictable_bytes(cache);
+    rk_list_push_back(&caches->changed, &cache->changed);
+    caches->changed_count++;
+}
+
+void rk_caches_count_down(struct rk_machine *machine, uint32_t most)
+{
+    struct rk_caches *caches = machine->caches;
+    for (; caches->changed_count > most; caches->changed_count--) {
+        struct rk_cache *cache =
+            RK_CONTAINER(caches->changed.next, struct rk_cache, changed);
+        cache_totals_add(&caches->totals, cache, 1);
+        caches->evictable_bytes += evictable_bytes(cache);
+        rk_ranks_put(&caches->by_evictable, &cache->by_evictable, evictable_bytes(cache));
+        rk_list_remove(&cache->changed);
+    }
+}
+
+uint64_t rk_machine_evictable_bytes(struct rk_machine *machine)
+{
+    rk_caches_count_down(machine, 0);
+    return machine->caches->evictable_bytes;
+}
+
+enum rk_status rk_cache_top(struct rk_machine *machine, const struct rk_request *request,
+                            uint64_t now, struct rk_arena *arena, struct rk_reply *reply)
+{
+    (void)now;
+    uint32_t limit = (uint32_t)rk_list_limit(request);
+    reply->is_bulk = true;
+    reply->caches = rk_arena_calloc(arena, limit, sizeof(*reply->caches));
+    if (reply->caches == NULL) return RK_ENOMEM;
+    reply->cache_count = rk_machine_largest_caches(machine, limit, reply->caches);
+    return RK_OK;
+}
+
+static void cache_show(const struct rk_cache *cache, struct rk_cache_line *out)
+{
+    *out = (struct rk_cache_line){.name = rk_cache_name(cache), .fills = cache->fills};
+    stats_add(&out->stats, cache);
+}
+
+uint32_t rk_machine_largest_caches(struct rk_machine *machine, uint32_t max,
+                                   struct rk_cache_line *out)
+{
+    const struct rk_ranks *ranks = &machine->caches->by_size;
+    uint32_t count = 0;
+    struct rk_rank *rank = rk_ranks_next(ranks, NULL);
+    for (; rank != NULL && count < max; rank = rk_ranks_next(ranks, rank))
+        cache_show(RK_CONTAINER(rank, struct rk_cache, by_size), &out[count++]);
+    return count;
+}
+
+bool rk_machine_cache_figures(const struct rk_machine *machine, struct rk_slice name,
+                              struct rk_cache_line *out)
+{
+    const struct rk_cache *cache = rk_cache_find(machine, name);
+    if (cache != NULL) cache_show(cache, out);
+    return cache != NULL;
+}
+
+void rk_machine_cache_totals(struct rk_machine *machine, struct rk_cache_stats *out)
+{
+    rk_caches_count_down(machine, 0);
+    *out = machine->caches->totals;
+    out->hits += machine->caches->hits;
+    out->misses += machine->caches->misses;
+    out->evicted += machine->gone.cache_evicted;
+    out->expired += machine->gone.cache_expired;
+}
+
+enum rk_status rk_cache_stats_read(struct rk_machine *machine,
+                                   const struct rk_request *request, uint64_t now,
+                                   struct rk_arena *arena, struct rk_reply *reply)
+{
+    (void)now;
+    struct rk_cache_stats *stats = rk_arena_calloc(arena, 1, sizeof(*stats));
+    if (stats == NULL) return RK_ENOMEM;
+    reply->cache_stats = stats;
+    if (request->cache.size != 0) {
+        const struct rk_cache *cache = rk_cache_find(machine, request->cache);
+        if (cache != NULL) stats_add(stats, cache);
+        /* An older node could not decode a forwarded response with this field. */
+        if (machine->version >= 7)
+            reply->policy =
+                rk_cache_policy_name(cache != NULL ? cache->policy : RK_CACHE_S3FIFO);
+        return RK_OK;
+    }
+    rk_machine_cache_totals(machine, stats);
+    return RK_OK;
+}
