@@ -172,7 +172,6 @@ static enum rk_status write_note(struct rk_wal *wal, struct rk_storage_error *er
     rk_buf_fini(&buf);
     if (status != RK_OK) return status;
     wal->needs_note = false;
-    wal->stats.idle_batches++;
     rk_wal_recycle(wal);
     rk_wal_find_oldest(wal);
     return RK_OK;

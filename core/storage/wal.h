@@ -224,7 +224,6 @@ void rk_wal_space(const struct rk_wal *wal, uint64_t live_bytes, struct rk_wal_s
 
 struct rk_wal_stats {
     uint64_t batches;
-    uint64_t idle_batches;
     uint64_t bytes; /* handed to pwrite, padding and headers counted */
     uint64_t syncs;
     uint64_t segments_opened;

@@ -95,6 +95,4 @@ struct rk_host_store_status {
 };
 /* False: the host was opened without a store. */
 bool rk_host_store_status(const struct rk_host *host, struct rk_host_store_status *out);
-/* The machine of sessions and locks; NULL unless is_keeping. */
-const struct rk_machine *rk_host_store_machine(const struct rk_host *host);
 #endif

@@ -122,8 +122,3 @@ bool rk_host_store_status(const struct rk_host *host, struct rk_host_store_statu
 {
     return rk_shard_store_status(host->shard, out);
 }
-
-const struct rk_machine *rk_host_store_machine(const struct rk_host *host)
-{
-    return rk_shard_store_machine(host->shard);
-}

@@ -16,7 +16,6 @@ enum {
     RK_KEEPER_SILENCE_MS = 60000, /* of the store: then it is asked again */
     RK_KEEPER_CHECK_MS = 1000,    /* between looks at an idle store */
     RK_KEEPER_IDENTITY_MAX = 128,
-    RK_KEEPER_HOLD_MS = 30000, /* the usual lease of a lock */
     RK_KEEPER_MARGIN_MS = 200, /* forwarded calls are refused so much early */
 };
 

@@ -510,9 +510,3 @@ bool rk_shard_has_store(const struct rk_shard *shard)
     return keeper == NULL || keeper->state == RK_KEEPER_OFF ||
            (keeper->state == RK_KEEPER_SERVING && keeper->is_up);
 }
-
-const struct rk_machine *rk_shard_store_machine(const struct rk_shard *shard)
-{
-    const struct rk_keeper *keeper = shard->keeper;
-    return keeper != NULL && keeper->state == RK_KEEPER_SERVING ? keeper->machine : NULL;
-}

@@ -147,7 +147,6 @@ void rk_shard_store_loaded(struct rk_shard *shard,
                            const struct rk_host_store_found *found);
 void rk_shard_stored(struct rk_shard *shard, const struct rk_host_store_answer *answer);
 bool rk_shard_store_status(const struct rk_shard *shard, struct rk_host_store_status *out);
-const struct rk_machine *rk_shard_store_machine(const struct rk_shard *shard);
 
 /* --- groups -------------------------------------------------------------------------- */
 

@@ -83,7 +83,6 @@ struct rk_redis_call {
     uint64_t deadline_us;
     uint64_t sent_us;
     uint64_t sent_number; /* among all that the link sent */
-    uint64_t pause_us;
     struct rk_redis_script *script;
     rk_redis_done *done;
     void *context;

@@ -174,7 +174,8 @@ static void on_records(void *context, const struct redisReply *reply)
     }
 }
 
-static enum rk_status records_run(struct rk_export *export)
+enum rk_status rk_export_hash(struct rk_export *export, const char *name,
+                              rk_offline_heard *heard)
 {
     enum rk_status status = RK_OK;
     export->cursor = 0;
@@ -182,12 +183,12 @@ static enum rk_status records_run(struct rk_export *export)
         char cursor[24];
         int size =
             snprintf(cursor, sizeof(cursor), "%llu", (unsigned long long)export->cursor);
-        const struct rk_slice args[] = {
-            RK_SLICE_LITERAL("HSCAN"), named(export, "rukun:{lock}:records"),
-            rk_slice_of(cursor, (size_t)size), RK_SLICE_LITERAL("COUNT"),
-            RK_SLICE_LITERAL("1000")};
+        const struct rk_slice args[] = {RK_SLICE_LITERAL("HSCAN"), named(export, name),
+                                        rk_slice_of(cursor, (size_t)size),
+                                        RK_SLICE_LITERAL("COUNT"),
+                                        RK_SLICE_LITERAL("1000")};
         if (rk_buf_check(&export->key) != RK_OK) return rk_export_memory(export);
-        status = rk_export_ask(export, args, 5, on_records, export);
+        status = rk_export_ask(export, args, 5, heard, export);
         if (status == RK_OK) status = rk_offline_drain(export->offline);
     } while (status == RK_OK && export->cursor != 0);
     return status;
@@ -195,7 +196,7 @@ static enum rk_status records_run(struct rk_export *export)
 
 enum rk_status rk_export_run(struct rk_export *export)
 {
-    enum rk_status status = records_run(export);
+    enum rk_status status = rk_export_hash(export, "rukun:{lock}:records", on_records);
     if (status == RK_OK) status = rk_export_topics(export);
     if (status == RK_OK) status = rk_export_scan(export);
     /* A node that came meanwhile may have changed what was read. */

@@ -36,6 +36,9 @@ enum rk_status rk_export_memory(struct rk_export *export);
 /* Runs a command whose second word is a key. */
 enum rk_status rk_export_ask(struct rk_export *export, const struct rk_slice *args,
                              uint32_t count, rk_offline_heard *heard, void *context);
+/* Reads a hash with HSCAN. `heard` receives each page and sets export->cursor. */
+enum rk_status rk_export_hash(struct rk_export *export, const char *name,
+                              rk_offline_heard *heard);
 /* The value in an answer to HGETALL; NULL: there is none. */
 const struct redisReply *rk_export_field(const struct redisReply *hash, const char *name);
 struct rk_slice rk_export_text(const struct redisReply *reply);

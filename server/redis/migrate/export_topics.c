@@ -66,27 +66,6 @@ static void on_names(void *context, const struct redisReply *reply)
     }
 }
 
-static enum rk_status names_read(struct rk_export *export)
-{
-    enum rk_status status = RK_OK;
-    export->cursor = 0;
-    do {
-        char cursor[24];
-        int size =
-            snprintf(cursor, sizeof(cursor), "%llu", (unsigned long long)export->cursor);
-        rk_buf_reset(&export->key);
-        rk_buf_printf(&export->key, "%s{q:topics}", export->prefix);
-        const struct rk_slice args[] = {
-            RK_SLICE_LITERAL("HSCAN"), rk_buf_slice(&export->key),
-            rk_slice_of(cursor, (size_t)size), RK_SLICE_LITERAL("COUNT"),
-            RK_SLICE_LITERAL("1000")};
-        if (rk_buf_check(&export->key) != RK_OK) return rk_export_memory(export);
-        status = rk_export_ask(export, args, 5, on_names, export);
-        if (status == RK_OK) status = rk_offline_drain(export->offline);
-    } while (status == RK_OK && export->cursor != 0);
-    return status;
-}
-
 /* --- a topic -------------------------------------------------------------------------- */
 
 static void on_flight(void *context, const struct redisReply *reply)
@@ -334,7 +313,7 @@ enum rk_status rk_export_topics(struct rk_export *export)
         rk_buf_init(&lines[i].state);
         rk_buf_init(&lines[i].body);
     }
-    enum rk_status status = names_read(export);
+    enum rk_status status = rk_export_hash(export, "{q:topics}", on_names);
     export->topic = export->topics;
     for (; status == RK_OK && export->topic != NULL; export->topic = export->topic->next) {
         status = topic_read(export);

@@ -19,8 +19,6 @@
 enum {
     RK_STORE_CLIENT_SIZE = 64, /* bytes of a client's id */
     RK_STORE_LANES_MAX = 1 << 17,
-    RK_STORE_KEY_SIZE = 4096, /* room for a key: prefix, escaped name, ending */
-    RK_STORE_ARGS_MAX = 16384,
 };
 
 enum rk_store_script_id {
