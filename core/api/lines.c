@@ -40,16 +40,29 @@ uint32_t rk_topic_lines_sort(struct rk_topic_line *lines, uint32_t count, uint64
     return count > most ? (uint32_t)most : count;
 }
 
-static void cache_line_add(struct rk_cache_line *sum, const struct rk_cache_line *share)
+void rk_topic_stats_merge(struct rk_topic_stats *sum, const struct rk_topic_stats *part)
 {
-    sum->stats.entries += share->stats.entries;
-    sum->stats.bytes += share->stats.bytes;
-    sum->stats.bytes_max += share->stats.bytes_max;
-    sum->stats.hits += share->stats.hits;
-    sum->stats.misses += share->stats.misses;
-    sum->stats.evicted += share->stats.evicted;
-    sum->stats.expired += share->stats.expired;
-    sum->fills += share->fills;
+    sum->ready += part->ready;
+    sum->delayed += part->delayed;
+    sum->in_flight += part->in_flight;
+    sum->dead += part->dead;
+    sum->bytes += part->bytes;
+    sum->published += part->published;
+    sum->delivered += part->delivered;
+    sum->acked += part->acked;
+    sum->failed += part->failed;
+    sum->expired += part->expired;
+}
+
+void rk_cache_stats_merge(struct rk_cache_stats *sum, const struct rk_cache_stats *part)
+{
+    sum->entries += part->entries;
+    sum->bytes += part->bytes;
+    sum->bytes_max += part->bytes_max;
+    sum->hits += part->hits;
+    sum->misses += part->misses;
+    sum->evicted += part->evicted;
+    sum->expired += part->expired;
 }
 
 uint32_t rk_cache_lines_sort(struct rk_cache_line *lines, uint32_t count, uint64_t most)
@@ -58,10 +71,12 @@ uint32_t rk_cache_lines_sort(struct rk_cache_line *lines, uint32_t count, uint64
     if (count == 0) return 0;
     qsort(lines, count, sizeof(*lines), cache_by_name);
     for (uint32_t i = 0; i < count; i++) {
-        if (kept != 0 && rk_slice_is_equal(lines[kept - 1].name, lines[i].name))
-            cache_line_add(&lines[kept - 1], &lines[i]);
-        else
+        if (kept != 0 && rk_slice_is_equal(lines[kept - 1].name, lines[i].name)) {
+            rk_cache_stats_merge(&lines[kept - 1].stats, &lines[i].stats);
+            lines[kept - 1].fills += lines[i].fills;
+        } else {
             lines[kept++] = lines[i];
+        }
     }
     qsort(lines, kept, sizeof(*lines), cache_compare);
     return kept > most ? (uint32_t)most : kept;

@@ -231,6 +231,10 @@ static inline struct rk_position rk_reply_position(const struct rk_reply *reply,
                                 reply->position_count};
 }
 
+/* Adds the counters of one group to a sum. The settings of a topic are not changed. */
+void rk_topic_stats_merge(struct rk_topic_stats *sum, const struct rk_topic_stats *part);
+void rk_cache_stats_merge(struct rk_cache_stats *sum, const struct rk_cache_stats *part);
+
 /* Puts the largest first, and returns how many there are, at most `most`. Of a cache each
  * group has a share: those are added up. */
 uint32_t rk_topic_lines_sort(struct rk_topic_line *lines, uint32_t count, uint64_t most);

@@ -376,19 +376,7 @@ static bool stats_add(struct rk_arena *arena, struct rk_reply *whole,
         struct rk_topic_stats *sum = rk_arena_calloc(arena, 1, sizeof(*sum));
         if (sum == NULL) return false;
         *sum = *part->topic_stats;
-        if (whole->topic_stats != NULL) {
-            const struct rk_topic_stats *old = whole->topic_stats;
-            sum->ready += old->ready;
-            sum->delayed += old->delayed;
-            sum->in_flight += old->in_flight;
-            sum->dead += old->dead;
-            sum->bytes += old->bytes;
-            sum->published += old->published;
-            sum->delivered += old->delivered;
-            sum->acked += old->acked;
-            sum->failed += old->failed;
-            sum->expired += old->expired;
-        }
+        if (whole->topic_stats != NULL) rk_topic_stats_merge(sum, whole->topic_stats);
         whole->topic_stats = sum;
     }
     if (part->cache_stats != NULL) {
@@ -398,16 +386,7 @@ static bool stats_add(struct rk_arena *arena, struct rk_reply *whole,
         /* Groups can differ after a failed cache.configure. "none" must hold for all. */
         if (whole->cache_stats == NULL || rk_cache_policy_is_none(whole->policy))
             whole->policy = part->policy;
-        if (whole->cache_stats != NULL) {
-            const struct rk_cache_stats *old = whole->cache_stats;
-            sum->entries += old->entries;
-            sum->bytes += old->bytes;
-            sum->bytes_max += old->bytes_max;
-            sum->hits += old->hits;
-            sum->misses += old->misses;
-            sum->evicted += old->evicted;
-            sum->expired += old->expired;
-        }
+        if (whole->cache_stats != NULL) rk_cache_stats_merge(sum, whole->cache_stats);
         whole->cache_stats = sum;
     }
     return true;

@@ -25,13 +25,10 @@ static uint32_t numbers_read(const struct redisReply *reply, size_t at, uint64_t
     return most;
 }
 
-bool rk_figures_line(const struct redisReply *reply, size_t at, struct rk_topic_line *out)
+/* A topic's line and the line of sums have their counters in the same places. */
+static struct rk_topic_stats stats_of(const uint64_t numbers[SUMS])
 {
-    uint64_t numbers[13];
-    uint64_t now_ms = rk_answer_number(reply, 0) / 1000;
-    memset(out, 0, sizeof(*out));
-    if (numbers_read(reply, at, numbers, 13) != 13) return false;
-    out->stats = (struct rk_topic_stats){
+    return (struct rk_topic_stats){
         .ready = numbers[1],
         .delayed = numbers[2],
         .in_flight = numbers[3],
@@ -42,8 +39,17 @@ bool rk_figures_line(const struct redisReply *reply, size_t at, struct rk_topic_
         .acked = numbers[8],
         .failed = numbers[9],
         .expired = numbers[10],
-        .paused = numbers[11] != 0,
     };
+}
+
+bool rk_figures_line(const struct redisReply *reply, size_t at, struct rk_topic_line *out)
+{
+    uint64_t numbers[13];
+    uint64_t now_ms = rk_answer_number(reply, 0) / 1000;
+    memset(out, 0, sizeof(*out));
+    if (numbers_read(reply, at, numbers, 13) != 13) return false;
+    out->stats = stats_of(numbers);
+    out->stats.paused = numbers[11] != 0;
     if (numbers[12] != 0 && numbers[12] < now_ms) out->oldest_ms = now_ms - numbers[12];
     return true;
 }
@@ -53,18 +59,7 @@ uint64_t rk_figures_sums(const struct redisReply *reply, struct rk_topic_stats *
     uint64_t sums[SUMS];
     memset(out, 0, sizeof(*out));
     if (numbers_read(reply, 2, sums, SUMS) != SUMS) return 0;
-    *out = (struct rk_topic_stats){
-        .ready = sums[1],
-        .delayed = sums[2],
-        .in_flight = sums[3],
-        .dead = sums[4],
-        .bytes = sums[5],
-        .published = sums[6],
-        .delivered = sums[7],
-        .acked = sums[8],
-        .failed = sums[9],
-        .expired = sums[10],
-    };
+    *out = stats_of(sums);
     return sums[0];
 }
 
