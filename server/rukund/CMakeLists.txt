@@ -29,7 +29,7 @@ add_library(rk_rukund STATIC
     rpc/rpc_message.c rpc/rpc_read.c rpc/rpc_write.c listener/secure.c config/settings.c listener/strangers.c net/stream.c net/tls.c net/tls_link.c
     net/wire.c worker.c ${ui_source})
 target_sources(rk_rukund PRIVATE net/buffers.c runtime/call_log.c metrics/callers.c runtime/calls_held.c http/http_buffers.c http/http_trace.c http/http_value.c metrics/figures.c metrics/metrics_open.c
-    metrics/metrics_state.c runtime/pressure.c runtime/metrics_page.c net/reactor.c auth/call.c sys/problem.c sys/trim.c runtime/turn.c)
+    metrics/metrics_state.c runtime/pressure.c runtime/metrics_page.c net/reactor.c auth/call.c sys/problem.c sys/trim.c turn.c)
 target_include_directories(rk_rukund PUBLIC ${PROJECT_SOURCE_DIR}/server)
 target_compile_definitions(rk_rukund PUBLIC RK_VERSION="${PROJECT_VERSION}")
 target_link_libraries(rk_rukund
