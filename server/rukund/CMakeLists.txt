@@ -15,37 +15,73 @@ add_custom_command(OUTPUT ${ui_source}
             -P ${CMAKE_CURRENT_SOURCE_DIR}/embed.cmake
     DEPENDS ${ui_files} ${CMAKE_CURRENT_SOURCE_DIR}/embed.cmake VERBATIM)
 
-# A library beside the program, so that tests reach its parts.
-add_library(rk_rukund STATIC
-    auth/access.c auth/access_calls.c auth/access_delegate.c auth/access_filter.c auth/access_first.c auth/access_limits.c
-    auth/access_mask.c auth/access_names.c auth/access_notes.c auth/access_own.c
-    sys/address.c sys/alarm.c net/answers.c sys/background.c commands/backups.c http/body_text.c runtime/calls.c config/config.c config/config_file.c
-    config/config_names.c config/config_pages.c config/config_reference.c metrics/metrics_catalog.c config/settings_docs.c
-    config/config_print.c config/config_tls.c sys/convert.c sys/disk.c runtime/documents.c engine/engine_embedded.c engine/engine_redis.c http/etags.c runtime/events.c sys/hide.c http/http.c
-    http/http_answer.c http/http_backup.c http/http_browser.c http/http_cache.c
-    http/http_call.c http/http_connection.c http/http_error.c http/http_events.c http/http_fields.c http/http_head.c http/http_login.c http/http_message.c http/http_page.c
-    http/http_raw.c http/http_read.c http/http_tls.c commands/inspect.c listener/listen.c engine/lock_args.c engine/lock_store.c sys/log.c http/media.c sys/memory.c
-    sys/memory_limit.c metrics/metrics.c commands/migrate.c commands/migrate_file.c peer/peers.c peer/peers_in.c rpc/rpc.c rpc/rpc_events.c rpc/rpc_hello.c rpc/rpc_listen.c rpc/rpc_rights.c
-    rpc/rpc_message.c rpc/rpc_read.c rpc/rpc_write.c listener/secure.c config/settings.c listener/strangers.c net/stream.c net/tls.c net/tls_link.c
-    net/wire.c worker.c ${ui_source})
-target_sources(rk_rukund PRIVATE net/buffers.c runtime/call_log.c metrics/callers.c runtime/calls_held.c http/http_buffers.c http/http_trace.c http/http_value.c metrics/figures.c metrics/metrics_open.c
-    metrics/metrics_state.c runtime/pressure.c runtime/metrics_page.c net/reactor.c auth/call.c sys/problem.c sys/trim.c turn.c)
-target_include_directories(rk_rukund PUBLIC ${PROJECT_SOURCE_DIR}/server)
-target_compile_definitions(rk_rukund PUBLIC RK_VERSION="${PROJECT_VERSION}")
-target_link_libraries(rk_rukund
-    PRIVATE rk_flags
-    PUBLIC rk_redis_migrate rk_store rk_redis_caches rk_host rk_storage rk_api rk_pem rk_base PkgConfig::EVENT PkgConfig::OPENSSL Threads::Threads)
+# One library per directory, lowest layer first. A test links only the layers that it needs.
+function(rukund_library name)
+    rk_library(${name} ${ARGN})
+    target_include_directories(${name} PUBLIC ${PROJECT_SOURCE_DIR}/server)
+    target_compile_definitions(${name} PUBLIC RK_VERSION="${PROJECT_VERSION}")
+    set_target_properties(${name} PROPERTIES RK_IS_OF_NODE TRUE)
+endfunction()
 
-# What the page and the tool ask for.
-target_sources(rk_rukund PRIVATE engine/search.c engine/redis_events.c engine/redis_metrics.c)
-
-# The data directory: backups, guards and recovery.
-target_sources(rk_rukund PRIVATE commands/backup_file.c sys/crash_loop.c sys/data_dir.c commands/read_only_fs.c commands/recover.c)
+rukund_library(rk_rukund_sys
+    SOURCES sys/address.c sys/alarm.c sys/background.c sys/convert.c sys/crash_loop.c sys/data_dir.c
+        sys/disk.c sys/hide.c sys/log.c sys/memory.c sys/memory_limit.c sys/problem.c sys/trim.c
+    DEPENDS rk_storage rk_api PkgConfig::EVENT Threads::Threads)
+rukund_library(rk_rukund_config
+    SOURCES config/config.c config/config_file.c config/config_names.c config/config_pages.c
+        config/config_print.c config/config_reference.c config/config_tls.c config/settings.c
+        config/settings_docs.c
+    DEPENDS rk_rukund_sys rk_redis)
+rukund_library(rk_rukund_net
+    SOURCES net/answers.c net/buffers.c net/reactor.c net/stream.c net/tls.c net/tls_link.c
+        net/wire.c
+    DEPENDS rk_rukund_sys rk_pem PkgConfig::OPENSSL)
+rukund_library(rk_rukund_metrics
+    SOURCES metrics/callers.c metrics/figures.c metrics/metrics.c metrics/metrics_catalog.c
+        metrics/metrics_open.c metrics/metrics_state.c
+    DEPENDS rk_rukund_sys rk_host)
+rukund_library(rk_rukund_engine
+    SOURCES engine/engine_embedded.c engine/engine_redis.c engine/lock_args.c engine/lock_store.c
+        engine/redis_events.c engine/redis_metrics.c engine/search.c
+    DEPENDS rk_rukund_metrics rk_rukund_net rk_rukund_config rk_store rk_redis_caches)
+rukund_library(rk_rukund_auth
+    SOURCES auth/access.c auth/access_calls.c auth/access_delegate.c auth/access_filter.c
+        auth/access_first.c auth/access_limits.c auth/access_mask.c auth/access_names.c
+        auth/access_notes.c auth/access_own.c auth/call.c
+    DEPENDS rk_rukund_metrics rk_rukund_net rk_rukund_config)
+rukund_library(rk_rukund_runtime
+    SOURCES runtime/call_log.c runtime/calls.c runtime/calls_held.c runtime/documents.c
+        runtime/events.c runtime/metrics_page.c runtime/pressure.c ${ui_source}
+    DEPENDS rk_rukund_auth rk_rukund_engine)
+rukund_library(rk_rukund_listener
+    SOURCES listener/listen.c listener/secure.c listener/strangers.c
+    DEPENDS rk_rukund_runtime)
+rukund_library(rk_rukund_peer
+    SOURCES peer/peers.c peer/peers_in.c
+    DEPENDS rk_rukund_listener)
+rukund_library(rk_rukund_rpc
+    SOURCES rpc/rpc.c rpc/rpc_events.c rpc/rpc_hello.c rpc/rpc_listen.c rpc/rpc_message.c
+        rpc/rpc_read.c rpc/rpc_rights.c rpc/rpc_write.c
+    DEPENDS rk_rukund_listener)
+rukund_library(rk_rukund_http
+    SOURCES http/body_text.c http/etags.c http/http.c http/http_answer.c http/http_backup.c
+        http/http_browser.c http/http_buffers.c http/http_cache.c http/http_call.c
+        http/http_connection.c http/http_error.c http/http_events.c http/http_fields.c
+        http/http_head.c http/http_login.c http/http_message.c http/http_page.c http/http_raw.c
+        http/http_read.c http/http_tls.c http/http_trace.c http/http_value.c http/media.c
+    DEPENDS rk_rukund_listener rk_rukund_rpc)
+rukund_library(rk_rukund_commands
+    SOURCES commands/backup_file.c commands/backups.c commands/inspect.c commands/migrate.c
+        commands/migrate_file.c commands/read_only_fs.c commands/recover.c
+    DEPENDS rk_rukund_sys rk_host rk_redis_migrate)
+rukund_library(rk_rukund
+    SOURCES turn.c worker.c
+    DEPENDS rk_rukund_commands rk_rukund_http rk_rukund_rpc rk_rukund_peer)
 
 add_executable(rukund main.c)
 target_link_libraries(rukund PRIVATE rk_flags rk_rukund rk_commit)
 set_target_properties(rukund PROPERTIES ENABLE_EXPORTS ON)
-set_target_properties(rukund rk_rukund rk_host rk_storage rk_state rk_raft rk_ring rk_api rk_base
+set_target_properties(rukund rk_host rk_storage rk_state rk_raft rk_ring rk_api rk_base
     PROPERTIES RK_IS_OF_NODE TRUE)
 include(GNUInstallDirs)
 
