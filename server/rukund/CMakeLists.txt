@@ -54,7 +54,7 @@ rukund_library(rk_rukund_runtime
         runtime/events.c runtime/metrics_page.c runtime/pressure.c ${ui_source}
     DEPENDS rk_rukund_auth rk_rukund_engine)
 rukund_library(rk_rukund_listener
-    SOURCES listener/listen.c listener/secure.c listener/strangers.c
+    SOURCES listener/connection.c listener/listener.c listener/secure.c listener/strangers.c
     DEPENDS rk_rukund_runtime)
 rukund_library(rk_rukund_peer
     SOURCES peer/peers.c peer/peers_in.c
@@ -75,7 +75,7 @@ rukund_library(rk_rukund_commands
         commands/migrate_file.c commands/read_only_fs.c commands/recover.c
     DEPENDS rk_rukund_sys rk_host rk_redis_migrate)
 rukund_library(rk_rukund
-    SOURCES turn.c worker.c
+    SOURCES turn.c protocols.c worker.c
     DEPENDS rk_rukund_commands rk_rukund_http rk_rukund_rpc rk_rukund_peer)
 
 add_executable(rukund main.c)

@@ -4,8 +4,6 @@
 #include "base/alloc.h"
 #include "rukund/auth/access.h"
 #include "rukund/http/http.h"
-#include "rukund/peer/peers.h"
-#include "rukund/rpc/rpc.h"
 
 #include <event2/event.h>
 
@@ -122,34 +120,30 @@ void rk_worker_loop(struct rk_worker *worker)
 {
     worker->cpu_us = rk_clock_read_us(CLOCK_THREAD_CPUTIME_ID);
     while (!worker->reactor.is_over) {
-        worker->is_restless =
-            rk_alloc_turn(FREE_SIZE) || rk_streams_have_input(&worker->streams) ||
-            rk_calls_have_more(&worker->calls) || rk_rpc_has_more(worker->rpc) ||
-            rk_http_has_more(worker->http) || rk_trim_is_running(&worker->memory.trim);
+        worker->is_restless = rk_alloc_turn(FREE_SIZE) ||
+                              rk_streams_have_input(&worker->streams) ||
+                              rk_calls_have_more(&worker->calls) ||
+                              rk_listeners_have_more(worker->listeners) ||
+                              rk_trim_is_running(&worker->memory.trim);
         arm_timer(worker);
         take_input(worker);
         rk_reactor_touch(&worker->reactor);
         rk_streams_look(&worker->streams, &worker->reactor.is_late);
-        (void)rk_peers_sync(worker->peers);
-        rk_http_backup_run(worker->http);
+        rk_listeners_prepare(worker->listeners);
         run_slices(worker);
         worker->flush_us = rk_clock_us();
         rk_host_flush(worker->host);
         if (rk_access_run(worker->access)) rk_host_flush(worker->host);
-        rk_strangers_run(&worker->strangers);
         rk_answers_look(&worker->answers, worker->answers_most);
         if (rk_host_is_removed(worker->host)) rk_calls_turn_away(&worker->calls);
         rk_calls_run(&worker->calls);
-        rk_rpc_run(worker->rpc);
-        rk_http_events_run(worker->http);
-        rk_http_answers_run(worker->http);
+        rk_listeners_run(worker->listeners);
         worker->reactor.is_open = worker->reactor.is_late = false;
-        rk_http_relays_run(worker->http);
         give_output(worker);
         rk_buffers_run(&worker->buffers, worker->reactor.start_us);
         rk_trim_step(&worker->memory.trim);
         end_turn(worker);
-        if (worker->has_callers) rk_worker_listen_again(worker);
+        if (worker->listeners->is_throttled) rk_listeners_resume(worker->listeners);
         if (worker->reactor.is_stopping) check_stop(worker);
     }
 }

@@ -7,6 +7,7 @@
 #include "rukund/sys/data_dir.h"
 #include "rukund/http/http.h"
 #include "rukund/peer/peers.h"
+#include "rukund/protocols.h"
 #include "rukund/rpc/rpc.h"
 #include "storage/reserve.h"
 
@@ -165,7 +166,7 @@ static void on_disk_failed(void *context, enum rk_status status, const char *tex
 static void on_alarm(void *context)
 {
     struct rk_worker *worker = context;
-    rk_worker_listen_again(worker);
+    rk_listeners_resume(worker->listeners);
     rk_reactor_touch(&worker->reactor);
 }
 
@@ -183,8 +184,7 @@ static void on_signal(evutil_socket_t number, short what, void *context)
                  RK_LOG_TEXT("signal", number == SIGINT ? "SIGINT" : "SIGTERM"));
     worker->reactor.is_stopping = true;
     worker->stop_by_us = rk_clock_us() + STOP_US;
-    rk_http_stop(worker->http);
-    rk_rpc_stop(worker->rpc);
+    rk_listeners_stop(worker->listeners);
     rk_reactor_touch(&worker->reactor);
     rk_host_stop(worker->host);
 }
@@ -223,8 +223,10 @@ static enum rk_status open_host(struct rk_worker *worker)
     const struct rk_config *config = worker->config;
     if (has_useless_backup(worker)) return RK_EINVAL;
     struct rk_host_peer peers[RK_HOST_PEERS_MAX];
-    struct rk_host_peer self = {config->name, worker->peer_address, worker->http_address,
-                                worker->rpc_address};
+    struct rk_host_peer self = {
+        config->name, rk_listeners_find(worker->listeners, &rk_peer_protocol)->advertised,
+        rk_listeners_find(worker->listeners, &rk_http_protocol)->advertised,
+        rk_listeners_find(worker->listeners, &rk_rpc_protocol)->advertised};
     uint32_t count = 0;
     for (uint32_t i = 0; i < config->node_count; i++) {
         bool is_self = strcmp(config->nodes[i].name, config->name) == 0;
@@ -365,7 +367,8 @@ static bool open_data(struct rk_worker *worker)
 static void start_own_call(void *context, struct rk_call *call, struct rk_request *request)
 {
     struct rk_worker *worker = context;
-    rk_calls_start(&worker->calls, call, RK_DOOR_HTTP, request);
+    struct rk_listener *http = rk_listeners_find(worker->listeners, &rk_http_protocol);
+    rk_calls_start(&worker->calls, call, &http->metrics, request);
 }
 
 static void call_engine(void *context, uint64_t number, const struct rk_request *request)
@@ -388,7 +391,7 @@ enum rk_status rk_worker_open_services(struct rk_worker *worker)
     services->converter = worker->answers.converter = worker->converter;
     engine->memory_bound = rk_memory_bound(&worker->memory);
     worker->pressure.disk = worker->disk;
-    worker->documents.tls = worker->secure.tls;
+    worker->documents.tls = worker->listeners->secure.tls;
     const struct rk_access_options access = {
         .config = worker->config,
         .log = &worker->log,
@@ -408,14 +411,12 @@ enum rk_status rk_worker_open_services(struct rk_worker *worker)
     return status;
 }
 
-static enum rk_status open_doors(struct rk_worker *worker, const int sockets[3])
+static bool open_listeners(struct rk_worker *worker)
 {
-    /* Each takes its socket over, also when it fails. */
-    enum rk_status status = rk_peers_new(&worker->peers, worker, sockets[0]);
-    enum rk_status http = rk_http_new(&worker->http, worker, sockets[1]);
-    enum rk_status rpc = rk_rpc_new(&worker->rpc, worker, sockets[2]);
-    if (status == RK_OK) status = http;
-    return status == RK_OK ? rpc : status;
+    if (rk_listeners_open(worker->listeners) != RK_OK) return false;
+    worker->peers = rk_listeners_find(worker->listeners, &rk_peer_protocol)->state;
+    worker->http = rk_listeners_find(worker->listeners, &rk_http_protocol)->state;
+    return true;
 }
 
 void rk_worker_init(struct rk_worker *worker, const struct rk_config *config)
@@ -448,6 +449,7 @@ void rk_worker_init(struct rk_worker *worker, const struct rk_config *config)
         .config = config,
         .log = &worker->log,
         .metrics = &worker->metrics,
+        .random = &worker->random,
         .reactor = &worker->reactor,
         .streams = &worker->streams,
         .buffers = &worker->buffers,
@@ -466,7 +468,7 @@ void rk_worker_init(struct rk_worker *worker, const struct rk_config *config)
     rk_calls_init(&worker->calls, &worker->services);
     rk_callers_init(&worker->metrics.clients);
     rk_callers_init(&worker->metrics.tokens);
-    rk_strangers_init(&worker->strangers, worker);
+    rk_list_init(&worker->metrics.protocols);
     rk_buffers_init(&worker->buffers);
     rk_answers_all_init(&worker->answers);
     worker->answers.buffers = &worker->buffers;
@@ -483,7 +485,8 @@ static void close_all(struct rk_worker *worker)
     if (worker->streams.base != NULL) rk_streams_flush(&worker->streams);
     /* Answers of evhttp leave in the loop; one pass is theirs, and with TLS further ones
      * are for the way from there to the client. */
-    for (int i = 0; worker->base != NULL && i < (worker->secure.tls != NULL ? 3 : 1); i++) {
+    for (int i = 0;
+         worker->base != NULL && i < (worker->listeners->secure.tls != NULL ? 3 : 1); i++) {
         (void)event_base_loop(worker->base, EVLOOP_NONBLOCK);
         if (i > 0) rk_streams_flush(&worker->streams);
     }
@@ -491,13 +494,10 @@ static void close_all(struct rk_worker *worker)
     rk_disk_free(worker->disk);
     for (int i = 0; i < RK_HOST_LANES; i++)
         rk_background_free(worker->lanes[i]);
-    rk_http_free(worker->http);
-    rk_rpc_free(worker->rpc);
-    rk_strangers_fini(&worker->strangers);
+    rk_listeners_free(worker->listeners);
+    worker->peers = NULL;
     rk_converter_free(worker->converter);
     rk_access_free(worker->access);
-    rk_peers_free(worker->peers);
-    rk_secure_close(worker);
     rk_crash_loop_stop();
     if (worker->host != NULL) rk_host_close(worker->host);
     rk_alarm_close(&worker->alarm);
@@ -524,28 +524,17 @@ static void close_all(struct rk_worker *worker)
 int rk_worker_run(const struct rk_config *config)
 {
     struct rk_worker worker;
-    struct rk_address http, rpc, peer;
-    int sockets[3] = {-1, -1, -1};
     rk_worker_init(&worker, config);
     rk_memory_open(&worker.memory, config->memory_bytes);
     (void)signal(SIGPIPE, SIG_IGN);
-    rk_worker_raise_limits(&worker);
+    worker.listeners = rk_listeners_new(&worker.services);
     rk_log_event(&worker.log, RK_LOG_INFO, "starting", RK_LOG_TEXT("version", RK_VERSION),
                  RK_LOG_TEXT("data", config->data),
                  RK_LOG_NUMBER("pid", (uint64_t)getpid()));
-    sockets[0] = rk_worker_listen(&worker, "peers", config->peer, &peer);
-    if (sockets[0] >= 0)
-        sockets[1] = rk_worker_listen(&worker, "http", config->http, &http);
-    if (sockets[1] >= 0) sockets[2] = rk_worker_listen(&worker, "rpc", config->rpc, &rpc);
-    bool is_open = sockets[2] >= 0 && rk_worker_advertise(&worker, &http, &rpc, &peer) &&
-                   open_data(&worker) && open_loop(&worker) == RK_OK &&
-                   rk_secure_open(&worker) && rk_worker_open_services(&worker) == RK_OK;
-    if (is_open) {
-        is_open = open_doors(&worker, sockets) == RK_OK;
-    } else {
-        for (int i = 0; i < 3; i++)
-            if (sockets[i] >= 0) (void)close(sockets[i]);
-    }
+    bool is_open = worker.listeners != NULL &&
+                   rk_protocols_bind(worker.listeners, config) && open_data(&worker) &&
+                   open_loop(&worker) == RK_OK && rk_secure_open(worker.listeners) &&
+                   rk_worker_open_services(&worker) == RK_OK && open_listeners(&worker);
     if (is_open)
         rk_worker_loop(&worker);
     else

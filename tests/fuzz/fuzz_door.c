@@ -25,7 +25,7 @@ enum { PIECES = 64, TURNS_MAX = 2000, ANSWER_MAX = 1 << 20 };
 
 static struct rk_worker worker;
 static struct rk_config config;
-static struct rk_address addresses[RK_DOOR_COUNT];
+static struct rk_listener *http, *rpc;
 
 /* --- the node --------------------------------------------------------------------------
  */
@@ -53,10 +53,10 @@ static void open_tls(void)
     char path[32], error[RK_TLS_ERROR_MAX];
     write_pair(path);
     const struct rk_tls_files files = {.paths = {[RK_TLS_CERT] = path}};
-    RK_ASSERT(rk_tls_new(&worker.secure.tls, &files, error) == RK_OK);
+    RK_ASSERT(rk_tls_new(&worker.listeners->secure.tls, &files, error) == RK_OK);
     (void)unlink(path);
-    worker.secure.clients =
-        (struct rk_stream_door){worker.secure.tls, RK_TLS_TAKES_CLIENT, true};
+    worker.listeners->secure.clients =
+        (struct rk_stream_door){worker.listeners->secure.tls, RK_TLS_TAKES_CLIENT, true};
 }
 
 static struct rk_host *open_host(void)
@@ -99,6 +99,13 @@ static void open_disk(void)
     RK_ASSERT(rk_disk_new(&worker.disk, &options) == RK_OK);
 }
 
+static struct rk_listener *bind_protocol(const struct rk_protocol *protocol)
+{
+    const struct rk_listener_options row = {protocol, "127.0.0.1:0", "", "", 0};
+    RK_ASSERT(rk_listeners_bind(worker.listeners, &row));
+    return rk_listeners_find(worker.listeners, protocol);
+}
+
 static void open_node(void)
 {
     char program[] = "rukund", flag[] = "--log-level", level[] = "error";
@@ -107,18 +114,18 @@ static void open_node(void)
     (void)signal(SIGPIPE, SIG_IGN);
     RK_ASSERT(rk_config_load(&config, 3, arguments, environment, error) == RK_OK);
     rk_worker_init(&worker, &config);
-    worker.descriptor_max = INT32_MAX;
+    worker.listeners = rk_listeners_new(&worker.services);
     worker.host = open_host();
     worker.base = worker.reactor.base = event_base_new();
     rk_streams_init(&worker.streams, worker.base);
     open_disk();
     open_tls();
-    int http = rk_worker_listen(&worker, "http", "127.0.0.1:0", &addresses[RK_DOOR_HTTP]);
-    int rpc = rk_worker_listen(&worker, "rpc", "127.0.0.1:0", &addresses[RK_DOOR_RPC]);
+    http = bind_protocol(&rk_http_protocol);
+    rpc = bind_protocol(&rk_rpc_protocol);
     worker.reactor.is_open = true; /* the host's clock is the cluster's, and stands still */
-    RK_ASSERT(http >= 0 && rpc >= 0 && rk_worker_open_services(&worker) == RK_OK &&
-              rk_http_new(&worker.http, &worker, http) == RK_OK &&
-              rk_rpc_new(&worker.rpc, &worker, rpc) == RK_OK);
+    RK_ASSERT(rk_worker_open_services(&worker) == RK_OK &&
+              rk_listeners_open(worker.listeners) == RK_OK);
+    worker.http = http->state;
     RK_ASSERT(!rk_access_is_open(worker.access));
 }
 
@@ -140,28 +147,24 @@ static void turn(void)
     (void)event_base_loop(worker.base, EVLOOP_ONCE | EVLOOP_NONBLOCK);
     rk_streams_look(&worker.streams, &worker.reactor.is_late);
     settle();
-    rk_strangers_run(&worker.strangers);
-    rk_rpc_run(worker.rpc);
-    rk_http_events_run(worker.http);
-    rk_http_answers_run(worker.http);
+    rk_listeners_run(worker.listeners);
     rk_streams_flush(&worker.streams);
-    if (worker.has_callers) rk_worker_listen_again(&worker);
+    rk_listeners_resume(worker.listeners);
 }
 
 static bool is_alone(void)
 {
-    return worker.metrics.rpc_connections == 0 &&
-           rk_list_is_empty(&worker.http->connections) &&
+    return rpc->metrics.connections == 0 && rk_list_is_empty(&worker.http->connections) &&
            rk_list_is_empty(&worker.http->relays) && rk_list_is_empty(&worker.http->unread);
 }
 
 /* --- the stranger ----------------------------------------------------------------------
  */
 
-static int connect_to(enum rk_door door)
+static int connect_to(const struct rk_listener *door)
 {
     struct sockaddr_in to = {.sin_family = AF_INET,
-                             .sin_port = htons(addresses[door].port),
+                             .sin_port = htons(door->bound.port),
                              .sin_addr = {htonl(INADDR_LOOPBACK)}};
     struct linger reset = {1, 0}; /* nothing of it stays in the kernel */
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -183,11 +186,12 @@ static bool holds(struct rk_slice text, const char *word)
     return text.size > 0 && memmem(text.data, text.size, word, strlen(word)) != NULL;
 }
 
-static void check(enum rk_door door, struct rk_slice said, struct rk_slice heard)
+static void check(const struct rk_listener *door, struct rk_slice said,
+                  struct rk_slice heard)
 {
     RK_ASSERT(holds(said, HIDDEN) || !holds(heard, HIDDEN));
     /* [1, id, error, nil], and never a result. */
-    if (door == RK_DOOR_RPC && heard.size > 0 && heard.data[0] == 0x94)
+    if (door == rpc && heard.size > 0 && heard.data[0] == 0x94)
         RK_ASSERT(heard.size > 3 && heard.data[1] == 1 &&
                   heard.data[heard.size - 1] == 0xc0);
 }
@@ -198,7 +202,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct rk_buf heard;
     if (worker.base == NULL) open_node();
     rk_reader_init(&reader, rk_slice_of(data, size));
-    enum rk_door door = fuzz_byte(&reader) % 2 == 0 ? RK_DOOR_HTTP : RK_DOOR_RPC;
+    const struct rk_listener *door = fuzz_byte(&reader) % 2 == 0 ? http : rpc;
     rk_buf_init(&heard);
     int fd = connect_to(door);
     for (int i = 0; i < PIECES && rk_reader_left(&reader) > 0; i++) {

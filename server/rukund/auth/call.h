@@ -25,8 +25,9 @@ struct rk_call {
     struct rk_caller *client;     /* likewise, or NULL */
     const char *trace; /* the traceparent, borrowed during rk_calls_start, or NULL */
 
-    struct rk_call_notes *notes; /* for the debug log, or NULL */
-    uint64_t number;             /* 0: not in flight */
+    struct rk_protocol_metrics *protocol; /* where it is counted */
+    struct rk_call_notes *notes;          /* for the debug log, or NULL */
+    uint64_t number;                      /* 0: not in flight */
     uint64_t started_us;
     uint64_t size;               /* of its values, if they count toward the buffer limit */
     struct rk_held_answer *held; /* the response while it waits for buffer space, or NULL */
@@ -36,7 +37,6 @@ struct rk_call {
     bool is_filtered;  /* the response passes through rk_access_filter */
     bool has_next;     /* another rule follows */
     bool is_wait;      /* a long poll */
-    uint8_t door;      /* enum rk_door */
     uint8_t op;
 };
 

@@ -304,11 +304,12 @@ static void on_request(struct evhttp_request *request, void *context)
     if (check_length(&in)) serve(&in);
 }
 
-enum rk_status rk_http_new(struct rk_http **out, struct rk_worker *worker, int listener)
+static enum rk_status open_http(struct rk_listener *listener)
 {
+    struct rk_worker *worker = listener->services->reactor->context;
     const struct rk_config *config = worker->config;
-    struct rk_http *http = rk_calloc(1, sizeof(*http));
-    if (http == NULL) goto fail;
+    struct rk_http *http = listener->state;
+    http->listener = listener;
     http->worker = worker;
     rk_list_init(&http->calls);
     rk_list_init(&http->retries);
@@ -324,9 +325,8 @@ enum rk_status rk_http_new(struct rk_http **out, struct rk_worker *worker, int l
     rk_list_init(&http->answered);
     rk_list_init(&http->logins);
     rk_events_init(&http->events, &worker->services);
-    worker->strangers.late[RK_DOOR_HTTP] = rk_http_late;
     http->server = evhttp_new(worker->base);
-    if (http->server == NULL) goto fail;
+    if (http->server == NULL) return RK_ENOMEM;
     evhttp_set_max_body_size(http->server, (ssize_t)config->max_body_bytes);
     evhttp_set_max_headers_size(http->server, (ssize_t)config->max_header_bytes);
     evhttp_set_timeout(http->server, IDLE_SECONDS);
@@ -338,45 +338,22 @@ enum rk_status rk_http_new(struct rk_http **out, struct rk_worker *worker, int l
                           EVHTTP_REQ_CONNECT | EVHTTP_REQ_PATCH);
     evhttp_set_gencb(http->server, on_request, http);
     evhttp_set_bevcb(http->server, rk_http_bufferevent, http);
-    struct evconnlistener *listening =
-        evconnlistener_new(worker->base, NULL, NULL,
-                           LEV_OPT_CLOSE_ON_FREE | LEV_OPT_CLOSE_ON_EXEC, 0, listener);
-    if (listening == NULL) goto fail;
-    listener = -1;
-    http->socket = evhttp_bind_listener(http->server, listening);
-    if (http->socket == NULL) {
-        evconnlistener_free(listening);
-        goto fail;
-    }
-    rk_worker_guard(worker, listening);
-    *out = http;
-    return RK_OK;
-
-fail:
-    if (listener >= 0) (void)close(listener);
-    rk_http_free(http);
-    return RK_ENOMEM;
+    http->socket = evhttp_bind_listener(http->server, listener->socket);
+    return http->socket != NULL ? RK_OK : RK_ENOMEM;
 }
 
-void rk_http_rest(struct rk_http *http)
+static void stop_http(struct rk_listener *listener)
 {
-    http->worker->is_resting = true;
-    if (http->socket != NULL)
-        (void)evconnlistener_disable(evhttp_bound_socket_get_listener(http->socket));
-}
-
-void rk_http_stop(struct rk_http *http)
-{
+    struct rk_http *http = listener->state;
     if (http->socket == NULL) return;
-    rk_worker_unguard(http->worker, evhttp_bound_socket_get_listener(http->socket));
     evhttp_del_accept_socket(http->server, http->socket);
     http->socket = NULL;
+    listener->socket = NULL; /* evhttp freed it */
 }
 
-void rk_http_free(struct rk_http *http)
+static void close_http(struct rk_listener *listener)
 {
-    if (http == NULL) return;
-    rk_http_stop(http);
+    struct rk_http *http = listener->state;
     rk_http_backup_free(http);
     rk_http_readings_drop(http);
     rk_http_answers_free(http);
@@ -395,5 +372,45 @@ void rk_http_free(struct rk_http *http)
     rk_http_relays_free(http); /* before what their answers are taken from */
     if (http->server != NULL) evhttp_free(http->server);
     rk_http_connections_free(http);
-    rk_free(http);
 }
+
+static void prepare(struct rk_listener *listener)
+{
+    rk_http_backup_run(listener->state);
+}
+
+static void run(struct rk_listener *listener)
+{
+    rk_http_events_run(listener->state);
+    rk_http_answers_run(listener->state);
+    rk_http_relays_run(listener->state);
+}
+
+static bool has_more(const struct rk_listener *listener)
+{
+    return rk_http_has_more(listener->state);
+}
+
+static enum rk_status reject(struct rk_listener *listener, struct rk_buf *out,
+                             const struct rk_reply *problem)
+{
+    rk_buf_append_string(out, "HTTP/1.1 429 Too Many Requests\r\nRetry-After: 1\r\n"
+                              "Connection: close\r\n"
+                              "Content-Type: application/problem+json\r\n\r\n");
+    rk_arena_reset(listener->services->reply_arena);
+    return rk_reply_to_json(out, problem, listener->services->reply_arena);
+}
+
+const struct rk_protocol rk_http_protocol = {
+    .name = "http",
+    .state_size = sizeof(struct rk_http),
+    .first_request_ms = 10000,
+    .defers_accept = true,
+    .open = open_http,
+    .stop = stop_http,
+    .close = close_http,
+    .prepare = prepare,
+    .run = run,
+    .has_more = has_more,
+    .reject = reject,
+};

@@ -3,14 +3,12 @@
 #ifndef RK_RUKUND_HTTP_H
 #define RK_RUKUND_HTTP_H
 
-#include "base/status.h"
+#include "rukund/listener/listener.h"
 
-struct rk_worker;
 struct rk_http;
 
-/* Takes over the listening socket and serves. */
-RK_MUST_CHECK enum rk_status rk_http_new(struct rk_http **out, struct rk_worker *worker,
-                                         int listener);
+extern const struct rk_protocol rk_http_protocol;
+
 /* Passes on what a backup under way has ready; once a turn. */
 void rk_http_backup_run(struct rk_http *http);
 /* Gives clients with TLS what was answered, likewise; as the last of these. */
@@ -21,8 +19,4 @@ void rk_http_events_run(struct rk_http *http);
  * it; has_more: there is one for the next turn, which is to begin at once. */
 void rk_http_answers_run(struct rk_http *http);
 bool rk_http_has_more(const struct rk_http *http);
-/* No further connections; what is under way goes on. */
-void rk_http_stop(struct rk_http *http);
-/* Closes everything, without answers; open calls are dropped. NULL is fine. */
-void rk_http_free(struct rk_http *http);
 #endif

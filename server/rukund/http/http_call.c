@@ -219,7 +219,7 @@ void rk_http_start(struct http_request *in, struct rk_request *request,
     name_consumer(call->call.client, request);
     if (rk_call_is_traced(&http->worker->services, request->op))
         call->call.trace = rk_http_trace_parent(in);
-    rk_calls_start(&http->worker->calls, &call->call, RK_DOOR_HTTP, request);
+    rk_calls_start(&http->worker->calls, &call->call, &http->listener->metrics, request);
 }
 
 bool rk_http_operation(struct http_request *in)

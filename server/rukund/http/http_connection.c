@@ -89,7 +89,8 @@ static void connection_free(struct http_connection *connection)
     rk_account_fini(&connection->account);
     rk_http_forget_token(connection);
     rk_caller_leave(&connection->http->worker->metrics.clients, connection->client);
-    rk_strangers_leave(&connection->http->worker->strangers, &connection->stranger);
+    rk_strangers_leave(&connection->http->worker->listeners->strangers,
+                       &connection->stranger);
     if (connection->node.key.size > 0)
         rk_map_remove(&connection->http->made, &connection->node);
     if (connection->first != NULL) event_free(connection->first);
@@ -106,7 +107,7 @@ static void on_closed(struct evhttp_connection *of, void *context)
     (void)bufferevent_disable(buffer, EV_READ | EV_WRITE);
     if (connection->is_refused || evbuffer_get_length(bufferevent_get_input(buffer)) > 0)
         take_unread(connection->http, bufferevent_getfd(buffer));
-    rk_worker_accepted(connection->http->worker);
+    rk_listeners_charge(connection->http->listener->listeners);
     rk_http_buffers_leave(connection);
     connection_free(connection);
 }
@@ -129,14 +130,14 @@ static int take_socket(struct bufferevent *buffer)
 /* False: it was one too many, and is gone. */
 static bool admit(struct http_connection *connection)
 {
-    struct rk_strangers *strangers = &connection->http->worker->strangers;
+    struct rk_listener *listener = connection->http->listener;
     struct bufferevent *buffer = evhttp_connection_get_bufferevent(connection->of);
-    if (rk_strangers_take(strangers, RK_DOOR_HTTP, &connection->stranger,
-                          bufferevent_getfd(buffer)))
+    connection->stranger.overdue = rk_http_late;
+    if (rk_strangers_take(listener, &connection->stranger, bufferevent_getfd(buffer)))
         return true;
     int fd = take_socket(buffer);
     evhttp_connection_free(connection->of);
-    if (fd >= 0) rk_strangers_refuse(strangers, RK_DOOR_HTTP, fd);
+    if (fd >= 0) rk_strangers_refuse(listener, fd);
     return false;
 }
 
@@ -180,7 +181,7 @@ struct bufferevent *rk_http_bufferevent(struct event_base *base, void *context)
     struct http_connection *connection = rk_calloc(1, sizeof(*connection));
     /* Made for a connection that was just accepted: the moment to look whether that was
      * the last one there is room for. */
-    if (rk_worker_is_crowded(http->worker)) rk_http_rest(http);
+    rk_listener_check_descriptors(http->listener);
     if (buffer == NULL || connection == NULL ||
         event_base_once(base, -1, EV_TIMEOUT, on_made, connection, NULL) != 0) {
         if (buffer != NULL) bufferevent_free(buffer);
@@ -191,8 +192,8 @@ struct bufferevent *rk_http_bufferevent(struct event_base *base, void *context)
     connection->buffer = buffer;
     bufferevent_incref(buffer);
     rk_list_push_back(&http->connections, &connection->link);
-    http->worker->metrics.http_accepted++;
-    rk_worker_accepted(http->worker);
+    http->listener->metrics.accepted++;
+    rk_listeners_charge(http->listener->listeners);
     rk_http_watch_pages(connection, bufferevent_get_output(buffer));
     rk_http_watch_stranger(connection, buffer);
     return buffer;

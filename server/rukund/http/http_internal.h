@@ -21,6 +21,7 @@ struct http_relay;
 
 struct rk_http {
     struct rk_worker *worker;
+    struct rk_listener *listener;
     struct evhttp *server;
     struct evhttp_bound_socket *socket;
     struct rk_list calls;   /* struct http_call */
@@ -253,8 +254,6 @@ void rk_http_events_free(struct rk_http *http);
 bool rk_http_answer_start(struct rk_http *http, struct evhttp_request *request,
                           const struct rk_media *media, const struct rk_reply *reply);
 void rk_http_answers_free(struct rk_http *http);
-/* Accepts nothing until rk_worker_listen_again finds room. */
-void rk_http_rest(struct rk_http *http);
 /* Ends a connection that said nothing whole in time. */
 void rk_http_late(struct rk_stranger *stranger);
 /* Makes a connection's bufferevent. */

@@ -42,7 +42,7 @@ static void on_settled(struct rk_doubt *doubt)
 /* NULL: no TLS. */
 static const struct rk_stream *client_of(const struct http_request *in)
 {
-    if (in->http->worker->secure.tls == NULL) return NULL;
+    if (in->http->worker->listeners->secure.tls == NULL) return NULL;
     const struct http_connection *connection = rk_http_connection(in);
     return connection != NULL ? rk_http_client(connection) : NULL;
 }
@@ -133,7 +133,8 @@ static void welcome(const struct http_request *in)
     struct rk_worker *worker = in->http->worker;
     if (rk_access_is_open(worker->access) || !in->login.who->is_known) return;
     struct http_connection *connection = rk_http_connection(in);
-    if (connection != NULL) rk_strangers_leave(&worker->strangers, &connection->stranger);
+    if (connection != NULL)
+        rk_strangers_leave(&worker->listeners->strangers, &connection->stranger);
 }
 
 void rk_http_heard(const struct http_request *in)
@@ -141,7 +142,7 @@ void rk_http_heard(const struct http_request *in)
     if (rk_access_is_open(in->http->worker->access)) return;
     struct http_connection *connection = rk_http_connection(in);
     if (connection == NULL) return;
-    rk_strangers_heard(&connection->stranger);
+    rk_list_remove(&connection->stranger.link);
     rk_list_remove(&connection->doubt.link); /* it is all there, and logs in as any other */
 }
 
@@ -341,7 +342,8 @@ static void set_room(struct http_connection *connection, bool is_trusted)
 {
     struct rk_worker *worker = connection->http->worker;
     connection->is_trusted = is_trusted;
-    if (is_trusted) rk_strangers_leave(&worker->strangers, &connection->stranger);
+    if (is_trusted)
+        rk_strangers_leave(&worker->listeners->strangers, &connection->stranger);
     evhttp_connection_set_max_body_size(
         connection->of, is_trusted ? (ev_ssize_t)worker->config->max_body_bytes
                                    : (ev_ssize_t)STRANGER_BODY_MAX);

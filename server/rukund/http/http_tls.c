@@ -185,7 +185,7 @@ static void client_gone(struct rk_stream *stream, int error_number)
 {
     struct http_relay *relay = RK_CONTAINER(stream, struct http_relay, client);
     struct rk_worker *worker = relay->http->worker;
-    rk_secure_refused(worker, "http", stream, error_number);
+    rk_secure_refused(worker->listeners, "http", stream, error_number);
     rk_stream_close(stream);
     if (rk_stream_is_open(&relay->server) && rk_stream_pending(&relay->server) > 0)
         rk_stream_resume(&relay->server);
@@ -248,8 +248,8 @@ static bool relay_open(struct http_connection *connection, int client, int serve
         rk_stream_open(&relay->server, &worker->streams, server, &server_handler);
     if (status != RK_OK) (void)close(server);
     if (status == RK_OK)
-        status =
-            rk_stream_secure(&relay->client, worker->secure.tls, RK_TLS_TAKES_CLIENT, NULL);
+        status = rk_stream_secure(&relay->client, worker->listeners->secure.tls,
+                                  RK_TLS_TAKES_CLIENT, NULL);
     if (status != RK_OK) {
         relay_free(relay);
         return false;
@@ -282,7 +282,7 @@ static void refuse(struct http_connection *connection, int fd)
     struct rk_worker *worker = connection->http->worker;
     struct rk_buf *text = &worker->reply_buf;
     struct rk_reply reply;
-    rk_secure_refused(worker, "http", NULL, EPROTONOSUPPORT);
+    rk_secure_refused(worker->listeners, "http", NULL, EPROTONOSUPPORT);
     rk_reply_problem(&reply, RK_OP_NONE, RK_EINVAL, NULL, "%s",
                      "this port accepts TLS only: use https://");
     rk_buf_reset(text);
@@ -297,7 +297,8 @@ static void on_first(evutil_socket_t fd, short what, void *context)
 {
     struct http_connection *connection = context;
     struct evhttp_connection *of = connection->of;
-    const struct rk_stream_door *door = &connection->http->worker->secure.clients;
+    const struct rk_stream_door *door =
+        &connection->http->worker->listeners->secure.clients;
     bool is_late = (what & EV_TIMEOUT) != 0, is_good = !is_late;
     enum rk_tls_first first = is_late ? RK_TLS_FIRST_END : rk_tls_peek(fd);
     if (first == RK_TLS_FIRST_NONE) return;
@@ -321,7 +322,7 @@ void rk_http_expect(struct http_connection *connection)
     static const struct timeval patience = {FIRST_SECONDS, 0};
     struct bufferevent *buffer = evhttp_connection_get_bufferevent(connection->of);
     struct rk_worker *worker = connection->http->worker;
-    if (worker->secure.tls == NULL) return;
+    if (worker->listeners->secure.tls == NULL) return;
     (void)bufferevent_disable(buffer, EV_READ);
     connection->first = event_new(worker->base, bufferevent_getfd(buffer),
                                   EV_READ | EV_PERSIST, on_first, connection);

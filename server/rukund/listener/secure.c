@@ -1,6 +1,4 @@
-#include "rukund/listener/secure.h"
-
-#include "rukund/runtime/worker.h"
+#include "rukund/listener/listener.h"
 
 #include <errno.h>
 #include <event2/event.h>
@@ -22,21 +20,21 @@ static void set_timer(struct rk_secure *secure)
 }
 
 /* Two weeks before its end, of a short one when a fifth of its life is left. */
-static void note_life(struct rk_worker *worker)
+static void note_life(struct rk_listeners *listeners)
 {
-    struct rk_tls_life life = rk_tls_life(worker->secure.tls);
+    struct rk_tls_life life = rk_tls_life(listeners->secure.tls);
     int64_t span = (life.end - life.begin) / 5;
-    worker->metrics.tls_certificate_end = (uint64_t)life.end;
-    worker->secure.warn_at = life.end - (span < WARN_SECONDS ? span : WARN_SECONDS);
+    listeners->services->metrics->tls_certificate_end = (uint64_t)life.end;
+    listeners->secure.warn_at = life.end - (span < WARN_SECONDS ? span : WARN_SECONDS);
 }
 
-static void tell_end(struct rk_worker *worker)
+static void tell_end(struct rk_listeners *listeners)
 {
-    struct rk_tls_life life = rk_tls_life(worker->secure.tls);
+    struct rk_tls_life life = rk_tls_life(listeners->secure.tls);
     int64_t end = life.end, now = (int64_t)time(NULL);
-    if (now < worker->secure.warn_at) return;
-    worker->secure.warn_at = now + AGAIN_SECONDS;
-    rk_log_event(&worker->log, RK_LOG_WARN,
+    if (now < listeners->secure.warn_at) return;
+    listeners->secure.warn_at = now + AGAIN_SECONDS;
+    rk_log_event(listeners->services->log, RK_LOG_WARN,
                  end > now ? "TLS certificate expires soon; renew it"
                            : "TLS certificate has expired; renew it",
                  RK_LOG_TEXT("certificate", life.file),
@@ -45,22 +43,22 @@ static void tell_end(struct rk_worker *worker)
 
 static void on_timer(evutil_socket_t fd, short what, void *context)
 {
-    struct rk_worker *worker = context;
-    struct rk_secure *secure = &worker->secure;
+    struct rk_listeners *listeners = context;
+    struct rk_secure *secure = &listeners->secure;
     char error[RK_TLS_ERROR_MAX];
     bool is_new = false;
     (void)fd;
     (void)what;
     if (rk_tls_refresh(secure->tls, &is_new, error) != RK_OK)
-        rk_log_event(&worker->log, RK_LOG_ERROR,
+        rk_log_event(listeners->services->log, RK_LOG_ERROR,
                      "cannot load the new TLS files; keeping the previous certificates",
                      RK_LOG_TEXT("reason", error));
     if (is_new) {
-        rk_log_event(&worker->log, RK_LOG_INFO, "TLS certificates reloaded",
-                     RK_LOG_TEXT("certificate", worker->config->tls_cert));
-        note_life(worker);
+        rk_log_event(listeners->services->log, RK_LOG_INFO, "TLS certificates reloaded",
+                     RK_LOG_TEXT("certificate", listeners->services->config->tls_cert));
+        note_life(listeners);
     }
-    tell_end(worker);
+    tell_end(listeners);
     if (!secure->is_reviewing) rk_tls_rest(secure->tls);
     secure->is_reviewing = rk_tls_review(secure->tls);
     set_timer(secure);
@@ -68,13 +66,13 @@ static void on_timer(evutil_socket_t fd, short what, void *context)
 
 static void on_shaken(void *context)
 {
-    rk_worker_accepted(context);
+    rk_listeners_charge(context);
 }
 
-bool rk_secure_open(struct rk_worker *worker)
+bool rk_secure_open(struct rk_listeners *listeners)
 {
-    const struct rk_config *config = worker->config;
-    struct rk_secure *secure = &worker->secure;
+    const struct rk_config *config = listeners->services->config;
+    struct rk_secure *secure = &listeners->secure;
     enum rk_config_tls mode = rk_config_tls(config);
     char error[RK_TLS_ERROR_MAX];
     if (mode == RK_CONFIG_TLS_OFF) return true;
@@ -88,10 +86,11 @@ bool rk_secure_open(struct rk_worker *worker)
                   [RK_TLS_PEER_CA] = config->tls_peer_ca},
         .is_client_named = strcmp(config->tls_clients, "named") == 0,
     };
-    secure->timer = event_new(worker->base, -1, 0, on_timer, worker);
+    secure->timer =
+        event_new(listeners->services->reactor->base, -1, 0, on_timer, listeners);
     if (secure->timer == NULL || rk_tls_new(&secure->tls, &files, error) != RK_OK) {
         rk_log_event(
-            &worker->log, RK_LOG_ERROR, "cannot set up TLS",
+            listeners->services->log, RK_LOG_ERROR, "cannot set up TLS",
             RK_LOG_TEXT("reason", secure->timer != NULL ? error : "out of memory"));
         return false;
     }
@@ -99,34 +98,34 @@ bool rk_secure_open(struct rk_worker *worker)
     secure->clients =
         (struct rk_stream_door){secure->tls, RK_TLS_TAKES_CLIENT, takes_plain};
     secure->peers = (struct rk_stream_door){secure->tls, RK_TLS_TAKES_PEER, takes_plain};
-    worker->streams.shaken = on_shaken;
-    worker->streams.context = worker;
-    note_life(worker);
-    tell_end(worker);
+    listeners->services->streams->shaken = on_shaken;
+    listeners->services->streams->context = listeners;
+    note_life(listeners);
+    tell_end(listeners);
     set_timer(secure);
     return true;
 }
 
-void rk_secure_close(struct rk_worker *worker)
+void rk_secure_close(struct rk_listeners *listeners)
 {
-    struct rk_secure *secure = &worker->secure;
+    struct rk_secure *secure = &listeners->secure;
     if (secure->timer != NULL) event_free(secure->timer);
     secure->timer = NULL;
     rk_tls_free(secure->tls);
     secure->tls = NULL;
 }
 
-void rk_secure_refused(struct rk_worker *worker, const char *door,
+void rk_secure_refused(struct rk_listeners *listeners, const char *protocol,
                        const struct rk_stream *stream, int error_number)
 {
     bool is_plain = error_number == EPROTONOSUPPORT;
     const char *reason = "the client sent plaintext, but this port requires TLS";
     if (!is_plain && (error_number != EPROTO || stream->tls == NULL)) return;
     if (!is_plain) reason = rk_tls_reason(stream->tls);
-    worker->metrics.tls_refused++;
-    uint64_t now_us = rk_worker_us();
-    if (now_us < worker->secure.quiet_until_us[is_plain]) return;
-    worker->secure.quiet_until_us[is_plain] = now_us + QUIET_US;
-    rk_log_event(&worker->log, RK_LOG_WARN, "connection rejected",
-                 RK_LOG_TEXT("door", door), RK_LOG_TEXT("reason", reason));
+    listeners->services->metrics->tls_refused++;
+    uint64_t now_us = rk_clock_us();
+    if (now_us < listeners->secure.quiet_until_us[is_plain]) return;
+    listeners->secure.quiet_until_us[is_plain] = now_us + QUIET_US;
+    rk_log_event(listeners->services->log, RK_LOG_WARN, "connection rejected",
+                 RK_LOG_TEXT("door", protocol), RK_LOG_TEXT("reason", reason));
 }

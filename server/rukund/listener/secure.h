@@ -5,7 +5,7 @@
 #include "rukund/net/stream.h"
 
 struct event;
-struct rk_worker;
+struct rk_listeners;
 
 struct rk_secure {
     struct rk_tls *tls; /* NULL: plain text only */
@@ -18,10 +18,10 @@ struct rk_secure {
 };
 
 /* By the settings; false after logging what is wrong with the files. */
-bool rk_secure_open(struct rk_worker *worker);
+bool rk_secure_open(struct rk_listeners *listeners);
 /* After all connections. */
-void rk_secure_close(struct rk_worker *worker);
+void rk_secure_close(struct rk_listeners *listeners);
 /* Counts a connection that came to nothing, and logs why, in bounds. */
-void rk_secure_refused(struct rk_worker *worker, const char *door,
+void rk_secure_refused(struct rk_listeners *listeners, const char *protocol,
                        const struct rk_stream *stream, int error_number);
 #endif

@@ -1,9 +1,6 @@
-#include "rukund/listener/strangers.h"
+#include "rukund/listener/listener.h"
 
 #include "base/alloc.h"
-#include "rukund/auth/access.h"
-#include "rukund/rpc/rpc_message.h"
-#include "rukund/runtime/worker.h"
 
 #include <errno.h>
 #include <event2/event.h>
@@ -18,12 +15,6 @@ enum {
     QUIET_US = 10000000,
 };
 
-/* For the first whole message. */
-static const uint64_t patience_us[RK_DOOR_COUNT] = {
-    [RK_DOOR_HTTP] = 10000000,
-    [RK_DOOR_RPC] = 5000000,
-};
-
 struct rk_place {
     struct rk_map_node node; /* in strangers->places, by */
     struct rk_network network;
@@ -32,13 +23,10 @@ struct rk_place {
 
 /* --- who is counted ------------------------------------------------------------------ */
 
-void rk_strangers_init(struct rk_strangers *strangers, struct rk_worker *worker)
+void rk_strangers_init(struct rk_strangers *strangers)
 {
-    strangers->worker = worker;
     rk_map_init(&strangers->places);
     rk_list_init(&strangers->refused);
-    for (int i = 0; i < RK_DOOR_COUNT; i++)
-        rk_list_init(&strangers->waiting[i]);
 }
 
 static struct rk_place *place_of(struct rk_strangers *strangers,
@@ -56,27 +44,23 @@ static struct rk_place *place_of(struct rk_strangers *strangers,
     return NULL;
 }
 
-bool rk_strangers_take(struct rk_strangers *strangers, enum rk_door door,
-                       struct rk_stranger *stranger, int fd)
+bool rk_strangers_take(struct rk_listener *listener, struct rk_stranger *stranger, int fd)
 {
-    const struct rk_worker *worker = strangers->worker;
-    uint64_t most = worker->config->max_strangers;
+    struct rk_strangers *strangers = &listener->listeners->strangers;
+    const struct rk_services *services = listener->services;
+    uint64_t most = services->config->max_strangers;
     struct rk_network network;
-    if (rk_access_is_open(worker->access)) return true;
+    if (rk_access_is_open(services->access)) return true;
     if (most > 0 && rk_network_of_peer(&network, fd) && !network.is_loopback) {
         struct rk_place *place = place_of(strangers, &network);
         if (place != NULL && place->count >= most) return false;
         if (place != NULL) place->count++;
         stranger->place = place;
     }
-    stranger->until_us = rk_worker_us() + patience_us[door];
-    rk_list_push_back(&strangers->waiting[door], &stranger->link);
+    stranger->until_us =
+        rk_clock_us() + listener->protocol->first_request_ms * UINT64_C(1000);
+    rk_list_push_back(&listener->silent, &stranger->link);
     return true;
-}
-
-void rk_strangers_heard(struct rk_stranger *stranger)
-{
-    rk_list_remove(&stranger->link);
 }
 
 void rk_strangers_leave(struct rk_strangers *strangers, struct rk_stranger *stranger)
@@ -89,17 +73,14 @@ void rk_strangers_leave(struct rk_strangers *strangers, struct rk_stranger *stra
     rk_free(place);
 }
 
-void rk_strangers_run(struct rk_strangers *strangers)
+void rk_strangers_expire(struct rk_listener *listener)
 {
-    uint64_t now_us = strangers->worker->reactor.start_us;
-    for (int i = 0; i < RK_DOOR_COUNT; i++) {
-        struct rk_list *link;
-        while ((link = rk_list_first(&strangers->waiting[i])) != NULL) {
-            struct rk_stranger *stranger = RK_CONTAINER(link, struct rk_stranger, link);
-            if (stranger->until_us > now_us) break;
-            rk_list_remove(link);
-            strangers->late[i](stranger);
-        }
+    struct rk_list *link;
+    while ((link = rk_list_first(&listener->silent)) != NULL) {
+        struct rk_stranger *stranger = RK_CONTAINER(link, struct rk_stranger, link);
+        if (stranger->until_us > listener->services->reactor->start_us) break;
+        rk_list_remove(link);
+        stranger->overdue(stranger);
     }
 }
 
@@ -110,7 +91,7 @@ struct refusal {
     struct rk_strangers *strangers;
     struct event *event;
     int fd;
-    enum rk_door door;
+    struct rk_listener *listener;
     bool is_told;
     uint64_t until_us;
 };
@@ -124,43 +105,27 @@ static void refusal_free(struct refusal *refusal)
     rk_free(refusal);
 }
 
-static void write_words(struct rk_worker *worker, enum rk_door door)
+static struct rk_slice rejection(struct rk_listener *listener)
 {
-    static const char head[] = "HTTP/1.1 429 Too Many Requests\r\nRetry-After: 1\r\n"
-                               "Connection: close\r\n"
-                               "Content-Type: application/problem+json\r\n\r\n";
-    struct rk_buf *out = &worker->reply_buf;
-    struct rk_reply reply;
-    enum rk_status status;
-    rk_reply_problem(&reply, RK_OP_NONE, RK_EBUSY, NULL,
+    struct rk_buf *out = listener->services->reply_buf;
+    struct rk_reply problem;
+    rk_reply_problem(&problem, RK_OP_NONE, RK_EBUSY, NULL,
                      "too many unauthenticated connections from this address; authenticate "
                      "or close some, then retry");
-    reply.retry_after_ms = REFUSED_AGAIN_MS;
+    problem.retry_after_ms = REFUSED_AGAIN_MS;
     rk_buf_reset(out);
-    rk_arena_reset(&worker->reply_arena);
-    if (door == RK_DOOR_HTTP) {
-        rk_buf_append_string(out, head);
-        status = rk_reply_to_json(out, &reply, &worker->reply_arena);
-    } else { /* [1, nil, problem, nil]: the end of the connection */
-        rk_rpc_write_array(out, 4);
-        rk_rpc_write_uint(out, 1);
-        rk_rpc_write_nil(out);
-        status = rk_reply_to_msgpack(out, &reply, &worker->reply_arena);
-        rk_rpc_write_nil(out);
-    }
-    if (status != RK_OK || out->is_failed) rk_buf_reset(out);
+    if (listener->protocol->reject(listener, out, &problem) != RK_OK || out->is_failed)
+        rk_buf_reset(out);
+    return rk_buf_slice(out);
 }
 
 static void tell(const struct refusal *refusal, enum rk_tls_first first)
 {
     /* A fatal alert, "user canceled": the one for what has nothing to do with TLS. */
     static const uint8_t alert[] = {21, 3, 1, 0, 2, 2, 90};
-    struct rk_worker *worker = refusal->strangers->worker;
     struct rk_slice words = rk_slice_of(alert, sizeof(alert));
-    if (first != RK_TLS_FIRST_TLS || worker->secure.tls == NULL) {
-        write_words(worker, refusal->door);
-        words = rk_buf_slice(&worker->reply_buf);
-    }
+    if (first != RK_TLS_FIRST_TLS || refusal->listener->listeners->secure.tls == NULL)
+        words = rejection(refusal->listener);
     (void)send(refusal->fd, words.data, words.size, MSG_NOSIGNAL);
     (void)shutdown(refusal->fd, SHUT_WR);
 }
@@ -171,7 +136,7 @@ static void on_refused(evutil_socket_t fd, short what, void *context)
 {
     struct refusal *refusal = context;
     char bytes[4096];
-    bool is_over = (what & EV_TIMEOUT) != 0 || rk_worker_us() > refusal->until_us;
+    bool is_over = (what & EV_TIMEOUT) != 0 || rk_clock_us() > refusal->until_us;
     enum rk_tls_first first =
         is_over || refusal->is_told ? RK_TLS_FIRST_END : rk_tls_peek(fd);
     if (first == RK_TLS_FIRST_NONE) return;
@@ -183,31 +148,31 @@ static void on_refused(evutil_socket_t fd, short what, void *context)
     if (size == 0 || (size < 0 && errno != EAGAIN && errno != EINTR)) refusal_free(refusal);
 }
 
-static void note(struct rk_strangers *strangers, int fd)
+static void note(struct rk_strangers *strangers, const struct rk_services *services, int fd)
 {
-    struct rk_worker *worker = strangers->worker;
     struct sockaddr_storage address;
     socklen_t size = sizeof(address);
     char host[NI_MAXHOST] = "";
-    uint64_t now_us = rk_worker_us();
-    worker->metrics.strangers_refused++;
+    uint64_t now_us = rk_clock_us();
+    services->metrics->strangers_refused++;
     if (now_us < strangers->quiet_until_us) return;
     strangers->quiet_until_us = now_us + QUIET_US;
     if (getpeername(fd, (struct sockaddr *)&address, &size) == 0)
         (void)getnameinfo((struct sockaddr *)&address, size, host, sizeof(host), NULL, 0,
                           NI_NUMERICHOST);
-    rk_log_event(&worker->log, RK_LOG_WARN,
+    rk_log_event(services->log, RK_LOG_WARN,
                  "rejecting connections: too many unauthenticated connections from one "
                  "address (--max-unauthenticated-connections)",
                  RK_LOG_TEXT("address", host),
-                 RK_LOG_NUMBER("max-strangers", worker->config->max_strangers));
+                 RK_LOG_NUMBER("max-strangers", services->config->max_strangers));
 }
 
-void rk_strangers_refuse(struct rk_strangers *strangers, enum rk_door door, int fd)
+void rk_strangers_refuse(struct rk_listener *listener, int fd)
 {
+    struct rk_strangers *strangers = &listener->listeners->strangers;
     static const struct timeval patience = {REFUSED_US / 1000000, REFUSED_US % 1000000};
     struct refusal *refusal = NULL;
-    note(strangers, fd);
+    note(strangers, listener->services, fd);
     if (strangers->refused_count < REFUSED_MAX) refusal = rk_calloc(1, sizeof(*refusal));
     if (refusal == NULL) {
         (void)close(fd);
@@ -215,12 +180,12 @@ void rk_strangers_refuse(struct rk_strangers *strangers, enum rk_door door, int 
     }
     refusal->strangers = strangers;
     refusal->fd = fd;
-    refusal->door = door;
-    refusal->until_us = rk_worker_us() + REFUSED_US;
+    refusal->listener = listener;
+    refusal->until_us = rk_clock_us() + REFUSED_US;
     rk_list_push_back(&strangers->refused, &refusal->link);
     strangers->refused_count++;
-    refusal->event =
-        event_new(strangers->worker->base, fd, EV_READ | EV_PERSIST, on_refused, refusal);
+    refusal->event = event_new(listener->services->reactor->base, fd, EV_READ | EV_PERSIST,
+                               on_refused, refusal);
     if (refusal->event == NULL || event_add(refusal->event, &patience) != 0)
         refusal_free(refusal);
 }

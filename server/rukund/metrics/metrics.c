@@ -38,11 +38,11 @@ static void histogram_add(struct rk_histogram *histogram, uint64_t duration_us)
     histogram->sum_us += duration_us;
 }
 
-void rk_metrics_call(struct rk_metrics *metrics, enum rk_door door, enum rk_op op,
-                     enum rk_status status, uint64_t duration_us)
+void rk_metrics_call(struct rk_metrics *metrics, struct rk_protocol_metrics *protocol,
+                     enum rk_op op, enum rk_status status, uint64_t duration_us)
 {
     unsigned code = status <= 0 && status > -RK_METRICS_STATUSES ? (unsigned)-status : 0;
-    if ((unsigned)op < RK_OP_MAX) metrics->calls[door][op][code]++;
+    if ((unsigned)op < RK_OP_MAX) protocol->calls[op][code]++;
     histogram_add(&metrics->latency[class_of(op)], duration_us);
 }
 
@@ -81,21 +81,42 @@ void rk_metrics_print_one(struct rk_buf *out, const char *name, uint64_t value)
 
 static void print_calls(struct rk_buf *out, const struct rk_metrics *metrics)
 {
-    static const char *const doors[RK_DOOR_COUNT] = {"http", "rpc"};
     rk_metrics_head(out, "rukun_requests_total");
-    for (int door = 0; door < RK_DOOR_COUNT; door++)
+    rk_list_each (link, &metrics->protocols) {
+        const struct rk_protocol_metrics *protocol =
+            RK_CONTAINER(link, struct rk_protocol_metrics, link);
         for (int op = 0; op < RK_OP_MAX; op++)
             for (int code = 0; code < RK_METRICS_STATUSES; code++) {
-                uint64_t count = metrics->calls[door][op][code];
+                uint64_t count = protocol->calls[op][code];
                 const struct rk_op_info *info = rk_op_info((enum rk_op)op);
                 if (count == 0 || info == NULL) continue;
                 rk_buf_printf(
                     out,
                     "rukun_requests_total{protocol=\"%s\",op=\"%s\",code=\"%s\"} %llu\n",
-                    doors[door], info->name,
+                    protocol->name, info->name,
                     code == 0 ? "ok" : rk_status_text((enum rk_status) - code),
                     (unsigned long long)count);
             }
+    }
+}
+
+/* Each protocol exposes those of these metrics that the catalog lists for it. */
+static void print_connections(struct rk_buf *out, const struct rk_metrics *metrics)
+{
+    static const char *const suffixes[] = {"", "_accepted_total", "_refused_total"};
+    rk_list_each (link, &metrics->protocols) {
+        const struct rk_protocol_metrics *protocol =
+            RK_CONTAINER(link, struct rk_protocol_metrics, link);
+        const uint64_t values[] = {protocol->connections, protocol->accepted,
+                                   protocol->refused};
+        for (size_t i = 0; i < sizeof(values) / sizeof(values[0]); i++) {
+            char name[80];
+            (void)snprintf(name, sizeof(name), "rukun_%s_connections%s", protocol->name,
+                           suffixes[i]);
+            if (rk_metrics_head(out, name))
+                rk_buf_printf(out, "%s %llu\n", name, (unsigned long long)values[i]);
+        }
+    }
 }
 
 /* labels: NULL, or such as area="lock". */
@@ -156,6 +177,7 @@ static void print_turns(struct rk_buf *out, struct rk_metrics *metrics)
 void rk_metrics_print_requests(struct rk_buf *out, struct rk_metrics *metrics,
                                uint32_t name_count)
 {
+    print_connections(out, metrics);
     print_calls(out, metrics);
     print_latency(out, metrics);
     print_turns(out, metrics);

@@ -5,8 +5,6 @@
 #include "api/api.h"
 #include "rukund/metrics/callers.h"
 
-enum rk_door { RK_DOOR_HTTP = 0, RK_DOOR_RPC = 1, RK_DOOR_COUNT };
-
 enum {
     RK_METRICS_CLASSES = 5, /* session, lock, queue, cache, cluster */
     RK_METRICS_BUCKETS = 16,
@@ -24,11 +22,19 @@ struct rk_longest {
     uint64_t present_us, before_us;
 };
 
+/* The counters of one client protocol. Its listener owns them. */
+struct rk_protocol_metrics {
+    struct rk_list link; /* in rk_metrics.protocols */
+    const char *name;
+    uint64_t connections, accepted, refused;
+    uint64_t calls[RK_OP_MAX][RK_METRICS_STATUSES];
+};
+
 struct rk_metrics {
 #define RK_METRIC(field, name) uint64_t field;
 #include "rukund/metrics/metrics.def"
 #undef RK_METRIC
-    uint64_t calls[RK_DOOR_COUNT][RK_OP_MAX][RK_METRICS_STATUSES];
+    struct rk_list protocols; /* struct rk_protocol_metrics */
     struct rk_histogram latency[RK_METRICS_CLASSES];
     struct rk_histogram turn, turn_run; /* of the event loop, waiting excluded */
     struct rk_longest turn_wall, turn_cpu;
@@ -37,14 +43,14 @@ struct rk_metrics {
 };
 
 /* One answered call. */
-void rk_metrics_call(struct rk_metrics *metrics, enum rk_door door, enum rk_op op,
-                     enum rk_status status, uint64_t duration_us);
+void rk_metrics_call(struct rk_metrics *metrics, struct rk_protocol_metrics *protocol,
+                     enum rk_op op, enum rk_status status, uint64_t duration_us);
 /* One turn of the event loop that ended at now_us: how long it took, and how long this
  * thread ran in it, which is less where the machine is short of processors. */
 void rk_metrics_turn(struct rk_metrics *metrics, uint64_t now_us, uint64_t wall_us,
                      uint64_t cpu_us);
-/* HELP and TYPE of a metric, from metrics_catalog.def. */
-void rk_metrics_head(struct rk_buf *out, const char *name);
+/* HELP and TYPE of a metric, from metrics_catalog.def. False if it is not listed there. */
+bool rk_metrics_head(struct rk_buf *out, const char *name);
 /* docs/reference/metrics.md */
 void rk_metrics_print_reference(struct rk_buf *out);
 /* A name as the value of a label: it may hold anything. */

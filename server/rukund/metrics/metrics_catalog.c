@@ -14,14 +14,15 @@ static const struct family {
 
 enum { FAMILY_COUNT = sizeof(families) / sizeof(families[0]) };
 
-void rk_metrics_head(struct rk_buf *out, const char *name)
+bool rk_metrics_head(struct rk_buf *out, const char *name)
 {
     for (size_t i = 0; i < FAMILY_COUNT; i++) {
         if (strcmp(families[i].name, name) != 0) continue;
         rk_buf_printf(out, "# HELP %s %s\n# TYPE %s %s\n", name, families[i].help, name,
                       families[i].type);
-        return;
+        return true;
     }
+    return false;
 }
 
 static void print_labels(struct rk_buf *out, const char *labels)

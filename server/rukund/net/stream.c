@@ -489,9 +489,10 @@ void rk_stream_pause(struct rk_stream *stream)
 
 void rk_stream_hold(struct rk_stream *stream)
 {
-    if (stream->is_paused || !rk_stream_is_open(stream)) return;
+    if (!rk_stream_is_open(stream)) return;
     stream->is_paused = true;
     (void)event_del(stream->read_event);
+    (void)event_del(stream->closed_event);
 }
 
 void rk_stream_resume(struct rk_stream *stream)

@@ -7,7 +7,6 @@
 
 #include <errno.h>
 #include <event2/dns.h>
-#include <event2/listener.h>
 #include <netdb.h>
 #include <stdio.h>
 #include <sys/socket.h>
@@ -94,7 +93,7 @@ static void log_reason(struct peer_out *out)
 {
     if (out->link != RK_LINK_CONTROL || strcmp(out->reason, out->logged) == 0) return;
     memcpy(out->logged, out->reason, sizeof(out->logged));
-    rk_log_event(&out->peers->worker->log, RK_LOG_WARN, "cannot connect to peer",
+    rk_log_event(out->peers->services->log, RK_LOG_WARN, "cannot connect to peer",
                  RK_LOG_TEXT("peer", out->node.name),
                  RK_LOG_TEXT("address", out->node.peer),
                  RK_LOG_TEXT("reason", out->reason));
@@ -102,7 +101,7 @@ static void log_reason(struct peer_out *out)
 
 static void note_down(struct peer_out *out)
 {
-    struct rk_metrics *metrics = &out->peers->worker->metrics;
+    struct rk_metrics *metrics = out->peers->services->metrics;
     metrics->peer_links_up--;
     if (out->is_plain) metrics->peer_links_plain--;
 }
@@ -110,16 +109,16 @@ static void note_down(struct peer_out *out)
 /* For out->reason; is_ours: it says nothing about the peer. */
 static void end(struct peer_out *out, bool is_ours)
 {
-    struct rk_worker *worker = out->peers->worker;
+    const struct rk_services *services = out->peers->services;
     bool was_up = out->state == OUT_UP;
     let_go(out);
     out->state = OUT_WAITING;
     if (was_up) {
         note_down(out);
-        worker->metrics.peer_link_losses++;
+        services->metrics->peer_link_losses++;
         out->attempts = 0;
         out->backoff_ms = 0;
-        rk_log_event(&worker->log, RK_LOG_INFO, "peer connection lost",
+        rk_log_event(services->log, RK_LOG_INFO, "peer connection lost",
                      RK_LOG_TEXT("peer", out->node.name),
                      RK_LOG_TEXT("link", rk_peer_link_name(out->link)),
                      RK_LOG_TEXT("reason", out->reason));
@@ -128,10 +127,10 @@ static void end(struct peer_out *out, bool is_ours)
         log_reason(out);
     }
     out->is_plain = false;
-    rk_worker_touch(worker);
-    rk_host_link_down(worker->host, out->node.name, out->link, !was_up && !is_ours);
+    rk_reactor_touch(services->reactor);
+    rk_host_link_down(services->host, out->node.name, out->link, !was_up && !is_ours);
     uint32_t pause = out->backoff_ms;
-    if (pause > 1) pause = pause / 2 + (uint32_t)rk_random_below(&worker->random, pause);
+    if (pause > 1) pause = pause / 2 + (uint32_t)rk_random_below(services->random, pause);
     out->backoff_ms = out->backoff_ms == 0 ? BACKOFF_MIN_MS : out->backoff_ms * 2;
     if (out->backoff_ms > BACKOFF_MAX_MS) out->backoff_ms = BACKOFF_MAX_MS;
     set_timer(out, pause);
@@ -163,7 +162,7 @@ static void fail_here(struct peer_out *out, const char *reason)
 
 static void send_hello(struct peer_out *out)
 {
-    const struct rk_config *config = out->peers->worker->config;
+    const struct rk_config *config = out->peers->services->config;
     struct rk_buf hello;
     rk_buf_init(&hello);
     rk_buf_u32(&hello, PEER_MAGIC);
@@ -182,7 +181,7 @@ static void send_hello(struct peer_out *out)
 static size_t on_answer(struct rk_stream *stream, struct rk_slice in)
 {
     struct peer_out *out = RK_CONTAINER(stream, struct peer_out, stream);
-    struct rk_worker *worker = out->peers->worker;
+    const struct rk_services *services = out->peers->services;
     struct rk_slice payload;
     size_t used = 0;
     if (out->state != OUT_GREETING) {
@@ -209,17 +208,17 @@ static size_t on_answer(struct rk_stream *stream, struct rk_slice in)
     out->attempts = 0;
     out->backoff_ms = 0;
     out->logged[0] = '\0';
-    worker->metrics.peer_links_up++;
-    if (out->is_plain) worker->metrics.peer_links_plain++;
-    rk_log_event(&worker->log, RK_LOG_INFO, "peer connection established",
+    services->metrics->peer_links_up++;
+    if (out->is_plain) services->metrics->peer_links_plain++;
+    rk_log_event(services->log, RK_LOG_INFO, "peer connection established",
                  RK_LOG_TEXT("peer", out->node.name),
                  RK_LOG_TEXT("link", rk_peer_link_name(out->link)));
     if (out->is_plain && out->link == RK_LINK_CONTROL)
-        rk_log_event(&worker->log, RK_LOG_WARN, "connected to peer without TLS",
+        rk_log_event(services->log, RK_LOG_WARN, "connected to peer without TLS",
                      RK_LOG_TEXT("peer", out->node.name),
                      RK_LOG_TEXT("reason", out->tls_reason));
-    rk_worker_touch(worker);
-    rk_host_link_up(worker->host, out->node.name, out->link);
+    rk_reactor_touch(services->reactor);
+    rk_host_link_up(services->host, out->node.name, out->link);
     return used;
 }
 
@@ -229,7 +228,7 @@ static void start(struct peer_out *out);
  * is no good, is reached all the same. */
 static bool try_plain(struct peer_out *out, const char *reason)
 {
-    const struct rk_secure *secure = &out->peers->worker->secure;
+    const struct rk_secure *secure = &out->peers->listeners->secure;
     if (out->state != OUT_GREETING || out->stream.tls == NULL || !secure->peers.takes_plain)
         return false;
     (void)snprintf(out->tls_reason, sizeof(out->tls_reason), "%s", reason);
@@ -262,7 +261,7 @@ static const struct rk_stream_handler out_handler = {on_answer, on_gone, NULL};
 static void on_connected(evutil_socket_t fd, short what, void *context)
 {
     struct peer_out *out = context;
-    struct rk_worker *worker = out->peers->worker;
+    const struct rk_services *services = out->peers->services;
     int error = 0;
     socklen_t size = sizeof(error);
     (void)what;
@@ -271,13 +270,13 @@ static void on_connected(evutil_socket_t fd, short what, void *context)
         fail_connect(out, error);
         return;
     }
-    rk_socket_tune(fd, (unsigned)worker->config->election_timeout_ms * 3);
-    if (rk_stream_open(&out->stream, &worker->streams, fd, &out_handler) != RK_OK) {
+    rk_socket_tune(fd, (unsigned)services->config->election_timeout_ms * 3);
+    if (rk_stream_open(&out->stream, services->streams, fd, &out_handler) != RK_OK) {
         fail_here(out, "out of memory");
         return;
     }
     out->fd = -1; /* the stream's now */
-    struct rk_tls *tls = out->is_plain ? NULL : worker->secure.tls;
+    struct rk_tls *tls = out->is_plain ? NULL : out->peers->listeners->secure.tls;
     if (tls != NULL &&
         rk_stream_secure(&out->stream, tls, RK_TLS_CALLS_PEER, out->node.name) != RK_OK) {
         fail_here(out, "out of memory");
@@ -312,8 +311,8 @@ static void connect_to(struct peer_out *out, const struct evutil_addrinfo *addre
         fail_connect(out, errno);
         return;
     }
-    out->connect =
-        event_new(out->peers->worker->base, out->fd, EV_WRITE, on_connected, out);
+    out->connect = event_new(out->peers->services->reactor->base, out->fd, EV_WRITE,
+                             on_connected, out);
     if (out->connect == NULL || event_add(out->connect, NULL) != 0)
         fail_here(out, "out of memory");
 }
@@ -332,7 +331,7 @@ static void on_resolved(int result, struct evutil_addrinfo *addresses, void *con
 
 static void start(struct peer_out *out)
 {
-    struct rk_worker *worker = out->peers->worker;
+    const struct rk_services *services = out->peers->services;
     struct rk_address address;
     char port[8];
     struct evutil_addrinfo hints = {0}, *found = NULL;
@@ -356,15 +355,15 @@ static void start(struct peer_out *out)
     }
     hints.ai_flags = 0;
     out->state = OUT_RESOLVING;
-    if (worker->reactor.dns == NULL) {
+    if (services->reactor->dns == NULL) {
         fail_here(out, "cannot start the DNS lookup");
         return;
     }
     /* Names are looked up at each attempt, the hosts file too: containers move. */
-    evdns_base_clear_host_addresses(worker->reactor.dns);
-    (void)evdns_base_load_hosts(worker->reactor.dns, "/etc/hosts");
+    evdns_base_clear_host_addresses(services->reactor->dns);
+    (void)evdns_base_load_hosts(services->reactor->dns, "/etc/hosts");
     struct evdns_getaddrinfo_request *request = evdns_getaddrinfo(
-        worker->reactor.dns, address.host, port, &hints, on_resolved, out);
+        services->reactor->dns, address.host, port, &hints, on_resolved, out);
     /* The callback may have run already; then there is nothing to cancel. */
     if (out->state == OUT_RESOLVING) out->resolving = request;
 }
@@ -410,10 +409,10 @@ static void out_free(struct peer_out *out)
 static enum rk_status out_new(struct rk_peers *peers, const char *name,
                               enum rk_host_link link)
 {
-    const struct rk_config *config = peers->worker->config;
+    const struct rk_config *config = peers->services->config;
     struct peer_out *out = rk_calloc(1, sizeof(*out));
     if (out == NULL) return RK_ENOMEM;
-    out->timer = event_new(peers->worker->base, -1, 0, on_timer, out);
+    out->timer = event_new(peers->services->reactor->base, -1, 0, on_timer, out);
     if (out->timer == NULL) {
         rk_free(out);
         return RK_ENOMEM;
@@ -433,7 +432,7 @@ static enum rk_status out_new(struct rk_peers *peers, const char *name,
 static void out_follow(struct peer_out *out, const char *address)
 {
     if (out->state == OUT_UP)
-        rk_host_link_up(out->peers->worker->host, out->node.name, out->link);
+        rk_host_link_up(out->peers->services->host, out->node.name, out->link);
     if (strcmp(out->node.peer, address) == 0) return;
     (void)snprintf(out->node.peer, sizeof(out->node.peer), "%s", address);
     if (out->state != OUT_WAITING) return;
@@ -458,20 +457,21 @@ static bool has_node(const struct rk_host_status *status, const char *name)
     return false;
 }
 
-enum rk_status rk_peers_sync(struct rk_peers *peers)
+/* Connects to new members and disconnects from removed ones. RK_ENOMEM: call again. */
+static enum rk_status sync_members(struct rk_peers *peers)
 {
-    struct rk_worker *worker = peers->worker;
-    uint64_t version = rk_host_members_version(worker->host);
+    const struct rk_services *services = peers->services;
+    uint64_t version = rk_host_members_version(services->host);
     struct rk_host_status status;
     if (version == peers->members_seen) return RK_OK;
-    rk_host_status(worker->host, &status);
+    rk_host_status(services->host, &status);
     rk_list_each_safe (at, &peers->outs) {
         struct peer_out *out = RK_CONTAINER(at, struct peer_out, link_out);
         if (!has_node(&status, out->node.name)) out_free(out);
     }
     for (uint32_t i = 0; i < status.node_count; i++) {
         const struct rk_host_node_status *node = &status.nodes[i];
-        if (strcmp(node->name, worker->config->name) == 0) continue;
+        if (strcmp(node->name, services->config->name) == 0) continue;
         for (int link = 0; link < RK_LINK_COUNT; link++) {
             struct peer_out *out = find_out(peers, node->name, (enum rk_host_link)link);
             if (out == NULL && out_new(peers, node->name, (enum rk_host_link)link) != RK_OK)
@@ -484,39 +484,38 @@ enum rk_status rk_peers_sync(struct rk_peers *peers)
     return RK_OK;
 }
 
-enum rk_status rk_peers_new(struct rk_peers **out, struct rk_worker *worker, int listener)
+static void prepare(struct rk_listener *listener)
 {
-    struct rk_peers *peers = rk_calloc(1, sizeof(*peers));
-    if (peers == NULL) {
-        (void)close(listener);
-        return RK_ENOMEM;
-    }
-    peers->worker = worker;
-    rk_list_init(&peers->incoming);
-    rk_list_init(&peers->outs);
-    enum rk_status status = rk_peer_listen(peers, listener);
-    if (status == RK_OK) status = rk_peers_sync(peers);
-    if (status != RK_OK) {
-        rk_peers_free(peers);
-        return status;
-    }
-    *out = peers;
-    return RK_OK;
+    (void)sync_members(listener->state);
 }
 
-void rk_peers_free(struct rk_peers *peers)
+static enum rk_status open_peers(struct rk_listener *listener)
 {
-    if (peers == NULL) return;
-    if (peers->listener != NULL) {
-        rk_worker_unguard(peers->worker, peers->listener);
-        evconnlistener_free(peers->listener);
-    }
+    struct rk_peers *peers = listener->state;
+    peers->services = listener->services;
+    peers->listeners = listener->listeners;
+    rk_list_init(&peers->incoming);
+    rk_list_init(&peers->outs);
+    return sync_members(peers);
+}
+
+static void close_peers(struct rk_listener *listener)
+{
+    struct rk_peers *peers = listener->state;
     rk_list_each_safe (link, &peers->outs)
         out_free(RK_CONTAINER(link, struct peer_out, link_out));
     rk_list_each_safe (link, &peers->incoming)
         rk_peer_in_close(RK_CONTAINER(link, struct peer_in, link_in));
-    rk_free(peers);
 }
+
+const struct rk_protocol rk_peer_protocol = {
+    .name = "peers",
+    .state_size = sizeof(struct rk_peers),
+    .open = open_peers,
+    .close = close_peers,
+    .prepare = prepare,
+    .adopt = rk_peer_accept,
+};
 
 uint32_t rk_peers_bootstrap_wait_ms(const struct rk_config *config)
 {
@@ -529,7 +528,7 @@ uint32_t rk_peers_bootstrap_wait_ms(const struct rk_config *config)
 
 static size_t pending_most(const struct rk_peers *peers, enum rk_host_link link)
 {
-    uint64_t share = rk_memory_bound(&peers->worker->memory) / PENDING_SHARE;
+    uint64_t share = rk_memory_bound(peers->services->pressure->memory) / PENDING_SHARE;
     if (share < PENDING_MIN) share = PENDING_MIN;
     return share < pending_max[link] ? (size_t)share : pending_max[link];
 }
@@ -539,7 +538,7 @@ _Static_assert((int)PEER_FRAME_HEAD == (int)RK_HOST_FRAME_ROOM, "a head fits exa
 void rk_peers_send(struct rk_peers *peers, const char *name, enum rk_host_link link,
                    struct rk_buf *frame)
 {
-    struct rk_metrics *metrics = &peers->worker->metrics;
+    struct rk_metrics *metrics = peers->services->metrics;
     struct peer_out *out = find_out(peers, name, link);
     struct rk_slice payload = rk_host_frame(frame);
     if (out == NULL || out->state != OUT_UP || payload.size > RK_HOST_FRAME_MAX ||

@@ -9,9 +9,9 @@
 #define RK_RUKUND_PEERS_H
 
 #include "host/host.h"
+#include "rukund/listener/listener.h"
 
 struct rk_config;
-struct rk_worker;
 struct rk_peers;
 
 enum {
@@ -19,14 +19,8 @@ enum {
     RK_PEERS_HELLO_MAX = 4096,
 };
 
-/* Takes over the listening socket; starts to accept and connect. The host must be open. */
-RK_MUST_CHECK enum rk_status rk_peers_new(struct rk_peers **out, struct rk_worker *worker,
-                                          int listener);
-void rk_peers_free(struct rk_peers *peers); /* NULL is fine */
-
-/* Connects with those whom the host came to know, ends what leads to those it no longer
- * knows. Nothing to do unless rk_host_members_version changed. RK_ENOMEM: call again. */
-enum rk_status rk_peers_sync(struct rk_peers *peers);
+/* The state of its listener is a struct rk_peers. */
+extern const struct rk_protocol rk_peer_protocol;
 
 /* How long the members of a running cluster may take to connect to a node that started. */
 uint32_t rk_peers_bootstrap_wait_ms(const struct rk_config *config);

@@ -3,7 +3,6 @@
 
 #include "base/alloc.h"
 
-#include <event2/listener.h>
 #include <errno.h>
 #include <stdio.h>
 #include <sys/socket.h>
@@ -43,7 +42,7 @@ static void close_older(struct peer_in *in)
 
 static void greet(struct peer_in *in, struct rk_slice payload)
 {
-    const struct rk_config *config = in->peers->worker->config;
+    const struct rk_config *config = in->peers->services->config;
     char text[256] = "";
     struct rk_reader reader;
     rk_reader_init(&reader, payload);
@@ -96,8 +95,8 @@ static void greet(struct peer_in *in, struct rk_slice payload)
         rk_peers_wake(in->peers, in->name);
         return;
     }
-    in->peers->worker->metrics.peers_refused++;
-    rk_log_event(&in->peers->worker->log, RK_LOG_WARN, "peer connection rejected",
+    in->peers->services->metrics->peers_refused++;
+    rk_log_event(in->peers->services->log, RK_LOG_WARN, "peer connection rejected",
                  RK_LOG_TEXT("peer", in->name), RK_LOG_TEXT("reason", text));
 }
 
@@ -107,16 +106,16 @@ static bool has_memory_for(struct peer_in *in, struct rk_slice bytes)
     if (bytes.size < PEER_FRAME_HEAD) return true;
     size_t size = rk_take_u32(bytes.data);
     return size > bytes.size - PEER_FRAME_HEAD ||
-           rk_worker_may_take(in->peers->worker, &in->stream, size);
+           rk_reactor_may_take(in->peers->services->reactor, &in->stream, size);
 }
 
 static size_t on_frames(struct rk_stream *stream, struct rk_slice input)
 {
     struct peer_in *in = RK_CONTAINER(stream, struct peer_in, stream);
-    struct rk_worker *worker = in->peers->worker;
+    const struct rk_services *services = in->peers->services;
     size_t at = 0;
     while (at < input.size && !in->is_refused) {
-        if (at > 0 && worker->reactor.is_late) {
+        if (at > 0 && services->reactor->is_late) {
             rk_stream_again(stream);
             break;
         }
@@ -128,12 +127,12 @@ static size_t on_frames(struct rk_stream *stream, struct rk_slice input)
                             in->is_greeted ? RK_HOST_FRAME_MAX : RK_PEERS_HELLO_MAX);
         if (status == RK_EBUSY) {
             stream->in_wanted = used;
-            rk_worker_count(worker);
+            rk_reactor_count(services->reactor);
             break;
         }
         if (status != RK_OK) {
             rk_log_event(
-                &worker->log, RK_LOG_WARN, "peer sent an invalid frame",
+                services->log, RK_LOG_WARN, "peer sent an invalid frame",
                 RK_LOG_TEXT("peer", in->name),
                 RK_LOG_TEXT(
                     "reason",
@@ -150,10 +149,10 @@ static size_t on_frames(struct rk_stream *stream, struct rk_slice input)
             greet(in, payload);
             continue;
         }
-        worker->metrics.peer_frames_received++;
-        rk_worker_touch(worker);
-        rk_host_receive(worker->host, in->name, in->link, payload);
-        rk_worker_pace(worker, rk_clock_us());
+        services->metrics->peer_frames_received++;
+        rk_reactor_touch(services->reactor);
+        rk_host_receive(services->host, in->name, in->link, payload);
+        rk_reactor_pace(services->reactor, rk_clock_us());
     }
     return in->is_refused ? input.size : at;
 }
@@ -161,7 +160,7 @@ static size_t on_frames(struct rk_stream *stream, struct rk_slice input)
 static void on_gone(struct rk_stream *stream, int error_number)
 {
     const struct peer_in *in = RK_CONTAINER(stream, struct peer_in, stream);
-    rk_secure_refused(in->peers->worker, "peers", stream, error_number);
+    rk_secure_refused(in->peers->listeners, "peers", stream, error_number);
     rk_peer_in_close(RK_CONTAINER(stream, struct peer_in, stream));
 }
 
@@ -186,13 +185,9 @@ static void make_room(struct rk_peers *peers)
     }
 }
 
-static void on_accept(struct evconnlistener *listener, evutil_socket_t fd,
-                      struct sockaddr *address, int size, void *context)
+void rk_peer_accept(struct rk_listener *listener, int fd)
 {
-    struct rk_peers *peers = context;
-    (void)listener;
-    (void)address;
-    (void)size;
+    struct rk_peers *peers = listener->state;
     make_room(peers);
     struct peer_in *in =
         peers->incoming_count < RK_PEERS_INCOMING_MAX ? rk_calloc(1, sizeof(*in)) : NULL;
@@ -201,26 +196,13 @@ static void on_accept(struct evconnlistener *listener, evutil_socket_t fd,
         return;
     }
     in->peers = peers;
-    rk_socket_tune(fd, (unsigned)peers->worker->config->election_timeout_ms * 3);
-    if (rk_stream_open(&in->stream, &peers->worker->streams, fd, &in_handler) != RK_OK) {
+    rk_socket_tune(fd, (unsigned)peers->services->config->election_timeout_ms * 3);
+    if (rk_stream_open(&in->stream, peers->services->streams, fd, &in_handler) != RK_OK) {
         (void)close(fd);
         rk_free(in);
         return;
     }
-    rk_stream_expect(&in->stream, &peers->worker->secure.peers);
+    rk_stream_expect(&in->stream, &peers->listeners->secure.peers);
     rk_list_push_back(&peers->incoming, &in->link_in);
     peers->incoming_count++;
-}
-
-enum rk_status rk_peer_listen(struct rk_peers *peers, int listener)
-{
-    peers->listener =
-        evconnlistener_new(peers->worker->base, on_accept, peers,
-                           LEV_OPT_CLOSE_ON_FREE | LEV_OPT_CLOSE_ON_EXEC, 0, listener);
-    if (peers->listener == NULL) {
-        (void)close(listener);
-        return RK_ENOMEM;
-    }
-    rk_worker_guard(peers->worker, peers->listener);
-    return RK_OK;
 }

@@ -3,12 +3,11 @@
 #define RK_RUKUND_PEERS_INTERNAL_H
 
 #include "rukund/peer/peers.h"
-#include "rukund/runtime/worker.h"
+#include "rukund/runtime/services.h"
 
 #include <event2/event.h>
 #include <event2/util.h>
 
-struct evconnlistener;
 struct evdns_getaddrinfo_request;
 
 enum {
@@ -52,8 +51,8 @@ struct peer_in {
 };
 
 struct rk_peers {
-    struct rk_worker *worker;
-    struct evconnlistener *listener;
+    const struct rk_services *services;
+    struct rk_listeners *listeners;
     struct rk_list outs;
     uint64_t members_seen; /* rk_host_members_version */
     struct rk_list incoming;
@@ -68,7 +67,7 @@ RK_MUST_CHECK enum rk_status rk_peer_unframe(struct rk_slice *payload, size_t *u
                                              struct rk_slice in, size_t max);
 const char *rk_peer_link_name(enum rk_host_link link);
 
-RK_MUST_CHECK enum rk_status rk_peer_listen(struct rk_peers *peers, int listener);
+void rk_peer_accept(struct rk_listener *listener, int fd);
 void rk_peer_in_close(struct peer_in *in);
 /* The node connected to this one, so it is up: links to it that wait for their next attempt
  * make it now. */

@@ -2,17 +2,12 @@
 
 #include "base/alloc.h"
 
-#include <errno.h>
-#include <event2/event.h>
-#include <event2/listener.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
 enum {
     SPARE_MAX = 4096,
-    USER_TIMEOUT_MS = 30000,
+    OUT_AIM = 32 << 20, /* with large responses, fewer calls in flight keep it below this */
     REPLY_SIZE_GUESS = 128 << 10, /* until answers tell */
-    SHARE_CALLS = 32,             /* of one connection in a turn */
     ITEMS_MAX = 16384,            /* of a call that is read at once */
 };
 
@@ -44,86 +39,51 @@ void rk_rpc_drop_calls(struct rpc_connection *connection)
 {
     rk_list_each_safe (link, &connection->calls) {
         struct rpc_call *call = RK_CONTAINER(link, struct rpc_call, link);
-        rk_calls_drop(&connection->rpc->worker->calls, &call->call);
+        rk_calls_drop(connection->rpc->services->calls, &call->call);
         free_call(connection->rpc, call);
     }
     connection->in_flight = connection->busy_count = 0;
 }
 
-static void close_connection(struct rpc_connection *connection)
+static struct rpc_connection *connection_of(struct rk_connection *base)
 {
-    struct rk_rpc *rpc = connection->rpc;
+    return RK_CONTAINER(base, struct rpc_connection, base);
+}
+
+static void on_closed(struct rk_connection *base, bool is_lost)
+{
+    struct rpc_connection *connection = connection_of(base);
+    rk_rpc_rights_end(connection, is_lost);
     rk_rpc_drop_calls(connection);
-    rk_rpc_rights_end(connection, false);
     for (int i = 0; i < RK_RPC_STREAMS; i++)
-        rk_events_end(&rpc->events, &connection->streams[i].listener);
-    rk_access_logout(&connection->login);
-    rk_caller_leave(&rpc->worker->metrics.clients, connection->client);
-    rk_list_remove(&connection->doubt.link);
-    rk_strangers_leave(&rpc->worker->strangers, &connection->stranger);
-    rk_list_remove(&connection->link);
+        rk_events_end(&connection->rpc->events, &connection->streams[i].listener);
     rk_list_remove(&connection->ready);
     rk_rpc_reading_drop(connection);
     rk_answers_fini(&connection->answers);
-    if (connection->linger != NULL) event_free(connection->linger);
-    rpc->worker->metrics.rpc_connections--;
-    rk_stream_close(&connection->stream);
-    rk_free(connection);
-}
-
-static void on_linger(evutil_socket_t fd, short what, void *context)
-{
-    struct rpc_connection *connection = context;
-    struct linger reset = {1, 0};
-    (void)fd;
-    (void)what;
-    (void)setsockopt(connection->stream.fd, SOL_SOCKET, SO_LINGER, &reset, sizeof(reset));
-    close_connection(connection);
-}
-
-/* Ends a connection without entering the host: its calls are dropped when the client has
- * closed too, or when patience ends. Until then input is read and thrown away, since
- * closing over unread bytes would reset the connection and could destroy the answer that
- * says why. */
-void rk_rpc_begin_close(struct rpc_connection *connection, unsigned patience_ms)
-{
-    struct timeval patience = {patience_ms / 1000,
-                               (suseconds_t)(patience_ms % 1000 * 1000)};
-    connection->is_closing = true;
-    rk_stream_resume(&connection->stream);
-    rk_stream_touch(&connection->stream);
-    if (connection->linger == NULL)
-        connection->linger =
-            event_new(connection->rpc->worker->base, -1, 0, on_linger, connection);
-    if (connection->linger == NULL || event_add(connection->linger, &patience) != 0)
-        (void)shutdown(connection->stream.fd, SHUT_RDWR);
 }
 
 /* How many calls that do not wait may be under way: fewer where answers are large. */
 static uint32_t busy_max(const struct rpc_connection *connection)
 {
-    uint64_t aim = connection->rpc->worker->buffers.limit / 4;
-    if (aim > RK_RPC_OUT_AIM) aim = RK_RPC_OUT_AIM;
+    uint64_t aim = connection->rpc->services->buffers->limit / 4;
+    if (aim > OUT_AIM) aim = OUT_AIM;
     return (uint32_t)(aim / (connection->reply_size + 1) + 8);
 }
 
-void rk_rpc_check_load(struct rpc_connection *connection)
+static enum rk_flow flow(struct rk_connection *base)
 {
-    uint64_t most = connection->rpc->worker->config->max_in_flight;
+    const struct rpc_connection *connection = connection_of(base);
+    uint64_t most = connection->rpc->services->config->max_in_flight;
     uint32_t busy_most = busy_max(connection);
-    size_t pending = rk_stream_pending(&connection->stream);
-    if (connection->is_closing || connection->reading != NULL) return;
-    if (pending > RK_RPC_OUT_MAX) {
-        rk_rpc_begin_close(connection, 0);
-        return;
-    }
+    if (connection->reading != NULL) return RK_FLOW_KEEP;
     if (connection->in_flight >= most || connection->busy_count >= busy_most ||
-        pending + connection->answers.size + connection->answers.own_size >
-            RK_RPC_OUT_PAUSE ||
-        connection->stream.account.is_waiting)
-        rk_stream_pause(&connection->stream);
-    else if (connection->in_flight <= most / 2 && connection->busy_count <= busy_most / 2)
-        rk_stream_resume(&connection->stream);
+        rk_stream_pending(&base->stream) + connection->answers.size +
+                connection->answers.own_size >
+            RK_OUTPUT_PAUSE)
+        return RK_FLOW_PAUSE;
+    bool is_low =
+        connection->in_flight <= most / 2 && connection->busy_count <= busy_most / 2;
+    return is_low ? RK_FLOW_READ : RK_FLOW_KEEP;
 }
 
 static void end_call(struct rpc_call *call)
@@ -132,7 +92,7 @@ static void end_call(struct rpc_call *call)
     connection->in_flight--;
     if (!call->is_wait) connection->busy_count--;
     free_call(connection->rpc, call);
-    rk_rpc_check_load(connection);
+    rk_connection_update(&connection->base);
 }
 
 static void on_done(struct rk_call *base, const struct rk_reply *reply)
@@ -148,9 +108,9 @@ static struct rk_list *list_behind(struct rk_call *base)
 {
     struct rpc_connection *connection =
         RK_CONTAINER(base, struct rpc_call, call)->connection;
-    bool is_behind = rk_stream_pending(&connection->stream) > RK_BUFFERS_SMALL ||
+    bool is_behind = rk_stream_pending(&connection->base.stream) > RK_BUFFERS_SMALL ||
                      rk_answers_wait(&connection->answers);
-    return is_behind ? &connection->behind : NULL;
+    return is_behind ? &connection->base.behind : NULL;
 }
 
 /* [2, "cancel", [id]]: nobody waits for that request any more. It gets no answer; what it
@@ -159,13 +119,13 @@ static void abandon(struct rpc_connection *connection, struct rk_slice params)
 {
     uint64_t id;
     if (rk_rpc_read_uint(&id, params) != RK_OK) {
-        connection->rpc->worker->metrics.bad_requests++;
+        connection->rpc->services->metrics->bad_requests++;
         return;
     }
     rk_list_each_safe (link, &connection->calls) {
         struct rpc_call *call = RK_CONTAINER(link, struct rpc_call, link);
         if (call->is_notification || call->id != id) continue;
-        rk_calls_drop(&connection->rpc->worker->calls, &call->call);
+        rk_calls_drop(connection->rpc->services->calls, &call->call);
         end_call(call);
         return;
     }
@@ -174,16 +134,16 @@ static void abandon(struct rpc_connection *connection, struct rk_slice params)
 /* [2, "close", [{"client": id}]]: the client with this id asks for nothing any more. */
 static void client_closed(struct rpc_connection *connection, struct rk_slice params)
 {
-    struct rk_worker *worker = connection->rpc->worker;
+    const struct rk_services *services = connection->rpc->services;
     struct rk_request request;
     struct rk_api_error error;
-    rk_arena_reset(&worker->arena);
-    if (rk_request_from_msgpack(&request, RK_OP_LOCK_LIST, params, &worker->arena,
+    rk_arena_reset(services->arena);
+    if (rk_request_from_msgpack(&request, RK_OP_LOCK_LIST, params, services->arena,
                                 &error) == RK_OK &&
-        rk_access_own_client(worker->access, &connection->login, &request.client))
-        rk_host_client_closed(worker->host, request.client);
+        rk_access_own_client(services->access, &connection->base.login, &request.client))
+        rk_host_client_closed(services->host, request.client);
     else
-        worker->metrics.bad_requests++;
+        services->metrics->bad_requests++;
 }
 
 void rk_rpc_read_request(struct rpc_request *out, const struct rk_rpc_message *message,
@@ -230,7 +190,7 @@ void rk_rpc_start(struct rpc_connection *connection, const struct rk_rpc_message
         return;
     }
     struct rk_reply refusal;
-    if (!rk_access_allows_right(&connection->login, asked->info->op, &refusal)) {
+    if (!rk_access_allows_right(&connection->base.login, asked->info->op, &refusal)) {
         rk_rpc_count_refused(connection);
         if (message->kind == RK_RPC_REQUEST)
             rk_rpc_write_reply(connection, true, message->id, &refusal);
@@ -250,8 +210,8 @@ void rk_rpc_start(struct rpc_connection *connection, const struct rk_rpc_message
     }
     call->call.done = on_done;
     call->call.behind = list_behind;
-    call->call.login = &connection->login;
-    call->call.client = connection->client;
+    call->call.login = &connection->base.login;
+    call->call.client = connection->base.client;
     call->connection = connection;
     call->id = message->id;
     call->is_notification = message->kind == RK_RPC_NOTIFICATION;
@@ -260,12 +220,13 @@ void rk_rpc_start(struct rpc_connection *connection, const struct rk_rpc_message
     if (!call->is_wait) connection->busy_count++;
     rk_list_push_back(&connection->calls, &call->link);
     rk_rpc_right_ask(call, request);
-    rk_calls_start(&rpc->worker->calls, &call->call, RK_DOOR_RPC, &asked->request);
+    rk_calls_start(rpc->services->calls, &call->call, &connection->base.listener->metrics,
+                   &asked->request);
 }
 
 static void start(struct rpc_connection *connection, const struct rk_rpc_message *message)
 {
-    struct rk_arena *arena = &connection->rpc->worker->arena;
+    struct rk_arena *arena = connection->rpc->services->arena;
     struct rpc_request asked;
     rk_arena_reset(arena);
     rk_rpc_read_request(&asked, message, arena);
@@ -277,35 +238,36 @@ void rk_rpc_refuse_message(struct rpc_connection *connection)
     rk_rpc_refuse(connection, NULL, RK_OP_NONE, RK_EINVAL, NULL,
                   "the data received is not a msgpack-rpc request; check that the client "
                   "uses the right port");
-    rk_rpc_begin_close(connection, RK_RPC_LINGER_MS);
+    rk_connection_finish(&connection->base, RK_LINGER_MS);
 }
 
 /* One message of `in`; the bytes used, 0 when there is no whole one or no use going on. */
-static size_t take_message(struct rpc_connection *connection, struct rk_slice in)
+static size_t take_message(struct rk_connection *base, struct rk_slice in)
 {
-    const struct rk_config *config = connection->rpc->worker->config;
+    struct rpc_connection *connection = connection_of(base);
+    const struct rk_config *config = connection->rpc->services->config;
     struct rk_rpc_message message;
     uint64_t most = connection->is_greeted ? config->max_body_bytes : RK_RPC_HELLO_MAX;
     enum rk_status status = rk_msgpack_scan(&connection->scan, in, most);
     if (status == RK_EBUSY) {
         /* Its size is not known, and to move much of it later would fill a turn. Who had to
          * wait for room takes no more than he needs. */
-        if (in.size >= 2 * RK_PREFAULT_LEAST && !connection->stream.account.is_let)
-            connection->stream.in_wanted = RK_WAL_ENTRY_MAX;
-        rk_worker_count(connection->rpc->worker);
+        if (in.size >= 2 * RK_PREFAULT_LEAST && !connection->base.stream.account.is_let)
+            connection->base.stream.in_wanted = RK_WAL_ENTRY_MAX;
+        rk_reactor_count(connection->rpc->services->reactor);
         return 0;
     }
-    rk_account_has_read(&connection->stream.account);
+    rk_account_has_read(&connection->base.stream.account);
     struct rk_msgpack_scan scan = connection->scan;
-    if (status == RK_OK &&
-        !rk_worker_may_take(connection->rpc->worker, &connection->stream, scan.at))
+    if (status == RK_OK && !rk_reactor_may_take(connection->rpc->services->reactor,
+                                                &connection->base.stream, scan.at))
         return 0;
     connection->scan = (struct rk_msgpack_scan){0};
     if (status == RK_ESIZE) {
         rk_rpc_refuse(connection, NULL, RK_OP_NONE, RK_ESIZE, NULL,
                       "the RPC message exceeds the limit of %llu bytes (--max-body-bytes)",
                       (unsigned long long)most);
-        rk_rpc_begin_close(connection, RK_RPC_LINGER_MS);
+        rk_connection_finish(&connection->base, RK_LINGER_MS);
         return 0;
     }
     if (status == RK_OK && scan.seen > ITEMS_MAX && connection->is_greeted &&
@@ -324,58 +286,17 @@ static size_t take_message(struct rpc_connection *connection, struct rk_slice in
         start(connection, &message);
     else
         rk_rpc_greet(connection, &message);
-    if (rk_list_is_linked(&connection->doubt.link)) return 0; /* it is shown again */
+    if (rk_list_is_linked(&connection->base.doubt.link)) return 0; /* it is shown again */
     return size;
 }
 
-static size_t on_data(struct rk_stream *stream, struct rk_slice in)
+static bool on_drained(struct rk_connection *base)
 {
-    struct rpc_connection *connection = RK_CONTAINER(stream, struct rpc_connection, stream);
-    const struct rk_worker *worker = connection->rpc->worker;
-    size_t at = 0;
-    for (int taken = 0; at < in.size && !connection->is_closing && !stream->is_paused;
-         taken++) {
-        if (taken == SHARE_CALLS || (taken > 0 && worker->reactor.is_late)) {
-            rk_stream_again(stream);
-            break;
-        }
-        size_t used = take_message(connection, rk_slice_of(in.data + at, in.size - at));
-        if (used == 0) break;
-        at += used;
-        rk_rpc_check_load(connection);
-    }
-    return connection->is_closing ? in.size : at;
-}
-
-static void on_gone(struct rk_stream *stream, int error_number)
-{
-    struct rpc_connection *connection = RK_CONTAINER(stream, struct rpc_connection, stream);
-    struct rk_worker *worker = connection->rpc->worker;
-    rk_secure_refused(worker, "rpc", stream, error_number);
-    if (error_number == EPROTONOSUPPORT) {
-        rk_rpc_refuse(connection, NULL, RK_OP_NONE, RK_EPROTO, NULL,
-                      "this port accepts TLS only: use tls://");
-        rk_rpc_begin_close(connection, RK_RPC_LINGER_MS);
-        return;
-    }
-    rk_rpc_rights_end(connection, true);
-    close_connection(connection);
-    rk_worker_accepted(worker);
-}
-
-static void on_drained(struct rk_stream *stream)
-{
-    struct rpc_connection *connection = RK_CONTAINER(stream, struct rpc_connection, stream);
-    if (!rk_answers_wait(&connection->answers))
-        rk_calls_go_on(&connection->rpc->worker->calls, &connection->behind);
-    if (rk_list_is_linked(&connection->ready) || rk_answers_rest(&connection->answers))
-        return;
-    if (rk_answers_wait(&connection->answers))
+    struct rpc_connection *connection = connection_of(base);
+    if (!rk_answers_wait(&connection->answers)) return false;
+    if (!rk_list_is_linked(&connection->ready) && !rk_answers_rest(&connection->answers))
         rk_list_push_back(&connection->rpc->ready, &connection->ready);
-    else if (connection->is_closing)
-        rk_stream_finish(stream);
-    else
-        rk_rpc_check_load(connection);
+    return true;
 }
 
 /* What is still to leave is followed by the piece when it has left. */
@@ -383,35 +304,22 @@ static void on_piece(struct rk_answers *answers)
 {
     struct rpc_connection *connection =
         RK_CONTAINER(answers, struct rpc_connection, answers);
-    if (rk_stream_pending(&connection->stream) == 0) on_drained(&connection->stream);
+    if (rk_stream_pending(&connection->base.stream) == 0)
+        (void)on_drained(&connection->base);
 }
 
-static void on_resume(struct rk_account *account)
+/* Sends events, and encodes the next piece of large responses whose readers are ready. */
+static void run(struct rk_listener *listener)
 {
-    struct rpc_connection *connection =
-        RK_CONTAINER(account, struct rpc_connection, stream.account);
-    rk_stream_resume(&connection->stream);
-    rk_rpc_check_load(connection);
-}
-
-static void on_late(struct rk_stranger *stranger)
-{
-    struct rpc_connection *connection =
-        RK_CONTAINER(stranger, struct rpc_connection, stranger);
-    connection->rpc->worker->metrics.rpc_refused++;
-    close_connection(connection);
-}
-
-void rk_rpc_run(struct rk_rpc *rpc)
-{
+    struct rk_rpc *rpc = listener->state;
     struct rk_list *first;
     size_t size = 0;
     rk_events_run(&rpc->events);
-    if (rk_host_is_removed(rpc->worker->host)) rk_rpc_close_listeners(rpc);
+    if (rk_host_is_removed(rpc->services->host)) rk_rpc_close_listeners(rpc);
     while (size < RK_ANSWERS_PIECE && (first = rk_list_first(&rpc->ready)) != NULL) {
         struct rpc_connection *connection =
             RK_CONTAINER(first, struct rpc_connection, ready);
-        struct rk_stream *stream = &connection->stream;
+        struct rk_stream *stream = &connection->base.stream;
         rk_list_remove(first);
         stream->is_busy = true;
         /* Half an answer can only be cut off. */
@@ -424,104 +332,76 @@ void rk_rpc_run(struct rk_rpc *rpc)
     rpc->turn_size = 0;
 }
 
-bool rk_rpc_has_more(const struct rk_rpc *rpc)
+static bool has_more(const struct rk_listener *listener)
 {
+    const struct rk_rpc *rpc = listener->state;
     return !rk_list_is_empty(&rpc->ready);
 }
 
-static const struct rk_stream_handler handler = {on_data, on_gone, on_drained};
-
-static void on_accept(struct evconnlistener *listener, evutil_socket_t fd,
-                      struct sockaddr *address, int size, void *context)
+static void on_accepted(struct rk_connection *base)
 {
-    struct rk_rpc *rpc = context;
-    struct rk_metrics *metrics = &rpc->worker->metrics;
-    (void)listener;
-    (void)address;
-    (void)size;
-    struct rpc_connection *connection = NULL;
-    if (fd < rpc->worker->descriptor_max &&
-        metrics->rpc_connections < rpc->worker->config->max_connections)
-        connection = rk_calloc(1, sizeof(*connection));
-    if (connection == NULL) {
-        metrics->rpc_refused++;
-        (void)close(fd);
-        return;
-    }
-    struct rk_strangers *strangers = &rpc->worker->strangers;
-    if (!rk_strangers_take(strangers, RK_DOOR_RPC, &connection->stranger, fd)) {
-        rk_strangers_refuse(strangers, RK_DOOR_RPC, fd);
-        rk_free(connection);
-        return;
-    }
-    connection->rpc = rpc;
+    struct rpc_connection *connection = connection_of(base);
+    connection->rpc = base->listener->state;
     connection->reply_size = REPLY_SIZE_GUESS;
     rk_list_init(&connection->calls);
-    rk_list_init(&connection->behind);
     rk_list_init(&connection->rights);
     rk_list_init(&connection->ready);
-    rk_answers_init(&connection->answers, &rpc->worker->answers, fd);
+    rk_answers_init(&connection->answers, connection->rpc->services->answers,
+                    base->stream.fd);
     connection->answers.ready = on_piece;
-    rk_socket_tune(fd, USER_TIMEOUT_MS);
-    if (rk_stream_open(&connection->stream, &rpc->worker->streams, fd, &handler) != RK_OK) {
-        rk_strangers_leave(strangers, &connection->stranger);
-        (void)close(fd);
-        rk_free(connection);
-        return;
-    }
-    rk_stream_count(&connection->stream, &rpc->worker->buffers);
-    connection->stream.account.resume = on_resume;
-    rk_stream_expect(&connection->stream, &rpc->worker->secure.clients);
-    rk_list_push_back(&rpc->connections, &connection->link);
-    metrics->rpc_connections++;
-    metrics->rpc_accepted++;
-    rk_worker_accepted(rpc->worker);
 }
 
-enum rk_status rk_rpc_new(struct rk_rpc **out, struct rk_worker *worker, int listener)
+/* [1, nil, problem, nil] */
+static enum rk_status reject(struct rk_listener *listener, struct rk_buf *out,
+                             const struct rk_reply *problem)
 {
-    struct rk_rpc *rpc = rk_calloc(1, sizeof(*rpc));
-    if (rpc == NULL) {
-        (void)close(listener);
-        return RK_ENOMEM;
-    }
-    rpc->worker = worker;
-    rk_events_init(&rpc->events, &worker->services);
-    rk_list_init(&rpc->connections);
-    worker->strangers.late[RK_DOOR_RPC] = on_late;
+    const struct rk_services *services = listener->services;
+    if (problem->status == RK_EPROTO) services->metrics->bad_requests++;
+    rk_arena_reset(services->reply_arena);
+    rk_rpc_write_array(out, 4);
+    rk_rpc_write_uint(out, 1);
+    rk_rpc_write_nil(out);
+    enum rk_status status = rk_reply_to_msgpack(out, problem, services->reply_arena);
+    rk_rpc_write_nil(out);
+    return status;
+}
+
+static enum rk_status open_rpc(struct rk_listener *listener)
+{
+    struct rk_rpc *rpc = listener->state;
+    rpc->services = listener->services;
+    rk_events_init(&rpc->events, listener->services);
     rk_list_init(&rpc->ready);
     rk_list_init(&rpc->spare);
-    rpc->listener =
-        evconnlistener_new(worker->base, on_accept, rpc,
-                           LEV_OPT_CLOSE_ON_FREE | LEV_OPT_CLOSE_ON_EXEC, 0, listener);
-    if (rpc->listener == NULL) {
-        (void)close(listener);
-        rk_free(rpc);
-        return RK_ENOMEM;
-    }
-    rk_worker_guard(worker, rpc->listener);
-    *out = rpc;
     return RK_OK;
 }
 
-void rk_rpc_stop(struct rk_rpc *rpc)
+static void close_rpc(struct rk_listener *listener)
 {
-    if (rpc->listener == NULL) return;
-    rk_worker_unguard(rpc->worker, rpc->listener);
-    evconnlistener_free(rpc->listener);
-    rpc->listener = NULL;
-}
-
-void rk_rpc_free(struct rk_rpc *rpc)
-{
-    if (rpc == NULL) return;
-    rk_rpc_stop(rpc);
-    rk_list_each_safe (link, &rpc->connections)
-        close_connection(RK_CONTAINER(link, struct rpc_connection, link));
+    struct rk_rpc *rpc = listener->state;
     rk_list_each_safe (link, &rpc->spare)
         rk_free(RK_CONTAINER(link, struct rpc_call, link));
     rk_events_fini(&rpc->events);
     rk_buf_fini(&rpc->hello_text);
     rk_buf_fini(&rpc->hello_packed);
-    rk_free(rpc);
 }
+
+const struct rk_protocol rk_rpc_protocol = {
+    .name = "rpc",
+    .state_size = sizeof(struct rk_rpc),
+    .connection_size = sizeof(struct rpc_connection),
+    .first_request_ms = 5000,
+    .user_timeout_ms = 30000,
+    .plaintext_status = RK_EPROTO,
+    .tls_scheme = "tls",
+    .open = open_rpc,
+    .close = close_rpc,
+    .run = run,
+    .has_more = has_more,
+    .reject = reject,
+    .accepted = on_accepted,
+    .read = take_message,
+    .flow = flow,
+    .drained = on_drained,
+    .closed = on_closed,
+};

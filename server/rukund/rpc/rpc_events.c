@@ -1,7 +1,7 @@
 #include "rukund/rpc/rpc_events.h"
 
 #include "rukund/rpc/rpc_message.h"
-#include "rukund/runtime/worker.h"
+#include "rukund/runtime/services.h"
 
 #include <inttypes.h>
 #include <stdio.h>

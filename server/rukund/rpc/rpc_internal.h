@@ -6,18 +6,16 @@
 #include "rukund/rpc/rpc.h"
 #include "rukund/rpc/rpc_events.h"
 #include "rukund/rpc/rpc_message.h"
-#include "rukund/runtime/worker.h"
+#include "rukund/runtime/services.h"
 
 enum {
-    RK_RPC_LINGER_MS = 1000,
+    RK_RPC_PROTOCOL = 1,
     RK_RPC_HELLO_MAX = 16 << 10, /* bytes of the first message */
 };
 
 struct rk_rpc {
-    struct rk_worker *worker;
-    struct evconnlistener *listener;
+    const struct rk_services *services;
     struct rk_events events;
-    struct rk_list connections;
     struct rk_list ready; /* connections with answers that wait, and room for a piece */
     uint64_t turn_size;   /* bytes of values that were encoded in this turn */
     struct rk_list spare; /* freed calls, for the next */
@@ -36,12 +34,10 @@ struct rpc_request {
 struct rpc_reading;
 
 struct rpc_connection {
-    struct rk_stream stream;
+    struct rk_connection base;
     struct rk_rpc *rpc;
-    struct rk_list link;   /* in rpc->connections */
-    struct rk_list ready;  /* in rpc->ready */
-    struct rk_list calls;  /* struct rpc_call */
-    struct rk_list behind; /* see rk_call.behind */
+    struct rk_list ready; /* in rpc->ready */
+    struct rk_list calls; /* struct rpc_call */
     struct rk_list rights;
     uint32_t right_count;
     struct rk_answers answers;
@@ -49,16 +45,9 @@ struct rpc_connection {
     uint32_t busy_count; /* of them, those that do not wait for something to happen */
     size_t reply_size;   /* of the largest answers of late */
     struct rk_msgpack_scan scan; /* of the message that is coming in */
-    struct rk_stranger stranger; /* until it has said hello */
-    struct rk_login login;
-    struct rk_caller *client;    /* by the name in its hello; NULL before */
-    struct rk_doubt doubt;       /* while it waits to be greeted */
-    bool is_sure;                /* of the doubt: that is over */
     struct rpc_reading *reading; /* a large one, or NULL */
     bool is_greeted;
-    bool has_json;        /* its client knows "<name>_json" */
-    bool is_closing;      /* what comes in is thrown away */
-    struct event *linger; /* while closing: the end of patience */
+    bool has_json; /* its client knows "<name>_json" */
     struct rk_rpc_stream streams[RK_RPC_STREAMS];
 };
 
@@ -85,8 +74,6 @@ void rk_rpc_count_refused(struct rpc_connection *connection);
 
 /* --- rpc.c */
 
-/* Ends a connection without entering the host; see there. */
-void rk_rpc_begin_close(struct rpc_connection *connection, unsigned patience_ms);
 void rk_rpc_drop_calls(struct rpc_connection *connection); /* enters the host */
 void rk_rpc_write_reply(struct rpc_connection *connection, bool has_id, uint64_t id,
                         const struct rk_reply *reply);
@@ -102,8 +89,6 @@ __attribute__((format(printf, 6, 7))) void
 rk_rpc_refuse(struct rpc_connection *connection, const struct rk_rpc_message *message,
               enum rk_op op, enum rk_status status, const char *field, const char *format,
               ...);
-/* Stops reading, and goes on, by what is under way and what waits to leave. */
-void rk_rpc_check_load(struct rpc_connection *connection);
 
 /* Takes a message apart, but for those that are no operation. */
 void rk_rpc_read_request(struct rpc_request *out, const struct rk_rpc_message *message,

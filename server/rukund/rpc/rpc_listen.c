@@ -11,13 +11,13 @@ static bool on_event(struct rk_subscriber *listener, const struct rk_told *told)
     struct rk_rpc_stream *stream = RK_CONTAINER(listener, struct rk_rpc_stream, listener);
     struct rpc_connection *connection = connection_of(stream);
     size_t start;
-    if (connection->is_closing) return true;
-    size_t most = told->event != NULL ? RK_RPC_OUT_PAUSE : RK_RPC_OUT_PAUSE / 4;
-    if (rk_stream_pending(&connection->stream) > most) return false;
+    if (connection->base.is_closing) return true;
+    size_t most = told->event != NULL ? RK_OUTPUT_PAUSE : RK_OUTPUT_PAUSE / 4;
+    if (rk_stream_pending(&connection->base.stream) > most) return false;
     struct rk_buf *out = rk_rpc_begin_message(connection, &start);
     if (out != NULL) rk_rpc_write_event(out, &connection->rpc->events, stream, told);
     rk_rpc_end_message(connection, out, start);
-    rk_rpc_check_load(connection);
+    rk_connection_update(&connection->base);
     return true;
 }
 
@@ -26,7 +26,7 @@ static void on_complete(struct rk_subscriber *listener, uint64_t age_us)
     struct rk_rpc_stream *stream = RK_CONTAINER(listener, struct rk_rpc_stream, listener);
     struct rpc_connection *connection = connection_of(stream);
     size_t start;
-    if (connection->is_closing || !stream->is_asked) return;
+    if (connection->base.is_closing || !stream->is_asked) return;
     stream->is_asked = false;
     struct rk_buf *out = rk_rpc_begin_message(connection, &start);
     if (out != NULL)
@@ -38,13 +38,13 @@ static void on_complete(struct rk_subscriber *listener, uint64_t age_us)
 static void listen_for(struct rpc_connection *connection, struct rk_rpc_stream *stream,
                        const struct rk_rpc_message *message)
 {
-    struct rk_worker *worker = connection->rpc->worker;
+    const struct rk_services *services = connection->rpc->services;
     struct rk_events *events = &connection->rpc->events;
     struct rk_event_wish wish;
     struct rk_event_start start;
     const char *field = NULL;
     enum rk_status status =
-        rk_rpc_read_wish(&wish, message->params, &worker->arena, &field);
+        rk_rpc_read_wish(&wish, message->params, services->arena, &field);
     if (status != RK_OK) {
         rk_rpc_refuse(connection, message, RK_OP_NONE, status, field,
                       "%s: malformed value in the event subscription", field);
@@ -53,7 +53,7 @@ static void listen_for(struct rpc_connection *connection, struct rk_rpc_stream *
     /* Like a keepalive, watching one's own locks is never rejected for a rate limit. */
     struct rk_reply refusal;
     if (wish.caches.count + wish.topics.count > 0 &&
-        !rk_access_charge(&connection->login, &refusal)) {
+        !rk_access_charge(&connection->base.login, &refusal)) {
         rk_rpc_count_refused(connection);
         if (message->kind == RK_RPC_REQUEST)
             rk_rpc_write_reply(connection, true, message->id, &refusal);
@@ -65,7 +65,7 @@ static void listen_for(struct rpc_connection *connection, struct rk_rpc_stream *
         rk_rpc_refuse(connection, &old, RK_OP_NONE, RK_EINVAL, NULL,
                       "the subscription was replaced by a newer events request");
     }
-    stream->listener.login = &connection->login;
+    stream->listener.login = &connection->base.login;
     stream->listener.told = on_event;
     stream->listener.complete = on_complete;
     status = rk_events_listen(events, &stream->listener, &wish, &start);
@@ -86,14 +86,14 @@ static void listen_for(struct rpc_connection *connection, struct rk_rpc_stream *
 bool rk_rpc_take_events(struct rpc_connection *connection,
                         const struct rk_rpc_message *message)
 {
-    struct rk_worker *worker = connection->rpc->worker;
+    const struct rk_services *services = connection->rpc->services;
     bool is_question =
         rk_slice_is_equal(message->method, RK_SLICE_LITERAL("events.complete"));
     uint32_t number;
-    if (!rk_events_are_here(&worker->services, RK_PART_DATA) ||
+    if (!rk_events_are_here(services, RK_PART_DATA) ||
         (!is_question && !rk_slice_is_equal(message->method, RK_SLICE_LITERAL("events"))))
         return false;
-    rk_arena_reset(&worker->arena);
+    rk_arena_reset(services->arena);
     if (rk_rpc_read_stream(&number, message->params) != RK_OK) {
         rk_rpc_refuse(connection, message, RK_OP_NONE, RK_EINVAL, "stream",
                       "stream: must be 0 or 1");
@@ -125,6 +125,7 @@ void rk_rpc_close_listeners(struct rk_rpc *rpc)
             RK_CONTAINER(first, struct rk_rpc_stream, listener.link);
         struct rpc_connection *connection = connection_of(stream);
         rk_events_end(&rpc->events, &stream->listener);
-        if (!connection->is_closing) rk_rpc_begin_close(connection, RK_RPC_LINGER_MS);
+        if (!connection->base.is_closing)
+            rk_connection_finish(&connection->base, RK_LINGER_MS);
     }
 }

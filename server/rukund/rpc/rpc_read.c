@@ -32,12 +32,12 @@ static void on_read(struct rk_conversion *conversion)
     struct rpc_connection *connection = reading->connection;
     if (connection != NULL) {
         connection->reading = NULL;
-        rk_worker_touch(connection->rpc->worker);
+        rk_reactor_touch(connection->rpc->services->reactor);
         if (reading->status != RK_OK)
             rk_rpc_refuse_message(connection);
-        else if (!connection->is_closing)
+        else if (!connection->base.is_closing)
             rk_rpc_start(connection, &reading->message, &reading->request);
-        rk_rpc_check_load(connection);
+        rk_connection_update(&connection->base);
     }
     rk_buf_fini(&reading->bytes);
     rk_arena_fini(&reading->arena);
@@ -59,8 +59,8 @@ bool rk_rpc_read_aside(struct rpc_connection *connection, struct rk_slice bytes)
     reading->conversion.copy_size = bytes.size;
     reading->connection = connection;
     connection->reading = reading;
-    rk_stream_pause(&connection->stream);
-    rk_converter_start(connection->rpc->worker->converter, &reading->conversion);
+    rk_stream_pause(&connection->base.stream);
+    rk_converter_start(connection->rpc->services->converter, &reading->conversion);
     return true;
 }
 

@@ -5,7 +5,6 @@
 
 #include "api/delivery_id.h"
 #include "base/alloc.h"
-#include "rukund/runtime/worker.h"
 
 enum { RIGHTS_MAX = 256 }; /* of one connection; older ones end by their time */
 
@@ -88,7 +87,7 @@ void rk_rpc_rights_end(struct rpc_connection *connection, bool is_told)
         RK_SET(&request, FILL_TOKEN);
         request.cache = rk_slice_of(right->names, right->cache_size);
         if (right->cache_size > 0) RK_SET(&request, CACHE);
-        if (is_told) rk_calls_tell(&connection->rpc->worker->calls, &request);
+        if (is_told) rk_calls_tell(connection->rpc->services->calls, &request);
         right_free(connection, right);
     }
 }

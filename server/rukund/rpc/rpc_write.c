@@ -15,7 +15,7 @@ static void write_message(struct rpc_connection *connection, struct rk_buf *out,
                           size_t *lines_at, bool has_id, uint64_t id,
                           const struct rk_reply *reply)
 {
-    struct rk_worker *worker = connection->rpc->worker;
+    const struct rk_services *services = connection->rpc->services;
     rk_rpc_write_array(out, 4);
     rk_rpc_write_uint(out, 1);
     if (has_id)
@@ -25,14 +25,14 @@ static void write_message(struct rpc_connection *connection, struct rk_buf *out,
     size_t error_at = out->size;
     if (reply->status == RK_OK) rk_rpc_write_nil(out);
     size_t body_at = out->size;
-    rk_arena_reset(&worker->reply_arena);
+    rk_arena_reset(services->reply_arena);
     enum rk_status status;
     if (lines_at != NULL)
         status = rk_reply_frame_write(out, lines_at, reply, form_of(connection));
     else if (connection->has_json)
-        status = rk_reply_to_msgpack_exact(out, reply, &worker->reply_arena);
+        status = rk_reply_to_msgpack_exact(out, reply, services->reply_arena);
     else
-        status = rk_reply_to_msgpack(out, reply, &worker->reply_arena);
+        status = rk_reply_to_msgpack(out, reply, services->reply_arena);
     if (status == RK_ECONVERT && reply->status == RK_OK) {
         /* The encoder left a problem document: it takes the error's place. */
         memmove(out->data + error_at, out->data + body_at, out->size - body_at);
@@ -43,9 +43,9 @@ static void write_message(struct rpc_connection *connection, struct rk_buf *out,
     if (reply->position_history != 0 && !is_problem) {
         struct rk_position_item one;
         struct rk_position position = rk_reply_position(reply, &one);
-        rk_buf_reset(&worker->reply_buf);
-        rk_position_print(&worker->reply_buf, &position);
-        rk_rpc_map_add_text(out, body_at, "position", rk_buf_slice(&worker->reply_buf));
+        rk_buf_reset(services->reply_buf);
+        rk_position_print(services->reply_buf, &position);
+        rk_rpc_map_add_text(out, body_at, "position", rk_buf_slice(services->reply_buf));
     }
     if (is_problem) rk_rpc_write_nil(out);
 }
@@ -54,7 +54,7 @@ void rk_rpc_write_reply(struct rpc_connection *connection, bool has_id, uint64_t
                         const struct rk_reply *reply)
 {
     struct rk_answers *answers = &connection->answers;
-    struct rk_buf *out = &connection->stream.out;
+    struct rk_buf *out = &connection->base.stream.out;
     uint64_t lines_size = rk_answers_size(reply);
     bool is_large = (connection->rpc->turn_size + lines_size > RK_ANSWERS_PIECE &&
                      lines_size > RK_ANSWERS_SMALL) ||
@@ -74,14 +74,14 @@ void rk_rpc_write_reply(struct rpc_connection *connection, bool has_id, uint64_t
         /* Without memory for the answer only the end of the connection is left. */
         if (answer == NULL && out != NULL) out->size = start;
         rk_answers_fini(answers);
-        rk_rpc_begin_close(connection, 0);
+        rk_connection_finish(&connection->base, 0);
         return;
     }
     if (answer != NULL) rk_answer_count(answer);
     size_t size = out->size - start + (size_t)(answers->size - held);
     size_t faded = connection->reply_size / 8 * 7;
     connection->reply_size = size > faded ? size : faded;
-    rk_stream_touch(&connection->stream);
+    rk_stream_touch(&connection->base.stream);
 }
 
 void rk_rpc_refuse(struct rpc_connection *connection, const struct rk_rpc_message *message,
@@ -96,14 +96,14 @@ void rk_rpc_refuse(struct rpc_connection *connection, const struct rk_rpc_messag
     va_start(arguments, format);
     (void)vsnprintf(reply.text, sizeof(reply.text), format, arguments);
     va_end(arguments);
-    rk_access_mask(connection->rpc->worker->access, reply.text, strlen(reply.text));
+    rk_access_mask(connection->rpc->services->access, reply.text, strlen(reply.text));
     rk_rpc_write_reply(connection, message != NULL, message != NULL ? message->id : 0,
                        &reply);
 }
 
 struct rk_buf *rk_rpc_begin_message(struct rpc_connection *connection, size_t *start)
 {
-    struct rk_buf *out = &connection->stream.out;
+    struct rk_buf *out = &connection->base.stream.out;
     if (rk_answers_wait(&connection->answers)) {
         struct rk_answer *answer =
             rk_answers_add(&connection->answers, NULL, form_of(connection));
@@ -118,10 +118,10 @@ void rk_rpc_end_message(struct rpc_connection *connection, struct rk_buf *out, s
     if (out == NULL || out->is_failed) {
         if (out != NULL) out->size = start;
         rk_answers_fini(&connection->answers);
-        rk_rpc_begin_close(connection, 0);
+        rk_connection_finish(&connection->base, 0);
         return;
     }
-    if (out != &connection->stream.out)
+    if (out != &connection->base.stream.out)
         rk_answer_count(RK_CONTAINER(out, struct rk_answer, bytes));
-    rk_stream_touch(&connection->stream);
+    rk_stream_touch(&connection->base.stream);
 }

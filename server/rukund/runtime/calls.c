@@ -113,8 +113,8 @@ void rk_calls_finish(struct rk_calls *calls, struct rk_call *call,
     if (call->number != 0) remove_call(calls, call);
     rk_access_leave(call);
     uint64_t duration_us = rk_clock_us() - call->started_us;
-    rk_metrics_call(services->metrics, (enum rk_door)call->door, (enum rk_op)call->op,
-                    reply->status, duration_us);
+    rk_metrics_call(services->metrics, call->protocol, (enum rk_op)call->op, reply->status,
+                    duration_us);
     rk_caller_count(call->client, reply->status, duration_us, call->is_wait);
     rk_caller_count(call->login->who->caller, reply->status, duration_us, call->is_wait);
     rk_call_log_end(services, call, reply);
@@ -200,12 +200,12 @@ static uint64_t size_of(const struct rk_request *request)
     return size >= RK_BUFFERS_REQUEST ? size : 0;
 }
 
-void rk_calls_start(struct rk_calls *calls, struct rk_call *call, enum rk_door door,
-                    struct rk_request *request)
+void rk_calls_start(struct rk_calls *calls, struct rk_call *call,
+                    struct rk_protocol_metrics *protocol, struct rk_request *request)
 {
     const struct rk_services *services = calls->services;
     RK_ASSERT(call->number == 0);
-    call->door = (uint8_t)door;
+    call->protocol = protocol;
     call->op = (uint8_t)request->op;
     call->is_wait = request->wait_ms > 0 || request->fill_ms > 0;
     call->started_us = rk_clock_us();

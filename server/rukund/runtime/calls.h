@@ -31,8 +31,8 @@ uint32_t rk_calls_count(const struct rk_calls *calls);
 /* Starts a call, if its login allows it; call->done is called once. The request is borrowed
  * and changed in `forward`, in what rk_access_own does and, where this node makes the
  * secret, in `hash`. */
-void rk_calls_start(struct rk_calls *calls, struct rk_call *call, enum rk_door door,
-                    struct rk_request *request);
+void rk_calls_start(struct rk_calls *calls, struct rk_call *call,
+                    struct rk_protocol_metrics *protocol, struct rk_request *request);
 /* A call of this node's own, whose answer nobody waits for. */
 void rk_calls_tell(struct rk_calls *calls, const struct rk_request *request);
 /* The client went away; done is not called. Fine when it was answered already. */

@@ -17,6 +17,7 @@ struct rk_services {
     const struct rk_config *config;
     struct rk_log *log;
     struct rk_metrics *metrics;
+    struct rk_random *random;
 
     struct rk_reactor *reactor;
     struct rk_streams *streams;
