@@ -3,11 +3,11 @@
 #include "base/alloc.h"
 #include "host/restore.h"
 #include "raft/wire.h"
+#include "rukund/sys/clock.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
-#include <time.h>
 #include <unistd.h>
 
 enum { SLICE_BYTES = 256 << 10, FIRST_TERM = 1 };
@@ -134,10 +134,8 @@ enum rk_status rk_backup_file_write(const char *path, struct rk_backup_header he
                                     struct rk_storage_error *error)
 {
     char part[RK_FS_PATH_MAX];
-    struct timespec now;
     enum rk_status status;
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    header.saved_ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+    header.saved_ms = rk_clock_read_ms(CLOCK_REALTIME);
     header.program = RK_SLICE_LITERAL("rukund " RK_VERSION);
     int size = snprintf(part, sizeof(part), "%s.part", path);
     if (size < 0 || (size_t)size >= sizeof(part))

@@ -4,13 +4,13 @@
 #include "base/list.h"
 #include "base/slot.h"
 #include "rukund/commands/backup_file.h"
+#include "rukund/sys/clock.h"
 #include "state/contents.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 struct rk_migrate_record {
     uint64_t id;
@@ -22,13 +22,6 @@ struct message {
     uint64_t number;
     uint8_t id[];
 };
-
-static uint64_t wall_ms(void)
-{
-    struct timespec now;
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
 
 /* --- life ----------------------------------------------------------------------------- */
 
@@ -43,7 +36,8 @@ enum rk_status rk_migrate_file_new(struct rk_migrate_file **out, uint32_t group_
         const struct rk_machine_options options = {.struct_size = sizeof(options),
                                                    .group = i};
         status = rk_machine_new(&file->machines[i], &options);
-        if (status == RK_OK) rk_machine_fill_begin(file->machines[i], 1, wall_ms());
+        if (status == RK_OK)
+            rk_machine_fill_begin(file->machines[i], 1, rk_clock_read_ms(CLOCK_REALTIME));
     }
     if (status != RK_OK) {
         rk_migrate_file_free(file);
@@ -200,7 +194,7 @@ static enum rk_status group_give(void *context, struct rk_machine **out, uint64_
     (void)error;
     *out = output->file->machines[group];
     *index = group == 0 ? 1 : output->index;
-    if (group != 0) rk_machine_fill_begin(*out, *index, wall_ms());
+    if (group != 0) rk_machine_fill_begin(*out, *index, rk_clock_read_ms(CLOCK_REALTIME));
     return RK_OK;
 }
 

@@ -105,9 +105,7 @@ void rk_redis_print_metrics(const struct rk_redis_sources *from, struct rk_buf *
         {"rukun_lru_live", caches.is_live},
         {"rukun_lru_filling", caches.filling},
     };
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-        rk_metrics_head(out, rows[i].name);
-        rk_buf_printf(out, "%s %llu\n", rows[i].name, (unsigned long long)rows[i].value);
-    }
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
+        rk_metrics_print_one(out, rows[i].name, rows[i].value);
     print_durability_metric(from, out);
 }

@@ -2,20 +2,6 @@
 
 #include "host/host.h"
 
-static void topic_totals_add(struct rk_topic_stats *sum, const struct rk_topic_stats *more)
-{
-    sum->ready += more->ready;
-    sum->delayed += more->delayed;
-    sum->in_flight += more->in_flight;
-    sum->dead += more->dead;
-    sum->bytes += more->bytes;
-    sum->published += more->published;
-    sum->delivered += more->delivered;
-    sum->acked += more->acked;
-    sum->failed += more->failed;
-    sum->expired += more->expired;
-}
-
 /* Room is for two groups: the best so far, and those of the next one. */
 static void topics_take(struct rk_figures *out, uint32_t max, struct rk_machine *machine,
                         uint64_t now)
@@ -23,7 +9,7 @@ static void topics_take(struct rk_figures *out, uint32_t max, struct rk_machine 
     struct rk_topic_stats totals;
     uint64_t count;
     rk_machine_topic_totals(machine, &totals, &count);
-    topic_totals_add(&out->topic_totals, &totals);
+    rk_topic_stats_merge(&out->topic_totals, &totals);
     out->topics_all += count;
     out->topic_count +=
         rk_machine_largest_topics(machine, now, max, out->topics + out->topic_count);

@@ -2,12 +2,6 @@
  * bounds of buckets are real numbers, and the end is said. */
 #include "rukund/metrics/metrics.h"
 
-static bool begins(struct rk_slice line, const char *with)
-{
-    size_t size = strlen(with);
-    return line.size >= size && memcmp(line.data, with, size) == 0;
-}
-
 /* "# HELP name ..." */
 static void print_about(struct rk_buf *out, struct rk_slice line)
 {
@@ -48,7 +42,7 @@ void rk_metrics_open(struct rk_buf *out, struct rk_slice text)
         const uint8_t *end = memchr(text.data, '\n', text.size);
         size_t size = end != NULL ? (size_t)(end - text.data) + 1 : text.size;
         struct rk_slice line = rk_slice_of(text.data, size);
-        if (begins(line, "# "))
+        if (rk_slice_has_prefix(line, RK_SLICE_LITERAL("# ")))
             print_about(out, line);
         else
             print_sample(out, line);

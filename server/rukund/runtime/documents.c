@@ -12,24 +12,31 @@ struct rk_slice rk_document_ui(void)
     return rk_slice_of(rk_ui_page, rk_ui_page_size);
 }
 
+/* Appends the text as the next member of the open object or array. */
+static void member(struct rk_buf *out, const char *text)
+{
+    uint8_t last = out->size > 0 ? out->data[out->size - 1] : '{';
+    if (last != '{' && last != '[') rk_buf_append_string(out, ",");
+    rk_buf_append_string(out, text);
+}
+
 static void text_field(struct rk_buf *out, const char *name, const char *value)
 {
-    rk_buf_printf(out, "\"%s\":", name);
+    member(out, "\"");
+    rk_buf_printf(out, "%s\":", name);
     rk_json_text(out, value);
 }
 
 static void number_field(struct rk_buf *out, const char *name, uint64_t value)
 {
-    rk_buf_printf(out, "\"%s\":%llu", name, (unsigned long long)value);
+    member(out, "\"");
+    rk_buf_printf(out, "%s\":%llu", name, (unsigned long long)value);
 }
 
-/* As in positions; empty before the birth of the cluster. */
-static void history_field(struct rk_buf *out, uint64_t history)
+static void bool_field(struct rk_buf *out, const char *name, bool value)
 {
-    if (history == 0)
-        rk_buf_append_string(out, "\"history\":\"\"");
-    else
-        rk_buf_printf(out, "\"history\":\"%llx\"", (unsigned long long)history);
+    member(out, "\"");
+    rk_buf_printf(out, "%s\":%s", name, value ? "true" : "false");
 }
 
 static const char *const level_names[] = {
@@ -47,75 +54,59 @@ static void print_figures(struct rk_buf *out, const struct rk_host_node_status *
     for (int i = 0; i < RK_FIGURE_COUNT; i++) {
         /* Nothing is left on a full disk, which is to be said. */
         int known_by = i == RK_FIGURE_DISK_FREE ? RK_FIGURE_DISK_SIZE : i;
-        if (node->figures[known_by] != 0)
-            rk_buf_printf(out, ",\"%s\":%llu", names[i],
-                          (unsigned long long)node->figures[i]);
+        if (node->figures[known_by] != 0) number_field(out, names[i], node->figures[i]);
     }
     if (node->bounds[RK_ROOM_DISK] != 0)
-        rk_buf_printf(out, ",\"disk_bound\":%llu",
-                      (unsigned long long)node->bounds[RK_ROOM_DISK]);
-    if (node->behind != UINT64_MAX)
-        rk_buf_printf(out, ",\"behind\":%llu", (unsigned long long)node->behind);
-    if (node->knows_version != 0)
-        rk_buf_printf(out, ",\"knows_version\":%u", node->knows_version);
+        number_field(out, "disk_bound", node->bounds[RK_ROOM_DISK]);
+    if (node->behind != UINT64_MAX) number_field(out, "behind", node->behind);
+    if (node->knows_version != 0) number_field(out, "knows_version", node->knows_version);
     rk_buf_printf(out, ",\"clock_ms\":%lld", (long long)node->clock_ms);
 }
 
 static void print_nodes(struct rk_buf *out, const struct rk_host_status *status)
 {
     rk_buf_append_string(out, ",\"nodes\":[");
-    const char *comma = "";
     for (uint32_t i = 0; i < status->node_count; i++) {
         const struct rk_host_node_status *node = &status->nodes[i];
         if (strcmp(node->role, "removed") == 0) continue;
-        rk_buf_printf(out, "%s{", comma);
-        comma = ",";
+        member(out, "{");
         text_field(out, "name", node->name);
-        rk_buf_append_string(out, ",");
         number_field(out, "number", node->number);
-        rk_buf_append_string(out, ",");
         text_field(out, "http", node->http);
-        rk_buf_append_string(out, ",");
         text_field(out, "rpc", node->rpc);
-        rk_buf_append_string(out, ",");
         text_field(out, "peer", node->peer);
-        rk_buf_append_string(out, ",");
         text_field(out, "role", node->role);
-        rk_buf_printf(out, ",\"up\":%s,\"damaged\":%s,\"memory\":\"%s\",\"disk\":\"%s\"",
-                      node->is_up ? "true" : "false", node->is_damaged ? "true" : "false",
-                      level_names[node->levels[RK_ROOM_MEMORY]],
-                      level_names[node->levels[RK_ROOM_DISK]]);
+        bool_field(out, "up", node->is_up);
+        bool_field(out, "damaged", node->is_damaged);
+        text_field(out, "memory", level_names[node->levels[RK_ROOM_MEMORY]]);
+        text_field(out, "disk", level_names[node->levels[RK_ROOM_DISK]]);
         print_figures(out, node);
         rk_buf_append_string(out, "}");
     }
     rk_buf_append_string(out, "]");
 }
 
-/* Thousands of ranges, and hardly ever other ones: the text is kept. */
-static void print_slots(struct rk_buf *to, struct rk_documents *documents,
+/* The map has thousands of ranges and rarely changes, so its text is cached. */
+static void print_slots(struct rk_buf *out, struct rk_documents *documents,
                         const struct rk_host_status *status)
 {
-    struct rk_buf *out = &documents->slots_text;
+    struct rk_buf *text = &documents->slots_text;
     const uint16_t *slots = status->group_count > 0 ? status->slots : NULL;
     uint64_t version = slots != NULL ? status->map_version : 0;
-    if (out->size > 0 && !out->is_failed && documents->slots_version == version) {
-        rk_buf_append_slice(to, rk_buf_slice(out));
-        return;
+    if (text->size == 0 || text->is_failed || documents->slots_version != version) {
+        rk_buf_reset(text);
+        documents->slots_version = version;
+        for (uint32_t first = 0, last = 0; slots != NULL && last < RK_SLOT_COUNT; last++) {
+            if (last + 1 < RK_SLOT_COUNT && slots[last + 1] == slots[first]) continue;
+            member(text, "[");
+            rk_buf_printf(text, "%u,%u,%u]", first, last, slots[first]);
+            first = last + 1;
+        }
     }
-    rk_buf_reset(out);
-    documents->slots_version = version;
-    rk_buf_append_string(out, ",\"slots\":[");
-    for (uint32_t first = 0; slots != NULL && first < RK_SLOT_COUNT;) {
-        uint32_t last = first;
-        while (last + 1 < RK_SLOT_COUNT && slots[last + 1] == slots[first])
-            last++;
-        rk_buf_printf(out, "%s[%u,%u,%u]", first == 0 ? "" : ",", first, last,
-                      slots[first]);
-        first = last + 1;
-    }
+    member(out, "\"slots\":[");
+    rk_buf_append_slice(out, rk_buf_slice(text));
     rk_buf_append_string(out, "]");
-    rk_buf_append_slice(to, rk_buf_slice(out));
-    if (out->is_failed) to->is_failed = true;
+    if (text->is_failed) out->is_failed = true;
 }
 
 void rk_document_cluster(struct rk_buf *out, const struct rk_services *services,
@@ -125,12 +116,12 @@ void rk_document_cluster(struct rk_buf *out, const struct rk_services *services,
     rk_engine_status(services->engine, &status);
     rk_buf_append_string(out, "{");
     text_field(out, "cluster", status.cluster);
-    rk_buf_append_string(out, ",");
-    history_field(out, status.history);
-    rk_buf_append_string(out, ",");
+    /* As in read positions. Empty until the cluster has bootstrapped. */
+    rk_buf_append_string(out, ",\"history\":\"");
+    if (status.history != 0) rk_buf_printf(out, "%llx", (unsigned long long)status.history);
+    rk_buf_append_string(out, "\"");
     number_field(out, "map_version", status.map_version);
     if (is_hello) {
-        rk_buf_append_string(out, ",");
         text_field(out, "node", status.name);
         rk_buf_append_string(out, ",\"protocol\":1,\"json\":true");
         if (rk_events_are_here(services, RK_PART_LOCKS))
@@ -142,20 +133,18 @@ void rk_document_cluster(struct rk_buf *out, const struct rk_services *services,
                       (unsigned long long)services->config->max_body_bytes,
                       RK_DEPTH_MAX + RK_FRAME_DEPTH);
     }
-    rk_buf_append_string(out, ",");
     text_field(out, "engine", services->engine->ops->name);
     rk_buf_append_string(out, ",\"durability\":\"");
     /* This text needs no JSON escapes. */
     services->engine->ops->print_durability(services->engine, out);
-    rk_buf_append_string(out, "\",");
+    rk_buf_append_string(out, "\"");
     text_field(out, "version", RK_VERSION);
-    rk_buf_append_string(out, ",");
     number_field(out, "members_version", status.members_version);
-    rk_buf_printf(out, ",\"reconciled\":%s", status.is_reconciled ? "true" : "false");
+    bool_field(out, "reconciled", status.is_reconciled);
     print_nodes(out, &status);
     rk_buf_append_string(out, ",\"groups\":[");
     for (uint32_t i = 0; i < status.group_count; i++) {
-        rk_buf_printf(out, "%s{\"id\":%u,", i == 0 ? "" : ",", status.groups[i].id);
+        rk_buf_printf(out, "%s{\"id\":%u", i == 0 ? "" : ",", status.groups[i].id);
         text_field(out, "leader", status.groups[i].leader);
         rk_buf_printf(out, ",\"term\":%llu}", (unsigned long long)status.groups[i].term);
     }
@@ -167,13 +156,9 @@ void rk_document_cluster(struct rk_buf *out, const struct rk_services *services,
 static void print_group(struct rk_buf *out, const struct rk_host_group_status *group)
 {
     text_field(out, "role", group->role);
-    rk_buf_append_string(out, ",");
     number_field(out, "term", group->term);
-    rk_buf_append_string(out, ",");
     text_field(out, "leader", group->leader);
-    rk_buf_append_string(out, ",");
     number_field(out, "commit", group->commit);
-    rk_buf_append_string(out, ",");
     number_field(out, "applied", group->applied);
 }
 
@@ -183,33 +168,20 @@ void rk_document_raft(struct rk_buf *out, const struct rk_services *services)
     rk_engine_status(services->engine, &status);
     rk_buf_append_string(out, "{");
     text_field(out, "node", status.name);
-    rk_buf_append_string(out, ",");
     number_field(out, "number", status.number);
-    rk_buf_append_string(out, ",");
     text_field(out, "state", status.state);
-    rk_buf_append_string(out, ",");
-    if (status.group_count > 0) {
-        print_group(out, &status.groups[0]);
-        rk_buf_append_string(out, ",");
-    }
-    rk_buf_append_string(out, "\"groups\":[");
+    if (status.group_count > 0) print_group(out, &status.groups[0]);
+    member(out, "\"groups\":[");
     for (uint32_t i = 0; i < status.group_count; i++) {
         const struct rk_host_group_status *group = &status.groups[i];
-        rk_buf_printf(out, "%s{\"id\":%u,", i == 0 ? "" : ",", group->id);
+        rk_buf_printf(out, "%s{\"id\":%u", i == 0 ? "" : ",", group->id);
         print_group(out, group);
-        rk_buf_append_string(out, ",");
         number_field(out, "first_index", group->first_index);
-        rk_buf_append_string(out, ",");
         number_field(out, "last_index", group->last_index);
-        rk_buf_append_string(out, ",");
         number_field(out, "voters", group->voter_count);
-        rk_buf_append_string(out, ",");
         number_field(out, "learners", group->learner_count);
-        rk_buf_append_string(out, ",");
         number_field(out, "bytes", group->bytes);
-        rk_buf_append_string(out, ",");
         number_field(out, "objects", group->objects);
-        rk_buf_append_string(out, ",");
         number_field(out, "machine_version", group->machine_version);
         rk_buf_append_string(out, "}");
     }
@@ -221,16 +193,13 @@ void rk_document_raft(struct rk_buf *out, const struct rk_services *services)
 static void print_connectivity(struct rk_buf *out, const struct rk_documents *documents,
                                const struct rk_host_status *status)
 {
-    const char *comma = "";
     rk_buf_append_string(out, ",\"peer_errors\":[");
     for (uint32_t i = 0; i < status->node_count; i++) {
         const char *error =
             documents->peer_error(documents->context, status->nodes[i].name);
         if (error[0] == '\0') continue;
-        rk_buf_printf(out, "%s{", comma);
-        comma = ",";
+        member(out, "{");
         text_field(out, "node", status->nodes[i].name);
-        rk_buf_append_string(out, ",");
         text_field(out, "error", error);
         rk_buf_append_string(out, "}");
     }
@@ -248,14 +217,13 @@ bool rk_document_health(struct rk_buf *out, const struct rk_services *services)
     const struct rk_pressure *pressure = services->pressure;
     struct rk_engine *engine = services->engine;
     struct rk_host_status status;
-    rk_engine_status(services->engine, &status);
+    rk_engine_status(engine, &status);
     bool is_ready = status.has_quorum && status.is_caught_up && !status.is_damaged &&
                     !services->reactor->is_stopping;
-    rk_buf_printf(out, "{\"status\":\"%s\",", is_ready ? "ok" : "unavailable");
+    rk_buf_printf(out, "{\"status\":\"%s\"", is_ready ? "ok" : "unavailable");
     text_field(out, "node", status.name);
-    rk_buf_append_string(out, ",");
     text_field(out, "state", services->reactor->is_stopping ? "stopping" : status.state);
-    rk_buf_printf(out, ",\"quorum\":%s", status.has_quorum ? "true" : "false");
+    bool_field(out, "quorum", status.has_quorum);
     rk_buf_printf(out, ",\"memory\":{\"level\":\"%s\",\"used\":%llu,\"bound\":%llu}",
                   level_names[pressure->memory->level],
                   (unsigned long long)pressure->memory->used,
@@ -275,10 +243,7 @@ bool rk_document_health(struct rk_buf *out, const struct rk_services *services)
     const char *reason = engine->ops->reason != NULL ? engine->ops->reason(engine) : "";
     if (reason[0] == '\0' && status.has_quorum && !status.is_caught_up)
         reason = "the node is catching up with the cluster";
-    if (reason[0] != '\0') {
-        rk_buf_append_string(out, ",");
-        text_field(out, "reason", reason);
-    }
+    if (reason[0] != '\0') text_field(out, "reason", reason);
     rk_buf_append_string(out, "}");
     return is_ready;
 }
