@@ -4,6 +4,7 @@
 #include "rukund/net/tls_internal.h"
 
 #include "base/random.h"
+#include "certificate.h"
 
 #include <event2/event.h>
 #include <setjmp.h>
@@ -15,7 +16,6 @@
 #include <unistd.h>
 
 #include <cmocka.h>
-#include <openssl/pem.h>
 
 enum { CLIENTS = RK_TLS_AHEAD_COUNT_MAX + 3, TURNS = 300, TURNS_MAX = 10000 };
 
@@ -58,19 +58,7 @@ static void turn(void)
 static void make_tls(void)
 {
     char path[] = "/tmp/test_stream_tls-XXXXXX", error[RK_TLS_ERROR_MAX];
-    EVP_PKEY *key = EVP_EC_gen("P-256");
-    X509 *cert = X509_new();
-    assert_non_null(X509_gmtime_adj(X509_getm_notBefore(cert), -3600));
-    assert_non_null(X509_gmtime_adj(X509_getm_notAfter(cert), 86400));
-    assert_int_equal(X509_set_pubkey(cert, key), 1);
-    assert_true(X509_sign(cert, key, EVP_sha256()) > 0);
-    FILE *file = fdopen(mkstemp(path), "w");
-    assert_non_null(file);
-    assert_int_equal(PEM_write_X509(file, cert), 1);
-    assert_int_equal(PEM_write_PrivateKey(file, key, NULL, NULL, 0, NULL, NULL), 1);
-    assert_int_equal(fclose(file), 0);
-    X509_free(cert);
-    EVP_PKEY_free(key);
+    write_certificate(path);
     const struct rk_tls_files files = {.paths = {[RK_TLS_CERT] = path}};
     enum rk_status status = rk_tls_new(&bench.tls, &files, error);
     assert_int_equal(unlink(path), 0);

@@ -1,4 +1,4 @@
-#include "rukund/listener/strangers.h"
+#include "rukund/sys/address.h"
 
 #include <arpa/inet.h>
 #include <netinet/in.h>

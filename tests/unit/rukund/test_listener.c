@@ -1,0 +1,362 @@
+/* A toy protocol that echoes lines is added with one row. It must get limits, TLS,
+ * backpressure and shutdown from the listener module. */
+#include "rukund/listener/listener.h"
+
+#include "certificate.h"
+#include "rukund/auth/access_internal.h"
+
+#include <errno.h>
+#include <event2/event.h>
+#include <fcntl.h>
+#include <netinet/in.h>
+#include <setjmp.h>
+#include <signal.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+#include <openssl/ssl.h>
+
+enum { CONNECTIONS_MAX = 3, FIRST_REQUEST_MS = 60000, LARGE = 3 * RK_OUTPUT_PAUSE };
+
+struct echo {
+    unsigned lines, runs;
+};
+
+static unsigned lost_count, closed_count;
+
+static enum rk_status echo_open(struct rk_listener *listener)
+{
+    (void)listener;
+    return RK_OK;
+}
+
+static void echo_run(struct rk_listener *listener)
+{
+    ((struct echo *)listener->state)->runs++;
+}
+
+/* "large" gets a large response, "quit" closes, and "login" stands for a valid login. */
+static size_t echo_read(struct rk_connection *connection, struct rk_slice in)
+{
+    const uint8_t *end = memchr(in.data, '\n', in.size);
+    if (end == NULL) return 0;
+    struct rk_slice line = rk_slice_of(in.data, (size_t)(end - in.data) + 1);
+    struct rk_buf *out = &connection->stream.out;
+    ((struct echo *)connection->listener->state)->lines++;
+    rk_buf_append_slice(out, line);
+    if (rk_slice_is_equal(line, RK_SLICE_LITERAL("large\n")))
+        memset(rk_buf_extend(out, LARGE), 'x', LARGE);
+    if (rk_slice_is_equal(line, RK_SLICE_LITERAL("login\n")))
+        rk_connection_trust(connection);
+    if (rk_slice_is_equal(line, RK_SLICE_LITERAL("quit\n")))
+        rk_connection_finish(connection, FIRST_REQUEST_MS);
+    rk_stream_touch(&connection->stream);
+    return line.size;
+}
+
+static enum rk_status echo_reject(struct rk_listener *listener, struct rk_buf *out,
+                                  const struct rk_reply *problem)
+{
+    (void)listener;
+    rk_buf_printf(out, "ERR %s\n", problem->text);
+    return RK_OK;
+}
+
+static void echo_closed(struct rk_connection *connection, bool is_lost)
+{
+    (void)connection;
+    closed_count++;
+    lost_count += is_lost;
+}
+
+static const struct rk_protocol echo_protocol = {
+    .name = "echo",
+    .state_size = sizeof(struct echo),
+    .connection_size = sizeof(struct rk_connection),
+    .first_request_ms = FIRST_REQUEST_MS,
+    .plaintext_status = RK_EPROTO,
+    .tls_scheme = "echos",
+    .open = echo_open,
+    .run = echo_run,
+    .reject = echo_reject,
+    .read = echo_read,
+    .closed = echo_closed,
+};
+
+static const struct rk_listener_options row = {&echo_protocol, "127.0.0.1:0", "",
+                                               "advertise-echo", CONNECTIONS_MAX};
+
+/* The parts of a node that listeners use. */
+static struct node {
+    struct rk_config config;
+    struct rk_log log;
+    struct rk_metrics metrics;
+    struct rk_reactor reactor;
+    struct rk_streams streams;
+    struct rk_buffers buffers;
+    struct rk_calls calls;
+    struct rk_access access;
+    struct rk_buf text;
+    struct rk_services services;
+    struct rk_listeners *listeners;
+    struct rk_listener *echo;
+    uint64_t skew_us; /* added to the time of each iteration */
+} node;
+
+static void begin(void *context)
+{
+    (void)context;
+}
+
+static void open_node(bool has_tls)
+{
+    char program[] = "rukund", flag[] = "--tls-cert", path[] = "/tmp/test_listener-XXXXXX";
+    char *const arguments[] = {program, flag, path, NULL}, *const environment[] = {NULL};
+    char error[RK_CONFIG_ERROR_MAX];
+    memset(&node, 0, sizeof(node));
+    lost_count = closed_count = 0;
+    write_certificate(path);
+    assert_int_equal(
+        rk_config_load(&node.config, has_tls ? 3 : 1, arguments, environment, error),
+        RK_OK);
+    node.services = (struct rk_services){.config = &node.config,
+                                         .log = &node.log,
+                                         .metrics = &node.metrics,
+                                         .reactor = &node.reactor,
+                                         .streams = &node.streams,
+                                         .buffers = &node.buffers,
+                                         .calls = &node.calls,
+                                         .access = &node.access,
+                                         .reply_buf = &node.text};
+    node.reactor = (struct rk_reactor){.base = event_base_new(), .begin = begin};
+    rk_log_init(&node.log, "error", false, "test");
+    rk_list_init(&node.metrics.protocols);
+    rk_callers_init(&node.metrics.clients);
+    rk_callers_init(&node.metrics.tokens);
+    rk_streams_init(&node.streams, node.reactor.base);
+    rk_buffers_init(&node.buffers);
+    rk_calls_init(&node.calls, &node.services);
+    node.listeners = rk_listeners_new(&node.services);
+    assert_true(rk_listeners_bind(node.listeners, &row));
+    assert_true(rk_secure_open(node.listeners));
+    assert_int_equal(unlink(path), 0);
+    assert_int_equal(rk_listeners_open(node.listeners), RK_OK);
+    node.echo = rk_listeners_find(node.listeners, &echo_protocol);
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    rk_listeners_free(node.listeners);
+    event_base_free(node.reactor.base);
+    rk_calls_fini(&node.calls);
+    rk_callers_fini(&node.metrics.clients);
+    rk_callers_fini(&node.metrics.tokens);
+    rk_buf_fini(&node.text);
+    rk_log_fini(&node.log);
+    return 0;
+}
+
+static void iterate(void)
+{
+    (void)event_base_loop(node.reactor.base, EVLOOP_ONCE | EVLOOP_NONBLOCK);
+    node.reactor.start_us = rk_clock_us() + node.skew_us;
+    rk_streams_look(&node.streams, &node.reactor.is_late);
+    rk_listeners_run(node.listeners);
+    node.reactor.is_open = node.reactor.is_late = false;
+    rk_streams_flush(&node.streams);
+    rk_listeners_resume(node.listeners);
+}
+
+#define ITERATE_UNTIL(condition)                                                           \
+    for (uint64_t end_us = rk_clock_us() + 10000000; !(condition); iterate())              \
+    assert_true(rk_clock_us() < end_us)
+
+/* -1 if the connection is refused. */
+static int connect_client(void)
+{
+    struct sockaddr_in to = {.sin_family = AF_INET,
+                             .sin_port = htons(node.echo->bound.port),
+                             .sin_addr = {htonl(INADDR_LOOPBACK)}};
+    int fd = socket(AF_INET, SOCK_STREAM, 0);
+    if (connect(fd, (struct sockaddr *)&to, sizeof(to)) == 0 &&
+        fcntl(fd, F_SETFL, O_NONBLOCK) == 0)
+        return fd;
+    (void)close(fd);
+    return -1;
+}
+
+static void send_text(int fd, const char *text)
+{
+    assert_int_equal(send(fd, text, strlen(text), 0), strlen(text));
+}
+
+/* "" expects the end of the connection. */
+static void expect_text(int fd, const char *text)
+{
+    char got[128] = "";
+    ITERATE_UNTIL(recv(fd, got, sizeof(got) - 1, 0) >= 0 || errno != EAGAIN);
+    assert_string_equal(got, text);
+}
+
+static void expect_echo(int fd, const char *line)
+{
+    send_text(fd, line);
+    expect_text(fd, line);
+}
+
+static void test_connection_limit(void **state)
+{
+    int fds[CONNECTIONS_MAX];
+    (void)state;
+    open_node(false);
+    for (int i = 0; i < CONNECTIONS_MAX; i++)
+        expect_echo(fds[i] = connect_client(), "hello\n");
+    int extra = connect_client();
+    expect_text(extra, "");
+    assert_int_equal(node.echo->metrics.refused, 1);
+    (void)close(extra);
+    (void)close(fds[0]);
+    ITERATE_UNTIL(lost_count == 1);
+    expect_echo(fds[0] = connect_client(), "again\n");
+    for (int i = 0; i < CONNECTIONS_MAX; i++)
+        (void)close(fds[i]);
+}
+
+static void test_descriptor_limit(void **state)
+{
+    (void)state;
+    open_node(false);
+    int fd = connect_client();
+    node.listeners->descriptor_max = 0;
+    expect_text(fd, "");
+    assert_int_equal(node.echo->metrics.refused, 1);
+    (void)close(fd);
+}
+
+static void test_unauthenticated_clients_time_out(void **state)
+{
+    (void)state;
+    open_node(false);
+    int silent = connect_client(), trusted = connect_client();
+    expect_echo(silent, "hello\n");
+    expect_echo(trusted, "login\n");
+    node.skew_us = FIRST_REQUEST_MS * UINT64_C(1000);
+    expect_text(silent, "");
+    expect_echo(trusted, "hello\n");
+    (void)close(silent);
+    (void)close(trusted);
+}
+
+static void test_tls(void **state)
+{
+    char got[16] = "";
+    (void)state;
+    open_node(true);
+    SSL_CTX *context = SSL_CTX_new(TLS_client_method());
+    SSL *ssl = SSL_new(context);
+    int fd = connect_client(), plain = connect_client();
+    assert_int_equal(SSL_set_fd(ssl, fd), 1);
+    ITERATE_UNTIL(SSL_connect(ssl) == 1);
+    assert_int_equal(SSL_write(ssl, "secret\n", 7), 7);
+    ITERATE_UNTIL(SSL_read(ssl, got, sizeof(got) - 1) > 0);
+    assert_string_equal(got, "secret\n");
+
+    send_text(plain, "hello\n");
+    expect_text(plain, "ERR this port accepts TLS only: use echos://\n");
+    expect_text(plain, "");
+    assert_int_equal(node.metrics.tls_refused, 1);
+    assert_int_equal(((struct echo *)node.echo->state)->lines, 1);
+    SSL_free(ssl);
+    SSL_CTX_free(context);
+    (void)close(fd);
+    (void)close(plain);
+}
+
+static void test_a_slow_reader_is_not_read(void **state)
+{
+    static char bytes[1 << 20];
+    (void)state;
+    open_node(false);
+    const struct echo *echo = node.echo->state;
+    int fd = connect_client();
+    send_text(fd, "large\nnext\n");
+    ITERATE_UNTIL(echo->runs > 100 && echo->lines > 0);
+    assert_int_equal(echo->lines, 1);
+    assert_true(node.buffers.size >= LARGE);
+    ITERATE_UNTIL(((void)recv(fd, bytes, sizeof(bytes), 0), echo->lines == 2));
+    (void)close(fd);
+}
+
+static void test_finish_sends_the_response_and_discards_input(void **state)
+{
+    (void)state;
+    open_node(false);
+    int fd = connect_client();
+    send_text(fd, "quit\nignored\n");
+    expect_text(fd, "quit\n");
+    expect_text(fd, "");
+    assert_int_equal(closed_count, 0);
+    (void)close(fd);
+    ITERATE_UNTIL(closed_count == 1);
+}
+
+static void test_shutdown(void **state)
+{
+    char byte;
+    (void)state;
+    open_node(false);
+    int fd = connect_client();
+    expect_echo(fd, "before\n");
+    rk_listeners_stop(node.listeners);
+    assert_int_equal(connect_client(), -1);
+    expect_echo(fd, "during\n");
+    rk_listeners_free(node.listeners);
+    node.listeners = NULL;
+    assert_int_equal(closed_count, 1);
+    assert_int_equal(lost_count, 0);
+    assert_int_equal(fcntl(fd, F_SETFL, 0), 0);
+    assert_int_equal(recv(fd, &byte, 1, 0), 0);
+    (void)close(fd);
+}
+
+static void test_metrics_are_labelled_by_the_row(void **state)
+{
+    (void)state;
+    open_node(false);
+    rk_metrics_call(&node.metrics, &node.echo->metrics, RK_OP_CACHE_GET, RK_OK, 1);
+    rk_metrics_print_requests(&node.text, &node.metrics, 0);
+    rk_buf_u8(&node.text, 0);
+    assert_non_null(strstr((const char *)node.text.data,
+                           "{protocol=\"echo\",op=\"cache.get\",code=\"ok\"} 1\n"));
+}
+
+static void test_an_empty_address_disables_a_row(void **state)
+{
+    static const struct rk_protocol unused = {.name = "unused"};
+    const struct rk_listener_options disabled = {&unused, "", "", "", 0};
+    (void)state;
+    open_node(false);
+    assert_true(rk_listeners_bind(node.listeners, &disabled));
+    assert_null(rk_listeners_find(node.listeners, &unused));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_teardown(test_connection_limit, tear_down),
+        cmocka_unit_test_teardown(test_descriptor_limit, tear_down),
+        cmocka_unit_test_teardown(test_unauthenticated_clients_time_out, tear_down),
+        cmocka_unit_test_teardown(test_tls, tear_down),
+        cmocka_unit_test_teardown(test_a_slow_reader_is_not_read, tear_down),
+        cmocka_unit_test_teardown(test_finish_sends_the_response_and_discards_input,
+                                  tear_down),
+        cmocka_unit_test_teardown(test_shutdown, tear_down),
+        cmocka_unit_test_teardown(test_metrics_are_labelled_by_the_row, tear_down),
+        cmocka_unit_test_teardown(test_an_empty_address_disables_a_row, tear_down),
+    };
+    (void)signal(SIGPIPE, SIG_IGN);
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
