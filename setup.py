@@ -28,8 +28,10 @@ LAYER = "bindings/python"
 ADAPTERS = {"kombu_rukun": f"{LAYER}/kombu-rukun", "django_rukun": f"{LAYER}/django-rukun"}
 HEADERS = """
 Building rukun from source needs a C compiler, pkg-config and the headers of libevent,
-jansson, OpenSSL and xxhash. On Debian and Ubuntu, install them with:
-    apt-get install gcc pkg-config libevent-dev libjansson-dev libssl-dev libxxhash-dev
+jansson, msgpack-c, OpenSSL and xxhash. On Debian and Ubuntu, install them with:
+    apt-get install gcc pkg-config libevent-dev libjansson-dev libssl-dev libxxhash-dev \\
+        libmsgpack-dev
+On Debian 13, replace libmsgpack-dev with libmsgpack-c-dev.
 """
 
 

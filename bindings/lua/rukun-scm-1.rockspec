@@ -1,6 +1,6 @@
 -- From the top of the tree: luarocks make bindings/lua/rukun-scm-1.rockspec
--- Needed are a C compiler, cmake, pkg-config, swig and the headers of libevent, jansson and
--- xxhash. luarocks says for which Lua: --lua-version 5.1, 5.4 ...
+-- Needed are a C compiler, cmake, pkg-config, swig and the headers of libevent, jansson,
+-- msgpack-c and xxhash. luarocks says for which Lua: --lua-version 5.1, 5.4 ...
 rockspec_format = "3.0"
 package = "rukun"
 version = "scm-1"
@@ -17,6 +17,7 @@ dependencies = { "lua >= 5.1, < 5.5" }
 external_dependencies = {
     LIBEVENT = { header = "event2/event.h" },
     JANSSON = { header = "jansson.h" },
+    MSGPACK = { header = "msgpack.h" },
     XXHASH = { header = "xxhash.h" },
 }
 build = {

@@ -1,18 +1,26 @@
 pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET GLOBAL jansson)
 
+# Version 6 renamed the module. Debian 13's names an include directory that does not exist,
+# which the imported target of FindPkgConfig would reject.
+pkg_search_module(MSGPACK REQUIRED msgpack-c msgpack)
+find_path(RK_MSGPACK_INCLUDE_DIR msgpack.h HINTS ${MSGPACK_INCLUDE_DIRS} REQUIRED)
+add_library(rk_msgpack INTERFACE IMPORTED GLOBAL)
+target_include_directories(rk_msgpack INTERFACE ${RK_MSGPACK_INCLUDE_DIR})
+target_link_libraries(rk_msgpack INTERFACE ${MSGPACK_LINK_LIBRARIES})
+
 rk_library(rk_api
     SOURCES
         table.c reply_table.c fault.c position.c delivery_id.c cache_policy.c engines.c
         request_log.c reply_log.c lines.c kept.c rights.c scan.c
         encoding/in_json.c encoding/json.c encoding/json_text.c encoding/json_number.c
-        encoding/in_msgpack.c encoding/msgpack_keys.c
+        encoding/in_msgpack.c encoding/msgpack_keys.c encoding/pack.c encoding/unpack.c
         encoding/out.c encoding/real.c encoding/base64.c encoding/value.c
         encoding/request_read.c encoding/request_check.c encoding/request_write.c
         encoding/reply_read.c encoding/reply_write.c encoding/found.c
         docs/schema.c docs/schema_documents.c docs/schema_released.c docs/schema_routes.c
         docs/schema_problem.c docs/operation_docs.c docs/markdown.c docs/print.c
         docs/print_errors.c docs/print_reference.c
-    DEPENDS rk_base PkgConfig::JANSSON m)
+    DEPENDS rk_base PkgConfig::JANSSON rk_msgpack m)
 
 add_executable(rk_api_docs docs/api_docs.c)
 target_link_libraries(rk_api_docs PRIVATE rk_flags rk_api)

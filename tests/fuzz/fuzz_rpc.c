@@ -30,11 +30,11 @@ static void write_again(const struct rk_rpc_message *message)
     struct rk_buf out;
     bool is_request = message->kind == RK_RPC_REQUEST;
     rk_buf_init(&out);
-    rk_rpc_write_array(&out, is_request ? 4 : 3);
-    rk_rpc_write_uint(&out, (uint64_t)message->kind);
-    if (is_request) rk_rpc_write_uint(&out, message->id);
-    rk_rpc_write_text(&out, message->method);
-    rk_rpc_write_array(&out, message->params.size == 0 ? 0 : 1);
+    rk_pack_array(&out, is_request ? 4 : 3);
+    rk_pack_uint(&out, (uint64_t)message->kind);
+    if (is_request) rk_pack_uint(&out, message->id);
+    rk_pack_text(&out, message->method);
+    rk_pack_array(&out, message->params.size == 0 ? 0 : 1);
     rk_buf_append_slice(&out, message->params);
     RK_ASSERT(rk_buf_check(&out) == RK_OK);
     RK_ASSERT(rk_rpc_message_parse(&back, rk_buf_slice(&out)) == RK_OK);
@@ -91,8 +91,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     size_t measured;
     if (rk_msgpack_measure(whole, &measured) == RK_OK && (whole.data[0] & 0xf0) == 0x80)
         add_pair(whole);
-    uint64_t number;
-    (void)!rk_rpc_read_uint(&number, whole);
+    msgpack_unpacked tree;
+    RK_ASSERT((rk_unpack(&tree, whole) == RK_OK) ==
+              (rk_msgpack_depth(whole) <= RK_UNPACK_DEPTH_MAX));
+    msgpack_unpacked_destroy(&tree);
     struct rk_rpc_message message;
     if (rk_rpc_message_parse(&message, whole) == RK_OK) write_again(&message);
     return 0;

@@ -110,11 +110,11 @@ static void seed_rpc(const char *name, uint64_t id, const char *method,
     struct rk_buf out;
     rk_buf_init(&out);
     rk_buf_append(&out, sizes, sizeof(sizes));
-    rk_rpc_write_array(&out, id == 0 ? 3 : 4);
-    rk_rpc_write_uint(&out, id == 0 ? RK_RPC_NOTIFICATION : RK_RPC_REQUEST);
-    if (id != 0) rk_rpc_write_uint(&out, id);
-    rk_rpc_write_text(&out, rk_slice_of_string(method));
-    rk_rpc_write_array(&out, params.size == 0 ? 0 : 1);
+    rk_pack_array(&out, id == 0 ? 3 : 4);
+    rk_pack_uint(&out, id == 0 ? RK_RPC_NOTIFICATION : RK_RPC_REQUEST);
+    if (id != 0) rk_pack_uint(&out, id);
+    rk_pack_string(&out, method);
+    rk_pack_array(&out, params.size == 0 ? 0 : 1);
     rk_buf_append_slice(&out, params);
     seed_write("rpc", name, rk_buf_slice(&out));
     rk_buf_fini(&out);

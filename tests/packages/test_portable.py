@@ -14,6 +14,7 @@ BUILD = pathlib.Path(os.environ.get("RUKUN_BUILD", ROOT / "build/release"))
 #: By pkg-config name: the headers, and the libraries whose symbols they declare.
 DEPENDENCIES = {"libevent": (["event2"], ["event"]), "jansson": (["jansson*.h"], ["jansson"]),
                 "openssl": (["openssl"], ["ssl", "crypto"]),
+                "msgpack": (["msgpack.h", "msgpack"], ["msgpackc"]),
                 "libxxhash": (["xxh*.h"], ["xxhash"])}
 LINUX_ONLY = {"eventfd", "syscall", "getrandom", "madvise", "ioctl", "pthread_setname_np", "gettid",
               "program_invocation_short_name", "malloc_usable_size", "explicit_bzero", "backtrace"}

@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "base/alloc.h"
+#include "net/envelope.h"
 
 /* Moves the entries of a msgpack map out of it: at sending the call's own fields join them.
  */
@@ -14,17 +15,9 @@ static enum rk_status fields_take(struct rk_buf *fields, uint32_t *count,
                                   const struct rk_buf *map)
 {
     if (map->size == 0) return RK_ENOMEM;
-    size_t header = 1;
-    uint8_t first = map->data[0];
-    if ((first & 0xf0) == 0x80) {
-        *count = first & 0x0f;
-    } else if (first == 0xde && map->size >= 3) {
-        *count = (uint32_t)map->data[1] << 8 | map->data[2];
-        header = 3;
-    } else {
-        return RK_EPROTO;
-    }
-    rk_buf_append(fields, map->data + header, map->size - header);
+    struct rk_slice pairs = rk_buf_slice(map);
+    if (!rk_take_header(&pairs, RK_IN_MAP, count)) return RK_EPROTO;
+    rk_buf_append_slice(fields, pairs);
     return rk_buf_check(fields);
 }
 

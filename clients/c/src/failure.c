@@ -50,8 +50,8 @@ enum rk_status rk_fail_call(struct rk_call **out, struct rukun_client *client,
     if (reason != NULL && reason[0] != '\0') {
         char text[RK_REASON_MAX];
         call->reason_offset = call->fields.size;
-        rk_pack_key(&call->fields, "reason");
-        rk_pack_text(&call->fields, text, reason_clean(text, reason));
+        rk_pack_string(&call->fields, "reason");
+        rk_pack_text(&call->fields, rk_slice_of(text, reason_clean(text, reason)));
         call->field_count++;
     }
     if (rk_buf_check(&call->fields) != RK_OK) {

@@ -7,6 +7,7 @@
 #define RUKUN_INTERNAL_H
 
 #include "api/api.h"
+#include "api/encoding/unpack.h"
 #include "base/heap.h"
 #include "base/list.h"
 #include "base/random.h"
@@ -455,8 +456,8 @@ uint64_t rk_watch_next(const struct rukun_client *client);
 /* told.c: events, and questions where none are told. */
 void rk_told_tick(struct rukun_client *client, uint64_t now); /* before calls leave */
 uint64_t rk_told_next(struct rukun_client *client);
-void rk_told_answer(struct rk_link *link, bool is_problem, struct rk_slice body);
-void rk_told_event(struct rk_link *link, struct rk_slice event);
+void rk_told_answer(struct rk_link *link, bool is_problem, const msgpack_object *body);
+void rk_told_event(struct rk_link *link, const msgpack_object *event);
 void rk_told_closed(struct rk_link *link);
 
 /* lost.c: tells holders of their losses. */

@@ -129,18 +129,18 @@ static void send_hello(struct rk_link *link)
     struct rukun_client *client = link->client;
     struct rk_buf out;
     rk_buf_init(&out);
-    rk_pack_request(&out, RK_RPC_HELLO, "hello");
+    rk_envelope_request(&out, RK_RPC_HELLO, "hello");
     bool has_token = client->token[0] != '\0';
     rk_pack_map(&out, has_token ? 4 : 3);
-    rk_pack_key(&out, "protocol");
+    rk_pack_string(&out, "protocol");
     rk_pack_uint(&out, 1);
-    rk_pack_key(&out, "json");
-    rk_buf_u8(&out, 0xc3);
-    rk_pack_key(&out, "client");
-    rk_pack_key(&out, client->name);
+    rk_pack_string(&out, "json");
+    rk_pack_bool(&out, true);
+    rk_pack_string(&out, "client");
+    rk_pack_string(&out, client->name);
     if (has_token) {
-        rk_pack_key(&out, "token");
-        rk_pack_key(&out, client->token);
+        rk_pack_string(&out, "token");
+        rk_pack_string(&out, client->token);
     }
     if (rk_buf_check(&out) == RK_OK) rk_link_write(link, out.data, out.size);
     rk_buf_fini(&out);
@@ -151,7 +151,7 @@ void rk_link_ask(struct rk_link *link, uint64_t now)
     if (link->state != RK_LINK_READY || link->has_asked) return;
     struct rk_buf out;
     rk_buf_init(&out);
-    rk_pack_request(&out, RK_RPC_CLUSTER, "cluster.info");
+    rk_envelope_request(&out, RK_RPC_CLUSTER, "cluster.info");
     rk_pack_map(&out, 0);
     if (rk_buf_check(&out) == RK_OK) {
         rk_link_write(link, out.data, out.size);
@@ -188,15 +188,18 @@ static void hello_answered(struct rk_link *link, bool is_problem, struct rk_slic
         pthread_cond_broadcast(&client->changed);
         return;
     }
+    msgpack_unpacked hello;
+    enum rk_status status = rk_unpack(&hello, body);
+    link->has_json = rk_unpack_is_true_at(&hello.data, "json");
+    link->has_events = rk_unpack_is_true_at(&hello.data, "events");
+    link->has_changes = link->has_events || rk_unpack_is_true_at(&hello.data, "changes");
+    msgpack_unpacked_destroy(&hello);
     link->state = RK_LINK_READY;
-    link->has_json = rk_map_has_true(body, "json");
-    link->has_events = rk_map_has_true(body, "events");
-    link->has_changes = link->has_events || rk_map_has_true(body, "changes");
     link->down_ms = 0;
     bufferevent_set_timeouts(link->stream, NULL, NULL);
     client->is_pump_wanted = true;
     /* Another address of the same name may belong to a node that has joined its cluster. */
-    if (rk_topology_take_hello(client, body, &link->bounds) != RK_OK)
+    if (status != RK_OK || rk_topology_take_hello(client, body, &link->bounds) != RK_OK)
         connect_next(link, "the handshake response has no cluster document");
 }
 
@@ -248,22 +251,41 @@ static bool take_notification(struct rk_link *link, struct rk_slice at)
 {
     struct rk_slice method, params;
     if (!rk_take_object(&at, &method) || !rk_take_object(&at, &params)) return false;
-    if (rk_slice_is_equal(rk_text_of(method), RK_SLICE_LITERAL("event")) &&
-        params.data[0] == 0x91)
-        rk_told_event(link, rk_slice_of(params.data + 1, params.size - 1));
-    return true;
+    uint32_t count;
+    if (!rk_slice_is_equal(rk_text_of(method), RK_SLICE_LITERAL("event")) ||
+        !rk_take_header(&params, RK_IN_ARRAY, &count) || count != 1)
+        return true;
+    /* An unreadable event closes the connection, so that it is not lost unnoticed. */
+    msgpack_unpacked event;
+    bool is_read = rk_unpack(&event, params) == RK_OK;
+    if (is_read) rk_told_event(link, &event.data);
+    msgpack_unpacked_destroy(&event);
+    return is_read;
+}
+
+static bool subscription_answered(struct rk_link *link, uint64_t id, bool is_problem,
+                                  struct rk_slice body)
+{
+    msgpack_unpacked result;
+    bool is_read = rk_unpack(&result, body) == RK_OK;
+    if (is_read && id == RK_RPC_EVENTS)
+        rk_told_answer(link, is_problem, &result.data);
+    else if (is_read)
+        rk_near_answer(link, id, is_problem, &result.data);
+    msgpack_unpacked_destroy(&result);
+    return is_read;
 }
 
 /* One object [1, id, error, result], or a notification. */
 static bool take_message(struct rk_link *link, struct rk_slice message)
 {
     struct rukun_client *client = link->client;
-    if (message.size < 2 || (message.data[0] & 0xf0) != 0x90) return false;
-    uint32_t count = message.data[0] & 0x0f;
-    struct rk_slice at = rk_slice_of(message.data + 1, message.size - 1);
+    struct rk_slice at = message;
+    uint32_t count = 0;
     uint64_t kind = 0;
     uint64_t id = 0;
-    if (!rk_take_uint(&at, &kind)) return false;
+    if (!rk_take_header(&at, RK_IN_ARRAY, &count) || !rk_take_uint(&at, &kind))
+        return false;
     if (kind == 2) return take_notification(link, at);
     struct rk_slice error;
     struct rk_slice result;
@@ -287,14 +309,8 @@ static bool take_message(struct rk_link *link, struct rk_slice message)
         cluster_answered(link, is_problem, body);
         return true;
     }
-    if (id == RK_RPC_EVENTS) {
-        rk_told_answer(link, is_problem, body);
-        return true;
-    }
-    if (id >= RK_RPC_NEAR && id < RK_RPC_FIRST) {
-        rk_near_answer(link, id, is_problem, body);
-        return true;
-    }
+    if (id == RK_RPC_EVENTS || (id >= RK_RPC_NEAR && id < RK_RPC_FIRST))
+        return subscription_answered(link, id, is_problem, body);
     struct rk_call *call = rk_by_id_find(client, id);
     if (call == NULL || call->via != link) { /* given up meanwhile */
         if (rk_by_id_take_left(client, id) && !is_problem)

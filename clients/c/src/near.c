@@ -214,13 +214,12 @@ static bool next_field(struct rk_slice *at, struct rk_slice *name, struct rk_sli
 
 static void note_keys(struct rukun_near *near, struct rk_slice keys, uint64_t index)
 {
-    struct rk_slice key = rk_text_of(keys);
-    size_t head = keys.size > 0 && (keys.data[0] & 0xf0) == 0x90 ? 1 : 3;
-    if (key.size > 0 || keys.size < head) {
-        rk_near_table_change(&near->table, key, index);
+    struct rk_slice key;
+    uint32_t count;
+    if (!rk_take_header(&keys, RK_IN_ARRAY, &count)) {
+        rk_near_table_change(&near->table, rk_text_of(keys), index);
         return;
     }
-    keys = rk_slice_of(keys.data + head, keys.size - head);
     while (keys.size > 0 && rk_take_object(&keys, &key))
         rk_near_table_change(&near->table, rk_text_of(key), index);
 }

@@ -47,7 +47,7 @@ void rk_near_note(struct rk_call *call, const struct rk_reply *reply);
 void rk_near_tick(struct rukun_client *client, uint64_t now);
 uint64_t rk_near_next(const struct rukun_client *client);
 void rk_near_answer(struct rk_link *link, uint64_t id, bool is_problem,
-                    struct rk_slice body);
-void rk_near_event(struct rk_link *link, struct rk_slice event);
+                    const msgpack_object *body);
+void rk_near_event(struct rk_link *link, const msgpack_object *event);
 void rk_near_closed(struct rk_link *link);
 #endif

@@ -72,8 +72,8 @@ static void pack_place(struct rk_buf *out, const struct rk_near_stream *near)
                        (unsigned long long)near->place[group]);
         rk_buf_append_string(&text, item);
     }
-    rk_pack_key(out, "position");
-    rk_pack_text(out, (const char *)text.data, text.size);
+    rk_pack_string(out, "position");
+    rk_pack_text(out, rk_buf_slice(&text));
     if (text.is_failed) out->is_failed = true;
     rk_buf_fini(&text);
 }
@@ -96,12 +96,9 @@ static void leave(struct rk_near_stream *near)
     if (link == NULL) return;
     struct rk_buf out;
     rk_buf_init(&out);
-    rk_buf_u8(&out, 0x93);
-    rk_buf_u8(&out, 2);
-    rk_pack_key(&out, "events");
-    rk_buf_u8(&out, 0x91);
+    rk_envelope_notification(&out, "events");
     rk_pack_map(&out, 1);
-    rk_pack_key(&out, "stream");
+    rk_pack_string(&out, "stream");
     rk_pack_uint(&out, 1);
     write_out(link, &out);
 }
@@ -136,19 +133,19 @@ static void begin(struct rukun_client *client, struct rk_link *link, uint64_t no
     pthread_mutex_lock(&client->lock);
     near->told_version = near->version;
     rk_list_each (at, &client->near.all) {
-        rk_pack_key(&names, RK_CONTAINER(at, struct rukun_near, link)->cache);
+        rk_pack_string(&names, RK_CONTAINER(at, struct rukun_near, link)->cache);
         count++;
     }
     pthread_mutex_unlock(&client->lock);
-    rk_pack_request(&out, next_id(near), "events");
+    rk_envelope_request(&out, next_id(near), "events");
     rk_pack_map(&out, near->history != 0 ? 3 : 2);
-    rk_pack_key(&out, "stream");
+    rk_pack_string(&out, "stream");
     rk_pack_uint(&out, 1);
     if (near->history != 0) pack_place(&out, near);
-    rk_pack_key(&out, "caches");
-    rk_buf_u8(&out, 0xdc);
-    rk_buf_u8(&out, (uint8_t)(count >> 8));
-    rk_buf_u8(&out, (uint8_t)count);
+    rk_pack_string(&out, "caches");
+    size_t offset = out.size;
+    rk_pack_array(&out, UINT16_MAX);
+    rk_pack_set_count(&out, offset, count);
     rk_buf_append_slice(&out, rk_buf_slice(&names));
     if (names.is_failed) out.is_failed = true;
     rk_buf_fini(&names);
@@ -162,9 +159,9 @@ static void ask(struct rk_near_stream *near, uint64_t now)
 {
     struct rk_buf out;
     rk_buf_init(&out);
-    rk_pack_request(&out, next_id(near), "events.complete");
+    rk_envelope_request(&out, next_id(near), "events.complete");
     rk_pack_map(&out, 1);
-    rk_pack_key(&out, "stream");
+    rk_pack_string(&out, "stream");
     rk_pack_uint(&out, 1);
     near->asked_ms = now;
     write_out(near->link, &out);
@@ -223,12 +220,12 @@ static void clear_all(struct rukun_client *client)
     }
 }
 
-static void begun(struct rukun_client *client, struct rk_slice body)
+static void begun(struct rukun_client *client, const msgpack_object *body)
 {
     uint32_t group = 0;
     uint64_t index = 0;
-    bool is_gap = rk_map_has_true(body, "gap");
-    note_place(client, rk_map_text(body, "position"), 0, &group, &index);
+    bool is_gap = rk_unpack_is_true_at(body, "gap");
+    note_place(client, rk_unpack_text_at(body, "position"), 0, &group, &index);
     client->near.is_begun = true;
     client->near.asked_ms = 0;
     pthread_mutex_lock(&client->lock);
@@ -244,12 +241,12 @@ static void begun(struct rukun_client *client, struct rk_slice body)
     pthread_mutex_unlock(&client->lock);
 }
 
-static void confirmed(struct rukun_client *client, struct rk_slice body)
+static void confirmed(struct rukun_client *client, const msgpack_object *body)
 {
     struct rk_near_stream *stream = &client->near;
     uint32_t group = 0;
     uint64_t index = 0;
-    note_place(client, rk_map_text(body, "position"), 0, &group, &index);
+    note_place(client, rk_unpack_text_at(body, "position"), 0, &group, &index);
     stream->fresh_ms = stream->asked_ms;
     stream->asked_ms = 0;
     pthread_mutex_lock(&client->lock);
@@ -263,7 +260,7 @@ static void confirmed(struct rukun_client *client, struct rk_slice body)
 }
 
 void rk_near_answer(struct rk_link *link, uint64_t id, bool is_problem,
-                    struct rk_slice body)
+                    const msgpack_object *body)
 {
     struct rk_near_stream *near = &link->client->near;
     if (near->link != link || near->asked_ms == 0 || near->expected != id) return;
@@ -275,15 +272,18 @@ void rk_near_answer(struct rk_link *link, uint64_t id, bool is_problem,
         confirmed(link->client, body);
 }
 
-void rk_near_event(struct rk_link *link, struct rk_slice event)
+void rk_near_event(struct rk_link *link, const msgpack_object *event)
 {
     struct rukun_client *client = link->client;
     uint32_t group = 0;
     uint64_t index = 0;
     if (client->near.link != link) return;
-    bool is_gap = rk_slice_is_equal(rk_map_text(event, "kind"), RK_SLICE_LITERAL("gap"));
-    struct rk_slice cache = rk_map_text(event, "cache"), key = rk_map_text(event, "key");
-    note_place(client, rk_map_text(event, "position"), is_gap ? 0 : 1, &group, &index);
+    bool is_gap =
+        rk_slice_is_equal(rk_unpack_text_at(event, "kind"), RK_SLICE_LITERAL("gap"));
+    struct rk_slice cache = rk_unpack_text_at(event, "cache"),
+                    key = rk_unpack_text_at(event, "key");
+    note_place(client, rk_unpack_text_at(event, "position"), is_gap ? 0 : 1, &group,
+               &index);
     pthread_mutex_lock(&client->lock);
     if (is_gap) clear_all(client);
     rk_list_each (at, &client->near.all) {

@@ -91,30 +91,30 @@ static void pack_call_fields(struct rk_buf *out, struct rk_call *call, uint64_t 
                          (has_session ? 1 : 0) + (has_number ? 3 : 0) +
                          (has_position ? 1 : 0) + (may_forward ? 0 : 1));
     rk_buf_append_slice(out, rk_buf_slice(is_exact ? &call->exact : &call->fields));
-    rk_pack_key(out, "deadline_ms");
-    rk_pack_uint(out, left);
+    rk_pack_string(out, "deadline_ms");
+    rk_envelope_uint(out, left);
     if (has_session) {
-        rk_pack_key(out, "session");
-        rk_pack_key(out, call->lock->session);
+        rk_pack_string(out, "session");
+        rk_pack_string(out, call->lock->session);
     }
     if (has_number) {
-        rk_pack_key(out, "client");
-        rk_pack_key(out, client->id);
-        rk_pack_key(out, "seq");
-        rk_pack_uint(out, call->open.seq);
-        rk_pack_key(out, "first_unanswered");
-        rk_pack_uint(out, first_seq < call->open.seq ? first_seq : call->open.seq);
+        rk_pack_string(out, "client");
+        rk_pack_string(out, client->id);
+        rk_pack_string(out, "seq");
+        rk_envelope_uint(out, call->open.seq);
+        rk_pack_string(out, "first_unanswered");
+        rk_envelope_uint(out, first_seq < call->open.seq ? first_seq : call->open.seq);
     }
     if (has_position) {
         char text[64];
         int size = snprintf(text, sizeof(text), "%llx:%u=%llu", (unsigned long long)history,
                             call->group, (unsigned long long)index);
-        rk_pack_key(out, "position");
-        rk_pack_text(out, text, (size_t)size);
+        rk_pack_string(out, "position");
+        rk_pack_text(out, rk_slice_of(text, (size_t)size));
     }
     if (!may_forward) {
-        rk_pack_key(out, "forward");
-        rk_buf_u8(out, 0xc2);
+        rk_pack_string(out, "forward");
+        rk_pack_bool(out, false);
     }
 }
 
@@ -140,7 +140,7 @@ void rk_link_send(struct rk_link *link, struct rk_call *call, bool may_forward)
     if (call->is_wait) link->wait_count++;
     struct rk_buf out;
     rk_buf_init(&out);
-    rk_pack_request(&out, call->rpc_id, rk_op_info(call->op)->name);
+    rk_envelope_request(&out, call->rpc_id, rk_op_info(call->op)->name);
     pack_call_fields(&out, call, now, may_forward);
     call->sent_size = out.size;
     if (!out.is_failed && !rk_link_takes(link, call, out.size)) {
@@ -168,11 +168,8 @@ void rk_link_abandon(struct rk_call *call)
     if (link == NULL) return;
     struct rk_buf out;
     rk_buf_init(&out);
-    rk_buf_u8(&out, 0x93);
-    rk_buf_u8(&out, 2);
-    rk_pack_key(&out, "cancel");
-    rk_buf_u8(&out, 0x91);
-    rk_pack_uint(&out, call->rpc_id);
+    rk_envelope_notification(&out, "cancel");
+    rk_envelope_uint(&out, call->rpc_id);
     if (rk_buf_check(&out) == RK_OK && link->stream != NULL)
         rk_link_write(link, out.data, out.size);
     rk_buf_fini(&out);
@@ -189,13 +186,10 @@ void rk_link_say_closed(struct rk_link *link)
         return;
     struct rk_buf out;
     rk_buf_init(&out);
-    rk_buf_u8(&out, 0x93);
-    rk_buf_u8(&out, 2);
-    rk_pack_key(&out, "close");
-    rk_buf_u8(&out, 0x91);
+    rk_envelope_notification(&out, "close");
     rk_pack_map(&out, 1);
-    rk_pack_key(&out, "client");
-    rk_pack_key(&out, client->id);
+    rk_pack_string(&out, "client");
+    rk_pack_string(&out, client->id);
     bool is_good = rk_buf_check(&out) == RK_OK &&
                    (link->channel == NULL || rk_channel_seal(link->channel, &out));
     /* The loop has ended: nobody would write what a buffer holds. */

@@ -142,11 +142,11 @@ static void pack_wish(struct rk_buf *out, const struct rukun_client *client)
     (void)snprintf(owner, sizeof(owner), "%s/%s", client->name, client->id);
     bool has_session = told->session[0] != '\0';
     rk_pack_map(out, 1 + (has_session ? 1 : 0) + told->after_count);
-    rk_pack_key(out, "owner");
-    rk_pack_key(out, owner);
+    rk_pack_string(out, "owner");
+    rk_pack_string(out, owner);
     if (has_session) {
-        rk_pack_key(out, "session");
-        rk_pack_key(out, told->session);
+        rk_pack_string(out, "session");
+        rk_pack_string(out, told->session);
     }
     rk_buf_append_slice(out, rk_buf_slice(&told->after));
 }
@@ -163,9 +163,12 @@ static void leave(struct rukun_client *client)
     client->told.link = NULL;
     set_live(client, false);
     if (link == NULL || link->state != RK_LINK_READY) return;
-    static const uint8_t nothing[] = {0x93, 2,   0xa6, 'e',  'v', 'e',
-                                      'n',  't', 's',  0x91, 0x80};
-    rk_link_write(link, nothing, sizeof(nothing));
+    struct rk_buf out;
+    rk_buf_init(&out);
+    rk_envelope_notification(&out, "events");
+    rk_pack_map(&out, 0);
+    if (rk_buf_check(&out) == RK_OK) rk_link_write(link, out.data, out.size);
+    rk_buf_fini(&out);
 }
 
 static void begin(struct rukun_client *client, struct rk_link *link, const char *session)
@@ -176,7 +179,7 @@ static void begin(struct rukun_client *client, struct rk_link *link, const char 
     (void)snprintf(told->session, sizeof(told->session), "%s", session);
     struct rk_buf out;
     rk_buf_init(&out);
-    rk_pack_request(&out, RK_RPC_EVENTS, "events");
+    rk_envelope_request(&out, RK_RPC_EVENTS, "events");
     pack_wish(&out, client);
     if (rk_buf_check(&out) == RK_OK && rk_link_write(link, out.data, out.size))
         told->link = link;
@@ -215,23 +218,24 @@ void rk_told_closed(struct rk_link *link)
 /* --- what is told -------------------------------------------------------------------- */
 
 /* The next node goes on from there. */
-static void note_place(struct rk_told *told, struct rk_slice event)
+static void note_place(struct rk_told *told, const msgpack_object *event)
 {
-    struct rk_slice position, ordinal;
-    if (!rk_envelope_find(event, "position", &position)) return;
+    struct rk_slice position;
+    uint64_t ordinal;
+    if (!rk_unpack_text(&position, rk_unpack_find(event, "position"))) return;
     forget_place(told);
-    rk_pack_key(&told->after, "position");
-    rk_buf_append_slice(&told->after, position);
+    rk_pack_string(&told->after, "position");
+    rk_pack_text(&told->after, position);
     told->after_count = 1;
-    if (rk_envelope_find(event, "ordinal", &ordinal)) {
-        rk_pack_key(&told->after, "ordinal");
-        rk_buf_append_slice(&told->after, ordinal);
+    if (rk_unpack_uint(&ordinal, rk_unpack_find(event, "ordinal"))) {
+        rk_pack_string(&told->after, "ordinal");
+        rk_pack_uint(&told->after, ordinal);
         told->after_count = 2;
     }
     if (rk_buf_check(&told->after) != RK_OK) forget_place(told);
 }
 
-void rk_told_answer(struct rk_link *link, bool is_problem, struct rk_slice body)
+void rk_told_answer(struct rk_link *link, bool is_problem, const msgpack_object *body)
 {
     struct rukun_client *client = link->client;
     if (client->told.link != link) return; /* another one tells by now */
@@ -242,29 +246,30 @@ void rk_told_answer(struct rk_link *link, bool is_problem, struct rk_slice body)
     }
     note_place(&client->told, body);
     pthread_mutex_lock(&client->lock);
-    if (rk_map_has_true(body, "gap"))
-        rk_holds_gap(&client->holds, rk_map_uint(body, "fence"));
+    if (rk_unpack_is_true_at(body, "gap"))
+        rk_holds_gap(&client->holds, rk_unpack_uint_at(body, "fence"));
     client->holds.is_live = true;
     pthread_mutex_unlock(&client->lock);
 }
 
-void rk_told_event(struct rk_link *link, struct rk_slice event)
+void rk_told_event(struct rk_link *link, const msgpack_object *event)
 {
     struct rukun_client *client = link->client;
-    struct rk_slice kind = rk_map_text(event, "kind");
-    if (rk_map_uint(event, "stream") != 0) {
+    struct rk_slice kind = rk_unpack_text_at(event, "kind");
+    if (rk_unpack_uint_at(event, "stream") != 0) {
         rk_near_event(link, event);
         return;
     }
     if (rk_slice_is_equal(kind, RK_SLICE_LITERAL("session.ended")))
-        rk_session_ended(client, rk_map_text(event, "session"));
+        rk_session_ended(client, rk_unpack_text_at(event, "session"));
     pthread_mutex_lock(&client->lock);
     if (rk_slice_is_equal(kind, RK_SLICE_LITERAL("lock.lost")))
-        rk_holds_lose(&client->holds, rk_map_text(event, "resource"),
-                      rk_map_text(event, "owner"), rk_map_text(event, "session"),
-                      rk_map_uint(event, "fence"));
+        rk_holds_lose(&client->holds, rk_unpack_text_at(event, "resource"),
+                      rk_unpack_text_at(event, "owner"),
+                      rk_unpack_text_at(event, "session"),
+                      rk_unpack_uint_at(event, "fence"));
     else if (rk_slice_is_equal(kind, RK_SLICE_LITERAL("gap")))
-        rk_holds_gap(&client->holds, rk_map_uint(event, "fence"));
+        rk_holds_gap(&client->holds, rk_unpack_uint_at(event, "fence"));
     pthread_mutex_unlock(&client->lock);
     if (client->told.link == link) note_place(&client->told, event);
 }

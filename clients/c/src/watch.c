@@ -28,12 +28,12 @@ static void ask(struct rk_link *link, uint64_t now)
 {
     struct rk_buf out;
     rk_buf_init(&out);
-    rk_pack_request(&out, RK_RPC_PING, "lock.info");
+    rk_envelope_request(&out, RK_RPC_PING, "lock.info");
     rk_pack_map(&out, 2);
-    rk_pack_key(&out, "resource");
-    rk_pack_key(&out, "-");
-    rk_pack_key(&out, "consistency");
-    rk_pack_key(&out, "local");
+    rk_pack_string(&out, "resource");
+    rk_pack_string(&out, "-");
+    rk_pack_string(&out, "consistency");
+    rk_pack_string(&out, "local");
     if (rk_buf_check(&out) == RK_OK) rk_link_write(link, out.data, out.size);
     rk_buf_fini(&out);
     link->pinged_ms = now;

@@ -1,60 +1,31 @@
 #include "api/encoding/out.h"
 
+#include "api/encoding/pack.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
-static inline void put_be(struct rk_out *out, uint8_t code, uint64_t value, size_t size)
-{
-    uint8_t bytes[9] = {code};
-    for (size_t i = 0; i < size; i++)
-        bytes[1 + i] = (uint8_t)(value >> (8 * (size - 1 - i)));
-    rk_out_bytes(out, bytes, 1 + size);
-}
-
 void rk_out_map_begin(struct rk_out *out, struct rk_out_map *map, bool is_wide)
 {
-    *map = (struct rk_out_map){.header_at = out->buf->size, .is_wide = is_wide};
-    if (!out->is_msgpack)
-        rk_out_byte(out, '{');
-    else if (is_wide)
-        put_be(out, 0xde, 0, 2);
+    *map = (struct rk_out_map){.header_at = out->buf->size};
+    if (out->is_msgpack)
+        rk_pack_map(out->buf, is_wide ? UINT16_MAX : 0);
     else
-        rk_out_byte(out, 0x80);
+        rk_out_byte(out, '{');
 }
 
 void rk_out_map_end(struct rk_out *out, const struct rk_out_map *map)
 {
-    if (!out->is_msgpack) {
-        rk_out_byte(out, '}');
-        return;
-    }
-    if (out->buf->is_failed) return;
-    uint8_t *header = out->buf->data + map->header_at;
-    if (map->is_wide) {
-        header[1] = (uint8_t)(map->count >> 8);
-        header[2] = (uint8_t)map->count;
-    } else {
-        header[0] = (uint8_t)(0x80 | map->count);
-    }
-}
-
-static void text_header(struct rk_out *out, size_t size)
-{
-    if (size < 32)
-        rk_out_byte(out, (uint8_t)(0xa0 | size));
-    else if (size <= UINT8_MAX)
-        put_be(out, 0xd9, size, 1);
-    else if (size <= UINT16_MAX)
-        put_be(out, 0xda, size, 2);
+    if (out->is_msgpack)
+        rk_pack_set_count(out->buf, map->header_at, map->count);
     else
-        put_be(out, 0xdb, size, 4);
+        rk_out_byte(out, '}');
 }
 
 void rk_out_key(struct rk_out *out, struct rk_out_map *map, const char *name, size_t size)
 {
     if (out->is_msgpack) {
-        text_header(out, size);
-        rk_out_bytes(out, name, size);
+        rk_pack_text(out->buf, rk_slice_of(name, size));
     } else {
         if (map->count > 0) rk_out_byte(out, ',');
         rk_out_byte(out, '"');
@@ -76,12 +47,8 @@ void rk_out_list_begin(struct rk_out *out, uint32_t count)
 {
     if (!out->is_msgpack)
         rk_out_byte(out, '[');
-    else if (count < 16)
-        rk_out_byte(out, (uint8_t)(0x90 | count));
-    else if (count <= UINT16_MAX)
-        put_be(out, 0xdc, count, 2);
     else
-        put_be(out, 0xdd, count, 4);
+        rk_pack_array(out->buf, count);
 }
 
 void rk_out_item(struct rk_out *out, uint32_t index)
@@ -110,16 +77,8 @@ void rk_out_uint(struct rk_out *out, uint64_t value)
 {
     if (!out->is_msgpack)
         decimal(out, false, value);
-    else if (value < 0x80)
-        rk_out_byte(out, (uint8_t)value);
-    else if (value <= UINT8_MAX)
-        put_be(out, 0xcc, value, 1);
-    else if (value <= UINT16_MAX)
-        put_be(out, 0xcd, value, 2);
-    else if (value <= UINT32_MAX)
-        put_be(out, 0xce, value, 4);
     else
-        put_be(out, 0xcf, value, 8);
+        rk_pack_uint(out->buf, value);
 }
 
 void rk_out_int(struct rk_out *out, int64_t value)
@@ -128,22 +87,14 @@ void rk_out_int(struct rk_out *out, int64_t value)
         rk_out_uint(out, (uint64_t)value);
     else if (!out->is_msgpack)
         decimal(out, true, 0 - (uint64_t)value);
-    else if (value >= -32)
-        rk_out_byte(out, (uint8_t)value);
-    else if (value >= INT8_MIN)
-        put_be(out, 0xd0, (uint64_t)value, 1);
-    else if (value >= INT16_MIN)
-        put_be(out, 0xd1, (uint64_t)value, 2);
-    else if (value >= INT32_MIN)
-        put_be(out, 0xd2, (uint64_t)value, 4);
     else
-        put_be(out, 0xd3, (uint64_t)value, 8);
+        rk_pack_int(out->buf, value);
 }
 
 void rk_out_bool(struct rk_out *out, bool value)
 {
     if (out->is_msgpack)
-        rk_out_byte(out, value ? 0xc3 : 0xc2);
+        rk_pack_bool(out->buf, value);
     else if (value)
         rk_out_bytes(out, "true", 4);
     else
@@ -153,7 +104,7 @@ void rk_out_bool(struct rk_out *out, bool value)
 void rk_out_nil(struct rk_out *out)
 {
     if (out->is_msgpack)
-        rk_out_byte(out, 0xc0);
+        rk_pack_nil(out->buf);
     else
         rk_out_bytes(out, "null", 4);
 }
@@ -161,9 +112,7 @@ void rk_out_nil(struct rk_out *out)
 void rk_out_real(struct rk_out *out, double value)
 {
     if (out->is_msgpack) {
-        uint64_t bits;
-        memcpy(&bits, &value, 8);
-        put_be(out, 0xcb, bits, 8);
+        rk_pack_real(out->buf, value);
         return;
     }
     char text[RK_REAL_SIZE];
@@ -212,8 +161,7 @@ static void escape(struct rk_out *out, uint8_t byte)
 void rk_out_text(struct rk_out *out, struct rk_slice text)
 {
     if (out->is_msgpack) {
-        text_header(out, text.size);
-        rk_out_bytes(out, text.data, text.size);
+        rk_pack_text(out->buf, text);
         return;
     }
     rk_out_byte(out, '"');
@@ -235,13 +183,7 @@ void rk_out_binary(struct rk_out *out, struct rk_slice bytes)
         rk_out_byte(out, '"');
         return;
     }
-    if (bytes.size <= UINT8_MAX)
-        put_be(out, 0xc4, bytes.size, 1);
-    else if (bytes.size <= UINT16_MAX)
-        put_be(out, 0xc5, bytes.size, 2);
-    else
-        put_be(out, 0xc6, bytes.size, 4);
-    rk_out_bytes(out, bytes.data, bytes.size);
+    rk_pack_binary(out->buf, bytes);
 }
 
 static void key_with(struct rk_out *out, struct rk_out_map *map, const char *name,

@@ -25,7 +25,6 @@ struct rk_out {
 struct rk_out_map {
     size_t header_at;
     uint32_t count;
-    bool is_wide; /* msgpack: may have more than 15 pairs */
 };
 
 static inline void rk_out_bytes(struct rk_out *out, const void *data, size_t size)
@@ -44,6 +43,7 @@ static inline void rk_out_byte(struct rk_out *out, uint8_t byte)
     rk_out_bytes(out, &byte, 1);
 }
 
+/* is_wide: it may have more than 15 pairs. */
 void rk_out_map_begin(struct rk_out *out, struct rk_out_map *map, bool is_wide);
 void rk_out_map_end(struct rk_out *out, const struct rk_out_map *map);
 /* name is plain: nothing in it needs an escape. */

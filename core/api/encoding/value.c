@@ -1,6 +1,7 @@
 /* A user's value from one encoding into another. */
 #include "api/encoding/in.h"
 #include "api/encoding/out.h"
+#include "api/encoding/pack.h"
 
 #include <math.h>
 #include <stdio.h>
@@ -52,11 +53,12 @@ static enum rk_status write_map(struct rk_out *out, const struct rk_in *in,
     if (!out->is_msgpack) {
         rk_out_map_begin(out, &map, false);
     } else if (in->count < 16) {
-        rk_out_byte(out, (uint8_t)(0x80 | in->count));
+        rk_pack_map(out->buf, in->count);
     } else {
-        uint8_t header[5] = {0xdf, (uint8_t)(in->count >> 24), (uint8_t)(in->count >> 16),
-                             (uint8_t)(in->count >> 8), (uint8_t)in->count};
-        rk_out_bytes(out, header, sizeof(header));
+        /* Stored values and their hashes depend on the 32-bit header. */
+        size_t offset = out->buf->size;
+        rk_pack_map(out->buf, UINT32_MAX);
+        rk_pack_set_count(out->buf, offset, in->count);
     }
     rk_in_walk_init(&walk, in);
     while (status == RK_OK && rk_in_next(&walk, &key, &item)) {

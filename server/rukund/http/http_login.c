@@ -3,10 +3,10 @@
  * from the page itself. */
 #include "rukund/http/http_internal.h"
 
+#include "api/encoding/unpack.h"
 #include "base/alloc.h"
 #include "base/token.h"
 #include "rukund/http/http_head.h"
-#include "rukund/rpc/rpc_message.h"
 
 #include <event2/bufferevent.h>
 #include <inttypes.h>
@@ -280,12 +280,14 @@ static bool read_token(struct http_request *in, struct rk_slice *out)
     struct rk_value json = {rk_http_body(in->request, RK_ANSWERS_SMALL), RK_ENCODING_JSON},
                     packed;
     struct rk_arena *arena = &in->http->worker->arena;
-    struct rk_slice value;
+    msgpack_unpacked body = {0};
     rk_arena_reset(arena);
-    if (rk_value_check(json, &(struct rk_api_error){RK_OK, "", ""}) == RK_OK &&
-        rk_value_convert(&packed, json, RK_ENCODING_MSGPACK, arena) == RK_OK &&
-        rk_rpc_map_find(packed.bytes, "token", &value) &&
-        rk_rpc_read_text(out, value) == RK_OK) {
+    bool has_token = rk_value_check(json, &(struct rk_api_error){RK_OK, "", ""}) == RK_OK &&
+                     rk_value_convert(&packed, json, RK_ENCODING_MSGPACK, arena) == RK_OK &&
+                     rk_unpack(&body, packed.bytes) == RK_OK &&
+                     rk_unpack_text(out, rk_unpack_find(&body.data, "token"));
+    msgpack_unpacked_destroy(&body);
+    if (has_token) {
         *out = rk_token_trim(*out);
         if (is_plain(*out)) return true;
     }

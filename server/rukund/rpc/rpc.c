@@ -118,7 +118,11 @@ static struct rk_list *list_behind(struct rk_call *base)
 static void abandon(struct rpc_connection *connection, struct rk_slice params)
 {
     uint64_t id;
-    if (rk_rpc_read_uint(&id, params) != RK_OK) {
+    msgpack_unpacked number;
+    bool is_valid =
+        rk_unpack(&number, params) == RK_OK && rk_unpack_uint(&id, &number.data);
+    msgpack_unpacked_destroy(&number);
+    if (!is_valid) {
         connection->rpc->services->metrics->bad_requests++;
         return;
     }
@@ -231,6 +235,18 @@ static void start(struct rpc_connection *connection, const struct rk_rpc_message
     rk_arena_reset(arena);
     rk_rpc_read_request(&asked, message, arena);
     rk_rpc_start(connection, message, &asked);
+}
+
+bool rk_rpc_unpack_params(msgpack_unpacked *out, struct rpc_connection *connection,
+                          const struct rk_rpc_message *message)
+{
+    enum rk_status status = rk_unpack(out, message->params);
+    if (status == RK_OK || message->params.size == 0) return true;
+    rk_rpc_refuse(connection, message, RK_OP_NONE, status, NULL, "%s",
+                  status == RK_ENOMEM
+                      ? "out of memory while reading the request; retry later"
+                      : "the parameters are too deeply nested or too large");
+    return false;
 }
 
 void rk_rpc_refuse_message(struct rpc_connection *connection)
@@ -358,11 +374,11 @@ static enum rk_status reject(struct rk_listener *listener, struct rk_buf *out,
     const struct rk_services *services = listener->services;
     if (problem->status == RK_EPROTO) services->metrics->bad_requests++;
     rk_arena_reset(services->reply_arena);
-    rk_rpc_write_array(out, 4);
-    rk_rpc_write_uint(out, 1);
-    rk_rpc_write_nil(out);
+    rk_pack_array(out, 4);
+    rk_pack_uint(out, 1);
+    rk_pack_nil(out);
     enum rk_status status = rk_reply_to_msgpack(out, problem, services->reply_arena);
-    rk_rpc_write_nil(out);
+    rk_pack_nil(out);
     return status;
 }
 

@@ -6,48 +6,34 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-enum rk_status rk_rpc_read_stream(uint32_t *out, struct rk_slice params)
+enum rk_status rk_rpc_read_stream(uint32_t *out, const msgpack_object *params)
 {
-    struct rk_slice value;
+    const msgpack_object *value = rk_unpack_find(params, "stream");
     uint64_t number = 0;
-    if (rk_rpc_map_find(params, "stream", &value) &&
-        (rk_rpc_read_uint(&number, value) != RK_OK || number >= RK_RPC_STREAMS))
+    if (value != NULL && (!rk_unpack_uint(&number, value) || number >= RK_RPC_STREAMS))
         return RK_EINVAL;
     *out = (uint32_t)number;
     return RK_OK;
 }
 
-/* An array of texts. */
-static enum rk_status read_texts(struct rk_strings *out, struct rk_slice array,
+static enum rk_status read_texts(struct rk_strings *out, const msgpack_object *array,
                                  struct rk_arena *arena)
 {
-    uint32_t count = 0, at = 1;
-    if (array.size > 0 && (array.data[0] & 0xf0) == 0x90) {
-        count = array.data[0] & 0x0f;
-    } else if (array.size > 2 && array.data[0] == 0xdc) {
-        count = (uint32_t)array.data[1] << 8 | array.data[2];
-        at = 3;
-    } else {
+    if (array->type != MSGPACK_OBJECT_ARRAY || array->via.array.size > UINT16_MAX)
         return RK_EINVAL;
-    }
-    out->items = rk_arena_calloc(arena, count + 1, sizeof(*out->items));
+    out->count = array->via.array.size;
+    out->items = rk_arena_calloc(arena, out->count + 1, sizeof(*out->items));
     if (out->items == NULL) return RK_ENOMEM;
-    for (out->count = 0; out->count < count; out->count++) {
-        struct rk_slice rest = rk_slice_of(array.data + at, array.size - at);
-        size_t size;
-        if (rk_msgpack_measure(rest, &size) != RK_OK ||
-            rk_rpc_read_text(&out->items[out->count], rk_slice_of(rest.data, size)) !=
-                RK_OK)
-            return RK_EINVAL;
-        at += (uint32_t)size;
-    }
+    for (uint32_t i = 0; i < out->count; i++)
+        if (!rk_unpack_text(&out->items[i], &array->via.array.ptr[i])) return RK_EINVAL;
     return RK_OK;
 }
 
-enum rk_status rk_rpc_read_wish(struct rk_event_wish *out, struct rk_slice params,
+enum rk_status rk_rpc_read_wish(struct rk_event_wish *out, const msgpack_object *params,
                                 struct rk_arena *arena, const char **field)
 {
-    struct rk_slice value, text = RK_SLICE_EMPTY;
+    const msgpack_object *value;
+    struct rk_slice text = RK_SLICE_EMPTY;
     uint64_t ordinal = UINT32_MAX;
     *out = (struct rk_event_wish){.ordinal = UINT32_MAX};
     const struct {
@@ -61,17 +47,19 @@ enum rk_status rk_rpc_read_wish(struct rk_event_wish *out, struct rk_slice param
     };
     for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {
         *field = fields[i].name;
-        if (!rk_rpc_map_find(params, *field, &value)) continue;
-        enum rk_status status = fields[i].text != NULL
-                                    ? rk_rpc_read_text(fields[i].text, value)
-                                    : read_texts(fields[i].texts, value, arena);
+        value = rk_unpack_find(params, *field);
+        if (value == NULL) continue;
+        enum rk_status status = fields[i].text == NULL
+                                    ? read_texts(fields[i].texts, value, arena)
+                                : rk_unpack_text(fields[i].text, value) ? RK_OK
+                                                                        : RK_EINVAL;
         if (status != RK_OK) return status;
     }
     *field = "position";
     if (rk_position_parse(&out->after, text, arena) != RK_OK) return RK_EINVAL;
     *field = "ordinal";
-    if (rk_rpc_map_find(params, *field, &value) &&
-        (rk_rpc_read_uint(&ordinal, value) != RK_OK || ordinal > UINT32_MAX))
+    value = rk_unpack_find(params, *field);
+    if (value != NULL && (!rk_unpack_uint(&ordinal, value) || ordinal > UINT32_MAX))
         return RK_EINVAL;
     out->ordinal = (uint32_t)ordinal;
     return RK_OK;
@@ -79,20 +67,20 @@ enum rk_status rk_rpc_read_wish(struct rk_event_wish *out, struct rk_slice param
 
 static void write_text(struct rk_buf *out, const char *name, struct rk_slice text)
 {
-    rk_rpc_write_text(out, rk_slice_of_string(name));
-    rk_rpc_write_text(out, text);
+    rk_pack_string(out, name);
+    rk_pack_text(out, text);
 }
 
 static void write_uint(struct rk_buf *out, const char *name, uint64_t value)
 {
-    rk_rpc_write_text(out, rk_slice_of_string(name));
-    rk_rpc_write_uint(out, value);
+    rk_pack_string(out, name);
+    rk_pack_uint(out, value);
 }
 
 static void write_bool(struct rk_buf *out, const char *name, bool value)
 {
-    rk_rpc_write_text(out, rk_slice_of_string(name));
-    rk_buf_u8(out, value ? 0xc3 : 0xc2);
+    rk_pack_string(out, name);
+    rk_pack_bool(out, value);
 }
 
 /* Up to where the stream was told all. */
@@ -112,10 +100,10 @@ static void write_place(struct rk_buf *out, const struct rk_events *events,
 
 static void begin_answer(struct rk_buf *out, uint64_t id)
 {
-    rk_rpc_write_array(out, 4);
-    rk_rpc_write_uint(out, 1);
-    rk_rpc_write_uint(out, id);
-    rk_rpc_write_nil(out);
+    rk_pack_array(out, 4);
+    rk_pack_uint(out, 1);
+    rk_pack_uint(out, id);
+    rk_pack_nil(out);
 }
 
 void rk_rpc_write_start(struct rk_buf *out, uint64_t id, const struct rk_events *events,
@@ -123,7 +111,7 @@ void rk_rpc_write_start(struct rk_buf *out, uint64_t id, const struct rk_events 
                         const struct rk_event_start *start)
 {
     begin_answer(out, id);
-    rk_rpc_write_map(out, 3);
+    rk_pack_map(out, 3);
     write_place(out, events, stream);
     write_uint(out, "fence", start->fence);
     write_bool(out, "gap", start->is_gap);
@@ -133,7 +121,7 @@ void rk_rpc_write_complete(struct rk_buf *out, uint64_t id, const struct rk_even
                            const struct rk_rpc_stream *stream, uint64_t age_us)
 {
     begin_answer(out, id);
-    rk_rpc_write_map(out, 2);
+    rk_pack_map(out, 2);
     write_place(out, events, stream);
     write_uint(out, "age_us", age_us);
 }
@@ -143,7 +131,7 @@ static void write_gap(struct rk_buf *out, const struct rk_events *events,
 {
     struct rk_event_start now;
     rk_events_now(events, &now);
-    rk_rpc_write_map(out, (group == 0 ? 3u : 2u) + (stream->number != 0 ? 1u : 0u));
+    rk_pack_map(out, (group == 0 ? 3u : 2u) + (stream->number != 0 ? 1u : 0u));
     write_text(out, "kind", RK_SLICE_LITERAL("gap"));
     write_place(out, events, stream);
     if (group == 0) write_uint(out, "fence", now.fence);
@@ -181,14 +169,14 @@ void rk_rpc_write_event(struct rk_buf *out, const struct rk_events *events,
 {
     const struct rk_event *event = told->event;
     char position[64];
-    rk_rpc_write_array(out, 3);
-    rk_rpc_write_uint(out, RK_RPC_NOTIFICATION);
-    rk_rpc_write_text(out, RK_SLICE_LITERAL("event"));
-    rk_rpc_write_array(out, 1);
+    rk_pack_array(out, 3);
+    rk_pack_uint(out, RK_RPC_NOTIFICATION);
+    rk_pack_text(out, RK_SLICE_LITERAL("event"));
+    rk_pack_array(out, 1);
     if (event == NULL) {
         write_gap(out, events, stream, told->group);
     } else {
-        rk_rpc_write_map(out, 3 + field_count(event) + (stream->number != 0 ? 1u : 0u));
+        rk_pack_map(out, 3 + field_count(event) + (stream->number != 0 ? 1u : 0u));
         (void)snprintf(position, sizeof(position), "%" PRIx64 ":%u=%" PRIu64,
                        rk_host_history(events->services->host), told->group, event->index);
         write_text(out, "kind", rk_slice_of_string(rk_event_name(event->kind)));

@@ -3,6 +3,7 @@
 #ifndef RK_RUKUND_RPC_EVENTS_H
 #define RK_RUKUND_RPC_EVENTS_H
 
+#include "api/encoding/unpack.h"
 #include "base/arena.h"
 #include "rukund/runtime/events.h"
 
@@ -17,10 +18,11 @@ struct rk_rpc_stream {
 };
 
 /* Which stream the one parameter of `events` and `events.complete` is about. RK_EINVAL. */
-RK_MUST_CHECK enum rk_status rk_rpc_read_stream(uint32_t *out, struct rk_slice params);
+RK_MUST_CHECK enum rk_status rk_rpc_read_stream(uint32_t *out,
+                                                const msgpack_object *params);
 /* The rest of that of `events`. RK_EINVAL, and *field names which of its fields. */
 RK_MUST_CHECK enum rk_status rk_rpc_read_wish(struct rk_event_wish *out,
-                                              struct rk_slice params,
+                                              const msgpack_object *params,
                                               struct rk_arena *arena, const char **field);
 /* Whole messages: the answers to both, and notifications. */
 void rk_rpc_write_start(struct rk_buf *out, uint64_t id, const struct rk_events *events,

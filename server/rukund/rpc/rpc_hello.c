@@ -50,14 +50,14 @@ static void on_logged_out(struct rk_login *login)
 }
 
 /* False: it was refused, or the hello is to be read again in a while. */
-static bool log_in(struct rpc_connection *connection, const struct rk_rpc_message *message)
+static bool log_in(struct rpc_connection *connection, const struct rk_rpc_message *message,
+                   const msgpack_object *params)
 {
     struct rk_login *login = &connection->base.login;
-    struct rk_slice value, token = RK_SLICE_EMPTY;
+    const msgpack_object *value = rk_unpack_find(params, "token");
+    struct rk_slice token = RK_SLICE_EMPTY;
     struct rk_reply reply;
-    if (rk_rpc_map_find(message->params, "token", &value) &&
-        rk_rpc_read_text(&token, value) != RK_OK)
-        token = RK_SLICE_LITERAL("?");
+    if (value != NULL && !rk_unpack_text(&token, value)) token = RK_SLICE_LITERAL("?");
     enum rk_status status =
         rk_connection_login(&connection->base, login, rk_token_trim(token), &reply);
     if (status == RK_EBUSY) return false;
@@ -71,20 +71,30 @@ static bool log_in(struct rpc_connection *connection, const struct rk_rpc_messag
     return false;
 }
 
-static void take_name(struct rpc_connection *connection,
-                      const struct rk_rpc_message *message)
+static void greet(struct rpc_connection *connection, const struct rk_rpc_message *message,
+                  const msgpack_object *params)
 {
-    struct rk_slice value, name = RK_SLICE_EMPTY;
-    if (rk_rpc_map_find(message->params, "client", &value) &&
-        rk_rpc_read_text(&name, value) != RK_OK)
-        name = RK_SLICE_EMPTY;
-    connection->base.client =
-        rk_callers_take_program(&connection->rpc->services->metrics->clients, name);
+    if (rk_unpack_uint_at(params, "protocol") != RK_RPC_PROTOCOL) {
+        rk_rpc_refuse(connection, message, RK_OP_NONE, RK_EPROTO, "protocol",
+                      "unsupported RPC protocol version; send protocol %d in hello",
+                      (int)RK_RPC_PROTOCOL);
+        rk_connection_finish(&connection->base, RK_LINGER_MS);
+        return;
+    }
+    if (!log_in(connection, message, params)) return;
+    connection->has_json = rk_unpack_is_true_at(params, "json");
+    connection->is_greeted = true;
+    connection->base.client = rk_callers_take_program(
+        &connection->rpc->services->metrics->clients, rk_unpack_text_at(params, "client"));
+    rk_connection_trust(&connection->base);
+    struct rk_reply reply;
+    rk_reply_problem(&reply, RK_OP_CLUSTER_INFO, RK_OK, NULL, "%s", "");
+    reply.document = hello_document(connection->rpc);
+    rk_rpc_write_reply(connection, true, message->id, &reply);
 }
 
 void rk_rpc_greet(struct rpc_connection *connection, const struct rk_rpc_message *message)
 {
-    struct rk_slice protocol;
     if (!rk_slice_is_equal(message->method, RK_SLICE_LITERAL("hello")) ||
         message->kind != RK_RPC_REQUEST) {
         rk_rpc_refuse(connection, message, RK_OP_NONE, RK_EPROTO, NULL,
@@ -92,23 +102,10 @@ void rk_rpc_greet(struct rpc_connection *connection, const struct rk_rpc_message
         rk_connection_finish(&connection->base, RK_LINGER_MS);
         return;
     }
-    if (!rk_rpc_map_find(message->params, "protocol", &protocol) || protocol.size != 1 ||
-        protocol.data[0] != RK_RPC_PROTOCOL) {
-        rk_rpc_refuse(connection, message, RK_OP_NONE, RK_EPROTO, "protocol",
-                      "unsupported RPC protocol version; send protocol %d in hello",
-                      (int)RK_RPC_PROTOCOL);
+    msgpack_unpacked params;
+    if (rk_rpc_unpack_params(&params, connection, message))
+        greet(connection, message, &params.data);
+    else
         rk_connection_finish(&connection->base, RK_LINGER_MS);
-        return;
-    }
-    if (!log_in(connection, message)) return;
-    struct rk_slice json;
-    connection->has_json = rk_rpc_map_find(message->params, "json", &json) &&
-                           json.size == 1 && json.data[0] == 0xc3;
-    connection->is_greeted = true;
-    take_name(connection, message);
-    rk_connection_trust(&connection->base);
-    struct rk_reply reply;
-    rk_reply_problem(&reply, RK_OP_CLUSTER_INFO, RK_OK, NULL, "%s", "");
-    reply.document = hello_document(connection->rpc);
-    rk_rpc_write_reply(connection, true, message->id, &reply);
+    msgpack_unpacked_destroy(&params);
 }

@@ -95,6 +95,9 @@ void rk_rpc_read_request(struct rpc_request *out, const struct rk_rpc_message *m
                          struct rk_arena *arena);
 void rk_rpc_start(struct rpc_connection *connection, const struct rk_rpc_message *message,
                   struct rpc_request *asked);
+/* False: the message was rejected. Call msgpack_unpacked_destroy in either case. */
+bool rk_rpc_unpack_params(msgpack_unpacked *out, struct rpc_connection *connection,
+                          const struct rk_rpc_message *message);
 /* What came is no message: the connection ends. */
 void rk_rpc_refuse_message(struct rpc_connection *connection);
 

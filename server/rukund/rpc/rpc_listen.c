@@ -36,15 +36,14 @@ static void on_complete(struct rk_subscriber *listener, uint64_t age_us)
 
 /* [0, id, "events", [wish]]: what this connection wants to be told of from now on. */
 static void listen_for(struct rpc_connection *connection, struct rk_rpc_stream *stream,
-                       const struct rk_rpc_message *message)
+                       const struct rk_rpc_message *message, const msgpack_object *params)
 {
     const struct rk_services *services = connection->rpc->services;
     struct rk_events *events = &connection->rpc->events;
     struct rk_event_wish wish;
     struct rk_event_start start;
     const char *field = NULL;
-    enum rk_status status =
-        rk_rpc_read_wish(&wish, message->params, services->arena, &field);
+    enum rk_status status = rk_rpc_read_wish(&wish, params, services->arena, &field);
     if (status != RK_OK) {
         rk_rpc_refuse(connection, message, RK_OP_NONE, status, field,
                       "%s: malformed value in the event subscription", field);
@@ -83,26 +82,19 @@ static void listen_for(struct rpc_connection *connection, struct rk_rpc_stream *
 
 /* And [0, id, "events.complete", [{}]]: answered once it was told all that anybody was
  * answered before. */
-bool rk_rpc_take_events(struct rpc_connection *connection,
-                        const struct rk_rpc_message *message)
+static void handle(struct rpc_connection *connection, const struct rk_rpc_message *message,
+                   const msgpack_object *params, bool is_question)
 {
-    const struct rk_services *services = connection->rpc->services;
-    bool is_question =
-        rk_slice_is_equal(message->method, RK_SLICE_LITERAL("events.complete"));
     uint32_t number;
-    if (!rk_events_are_here(services, RK_PART_DATA) ||
-        (!is_question && !rk_slice_is_equal(message->method, RK_SLICE_LITERAL("events"))))
-        return false;
-    rk_arena_reset(services->arena);
-    if (rk_rpc_read_stream(&number, message->params) != RK_OK) {
+    if (rk_rpc_read_stream(&number, params) != RK_OK) {
         rk_rpc_refuse(connection, message, RK_OP_NONE, RK_EINVAL, "stream",
                       "stream: must be 0 or 1");
-        return true;
+        return;
     }
     struct rk_rpc_stream *stream = &connection->streams[number];
     stream->number = number;
     if (!is_question) {
-        listen_for(connection, stream, message);
+        listen_for(connection, stream, message, params);
     } else if (stream->is_asked || stream->listener.name_count == 0) {
         rk_rpc_refuse(
             connection, message, RK_OP_NONE, RK_EINVAL, NULL,
@@ -114,6 +106,22 @@ bool rk_rpc_take_events(struct rpc_connection *connection,
         stream->asked = message->id;
         rk_events_ask(&connection->rpc->events, &stream->listener);
     }
+}
+
+bool rk_rpc_take_events(struct rpc_connection *connection,
+                        const struct rk_rpc_message *message)
+{
+    const struct rk_services *services = connection->rpc->services;
+    bool is_question =
+        rk_slice_is_equal(message->method, RK_SLICE_LITERAL("events.complete"));
+    if (!rk_events_are_here(services, RK_PART_DATA) ||
+        (!is_question && !rk_slice_is_equal(message->method, RK_SLICE_LITERAL("events"))))
+        return false;
+    rk_arena_reset(services->arena);
+    msgpack_unpacked params;
+    if (rk_rpc_unpack_params(&params, connection, message))
+        handle(connection, message, &params.data, is_question);
+    msgpack_unpacked_destroy(&params);
     return true;
 }
 

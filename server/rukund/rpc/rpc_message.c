@@ -61,96 +61,6 @@ enum rk_status rk_rpc_message_parse(struct rk_rpc_message *out, struct rk_slice 
     return RK_OK;
 }
 
-enum rk_status rk_rpc_read_uint(uint64_t *out, struct rk_slice bytes)
-{
-    struct rk_reader reader;
-    rk_reader_init(&reader, bytes);
-    *out = take_uint(&reader);
-    return reader.is_failed || rk_reader_left(&reader) != 0 ? RK_EINVAL : RK_OK;
-}
-
-enum rk_status rk_rpc_read_text(struct rk_slice *out, struct rk_slice bytes)
-{
-    struct rk_reader reader;
-    rk_reader_init(&reader, bytes);
-    *out = take_text(&reader);
-    return reader.is_failed || rk_reader_left(&reader) != 0 ? RK_EINVAL : RK_OK;
-}
-
-bool rk_rpc_map_find(struct rk_slice map, const char *name, struct rk_slice *out)
-{
-    if (map.size == 0) return false;
-    uint8_t head = map.data[0];
-    size_t at = (head & 0xf0) == 0x80 ? 1 : head == 0xde ? 3 : 0;
-    if (at == 0) return false;
-    struct rk_slice wanted = rk_slice_of_string(name);
-    while (at < map.size) {
-        size_t key_size = 0, value_size = 0;
-        struct rk_slice rest = rk_slice_of(map.data + at, map.size - at);
-        if (rk_msgpack_measure(rest, &key_size) != RK_OK) return false;
-        struct rk_slice after = rk_slice_of(rest.data + key_size, rest.size - key_size);
-        if (rk_msgpack_measure(after, &value_size) != RK_OK) return false;
-        if (key_size == wanted.size + 1 && wanted.size < 32 &&
-            rest.data[0] == (0xa0 | wanted.size) &&
-            memcmp(rest.data + 1, wanted.data, wanted.size) == 0) {
-            *out = rk_slice_of(after.data, value_size);
-            return true;
-        }
-        at += key_size + value_size;
-    }
-    return false;
-}
-
-void rk_rpc_write_array(struct rk_buf *out, uint32_t count)
-{
-    rk_buf_u8(out, (uint8_t)(0x90 | count));
-}
-
-static void write_big_endian(struct rk_buf *out, uint8_t head, uint64_t value,
-                             unsigned bytes)
-{
-    rk_buf_u8(out, head);
-    while (bytes-- > 0)
-        rk_buf_u8(out, (uint8_t)(value >> (8 * bytes)));
-}
-
-void rk_rpc_write_uint(struct rk_buf *out, uint64_t value)
-{
-    if (value < 0x80)
-        rk_buf_u8(out, (uint8_t)value);
-    else if (value <= UINT8_MAX)
-        write_big_endian(out, 0xcc, value, 1);
-    else if (value <= UINT16_MAX)
-        write_big_endian(out, 0xcd, value, 2);
-    else if (value <= UINT32_MAX)
-        write_big_endian(out, 0xce, value, 4);
-    else
-        write_big_endian(out, 0xcf, value, 8);
-}
-
-void rk_rpc_write_map(struct rk_buf *out, uint32_t count)
-{
-    rk_buf_u8(out, (uint8_t)(0x80 | count));
-}
-
-void rk_rpc_write_nil(struct rk_buf *out)
-{
-    rk_buf_u8(out, 0xc0);
-}
-
-void rk_rpc_write_text(struct rk_buf *out, struct rk_slice text)
-{
-    if (text.size < 32)
-        rk_buf_u8(out, (uint8_t)(0xa0 | text.size));
-    else if (text.size <= UINT8_MAX)
-        write_big_endian(out, 0xd9, text.size, 1);
-    else if (text.size <= UINT16_MAX)
-        write_big_endian(out, 0xda, text.size, 2);
-    else
-        write_big_endian(out, 0xdb, text.size, 4);
-    rk_buf_append_slice(out, text);
-}
-
 void rk_rpc_map_add_text(struct rk_buf *out, size_t at, const char *name,
                          struct rk_slice text)
 {
@@ -169,6 +79,6 @@ void rk_rpc_map_add_text(struct rk_buf *out, size_t at, const char *name,
     } else {
         return;
     }
-    rk_rpc_write_text(out, rk_slice_of_string(name));
-    rk_rpc_write_text(out, text);
+    rk_pack_string(out, name);
+    rk_pack_text(out, text);
 }

@@ -16,14 +16,14 @@ static void write_message(struct rpc_connection *connection, struct rk_buf *out,
                           const struct rk_reply *reply)
 {
     const struct rk_services *services = connection->rpc->services;
-    rk_rpc_write_array(out, 4);
-    rk_rpc_write_uint(out, 1);
+    rk_pack_array(out, 4);
+    rk_pack_uint(out, 1);
     if (has_id)
-        rk_rpc_write_uint(out, id);
+        rk_pack_uint(out, id);
     else
-        rk_rpc_write_nil(out);
+        rk_pack_nil(out);
     size_t error_at = out->size;
-    if (reply->status == RK_OK) rk_rpc_write_nil(out);
+    if (reply->status == RK_OK) rk_pack_nil(out);
     size_t body_at = out->size;
     rk_arena_reset(services->reply_arena);
     enum rk_status status;
@@ -47,7 +47,7 @@ static void write_message(struct rpc_connection *connection, struct rk_buf *out,
         rk_position_print(services->reply_buf, &position);
         rk_rpc_map_add_text(out, body_at, "position", rk_buf_slice(services->reply_buf));
     }
-    if (is_problem) rk_rpc_write_nil(out);
+    if (is_problem) rk_pack_nil(out);
 }
 
 void rk_rpc_write_reply(struct rpc_connection *connection, bool has_id, uint64_t id,

@@ -108,14 +108,14 @@ static void writes(void **state)
     struct rk_buf out;
     (void)state;
     rk_buf_init(&out);
-    rk_rpc_write_array(&out, 4);
-    rk_rpc_write_uint(&out, 1);
-    rk_rpc_write_uint(&out, 200);
-    rk_rpc_write_uint(&out, 65535);
-    rk_rpc_write_uint(&out, UINT32_MAX);
-    rk_rpc_write_uint(&out, UINT64_MAX);
-    rk_rpc_write_nil(&out);
-    rk_rpc_write_text(&out, RK_SLICE_LITERAL("ab"));
+    rk_pack_array(&out, 4);
+    rk_pack_uint(&out, 1);
+    rk_pack_uint(&out, 200);
+    rk_pack_uint(&out, 65535);
+    rk_pack_uint(&out, UINT32_MAX);
+    rk_pack_uint(&out, UINT64_MAX);
+    rk_pack_nil(&out);
+    rk_pack_text(&out, RK_SLICE_LITERAL("ab"));
     assert_true(rk_slice_is_equal(
         rk_buf_slice(&out), BYTES("\x94\x01\xcc\xc8\xcd\xff\xff\xce\xff\xff\xff\xff\xcf"
                                   "\xff\xff\xff\xff\xff\xff\xff\xff\xc0\xa2"
