@@ -1,4 +1,4 @@
-# The headers here are the interface. Each directory uses only those listed before it.
+# The headers here are the interface. A directory may use only those listed before it.
 rk_library(rk_state
     SOURCES
         error_texts.c
@@ -11,13 +11,14 @@ rk_library(rk_state
         fences/fences.c
         queues/jobs.c queues/jobs_topics.c queues/queues.c queues/queues_admin.c
         queues/queues_dedup.c queues/queues_deliver.c queues/queues_gone.c queues/queues_headers.c
-        queues/queues_publish.c queues/queues_read.c queues/queues_stats.c queues/queues_topic.c
+        queues/queues_publish.c queues/queues_read.c queues/queues_search.c
+        queues/queues_stats.c queues/queues_topic.c
         caches/caches.c caches/caches_evict.c caches/caches_gone.c caches/caches_read.c
-        caches/caches_record.c caches/caches_stats.c caches/caches_sweep.c caches/caches_write.c
-        caches/floors.c
+        caches/caches_record.c caches/caches_search.c caches/caches_stats.c caches/caches_sweep.c
+        caches/caches_write.c caches/floors.c
         locks/locks.c locks/locks_break.c locks/locks_grant.c locks/locks_graph.c
         locks/locks_query.c locks/locks_record.c locks/locks_stats.c locks/locks_table.c
         locks/parties.c locks/sessions.c
         machine/contents.c machine/contents_fill.c machine/explain.c machine/machine.c
-        machine/memories.c machine/retire.c machine/search.c
+        machine/memories.c machine/retire.c
     DEPENDS rk_base rk_api)

@@ -13,7 +13,18 @@ PURE = {"errno.h", "float.h", "inttypes.h", "limits.h", "stdalign.h", "stdarg.h"
 FILES = {"dirent.h", "fcntl.h", "linux/falloc.h", "linux/fs.h", "sys/file.h", "sys/ioctl.h",
          "sys/stat.h", "sys/statvfs.h", "sys/types.h", "sys/uio.h", "unistd.h"}
 
-CORE = {"core/base", "core/api", "core/ring", "core/raft", "core/state", "core/storage"}
+# The interface of the state machine, and the subdirectories that each subdirectory uses.
+STATE = {f"core/state/{name}" for name in (
+    "command.h", "contents.h", "error_texts.def", "error_texts.h", "figures.h", "machine.h",
+    "members.h", "search.h", "tokens.h")}
+STATE_USES = {
+    "kernel": "", "members": "kernel", "auth": "kernel", "idempotency": "kernel",
+    "fences": "kernel", "queues": "kernel fences", "caches": "kernel idempotency fences",
+    "locks": "kernel idempotency",
+    "machine": "kernel members auth idempotency fences queues caches locks",
+}
+
+CORE = {"core/base", "core/api", "core/ring", "core/raft", "core/storage"} | STATE
 
 # What the rest of the server sees of the host, and the doors of its rooms: a shard knows
 # neither nodes nor files, the node no files, and nobody the inside of another room.
@@ -32,7 +43,10 @@ LAYERS = {
                  PURE | {"jansson.h", "math.h", "msgpack.h", "msgpack/*"}),
     "core/ring": ({"core/base", "core/ring"}, PURE),
     "core/raft": ({"core/base", "core/raft"}, PURE),
-    "core/state": ({"core/base", "core/api", "core/state"}, PURE),
+    "core/state": ({"core/base", "core/api"} | STATE, PURE),
+    **{f"core/state/{name}": ({"core/base", "core/api"} | STATE
+                              | {f"core/state/{used}" for used in (name, *uses.split())}, PURE)
+       for name, uses in STATE_USES.items()},
     # Of raft only the types that are stored: what is called goes through the host.
     "core/storage": ({"core/base", "core/raft", "core/storage"}, PURE | FILES),
     "server/host": (CORE | HOST, PURE),

@@ -4,30 +4,19 @@
 #include "state/caches/caches.h"
 
 #include "state/figures.h"
+#include "state/search.h"
 
-static void stats_add(struct rk_cache_stats *sum, const struct rk_cache *cache)
+/* sign is 1 to add, or UINT64_MAX to subtract. */
+static void stats_add(struct rk_cache_stats *sum, const struct rk_cache *cache,
+                      uint64_t sign)
 {
-    sum->entries += cache->entries.count;
-    sum->bytes += rk_cache_bytes(cache);
-    sum->bytes_max += cache->bytes_max;
-    sum->hits += cache->hits;
-    sum->misses += cache->misses;
-    sum->evicted += cache->evicted;
-    sum->expired += cache->expired;
-}
-
-static void cache_totals_add(struct rk_cache_stats *sum, const struct rk_cache *cache,
-                             uint64_t sign)
-{
-    struct rk_cache_stats own = {0};
-    stats_add(&own, cache);
-    sum->entries += sign * own.entries;
-    sum->bytes += sign * own.bytes;
-    sum->bytes_max += sign * own.bytes_max;
-    sum->hits += sign * own.hits;
-    sum->misses += sign * own.misses;
-    sum->evicted += sign * own.evicted;
-    sum->expired += sign * own.expired;
+    sum->entries += sign * cache->entries.count;
+    sum->bytes += sign * rk_cache_bytes(cache);
+    sum->bytes_max += sign * cache->bytes_max;
+    sum->hits += sign * cache->hits;
+    sum->misses += sign * cache->misses;
+    sum->evicted += sign * cache->evicted;
+    sum->expired += sign * cache->expired;
 }
 
 static uint64_t evictable_bytes(const struct rk_cache *cache)
@@ -39,7 +28,7 @@ void rk_cache_uncount(struct rk_machine *machine, struct rk_cache *cache)
 {
     struct rk_caches *caches = machine->caches;
     if (rk_list_is_linked(&cache->changed)) return;
-    cache_totals_add(&caches->totals, cache, UINT64_MAX);
+    stats_add(&caches->totals, cache, UINT64_MAX);
     caches->evictable_bytes -= evictable_bytes(cache);
     rk_list_push_back(&caches->changed, &cache->changed);
     caches->changed_count++;
@@ -51,7 +40,7 @@ void rk_caches_count_down(struct rk_machine *machine, uint32_t most)
     for (; caches->changed_count > most; caches->changed_count--) {
         struct rk_cache *cache =
             RK_CONTAINER(caches->changed.next, struct rk_cache, changed);
-        cache_totals_add(&caches->totals, cache, 1);
+        stats_add(&caches->totals, cache, 1);
         caches->evictable_bytes += evictable_bytes(cache);
         rk_ranks_put(&caches->by_evictable, &cache->by_evictable, evictable_bytes(cache));
         rk_list_remove(&cache->changed);
@@ -79,7 +68,7 @@ enum rk_status rk_cache_top(struct rk_machine *machine, const struct rk_request 
 static void cache_show(const struct rk_cache *cache, struct rk_cache_line *out)
 {
     *out = (struct rk_cache_line){.name = rk_cache_name(cache), .fills = cache->fills};
-    stats_add(&out->stats, cache);
+    stats_add(&out->stats, cache, 1);
 }
 
 uint32_t rk_machine_largest_caches(struct rk_machine *machine, uint32_t max,
@@ -111,6 +100,13 @@ void rk_machine_cache_totals(struct rk_machine *machine, struct rk_cache_stats *
     out->expired += machine->gone.cache_expired;
 }
 
+void rk_machine_cache_add(const struct rk_machine *machine, struct rk_slice name,
+                          struct rk_cache_stats *sum)
+{
+    const struct rk_cache *cache = rk_cache_find(machine, name);
+    if (cache != NULL) stats_add(sum, cache, 1);
+}
+
 enum rk_status rk_cache_stats_read(struct rk_machine *machine,
                                    const struct rk_request *request, uint64_t now,
                                    struct rk_arena *arena, struct rk_reply *reply)
@@ -121,7 +117,7 @@ enum rk_status rk_cache_stats_read(struct rk_machine *machine,
     reply->cache_stats = stats;
     if (request->cache.size != 0) {
         const struct rk_cache *cache = rk_cache_find(machine, request->cache);
-        if (cache != NULL) stats_add(stats, cache);
+        if (cache != NULL) stats_add(stats, cache, 1);
         /* An older node could not decode a forwarded response with this field. */
         if (machine->version >= 7)
             reply->policy =

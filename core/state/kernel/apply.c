@@ -34,3 +34,24 @@ uint64_t rk_list_limit(const struct rk_request *request)
 {
     return request->limit != 0 ? request->limit : 100;
 }
+
+enum rk_status rk_list_page(struct rk_reply *out, const struct rk_request *request,
+                            struct rk_arena *arena, const struct rk_names *names,
+                            uint64_t max,
+                            struct rk_listed (*line_of)(const struct rk_name_node *))
+{
+    uint64_t limit = rk_list_limit(request) < max ? rk_list_limit(request) : max;
+    out->listed = rk_arena_calloc(arena, limit + 1, sizeof(*out->listed));
+    if (out->listed == NULL) return RK_ENOMEM;
+    struct rk_slice after = request->after;
+    struct rk_name_node *node;
+    while ((node = rk_names_next(names, request->prefix, after)) != NULL) {
+        if (out->listed_count == limit) {
+            out->after = after;
+            break;
+        }
+        out->listed[out->listed_count++] = line_of(node);
+        after = node->name;
+    }
+    return RK_OK;
+}

@@ -9,6 +9,7 @@
 #include "base/heap.h"
 #include "base/list.h"
 #include "base/map.h"
+#include "state/kernel/names.h"
 #include "state/machine.h"
 
 /* Fixed for ever: they stand in snapshots and logs. */
@@ -171,6 +172,11 @@ void rk_event_emit(struct rk_apply *apply,
 struct rk_slice rk_cache_name_of(const struct rk_request *request);
 /* The request's page size, or the default. */
 uint64_t rk_list_limit(const struct rk_request *request);
+/* Responds to a list request with one page of at most `max` names. RK_ENOMEM. */
+enum rk_status rk_list_page(struct rk_reply *out, const struct rk_request *request,
+                            struct rk_arena *arena, const struct rk_names *names,
+                            uint64_t max,
+                            struct rk_listed (*line_of)(const struct rk_name_node *));
 
 /* Handlers of the operations of each area; the machine's table says which op goes where.
  * They fill apply->reply. Anything but RK_OK stops the node (memory). */

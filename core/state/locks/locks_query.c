@@ -104,28 +104,18 @@ struct rk_listed rk_lock_line(const struct rk_lock *lock)
                               .fence = lock->fence};
 }
 
+static struct rk_listed line_of(const struct rk_name_node *node)
+{
+    return rk_lock_line(RK_CONTAINER_CONST(node, struct rk_lock, order));
+}
+
 enum rk_status rk_locks_query_list(struct rk_machine *machine,
                                    const struct rk_request *request, uint64_t now,
                                    struct rk_arena *arena, struct rk_reply *reply)
 {
     (void)now;
-    uint64_t limit = rk_list_limit(request);
-    if (limit > RK_BATCH_MAX) limit = RK_BATCH_MAX;
-    reply->listed = rk_arena_calloc(arena, limit, sizeof(struct rk_listed));
-    if (reply->listed == NULL) return RK_ENOMEM;
-    struct rk_slice after = request->after;
-    const struct rk_names *names = &machine->locks->names;
-    struct rk_name_node *node;
-    while ((node = rk_names_next(names, request->prefix, after)) != NULL) {
-        if (reply->listed_count == limit) {
-            reply->after = after;
-            break;
-        }
-        const struct rk_lock *lock = RK_CONTAINER_CONST(node, struct rk_lock, order);
-        reply->listed[reply->listed_count++] = rk_lock_line(lock);
-        after = node->name;
-    }
-    return RK_OK;
+    return rk_list_page(reply, request, arena, &machine->locks->names, RK_BATCH_MAX,
+                        line_of);
 }
 
 static void view_holders(const struct rk_lock *lock, struct rk_lock_view *out, uint32_t max)

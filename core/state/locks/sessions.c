@@ -155,33 +155,22 @@ enum rk_status rk_machine_keepalive(struct rk_machine *machine, struct rk_slice 
                                                                              : RK_EBUSY;
 }
 
+static struct rk_listed line_of(const struct rk_name_node *node)
+{
+    const struct rk_session *session = RK_CONTAINER_CONST(node, struct rk_session, order);
+    return (struct rk_listed){.name = rk_session_id(session),
+                              .ttl_ms = session->ttl_ms,
+                              .holder_count = session->grant_count,
+                              .waiter_count = session->wait_count};
+}
+
 static enum rk_status query_list(struct rk_machine *machine,
                                  const struct rk_request *request, uint64_t now,
                                  struct rk_arena *arena, struct rk_reply *reply)
 {
     (void)now;
-    uint64_t limit = rk_list_limit(request);
-    if (limit > RK_BATCH_MAX) limit = RK_BATCH_MAX;
-    reply->listed = rk_arena_calloc(arena, limit, sizeof(struct rk_listed));
-    if (reply->listed == NULL) return RK_ENOMEM;
-    struct rk_slice after = request->after;
-    const struct rk_names *names = &machine->locks->session_names;
-    struct rk_name_node *node;
-    while ((node = rk_names_next(names, request->prefix, after)) != NULL) {
-        if (reply->listed_count == limit) {
-            reply->after = after;
-            break;
-        }
-        const struct rk_session *session =
-            RK_CONTAINER_CONST(node, struct rk_session, order);
-        reply->listed[reply->listed_count++] =
-            (struct rk_listed){.name = rk_session_id(session),
-                               .ttl_ms = session->ttl_ms,
-                               .holder_count = session->grant_count,
-                               .waiter_count = session->wait_count};
-        after = node->name;
-    }
-    return RK_OK;
+    return rk_list_page(reply, request, arena, &machine->locks->session_names, RK_BATCH_MAX,
+                        line_of);
 }
 
 static void encode_session(const struct rk_machine *machine, const struct rk_object *object,

@@ -168,28 +168,20 @@ enum rk_status rk_queue_info(struct rk_machine *machine, const struct rk_request
     return RK_OK;
 }
 
+static struct rk_listed line_of(const struct rk_name_node *node)
+{
+    const struct rk_topic *topic = RK_CONTAINER_CONST(node, struct rk_topic, name_node);
+    return (struct rk_listed){.name = node->name, .message_count = topic->message_count};
+}
+
 enum rk_status rk_queue_list(struct rk_machine *machine, const struct rk_request *request,
                              uint64_t now, struct rk_arena *arena, struct rk_reply *reply)
 {
     (void)now;
-    uint64_t limit = rk_list_limit(request);
-    if (limit > machine->queues->topics.count) limit = machine->queues->topics.count;
+    const struct rk_queues *queues = machine->queues;
     reply->is_bulk = true;
-    reply->listed = rk_arena_calloc(arena, limit + 1, sizeof(*reply->listed));
-    if (reply->listed == NULL) return RK_ENOMEM;
-    const struct rk_names *names = &machine->queues->names;
-    struct rk_name_node *node = rk_names_next(names, request->prefix, request->after);
-    while (node != NULL && reply->listed_count < limit) {
-        const struct rk_topic *topic = RK_CONTAINER(node, struct rk_topic, name_node);
-        reply->listed[reply->listed_count++] = (struct rk_listed){
-            .name = rk_topic_name(topic),
-            .message_count = topic->message_count,
-        };
-        node = rk_names_next(names, request->prefix, node->name);
-    }
-    if (node != NULL && reply->listed_count != 0)
-        reply->after = reply->listed[reply->listed_count - 1].name;
-    return RK_OK;
+    return rk_list_page(reply, request, arena, &queues->names, queues->topics.count,
+                        line_of);
 }
 
 enum rk_status rk_queue_stats(struct rk_machine *machine, const struct rk_request *request,
