@@ -11,41 +11,9 @@
 #include "api/request.h"
 #include "base/arena.h"
 
-enum rk_group_kind {
-    RK_GROUP_NONE = 0, /* answered by the node itself */
-    RK_GROUP_ZERO,     /* sessions, locks, cluster */
-    RK_GROUP_TOPIC,    /* slot of `topic` (or of the delivery id) */
-    RK_GROUP_KEY,      /* slot of `key`; bulk is split by group */
-    RK_GROUP_ALL,      /* asked of every group and merged (lists, stats without a name) */
-};
-
-struct rk_field_rule;
-
-struct rk_op_info {
-    enum rk_op op;
-    const char *name; /* "lock.acquire" */
-    const char *path; /* "/lock/acquire" */
-    enum rk_group_kind group;
-    bool is_write;    /* goes through the log */
-    bool is_internal; /* never from a client */
-    bool grows;       /* refused when storage or memory is full */
-    bool is_noted;    /* who did it stands in the audit */
-    const struct rk_field_rule *rules;
-    uint32_t rule_count;
-    uint8_t name_size;
-    uint8_t area_size; /* "lock" of "lock.acquire" */
-};
-
-/* NULL if there is none. */
-const struct rk_op_info *rk_op_info(enum rk_op op);
-const struct rk_op_info *rk_op_by_name(struct rk_slice name);
-const struct rk_op_info *rk_op_by_path(struct rk_slice path); /* also under /v1 */
-
-/* The one that somebody meant by a name or path that is none; NULL: nobody can say. */
-const struct rk_op_info *rk_op_near(struct rk_slice text);
-
-/* The group kind of this very request: queue.stats without a topic asks all groups. */
-enum rk_group_kind rk_request_group(const struct rk_request *request);
+/* The machine version that is needed to apply the request: its operation's, or a field's.
+ */
+uint32_t rk_request_version(const struct rk_request *request);
 
 /* Zeroes it, and forward is true: how a request built in C begins. */
 void rk_request_init(struct rk_request *request, enum rk_op op);
@@ -177,7 +145,7 @@ void rk_api_print_reference(struct rk_buf *out);
 void rk_api_print_errors(struct rk_buf *out);
 
 /* Why the redis engine refuses the request, and the field that it may not have; NULL if it
- * does not. Both texts are static. See engines.def. */
+ * does not. Both texts are static. */
 const char *rk_redis_refusal(const struct rk_request *request, const char **field);
 /* docs/reference/engines.md: what both engines offer. */
 void rk_api_print_engines(struct rk_buf *out);

@@ -1,22 +1,8 @@
-#include "api/api.h"
-#include "api/cache_policy.h"
-
-struct refusal {
-    enum rk_op op;
-    enum rk_field field;
-    uint64_t bit;
-    const char *why;
-};
+#include "api/request_parts.h"
 
 struct difference {
     enum rk_op op;
     const char *how;
-};
-
-static const struct refusal refusals[] = {
-#define RK_REDIS_REFUSES(op, field, why)                                                   \
-    {RK_OP_##op, RK_FIELD_##field, RK_FIELD_BIT_##field, why},
-#include "api/engines.def"
 };
 
 static const struct difference differences[] = {
@@ -24,21 +10,18 @@ static const struct difference differences[] = {
 #include "api/engines.def"
 };
 
-enum {
-    REFUSALS = sizeof(refusals) / sizeof(refusals[0]),
-    DIFFERENCES = sizeof(differences) / sizeof(differences[0]),
-};
+enum { DIFFERENCES = sizeof(differences) / sizeof(differences[0]) };
 
 const char *rk_redis_refusal(const struct rk_request *request, const char **field)
 {
-    for (size_t i = 0; i < REFUSALS; i++) {
-        if (refusals[i].op != request->op || (request->present & refusals[i].bit) == 0)
+    const struct rk_op_info *info = rk_op_info(request->op);
+    for (uint32_t i = 0; i < info->rule_count; i++) {
+        const struct rk_field_rule *rule = &info->rules[i];
+        if (rule->not_on_redis == NULL || !rk_request_carries(request, rule->field) ||
+            rk_request_has_new_word(request, rule))
             continue;
-        if (refusals[i].field == RK_FIELD_POLICY &&
-            rk_cache_policy_is_none(request->policy))
-            continue;
-        *field = rk_field_info(refusals[i].field)->name;
-        return refusals[i].why;
+        *field = rk_rule_info(rule)->name;
+        return rule->not_on_redis;
     }
     return NULL;
 }
@@ -63,9 +46,14 @@ static const char introduction[] =
 void rk_api_print_engines(struct rk_buf *out)
 {
     rk_buf_append_string(out, introduction);
-    for (size_t i = 0; i < REFUSALS; i++)
-        rk_buf_printf(out, "| `%s` | `%s` | %s |\n", rk_op_info(refusals[i].op)->name,
-                      rk_field_info(refusals[i].field)->name, refusals[i].why);
+    for (int op = 0; op < RK_OP_MAX; op++) {
+        const struct rk_op_info *info = rk_op_info((enum rk_op)op);
+        for (uint32_t i = 0; info != NULL && i < info->rule_count; i++)
+            if (info->rules[i].not_on_redis != NULL)
+                rk_buf_printf(out, "| `%s` | `%s` | %s |\n", info->name,
+                              rk_rule_info(&info->rules[i])->name,
+                              info->rules[i].not_on_redis);
+    }
     rk_buf_append_string(out, "\n## Differences in behavior\n\n"
                               "| Operation | With the Redis engine |\n|---|---|\n");
     for (size_t i = 0; i < DIFFERENCES; i++)

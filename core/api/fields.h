@@ -58,11 +58,14 @@ enum {
 /* A field within an operation. For the signed kinds min, max and fallback are int64_t
  * in two's complement. */
 struct rk_field_rule {
-    uint8_t field; /* enum rk_field */
-    uint8_t flags; /* RK_RULE_* */
+    uint8_t field;    /* enum rk_field */
+    uint8_t flags;    /* RK_RULE_* */
+    uint32_t version; /* machine version that added the field; 0: that of the operation */
     uint64_t min;
     uint64_t max;
-    uint64_t fallback; /* value when not given */
+    uint64_t fallback;        /* value when not given */
+    const char *new_word;     /* if set, only this value needs `version` */
+    const char *not_on_redis; /* why the Redis engine rejects any value but new_word */
 };
 
 /* NULL if there is no such field. */

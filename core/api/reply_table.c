@@ -158,17 +158,15 @@ const struct rk_shape rk_shape_edge = {"edge", parts_edge, COUNT_OF(parts_edge),
 #define RK_SHOW_DOCUMENT                    RK_SHOW_AS(DOCUMENT, document, "", ALWAYS)
 
 #define UNWRAP(...)                         __VA_ARGS__
-#define RK_OPERATION(id, area, verb, group, flags, fields, reply)                          \
+#define RK_OPERATION(id, number, area, verb, since, effect, route, permission, audit,      \
+                     engines, fields, reply)                                               \
     static const struct rk_part reply_##id[] = {UNWRAP reply};
 #include "api/operations.def"
-#undef RK_OPERATION
 
 static const struct rk_shape reply_shapes[RK_OP_MAX] = {
-#define RK_OPERATION(id, area, verb, group, flags, fields, reply)                          \
-    [RK_OP_##                                                                              \
-        id] = {area "." verb, reply_##id, COUNT_OF(reply_##id), sizeof(struct rk_reply)},
+#define RK_OPERATION(id, number, area, verb, ...)                                          \
+    [number] = {area "." verb, reply_##id, COUNT_OF(reply_##id), sizeof(struct rk_reply)},
 #include "api/operations.def"
-#undef RK_OPERATION
 };
 
 const struct rk_shape *rk_reply_shape(enum rk_op op)

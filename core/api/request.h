@@ -6,7 +6,7 @@
 #ifndef RK_API_REQUEST_H
 #define RK_API_REQUEST_H
 
-#include "base/bytes.h"
+#include "api/operation.h"
 
 enum {
     RK_NAME_MAX = 512,          /* bytes of UTF-8 in any name */
@@ -17,87 +17,6 @@ enum {
     RK_MSGPACK_MAX = 16777216,  /* bytes of a call */
     RK_ANSWER_MAX = 67108864,   /* bytes of an answer that clients read */
     RK_DEADLINE_MAX_MS = 600000 /* a request is dropped after this in any case */
-};
-
-/* Fixed for ever: they stand in logs. Internal operations never come from clients. */
-enum rk_op {
-    RK_OP_NONE = 0,
-    RK_OP_SESSION_OPEN = 1,
-    RK_OP_SESSION_KEEPALIVE = 2, /* never in the log: confirmed by a quorum round */
-    RK_OP_SESSION_CLOSE = 3,
-    RK_OP_SESSION_LIST = 4,
-    RK_OP_LOCK_ACQUIRE = 10,
-    RK_OP_LOCK_RENEW = 11,
-    RK_OP_LOCK_RELEASE = 12,
-    RK_OP_LOCK_CANCEL = 13,
-    RK_OP_LOCK_CHECK = 14,
-    RK_OP_LOCK_INFO = 15,
-    RK_OP_LOCK_LIST = 16,
-    RK_OP_LOCK_BREAK = 17,
-    RK_OP_LOCK_GRAPH = 18,
-    RK_OP_LOCK_TOP = 19,
-    RK_OP_QUEUE_PUBLISH = 30,
-    RK_OP_QUEUE_CONSUME = 31,
-    RK_OP_QUEUE_ACK = 32,
-    RK_OP_QUEUE_NACK = 33,
-    RK_OP_QUEUE_EXTEND = 34,
-    RK_OP_QUEUE_PEEK = 35,
-    RK_OP_QUEUE_INFO = 36,
-    RK_OP_QUEUE_DELETE = 37,
-    RK_OP_QUEUE_LIST = 38,
-    RK_OP_QUEUE_STATS = 39,
-    RK_OP_QUEUE_CONFIGURE = 40,
-    RK_OP_QUEUE_PAUSE = 41,
-    RK_OP_QUEUE_RESUME = 42,
-    RK_OP_QUEUE_PURGE = 43,
-    RK_OP_QUEUE_REDRIVE = 44,
-    RK_OP_QUEUE_DROP = 45,
-    RK_OP_QUEUE_TOP = 46,
-    RK_OP_QUEUE_TABLE = 47,
-    RK_OP_QUEUE_JOB = 48,
-    RK_OP_QUEUE_PROGRESS = 49,
-    RK_OP_CACHE_GET = 60,
-    RK_OP_CACHE_PUT = 61,
-    RK_OP_CACHE_DELETE = 62,
-    RK_OP_CACHE_TOUCH = 63,
-    RK_OP_CACHE_ADD = 64,
-    RK_OP_CACHE_INVALIDATE = 65,
-    RK_OP_CACHE_CONFIGURE = 66,
-    RK_OP_CACHE_STATS = 67,
-    RK_OP_CACHE_DROP = 68,
-    RK_OP_CACHE_TOP = 69,
-    RK_OP_CLUSTER_INFO = 80,
-    RK_OP_CLUSTER_ADD = 81,
-    RK_OP_CLUSTER_PROMOTE = 82,
-    RK_OP_CLUSTER_REMOVE = 83,
-    RK_OP_CLUSTER_REPLACE = 84,
-    RK_OP_CLUSTER_TRANSFER = 85,
-    /* Searches, which the asked node answers by itself. */
-    RK_OP_QUEUE_FIND = 120,
-    RK_OP_CACHE_LIST = 121,
-    RK_OP_CACHE_FIND = 122,
-    RK_OP_TOKEN_CREATE = 90,
-    RK_OP_TOKEN_LIST = 91,
-    RK_OP_TOKEN_ROTATE = 92,
-    RK_OP_TOKEN_REVOKE = 93,
-    RK_OP_ROLE_SET = 94,
-    RK_OP_ROLE_LIST = 95,
-    RK_OP_ROLE_DELETE = 96,
-    RK_OP_AUDIT_LIST = 97,
-    /* Internal. */
-    RK_OP_CALL_CANCEL = 100, /* cancel(client, seq): target_client, target_seq */
-    RK_OP_DUE = 101,         /* due[]: timers that ran out at the leader */
-    RK_OP_TOUCH = 102,       /* cache, keys[]: recency of reads, batched */
-    RK_OP_BIRTH = 103,       /* history, fence_floor: first entry of a history */
-    RK_OP_MACHINE_VERSION = 104,
-    RK_OP_QUEUE_RETURN = 105, /* also for clients */
-    RK_OP_MEMBERS = 106,      /* value: the encoded member table (group 0) */
-    RK_OP_LOCK_RETURN = 107,  /* resource, owner, fence: a grant whose client left */
-    RK_OP_ELAPSED = 108,      /* due[], number: ms of their time that a leader saw pass */
-    RK_OP_CALL_CLOSE = 109,   /* target_client asks for nothing any more */
-    RK_OP_AUDIT = 110, /* name (token), number (operation), resource (what), owner (from) */
-    RK_OP_EVICT = 111, /* keys[]: caches, number: bytes they are to give; or all else */
-    RK_OP_MAX = 128
 };
 
 enum rk_encoding {

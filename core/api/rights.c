@@ -6,30 +6,6 @@
 
 #include <stdio.h>
 
-/* Whoever may work with what the cluster holds needs to know its nodes. */
-static const char *const admin_rules[] = {"*", NULL};
-static const char *const observer_rules[] = {
-    "session.list", "lock.check", "lock.info",   "lock.list",
-    "lock.graph",   "queue.peek", "queue.info",  "queue.list",
-    "queue.stats",  "cache.get",  "cache.stats", "cluster.metrics",
-    "cluster.info", "lock.top",   "queue.top",   "queue.table",
-    "queue.job",    "cache.top",  "queue.find",  "cache.list",
-    "cache.find",   NULL};
-static const char *const app_rules[] = {"lock.*", "queue.*", "cache.*", "cluster.info",
-                                        NULL};
-
-const char *const *rk_rights_builtin(struct rk_slice role)
-{
-    static const struct {
-        const char *name;
-        const char *const *rules;
-    } roles[] = {{"admin", admin_rules}, {"observer", observer_rules}, {"app", app_rules}};
-    for (size_t i = 0; i < sizeof(roles) / sizeof(roles[0]); i++)
-        if (rk_slice_is_equal(role, rk_slice_of_string(roles[i].name)))
-            return roles[i].rules;
-    return NULL;
-}
-
 const char *rk_right_name(uint32_t op)
 {
     if (op == RK_RIGHT_METRICS) return "cluster.metrics";
@@ -53,12 +29,18 @@ static void set(uint64_t ops[RK_RIGHT_WORDS], uint32_t op)
     ops[op / 64] |= UINT64_C(1) << (op % 64);
 }
 
-/* The operations on what users name: all others are about the cluster, or name their own
- * objects by ids that only their owners know. */
-static bool has_names(const char *name)
+static enum rk_op_names names_of(uint32_t op)
 {
-    return strncmp(name, "lock.", 5) == 0 || strncmp(name, "queue.", 6) == 0 ||
-           strncmp(name, "cache.", 6) == 0;
+    const struct rk_op_info *info = rk_op_info((enum rk_op)op);
+    return info != NULL ? info->names : RK_NAMES_NONE;
+}
+
+static void add_role(struct rk_rights *rights, enum rk_op_role role)
+{
+    for (uint32_t op = 0; op < RK_OP_MAX; op++) {
+        const struct rk_op_info *info = rk_op_info((enum rk_op)op);
+        if (info != NULL && info->role == role) set(rights->all, op);
+    }
 }
 
 /* "lock.*", "*" or the whole name. */
@@ -75,12 +57,24 @@ static bool is_meant(struct rk_slice pattern, const char *name)
  * the nodes. */
 static void add_company(struct rk_rights *rights, const uint64_t ops[RK_RIGHT_WORDS])
 {
-    set(rights->all, RK_OP_CLUSTER_INFO);
-    if (!rk_rights_have(ops, RK_OP_LOCK_ACQUIRE)) return;
-    set(rights->all, RK_OP_LOCK_CANCEL);
-    set(rights->all, RK_OP_SESSION_OPEN);
-    set(rights->all, RK_OP_SESSION_KEEPALIVE);
-    set(rights->all, RK_OP_SESSION_CLOSE);
+    add_role(rights, RK_ROLE_ANYONE);
+    if (rk_rights_have(ops, RK_OP_LOCK_ACQUIRE)) add_role(rights, RK_ROLE_HOLDER);
+}
+
+bool rk_rights_builtin(struct rk_rights *rights, struct rk_slice role)
+{
+    bool is_admin = rk_slice_is_equal(role, RK_SLICE_LITERAL("admin"));
+    bool is_app = rk_slice_is_equal(role, RK_SLICE_LITERAL("app"));
+    if (!is_admin && !is_app && !rk_slice_is_equal(role, RK_SLICE_LITERAL("observer")))
+        return false;
+    if (rights == NULL) return true;
+    for (uint32_t op = 0; is_admin && op < RK_OP_MAX; op++)
+        if (rk_right_name(op) != NULL) set(rights->all, op);
+    if (!is_app) set(rights->all, RK_RIGHT_METRICS);
+    add_role(rights, is_app ? RK_ROLE_APP : RK_ROLE_OBSERVER);
+    add_role(rights, RK_ROLE_READER);
+    add_company(rights, rights->all);
+    return true;
 }
 
 static enum rk_status add_prefixed(struct rk_rights *rights,
@@ -173,7 +167,7 @@ enum rk_status rk_rights_add(struct rk_rights *rights, struct rk_slice rule,
         const char *name = rk_right_name(op);
         if (name == NULL || !is_meant(pattern, name)) continue;
         is_known = true;
-        if (blank != NULL && !has_names(name)) continue;
+        if (blank != NULL && names_of(op) == RK_NAMES_NONE) continue;
         has_some = true;
         set(ops, op);
     }
@@ -198,11 +192,8 @@ enum rk_status rk_rights_add(struct rk_rights *rights, struct rk_slice rule,
 
 bool rk_rights_are_wide(const struct rk_rights *rights)
 {
-    for (uint32_t op = 0; op < RK_OP_MAX; op++) {
-        if (rk_rights_have(rights->all, op)) continue;
-        const char *name = rk_right_name(op);
-        if (name != NULL && has_names(name)) return false;
-    }
+    for (uint32_t op = 0; op < RK_OP_MAX; op++)
+        if (!rk_rights_have(rights->all, op) && names_of(op) != RK_NAMES_NONE) return false;
     return true;
 }
 
@@ -384,11 +375,14 @@ bool rk_rights_cover_request(const struct rk_rights *rights,
     /* Fences seen under a name bind all who show that name. */
     if (request->fence_name.size > 0 && !covers(&covering, none, request->fence_name))
         return false;
-    if (request->op == RK_OP_LOCK_LIST || request->op == RK_OP_QUEUE_LIST ||
-        request->op == RK_OP_QUEUE_TABLE || request->op == RK_OP_QUEUE_FIND)
-        return covers(&covering, none, request->prefix);
-    if (request->op >= RK_OP_CACHE_GET) return covers_cache(&covering, request);
-    if (request->op >= RK_OP_QUEUE_PUBLISH) return covers_queue(&covering, request);
+    switch (names_of(request->op)) {
+    case RK_NAMES_NONE: return false;
+    case RK_NAMES_PREFIX: return covers(&covering, none, request->prefix);
+    case RK_NAMES_CACHE: return covers_cache(&covering, request);
+    case RK_NAMES_TOPIC:
+    case RK_NAMES_IDS: return covers_queue(&covering, request);
+    case RK_NAMES_LOCK: break;
+    }
     if (request->resource_count == 0) return covers(&covering, none, request->resource);
     for (uint32_t i = 0; i < request->resource_count; i++)
         if (!covers(&covering, none, request->resources[i].resource)) return false;

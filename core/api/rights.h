@@ -35,8 +35,9 @@ void rk_rights_fini(struct rk_rights *rights); /* zeroed: nothing is allowed */
  * error, which may be NULL, says which. RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_rights_add(struct rk_rights *rights, struct rk_slice rule,
                                            struct rk_api_error *error);
-/* The rules of a role that is always there, NULL at their end; NULL: it is none. */
-const char *const *rk_rights_builtin(struct rk_slice role);
+/* Whether the role is built in. If it is, its permissions are added to rights, which may be
+ * NULL. */
+bool rk_rights_builtin(struct rk_rights *rights, struct rk_slice role);
 
 static inline bool rk_rights_have(const uint64_t ops[RK_RIGHT_WORDS], uint32_t op)
 {

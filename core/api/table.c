@@ -1,6 +1,7 @@
 #include "api/table.h"
 
 #include "api/request_parts.h"
+#include "api/rights.h"
 #include "base/near.h"
 
 #include <stddef.h>
@@ -35,25 +36,18 @@ const struct rk_field_info *rk_field_info(enum rk_field field)
     return &rk_field_infos[field];
 }
 
-#define RK_TEXT(name, flags_, min_, max_)                                                  \
-    {                                                                                      \
-        .field = RK_FIELD_##name, .flags = (flags_), .min = (min_), .max = (max_)          \
-    }
-#define RK_NAME(name, flags_) RK_TEXT(name, flags_, 1, RK_NAME_MAX)
-#define RK_BYTES              RK_TEXT
-#define RK_LIST               RK_TEXT
-#define RK_UINT(name, flags_, min_, max_, fallback_)                                       \
-    {                                                                                      \
-        .field = RK_FIELD_##name, .flags = (flags_), .min = (min_), .max = (max_),         \
-        .fallback = (fallback_)                                                            \
-    }
-#define RK_INT(name, flags_, min_, max_, fallback_)                                        \
+#define RK_UINT(name, flags_, min_, max_, fallback_, ...)                                  \
     {                                                                                      \
         .field = RK_FIELD_##name, .flags = (flags_), .min = (uint64_t)(min_),              \
-        .max = (uint64_t)(max_), .fallback = (uint64_t)(fallback_)                         \
+        .max = (uint64_t)(max_), .fallback = (uint64_t)(fallback_), __VA_ARGS__            \
     }
-#define RK_BOOL(name, flags_, fallback_) RK_UINT(name, flags_, 0, 1, fallback_)
-#define RK_WORD(name, flags_, fallback_) RK_UINT(name, flags_, 0, UINT8_MAX, fallback_)
+#define RK_INT                              RK_UINT
+#define RK_TEXT(name, flags, min, max, ...) RK_UINT(name, flags, min, max, 0, __VA_ARGS__)
+#define RK_BYTES                            RK_TEXT
+#define RK_LIST                             RK_TEXT
+#define RK_NAME(name, flags, ...)           RK_TEXT(name, flags, 1, RK_NAME_MAX, __VA_ARGS__)
+#define RK_BOOL(name, flags, ...)           RK_UINT(name, flags, 0, 1, __VA_ARGS__)
+#define RK_WORD(name, flags, ...)           RK_UINT(name, flags, 0, UINT8_MAX, __VA_ARGS__)
 
 #define RK_MESSAGE_OPTIONS                                                                 \
     RK_NAME(PUBLISH_ID, 0), {.field = RK_FIELD_UNIQUE},                                    \
@@ -91,27 +85,44 @@ RULES(rk_rules_resource, resource_rules);
 RULES(rk_rules_unique, unique_rules);
 
 #define UNWRAP(...) __VA_ARGS__
-#define RK_OPERATION(id, area_, verb_, group_, flags_, fields, reply)                      \
+#define RK_OPERATION(id, number, area, verb, since, effect, route, permission, audit,      \
+                     engines, fields, reply)                                               \
+    _Static_assert((number) > RK_OP_NONE && (number) < RK_RIGHT_METRICS,                   \
+                   "number of " #id);                                                      \
     static const struct rk_field_rule rules_##id[] = {UNWRAP fields};
 #include "api/operations.def"
-#undef RK_OPERATION
+
+/* Each column is pasted to its own prefix, so it compiles only in its own position. */
+#define VERSION_SINCE(number) .version = (number)
+#define GROUP_ROUTE(kind)     .group = RK_GROUP_##kind
+#define ROLE_PERMISSION(role_, names_, rate_)                                              \
+    .role = RK_ROLE_##role_, .names = RK_NAMES_##names_, .rate = RK_RATE_##rate_,          \
+    .is_internal = RK_ROLE_##role_ == RK_ROLE_INTERNAL
+#define POOL_AUDIT(pool)                                                                   \
+    .audit = RK_AUDIT_##pool, .is_noted = RK_AUDIT_##pool != RK_AUDIT_NONE
+#define SUPPORT_ENGINES(embedded_, redis_)                                                 \
+    .embedded = RK_EMBEDDED_##embedded_, .redis = RK_ON_REDIS_##redis_
 
 static const struct rk_op_info op_infos[RK_OP_MAX] = {
-#define RK_OPERATION(id, area_, verb_, group_, flags_, fields, reply)                      \
-    [RK_OP_##id] = {.op = RK_OP_##id,                                                      \
-                    .name = area_ "." verb_,                                               \
-                    .path = "/" area_ "/" verb_,                                           \
-                    .group = RK_GROUP_##group_,                                            \
-                    .is_write = ((flags_)&RK_WRITE) != 0,                                  \
-                    .is_internal = ((flags_)&RK_INTERNAL) != 0,                            \
-                    .grows = ((flags_)&RK_GROWS) != 0,                                     \
-                    .is_noted = ((flags_)&RK_NOTED) != 0,                                  \
-                    .rules = rules_##id,                                                   \
-                    .rule_count = COUNT_OF(rules_##id),                                    \
-                    .name_size = sizeof(area_ verb_),                                      \
-                    .area_size = sizeof(area_) - 1},
+#define RK_OPERATION(id, number, area, verb_, since, effect_, route, permission, audit,    \
+                     engines, fields, reply)                                               \
+    [number] = {.op = RK_OP_##id,                                                          \
+                .name = area "." verb_,                                                    \
+                .verb = verb_,                                                             \
+                .path = "/" area "/" verb_,                                                \
+                .effect = RK_EFFECT_##effect_,                                             \
+                .is_write = RK_EFFECT_##effect_ >= RK_EFFECT_WRITE,                        \
+                .grows = RK_EFFECT_##effect_ >= RK_EFFECT_GROWS,                           \
+                .rules = rules_##id,                                                       \
+                .rule_count = COUNT_OF(rules_##id),                                        \
+                .name_size = sizeof(area verb_),                                           \
+                .area_size = sizeof(area) - 1,                                             \
+                VERSION_##since,                                                           \
+                GROUP_##route,                                                             \
+                ROLE_##permission,                                                         \
+                POOL_##audit,                                                              \
+                SUPPORT_##engines},
 #include "api/operations.def"
-#undef RK_OPERATION
 };
 
 const struct rk_op_info *rk_op_info(enum rk_op op)
@@ -120,38 +131,21 @@ const struct rk_op_info *rk_op_info(enum rk_op op)
     return &op_infos[op];
 }
 
-/* Where the operations of an area begin, by its first letter. */
-static size_t area_first(uint8_t letter)
-{
-    switch (letter) {
-    case 's': return RK_OP_SESSION_OPEN;
-    case 'l': return RK_OP_LOCK_ACQUIRE;
-    case 'q': return RK_OP_QUEUE_PUBLISH;
-    case 'c': return RK_OP_CACHE_GET;
-    case 't': return RK_OP_TOKEN_CREATE;
-    case 'r': return RK_OP_ROLE_SET;
-    case 'a': return RK_OP_AUDIT_LIST;
-    default: return RK_OP_MAX;
-    }
-}
-
-/* "<area><separator><verb>" */
+/* "<area><separator><verb>". The compiler turns this into comparisons with constants. */
 static const struct rk_op_info *op_find(struct rk_slice text, uint8_t separator)
 {
-    for (size_t i = area_first(text.data[0]); i < RK_OP_MAX; i++) {
-        const struct rk_op_info *info = &op_infos[i];
-        size_t area = info->area_size, verb = area + 1;
-        if (info->name_size != text.size || text.data[area] != separator) continue;
-        if (memcmp(text.data + verb, info->name + verb, text.size - verb) != 0) continue;
-        if (memcmp(text.data, info->name, area) != 0 || info->is_internal) continue;
-        return info;
-    }
+#define RK_OPERATION(id, number, area, verb, ...)                                          \
+    if (text.size == sizeof(area verb) && text.data[sizeof(area) - 1] == separator &&      \
+        memcmp(text.data, area, sizeof(area) - 1) == 0 &&                                  \
+        memcmp(text.data + sizeof(area), verb, sizeof(verb) - 1) == 0)                     \
+        return op_infos[number].is_internal ? NULL : &op_infos[number];
+#include "api/operations.def"
     return NULL;
 }
 
 const struct rk_op_info *rk_op_by_name(struct rk_slice name)
 {
-    return name.size == 0 ? NULL : op_find(name, '.');
+    return op_find(name, '.');
 }
 
 const struct rk_op_info *rk_op_by_path(struct rk_slice path)
@@ -179,12 +173,32 @@ const struct rk_op_info *rk_op_near(struct rk_slice text)
     return best;
 }
 
-enum rk_group_kind rk_request_group(const struct rk_request *request)
+bool rk_request_carries(const struct rk_request *request, enum rk_field field)
 {
-    const struct rk_op_info *info = rk_op_info(request->op);
-    if (info == NULL) return RK_GROUP_NONE;
-    if (request->op == RK_OP_QUEUE_STATS && request->topic.size == 0) return RK_GROUP_ALL;
-    return info->group;
+    return (request->present >> field & 1) != 0 ||
+           rk_field_is_valued(&rk_field_infos[field], request);
+}
+
+bool rk_request_has_new_word(const struct rk_request *request,
+                             const struct rk_field_rule *rule)
+{
+    const void *at = (const uint8_t *)request + rk_rule_info(rule)->offset;
+    return rule->new_word != NULL && rk_slice_is_equal(*(const struct rk_slice *)at,
+                                                       rk_slice_of_string(rule->new_word));
+}
+
+uint32_t rk_request_version(const struct rk_request *request)
+{
+    const struct rk_op_info *info = &op_infos[request->op];
+    uint32_t version = info->version;
+    for (uint32_t i = 0; i < info->rule_count; i++) {
+        const struct rk_field_rule *rule = &info->rules[i];
+        if (rule->version > version &&
+            (rule->new_word != NULL ? rk_request_has_new_word(request, rule)
+                                    : rk_request_carries(request, rule->field)))
+            version = rule->version;
+    }
+    return version;
 }
 
 void rk_request_init(struct rk_request *request, enum rk_op op)

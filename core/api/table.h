@@ -21,9 +21,6 @@ enum {
 /* Exact as a double: JSON readers and Lua keep it. */
 #define RK_EXACT_MAX ((UINT64_C(1) << 53) - 1)
 
-/* RK_NOTED: who did it stands in the audit. */
-enum { RK_WRITE = 1, RK_GROWS = 2, RK_INTERNAL = 4, RK_NOTED = 8 };
-
 /* A list of rules for one kind of object: a message, an item of resources, the call. */
 struct rk_rules {
     const struct rk_field_rule *rules;

@@ -78,8 +78,9 @@ ROLES = {"admin": EVERYBODY | READS | SESSIONS | NAMED.keys() | NAMELESS | ADMIN
 def operations():
     """All operations that clients may know, from the table."""
     text = (ROOT / "core" / "api" / "operations.def").read_text()
-    found = re.findall(r'^RK_OPERATION\(\w+,\s*"(\w+)",\s*"(\w+)",\s*\w+,\s*([^,]+),', text, re.M)
-    return [f"{area}.{verb}" for area, verb, flags in found if "RK_INTERNAL" not in flags]
+    found = re.findall(r'^RK_OPERATION\(\w+, \d+, "(\w+)", "(\w+)",.*?PERMISSION\((\w+)', text,
+                       re.M | re.S)
+    return [f"{area}.{verb}" for area, verb, role in found if role != "INTERNAL"]
 
 
 def bearer(token):

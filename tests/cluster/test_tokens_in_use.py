@@ -167,8 +167,9 @@ def test_secrets_change_under_load(cluster):
 def test_what_is_noted(cluster):
     """Each operation of which the table says so: in the log of the node that was asked, as JSON."""
     text = (ROOT / "core" / "api" / "operations.def").read_text()
-    found = re.findall(r'^RK_OPERATION\(\w+,\s*"(\w+)",\s*"(\w+)",\s*\w+,\s*([^,]+),', text, re.M)
-    noted = {f"{area}.{verb}" for area, verb, flags in found if "RK_NOTED" in flags}
+    found = re.findall(r'^RK_OPERATION\(\w+, \d+, "(\w+)", "(\w+)",.*?AUDIT\((\w+)', text,
+                       re.M | re.S)
+    noted = {f"{area}.{verb}" for area, verb, pool in found if pool != "NONE"}
     assert {"lock.break", "queue.purge", "queue.configure", "cache.drop", "cluster.add",
             "token.revoke", "role.set"} <= noted
     requests = {

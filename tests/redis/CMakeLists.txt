@@ -2,6 +2,8 @@
 add_executable(redis_probe probe.c)
 target_link_libraries(redis_probe PRIVATE rk_flags rk_redis)
 
+rk_test(test_redis_handlers SOURCES test_handlers.c DEPENDS rk_store rk_redis_caches)
+
 # The tests of queues once more: each call is made on the state machine and on Redis.
 find_program(REDIS_SERVER redis-server)
 if(REDIS_SERVER)

@@ -239,8 +239,8 @@ void rk_near_note(struct rk_call *call, const struct rk_reply *reply)
 {
     struct rukun_client *client = call->client;
     bool is_read = call->op == RK_OP_CACHE_GET;
-    if (atomic_load(&client->near.count) == 0 || call->op < RK_OP_CACHE_GET ||
-        call->op > RK_OP_CACHE_DROP || call->op == RK_OP_CACHE_STATS ||
+    bool is_change = call->is_write && rk_op_info(call->op)->names == RK_NAMES_CACHE;
+    if (atomic_load(&client->near.count) == 0 || (!is_read && !is_change) ||
         (is_read && reply->status != RK_OK) ||
         (reply->status != RK_OK && reply->outcome != RK_OUTCOME_UNKNOWN))
         return;

@@ -201,6 +201,7 @@ uint32_t rk_topology_group(const struct rukun_client *client,
     switch (info->group) {
     case RK_GROUP_ZERO: return 0;
     case RK_GROUP_TOPIC:
+    case RK_GROUP_ID:
         if (request->topic.size > 0)
             slot = rk_slot_of_topic(request->topic);
         else if (request->ids.count == 1 &&

@@ -63,32 +63,21 @@ const struct rk_doc *rk_doc_of_example(enum rk_op op, enum rk_doc_kind kind)
     return find(op, kind, 0, NULL);
 }
 
-/* Whether a NULL-terminated list of rules allows the operation. */
-static bool allows(struct rk_buf *out, const char *const *rules, enum rk_op op)
-{
-    struct rk_rights rights = {.rule_count = 0};
-    for (; *rules != NULL; rules++)
-        if (rk_rights_add(&rights, rk_slice_of_string(*rules), NULL) != RK_OK)
-            out->is_failed = true;
-    bool is_allowed = rk_rights_have(rights.all, op);
-    rk_rights_fini(&rights);
-    return is_allowed;
-}
-
 void rk_doc_print_permission(struct rk_buf *out, const struct rk_op_info *info)
 {
     static const char *const roles[] = {"admin", "app", "observer"};
-    static const char *const acquire[] = {"lock.acquire", NULL};
-    if (info->op == RK_OP_CLUSTER_INFO) {
+    if (info->role == RK_ROLE_ANYONE) {
         rk_buf_append_string(out, "Permission: any valid token.");
         return;
     }
-    bool is_implied = info->op != RK_OP_LOCK_ACQUIRE && allows(out, acquire, info->op);
     rk_buf_printf(out, "Permission: `%s`%s. Built-in roles:", info->name,
-                  is_implied ? " or `lock.acquire`" : "");
-    for (size_t i = 0; i < sizeof(roles) / sizeof(roles[0]); i++)
-        if (allows(out, rk_rights_builtin(rk_slice_of_string(roles[i])), info->op))
+                  info->role == RK_ROLE_HOLDER ? " or `lock.acquire`" : "");
+    for (size_t i = 0; i < sizeof(roles) / sizeof(roles[0]); i++) {
+        struct rk_rights rights = {.rule_count = 0};
+        if (rk_rights_builtin(&rights, rk_slice_of_string(roles[i])) &&
+            rk_rights_have(rights.all, info->op))
             rk_buf_printf(out, "%s `%s`", i == 0 ? "" : ",", roles[i]);
+    }
     rk_buf_append_string(out, ".");
     if (info->is_noted) rk_buf_append_string(out, " Recorded in the audit log.");
 }

@@ -36,12 +36,11 @@ struct note {
     uint8_t text[];
 };
 
-/* By number: the pool of an operation must be the same in every version. */
 static enum pool pool_of(uint32_t op)
 {
-    bool is_security = (op >= RK_OP_CLUSTER_ADD && op <= RK_OP_CLUSTER_REPLACE) ||
-                       (op >= RK_OP_TOKEN_CREATE && op <= RK_OP_ROLE_DELETE) ||
-                       op == RK_RIGHT_BACKUP;
+    const struct rk_op_info *info = rk_op_info((enum rk_op)op);
+    bool is_security =
+        info != NULL ? info->audit == RK_AUDIT_SECURITY : op == RK_RIGHT_BACKUP;
     return is_security ? POOL_SECURITY : POOL_DATA;
 }
 

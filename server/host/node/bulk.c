@@ -46,19 +46,14 @@ static enum rk_status slot_of_id(struct rk_slice id, uint32_t *slot)
     return RK_OK;
 }
 
-static bool is_by_id(enum rk_op op)
-{
-    return op == RK_OP_QUEUE_ACK || op == RK_OP_QUEUE_NACK || op == RK_OP_QUEUE_EXTEND ||
-           op == RK_OP_QUEUE_DELETE || op == RK_OP_QUEUE_RETURN ||
-           op == RK_OP_QUEUE_PROGRESS;
-}
-
 static enum rk_status route_ids(struct rk_node *node, const struct rk_request *request,
                                 uint32_t *group, struct rk_reply *error)
 {
-    for (uint32_t i = 0; i < request->ids.count; i++) {
+    /* An operation without a plural form has only `id`. */
+    const struct rk_slice *ids = request->ids.count > 0 ? request->ids.items : &request->id;
+    for (uint32_t i = 0; i == 0 || i < request->ids.count; i++) {
         uint32_t slot;
-        enum rk_status status = slot_of_id(request->ids.items[i], &slot);
+        enum rk_status status = slot_of_id(ids[i], &slot);
         if (status != RK_OK) {
             rk_host_reply_init(error, request->op);
             error->status = status;
@@ -110,13 +105,8 @@ enum rk_status rk_node_route(struct rk_node *node, const struct rk_request *requ
         }
         return RK_OK;
     }
-    if (request->op == RK_OP_QUEUE_JOB) { /* has no plural form */
-        struct rk_request one = *request;
-        one.ids = (struct rk_strings){&one.id, 1};
-        return route_ids(node, &one, group, error);
-    }
-    if (is_by_id(request->op)) return route_ids(node, request, group, error);
     switch (rk_op_info(request->op)->group) {
+    case RK_GROUP_ID: return route_ids(node, request, group, error);
     case RK_GROUP_TOPIC:
         *group = request->topic.size == 0
                      ? RK_ROUTE_MANY
@@ -124,7 +114,8 @@ enum rk_status rk_node_route(struct rk_node *node, const struct rk_request *requ
         break;
     case RK_GROUP_KEY: *group = route_keys(node, request); break;
     case RK_GROUP_ALL: *group = RK_ROUTE_MANY; break;
-    default: break;
+    case RK_GROUP_NONE:
+    case RK_GROUP_ZERO: break;
     }
     return RK_OK;
 }
@@ -170,7 +161,7 @@ static uint32_t group_of_line(const struct rk_node *node, const struct rk_reques
                               uint32_t line)
 {
     uint32_t slot = 0;
-    if (is_by_id(request->op)) {
+    if (rk_op_info(request->op)->group == RK_GROUP_ID) {
         /* Checked by rk_node_route. */
         if (slot_of_id(request->ids.items[line], &slot) != RK_OK) return 1;
         return node->slots.group[slot];
@@ -182,7 +173,7 @@ static enum rk_status deal_lines(struct rk_node *node, struct rk_gather **out,
                                  const struct rk_request *request, uint64_t deadline_ms)
 {
     struct rk_loop *loop = node->loop;
-    bool has_ids = is_by_id(request->op);
+    bool has_ids = rk_op_info(request->op)->group == RK_GROUP_ID;
     const struct rk_strings *lines = has_ids ? &request->ids : &request->keys;
     uint32_t counts[RK_HOST_GROUPS_MAX + 1] = {0};
     uint32_t part_count = 0;
@@ -285,8 +276,8 @@ void rk_node_gather(struct rk_node *node, uint64_t number, const struct rk_reque
                      request->bytes_max, (uint64_t)SHARE_MIN * loop->group_count);
         return;
     }
-    bool has_lines =
-        is_by_id(request->op) || rk_op_info(request->op)->group == RK_GROUP_KEY;
+    enum rk_group_kind route = rk_op_info(request->op)->group;
+    bool has_lines = route == RK_GROUP_ID || route == RK_GROUP_KEY;
     status = has_lines ? deal_lines(node, &gather, request, deadline_ms)
                        : deal_all(node, &gather, request, deadline_ms);
     if (status != RK_OK) {

@@ -75,8 +75,7 @@ static bool may_be_forwarded(const struct rk_group *group, const struct rk_reque
     const struct rk_op_info *info = rk_op_info(request->op);
     if (is_relay && info != NULL && info->group != RK_GROUP_NONE) return true;
     if (rk_keeper_owns(group, request->op) || rk_request_is_fill(request)) return true;
-    return info != NULL && (info->is_write || request->op == RK_OP_SESSION_KEEPALIVE ||
-                            request->op == RK_OP_CLUSTER_TRANSFER);
+    return info != NULL && info->effect != RK_EFFECT_READ;
 }
 
 static void refuse(struct rk_node *node, struct rk_member *to, struct forward_id id,

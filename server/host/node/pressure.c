@@ -40,12 +40,9 @@ enum rk_host_level rk_host_level_of(enum rk_host_level before, uint64_t used,
  * to go on while producers stand at the bound. */
 bool rk_host_level_refuses(enum rk_host_level level, enum rk_op op)
 {
-    switch (op) {
-    case RK_OP_QUEUE_PUBLISH:
-    case RK_OP_CACHE_PUT:
-    case RK_OP_CACHE_ADD: return level >= RK_LEVEL_HIGH;
-    default: return level >= RK_LEVEL_FULL && rk_op_info(op)->grows;
-    }
+    const struct rk_op_info *info = rk_op_info(op);
+    if (info->effect == RK_EFFECT_STORES) return level >= RK_LEVEL_HIGH;
+    return info->grows && level >= RK_LEVEL_FULL;
 }
 
 /* Names the node and the setting that limits it. */

@@ -211,41 +211,16 @@ void rk_call_start(struct rk_call *call, const struct rk_request *request,
     rk_call_wake_at(call, deadline_ms);
     if ((request->op == RK_OP_QUEUE_CONSUME || call->is_fill) && request->wait_ms > 0)
         call->wait_ms = now + request->wait_ms;
-    if (!call->is_write && !call->is_fill && request->op != RK_OP_SESSION_KEEPALIVE &&
-        request->op != RK_OP_CLUSTER_TRANSFER && !rk_keeper_owns(call->group, request->op))
+    if (rk_call_is_plain_read(call))
         rk_call_read_start(call, request);
     else
         rk_call_route(call);
 }
 
-/* The machine version with which a request can be applied. */
-static uint32_t version_of(const struct rk_request *request)
-{
-    switch (request->op) {
-    case RK_OP_QUEUE_DROP:
-    case RK_OP_CACHE_DROP: return 2;
-    case RK_OP_QUEUE_RETURN: return 3;
-    case RK_OP_QUEUE_PROGRESS: return 4;
-    case RK_OP_QUEUE_ACK: return RK_HAS(request, VALUE) ? 4 : 1;
-    case RK_OP_QUEUE_CONFIGURE: return RK_HAS(request, KEEP_MS) ? 4 : 1;
-    case RK_OP_TOKEN_CREATE:
-    case RK_OP_TOKEN_ROTATE:
-    case RK_OP_TOKEN_REVOKE:
-    case RK_OP_ROLE_SET:
-    case RK_OP_ROLE_DELETE: return 4;
-    case RK_OP_QUEUE_NACK: return RK_HAS(request, REASON) ? 3 : 1;
-    case RK_OP_LOCK_ACQUIRE: return RK_HAS(request, FENCE) ? 3 : 1;
-    case RK_OP_LOCK_RELEASE: return RK_HAS(request, TO) ? 3 : 1;
-    case RK_OP_QUEUE_REDRIVE: return RK_HAS(request, IDS) ? 4 : 1;
-    case RK_OP_CACHE_CONFIGURE: return rk_cache_policy_is_none(request->policy) ? 7 : 1;
-    default: return 1;
-    }
-}
-
 bool rk_shard_is_too_new(const struct rk_shard *shard, const struct rk_request *request)
 {
     const struct rk_loop *loop = shard->loop;
-    uint32_t version = version_of(request);
+    uint32_t version = rk_request_version(request);
     bool is_lock = rk_op_info(request->op)->group == RK_GROUP_ZERO;
     if (version == 1) return false;
     for (uint32_t id = is_lock ? 0 : 1; id <= (is_lock ? 0 : loop->group_count); id++)

@@ -11,12 +11,8 @@
 bool rk_keeper_owns(const struct rk_group *group, enum rk_op op)
 {
     const struct rk_op_info *info = rk_op_info(op);
-    if (group->id != 0 || group->shard->keeper == NULL || info == NULL) return false;
-    struct rk_slice area = rk_slice_of(info->name, info->area_size);
-    if (info->is_internal)
-        return op == RK_OP_CALL_CANCEL || op == RK_OP_CALL_CLOSE || op == RK_OP_LOCK_RETURN;
-    return rk_slice_is_equal(area, RK_SLICE_LITERAL("lock")) ||
-           rk_slice_is_equal(area, RK_SLICE_LITERAL("session"));
+    return group->id == 0 && group->shard->keeper != NULL && info != NULL &&
+           info->redis == RK_ON_REDIS_LOCKS;
 }
 
 /* --- calls --------------------------------------------------------------------------- */

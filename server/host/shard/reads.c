@@ -47,7 +47,7 @@ bool rk_group_read_now(struct rk_group *group, uint64_t number,
 {
     struct rk_loop *loop = group->loop;
     struct rk_reply reply;
-    if (request->op == RK_OP_SESSION_KEEPALIVE || request->op == RK_OP_CLUSTER_TRANSFER ||
+    if (rk_op_info(request->op)->effect == RK_EFFECT_LEADER ||
         rk_keeper_owns(group, request->op) || is_unborn(group))
         return false;
     if (rk_request_is_fill(request) && !rk_fill_is_done(group, request)) return false;
@@ -76,9 +76,9 @@ void rk_call_read(struct rk_call *call)
 
 bool rk_call_is_plain_read(const struct rk_call *call)
 {
-    return !call->is_write && !call->is_fill && call->op != RK_OP_SESSION_KEEPALIVE &&
-           call->op != RK_OP_CLUSTER_TRANSFER &&
-           !rk_keeper_owns(call->group, (enum rk_op)call->op);
+    enum rk_op op = (enum rk_op)call->op;
+    return !call->is_write && !call->is_fill &&
+           rk_op_info(op)->effect != RK_EFFECT_LEADER && !rk_keeper_owns(call->group, op);
 }
 
 void rk_call_read_resume(struct rk_call *call)

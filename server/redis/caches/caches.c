@@ -159,13 +159,7 @@ void rk_cache_call_check(struct rk_cache_call *call)
         fail_whole(call);
         return;
     }
-    switch (call->request.op) {
-    case RK_OP_CACHE_GET: rk_cache_read_done(call); break;
-    case RK_OP_CACHE_DROP:
-    case RK_OP_CACHE_INVALIDATE: rk_cache_scan_done(call); break;
-    case RK_OP_CACHE_FIND: rk_cache_find_done(call); break;
-    default: rk_cache_write_done(call); break;
-    }
+    rk_redis_cache_handlers[call->request.op].done(call);
 }
 
 bool rk_cache_part_eval(struct rk_cache_part *part, struct rk_redis_script *script,
@@ -318,21 +312,6 @@ static enum rk_status call_fill(struct rk_cache_call *call,
     return RK_OK;
 }
 
-void rk_cache_call_start(struct rk_cache_call *call)
-{
-    switch (call->request.op) {
-    case RK_OP_CACHE_GET: rk_cache_read_start(call); break;
-    case RK_OP_CACHE_DROP:
-    case RK_OP_CACHE_INVALIDATE: rk_cache_scan_start(call); break;
-    case RK_OP_CACHE_CONFIGURE: rk_cache_configure_start(call); break;
-    case RK_OP_CACHE_FIND: rk_cache_find_start(call); break;
-    case RK_OP_CACHE_LIST:
-    case RK_OP_CACHE_TOP:
-    case RK_OP_CACHE_STATS: rk_cache_figures_start(call); break;
-    default: rk_cache_write_start(call); break;
-    }
-}
-
 /* Whose data Redis holds must be known first, and what a cache's entries live by default.
  */
 static bool is_ready(const struct rk_cache_call *call)
@@ -370,7 +349,7 @@ void rk_redis_caches_call(struct rk_redis_caches *caches, uint64_t number,
     call->deadline_ms = now + deadline_ms;
     call->wait_ms = now + call->request.wait_ms;
     if (is_ready(call)) {
-        rk_cache_call_start(call);
+        rk_redis_cache_handlers[call->request.op].start(call);
     } else {
         rk_list_push_back(&caches->unready, &call->link);
         rk_cache_call_wake_at(call, call->deadline_ms);
@@ -396,7 +375,7 @@ void rk_caches_start_ready(struct rk_redis_caches *caches)
         struct rk_cache_call *call = RK_CONTAINER(ready.next, struct rk_cache_call, link);
         rk_list_remove(&call->link);
         rk_heap_remove(&caches->timers, &call->timer);
-        rk_cache_call_start(call);
+        rk_redis_cache_handlers[call->request.op].start(call);
     }
 }
 

@@ -193,7 +193,6 @@ void rk_cache_call_check(struct rk_cache_call *call);
 void rk_cache_call_answer(struct rk_cache_call *call, struct rk_reply *reply);
 void rk_cache_call_wake_at(struct rk_cache_call *call, uint64_t at_ms);
 void rk_caches_timer_set(struct rk_redis_caches *caches);
-void rk_cache_call_start(struct rk_cache_call *call);
 /* Those that waited for history or settings, as far as they are known now. */
 void rk_caches_start_ready(struct rk_redis_caches *caches);
 
@@ -234,8 +233,11 @@ void rk_caches_wake(struct rk_redis_caches *caches, struct rk_slice cache,
                     struct rk_slice key);
 
 /* caches_write.c */
-void rk_cache_write_start(struct rk_cache_call *call);
-void rk_cache_write_done(struct rk_cache_call *call);
+struct rk_redis_cache_handler {
+    void (*start)(struct rk_cache_call *call);
+    void (*done)(struct rk_cache_call *call); /* no command is in flight, and none failed */
+};
+extern const struct rk_redis_cache_handler rk_redis_cache_handlers[RK_OP_MAX];
 
 /* caches_scan.c */
 void rk_cache_scan_start(struct rk_cache_call *call);

@@ -367,39 +367,43 @@ static bool add_ask(struct rk_cache_call *call, struct rk_slice converted,
     return rk_cache_part_eval(part, &caches->add, 3, args, 9, on_add);
 }
 
-/* --- all of them --------------------------------------------------------------------- */
-
-void rk_cache_write_start(struct rk_cache_call *call)
+static void add_start(struct rk_cache_call *call)
 {
-    switch (call->request.op) {
-    case RK_OP_CACHE_PUT: put_start(call); return;
-    case RK_OP_CACHE_DELETE: delete_start(call); return;
-    case RK_OP_CACHE_TOUCH: touch_start(call); return;
-    case RK_OP_CACHE_ADD: (void)add_ask(call, RK_SLICE_EMPTY, 0); break;
-    default:
-        rk_cache_call_fail(call, RK_EUNSUPPORTED, NULL,
-                           "%s is not supported by the redis engine",
-                           rk_op_info(call->request.op)->name);
-        break;
-    }
+    (void)add_ask(call, RK_SLICE_EMPTY, 0);
     rk_cache_call_check(call);
 }
 
-void rk_cache_write_done(struct rk_cache_call *call)
+/* --- all of them --------------------------------------------------------------------- */
+
+static void write_done(struct rk_cache_call *call)
 {
     struct rk_reply reply = {.is_bulk = call->request.is_bulk};
     switch (call->request.op) {
-    case RK_OP_CACHE_PUT: reply.ok = true; break;
     case RK_OP_CACHE_TOUCH: reply.touched = call->results[0].deleted; break;
     case RK_OP_CACHE_ADD: reply.number_value = call->request.delta; break;
-    case RK_OP_CACHE_CONFIGURE: reply.ok = true; break;
-    default:
+    case RK_OP_CACHE_DELETE:
         reply.results = call->results;
         reply.result_count = call->part_count;
         reply.deleted = call->results[0].deleted;
         break;
+    default: reply.ok = true; break;
     }
     reply.version = call->parts[0].position;
     if (call->request.op != RK_OP_CACHE_CONFIGURE) rk_cache_positions_fill(call, &reply);
     rk_cache_call_answer(call, &reply);
 }
+
+const struct rk_redis_cache_handler rk_redis_cache_handlers[RK_OP_MAX] = {
+    [RK_OP_CACHE_GET] = {rk_cache_read_start, rk_cache_read_done},
+    [RK_OP_CACHE_PUT] = {put_start, write_done},
+    [RK_OP_CACHE_DELETE] = {delete_start, write_done},
+    [RK_OP_CACHE_TOUCH] = {touch_start, write_done},
+    [RK_OP_CACHE_ADD] = {add_start, write_done},
+    [RK_OP_CACHE_CONFIGURE] = {rk_cache_configure_start, write_done},
+    [RK_OP_CACHE_INVALIDATE] = {rk_cache_scan_start, rk_cache_scan_done},
+    [RK_OP_CACHE_DROP] = {rk_cache_scan_start, rk_cache_scan_done},
+    [RK_OP_CACHE_FIND] = {rk_cache_find_start, rk_cache_find_done},
+    [RK_OP_CACHE_LIST] = {rk_cache_figures_start, write_done},
+    [RK_OP_CACHE_TOP] = {rk_cache_figures_start, write_done},
+    [RK_OP_CACHE_STATS] = {rk_cache_figures_start, write_done},
+};

@@ -303,7 +303,7 @@ static void add_message_id(struct rk_args *args, struct rk_slice text)
     rk_args_add(args, copy);
 }
 
-static void rule(struct rk_ask *call, const char *op)
+static void rule(struct rk_ask *call)
 {
     const struct rk_request *request = &call->request;
     const struct rk_store_topic *made = made_topic(call);
@@ -312,7 +312,7 @@ static void rule(struct rk_ask *call, const char *op)
         rk_ask_fail(call, RK_ENOMEM, NULL, "out of memory");
         return;
     }
-    rk_args_begin(&args, call, op, 5 + 18 + request->ids.count);
+    rk_args_begin(&args, call, rk_op_info(request->op)->verb, 5 + 18 + request->ids.count);
     add_made(&args, call, made);
     rk_args_text(&args, request->dead ? "1" : "0");
     rk_args_number(&args, request->limit != 0 ? request->limit : RK_BATCH_MAX);
@@ -341,7 +341,7 @@ static void redrive(struct rk_ask *call)
         rk_ask_fail(call, RK_ERANGE, "to",
                     "dead letters go to topics of the same {tag} only");
     else
-        rule(call, "redrive");
+        rule(call);
 }
 
 static void shown(struct rk_ask *call, const struct redisReply *reply)
@@ -407,50 +407,51 @@ static void peek(struct rk_ask *call)
     rk_args_eval(&args, call, RK_SCRIPT_READ, NULL, peeked);
 }
 
+typedef void handler(struct rk_ask *call);
+
+/* An operation that is routed by topic starts with call->topic held. */
+static handler *handler_of(enum rk_op op)
+{
+    static handler *const handlers[RK_OP_MAX] = {
+        [RK_OP_QUEUE_PUBLISH] = publish,
+        [RK_OP_QUEUE_CONSUME] = rk_consume_start,
+        [RK_OP_QUEUE_REDRIVE] = redrive,
+        [RK_OP_QUEUE_PEEK] = peek,
+        [RK_OP_QUEUE_INFO] = info,
+        [RK_OP_QUEUE_STATS] = info,
+        [RK_OP_QUEUE_DELETE] = rk_ids_start,
+        [RK_OP_QUEUE_JOB] = rk_job_start,
+        [RK_OP_QUEUE_LIST] = rk_walk_start,
+        [RK_OP_QUEUE_TABLE] = rk_walk_start,
+        [RK_OP_QUEUE_FIND] = rk_figures_start,
+        [RK_OP_QUEUE_TOP] = rk_figures_start,
+    };
+    enum rk_on_redis support = rk_op_info(op)->redis;
+    if (support == RK_ON_REDIS_TOPIC_SCRIPT) return rule;
+    return support == RK_ON_REDIS_ID_SCRIPT ? rk_ids_start : handlers[op];
+}
+
+bool rk_queues_has_handler(enum rk_op op)
+{
+    return handler_of(op) != NULL;
+}
+
 static void run(struct rk_ask *call)
 {
-    if (call->store->history == 0) {
+    if (call->store->history == 0)
         rk_ask_begin(call); /* it was forgotten meanwhile */
-        return;
-    }
-    switch (call->request.op) {
-    case RK_OP_QUEUE_PUBLISH: publish(call); return;
-    case RK_OP_QUEUE_CONSUME: rk_consume_start(call); return;
-    case RK_OP_QUEUE_CONFIGURE: rule(call, "configure"); return;
-    case RK_OP_QUEUE_PAUSE: rule(call, "pause"); return;
-    case RK_OP_QUEUE_RESUME: rule(call, "resume"); return;
-    case RK_OP_QUEUE_PURGE: rule(call, "purge"); return;
-    case RK_OP_QUEUE_DROP: rule(call, "drop"); return;
-    case RK_OP_QUEUE_REDRIVE: redrive(call); return;
-    case RK_OP_QUEUE_PEEK: peek(call); return;
-    default: info(call);
-    }
+    else
+        handler_of(call->request.op)(call);
 }
 
 void rk_queues_start(struct rk_ask *call)
 {
     const struct rk_request *request = &call->request;
-    switch (request->op) {
-    case RK_OP_QUEUE_ACK:
-    case RK_OP_QUEUE_NACK:
-    case RK_OP_QUEUE_EXTEND:
-    case RK_OP_QUEUE_DELETE:
-    case RK_OP_QUEUE_PROGRESS:
-    case RK_OP_QUEUE_RETURN: rk_ids_start(call); return;
-    case RK_OP_QUEUE_JOB: rk_job_start(call); return;
-    case RK_OP_QUEUE_LIST:
-    case RK_OP_QUEUE_TABLE: rk_walk_start(call); return;
-    case RK_OP_QUEUE_FIND:
-    case RK_OP_QUEUE_TOP: rk_figures_start(call); return;
-    case RK_OP_QUEUE_STATS:
-        if (request->topic.size == 0) {
-            rk_figures_start(call);
-            return;
-        }
-        break;
-    default: break;
-    }
-    if (rk_topic_hold(call, request->topic) == NULL)
+    if (rk_op_info(request->op)->group != RK_GROUP_TOPIC)
+        handler_of(request->op)(call);
+    else if (request->op == RK_OP_QUEUE_STATS && request->topic.size == 0)
+        rk_figures_start(call);
+    else if (rk_topic_hold(call, request->topic) == NULL)
         rk_ask_fail(call, RK_ENOMEM, NULL, "out of memory");
     else
         run(call);

@@ -87,18 +87,6 @@ static void settled(struct rk_ask *call, const struct redisReply *reply)
     settled_answer(call);
 }
 
-static const char *op_name(enum rk_op op)
-{
-    switch (op) {
-    case RK_OP_QUEUE_ACK: return "ack";
-    case RK_OP_QUEUE_NACK: return "nack";
-    case RK_OP_QUEUE_EXTEND: return "extend";
-    case RK_OP_QUEUE_DELETE: return "delete";
-    case RK_OP_QUEUE_PROGRESS: return "progress";
-    default: return "return";
-    }
-}
-
 static void add_line(struct rk_args *args, const struct line *line)
 {
     char text[RK_DELIVERY_ID_SIZE];
@@ -144,7 +132,7 @@ static void settle(struct rk_ask *call)
     const struct rk_request *request = &call->request;
     struct settling *settling = call->gathered;
     struct rk_args args;
-    rk_args_begin(&args, call, op_name(request->op), 6 + 2 * settling->count);
+    rk_args_begin(&args, call, rk_op_info(request->op)->verb, 6 + 2 * settling->count);
     if (request->op == RK_OP_QUEUE_NACK && RK_HAS(request, DELAY_MS))
         rk_args_number(&args, request->delay_ms);
     else

@@ -44,12 +44,6 @@ static bool lane_take(struct rk_ask *call)
 
 /* --- calls ------------------------------------------------------------------------- */
 
-static bool is_queue_op(enum rk_op op)
-{
-    return (op >= RK_OP_QUEUE_PUBLISH && op <= RK_OP_QUEUE_PROGRESS) ||
-           op == RK_OP_QUEUE_RETURN || op == RK_OP_QUEUE_FIND;
-}
-
 static enum rk_status scope_copy(struct rk_ask *call, struct rk_strings scope)
 {
     struct rk_slice *items = rk_arena_calloc(&call->arena, scope.count, sizeof(*items));
@@ -338,7 +332,7 @@ void rk_ask_begin(struct rk_ask *call)
         rk_store_look(store);
     } else if (call->known != NULL) {
         rk_ask_answer(call, &(struct rk_reply){.status = RK_OK});
-    } else if (is_queue_op(call->request.op)) {
+    } else if (rk_queues_has_handler(call->request.op)) {
         rk_queues_start(call);
     } else {
         rk_ask_fail(call, RK_EUNSUPPORTED, NULL, "%s: not supported by the redis engine",

@@ -191,6 +191,7 @@ struct rk_slice rk_store_text(struct rk_store *store, uint64_t number);
 RK_MUST_CHECK enum rk_status rk_queues_open(struct rk_store *store);
 void rk_queues_close(struct rk_store *store);
 /* The meta data is known. */
+bool rk_queues_has_handler(enum rk_op op);
 void rk_queues_start(struct rk_ask *call);
 /* The time given to rk_ask_wake_at came. */
 void rk_queues_woken(struct rk_ask *call);

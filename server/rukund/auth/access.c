@@ -31,22 +31,13 @@ uint32_t rk_access_token_count(const struct rk_access *access)
 
 /* --- what a token allows ------------------------------------------------------------- */
 
-static enum rk_status add_rules(struct rk_rights *rights, const char *const *rules)
-{
-    enum rk_status status = RK_OK;
-    for (; status == RK_OK && *rules != NULL; rules++)
-        status = rk_rights_add(rights, rk_slice_of_string(*rules), NULL);
-    return status;
-}
-
 /* A rule that this program does not know allows nothing here. */
 enum rk_status rk_access_role(const struct rk_access *access, struct rk_rights *rights,
                               struct rk_slice role)
 {
-    const char *const *builtin = rk_rights_builtin(role);
     const struct rk_machine *machine = rk_access_machine(access);
     struct rk_reader rules;
-    if (builtin != NULL) return add_rules(rights, builtin);
+    if (rk_rights_builtin(rights, role)) return RK_OK;
     if (machine == NULL || !rk_machine_role(machine, role, &rules)) return RK_OK;
     while (rk_reader_left(&rules) > 0)
         if (rk_rights_add(rights, rk_read_blob(&rules), NULL) == RK_ENOMEM)
@@ -59,7 +50,7 @@ static uint64_t hash_of_role(const struct rk_access *access, struct rk_slice rol
     struct rk_reader rules;
     const struct rk_machine *machine = rk_access_machine(access);
     uint64_t hash = rk_hash(role);
-    if (rk_rights_builtin(role) != NULL || machine == NULL ||
+    if (rk_rights_builtin(NULL, role) || machine == NULL ||
         !rk_machine_role(machine, role, &rules))
         return hash;
     return rk_hash_seeded(rk_slice_of(rules.at, rk_reader_left(&rules)), hash);

@@ -181,7 +181,6 @@ void rk_access_forget(struct rk_access *access, const struct rk_call *call);
 /* Whether a call needs the three: it changes a token or a role. */
 static inline bool rk_access_is_of_secrets(uint32_t op)
 {
-    return op == RK_OP_TOKEN_CREATE || op == RK_OP_TOKEN_ROTATE ||
-           op == RK_OP_TOKEN_REVOKE || op == RK_OP_ROLE_SET || op == RK_OP_ROLE_DELETE;
+    return rk_op_info((enum rk_op)op)->role == RK_ROLE_CREDENTIALS;
 }
 #endif

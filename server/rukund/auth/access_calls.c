@@ -26,14 +26,6 @@ static void say_missing(struct rk_reply *reply, enum rk_op op, const struct rk_w
                      shown, (const char *)name.data);
 }
 
-/* The messages are what counts, and not the topic that a call says they are of, but where
- * they are looked for in that topic alone. */
-static bool is_by_ids(const struct rk_request *request)
-{
-    return request->ids.count > 0 && request->op != RK_OP_QUEUE_REDRIVE &&
-           request->op != RK_OP_QUEUE_PEEK && request->op != RK_OP_QUEUE_JOB;
-}
-
 static bool refuse_memory(struct rk_reply *reply, enum rk_op op)
 {
     rk_reply_problem(reply, op, RK_ENOMEM, NULL,
@@ -49,11 +41,12 @@ static bool allows_names(const struct rk_access *access, struct rk_call *call,
     struct rk_arena *arena = access->options.arena;
     struct rk_slice name = RK_SLICE_EMPTY;
     enum rk_op op = request->op;
-    if ((is_by_ids(request) || op == RK_OP_QUEUE_FIND) &&
+    /* The topics of the messages count, not the topic that the request states. */
+    bool is_by_ids = rk_op_info(op)->names == RK_NAMES_IDS;
+    if ((is_by_ids || op == RK_OP_QUEUE_FIND) &&
         rk_rights_scope(&request->scope, &who->rights, op, arena) != RK_OK)
         return refuse_memory(reply, op);
-    if (is_by_ids(request))
-        return rk_access_allows_ids(access, call->login, request, reply);
+    if (is_by_ids) return rk_access_allows_ids(access, call->login, request, reply);
     /* The names of these are in the reply, where rk_access_filter checks them. */
     if (op == RK_OP_LOCK_GRAPH || (op == RK_OP_QUEUE_JOB && request->topic.size == 0))
         return true;

@@ -127,7 +127,7 @@ static bool may_do(const struct check *check)
         return has_role(check, request->name, "name");
     struct rk_reader rules;
     bool is_create = request->op == RK_OP_TOKEN_CREATE;
-    bool exists = is_create ? rk_rights_builtin(request->role) != NULL ||
+    bool exists = is_create ? rk_rights_builtin(NULL, request->role) ||
                                   rk_machine_role(check->machine, request->role, &rules)
                             : rk_machine_token(check->machine, request->name, &token);
     if (!exists) { /* not left to the leader, where it may exist by then */

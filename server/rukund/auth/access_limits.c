@@ -97,12 +97,9 @@ enum rk_status rk_limits_parse(struct rk_limits *out, struct rk_slice text)
     return RK_OK;
 }
 
-/* What keeps or frees is never late for what others of the same token do. */
 static bool is_free(uint8_t op)
 {
-    return op == RK_OP_SESSION_KEEPALIVE || op == RK_OP_SESSION_CLOSE ||
-           op == RK_OP_LOCK_RENEW || op == RK_OP_LOCK_RELEASE || op == RK_OP_LOCK_CANCEL ||
-           op == RK_OP_CLUSTER_INFO;
+    return rk_op_info((enum rk_op)op)->rate == RK_RATE_EXEMPT;
 }
 
 static bool refuse(struct rk_reply *reply, const struct rk_who *who, const char *what,

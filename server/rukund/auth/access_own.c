@@ -91,9 +91,7 @@ bool rk_access_own(const struct rk_access *access, const struct rk_login *login,
     if (request->op == RK_OP_LOCK_ACQUIRE) scope_owner(access, login->who, request);
     /* Else a token for data could use up an administrator's id in advance, and the
      * revocation sent under it would be taken for a retry. */
-    bool is_private =
-        rk_access_is_of_secrets(request->op) ||
-        (request->op >= RK_OP_CLUSTER_ADD && request->op <= RK_OP_CLUSTER_REPLACE);
+    bool is_private = rk_op_info(request->op)->audit == RK_AUDIT_SECURITY;
     if ((is_private && login->who->name[0] != '\0'
              ? make_private(access, login->who, &request->client)
              : rk_access_own_client(access, login, &request->client)) &&

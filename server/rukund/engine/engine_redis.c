@@ -284,13 +284,6 @@ static void refuse(struct rk_engine *base, uint64_t number, enum rk_op op,
     base->respond(base->context, number, &reply);
 }
 
-static bool is_area(enum rk_op op, const char *area)
-{
-    const struct rk_op_info *info = rk_op_info(op);
-    return info->area_size == strlen(area) &&
-           memcmp(info->name, area, info->area_size) == 0;
-}
-
 static void call(struct rk_engine *base, uint64_t number, const struct rk_request *request)
 {
     struct rk_redis_engine *engine = base->state;
@@ -298,9 +291,9 @@ static void call(struct rk_engine *base, uint64_t number, const struct rk_reques
     const char *why = rk_redis_refusal(request, &field);
     const char *refusal = refusal_of(engine);
     rk_reactor_touch(base->reactor);
-    bool is_cache = is_area(request->op, "cache"), is_queue = is_area(request->op, "queue");
-    bool is_lock = is_area(request->op, "lock") || is_area(request->op, "session");
-    if (is_lock ? refusal[0] == '\0' : !is_cache && !is_queue) {
+    enum rk_on_redis support = rk_op_info(request->op)->redis;
+    if (support == RK_ON_REDIS_SAME ||
+        (support == RK_ON_REDIS_LOCKS && refusal[0] == '\0')) {
         rk_host_call(base->host, number, request);
     } else if (why != NULL) {
         char text[256];
@@ -309,7 +302,7 @@ static void call(struct rk_engine *base, uint64_t number, const struct rk_reques
         refuse(base, number, request->op, RK_EUNSUPPORTED, field, text);
     } else if (refusal[0] != '\0') {
         refuse(base, number, request->op, RK_EUNAVAILABLE, NULL, refusal);
-    } else if (is_cache) {
+    } else if (support == RK_ON_REDIS_CACHES) {
         call_cache(engine, number, request);
     } else {
         rk_store_call(engine->store, number, request);

@@ -79,22 +79,22 @@ static void test_as_typed(void **state)
     }
 }
 
-static void test_builtin_roles_are_rules(void **state)
+static void test_builtin_roles(void **state)
 {
     (void)state;
     static const char *const names[] = {"admin", "observer", "app"};
     for (size_t i = 0; i < 3; i++) {
         struct rk_rights rights = {.rule_count = 0};
-        const char *const *rules = rk_rights_builtin(text(names[i]));
-        for (; *rules != NULL; rules++)
-            assert_int_equal(rk_rights_add(&rights, text(*rules), NULL), RK_OK);
+        assert_true(rk_rights_builtin(&rights, text(names[i])));
+        assert_int_equal(rk_rights_have(rights.all, RK_RIGHT_METRICS), i != 2);
+        assert_int_equal(rk_rights_have(rights.all, RK_RIGHT_BACKUP), i == 0);
         for (uint32_t op = 0; op < RK_OP_MAX; op++)
             if (i == 0 && rk_right_name(op) != NULL)
                 assert_true(rk_rights_have(rights.all, op));
         assert_false(rk_rights_have(rights.all, RK_OP_DUE));
         rk_rights_fini(&rights);
     }
-    assert_null(rk_rights_builtin(text("root")));
+    assert_false(rk_rights_builtin(NULL, text("root")));
 }
 
 static void test_prefixes(void **state)
@@ -183,8 +183,10 @@ static void test_one_role_includes_another(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_what_is_no_rule),           cmocka_unit_test(test_as_typed),
-        cmocka_unit_test(test_builtin_roles_are_rules),   cmocka_unit_test(test_prefixes),
+        cmocka_unit_test(test_what_is_no_rule),
+        cmocka_unit_test(test_as_typed),
+        cmocka_unit_test(test_builtin_roles),
+        cmocka_unit_test(test_prefixes),
         cmocka_unit_test(test_one_role_includes_another),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -104,7 +104,7 @@ static void test_every_operation_has_a_reply(void **state)
     assert_true(rk_shape_reply_log.count <= 64); /* one bit each */
 }
 
-static void test_writes_and_groups(void **state)
+static void test_writes(void **state)
 {
     (void)state;
     assert_true(rk_op_info(RK_OP_LOCK_ACQUIRE)->is_write);
@@ -114,13 +114,6 @@ static void test_writes_and_groups(void **state)
     assert_false(rk_op_info(RK_OP_CACHE_DELETE)->grows);
     assert_false(rk_op_info(RK_OP_SESSION_KEEPALIVE)->is_write);
     assert_true(rk_op_info(RK_OP_DUE)->is_internal);
-    struct rk_request request;
-    rk_request_init(&request, RK_OP_QUEUE_STATS);
-    assert_int_equal(rk_request_group(&request), RK_GROUP_ALL);
-    request.topic = RK_SLICE_LITERAL("t");
-    assert_int_equal(rk_request_group(&request), RK_GROUP_TOPIC);
-    rk_request_init(&request, RK_OP_CACHE_PUT);
-    assert_int_equal(rk_request_group(&request), RK_GROUP_KEY);
 }
 
 int main(void)
@@ -131,7 +124,7 @@ int main(void)
         cmocka_unit_test(test_field_numbers_are_fixed),
         cmocka_unit_test(test_rules_are_sound),
         cmocka_unit_test(test_every_operation_has_a_reply),
-        cmocka_unit_test(test_writes_and_groups),
+        cmocka_unit_test(test_writes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -6,7 +6,7 @@ foreach(name IN ITEMS
         cache_bounds cache_model cache_no_eviction caches contents data_group delivery_id fences figures
         floors gone jobs names queue_model queue_rules queues search
         # the machine, dedup, sessions and locks
-        changes deadlocks dedup dedup_life elapsed error_texts hand_over lock lock_figures lock_graph lock_terms machine
+        changes deadlocks dedup dedup_life elapsed error_texts handlers hand_over lock lock_figures lock_graph lock_terms machine
         members retire session steps sweeps tokens versions)
     rk_test(test_state_${name} SOURCES test_${name}.c DEPENDS rk_state_bench)
 endforeach()
