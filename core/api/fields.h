@@ -7,19 +7,41 @@
 
 #include "base/bytes.h"
 
+/* Its size is the highest field number plus one. */
+union rk_field_numbers {
+#define RK_FIELD(name, number, ...) char field_##name[(number) + 1];
+#include "api/fields.def"
+};
+
 enum rk_field {
-#define RK_FIELD(name, number, ...)       RK_FIELD_##name = (number),
-#define RK_FIELD_PLAIN(name, number, ...) RK_FIELD_##name = (number),
+#define RK_FIELD(name, number, ...) RK_FIELD_##name = (number),
+#include "api/fields.def"
+    RK_FIELD_LAST_TRACKED = sizeof(union rk_field_numbers) - 1,
+#define RK_FIELD_PLAIN(name, ...) RK_FIELD_##name,
 #include "api/fields.def"
     RK_FIELD_END
 };
 
+/* A set of fields is an array of words: field n is bit n % 64 of word n / 64. */
+enum { RK_FIELD_WORDS = RK_FIELD_LAST_TRACKED / 64 + 1 };
 enum rk_field_bit {
-#define RK_FIELD(name, number, ...) RK_FIELD_BIT_##name = UINT64_C(1) << (number),
+#define RK_FIELD(name, number, ...) RK_FIELD_BIT_##name = UINT64_C(1) << (number) % 64,
 #include "api/fields.def"
 };
 
-#define RK_SET(request, field) ((void)((request)->present |= RK_FIELD_BIT_##field))
+static inline bool rk_fields_have(const uint64_t set[RK_FIELD_WORDS], uint32_t field)
+{
+    return (set[field / 64] >> field % 64 & 1) != 0;
+}
+static inline void rk_fields_add(uint64_t set[RK_FIELD_WORDS], uint32_t field)
+{
+    set[field / 64] |= UINT64_C(1) << field % 64;
+}
+
+#define RK_SET(request, field)                                                             \
+    ((void)((request)->given[RK_FIELD_##field / 64] |= RK_FIELD_BIT_##field))
+#define RK_UNSET(request, field)                                                           \
+    ((void)((request)->given[RK_FIELD_##field / 64] &= ~(uint64_t)RK_FIELD_BIT_##field))
 
 enum rk_field_kind {
     RK_KIND_TEXT = 1, /* UTF-8 without NUL; bounds are bytes */
@@ -47,7 +69,7 @@ struct rk_field_info {
     uint8_t name_size;
     uint8_t alias_size;
     uint8_t kind; /* enum rk_field_kind */
-    uint8_t field;
+    uint16_t field;
 };
 
 enum {
@@ -58,7 +80,7 @@ enum {
 /* A field within an operation. For the signed kinds min, max and fallback are int64_t
  * in two's complement. */
 struct rk_field_rule {
-    uint8_t field;    /* enum rk_field */
+    uint16_t field;   /* enum rk_field */
     uint8_t flags;    /* RK_RULE_* */
     uint32_t version; /* machine version that added the field; 0: that of the operation */
     uint64_t min;

@@ -103,11 +103,15 @@ struct rk_position {
 
 /* Whether a field was given: RK_HAS(request, IF_VERSION), names as in fields.def. Defaults
  * are already filled in where it was not. */
-#define RK_HAS(request, field) (((request)->present & RK_FIELD_BIT_##field) != 0)
+#define RK_HAS(request, field)                                                             \
+    (((request)->given[RK_FIELD_##field / 64] & RK_FIELD_BIT_##field) != 0)
 
 struct rk_request {
     enum rk_op op;
-    uint64_t present; /* RK_FIELD_BIT_*, generated from fields.def */
+    union {
+        uint64_t given[RK_FIELD_WORDS]; /* a set of fields: see RK_HAS and RK_SET */
+        uint64_t present;               /* its first word: fields 0 to 63 only */
+    };
 
     /* The call: any operation may carry these. */
     struct rk_slice client; /* empty: the receiving node gives one */

@@ -1,12 +1,7 @@
-/* The form of requests in logs and on peer links, version 1:
- *
- * u8 version, u8 operation, u8 flags (1 plural, 2 some fields are defaults), varint fields
- * (a bit each, by number), [varint which of them are defaults], then the fields in the
- * order of their numbers. Texts are blobs, unsigned numbers varints, signed ones zigzag,
- * bools and words a byte, values u8 encoding and a blob, lists a varint count and items.
- * A message: u8 parts, value, then the parts that are there. Defaults are written too, so
- * that a later default changes no old entry. An id, key or resource that stands for a
- * plural form is not written beside it. */
+/* The form of requests in logs and on peer links; docs/internals/storage-format.md
+ * specifies it. Version 2 differs only in that its field sets have several words. It is
+ * written only for a request with a field numbered 64 or higher, so older nodes can read
+ * all others. */
 #include "api/request_parts.h"
 
 enum { FLAG_BULK = 1, FLAG_DEFAULTED = 2 };
@@ -137,25 +132,32 @@ static uint64_t node_fields(enum rk_op op)
 void rk_request_encode(struct rk_buf *out, const struct rk_request *request)
 {
     const struct rk_op_info *info = rk_op_info(request->op);
-    uint64_t fields = request->present & node_fields(request->op);
+    uint64_t fields[RK_FIELD_WORDS] = {request->present & node_fields(request->op)};
     for (uint32_t i = 0; info != NULL && i < info->rule_count; i++) {
-        uint8_t field = info->rules[i].field;
-        if (!rk_field_is_tracked(field)) continue;
-        bool is_set = (request->present >> field & 1) != 0 ||
-                      rk_field_is_valued(rk_field_info(field), request);
-        fields |= (uint64_t)is_set << field;
+        uint16_t field = info->rules[i].field;
+        if (rk_field_is_tracked(field) && rk_request_carries(request, field))
+            rk_fields_add(fields, field);
     }
-    if (!request->is_bulk) fields &= ~singles_of(fields);
-    uint64_t defaulted = fields & ~request->present;
+    if (!request->is_bulk) fields[0] &= ~singles_of(fields[0]);
+    uint32_t word_count = 1;
+    uint8_t flags = request->is_bulk ? FLAG_BULK : 0;
+    for (uint32_t i = 0; i < RK_FIELD_WORDS; i++) {
+        if (fields[i] != 0) word_count = i + 1;
+        if ((fields[i] & ~request->given[i]) != 0) flags |= FLAG_DEFAULTED;
+    }
 
-    rk_buf_u8(out, RK_REQUEST_LOG_VERSION);
+    rk_buf_u8(out, word_count == 1 ? 1 : 2);
     rk_buf_u8(out, (uint8_t)request->op);
-    rk_buf_u8(out, (uint8_t)((request->is_bulk ? FLAG_BULK : 0) |
-                             (defaulted != 0 ? FLAG_DEFAULTED : 0)));
-    rk_buf_varint(out, fields);
-    if (defaulted != 0) rk_buf_varint(out, defaulted);
-    for (uint64_t left = fields; left != 0; left &= left - 1)
-        put_field(out, rk_field_info((enum rk_field)__builtin_ctzll(left)), request);
+    rk_buf_u8(out, flags);
+    if (word_count > 1) rk_buf_varint(out, word_count);
+    for (uint32_t i = 0; i < word_count; i++) {
+        rk_buf_varint(out, fields[i]);
+        if ((flags & FLAG_DEFAULTED) != 0)
+            rk_buf_varint(out, fields[i] & ~request->given[i]);
+    }
+    for (uint32_t i = 0; i < word_count; i++)
+        for (uint64_t left = fields[i]; left != 0; left &= left - 1)
+            put_field(out, &rk_field_infos[64 * i + __builtin_ctzll(left)], request);
 }
 
 /* How many items follow: each takes at least a byte, so the bytes left bound them. */
@@ -311,27 +313,46 @@ static void restore_single(struct rk_request *out)
     out->present |= singles_of(out->present);
 }
 
-/* A field that the operation does not have: of a newer program. */
-static bool has_foreign(const struct rk_op_info *info, uint64_t fields)
+/* RK_EUNSUPPORTED: the operation lacks one of the fields, so a newer version wrote it.
+ * RK_EPROTO: a required field is missing, or both the single and the plural form are. */
+static enum rk_status check_fields(const struct rk_op_info *info,
+                                   const uint64_t fields[RK_FIELD_WORDS])
 {
-    for (uint32_t i = 0; i < info->rule_count; i++)
-        if (rk_field_is_tracked(info->rules[i].field))
-            fields &= ~(UINT64_C(1) << info->rules[i].field);
-    return fields != 0;
-}
-
-/* All fields that the operation requires, and one of its two forms. */
-static bool is_possible(const struct rk_op_info *info, uint64_t fields)
-{
-    uint64_t required = 0, one_of = 0;
+    uint64_t known[RK_FIELD_WORDS] = {node_fields(info->op)};
+    uint8_t found = 0, missing = 0; /* RK_RULE_* */
     for (uint32_t i = 0; i < info->rule_count; i++) {
         const struct rk_field_rule *rule = &info->rules[i];
         if (!rk_field_is_tracked(rule->field)) continue;
-        uint64_t bit = UINT64_C(1) << rule->field;
-        if ((rule->flags & RK_RULE_REQUIRED) != 0) required |= bit;
-        if ((rule->flags & RK_RULE_ONE_OF) != 0) one_of |= bit;
+        if (rk_fields_have(fields, rule->field)) {
+            rk_fields_add(known, rule->field);
+            found |= rule->flags;
+        } else {
+            missing |= rule->flags;
+        }
     }
-    return (fields & required) == required && (one_of == 0 || (fields & one_of) != 0);
+    for (uint32_t i = 0; i < RK_FIELD_WORDS; i++)
+        if ((fields[i] & ~known[i]) != 0) return RK_EUNSUPPORTED;
+    return (missing & ~(found & RK_RULE_ONE_OF)) != 0 ? RK_EPROTO : RK_OK;
+}
+
+/* Reads the flags and the field sets. RK_EUNSUPPORTED: they have more words than ours. */
+static enum rk_status take_sets(struct rk_reader *reader, uint8_t version,
+                                struct rk_request *out, uint64_t fields[RK_FIELD_WORDS])
+{
+    uint8_t flags = rk_read_u8(reader);
+    uint64_t word_count = version == 1 ? 1 : rk_read_varint(reader);
+    if (flags > (FLAG_BULK | FLAG_DEFAULTED) || (version > 1 && word_count < 2))
+        return RK_EPROTO;
+    if (word_count > RK_FIELD_WORDS) return RK_EUNSUPPORTED;
+    out->is_bulk = (flags & FLAG_BULK) != 0;
+    for (uint32_t i = 0; i < word_count; i++) {
+        fields[i] = rk_read_varint(reader);
+        uint64_t defaulted = (flags & FLAG_DEFAULTED) != 0 ? rk_read_varint(reader) : 0;
+        if ((defaulted & ~fields[i]) != 0) return RK_EPROTO;
+        out->given[i] = fields[i] & ~defaulted;
+    }
+    return reader->is_failed || (version > 1 && fields[word_count - 1] == 0) ? RK_EPROTO
+                                                                             : RK_OK;
 }
 
 enum rk_op rk_request_op(struct rk_slice bytes)
@@ -348,28 +369,25 @@ enum rk_status rk_request_decode(struct rk_request *out, struct rk_slice bytes,
     uint8_t op = rk_read_u8(&reader);
     if (reader.is_failed || version == 0) return RK_EPROTO;
     const struct rk_op_info *info = rk_op_info((enum rk_op)op);
-    if (version != RK_REQUEST_LOG_VERSION || info == NULL) return RK_EUNSUPPORTED;
+    if (version > RK_REQUEST_LOG_VERSION || info == NULL) return RK_EUNSUPPORTED;
     rk_request_init(out, (enum rk_op)op);
 
-    uint8_t flags = rk_read_u8(&reader);
-    uint64_t fields = rk_read_varint(&reader);
-    uint64_t defaulted = (flags & FLAG_DEFAULTED) != 0 ? rk_read_varint(&reader) : 0;
-    if (reader.is_failed || flags > (FLAG_BULK | FLAG_DEFAULTED) ||
-        (defaulted & ~fields) != 0)
-        return RK_EPROTO;
-    if (has_foreign(info, fields & ~node_fields(info->op))) return RK_EUNSUPPORTED;
-    if (!is_possible(info, fields)) return RK_EPROTO;
-    out->is_bulk = (flags & FLAG_BULK) != 0;
-    out->present = fields & ~defaulted;
-    for (uint64_t left = fields; left != 0 && !reader.is_failed; left &= left - 1) {
-        enum rk_field field = (enum rk_field)__builtin_ctzll(left);
-        const struct rk_field_info *field_info = rk_field_info(field);
-        if (!take_field(&reader, field_info, out, arena)) return RK_ENOMEM;
-        /* What was not given and has no value either is not written. */
-        if ((defaulted >> field & 1) != 0 && !rk_field_is_valued(field_info, out))
-            reader.is_failed = true;
+    uint64_t fields[RK_FIELD_WORDS] = {0};
+    enum rk_status status = take_sets(&reader, version, out, fields);
+    if (status == RK_OK) status = check_fields(info, fields);
+    if (status != RK_OK) return status;
+    for (uint32_t i = 0; i < RK_FIELD_WORDS; i++) {
+        for (uint64_t left = fields[i]; left != 0 && !reader.is_failed; left &= left - 1) {
+            const struct rk_field_info *field =
+                &rk_field_infos[64 * i + __builtin_ctzll(left)];
+            if (!take_field(&reader, field, out, arena)) return RK_ENOMEM;
+            /* What was not given and has no value either is not written. */
+            if (!rk_fields_have(out->given, field->field) &&
+                !rk_field_is_valued(field, out))
+                reader.is_failed = true;
+        }
     }
-    enum rk_status status = rk_reader_check(&reader, true);
+    status = rk_reader_check(&reader, true);
     if (status == RK_OK) restore_single(out);
     return status;
 }

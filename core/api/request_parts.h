@@ -12,7 +12,7 @@ void rk_field_set_number(const struct rk_field_info *info, void *base, uint64_t 
 bool rk_field_is_number(const struct rk_field_info *info);
 /* Not zero; of texts and values: not NULL. */
 bool rk_field_is_valued(const struct rk_field_info *info, const void *base);
-/* Whether the request has the field, as a bit in `present` or as a value. */
+/* Whether the request has the field, as a bit in `given` or as a value. */
 bool rk_request_carries(const struct rk_request *request, enum rk_field field);
 /* Whether the request gives the rule's field the value new_word. */
 bool rk_request_has_new_word(const struct rk_request *request,

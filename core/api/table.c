@@ -14,19 +14,19 @@ static const char *const rk_words_sort[] = {"name", "ready", "in_flight", "delay
 /* In the order of enum rk_cache_policy. */
 static const char *const rk_words_policy[] = {"s3fifo", "lru", "none", NULL};
 
-#define FIELD_INFO(id, number, owner, member, kind_, wire, alias_, words_)                 \
-    [number] = {.name = (wire),                                                            \
-                .alias = (alias_),                                                         \
-                .words = (words_),                                                         \
-                .offset = offsetof(struct owner, member),                                  \
-                .name_size = sizeof(wire) - 1,                                             \
-                .alias_size = sizeof(alias_) - 1,                                          \
-                .kind = RK_KIND_##kind_,                                                   \
-                .field = (number)},
+#define FIELD_INFO(id, owner, member, kind_, wire, alias_, words_)                         \
+    [RK_FIELD_##id] = {.name = (wire),                                                     \
+                       .alias = (alias_),                                                  \
+                       .words = (words_),                                                  \
+                       .offset = offsetof(struct owner, member),                           \
+                       .name_size = sizeof(wire) - 1,                                      \
+                       .alias_size = sizeof(alias_) - 1,                                   \
+                       .kind = RK_KIND_##kind_,                                            \
+                       .field = RK_FIELD_##id},
 
 const struct rk_field_info rk_field_infos[RK_FIELD_END] = {
-#define RK_FIELD       FIELD_INFO
-#define RK_FIELD_PLAIN FIELD_INFO
+#define RK_FIELD(id, number, ...) FIELD_INFO(id, __VA_ARGS__)
+#define RK_FIELD_PLAIN            FIELD_INFO
 #include "api/fields.def"
 };
 
@@ -175,7 +175,7 @@ const struct rk_op_info *rk_op_near(struct rk_slice text)
 
 bool rk_request_carries(const struct rk_request *request, enum rk_field field)
 {
-    return (request->present >> field & 1) != 0 ||
+    return rk_fields_have(request->given, field) ||
            rk_field_is_valued(&rk_field_infos[field], request);
 }
 

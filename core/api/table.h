@@ -40,14 +40,14 @@ static inline const struct rk_field_info *rk_rule_info(const struct rk_field_rul
 }
 
 enum rk_owner { RK_OWNER_REQUEST, RK_OWNER_MESSAGE, RK_OWNER_RESOURCE };
-static inline enum rk_owner rk_field_owner(uint8_t field)
+static inline enum rk_owner rk_field_owner(uint16_t field)
 {
-    if (field < 80) return RK_OWNER_REQUEST;
-    return field < 96 ? RK_OWNER_MESSAGE : RK_OWNER_RESOURCE;
+    if (field < RK_FIELD_DATA) return RK_OWNER_REQUEST;
+    return field < RK_FIELD_ITEM_RESOURCE ? RK_OWNER_MESSAGE : RK_OWNER_RESOURCE;
 }
-static inline bool rk_field_is_tracked(uint8_t field)
+static inline bool rk_field_is_tracked(uint16_t field)
 {
-    return field < 64;
+    return field <= RK_FIELD_LAST_TRACKED;
 }
 
 /* What is shown of a reply, or of one line in it. */

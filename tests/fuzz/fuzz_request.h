@@ -17,7 +17,7 @@ static inline void fuzz_log_round_trip(const struct rk_request *request,
     rk_buf_init(&second);
     rk_request_encode(&first, request);
     RK_ASSERT(rk_request_decode(&back, rk_buf_slice(&first), arena) == RK_OK);
-    RK_ASSERT(back.present == request->present);
+    RK_ASSERT(memcmp(back.given, request->given, sizeof(back.given)) == 0);
     rk_request_encode(&second, &back);
     RK_ASSERT(rk_slice_is_equal(rk_buf_slice(&first), rk_buf_slice(&second)));
     rk_buf_fini(&first);

@@ -54,7 +54,7 @@ struct rk_slice generator_client(struct generator *generator)
 
 /* --- steering */
 
-static bool has_field(enum rk_op op, uint8_t field)
+static bool has_field(enum rk_op op, uint16_t field)
 {
     const struct rk_op_info *info = rk_op_info(op);
     for (uint32_t i = 0; i < info->rule_count; i++)

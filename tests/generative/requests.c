@@ -332,8 +332,7 @@ static void draw_fields(struct generator *generator, struct rk_request *request)
             draw_resources(generator, request, draw_count(generator, rule));
         else
             draw_field(generator, request, rule, request, 1);
-        if (rk_field_is_tracked(rule->field))
-            request->present |= UINT64_C(1) << rule->field;
+        if (rk_field_is_tracked(rule->field)) rk_fields_add(request->given, rule->field);
     }
 }
 

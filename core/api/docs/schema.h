@@ -11,7 +11,7 @@
 /* A row of field_notes.def. Zero and NULL mean that the rule holds. */
 struct rk_field_note {
     uint8_t op;          /* enum rk_op */
-    uint8_t field;       /* enum rk_field */
+    uint16_t field;      /* enum rk_field */
     bool has_no_default; /* no value is equivalent to omitting the field */
     uint64_t http_max;   /* a lower limit than RPC has */
     const char *pattern;

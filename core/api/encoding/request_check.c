@@ -12,7 +12,7 @@ static bool is_given(const struct rk_place *place, const struct rk_field_rule *r
 {
     if (rk_field_is_tracked(rule->field)) {
         bool is_present =
-            (((const struct rk_request *)base)->present >> rule->field & 1) != 0;
+            rk_fields_have(((const struct rk_request *)base)->given, rule->field);
         if (is_present || place->is_read) return is_present;
     }
     return rk_field_is_valued(rk_rule_info(rule), base);

@@ -359,8 +359,7 @@ static enum rk_status read_object(struct read *read, const struct rk_in *in,
                                 : in->json != NULL ? read_base64(read, info, &value, at)
                                                    : read_json(read, info, &value, at);
         if (status != RK_OK) return status;
-        if (rk_field_is_tracked(rule->field))
-            read->out->present |= UINT64_C(1) << rule->field;
+        if (rk_field_is_tracked(rule->field)) rk_fields_add(read->out->given, rule->field);
     }
     return RK_OK;
 }

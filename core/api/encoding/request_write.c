@@ -99,7 +99,7 @@ static bool is_shown(const struct rk_field_rule *rule, const void *base)
 {
     const struct rk_field_info *info = rk_rule_info(rule);
     if (rk_field_is_tracked(rule->field) &&
-        (((const struct rk_request *)base)->present >> rule->field & 1) != 0)
+        rk_fields_have(((const struct rk_request *)base)->given, rule->field))
         return true;
     if (rk_field_is_number(info) && rk_field_number(info, base) == rule->fallback)
         return false;
@@ -113,8 +113,7 @@ static void write_rules(struct rk_out *out, struct rk_out_map *map, struct rk_ru
 {
     for (uint32_t i = 0; i < list.count; i++) {
         const struct rk_field_rule *rule = &list.rules[i];
-        bool is_skipped =
-            rk_field_is_tracked(rule->field) && (skip >> rule->field & 1) != 0;
+        bool is_skipped = rule->field < 64 && (skip >> rule->field & 1) != 0;
         if (!is_skipped && is_shown(rule, base))
             write_field(out, map, rk_rule_info(rule), base);
     }

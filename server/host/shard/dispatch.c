@@ -105,7 +105,7 @@ static void drop_reason(struct rk_call *call)
                           &call->group->loop->arena) != RK_OK ||
         !RK_HAS(&request, REASON))
         return;
-    request.present &= ~RK_FIELD_BIT_REASON;
+    RK_UNSET(&request, REASON);
     request.reason = RK_SLICE_EMPTY;
     rk_buf_init(&shorter);
     rk_request_encode(&shorter, &request);

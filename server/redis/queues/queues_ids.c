@@ -241,7 +241,7 @@ static bool part_start(struct rk_ask *whole, uint32_t part, struct rk_slice *ids
             ids[count++] = whole->request.ids.items[i];
     share.ids = (struct rk_strings){ids, count};
     share.is_bulk = true;
-    share.present &= ~(uint64_t)RK_FIELD_BIT_ID;
+    RK_UNSET(&share, ID);
     RK_SET(&share, IDS);
     struct rk_ask *call = rk_ask_part_new(whole, &share, part);
     if (call == NULL) return false;

@@ -118,12 +118,12 @@ void rk_access_note_end(struct rk_access *access, const struct rk_call *call,
     }
 }
 
-static void set_text(struct rk_request *request, struct rk_slice *field, uint64_t bit,
-                     const char *text)
+static void set_text(struct rk_request *request, struct rk_slice *member,
+                     enum rk_field field, const char *text)
 {
     if (text[0] == '\0') return;
-    *field = rk_slice_of_string(text);
-    request->present |= bit;
+    *member = rk_slice_of_string(text);
+    rk_fields_add(request->given, field);
 }
 
 bool rk_access_notes_run(struct rk_access *access)
@@ -136,9 +136,9 @@ bool rk_access_notes_run(struct rk_access *access)
         rk_request_init(&request, RK_OP_AUDIT);
         request.number = note->op;
         RK_SET(&request, NUMBER);
-        set_text(&request, &request.name, RK_FIELD_BIT_NAME, note->token);
-        set_text(&request, &request.resource, RK_FIELD_BIT_RESOURCE, note->name);
-        set_text(&request, &request.owner, RK_FIELD_BIT_OWNER, note->from);
+        set_text(&request, &request.name, RK_FIELD_NAME, note->token);
+        set_text(&request, &request.resource, RK_FIELD_RESOURCE, note->name);
+        set_text(&request, &request.owner, RK_FIELD_OWNER, note->from);
         rk_reactor_touch(access->options.reactor);
         rk_host_note(access->options.host, &request);
         note_free(note);

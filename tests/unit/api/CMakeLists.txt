@@ -8,6 +8,21 @@ foreach(module table operations request rights bounds hostile log reply value do
     target_compile_definitions(test_api_${module} PRIVATE
         RK_DOCS_DIR="${PROJECT_SOURCE_DIR}/docs" RK_TEST_DIR="${CMAKE_CURRENT_SOURCE_DIR}")
 endforeach()
+
+# The same code with a larger table, whose files hide the two in core/api.
+get_target_property(sources rk_api SOURCES)
+list(FILTER sources EXCLUDE REGEX ^docs/)
+list(TRANSFORM sources PREPEND ${PROJECT_SOURCE_DIR}/core/api/)
+get_target_property(libraries rk_api INTERFACE_LINK_LIBRARIES)
+rk_library(rk_api_wide SOURCES ${sources} DEPENDS ${libraries})
+target_include_directories(rk_api_wide BEFORE PUBLIC wide)
+rk_test_library(rk_api_wide_samples SOURCES body.c sample_reply.c
+    DEPENDS rk_api_wide)
+rk_test(test_api_wide_fields SOURCES test_wide_fields.c DEPENDS rk_api_wide_samples)
+foreach(module log request)
+    rk_test(test_api_wide_${module} SOURCES test_${module}.c DEPENDS rk_api_wide_samples)
+endforeach()
+
 rk_test(test_api_json SOURCES test_json.c DEPENDS rk_api PkgConfig::JANSSON)
 add_test(NAME test_api_bad_rows
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/test_bad_rows.sh ${CMAKE_C_COMPILER} ${PROJECT_SOURCE_DIR}/core)

@@ -133,7 +133,10 @@ static void test_versions_and_operations(void **state)
         {"", RK_EPROTO},
         {"01", RK_EPROTO},
         {"00200040010161", RK_EPROTO},
-        {"02200040010161", RK_EUNSUPPORTED},
+        {"02200040010161", RK_EUNSUPPORTED},       /* 64 words of fields */
+        {"02200002400101016100", RK_EUNSUPPORTED}, /* field 64, which ack does not have */
+        {"0220000140010161", RK_EPROTO},           /* one word is version 1 */
+        {"03200040010161", RK_EUNSUPPORTED},
         {"01ff0040010161", RK_EUNSUPPORTED},
         {"01050040010161", RK_EUNSUPPORTED},
         {"01200440010161", RK_EPROTO},

@@ -57,7 +57,7 @@ static void describe_fields(struct rk_buf *out, const struct rk_op_info *info)
         const char *rejected;
         if (!rk_field_is_tracked(rule->field) || rule->version > RELEASED_VERSION) continue;
         rk_request_init(&request, info->op);
-        request.present = UINT64_C(1) << rule->field;
+        rk_fields_add(request.given, rule->field);
         if (rule->field == RK_FIELD_POLICY) set_text(&request, RK_FIELD_POLICY, "lru");
         rk_buf_printf(out, " %s=%d", rk_rule_info(rule)->name, rule->field);
         if (rk_request_version(&request) != info->version)
