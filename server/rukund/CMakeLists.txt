@@ -63,13 +63,14 @@ rukund_library(rk_rukund_rpc
     SOURCES rpc/rpc.c rpc/rpc_events.c rpc/rpc_hello.c rpc/rpc_listen.c rpc/rpc_message.c
         rpc/rpc_read.c rpc/rpc_rights.c rpc/rpc_write.c
     DEPENDS rk_rukund_listener)
+include(${PROJECT_SOURCE_DIR}/cmake/llhttp.cmake)
 rukund_library(rk_rukund_http
-    SOURCES http/body_text.c http/etags.c http/http.c http/http_answer.c http/http_backup.c
-        http/http_browser.c http/http_buffers.c http/http_cache.c http/http_call.c
-        http/http_connection.c http/http_error.c http/http_events.c http/http_fields.c
-        http/http_head.c http/http_login.c http/http_message.c http/http_page.c http/http_raw.c
-        http/http_read.c http/http_tls.c http/http_trace.c http/http_value.c http/media.c
-    DEPENDS rk_rukund_listener rk_rukund_rpc)
+    SOURCES http/body_text.c http/credentials.c http/etags.c http/http.c http/http_answer.c
+        http/http_backup.c http/http_browser.c http/http_cache.c http/http_call.c
+        http/http_connection.c http/http_events.c http/http_fields.c http/http_login.c
+        http/http_message.c http/http_page.c http/http_raw.c http/http_read.c http/http_response.c
+        http/http_trace.c http/http_value.c http/media.c http/parser.c
+    DEPENDS rk_rukund_listener rk_llhttp)
 rukund_library(rk_rukund_commands
     SOURCES commands/backup_file.c commands/backups.c commands/inspect.c commands/migrate.c
         commands/migrate_file.c commands/read_only_fs.c commands/recover.c

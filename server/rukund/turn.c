@@ -3,7 +3,6 @@
 
 #include "base/alloc.h"
 #include "rukund/auth/access.h"
-#include "rukund/http/http.h"
 
 #include <event2/event.h>
 
@@ -102,7 +101,6 @@ static void take_input(struct rk_worker *worker)
         (void)event_base_loop(worker->base, EVLOOP_ONCE | flags);
         if (rk_host_metrics(worker->host)->calls == calls) break;
         flags = EVLOOP_NONBLOCK;
-        rk_http_relays_run(worker->http); /* before evhttp writes by itself */
     }
 }
 

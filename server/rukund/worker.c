@@ -415,7 +415,6 @@ static bool open_listeners(struct rk_worker *worker)
 {
     if (rk_listeners_open(worker->listeners) != RK_OK) return false;
     worker->peers = rk_listeners_find(worker->listeners, &rk_peer_protocol)->state;
-    worker->http = rk_listeners_find(worker->listeners, &rk_http_protocol)->state;
     return true;
 }
 
@@ -483,13 +482,6 @@ static void close_all(struct rk_worker *worker)
     worker->reactor.is_over = true; /* no turn begins any more, whatever ends now */
     if (worker->host != NULL) rk_calls_end(&worker->calls);
     if (worker->streams.base != NULL) rk_streams_flush(&worker->streams);
-    /* Answers of evhttp leave in the loop; one pass is theirs, and with TLS further ones
-     * are for the way from there to the client. */
-    for (int i = 0;
-         worker->base != NULL && i < (worker->listeners->secure.tls != NULL ? 3 : 1); i++) {
-        (void)event_base_loop(worker->base, EVLOOP_NONBLOCK);
-        if (i > 0) rk_streams_flush(&worker->streams);
-    }
     if (worker->engine.ops->close != NULL) worker->engine.ops->close(&worker->engine);
     rk_disk_free(worker->disk);
     for (int i = 0; i < RK_HOST_LANES; i++)

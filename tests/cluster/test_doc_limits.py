@@ -89,7 +89,8 @@ def from_constants():
         "Name of a token": tokens("RK_TOKEN_NAME_MAX"),
         "Request rate": [],
         "Unauthenticated connections": setting("max_strangers")[:1],
-        "HTTP body without": [constant("server/rukund/http/http_login.c", "STRANGER_BODY_MAX")],
+        "HTTP body without": [
+            constant("server/rukund/http/http_internal.h", "HTTP_UNAUTHENTICATED_BODY_MAX")],
         "Session TTL in the SDKs": constants("clients/c/src/client.c")(
             "SESSION_TTL_MIN_MS", "SESSION_TTL_MAX_MS"),
         "Endpoints": client("RK_ENDPOINTS_MAX"),

@@ -353,7 +353,7 @@ def test_requests_that_do_not_wait_for_answers(node, authority):
 
 
 def test_answers_take_no_detour(node, authority):
-    """evhttp would write them to its pair of sockets; the node's own sends are no writes."""
+    """Responses go straight to the client's socket; send() does not count in wchar."""
     def written():
         with open(f"/proc/{node.process.pid}/io") as file:
             return int(dict(line.split(": ") for line in file)["wchar"])

@@ -7,7 +7,7 @@
 
 #include "host/cluster.h"
 #include "rukund/auth/access_internal.h"
-#include "rukund/http/http_internal.h"
+#include "rukund/http/http.h"
 #include "rukund/rpc/rpc.h"
 
 #include <netinet/in.h>
@@ -125,7 +125,6 @@ static void open_node(void)
     worker.reactor.is_open = true; /* the host's clock is the cluster's, and stands still */
     RK_ASSERT(rk_worker_open_services(&worker) == RK_OK &&
               rk_listeners_open(worker.listeners) == RK_OK);
-    worker.http = http->state;
     RK_ASSERT(!rk_access_is_open(worker.access));
 }
 
@@ -154,8 +153,7 @@ static void turn(void)
 
 static bool is_alone(void)
 {
-    return rpc->metrics.connections == 0 && rk_list_is_empty(&worker.http->connections) &&
-           rk_list_is_empty(&worker.http->relays) && rk_list_is_empty(&worker.http->unread);
+    return rpc->metrics.connections == 0 && http->metrics.connections == 0;
 }
 
 /* --- the stranger ----------------------------------------------------------------------

@@ -1,10 +1,10 @@
-/* What a node reads of who has not logged in, beside the RPC message (fuzz_rpc): headers of
- * a head that nobody has parsed, and cookies. What is found is a part of the input. And
+/* What a node reads of who has not logged in, beside the RPC message (fuzz_rpc): bearer
+ * tokens and cookies. What is found is a part of the input. And
  * what administrators write of others: rules and limits. */
 #include "fuzz.h"
 
 #include "rukund/auth/access.h"
-#include "rukund/http/http_head.h"
+#include "rukund/http/credentials.h"
 
 static void check_part(struct rk_slice part, struct rk_slice of)
 {
@@ -36,12 +36,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     rk_reader_init(&reader, rk_slice_of(data, size));
     struct rk_slice name = fuzz_chunk(&reader);
     struct rk_slice text = rk_slice_of(reader.at, rk_reader_left(&reader));
-    struct rk_slice value = rk_head_find(text, "authorization:");
-    check_part(value, text);
-    check_part(rk_bearer_of(value), text);
-    value = rk_head_find(text, "cookie:");
-    check_part(value, text);
-    check_part(rk_cookie_find(value, "rukun-00000000"), text);
+    check_part(rk_bearer_of(text), text);
     check_part(rk_cookie_find(text, "a"), text);
     check_rule(text, name);
     if (rk_limits_parse(&limits, text) != RK_OK) return 0;

@@ -15,16 +15,16 @@ struct browser_headers {
     const char *fetch_site, *fetch_mode, *language, *agent;
 };
 
-static struct browser_headers read_headers(struct evhttp_request *request)
+static struct browser_headers read_headers(const struct http_request *in)
 {
     return (struct browser_headers){
-        .host = rk_http_header(request, "Host"),
-        .origin = rk_http_header(request, "Origin"),
-        .referer = rk_http_header(request, "Referer"),
-        .fetch_site = rk_http_header(request, "Sec-Fetch-Site"),
-        .fetch_mode = rk_http_header(request, "Sec-Fetch-Mode"),
-        .language = rk_http_header(request, "Accept-Language"),
-        .agent = rk_http_header(request, "User-Agent"),
+        .host = rk_http_header(in, "Host"),
+        .origin = rk_http_header(in, "Origin"),
+        .referer = rk_http_header(in, "Referer"),
+        .fetch_site = rk_http_header(in, "Sec-Fetch-Site"),
+        .fetch_mode = rk_http_header(in, "Sec-Fetch-Mode"),
+        .language = rk_http_header(in, "Accept-Language"),
+        .agent = rk_http_header(in, "User-Agent"),
     };
 }
 
@@ -114,31 +114,31 @@ static bool arrived_on_loopback(int fd)
  * a page under a foreign name has none. */
 static bool may_be_rebound(const struct http_request *in, const char *host)
 {
-    const struct rk_worker *worker = in->http->worker;
-    bool is_open = rk_access_is_open(worker->access) ||
-                   (worker->config->open_metrics && strncmp(in->path, "/metrics", 8) == 0);
+    const struct rk_services *services = in->http->services;
+    bool is_open =
+        rk_access_is_open(services->access) ||
+        (services->config->open_metrics && strncmp(in->path, "/metrics", 8) == 0);
     if (!is_open || host == NULL ||
-        is_own_host(worker->config, host_of(rk_slice_of_string(host))))
+        is_own_host(services->config, host_of(rk_slice_of_string(host))))
         return false;
-    const struct http_connection *connection = rk_http_connection(in);
-    if (connection != NULL && rk_http_client(connection) != NULL) return false;
-    return arrived_on_loopback(rk_http_fd(in));
+    const struct rk_stream *stream = rk_http_stream(in);
+    return stream->tls == NULL && arrived_on_loopback(stream->fd);
 }
 
 bool rk_http_is_own_origin(const struct http_request *in, const char *url)
 {
     struct rk_slice authority = authority_of(url);
-    const char *host = rk_http_header(in->request, "Host");
-    const char *forwarded = rk_http_header(in->request, "X-Forwarded-Host");
+    const char *host = rk_http_header(in, "Host");
+    const char *forwarded = rk_http_header(in, "X-Forwarded-Host");
     return (host != NULL && is_same(authority, rk_slice_of_string(host))) ||
            (forwarded != NULL && is_same(authority, rk_slice_of_string(forwarded))) ||
-           has_entry(in->http->worker->config->allowed_hosts, authority, true);
+           has_entry(in->http->services->config->allowed_hosts, authority, true);
 }
 
 static bool is_own_url(const struct http_request *in, const char *url)
 {
     return rk_http_is_own_origin(in, url) ||
-           is_listed(in->http->worker->config->allowed_hosts, host_of(authority_of(url)));
+           is_listed(in->http->services->config->allowed_hosts, host_of(authority_of(url)));
 }
 
 /* Browsers send Sec-Fetch-Site only to HTTPS and loopback URLs. Elsewhere, and that
@@ -151,7 +151,7 @@ static bool is_cross_site(const struct http_request *in,
     if (site != NULL) return strcmp(site, "same-origin") != 0 && strcmp(site, "none") != 0;
     const char *url = headers->origin != NULL ? headers->origin : headers->referer;
     if (url != NULL) return !is_own_url(in, url);
-    return (in->method != EVHTTP_REQ_GET && in->method != EVHTTP_REQ_HEAD) ||
+    return (in->method != HTTP_GET && in->method != HTTP_HEAD) ||
            strncmp(in->path, "/raw/", 5) == 0 || strncmp(in->path, "/snapshot", 9) == 0;
 }
 
@@ -159,18 +159,18 @@ static bool is_cross_site(const struct http_request *in,
  * proxy that adds CORS headers, acts with its own permissions. */
 static bool is_open_to_other_sites(const struct http_request *in)
 {
-    const char *authorization = rk_http_header(in->request, "Authorization");
-    if (in->method == EVHTTP_REQ_GET &&
+    const char *authorization = rk_http_header(in, "Authorization");
+    if (in->method == HTTP_GET &&
         (strcmp(in->path, "/") == 0 || strcmp(in->path, "/ui") == 0 ||
          strcmp(in->path, "/ui/") == 0))
         return true;
     return authorization != NULL && strncasecmp(authorization, "Bearer ", 7) == 0 &&
-           !rk_access_is_open(in->http->worker->access);
+           !rk_access_is_open(in->http->services->access);
 }
 
 bool rk_http_check_browser(struct http_request *in)
 {
-    const struct browser_headers headers = read_headers(in->request);
+    const struct browser_headers headers = read_headers(in);
     bool is_browser = has_browser_headers(&headers);
     if (!is_browser && headers.origin == NULL) return true;
     if (may_be_rebound(in, headers.host)) {
@@ -182,7 +182,7 @@ bool rk_http_check_browser(struct http_request *in)
     }
     /* Programs may POST with an Origin. The content type decides there: a browser would
      * need a CORS preflight for the types that operations accept, and none succeeds. */
-    if (!is_browser && in->method == EVHTTP_REQ_POST && strcmp(headers.origin, "null") != 0)
+    if (!is_browser && in->method == HTTP_POST && strcmp(headers.origin, "null") != 0)
         return true;
     if (!is_cross_site(in, &headers) || is_open_to_other_sites(in)) return true;
     rk_http_problem(in, RK_EDENIED, "Origin",

@@ -5,7 +5,6 @@
  * that one; when the entry was changed in between, both begin anew. */
 #include "rukund/http/http_internal.h"
 
-#include "base/alloc.h"
 #include "rukund/http/etags.h"
 
 #include <stdio.h>
@@ -16,43 +15,29 @@ enum { ATTEMPTS_MAX = 16 };
 /* No entry has it: the highest number that a request may name. */
 #define NO_VERSION ((UINT64_C(1) << 53) - 1)
 
-/* The next attempt. It begins in an event of its own: an answer is no place for a call. */
-struct http_retry {
-    struct rk_list link; /* in http->retries */
-    struct event *event;
-    struct http_request in;
-};
-
 /* --- conditions */
 
-static uint32_t count_headers(struct evhttp_request *request, const char *name)
+static uint32_t count_headers(struct http_request *in, const char *name)
 {
-    struct evkeyval *header;
     uint32_t count = 0;
-    TAILQ_FOREACH(header, evhttp_request_get_input_headers(request), next)
-    count += strcasecmp(header->key, name) == 0;
+    rk_http_each_named (header, in, name)
+        count++;
     return count;
 }
 
 /* The lines of one name are one list. */
-static bool is_matched(struct evhttp_request *request, const char *name, uint64_t version,
+static bool is_matched(struct http_request *in, const char *name, uint64_t version,
                        bool is_weak)
 {
-    struct evkeyval *header;
-    TAILQ_FOREACH(header, evhttp_request_get_input_headers(request), next)
-    if (strcasecmp(header->key, name) == 0 &&
-        rk_etags_match(header->value, version, is_weak))
-        return true;
+    rk_http_each_named (header, in, name)
+        if (rk_etags_match(header->value, version, is_weak)) return true;
     return false;
 }
 
 static bool check_tags(struct http_request *in, const char *name)
 {
-    struct evkeyval *header;
-    TAILQ_FOREACH(header, evhttp_request_get_input_headers(in->request), next)
-    {
-        if (strcasecmp(header->key, name) != 0 || rk_etags_check(header->value) == RK_OK)
-            continue;
+    rk_http_each_named (header, in, name) {
+        if (rk_etags_check(header->value) == RK_OK) continue;
         rk_http_problem(in, RK_EINVAL, name,
                         "%s: \"%.80s\" must be * or a list of quoted ETags", name,
                         header->value);
@@ -62,12 +47,12 @@ static bool check_tags(struct http_request *in, const char *name)
 }
 
 /* The header that forbids to go on where the entry has this version, or NULL. */
-static const char *find_obstacle(struct evhttp_request *request, uint64_t version)
+static const char *find_obstacle(struct http_request *in, uint64_t version)
 {
-    if (rk_http_header(request, "If-Match") != NULL &&
-        !is_matched(request, "If-Match", version, false))
+    if (rk_http_header(in, "If-Match") != NULL &&
+        !is_matched(in, "If-Match", version, false))
         return "If-Match";
-    return is_matched(request, "If-None-Match", version, true) ? "If-None-Match" : NULL;
+    return is_matched(in, "If-None-Match", version, true) ? "If-None-Match" : NULL;
 }
 
 static void refuse_version(struct http_request *in, const char *header, uint64_t version)
@@ -83,82 +68,43 @@ static void refuse_version(struct http_request *in, const char *header, uint64_t
 
 /* --- answers */
 
-static void on_retry(evutil_socket_t fd, short what, void *context)
+static void try_again(struct http_request *in, bool has_version, uint64_t version)
 {
-    struct http_retry *retry = context;
-    struct http_request in = retry->in;
-    (void)fd;
-    (void)what;
-    rk_list_remove(&retry->link);
-    event_free(retry->event);
-    rk_free(retry);
-    rk_http_again(&in);
+    in->attempt++;
+    in->has_version = has_version;
+    in->version = version;
+    rk_list_push_back(&in->http->retries, &in->link); /* a reply must not start a call */
 }
 
-static void try_again(struct http_call *call, bool has_version, uint64_t version)
+static void reply_version(struct http_request *in, const struct rk_reply *reply)
 {
-    struct rk_http *http = call->http;
-    struct http_retry *retry = rk_calloc(1, sizeof(*retry));
-    struct http_request in = {.http = http,
-                              .request = call->request,
-                              .answer = call->answer,
-                              .attempt = call->attempt + 1,
-                              .has_version = has_version,
-                              .version = version};
-    if (retry != NULL) retry->event = event_new(http->worker->base, -1, 0, on_retry, retry);
-    if (retry == NULL || retry->event == NULL) {
-        rk_free(retry);
-        rk_http_problem(&in, RK_ENOMEM, NULL,
-                        "out of memory while reading the request; retry later");
-        return;
-    }
-    retry->in = in;
-    rk_list_push_back(&http->retries, &retry->link);
-    event_active(retry->event, EV_TIMEOUT, 0);
-}
-
-void rk_http_cache_free(struct rk_http *http)
-{
-    rk_list_each_safe (link, &http->retries) {
-        struct http_retry *retry = RK_CONTAINER(link, struct http_retry, link);
-        rk_list_remove(&retry->link);
-        event_free(retry->event);
-        rk_free(retry);
-    }
-}
-
-static void reply_version(struct http_call *call, const struct rk_reply *reply)
-{
-    try_again(call, true, reply->found ? reply->version : 0);
+    try_again(in, true, reply->found ? reply->version : 0);
 }
 
 /* The answer of a write; that of a conditional one may be that its version is outdated. A
  * request with a key of its own gets the first answer of that key whenever it comes: it can
  * not begin anew. */
-static void reply_written(struct http_call *call, const struct rk_reply *reply)
+static void reply_written(struct http_request *in, const struct rk_reply *reply)
 {
-    bool is_chosen = call->attempt > 0;
-    struct http_request in = {
-        .http = call->http, .request = call->request, .answer = call->answer};
+    bool is_chosen = in->attempt > 0;
     if (reply->status == RK_OK && reply->op == RK_OP_CACHE_PUT)
-        rk_http_add_number(call->request, "ETag", reply->version, true);
+        rk_http_add_number(in, "ETag", reply->version, true);
     if (reply->status == RK_OK || !is_chosen)
-        rk_http_reply(call->http, call->request, &call->answer, reply);
-    else if (rk_http_header(call->request, "Idempotency-Key") != NULL)
-        rk_http_problem(&in, RK_EVERSION,
-                        rk_http_header(call->request, "If-Match") != NULL ? "If-Match"
-                                                                          : "If-None-Match",
+        rk_http_reply(in, reply);
+    else if (rk_http_header(in, "Idempotency-Key") != NULL)
+        rk_http_problem(in, RK_EVERSION,
+                        rk_http_header(in, "If-Match") != NULL ? "If-Match"
+                                                               : "If-None-Match",
                         "precondition failed: the entry has a different version");
-    else if (call->attempt >= ATTEMPTS_MAX)
-        rk_http_problem(&in, RK_EBUSY, NULL,
+    else if (in->attempt >= ATTEMPTS_MAX)
+        rk_http_problem(in, RK_EBUSY, NULL,
                         "the entry kept changing during the conditional request; retry");
     else
-        try_again(call, false, 0);
+        try_again(in, false, 0);
 }
 
-static void reply_entry(struct http_call *call, const struct rk_reply *reply)
+static void reply_entry(struct http_request *in, const struct rk_reply *reply)
 {
-    struct evhttp_request *request = call->request;
     if (!reply->found) {
         struct rk_reply problem;
         rk_reply_problem(&problem, reply->op, RK_ENOENT, "key",
@@ -166,24 +112,20 @@ static void reply_entry(struct http_call *call, const struct rk_reply *reply)
         problem.position_group = reply->position_group;
         problem.position_index = reply->position_index;
         problem.position_history = reply->position_history;
-        rk_http_reply(call->http, request, &call->answer, &problem);
+        rk_http_reply(in, &problem);
         return;
     }
-    const char *obstacle = find_obstacle(request, reply->version);
-    rk_http_reply_headers(call->http, request, reply);
-    rk_http_add_number(request, "Rukun-Version", reply->version, false);
-    rk_http_add_number(request, "ETag", reply->version, true);
-    if (reply->stale)
-        (void)evhttp_add_header(evhttp_request_get_output_headers(request), "Rukun-Stale",
-                                "true");
-    struct http_request in = {
-        .http = call->http, .request = request, .answer = call->answer};
+    const char *obstacle = find_obstacle(in, reply->version);
+    rk_http_reply_headers(in, reply);
+    rk_http_add_number(in, "Rukun-Version", reply->version, false);
+    rk_http_add_number(in, "ETag", reply->version, true);
+    if (reply->stale) rk_http_add_header(in, "Rukun-Stale", "true");
     if (obstacle == NULL)
-        rk_http_raw_send(call, reply->value);
+        rk_http_raw_send(in, reply->value);
     else if (strcmp(obstacle, "If-Match") == 0)
-        refuse_version(&in, obstacle, reply->version);
+        refuse_version(in, obstacle, reply->version);
     else
-        rk_http_send(request, 304, NULL, RK_SLICE_EMPTY);
+        rk_http_send(in, 304, NULL, RK_SLICE_EMPTY);
 }
 
 /* --- requests */
@@ -210,8 +152,8 @@ static bool take_conditions(struct http_raw *raw)
 {
     struct http_request *in = raw->in;
     struct rk_request *request = raw->request;
-    const char *match = rk_http_header(in->request, "If-Match");
-    const char *none = rk_http_header(in->request, "If-None-Match");
+    const char *match = rk_http_header(in, "If-Match");
+    const char *none = rk_http_header(in, "If-None-Match");
     if (raw->is_refused || !check_tags(in, "If-Match") || !check_tags(in, "If-None-Match"))
         return false;
     bool is_new = request->op == RK_OP_CACHE_PUT && none != NULL && strcmp(none, "*") == 0;
@@ -227,17 +169,17 @@ static bool take_conditions(struct http_raw *raw)
         return false;
     }
     RK_SET(request, IF_VERSION);
-    if (none == NULL && count_headers(in->request, "If-Match") == 1 &&
+    if (none == NULL && count_headers(in, "If-Match") == 1 &&
         rk_etags_single(match, &request->if_version))
         return true;
     if (!in->has_version) {
         read_version(raw);
         return false;
     }
-    const char *obstacle = find_obstacle(in->request, in->version);
+    const char *obstacle = find_obstacle(in, in->version);
     request->if_version = in->version;
     if (obstacle == NULL) return true;
-    if (rk_http_header(in->request, "Idempotency-Key") == NULL) {
+    if (rk_http_header(in, "Idempotency-Key") == NULL) {
         refuse_version(in, obstacle, in->version);
         return false;
     }
@@ -264,7 +206,7 @@ static void take_put_fields(struct http_raw *raw)
 
 static bool take_key(struct http_raw *raw, const char *path)
 {
-    struct rk_arena *arena = &raw->in->http->worker->arena;
+    struct rk_arena *arena = raw->in->http->services->arena;
     struct rk_request *request = raw->request;
     const char *slash = strchr(path, '/');
     if (slash == NULL || slash == path) {
@@ -291,8 +233,8 @@ void rk_http_cache(struct http_raw *raw, const char *path)
     struct http_request *in = raw->in;
     struct rk_request *request = raw->request;
     if (!rk_http_allow(in, "PUT, POST, GET, HEAD, DELETE")) return;
-    bool is_put = in->method == EVHTTP_REQ_POST || in->method == EVHTTP_REQ_PUT;
-    bool is_delete = in->method == EVHTTP_REQ_DELETE;
+    bool is_put = in->method == HTTP_POST || in->method == HTTP_PUT;
+    bool is_delete = in->method == HTTP_DELETE;
     rk_request_init(request, is_put      ? RK_OP_CACHE_PUT
                              : is_delete ? RK_OP_CACHE_DELETE
                                          : RK_OP_CACHE_GET);
@@ -303,7 +245,7 @@ void rk_http_cache(struct http_raw *raw, const char *path)
         return;
     }
     /* As curl -C sends the rest of a file: stored alone it would pass for the whole. */
-    if (is_put && rk_http_header(in->request, "Content-Range") != NULL) {
+    if (is_put && rk_http_header(in, "Content-Range") != NULL) {
         rk_http_problem(
             in, RK_EINVAL, "Content-Range",
             "Content-Range: partial writes are not supported; send the whole value");

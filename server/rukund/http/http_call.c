@@ -2,7 +2,6 @@
 #include "rukund/http/http_internal.h"
 
 #include "api/http_limits.h"
-#include "base/alloc.h"
 #include "base/hash.h"
 #include "rukund/runtime/call_log.h"
 #include "rukund/metrics/callers.h"
@@ -15,68 +14,51 @@
 enum { CLIENT_MAX = 64 };
 #define SEQ_MAX ((UINT64_C(1) << 53) - 1)
 
-static void free_call(struct http_call *call)
-{
-    rk_list_remove(&call->link);
-    rk_access_logout(&call->login);
-    if (call->closed != NULL) event_free(call->closed);
-    rk_free(call);
-}
-
 /* Leaders are known by their RPC address; who speaks HTTP is told the HTTP one. (Asking
  * for the status within an answer is no event: it changes nothing of the host.) */
-static void reply_not_leader(struct http_call *call, const struct rk_reply *reply)
+static void reply_not_leader(struct http_request *in, const struct rk_reply *reply)
 {
-    struct rk_worker *worker = call->http->worker;
+    const struct rk_services *services = in->http->services;
     struct rk_reply told = *reply;
     struct rk_host_status status;
-    rk_engine_status(&worker->engine, &status);
+    rk_engine_status(services->engine, &status);
     for (uint32_t i = 0; i < status.node_count; i++)
         if (rk_slice_is_equal(reply->leader, rk_slice_of_string(status.nodes[i].rpc)))
             told.leader = rk_slice_of_string(status.nodes[i].http);
-    rk_http_reply(call->http, call->request, &call->answer, &told);
+    rk_http_reply(in, &told);
 }
 
-static void on_done(struct rk_call *base, const struct rk_reply *reply)
+static void on_done(struct rk_call *call, const struct rk_reply *reply)
 {
-    struct http_call *call = RK_CONTAINER(base, struct http_call, call);
-    if (call->closed != NULL) {
-        event_free(call->closed);
-        call->closed = NULL;
-    }
-    if (call->reply != NULL && (reply->status == RK_OK || reply->status == RK_EVERSION))
-        call->reply(call, reply);
+    struct http_request *in = RK_CONTAINER(call, struct http_request, call);
+    rk_access_logout(&in->login);
+    in->login.who = NULL;
+    in->cancel = NULL;
+    in->is_watched = false;
+    if (in->reply != NULL && (reply->status == RK_OK || reply->status == RK_EVERSION))
+        in->reply(in, reply);
     else if (reply->status == RK_ENOTLEADER)
-        reply_not_leader(call, reply);
+        reply_not_leader(in, reply);
     else
-        rk_http_reply(call->http, call->request, &call->answer, reply);
-    free_call(call);
+        rk_http_reply(in, reply);
 }
 
-/* The client left during a wait. evhttp does not look at a parked connection, so a separate
- * event on its socket does; enabling reads there would let a second request in. */
-static void on_left(evutil_socket_t fd, short what, void *context)
+static void on_cancel(struct http_request *in)
 {
-    struct http_call *call = context;
-    struct evhttp_connection *connection = evhttp_request_get_connection(call->request);
-    (void)fd;
-    if (!rk_http_has_left(call->closed, what)) return;
-    rk_calls_drop(&call->http->worker->calls, &call->call);
-    free_call(call);
-    if (connection != NULL) evhttp_connection_free(connection); /* with the request */
+    rk_calls_drop(in->http->services->calls, &in->call);
 }
 
 /* Whoever waits with a token that was revoked waits for nothing. */
 static void on_logged_out(struct rk_login *login)
 {
-    struct http_call *call = RK_CONTAINER(login, struct http_call, login);
+    struct http_request *in = RK_CONTAINER(login, struct http_request, login);
     struct rk_reply reply;
-    if (call->closed == NULL) return; /* it is answered soon */
-    rk_calls_drop(&call->http->worker->calls, &call->call);
+    if (!in->is_watched) return; /* it is answered soon */
+    on_cancel(in);
     rk_reply_problem(&reply, RK_OP_NONE, RK_EAUTH, NULL,
                      "the token was revoked, has expired or had its permissions changed; "
                      "authenticate again");
-    on_done(&call->call, &reply);
+    on_done(&in->call, &reply);
 }
 
 static bool take_number(const char *text, uint64_t *out)
@@ -117,7 +99,7 @@ static bool take_idempotency_key(struct http_request *in, struct rk_request *req
         return false;
     }
     if (split_key(request, key)) return true;
-    char *client = rk_arena_alloc(&in->http->worker->arena, CLIENT_MAX + 1);
+    char *client = rk_arena_alloc(in->http->services->arena, CLIENT_MAX + 1);
     if (client == NULL) {
         rk_http_problem(in, RK_ENOMEM, NULL,
                         "out of memory while reading the request; retry later");
@@ -151,7 +133,7 @@ static bool take_headers(struct http_request *in, struct rk_request *request)
     }
     if (position != NULL &&
         rk_position_parse(&request->position, rk_slice_of_string(position),
-                          &in->http->worker->arena) != RK_OK) {
+                          in->http->services->arena) != RK_OK) {
         rk_http_problem(in, RK_EINVAL, "Rukun-Position",
                         "Rukun-Position: \"%.80s\" is not a valid read position; pass it "
                         "exactly as a response returned it",
@@ -183,7 +165,7 @@ static void name_consumer(const struct rk_caller *client, struct rk_request *req
 }
 
 void rk_http_start(struct http_request *in, struct rk_request *request,
-                   void (*reply)(struct http_call *call, const struct rk_reply *reply))
+                   void (*reply)(struct http_request *in, const struct rk_reply *reply))
 {
     struct rk_http *http = in->http;
     if (request->wait_ms > RK_HTTP_WAIT_MAX_MS || request->fill_ms > RK_HTTP_WAIT_MAX_MS) {
@@ -194,32 +176,19 @@ void rk_http_start(struct http_request *in, struct rk_request *request,
         return;
     }
     if (!take_headers(in, request) || !rk_http_fields_check(in)) return;
-    struct http_call *call = rk_calloc(1, sizeof(*call));
-    if (call == NULL) {
-        rk_http_problem(in, RK_ENOMEM, NULL,
-                        "out of memory while reading the request; retry later");
-        return;
-    }
-    call->call.done = on_done;
-    call->call.login = &call->login;
-    call->login = in->login;
-    call->login.fd = rk_http_fd(in);
-    rk_access_hold(&call->login, on_logged_out);
-    call->http = http;
-    call->request = in->request;
-    call->answer = in->answer;
-    call->attempt = in->attempt;
-    call->reply = reply;
-    rk_list_push_back(&http->calls, &call->link);
-    /* Only what may wait is watched: each watch costs two system calls. */
-    if (request->wait_ms > 0 || request->fill_ms > 0)
-        call->closed = rk_http_watch_client(http, in->request, on_left, call);
+    struct rk_call *call = &in->call;
+    *call = (struct rk_call){
+        .done = on_done, .login = &in->login, .client = rk_http_caller(in)};
+    rk_access_hold(&in->login, on_logged_out);
+    in->reply = reply;
+    in->cancel = on_cancel;
+    in->is_watched = request->wait_ms > 0 || request->fill_ms > 0;
     rk_http_trace(in, request);
-    call->call.client = rk_http_caller(in);
-    name_consumer(call->call.client, request);
-    if (rk_call_is_traced(&http->worker->services, request->op))
-        call->call.trace = rk_http_trace_parent(in);
-    rk_calls_start(&http->worker->calls, &call->call, &http->listener->metrics, request);
+    name_consumer(call->client, request);
+    if (rk_call_is_traced(http->services, request->op))
+        call->trace = rk_http_trace_parent(in);
+    rk_calls_start(http->services->calls, call, &in->connection->base.listener->metrics,
+                   request);
 }
 
 bool rk_http_operation(struct http_request *in)
@@ -230,10 +199,9 @@ bool rk_http_operation(struct http_request *in)
     if (!rk_http_allow(in, "POST") || !rk_http_may(in, info->op) || !rk_http_is_plain(in))
         return true;
     in->has_body_fields = true;
-    struct rk_slice body = rk_http_body(in->request, RK_CONVERT_LEAST);
-    const char *type = rk_http_header(in->request, "Content-Type");
-    if (rk_media_of_body(&asked, type, rk_http_header(in->request, "Origin"), body) !=
-        RK_OK) {
+    struct rk_slice body = rk_http_body(in);
+    const char *type = rk_http_header(in, "Content-Type");
+    if (rk_media_of_body(&asked, type, rk_http_header(in, "Origin"), body) != RK_OK) {
         rk_http_problem(in, RK_EMEDIA, "Content-Type",
                         "%.80s is not supported; send Content-Type: application/json or "
                         "application/vnd.msgpack (without a Content-Type, a JSON body must "
@@ -241,8 +209,7 @@ bool rk_http_operation(struct http_request *in)
                         type != NULL ? type : "a body without Content-Type");
         return true;
     }
-    if (rk_media_of_accept(&in->answer, rk_http_header(in->request, "Accept"), &asked) !=
-        RK_OK) {
+    if (rk_media_of_accept(&in->answer, rk_http_header(in, "Accept"), &asked) != RK_OK) {
         rk_http_problem(
             in, RK_ECONVERT, "Accept",
             "the Accept header must allow application/json or application/vnd.msgpack");

@@ -1,273 +1,371 @@
-/* Connections of evhttp: what it does not tell of them by itself, and how they end.
- *
- * A socket that is closed while its client still sends is reset, and the reset overtakes
- * the answer: a client whose body is too large sees a broken pipe, not the 413. So where
- * something was left unread a second descriptor keeps the socket open. The first one ends
- * the answer; what comes after that is read and thrown away, within bounds. */
+/* An HTTP connection serves one request at a time. Pipelined requests wait in the input
+ * buffer until the previous response has been written. */
 #include "rukund/http/http_internal.h"
 
-#include "base/alloc.h"
+#include "rukund/sys/clock.h"
 
-#include <errno.h>
-#include <event2/bufferevent.h>
-#include <fcntl.h>
-#include <sys/eventfd.h>
+#include <event2/event.h>
+#include <stddef.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
 enum {
-    UNREAD_MAX = 64, /* at a time; others are closed at once */
-    UNREAD_SECONDS = 30,
-    UNREAD_IDLE_SECONDS = 5,
-    UNREAD_BYTES_MAX = 256 << 20,
-    UNREAD_TURN_BYTES = 1 << 20, /* then others have their turn */
+    IDLE_MS = 120000,
+    FIRST_BYTE_MS = 10000, /* on a port with TLS */
+    LINGER_COUNT_MAX = 64,
+    LINGER_IDLE_MS = 5000,
+    LINGER_US = 30000000,
+    LINGER_SIZE_MAX = 256 << 20,
 };
 
-/* The unread rest of a connection whose answer is out. */
-struct http_unread {
-    struct rk_list link; /* in http->unread */
-    struct rk_http *http;
-    struct event *event;
-    int fd;
-    size_t size;
-    uint64_t until_us;
-};
-
-static void unread_free(struct http_unread *unread)
+static struct http_connection *connection_of(struct rk_connection *base)
 {
-    rk_list_remove(&unread->link);
-    unread->http->unread_count--;
-    if (unread->event != NULL) event_free(unread->event);
-    (void)close(unread->fd);
-    rk_free(unread);
+    return RK_CONTAINER(base, struct http_connection, base);
 }
 
-static void on_unread(evutil_socket_t fd, short what, void *context)
+static void start_request(struct http_connection *connection)
 {
-    struct http_unread *unread = context;
-    char bytes[1 << 16];
-    ssize_t size = 0;
-    if ((what & EV_TIMEOUT) != 0 || rk_worker_us() > unread->until_us) {
-        unread_free(unread);
-        return;
-    }
-    for (size_t turn = 0; turn < UNREAD_TURN_BYTES; turn += (size_t)size) {
-        size = recv(fd, bytes, sizeof(bytes), 0);
-        if (size < 0 && (errno == EAGAIN || errno == EINTR)) return;
-        if (size > 0) unread->size += (size_t)size;
-        if (size > 0 && unread->size < UNREAD_BYTES_MAX) continue;
-        unread_free(unread);
-        return;
+    struct http_request *in = &connection->request;
+    struct rk_http *http = connection->base.listener->state;
+    rk_http_parser_reset(&connection->parser);
+    connection->parser.body_max = rk_access_is_open(http->services->access)
+                                      ? http->services->config->max_body_bytes
+                                      : HTTP_UNAUTHENTICATED_BODY_MAX;
+    connection->state = HTTP_READING;
+    memset(in, 0, offsetof(struct http_request, asked));
+    in->http = http;
+    in->connection = connection;
+    in->parser = &connection->parser;
+    in->answer = rk_media_json;
+}
+
+/* Stops whatever is producing the response. */
+static void cancel_request(struct http_request *in)
+{
+    void (*cancel)(struct http_request * in) = in->cancel;
+    in->cancel = in->drained = NULL;
+    in->is_watched = false;
+    if (cancel != NULL) cancel(in);
+    rk_list_remove(&in->link);
+    rk_access_logout(&in->login);
+}
+
+/* Whether the next request has to wait. */
+static bool is_blocked(const struct http_connection *connection)
+{
+    return connection->state == HTTP_SERVING ||
+           rk_stream_pending(&connection->base.stream) > RK_BUFFERS_SMALL;
+}
+
+static void unblock(struct http_connection *connection)
+{
+    if (connection->backlog > 0 && !is_blocked(connection)) {
+        connection->backlog = 0;
+        rk_stream_again(&connection->base.stream);
     }
 }
 
-static void take_unread(struct rk_http *http, int fd)
+void rk_http_finish(struct http_request *in)
 {
-    static const struct timeval idle = {UNREAD_IDLE_SECONDS, 0};
-    if (http->unread_count >= UNREAD_MAX) return;
-    struct http_unread *unread = rk_calloc(1, sizeof(*unread));
-    if (unread == NULL) return;
-    unread->http = http;
-    unread->until_us = rk_worker_us() + UNREAD_SECONDS * UINT64_C(1000000);
-    unread->fd = fcntl(fd, F_DUPFD_CLOEXEC, 0);
-    if (unread->fd < 0) {
-        rk_free(unread);
-        return;
-    }
-    rk_list_push_back(&http->unread, &unread->link);
-    http->unread_count++;
-    unread->event =
-        event_new(http->worker->base, unread->fd, EV_READ | EV_PERSIST, on_unread, unread);
-    if (unread->event == NULL || event_add(unread->event, &idle) != 0) unread_free(unread);
+    struct http_connection *connection = in->connection;
+    in->cancel = NULL;
+    cancel_request(in);
+    connection->state = in->is_last ? HTTP_CLOSING : HTTP_RESPONDED;
+    rk_stream_touch(&connection->base.stream);
+    unblock(connection);
+    rk_connection_update(&connection->base);
 }
 
-static void connection_free(struct http_connection *connection)
+void rk_http_abort(struct http_request *in, bool is_reset)
 {
-    rk_list_remove(&connection->link);
-    rk_list_remove(&connection->doubt.link);
-    rk_http_relay_leave(connection);
-    rk_account_fini(&connection->account);
+    static const struct sockaddr nowhere = {.sa_family = AF_UNSPEC};
+    struct rk_connection *base = &in->connection->base;
+    cancel_request(in);
+    /* This resets at once. Closing would first send a TLS close_notify. */
+    if (is_reset) (void)connect(base->stream.fd, &nowhere, sizeof(nowhere));
+    in->connection->state = HTTP_CLOSED;
+    rk_connection_set_timeout(base, 0);
+}
+
+/* --- reading ------------------------------------------------------------------------- */
+
+static void set_serving(struct http_connection *connection)
+{
+    struct rk_connection *base = &connection->base;
+    connection->state = HTTP_SERVING;
+    connection->request.method = connection->parser.method;
+    connection->request.is_last = !connection->parser.is_keep_alive;
+    connection->has_unread_input = connection->parser.has_unread_body;
+    base->stream.held_size = 0;
+    rk_account_has_read(&base->stream.account);
+    if (base->timer != NULL) (void)event_del(base->timer);
+}
+
+/* Responds to a request that cannot be read to its end, and closes the connection. */
+static void reject(struct http_connection *connection, const struct rk_reply *problem)
+{
+    struct http_request *in = &connection->request;
+    set_serving(connection);
+    connection->has_unread_input = in->is_last = true;
+    in->http->services->metrics->bad_requests++;
+    rk_http_reply(in, problem);
+}
+
+static void describe(struct rk_reply *problem, const struct http_request *in,
+                     enum rk_http_event error)
+{
+    const struct rk_config *config = in->http->services->config;
+    if (error == RK_HTTP_TOO_LARGE)
+        rk_reply_problem(problem, RK_OP_NONE, RK_ESIZE, "Content-Length",
+                         "the request body is larger than %llu bytes (--max-body-bytes)",
+                         (unsigned long long)config->max_body_bytes);
+    else if (error == RK_HTTP_BAD_FRAMING)
+        rk_reply_problem(problem, RK_OP_NONE, RK_EINVAL,
+                         in->parser->is_chunked ? "Transfer-Encoding" : "Content-Length",
+                         "invalid body framing: send either one Content-Length header or "
+                         "Transfer-Encoding: chunked");
+    else if (error == RK_HTTP_BAD_CHUNK)
+        rk_reply_problem(problem, RK_OP_NONE, RK_EINVAL, "Transfer-Encoding",
+                         "the chunked encoding of the request body is malformed");
+    else if (error == RK_HTTP_BAD_METHOD)
+        rk_reply_problem(problem, RK_OP_NONE, RK_EMETHOD, NULL, "unsupported HTTP method");
+    else if (error == RK_HTTP_NO_MEMORY)
+        rk_reply_problem(problem, RK_OP_NONE, RK_ENOMEM, NULL,
+                         "out of memory while reading the request; retry later");
+    else
+        rk_reply_problem(problem, RK_OP_NONE, RK_EINVAL, NULL,
+                         "the request line or a header is malformed, or the headers exceed "
+                         "%llu bytes (--max-header-bytes)",
+                         (unsigned long long)config->max_header_bytes);
+}
+
+/* False: the request was rejected. */
+static bool check_expectation(struct http_connection *connection)
+{
+    const char *expect = rk_http_header(&connection->request, "Expect");
+    struct rk_reply problem;
+    if (expect == NULL || connection->parser.is_http_1_0) return true;
+    connection->request.expects_continue = strcasecmp(expect, "100-continue") == 0;
+    if (connection->request.expects_continue) return true;
+    rk_reply_problem(&problem, RK_OP_NONE, RK_EINVAL, "Expect",
+                     "the Expect header supports only 100-continue");
+    reject(connection, &problem);
+    return false;
+}
+
+static void await_input(struct http_connection *connection)
+{
+    struct rk_stream *stream = &connection->base.stream;
+    struct http_request *in = &connection->request;
+    stream->held_size = connection->parser.head_size + connection->parser.body.size;
+    rk_connection_set_timeout(&connection->base, IDLE_MS);
+    if (in->expects_continue && connection->parser.body.size == 0) {
+        rk_buf_append_string(&stream->out, "HTTP/1.1 100 Continue\r\n\r\n");
+        rk_stream_touch(stream);
+    }
+    in->expects_continue = false;
+}
+
+static void read_request(struct http_connection *connection, struct rk_slice *input)
+{
+    struct http_request *in = &connection->request;
+    struct rk_http_parser *parser = &connection->parser;
+    struct rk_reply problem;
+    enum rk_http_event event = rk_http_parse(parser, input);
+    if (event == RK_HTTP_HEAD) {
+        if (!check_expectation(connection)) return;
+        event = rk_http_parse(parser, input);
+        if (event == RK_HTTP_MORE) rk_http_trust_early(in);
+    }
+    if (event == RK_HTTP_TOO_LARGE && !in->is_body_allowed &&
+        !rk_access_is_open(in->http->services->access)) {
+        enum rk_status status = rk_http_allow_body(in, &problem);
+        if (status != RK_OK && status != RK_EBUSY) reject(connection, &problem);
+        if (status != RK_OK) return;
+        event = rk_http_parse(parser, input);
+    }
+    if (event == RK_HTTP_MORE) {
+        await_input(connection);
+    } else if (event == RK_HTTP_COMPLETE) {
+        set_serving(connection);
+        rk_connection_heard(&connection->base);
+        rk_http_serve(in);
+    } else {
+        describe(&problem, in, event);
+        reject(connection, &problem);
+    }
+}
+
+/* --- closing ------------------------------------------------------------------------- */
+
+/* Closing a socket with unread input resets the connection, and the reset can overtake the
+ * response. Input is therefore discarded until the client closes, within limits. */
+static void close_or_linger(struct http_connection *connection)
+{
+    struct rk_http *http = connection->request.http;
+    bool lingers = (connection->has_unread_input || connection->base.stream.in.size > 0) &&
+                   http->linger_count < LINGER_COUNT_MAX;
+    rk_stream_finish(&connection->base.stream);
+    connection->state = lingers ? HTTP_LINGERING : HTTP_CLOSED;
+    connection->linger_until_us = rk_clock_us() + LINGER_US;
+    http->linger_count += lingers;
+    rk_connection_set_timeout(&connection->base, lingers ? LINGER_IDLE_MS : 0);
+}
+
+static size_t discard(struct http_connection *connection, size_t size)
+{
+    connection->has_unread_input = true;
+    connection->discarded_size += size;
+    if (connection->discarded_size > LINGER_SIZE_MAX)
+        rk_connection_set_timeout(&connection->base, 0);
+    else if (connection->state == HTTP_LINGERING)
+        rk_connection_set_timeout(
+            &connection->base,
+            rk_clock_us() < connection->linger_until_us ? LINGER_IDLE_MS : 0);
+    return size;
+}
+
+/* --- the hooks of the listener ------------------------------------------------------- */
+
+static void on_accepted(struct rk_connection *base)
+{
+    struct http_connection *connection = connection_of(base);
+    rk_http_parser_init(&connection->parser,
+                        base->listener->services->config->max_header_bytes);
+    start_request(connection);
+    rk_connection_set_timeout(base, base->stream.door != NULL ? FIRST_BYTE_MS : IDLE_MS);
+}
+
+static size_t on_read(struct rk_connection *base, struct rk_slice input)
+{
+    struct http_connection *connection = connection_of(base);
+    size_t size = input.size;
+    if (connection->state >= HTTP_CLOSING) return discard(connection, size);
+    if (is_blocked(connection)) {
+        connection->backlog = size;
+        rk_connection_update(base);
+        return 0;
+    }
+    if (connection->state == HTTP_RESPONDED) start_request(connection);
+    read_request(connection, &input);
+    return size - input.size;
+}
+
+/* Pausing costs system calls, so a little pipelined input is read ahead. */
+static enum rk_flow flow(struct rk_connection *base)
+{
+    const struct http_connection *connection = connection_of(base);
+    if (base->is_input_ended && connection->request.is_watched) return RK_FLOW_READ;
+    if (base->is_input_ended &&
+        (connection->state == HTTP_SERVING || rk_stream_pending(&base->stream) > 0))
+        return RK_FLOW_PAUSE;
+    return connection->backlog >= RK_BUFFERS_REQUEST ? RK_FLOW_PAUSE : RK_FLOW_READ;
+}
+
+static bool on_drained(struct rk_connection *base)
+{
+    struct http_connection *connection = connection_of(base);
+    struct http_request *in = &connection->request;
+    if (in->drained != NULL) in->drained(in);
+    if (connection->state == HTTP_CLOSING) close_or_linger(connection);
+    if (connection->state == HTTP_RESPONDED) {
+        start_request(connection);
+        rk_connection_set_timeout(base, IDLE_MS);
+    }
+    unblock(connection);
+    return false;
+}
+
+/* A client that only shuts down its sending side still gets its responses. It cannot be
+ * told from one that left, so a long poll or an event stream ends here. */
+static bool on_input_ended(struct rk_connection *base)
+{
+    const struct http_connection *connection = connection_of(base);
+    const struct rk_stream *stream = &base->stream;
+    if (connection->request.is_watched || rk_socket_is_gone(stream->fd, 0)) return false;
+    return connection->state == HTTP_SERVING || rk_stream_pending(stream) > 0 ||
+           stream->is_paused;
+}
+
+static void on_login_ready(struct rk_connection *base)
+{
+    struct http_connection *connection = connection_of(base);
+    if (connection->state == HTTP_SERVING)
+        rk_http_serve(&connection->request);
+    else
+        read_request(connection, &RK_SLICE_EMPTY);
+}
+
+static void on_closed(struct rk_connection *base, bool is_lost)
+{
+    struct http_connection *connection = connection_of(base);
+    (void)is_lost;
+    cancel_request(&connection->request);
+    if (connection->state == HTTP_LINGERING) connection->request.http->linger_count--;
     rk_http_forget_token(connection);
-    rk_caller_leave(&connection->http->worker->metrics.clients, connection->client);
-    rk_strangers_leave(&connection->http->worker->listeners->strangers,
-                       &connection->stranger);
-    if (connection->node.key.size > 0)
-        rk_map_remove(&connection->http->made, &connection->node);
-    if (connection->first != NULL) event_free(connection->first);
-    rk_free(connection);
+    rk_http_parser_fini(&connection->parser);
+    rk_buf_fini(&connection->response_headers);
 }
 
-static void on_closed(struct evhttp_connection *of, void *context)
+static enum rk_status open_http(struct rk_listener *listener)
 {
-    struct http_connection *connection = context;
-    struct bufferevent *buffer = evhttp_connection_get_bufferevent(of);
-    if (connection->closed != NULL) connection->closed(of, connection->closed_context);
-    /* evhttp would close the socket first, and take its number out of epoll later, when it
-     * may be another thread's. */
-    (void)bufferevent_disable(buffer, EV_READ | EV_WRITE);
-    if (connection->is_refused || evbuffer_get_length(bufferevent_get_input(buffer)) > 0)
-        take_unread(connection->http, bufferevent_getfd(buffer));
-    rk_listeners_charge(connection->http->listener->listeners);
-    rk_http_buffers_leave(connection);
-    connection_free(connection);
+    struct rk_http *http = listener->state;
+    http->services = listener->services;
+    rk_list_init(&http->retries);
+    rk_list_init(&http->answers);
+    rk_list_init(&http->streams);
+    rk_events_init(&http->events, http->services);
+    return RK_OK;
 }
 
-/* Takes the socket out of evhttp's hands, which would end what is said on it: there is
- * something else in its place. -1: it can not be done. */
-static int take_socket(struct bufferevent *buffer)
+static void close_http(struct rk_listener *listener)
 {
-    int fd = bufferevent_getfd(buffer), own = -1, other = eventfd(0, EFD_CLOEXEC);
-    (void)bufferevent_disable(buffer, EV_READ | EV_WRITE);
-    if (other >= 0) own = fcntl(fd, F_DUPFD_CLOEXEC, 0);
-    if (own >= 0 && dup3(other, fd, O_CLOEXEC) != fd) {
-        (void)close(own);
-        own = -1;
+    rk_events_fini(&((struct rk_http *)listener->state)->events);
+}
+
+static void prepare(struct rk_listener *listener)
+{
+    struct rk_http *http = listener->state;
+    struct rk_list *link;
+    while ((link = rk_list_first(&http->retries)) != NULL) {
+        rk_list_remove(link);
+        rk_http_serve(RK_CONTAINER(link, struct http_request, link));
     }
-    if (other >= 0) (void)close(other);
-    return own;
+    rk_http_backup_run(http);
 }
 
-/* False: it was one too many, and is gone. */
-static bool admit(struct http_connection *connection)
+static void run(struct rk_listener *listener)
 {
-    struct rk_listener *listener = connection->http->listener;
-    struct bufferevent *buffer = evhttp_connection_get_bufferevent(connection->of);
-    connection->stranger.overdue = rk_http_late;
-    if (rk_strangers_take(listener, &connection->stranger, bufferevent_getfd(buffer)))
-        return true;
-    int fd = take_socket(buffer);
-    evhttp_connection_free(connection->of);
-    if (fd >= 0) rk_strangers_refuse(listener, fd);
-    return false;
+    rk_http_events_run(listener->state);
+    rk_http_answers_run(listener->state);
 }
 
-void rk_http_late(struct rk_stranger *stranger)
+static bool has_more(const struct rk_listener *listener)
 {
-    struct http_connection *connection =
-        RK_CONTAINER(stranger, struct http_connection, stranger);
-    /* evhttp sees the end, and frees what it has. */
-    struct bufferevent *buffer = evhttp_connection_get_bufferevent(connection->of);
-    (void)shutdown(bufferevent_getfd(buffer), SHUT_RDWR);
+    const struct rk_http *http = listener->state;
+    return !rk_list_is_empty(&http->answers) || !rk_list_is_empty(&http->retries) ||
+           (http->backup != NULL && http->is_backup_drained);
 }
 
-/* evhttp has made its connection of the bufferevent, and is what that calls back. */
-static void on_made(evutil_socket_t fd, short what, void *context)
-{
-    struct http_connection *connection = context;
-    void *of = NULL;
-    (void)fd;
-    (void)what;
-    bufferevent_getcb(connection->buffer, NULL, NULL, NULL, &of);
-    (void)bufferevent_decref(connection->buffer);
-    connection->buffer = NULL;
-    connection->of = of;
-    if (of == NULL) {
-        connection_free(connection);
-        return;
-    }
-    connection->number = (uintptr_t)of;
-    connection->node.key = rk_slice_of(&connection->number, sizeof(connection->number));
-    if (rk_map_insert(&connection->http->made, &connection->node) != RK_OK)
-        connection->node.key = RK_SLICE_EMPTY;
-    evhttp_connection_set_closecb(of, on_closed, connection);
-    rk_http_buffers_watch(connection);
-    if (admit(connection)) rk_http_expect(connection);
-}
-
-struct bufferevent *rk_http_bufferevent(struct event_base *base, void *context)
-{
-    struct rk_http *http = context;
-    struct bufferevent *buffer = bufferevent_socket_new(base, -1, 0);
-    struct http_connection *connection = rk_calloc(1, sizeof(*connection));
-    /* Made for a connection that was just accepted: the moment to look whether that was
-     * the last one there is room for. */
-    rk_listener_check_descriptors(http->listener);
-    if (buffer == NULL || connection == NULL ||
-        event_base_once(base, -1, EV_TIMEOUT, on_made, connection, NULL) != 0) {
-        if (buffer != NULL) bufferevent_free(buffer);
-        rk_free(connection);
-        return NULL;
-    }
-    connection->http = http;
-    connection->buffer = buffer;
-    bufferevent_incref(buffer);
-    rk_list_push_back(&http->connections, &connection->link);
-    http->listener->metrics.accepted++;
-    rk_listeners_charge(http->listener->listeners);
-    rk_http_watch_pages(connection, bufferevent_get_output(buffer));
-    rk_http_watch_stranger(connection, buffer);
-    return buffer;
-}
-
-static struct http_connection *find(const struct rk_http *http,
-                                    struct evhttp_connection *of)
-{
-    uintptr_t number = (uintptr_t)of;
-    struct rk_map_node *node =
-        rk_map_find(&http->made, rk_slice_of(&number, sizeof(number)));
-    return node != NULL ? RK_CONTAINER(node, struct http_connection, node) : NULL;
-}
-
-struct http_connection *rk_http_connection(const struct http_request *in)
-{
-    return find(in->http, evhttp_request_get_connection(in->request));
-}
-
-struct rk_caller *rk_http_caller(const struct http_request *in)
-{
-    struct http_connection *connection = rk_http_connection(in);
-    if (connection == NULL) return NULL;
-    if (connection->client == NULL) {
-        const char *name = rk_http_header(in->request, "User-Agent");
-        connection->client =
-            rk_callers_take_program(&in->http->worker->metrics.clients,
-                                    rk_slice_of_string(name != NULL ? name : ""));
-    }
-    return connection->client;
-}
-
-void rk_http_on_close(struct rk_http *http, struct evhttp_connection *of,
-                      void (*closed)(struct evhttp_connection *of, void *context),
-                      void *context)
-{
-    struct http_connection *connection = find(http, of);
-    if (connection == NULL) return;
-    connection->closed = closed;
-    connection->closed_context = context;
-}
-
-/* EV_READ reports a reset at once, and needs no timer. */
-struct event *rk_http_watch_client(struct rk_http *http, struct evhttp_request *request,
-                                   event_callback_fn callback, void *context)
-{
-    struct evhttp_connection *of = evhttp_request_get_connection(request);
-    int fd = bufferevent_getfd(evhttp_connection_get_bufferevent(of));
-    struct event *watch =
-        event_new(http->worker->base, fd, EV_READ | EV_CLOSED, callback, context);
-    if (watch != NULL) (void)event_add(watch, NULL);
-    return watch;
-}
-
-bool rk_http_has_left(struct event *watch, short what)
-{
-    int fd = event_get_fd(watch);
-    if (rk_socket_is_gone(fd, what)) return true;
-    /* A pipelined request keeps the socket readable. */
-    (void)event_assign(watch, event_get_base(watch), fd, EV_CLOSED,
-                       event_get_callback(watch), event_get_callback_arg(watch));
-    rk_socket_watch(watch);
-    return false;
-}
-
-void rk_http_connections_free(struct rk_http *http)
-{
-    rk_list_each_safe (link, &http->connections) {
-        struct http_connection *connection =
-            RK_CONTAINER(link, struct http_connection, link);
-        if (connection->buffer != NULL) (void)bufferevent_decref(connection->buffer);
-        connection_free(connection);
-    }
-    rk_map_fini(&http->made);
-    rk_list_each_safe (link, &http->unread)
-        unread_free(RK_CONTAINER(link, struct http_unread, link));
-}
+const struct rk_protocol rk_http_protocol = {
+    .name = "http",
+    .state_size = sizeof(struct rk_http),
+    .connection_size = sizeof(struct http_connection),
+    .first_request_ms = 10000,
+    .user_timeout_ms = IDLE_MS,
+    .defers_accept = true,
+    .plaintext_status = RK_EINVAL,
+    .tls_scheme = "https",
+    .open = open_http,
+    .close = close_http,
+    .prepare = prepare,
+    .run = run,
+    .has_more = has_more,
+    .reject = rk_http_reject,
+    .accepted = on_accepted,
+    .read = on_read,
+    .flow = flow,
+    .drained = on_drained,
+    .input_ended = on_input_ended,
+    .login_ready = on_login_ready,
+    .closed = on_closed,
+};

@@ -5,48 +5,34 @@
 #include "base/alloc.h"
 #include "rukund/runtime/events.h"
 
-#include <event2/bufferevent.h>
 #include <inttypes.h>
 
 enum {
     BEAT_US = 5000000,
     OUT_MAX = 1 << 20, /* more is not kept for a slow reader: it is told of a gap */
-    WRITE_SECONDS = 60,
+    WRITE_TIMEOUT_MS = 60000,
 };
 
 struct http_stream {
     struct rk_list link; /* in http->streams, the next to beat first */
     struct rk_http *http;
-    struct evhttp_request *request;
-    struct rk_login login;
+    struct http_request *in;
     struct rk_subscriber listener;
-    struct rk_buf out; /* of this turn */
+    struct rk_buf out; /* events that are not in the connection's buffer yet */
     uint64_t beat_us;
-    struct event *closed; /* watches the socket; or NULL */
 };
 
 static void stream_free(struct http_stream *stream)
 {
-    struct evhttp_connection *connection = evhttp_request_get_connection(stream->request);
-    if (connection != NULL) rk_http_on_close(stream->http, connection, NULL, NULL);
     rk_events_end(&stream->http->events, &stream->listener);
-    rk_access_logout(&stream->login);
-    if (stream->closed != NULL) event_free(stream->closed);
     rk_list_remove(&stream->link);
     rk_buf_fini(&stream->out);
     rk_free(stream);
 }
 
-/* The client left. evhttp frees what it still knows of; a request that was being answered
- * it has let go of. */
-static void on_closed(struct evhttp_connection *connection, void *context)
+static void on_cancel(struct http_request *in)
 {
-    struct http_stream *stream = context;
-    struct evhttp_request *request = stream->request;
-    (void)connection;
-    bool is_ours = evhttp_request_get_connection(request) == NULL;
-    stream_free(stream);
-    if (is_ours) evhttp_request_free(request);
+    stream_free(in->context);
 }
 
 /* --- what is said -------------------------------------------------------------------- */
@@ -98,9 +84,7 @@ static void add_data(struct rk_buf *out, const struct rk_event *event)
 
 static size_t pending(const struct http_stream *stream)
 {
-    struct evhttp_connection *connection = evhttp_request_get_connection(stream->request);
-    struct bufferevent *buffer = evhttp_connection_get_bufferevent(connection);
-    return stream->out.size + evbuffer_get_length(bufferevent_get_output(buffer));
+    return stream->out.size + rk_stream_pending(rk_http_stream(stream->in));
 }
 
 static bool on_event(struct rk_subscriber *listener, const struct rk_told *told)
@@ -132,50 +116,23 @@ static void on_complete(struct rk_subscriber *listener, uint64_t age_us)
 
 /* --- sending ------------------------------------------------------------------------- */
 
-static void flush(struct http_stream *stream)
+/* Events wait here while the socket is full: the connection's buffer shrinks only when it
+ * is empty. */
+static void flush(struct http_request *in)
 {
-    struct evhttp_request *request = stream->request;
-    struct evbuffer *piece;
-    if (stream->out.size == 0 && !stream->out.is_failed) return;
-    piece = evbuffer_new();
-    if (piece == NULL || stream->out.is_failed ||
-        evbuffer_add(piece, stream->out.data, stream->out.size) != 0) {
-        stream_free(stream); /* half a stream can only be cut off */
-        evhttp_connection_free(evhttp_request_get_connection(request));
-    } else {
+    struct http_stream *stream = in->context;
+    if (stream->out.is_failed) {
+        rk_http_abort(in, false);
+    } else if (stream->out.size > 0 && !rk_http_stream(in)->is_write_armed) {
+        rk_http_write(in, rk_buf_slice(&stream->out));
         rk_buf_reset(&stream->out);
-        evhttp_send_reply_chunk(request, piece);
     }
-    if (piece != NULL) evbuffer_free(piece);
 }
 
-static void cut_off(struct http_stream *stream)
-{
-    struct evhttp_request *request = stream->request;
-    stream_free(stream);
-    evhttp_connection_free(evhttp_request_get_connection(request));
-}
-
-/* Its reader may come back with the last id, if he still may see something. */
+/* The client can reconnect with its last event ID, if it still has permission. */
 static void on_logged_out(struct rk_login *login)
 {
-    cut_off(RK_CONTAINER(login, struct http_stream, login));
-}
-
-static void on_left(evutil_socket_t fd, short what, void *context)
-{
-    struct http_stream *stream = context;
-    (void)fd;
-    if (rk_http_has_left(stream->closed, what)) cut_off(stream);
-}
-
-/* evhttp notices a closed socket only when it writes. A stream that counts against a limit
- * must be released at once, or its client could not reconnect. */
-static void watch(struct http_stream *stream)
-{
-    const struct rk_limits *limits = &stream->login.who->limits;
-    if (limits->connections == 0 && limits->in_flight == 0) return;
-    stream->closed = rk_http_watch_client(stream->http, stream->request, on_left, stream);
+    rk_http_abort(RK_CONTAINER(login, struct http_request, login), false);
 }
 
 /* A reader that is gone is found by writing to it. */
@@ -190,11 +147,11 @@ static void beat(struct http_stream *stream, uint64_t now_us)
 
 void rk_http_events_run(struct rk_http *http)
 {
-    uint64_t now_us = http->worker->reactor.start_us;
+    uint64_t now_us = http->services->reactor->start_us;
     rk_events_run(&http->events);
-    if (rk_host_is_removed(http->worker->host)) {
+    if (rk_host_is_removed(http->services->host)) {
         rk_list_each_safe (link, &http->streams)
-            on_logged_out(&RK_CONTAINER(link, struct http_stream, link)->login);
+            rk_http_abort(RK_CONTAINER(link, struct http_stream, link)->in, false);
     }
     if (rk_list_is_empty(&http->streams)) return;
     struct rk_list *first = rk_list_first(&http->streams);
@@ -203,7 +160,7 @@ void rk_http_events_run(struct rk_http *http)
         first = rk_list_first(&http->streams);
     }
     rk_list_each_safe (link, &http->streams)
-        flush(RK_CONTAINER(link, struct http_stream, link));
+        flush(RK_CONTAINER(link, struct http_stream, link)->in);
 }
 
 /* --- a new reader -------------------------------------------------------------------- */
@@ -213,7 +170,7 @@ static bool read_names(struct http_request *in, struct rk_strings *out, const ch
 {
     struct rk_slice wanted = rk_slice_of_string(name);
     (void)rk_http_field(in, name, name);
-    out->items = rk_arena_calloc(&in->http->worker->arena, in->parameters.count + 1,
+    out->items = rk_arena_calloc(in->http->services->arena, in->parameters.count + 1,
                                  sizeof(*out->items));
     if (out->items == NULL) return false;
     for (uint32_t i = 0; i < in->parameters.count; i++)
@@ -225,7 +182,7 @@ static bool read_names(struct http_request *in, struct rk_strings *out, const ch
 static bool read_wish(struct http_request *in, struct rk_event_wish *wish)
 {
     const char *position = rk_http_field(in, "position", "Rukun-Position");
-    const char *last = rk_http_header(in->request, "Last-Event-ID");
+    const char *last = rk_http_header(in, "Last-Event-ID");
     const char *session = rk_http_field(in, "session", "Rukun-Session");
     const char *owner = rk_http_field(in, "owner", "Rukun-Owner");
     *wish = (struct rk_event_wish){.ordinal = UINT32_MAX};
@@ -242,7 +199,7 @@ static bool read_wish(struct http_request *in, struct rk_event_wish *wish)
     /* What a browser adds when it comes back is newer than the address. */
     if (last != NULL && last[0] != '\0') position = last;
     if (position != NULL && rk_position_parse(&wish->after, rk_slice_of_string(position),
-                                              &in->http->worker->arena) != RK_OK) {
+                                              in->http->services->arena) != RK_OK) {
         rk_http_problem(in, RK_EINVAL, position == last ? "Last-Event-ID" : "position",
                         "\"%.60s\" is not a valid read position; pass it exactly as a "
                         "response or event returned it",
@@ -254,21 +211,14 @@ static bool read_wish(struct http_request *in, struct rk_event_wish *wish)
 
 static void send_headers(struct http_request *in)
 {
-    struct evkeyvalq *headers = evhttp_request_get_output_headers(in->request);
-    (void)evhttp_add_header(headers, "Content-Type", "text/event-stream");
-    (void)evhttp_add_header(headers, "Cache-Control", "no-store");
-    (void)evhttp_add_header(headers, "X-Accel-Buffering", "no"); /* proxies: pass it on */
-    if (in->method == EVHTTP_REQ_HEAD)
-        evhttp_send_reply(in->request, 200, "OK", NULL);
-    else
-        evhttp_send_reply_start(in->request, 200, "OK");
+    rk_http_add_header(in, "X-Accel-Buffering", "no"); /* proxies: pass it on */
+    rk_http_begin(in, 200, "text/event-stream", HTTP_SIZE_UNKNOWN);
+    if (in->method == HTTP_HEAD) rk_http_end(in);
 }
 
 static void begin(struct http_request *in, const struct rk_event_wish *wish)
 {
-    static const struct timeval patience = {WRITE_SECONDS, 0};
     struct rk_http *http = in->http;
-    struct evhttp_connection *connection = evhttp_request_get_connection(in->request);
     struct http_stream *stream = rk_calloc(1, sizeof(*stream));
     struct rk_event_start start;
     struct rk_reply refusal;
@@ -278,36 +228,34 @@ static void begin(struct http_request *in, const struct rk_event_wish *wish)
         return;
     }
     stream->http = http;
-    stream->request = in->request;
-    stream->login = in->login;
-    rk_access_hold(&stream->login, on_logged_out);
-    if (!rk_access_open_stream(&stream->login, &refusal)) {
+    stream->in = in;
+    rk_access_hold(&in->login, on_logged_out);
+    if (!rk_access_open_stream(&in->login, &refusal)) {
         stream_free(stream);
         /* A client that leaks streams would leak this connection too. */
-        (void)evhttp_add_header(evhttp_request_get_output_headers(in->request),
-                                "Connection", "close");
+        in->is_last = true;
         rk_http_refused(in);
-        rk_http_reply(http, in->request, &in->answer, &refusal);
+        rk_http_reply(in, &refusal);
         return;
     }
-    stream->listener.login = &stream->login;
+    stream->listener.login = &in->login;
     stream->listener.told = on_event;
     stream->listener.complete = on_complete;
     rk_buf_init(&stream->out);
     enum rk_status status =
         rk_events_listen(&http->events, &stream->listener, wish, &start);
-    if (status == RK_OK && in->method != EVHTTP_REQ_HEAD &&
-        stream->listener.name_count > 0) {
+    if (status == RK_OK && in->method != HTTP_HEAD && stream->listener.name_count > 0) {
         if (wish->after.history != 0 && start.is_gap) {
             add_id(stream);
             rk_buf_append_string(&stream->out, "event: gap\ndata: {}\n\n");
         }
         rk_list_push_front(&http->streams, &stream->link); /* beats at once */
         send_headers(in);
-        bufferevent_set_timeouts(evhttp_connection_get_bufferevent(connection), NULL,
-                                 &patience);
-        rk_http_on_close(http, connection, on_closed, stream);
-        watch(stream);
+        rk_socket_tune(rk_http_stream(in)->fd, WRITE_TIMEOUT_MS);
+        in->context = stream;
+        in->cancel = on_cancel;
+        in->drained = flush;
+        in->is_watched = true;
         return;
     }
     bool is_empty = stream->listener.name_count == 0;
@@ -327,18 +275,11 @@ bool rk_http_events(struct http_request *in)
     struct rk_event_wish wish;
     if (strcmp(in->path, "/events") != 0) return false;
     if (!rk_http_allow(in, "GET, HEAD")) return true;
-    if (!rk_events_are_here(&in->http->worker->services, RK_PART_DATA))
+    if (!rk_events_are_here(in->http->services, RK_PART_DATA))
         rk_http_problem(in, RK_EUNSUPPORTED, NULL,
                         "event streams are not supported with Redis Cluster, which can "
                         "silently drop pub/sub messages between its nodes");
     else if (read_wish(in, &wish))
         begin(in, &wish);
     return true;
-}
-
-void rk_http_events_free(struct rk_http *http)
-{
-    rk_list_each_safe (link, &http->streams)
-        stream_free(RK_CONTAINER(link, struct http_stream, link));
-    rk_events_fini(&http->events);
 }

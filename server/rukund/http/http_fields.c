@@ -86,7 +86,7 @@ const char *rk_http_field(struct http_request *in, const char *parameter,
             if (rk_slice_is_equal(in->parameters.items[i].name, name))
                 value = (const char *)in->parameters.items[i].value.data;
     }
-    return value != NULL ? value : rk_http_header(in->request, header);
+    return value != NULL ? value : rk_http_header(in, header);
 }
 
 /* The name as fields of a body have it: wait_ms for Rukun-Wait-Ms. */
@@ -149,23 +149,18 @@ static bool refuse_twice(struct http_request *in, const char *name)
 
 static bool check_headers(struct http_request *in)
 {
-    struct evkeyvalq *headers = evhttp_request_get_input_headers(in->request);
-    struct evkeyval *header, *other;
-    TAILQ_FOREACH(header, headers, next)
-    {
+    rk_http_each_header (header, in) {
         bool is_free =
             in->has_message_headers &&
-            strncasecmp(header->key, HTTP_MESSAGE_HEADER, HTTP_MESSAGE_HEADER_SIZE) == 0;
-        bool is_known = is_free || is_asked(in, header->key, false);
-        if (!is_known && strncasecmp(header->key, prefix, PREFIX) != 0) continue;
+            strncasecmp(header->name, HTTP_MESSAGE_HEADER, HTTP_MESSAGE_HEADER_SIZE) == 0;
+        bool is_known = is_free || is_asked(in, header->name, false);
+        if (!is_known && strncasecmp(header->name, prefix, PREFIX) != 0) continue;
         if (!is_known) {
-            refuse_unknown(in, header->key, false);
+            refuse_unknown(in, header->name, false);
             return false;
         }
-        other = header;
-        while ((other = TAILQ_NEXT(other, next)) != NULL)
-            if (strcasecmp(header->key, other->key) == 0)
-                return refuse_twice(in, header->key);
+        if (rk_http_parser_find(in->parser, header->name, header) != NULL)
+            return refuse_twice(in, header->name);
     }
     return true;
 }

@@ -60,27 +60,21 @@ static void encode(struct rk_buf *out, struct rk_slice text)
     }
 }
 
-static bool add_plain(struct evhttp_request *request, struct rk_buf *line,
-                      struct rk_header header)
+static void add_plain(struct http_request *in, struct rk_header header)
 {
-    rk_buf_reset(line);
-    rk_buf_append_string(line, HTTP_MESSAGE_HEADER);
-    rk_buf_append_slice(line, header.name);
-    rk_buf_u8(line, 0);
-    size_t value_at = line->size;
-    rk_buf_append_slice(line, header.value);
-    rk_buf_u8(line, 0);
-    return !line->is_failed && evhttp_add_header(evhttp_request_get_output_headers(request),
-                                                 (const char *)line->data,
-                                                 (const char *)line->data + value_at) == 0;
+    struct rk_buf *lines = &in->connection->response_headers;
+    rk_buf_append_string(lines, HTTP_MESSAGE_HEADER);
+    rk_buf_append_slice(lines, header.name);
+    rk_buf_append_string(lines, ": ");
+    rk_buf_append_slice(lines, header.value);
+    rk_buf_append_string(lines, "\r\n");
 }
 
-void rk_http_add_message_headers(struct evhttp_request *request, struct rk_headers headers)
+void rk_http_add_message_headers(struct http_request *in, struct rk_headers headers)
 {
-    struct rk_buf line, others;
+    struct rk_buf others;
     size_t size = 0;
     uint64_t left_out = 0;
-    rk_buf_init(&line);
     rk_buf_init(&others);
     for (uint32_t i = 0; i < headers.count; i++) {
         struct rk_header header = headers.items[i];
@@ -98,29 +92,25 @@ void rk_http_add_message_headers(struct evhttp_request *request, struct rk_heade
         }
         bool has_room = is_short || size + cost <= LONG_SIZE_MAX;
         if (!has_room) others.size = before;
-        if (!has_room || (fits && !add_plain(request, &line, header)))
+        if (has_room && fits) add_plain(in, header);
+        if (!has_room)
             left_out++;
         else if (!is_short)
             size += cost;
     }
     rk_buf_u8(&others, 0);
     if (others.size > 1 && !others.is_failed)
-        (void)evhttp_add_header(evhttp_request_get_output_headers(request), "Rukun-Headers",
-                                (const char *)others.data);
-    if (left_out > 0)
-        rk_http_add_number(request, "Rukun-Headers-Left-Out", left_out, false);
-    rk_buf_fini(&line);
+        rk_http_add_header(in, "Rukun-Headers", (const char *)others.data);
+    if (left_out > 0) rk_http_add_number(in, "Rukun-Headers-Left-Out", left_out, false);
     rk_buf_fini(&others);
 }
 
 bool rk_http_message_headers(struct http_raw *raw, struct rk_headers *out)
 {
     struct http_request *in = raw->in;
-    struct rk_arena *arena = &in->http->worker->arena;
-    struct evkeyvalq *headers = evhttp_request_get_input_headers(in->request);
+    struct rk_arena *arena = in->http->services->arena;
     const char *encoded = rk_http_field(in, NULL, "Rukun-Headers");
     struct http_parameters others = {0};
-    struct evkeyval *header;
     uint32_t count = 0;
     in->has_message_headers = true;
     if (encoded != NULL && !rk_http_parameters(arena, &others, encoded)) {
@@ -128,20 +118,19 @@ bool rk_http_message_headers(struct http_raw *raw, struct rk_headers *out)
                         "Rukun-Headers: expected percent-encoded name=value&name=value");
         return false;
     }
-    TAILQ_FOREACH(header, headers, next)
-    count++;
+    rk_http_each_header (header, in)
+        count++;
     out->items = rk_arena_calloc(arena, count + others.count + 1, sizeof(*out->items));
     if (out->items == NULL) {
         rk_http_problem(in, RK_ENOMEM, NULL,
                         "out of memory while reading the request; retry later");
         return false;
     }
-    TAILQ_FOREACH(header, headers, next)
-    {
-        if (strncasecmp(header->key, HTTP_MESSAGE_HEADER, HTTP_MESSAGE_HEADER_SIZE) != 0)
+    rk_http_each_header (header, in) {
+        if (strncasecmp(header->name, HTTP_MESSAGE_HEADER, HTTP_MESSAGE_HEADER_SIZE) != 0)
             continue;
         out->items[out->count].name =
-            rk_slice_of_string(header->key + HTTP_MESSAGE_HEADER_SIZE);
+            rk_slice_of_string(header->name + HTTP_MESSAGE_HEADER_SIZE);
         out->items[out->count++].value = rk_slice_of_string(header->value);
     }
     for (uint32_t i = 0; i < others.count; i++)

@@ -80,11 +80,11 @@ static const struct page pages[] = {
 
 static void send_page(struct http_request *in, const struct page *page)
 {
-    struct rk_worker *worker = in->http->worker;
-    struct rk_buf *text = &worker->scratch;
+    const struct rk_services *services = in->http->services;
+    struct rk_buf *text = services->scratch;
     const char *type = page->type;
     rk_buf_reset(text);
-    bool is_ok = page->print(text, &worker->services);
+    bool is_ok = page->print(text, services);
     if (page->print == rk_document_health && rk_http_is_stranger(in)) {
         rk_buf_reset(text); /* the status alone */
         rk_buf_printf(text, "{\"status\":\"%s\"}", is_ok ? "ok" : "unavailable");
@@ -98,26 +98,23 @@ static void send_page(struct http_request *in, const struct page *page)
     if (type == NULL) type = rk_media_json.type;
     if (page->type == NULL && in->answer.encoding == RK_ENCODING_MSGPACK) {
         struct rk_value json = {body, RK_ENCODING_JSON}, packed;
-        rk_arena_reset(&worker->reply_arena);
-        if (rk_value_convert(&packed, json, RK_ENCODING_MSGPACK, &worker->reply_arena) ==
+        rk_arena_reset(services->reply_arena);
+        if (rk_value_convert(&packed, json, RK_ENCODING_MSGPACK, services->reply_arena) ==
             RK_OK) {
             body = packed.bytes;
             type = in->answer.type;
         }
     }
     if (page->print == print_ui)
-        (void)evhttp_add_header(evhttp_request_get_output_headers(in->request),
-                                "Content-Security-Policy", rk_ui_policy);
-    if (!is_ok)
-        (void)evhttp_add_header(evhttp_request_get_output_headers(in->request),
-                                "Retry-After", "1");
-    rk_http_send(in->request, is_ok ? 200 : 503, type, body);
+        rk_http_add_header(in, "Content-Security-Policy", rk_ui_policy);
+    if (!is_ok) rk_http_add_header(in, "Retry-After", "1");
+    rk_http_send(in, is_ok ? 200 : 503, type, body);
 }
 
 static bool may_see(struct http_request *in, const struct page *page)
 {
     bool is_open = page->right == 0 || (page->right == RK_RIGHT_METRICS &&
-                                        in->http->worker->config->open_metrics);
+                                        in->http->services->config->open_metrics);
     return is_open || (rk_http_login(in) && rk_http_may(in, page->right));
 }
 
@@ -127,7 +124,7 @@ static const struct page open_metrics_page = {
 
 static const struct page *page_for(struct http_request *in, const struct page *page)
 {
-    const char *accept = rk_http_header(in->request, "Accept");
+    const char *accept = rk_http_header(in, "Accept");
     bool is_open = page->print == print_metrics && accept != NULL &&
                    strstr(accept, open_metrics) != NULL;
     return is_open ? &open_metrics_page : page;

@@ -36,10 +36,10 @@ bool rk_http_raw_text(struct http_raw *raw, struct rk_slice *out, const char *pa
 
 bool rk_http_raw_value(struct http_raw *raw, struct rk_value *out, const char *field)
 {
-    uint64_t most = raw->in->http->worker->config->max_value_bytes;
-    size_t size = rk_http_body_size(raw->in->request);
+    uint64_t most = raw->in->http->services->config->max_value_bytes;
+    size_t size = rk_http_body(raw->in).size;
     if (size <= most) {
-        *out = (struct rk_value){rk_http_body(raw->in->request, size), RK_ENCODING_RAW};
+        *out = (struct rk_value){rk_http_body(raw->in), RK_ENCODING_RAW};
         return true;
     }
     rk_http_problem(
@@ -50,7 +50,7 @@ bool rk_http_raw_value(struct http_raw *raw, struct rk_value *out, const char *f
 }
 
 void rk_http_raw_start(struct http_raw *raw,
-                       void (*reply)(struct http_call *call, const struct rk_reply *reply))
+                       void (*reply)(struct http_request *in, const struct rk_reply *reply))
 {
     struct rk_api_error error = {RK_OK, "", ""};
     if (raw->is_refused) return;
@@ -64,36 +64,26 @@ void rk_http_raw_start(struct http_raw *raw,
 
 /* --- answers */
 
-void rk_http_add_number(struct evhttp_request *request, const char *name, uint64_t number,
-                        bool is_quoted)
-{
-    char text[32];
-    (void)snprintf(text, sizeof(text), is_quoted ? "\"%llu\"" : "%llu",
-                   (unsigned long long)number);
-    (void)evhttp_add_header(evhttp_request_get_output_headers(request), name, text);
-}
-
-static void add_id(struct evhttp_request *request, const char *name, struct rk_slice id)
+static void add_id(struct http_request *in, const char *name, struct rk_slice id)
 {
     char text[RK_NAME_MAX + 1];
     (void)snprintf(text, sizeof(text), "%.*s", (int)id.size, (const char *)id.data);
-    (void)evhttp_add_header(evhttp_request_get_output_headers(request), name, text);
+    rk_http_add_header(in, name, text);
 }
 
-static void reply_message(struct http_call *call, const struct rk_reply *reply)
+static void reply_message(struct http_request *in, const struct rk_reply *reply)
 {
-    struct evhttp_request *request = call->request;
-    rk_http_reply_headers(call->http, request, reply);
+    rk_http_reply_headers(in, reply);
     if (reply->message_count == 0) {
-        rk_http_send(request, 204, NULL, RK_SLICE_EMPTY);
+        rk_http_send(in, 204, NULL, RK_SLICE_EMPTY);
         return;
     }
     const struct rk_delivery_out *message = &reply->messages[0];
-    add_id(request, "Rukun-Id", message->id);
-    add_id(request, "Rukun-Message-Id", message->message_id);
-    rk_http_add_number(request, "Rukun-Attempt", message->attempt, false);
-    rk_http_add_message_headers(request, message->headers);
-    rk_http_raw_send(call, message->message);
+    add_id(in, "Rukun-Id", message->id);
+    add_id(in, "Rukun-Message-Id", message->message_id);
+    rk_http_add_number(in, "Rukun-Attempt", message->attempt, false);
+    rk_http_add_message_headers(in, message->headers);
+    rk_http_raw_send(in, message->message);
 }
 
 /* --- queues */
@@ -102,7 +92,7 @@ static void publish(struct http_raw *raw)
 {
     struct rk_request *request = raw->request;
     struct rk_message_in *message =
-        rk_arena_calloc(&raw->in->http->worker->arena, 1, sizeof(*message));
+        rk_arena_calloc(raw->in->http->services->arena, 1, sizeof(*message));
     uint64_t priority = 0;
     if (message == NULL) {
         rk_http_problem(raw->in, RK_ENOMEM, NULL,
@@ -148,7 +138,7 @@ static void acknowledge(struct http_raw *raw)
 static bool take_topic(struct http_raw *raw, enum rk_op op, const char *topic)
 {
     rk_request_init(raw->request, op);
-    if (!rk_http_decode(&raw->in->http->worker->arena, &raw->request->topic,
+    if (!rk_http_decode(raw->in->http->services->arena, &raw->request->topic,
                         rk_slice_of_string(topic), false)) {
         rk_http_problem(raw->in, RK_EINVAL, "topic",
                         "the path has invalid percent-encoding");
@@ -162,10 +152,10 @@ static void serve_queue(struct http_raw *raw, const char *topic)
 {
     struct http_request *in = raw->in;
     if (!rk_http_allow(in, "POST, PUT, GET, DELETE")) return;
-    bool is_publish = in->method == EVHTTP_REQ_POST || in->method == EVHTTP_REQ_PUT;
-    enum rk_op op = is_publish                     ? RK_OP_QUEUE_PUBLISH
-                    : in->method == EVHTTP_REQ_GET ? RK_OP_QUEUE_CONSUME
-                                                   : RK_OP_QUEUE_ACK;
+    bool is_publish = in->method == HTTP_POST || in->method == HTTP_PUT;
+    enum rk_op op = is_publish               ? RK_OP_QUEUE_PUBLISH
+                    : in->method == HTTP_GET ? RK_OP_QUEUE_CONSUME
+                                             : RK_OP_QUEUE_ACK;
     if (!take_topic(raw, op, topic)) return;
     if (is_publish)
         publish(raw);
@@ -179,7 +169,7 @@ static void serve_queue(struct http_raw *raw, const char *topic)
 static void serve_consume(struct http_raw *raw, const char *topic)
 {
     if (!rk_http_allow(raw->in, "POST")) return;
-    if (rk_http_body_size(raw->in->request) > 0)
+    if (rk_http_body(raw->in).size > 0)
         rk_http_problem(
             raw->in, RK_EINVAL, NULL,
             "a consume request must not have a body; to publish, use /raw/queue/<topic>");
@@ -204,7 +194,7 @@ bool rk_http_raw(struct http_request *in)
         if (strncmp(in->path, routes[i].path, size) != 0) continue;
         /* A form or script of another site can send any body here: only without an Origin.
          */
-        if (rk_http_header(in->request, "Origin") != NULL)
+        if (rk_http_header(in, "Origin") != NULL)
             rk_http_problem(in, RK_EDENIED, "Origin",
                             "/raw/ paths reject browser requests that have an Origin "
                             "header; use the JSON API");

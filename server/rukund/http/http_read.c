@@ -8,10 +8,9 @@
 
 struct http_reading {
     struct rk_conversion conversion;
-    struct rk_list link;        /* in http->readings */
-    struct http_request in;     /* its request is NULL when the door is closed meanwhile */
-    struct rk_buffers *buffers; /* its body is under way there */
-    struct evbuffer *body;
+    struct http_request *in;    /* NULL: the connection closed meanwhile */
+    struct rk_buffers *buffers; /* counts the body as in flight */
+    struct rk_buf body;
     enum rk_op op;
     enum rk_encoding encoding;
     struct rk_arena arena;
@@ -63,65 +62,60 @@ static void run(struct rk_conversion *conversion)
 {
     struct http_reading *reading =
         RK_CONTAINER(conversion, struct http_reading, conversion);
-    size_t size = evbuffer_get_length(reading->body);
-    const unsigned char *data = evbuffer_pullup(reading->body, -1);
     reading->status =
-        data == NULL ? RK_ENOMEM
-                     : read_body(&reading->request, reading->op, reading->encoding,
-                                 rk_slice_of(data, size), &reading->arena, &reading->error);
-}
-
-static void reading_free(struct http_reading *reading)
-{
-    rk_list_remove(&reading->link);
-    reading->buffers->under_way -= reading->conversion.copy_size;
-    rk_access_logout(&reading->in.login);
-    if (reading->body != NULL) evbuffer_free(reading->body);
-    rk_arena_fini(&reading->arena);
-    rk_free(reading);
+        read_body(&reading->request, reading->op, reading->encoding,
+                  rk_buf_slice(&reading->body), &reading->arena, &reading->error);
 }
 
 static void on_read(struct rk_conversion *conversion)
 {
     struct http_reading *reading =
         RK_CONTAINER(conversion, struct http_reading, conversion);
-    if (reading->in.request != NULL) {
-        rk_access_logout(&reading->in.login); /* good for this event */
-        rk_worker_touch(reading->in.http->worker);
-        go_on(&reading->in, &reading->request, reading->status, &reading->error);
+    struct http_request *in = reading->in;
+    if (in != NULL) {
+        in->cancel = NULL;
+        rk_access_logout(&in->login); /* it stays valid during this event */
+        rk_reactor_touch(in->http->services->reactor);
+        go_on(in, &reading->request, reading->status, &reading->error);
     }
-    reading_free(reading);
+    reading->buffers->under_way -= reading->conversion.copy_size;
+    rk_buf_fini(&reading->body);
+    rk_arena_fini(&reading->arena);
+    rk_free(reading);
 }
 
-/* Takes the body out of the request; false: there is no memory for that. */
+static void on_cancel(struct http_request *in)
+{
+    ((struct http_reading *)in->context)->in = NULL;
+}
+
+/* Moves the body to the converter thread. False: out of memory. */
 static bool read_aside(struct http_request *in, enum rk_op op, enum rk_encoding encoding)
 {
-    const char *query = evhttp_uri_get_query(evhttp_request_get_evhttp_uri(in->request));
+    struct rk_http_parser *parser = in->parser;
     struct http_reading *reading = rk_calloc(1, sizeof(*reading));
     if (reading == NULL) return false;
-    reading->conversion.run = run;
-    reading->conversion.done = on_read;
-    reading->in = *in;
-    reading->buffers = &in->http->worker->buffers;
-    reading->op = op;
-    reading->encoding = encoding;
-    reading->body = evbuffer_new();
-    /* Those of `in` last as long as this turn. */
-    reading->in.parameters = (struct http_parameters){0};
-    bool is_whole = reading->body != NULL &&
-                    (query == NULL ||
-                     rk_http_parameters(&reading->arena, &reading->in.parameters, query)) &&
-                    evbuffer_add_buffer(reading->body,
-                                        evhttp_request_get_input_buffer(in->request)) == 0;
-    if (!is_whole) {
-        reading_free(reading);
+    /* The parameters are in an arena that the next request resets. */
+    if (parser->query != NULL &&
+        !rk_http_parameters(&reading->arena, &in->parameters, parser->query)) {
+        rk_arena_fini(&reading->arena);
+        rk_free(reading);
         return false;
     }
-    reading->conversion.copy_size = evbuffer_get_length(reading->body);
-    reading->buffers->under_way += reading->conversion.copy_size;
-    rk_access_hold(&reading->in.login, NULL);
-    rk_list_push_back(&in->http->readings, &reading->link);
-    rk_converter_start(in->http->worker->converter, &reading->conversion);
+    reading->conversion.run = run;
+    reading->conversion.done = on_read;
+    reading->conversion.copy_size = parser->body.size;
+    reading->in = in;
+    reading->buffers = in->http->services->buffers;
+    reading->buffers->under_way += parser->body.size;
+    reading->op = op;
+    reading->encoding = encoding;
+    reading->body = parser->body;
+    rk_buf_init(&parser->body);
+    in->context = reading;
+    in->cancel = on_cancel;
+    rk_access_hold(&in->login, NULL);
+    rk_converter_start(in->http->services->converter, &reading->conversion);
     return true;
 }
 
@@ -137,16 +131,6 @@ void rk_http_read(struct http_request *in, enum rk_op op, enum rk_encoding encod
         return;
     }
     enum rk_status status =
-        read_body(&request, op, encoding, body, &in->http->worker->arena, &error);
+        read_body(&request, op, encoding, body, in->http->services->arena, &error);
     go_on(in, &request, status, &error);
-}
-
-void rk_http_readings_drop(struct rk_http *http)
-{
-    rk_list_each_safe (link, &http->readings) {
-        struct http_reading *reading = RK_CONTAINER(link, struct http_reading, link);
-        rk_access_logout(&reading->in.login);
-        reading->in.request = NULL;
-        rk_list_remove(link);
-    }
 }

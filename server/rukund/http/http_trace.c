@@ -60,18 +60,14 @@ static bool is_parent(struct rk_slice value)
 }
 
 /* Empty unless the request has exactly one traceparent, and that one is valid. */
-static struct rk_slice parent_read(struct evkeyvalq *headers)
+static struct rk_slice parent_read(const struct http_request *in)
 {
-    struct rk_slice parent = RK_SLICE_EMPTY;
-    struct evkeyval *header;
-    uint32_t count = 0;
-    TAILQ_FOREACH(header, headers, next)
-    {
-        if (strcasecmp(header->key, parent_name) != 0) continue;
-        parent = trim(header->value, strlen(header->value));
-        count++;
-    }
-    return count == 1 && is_parent(parent) ? parent : RK_SLICE_EMPTY;
+    const struct rk_http_header *header =
+        rk_http_parser_find(in->parser, parent_name, NULL);
+    if (header == NULL || rk_http_parser_find(in->parser, parent_name, header) != NULL)
+        return RK_SLICE_EMPTY;
+    struct rk_slice parent = rk_slice_of(header->value, header->value_size);
+    return is_parent(parent) ? parent : RK_SLICE_EMPTY;
 }
 
 /* Adds key=value. Of a repeated key the first member stays: it is the most recent one.
@@ -96,12 +92,9 @@ static bool member_add(struct members *members, struct rk_slice member)
 }
 
 /* All tracestate lines form one list. False: the list is invalid. */
-static bool members_read(struct members *out, struct evkeyvalq *headers)
+static bool members_read(struct members *out, const struct http_request *in)
 {
-    struct evkeyval *header;
-    TAILQ_FOREACH(header, headers, next)
-    {
-        if (strcasecmp(header->key, state_name) != 0) continue;
+    rk_http_each_named (header, in, state_name) {
         for (const char *at = header->value; *at != '\0'; at += *at == ',') {
             size_t size = strcspn(at, ",");
             struct rk_slice member = trim(at, size);
@@ -128,10 +121,10 @@ static void members_truncate(struct members *members)
 }
 
 /* Empty if the request has no valid tracestate. */
-static struct rk_slice state_read(struct rk_arena *arena, struct evkeyvalq *headers)
+static struct rk_slice state_read(struct rk_arena *arena, const struct http_request *in)
 {
     struct members members = {.count = 0};
-    if (!members_read(&members, headers) || members.count == 0) return RK_SLICE_EMPTY;
+    if (!members_read(&members, in) || members.count == 0) return RK_SLICE_EMPTY;
     members_truncate(&members);
     uint8_t *text = rk_arena_alloc(arena, VALUE_MAX);
     size_t size = 0;
@@ -176,18 +169,17 @@ static void message_trace(struct rk_arena *arena, struct rk_message_in *message,
 
 const char *rk_http_trace_parent(struct http_request *in)
 {
-    struct rk_slice parent = parent_read(evhttp_request_get_input_headers(in->request));
+    struct rk_slice parent = parent_read(in);
     return parent.size > 0 ? (const char *)parent.data : NULL;
 }
 
 void rk_http_trace(struct http_request *in, struct rk_request *request)
 {
     if (request->op != RK_OP_QUEUE_PUBLISH) return;
-    struct rk_arena *arena = &in->http->worker->arena;
-    struct evkeyvalq *headers = evhttp_request_get_input_headers(in->request);
-    struct rk_slice parent = parent_read(headers);
+    struct rk_arena *arena = in->http->services->arena;
+    struct rk_slice parent = parent_read(in);
     if (parent.size == 0) return;
-    struct rk_slice state = state_read(arena, headers);
+    struct rk_slice state = state_read(arena, in);
     for (uint32_t i = 0; i < request->message_count; i++)
         message_trace(arena, &request->messages[i], parent, state);
 }

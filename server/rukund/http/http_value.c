@@ -11,9 +11,7 @@ struct wish {
 
 struct http_value {
     struct rk_conversion conversion;
-    struct rk_list link; /* in http->values */
-    struct rk_http *http;
-    struct evhttp_request *request; /* NULL: its connection ended meanwhile */
+    struct http_request *in; /* NULL: the connection closed meanwhile */
     struct wish wish;
     struct rk_arena arena;
     struct rk_value value; /* in arena */
@@ -62,31 +60,9 @@ static const char *type_of(struct rk_value value)
                                                    : "application/octet-stream";
 }
 
-static void value_free(const void *data, size_t size, void *context)
+static void on_cancel(struct http_request *in)
 {
-    struct http_value *aside = context;
-    (void)data;
-    (void)size;
-    rk_arena_fini(&aside->arena);
-    rk_free(aside);
-}
-
-static struct evhttp_request *take_request(struct http_value *aside)
-{
-    struct evhttp_request *request = aside->request;
-    struct evhttp_connection *connection = evhttp_request_get_connection(request);
-    if (connection != NULL) rk_http_on_close(aside->http, connection, NULL, NULL);
-    rk_list_remove(&aside->link);
-    aside->request = NULL;
-    return request;
-}
-
-/* evhttp frees only a request that it still knows of. */
-static void on_closed(struct evhttp_connection *connection, void *context)
-{
-    struct evhttp_request *request = take_request(context);
-    (void)connection;
-    if (evhttp_request_get_connection(request) == NULL) evhttp_request_free(request);
+    ((struct http_value *)in->context)->in = NULL;
 }
 
 static void run(struct rk_conversion *conversion)
@@ -98,28 +74,19 @@ static void run(struct rk_conversion *conversion)
 static void on_converted(struct rk_conversion *conversion)
 {
     struct http_value *aside = RK_CONTAINER(conversion, struct http_value, conversion);
-    const struct rk_value value = aside->value;
-    bool is_lent = false;
-    if (aside->request != NULL) {
-        struct evhttp_request *request = take_request(aside);
-        is_lent = evhttp_request_get_command(request) != EVHTTP_REQ_HEAD &&
-                  evbuffer_add_reference(evhttp_request_get_output_buffer(request),
-                                         value.bytes.data, value.bytes.size, value_free,
-                                         aside) == 0;
-        rk_http_send(request, 200, type_of(value), is_lent ? RK_SLICE_EMPTY : value.bytes);
-    }
-    if (!is_lent) value_free(NULL, 0, aside);
+    if (aside->in != NULL)
+        rk_http_send(aside->in, 200, type_of(aside->value), aside->value.bytes);
+    rk_arena_fini(&aside->arena);
+    rk_free(aside);
 }
 
-/* False: there is no memory for that, or nobody who reads it. */
-static bool convert_aside(struct http_call *call, struct rk_value value, struct wish wish)
+/* False: out of memory. */
+static bool convert_aside(struct http_request *in, struct rk_value value, struct wish wish)
 {
-    struct evhttp_connection *connection = evhttp_request_get_connection(call->request);
-    struct http_value *aside = connection != NULL ? rk_malloc(sizeof(*aside)) : NULL;
+    struct http_value *aside = rk_malloc(sizeof(*aside));
     if (aside == NULL) return false;
     *aside = (struct http_value){.conversion = {.run = run, .done = on_converted},
-                                 .http = call->http,
-                                 .request = call->request,
+                                 .in = in,
                                  .wish = wish,
                                  .value = value};
     aside->value.bytes = rk_arena_copy(&aside->arena, value.bytes);
@@ -127,26 +94,20 @@ static bool convert_aside(struct http_call *call, struct rk_value value, struct 
         rk_free(aside);
         return false;
     }
-    rk_list_push_back(&call->http->values, &aside->link);
-    rk_http_on_close(call->http, connection, on_closed, aside);
-    rk_converter_start(call->http->worker->converter, &aside->conversion);
+    in->context = aside;
+    in->cancel = on_cancel;
+    rk_converter_start(in->http->services->converter, &aside->conversion);
     return true;
 }
 
-void rk_http_raw_send(struct http_call *call, struct rk_value value)
+void rk_http_raw_send(struct http_request *in, struct rk_value value)
 {
-    struct rk_arena *arena = &call->http->worker->reply_arena;
-    struct wish wish = wish_of(rk_http_header(call->request, "Accept"), value);
+    struct rk_arena *arena = in->http->services->reply_arena;
+    struct wish wish = wish_of(rk_http_header(in, "Accept"), value);
     bool is_costly = value.bytes.size >= RK_ANSWERS_COSTLY &&
                      (wish.encoding != value.encoding || wish.names_json);
-    if (is_costly && convert_aside(call, value, wish)) return;
+    if (is_costly && convert_aside(in, value, wish)) return;
     rk_arena_reset(arena);
     value = convert(value, wish, arena);
-    rk_http_send(call->request, 200, type_of(value), value.bytes);
-}
-
-void rk_http_values_drop(struct rk_http *http)
-{
-    rk_list_each_safe (link, &http->values)
-        (void)take_request(RK_CONTAINER(link, struct http_value, link));
+    rk_http_send(in, 200, type_of(value), value.bytes);
 }

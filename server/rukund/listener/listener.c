@@ -280,8 +280,6 @@ bool rk_listeners_have_more(const struct rk_listeners *listeners)
 
 static void close_socket(struct rk_listener *listener)
 {
-    if (listener->state != NULL && listener->protocol->stop != NULL)
-        listener->protocol->stop(listener);
     if (listener->socket != NULL) evconnlistener_free(listener->socket);
     if (listener->fd >= 0) (void)close(listener->fd);
     listener->socket = NULL;

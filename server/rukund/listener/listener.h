@@ -78,8 +78,6 @@ struct rk_protocol {
     /* Set only by the protocol between nodes, which manages its own sockets and has no
      * connection hooks. Client limits do not apply, and it accepts during shutdown. */
     void (*adopt)(struct rk_listener *listener, int fd);
-    /* Optional. The listening socket is about to close. */
-    void (*stop)(struct rk_listener *listener);
 };
 
 /* One row of the protocol table. The strings must outlive the listener. */

@@ -45,7 +45,8 @@ static void give_back(const struct rk_stream *stream, struct rk_buf *buf)
 static void note_size(struct rk_stream *stream, bool has_moved)
 {
     size_t out_size = stream->is_busy ? stream->out.capacity : stream->out.size;
-    rk_account_set(&stream->account, stream->in.capacity + out_size + stream->queue_size,
+    rk_account_set(&stream->account,
+                   stream->in.capacity + stream->held_size + out_size + stream->queue_size,
                    has_moved);
 }
 
@@ -128,7 +129,7 @@ static void receive(struct rk_stream *stream)
 {
     if (!shake(stream)) return;
     if (stream->account.resume != NULL &&
-        !rk_account_may_read(&stream->account, stream->in.size)) {
+        !rk_account_may_read(&stream->account, stream->in.size + stream->held_size)) {
         rk_stream_pause(stream);
         return;
     }
@@ -254,19 +255,6 @@ bool rk_stream_give(struct rk_stream *stream, struct rk_buf *bytes)
     return true;
 }
 
-size_t rk_stream_write(struct rk_stream *stream, struct rk_slice bytes)
-{
-    size_t done = 0;
-    if (!rk_stream_is_open(stream) || rk_stream_pending(stream) > 0) return 0;
-    while (done < bytes.size && done < WRITE_SHARE) {
-        ssize_t size = write_some(stream, bytes.data + done, bytes.size - done);
-        if (size <= 0) break; /* what is left goes the usual way, which sees why */
-        done += (size_t)size;
-    }
-    stream->streams->bytes_out += done;
-    return done;
-}
-
 static void write_out(struct rk_stream *stream)
 {
     size_t end = stream->out.size;
@@ -281,6 +269,7 @@ static void write_out(struct rk_stream *stream)
             if (errno == EAGAIN) break;
             /* The reader sees the end in the next turn and tells the owner. */
             (void)shutdown(stream->fd, SHUT_RDWR);
+            if (stream->is_paused) rk_socket_watch(stream->closed_event);
             drop_output(stream);
             note_size(stream, false);
             return;

@@ -1,7 +1,7 @@
 /* stream.h - one TCP connection of the loop: a buffer in, a buffer out.
  *
  * What is appended to `out` during a turn leaves with one write at the end of the turn.
- * Peers and RPC stand on it; HTTP is evhttp's. Loop thread only. */
+ * Loop thread only. */
 #ifndef RK_RUKUND_STREAM_H
 #define RK_RUKUND_STREAM_H
 
@@ -65,6 +65,7 @@ struct rk_stream {
     const struct rk_stream_door *door; /* until the first bytes came, or NULL */
     struct rk_buf in;
     size_t in_wanted; /* the handler may say how large the buffer has to become */
+    size_t held_size; /* consumed input that the handler still holds; it counts as `in` */
     struct rk_prefault prefault; /* for a copy of the first message of `in` */
     struct rk_buf out;
     size_t out_at;        /* bytes of out that have left */
@@ -114,10 +115,6 @@ void rk_stream_touch_first(struct rk_stream *stream);
 /* Appends what `bytes` has, which is left empty, and with other memory where a copy would
  * cost more. Who gives does not append to out any more. False without memory. */
 RK_MUST_CHECK bool rk_stream_give(struct rk_stream *stream, struct rk_buf *bytes);
-/* For what others have read for it: gives the socket what it takes at once, without a copy.
- * Returns how much; 0 also while something waits to leave, or after an error, which the
- * reader is told of. */
-size_t rk_stream_write(struct rk_stream *stream, struct rk_slice bytes);
 /* Bytes that wait to leave. */
 static inline size_t rk_stream_pending(const struct rk_stream *stream)
 {

@@ -15,7 +15,6 @@
 
 struct event;
 struct rk_peers;
-struct rk_http;
 
 struct rk_worker {
     const struct rk_config *config;
@@ -34,7 +33,6 @@ struct rk_worker {
     struct rk_access *access;
     struct rk_converter *converter;
     struct rk_peers *peers;
-    struct rk_http *http;
     struct rk_listeners *listeners;
     struct rk_streams streams;
     struct rk_calls calls;

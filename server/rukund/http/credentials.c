@@ -1,4 +1,4 @@
-#include "rukund/http/http_head.h"
+#include "rukund/http/credentials.h"
 
 #include "base/token.h"
 
@@ -24,24 +24,6 @@ static struct rk_slice take_until(struct rk_slice *rest, uint8_t byte)
     return taken;
 }
 
-static bool begins(struct rk_slice text, const char *with, size_t size)
-{
-    return text.size >= size && strncasecmp((const char *)text.data, with, size) == 0;
-}
-
-struct rk_slice rk_head_find(struct rk_slice head, const char *name)
-{
-    size_t size = strlen(name);
-    (void)take_until(&head, '\n'); /* the request line */
-    while (head.size > 0) {
-        struct rk_slice line = take_until(&head, '\n');
-        if (!begins(line, name, size)) continue;
-        if (line.data[line.size - 1] == '\r') line.size--;
-        return trim(rk_slice_of(line.data + size, line.size - size));
-    }
-    return RK_SLICE_EMPTY;
-}
-
 struct rk_slice rk_cookie_find(struct rk_slice cookies, const char *name)
 {
     while (cookies.size > 0) {
@@ -55,6 +37,8 @@ struct rk_slice rk_cookie_find(struct rk_slice cookies, const char *name)
 struct rk_slice rk_bearer_of(struct rk_slice authorization)
 {
     static const char scheme[] = "Bearer ";
-    if (!begins(authorization, scheme, sizeof(scheme) - 1)) return RK_SLICE_EMPTY;
+    if (authorization.size < sizeof(scheme) - 1 ||
+        strncasecmp((const char *)authorization.data, scheme, sizeof(scheme) - 1) != 0)
+        return RK_SLICE_EMPTY;
     return rk_token_trim(authorization);
 }

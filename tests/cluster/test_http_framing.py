@@ -1,0 +1,161 @@
+"""Message framing (RFC 9112): unusual requests that work, and ambiguous ones that are rejected."""
+
+import contextlib
+import http.client
+import json
+import pathlib
+import socket
+import time
+
+import pytest
+
+from rukun_cluster import SLOW, Cluster, wait_until
+
+PUT = b"PUT /raw/cache/-/framing HTTP/1.1\r\nHost: x\r\n"
+CHUNKED = PUT + b"Transfer-Encoding: chunked\r\n\r\n"
+LENGTH = b"Content-Length: 5\r\n\r\nhello"
+CHUNKS = b"5\r\nhello\r\n0\r\n\r\n"
+GET = b"GET /raw/cache/-/framing HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"
+
+
+@pytest.fixture(scope="module")
+def node():
+    with Cluster(size=1) as cluster:
+        yield cluster.wait_ready()["n1"]
+
+
+def connect(node):
+    sock = socket.create_connection(node.http.rsplit(":", 1), timeout=20 * SLOW)
+    sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    return sock
+
+
+def read_responses(sock):
+    """Status, headers and body of each response, until the node closes the connection."""
+    responses = []
+    with sock.makefile("rb") as file:
+        while line := file.readline():
+            headers = http.client.parse_headers(file)
+            body = file.read(int(headers.get("Content-Length", 0)))
+            responses.append((int(line.split()[1]), headers, body))
+    return responses
+
+
+def exchange(node, data, is_split=False):
+    with connect(node) as sock:
+        with contextlib.suppress(BrokenPipeError, ConnectionResetError):
+            for piece in [data[i:i + 1] for i in range(len(data))] if is_split else [data]:
+                sock.sendall(piece)
+                time.sleep(0.0005 * is_split)
+        return read_responses(sock)
+
+
+ACCEPTED = {
+    "bare LF": (PUT + LENGTH).replace(b"\r\n", b"\n"),
+    "empty line first": b"\r\n" + PUT + LENGTH,
+    "folded header": PUT + b"X-Note: a\r\n\tb\r\n" + LENGTH,
+    "control character in a value": PUT + b"X-Note: \x01\xff\r\n" + LENGTH,
+    "empty value": PUT + b"X-Note:\r\n" + LENGTH,
+    "padded length": PUT + b"content-length:\t005 \t\r\n\r\nhello",
+    "no Host": b"PUT /raw/cache/-/framing HTTP/1.1\r\n" + LENGTH,
+    "later minor version": PUT.replace(b"1.1", b"1.2") + LENGTH,
+    "fragment": PUT.replace(b"framing", b"framing#\xc3\xa9") + LENGTH,
+    "upgrade offer": PUT + b"Connection: Upgrade\r\nUpgrade: h2c\r\n" + LENGTH,
+    "upgrade offer, chunked": PUT + b"Connection: Upgrade\r\nUpgrade: h2c\r\n"
+                              b"Transfer-Encoding: Chunked\r\n\r\n" + CHUNKS,
+    "chunk extensions": CHUNKED + b'2;a=b\r\nhe\r\n03 ;c="d e"\r\nllo\r\n0;f\r\n\r\n',
+    "padded chunk size": CHUNKED + b"5  \r\nhello\r\n0\r\n\r\n",
+    "ignored trailers": CHUNKED + b"5\r\nhello\r\n0\r\nX-Sum: 1\r\nRukun-Ttl-Ms: x\r\n\r\n",
+}
+
+
+@pytest.mark.parametrize("is_split", [False, True])
+@pytest.mark.parametrize("name", ACCEPTED)
+def test_unambiguous_request_is_served(node, name, is_split):
+    node.request("DELETE", "/raw/cache/-/framing")
+    put, get = exchange(node, ACCEPTED[name] + GET, is_split)
+    assert (put[0], get[0], get[2]) == (200, 200, b"hello")
+
+
+REJECTED = {
+    "length, then coding": PUT + b"Content-Length: 5\r\nTransfer-Encoding: chunked\r\n\r\n" + CHUNKS,
+    "coding, then length": PUT + b"Transfer-Encoding: chunked\r\nContent-Length: 5\r\n\r\n" + CHUNKS,
+    "different lengths": PUT + b"Content-Length: 4\r\n" + LENGTH,
+    "repeated length": PUT + b"Content-Length: 5\r\n" + LENGTH,
+    "list of lengths": PUT + b"Content-Length: 5, 5\r\n\r\nhello",
+    "signed length": PUT + b"Content-Length: +5\r\n\r\nhello",
+    "empty length": PUT + b"Content-Length:\r\n\r\n",
+    "length overflow": PUT + b"Content-Length: 18446744073709551621\r\n\r\nhello",
+    "space before colon": PUT + b"Content-Length : 5\r\n\r\nhello",
+    "tab before colon": PUT + b"Transfer-Encoding\t: chunked\r\n\r\n" + CHUNKS,
+    "space before colon, other header": PUT + b"X-Note : a\r\n" + LENGTH,
+    "folded length": PUT + b"Content-Length:\r\n 5\r\n\r\nhello",
+    "folded coding": PUT + b"Transfer-Encoding: chunked\r\n , gzip\r\n\r\n" + CHUNKS,
+    "space before first header": b"PUT /raw/cache/-/framing HTTP/1.1\r\n " + LENGTH,
+    "bare CR": PUT + b"X-Note: a\r" + LENGTH,
+    "NUL": PUT + b"X-Note: a\0b\r\n" + LENGTH,
+    "unknown coding": PUT + b"Transfer-Encoding: identity\r\n\r\n",
+    "two codings": PUT + b"Transfer-Encoding: gzip, chunked\r\n\r\n" + CHUNKS,
+    "repeated coding": PUT + b"Transfer-Encoding: chunked\r\n" * 2 + b"\r\n" + CHUNKS,
+    "empty coding": PUT + b"Transfer-Encoding:\r\n\r\n",
+    "chunks in HTTP/1.0": CHUNKED.replace(b"1.1", b"1.0\r\nConnection: keep-alive") + CHUNKS,
+    "chunk size with prefix": CHUNKED + b"0x" + CHUNKS,
+    "chunk size with sign": CHUNKED + b"+" + CHUNKS,
+    "chunk size with garbage": CHUNKED + b"5 5\r\nhello\r\n0\r\n\r\n",
+    "empty chunk size": CHUNKED + b"\r\n" + CHUNKS,
+    "chunk size overflow": CHUNKED + b"1000000000000000" + CHUNKS,
+    "bare LF in a chunk line": CHUNKED + b"5;a\nhello\r\n0\r\n\r\n",
+    "bare CR in a chunk line": CHUNKED + b"5;a\rb\r\nhello\r\n0\r\n\r\n",
+    "chunk longer than its size": CHUNKED + b"3\r\nhello\r\n0\r\n\r\n",
+    "chunk without line end": CHUNKED + b"5\r\nhello0\r\n\r\n",
+    "length in a trailer": CHUNKED + b"5\r\nhello\r\n0\r\nContent-Length: 5\r\n\r\n",
+    "request line as a trailer": CHUNKED + b"5\r\nhello\r\n0\r\n",
+}
+
+
+@pytest.mark.parametrize("is_split", [False, True])
+@pytest.mark.parametrize("name", REJECTED)
+def test_ambiguous_request_is_rejected(node, name, is_split):
+    """Neither the request nor the one behind it is served."""
+    node.request("DELETE", "/raw/cache/-/framing")
+    [(status, headers, body)] = exchange(node, REJECTED[name] + GET, is_split)
+    assert (status, headers["Connection"], json.loads(body)["code"]) == (400, "close", "invalid")
+    assert node.request("GET", "/raw/cache/-/framing").status == 404
+
+
+def test_unescaped_target(node):
+    exchange(node, "PUT /raw/cache/-/é b HTTP/1.0\r\n".encode() + LENGTH)
+    assert node.request("GET", "/raw/cache/-/%C3%A9%20b").body == b"hello"
+
+
+def test_continue_is_sent_before_the_body(node):
+    with connect(node) as sock:
+        sock.sendall(PUT + b"Expect: 100-continue\r\nContent-Length: 5\r\n\r\n")
+        assert sock.recv(100) == b"HTTP/1.1 100 Continue\r\n\r\n"
+        sock.sendall(b"again" + GET)
+        assert read_responses(sock)[1][2] == b"again"
+
+
+@pytest.mark.parametrize("size,count", [(1, 1), (1, 2000), (900_000, 20)])
+def test_half_closed_client_gets_every_response_in_order(node, size, count):
+    values = [b"a" * size, b"b" * size]
+    for number, value in enumerate(values):
+        assert node.request("PUT", f"/raw/cache/-/{number}", value).status == 200
+    with connect(node) as sock:
+        sock.sendall(b"".join(b"GET /raw/cache/-/%d HTTP/1.1\r\n\r\n" % (i % 2) for i in range(count)))
+        sock.shutdown(socket.SHUT_WR)
+        time.sleep(0.2)
+        assert [body for _, _, body in read_responses(sock)] == (values * count)[:count]
+
+
+def test_reset_frees_a_half_closed_connection_with_unsent_output(node):
+    def sockets():
+        return sum(path.is_socket() for path in pathlib.Path(f"/proc/{node.process.pid}/fd").iterdir())
+
+    node.request("PUT", "/raw/cache/-/large", b"x" * 900_000)
+    with connect(node) as sock:
+        sock.sendall(b"GET /raw/cache/-/large HTTP/1.1\r\n\r\n" * 50)
+        sock.shutdown(socket.SHUT_WR)
+        time.sleep(0.5)
+        before = sockets()
+    wait_until(lambda: sockets() < before, 10, "the node closes its socket")
