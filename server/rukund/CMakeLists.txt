@@ -76,7 +76,7 @@ rukund_library(rk_rukund_commands
         commands/migrate_file.c commands/read_only_fs.c commands/recover.c
     DEPENDS rk_rukund_sys rk_host rk_redis_migrate)
 rukund_library(rk_rukund
-    SOURCES turn.c protocols.c worker.c
+    SOURCES iteration.c protocols.c worker.c
     DEPENDS rk_rukund_commands rk_rukund_http rk_rukund_rpc rk_rukund_peer)
 
 add_executable(rukund main.c)

@@ -7,7 +7,7 @@
 #include "rukund/commands/inspect.h"
 #include "rukund/commands/migrate.h"
 #include "rukund/commands/recover.h"
-#include "rukund/runtime/worker.h"
+#include "rukund/worker.h"
 
 #include <stdio.h>
 

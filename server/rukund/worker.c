@@ -1,7 +1,6 @@
-#include "rukund/runtime/worker.h"
+#include "rukund/worker.h"
 
 #include "base/alloc.h"
-#include "rukund/auth/access.h"
 #include "rukund/commands/backups.h"
 #include "rukund/sys/crash_loop.h"
 #include "rukund/sys/data_dir.h"
@@ -16,7 +15,6 @@
 #include <signal.h>
 #include <stdio.h>
 #include <sys/random.h>
-#include <sys/socket.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -156,11 +154,6 @@ static void on_reserve(void *context, enum rk_status status, const char *text)
                      RK_LOG_TEXT("code", rk_status_text(status)));
 }
 
-static void on_disk_failed(void *context, enum rk_status status, const char *text)
-{
-    io_fatal(context, status, text);
-}
-
 /* The loop's own events. */
 
 static void on_alarm(void *context)
@@ -290,36 +283,40 @@ static enum rk_status open_loop(struct rk_worker *worker)
 {
     static const int signals[2] = {SIGTERM, SIGINT};
     static const char *const names[RK_HOST_LANES] = {"snapshot", "transfer", "background"};
-    worker->base = worker->reactor.base = event_base_new();
-    if (worker->base == NULL) return RK_ENOMEM;
-    rk_streams_init(&worker->streams, worker->base);
-    worker->reactor.dns = evdns_base_new(
-        worker->base, EVDNS_BASE_INITIALIZE_NAMESERVERS | EVDNS_BASE_DISABLE_WHEN_INACTIVE);
+    worker->reactor.base = event_base_new();
+    if (worker->reactor.base == NULL) return RK_ENOMEM;
+    rk_streams_init(&worker->streams, worker->reactor.base);
+    worker->reactor.dns =
+        evdns_base_new(worker->reactor.base, EVDNS_BASE_INITIALIZE_NAMESERVERS |
+                                                 EVDNS_BASE_DISABLE_WHEN_INACTIVE);
     /* Without name servers the hosts file is still of use. */
     if (worker->reactor.dns == NULL)
         worker->reactor.dns =
-            evdns_base_new(worker->base, EVDNS_BASE_DISABLE_WHEN_INACTIVE);
+            evdns_base_new(worker->reactor.base, EVDNS_BASE_DISABLE_WHEN_INACTIVE);
     /* On an IPv6-only network the A query runs through all search domains and may get no
      * response. By default libevent waits 3 s for it, longer than a connection attempt. */
     if (worker->reactor.dns != NULL)
         (void)evdns_base_set_option(worker->reactor.dns, "getaddrinfo-allow-skew:", "0.2");
-    struct rk_disk_options disk = {.base = worker->base,
+    struct rk_disk_options disk = {.base = worker->reactor.base,
                                    .fs = rk_fs_posix(),
                                    .data = worker->config->data,
                                    .reserve_bytes = worker->config->reserve_bytes,
                                    .context = worker,
                                    .written = on_written,
                                    .reserve = on_reserve,
-                                   .failed = on_disk_failed};
-    enum rk_status status = rk_alarm_open(&worker->alarm, worker->base, on_alarm, worker);
+                                   .failed = io_fatal};
+    enum rk_status status =
+        rk_alarm_open(&worker->alarm, worker->reactor.base, on_alarm, worker);
     if (status == RK_OK) status = rk_disk_new(&worker->disk, &disk);
     for (int i = 0; status == RK_OK && i < RK_HOST_LANES; i++)
         status = rk_background_new(
-            &worker->lanes[i],
-            &(struct rk_background_options){worker->base, names[i], worker, on_work_done});
-    if (status == RK_OK) status = rk_converter_new(&worker->converter, worker->base);
+            &worker->lanes[i], &(struct rk_background_options){
+                                   worker->reactor.base, names[i], worker, on_work_done});
+    if (status == RK_OK)
+        status = rk_converter_new(&worker->services.converter, worker->reactor.base);
     for (int i = 0; status == RK_OK && i < 2; i++) {
-        worker->signals[i] = evsignal_new(worker->base, signals[i], on_signal, worker);
+        worker->signals[i] =
+            evsignal_new(worker->reactor.base, signals[i], on_signal, worker);
         if (worker->signals[i] == NULL || evsignal_add(worker->signals[i], NULL) != 0)
             status = RK_ENOMEM;
     }
@@ -388,7 +385,7 @@ enum rk_status rk_worker_open_services(struct rk_worker *worker)
     struct rk_services *services = &worker->services;
     struct rk_engine *engine = &worker->engine;
     services->host = engine->host = worker->pressure.host = worker->host;
-    services->converter = worker->answers.converter = worker->converter;
+    worker->answers.converter = services->converter;
     engine->memory_bound = rk_memory_bound(&worker->memory);
     worker->pressure.disk = worker->disk;
     worker->documents.tls = worker->listeners->secure.tls;
@@ -406,8 +403,7 @@ enum rk_status rk_worker_open_services(struct rk_worker *worker)
         .reject = io_reply,
     };
     enum rk_status status = engine->ops->open != NULL ? engine->ops->open(engine) : RK_OK;
-    if (status == RK_OK) status = rk_access_new(&worker->access, &access);
-    services->access = worker->access;
+    if (status == RK_OK) status = rk_access_new(&services->access, &access);
     return status;
 }
 
@@ -488,17 +484,17 @@ static void close_all(struct rk_worker *worker)
         rk_background_free(worker->lanes[i]);
     rk_listeners_free(worker->listeners);
     worker->peers = NULL;
-    rk_converter_free(worker->converter);
-    rk_access_free(worker->access);
+    rk_converter_free(worker->services.converter);
+    rk_access_free(worker->services.access);
     rk_crash_loop_stop();
     if (worker->host != NULL) rk_host_close(worker->host);
     rk_alarm_close(&worker->alarm);
     for (int i = 0; i < 2; i++)
         if (worker->signals[i] != NULL) event_free(worker->signals[i]);
     if (worker->reactor.dns != NULL) evdns_base_free(worker->reactor.dns, 0);
-    if (worker->base != NULL) {
-        (void)event_base_loop(worker->base, EVLOOP_NONBLOCK); /* deferred frees */
-        event_base_free(worker->base);
+    if (worker->reactor.base != NULL) {
+        (void)event_base_loop(worker->reactor.base, EVLOOP_NONBLOCK); /* deferred frees */
+        event_base_free(worker->reactor.base);
     }
     rk_calls_fini(&worker->calls);
     rk_callers_fini(&worker->metrics.clients);
@@ -527,10 +523,7 @@ int rk_worker_run(const struct rk_config *config)
                    rk_protocols_bind(worker.listeners, config) && open_data(&worker) &&
                    open_loop(&worker) == RK_OK && rk_secure_open(worker.listeners) &&
                    rk_worker_open_services(&worker) == RK_OK && open_listeners(&worker);
-    if (is_open)
-        rk_worker_loop(&worker);
-    else
-        worker.exit_code = 1;
+    if (is_open) rk_worker_loop(&worker);
     close_all(&worker);
-    return worker.exit_code;
+    return is_open ? 0 : 1;
 }

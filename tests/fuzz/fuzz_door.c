@@ -90,7 +90,7 @@ static void on_disk(void *context, enum rk_status status, const char *text)
 /* Nothing is written; its free space is told with the node's health. */
 static void open_disk(void)
 {
-    const struct rk_disk_options options = {.base = worker.base,
+    const struct rk_disk_options options = {.base = worker.reactor.base,
                                             .fs = rk_fs_posix(),
                                             .data = "/tmp",
                                             .written = on_disk,
@@ -116,8 +116,8 @@ static void open_node(void)
     rk_worker_init(&worker, &config);
     worker.listeners = rk_listeners_new(&worker.services);
     worker.host = open_host();
-    worker.base = worker.reactor.base = event_base_new();
-    rk_streams_init(&worker.streams, worker.base);
+    worker.reactor.base = event_base_new();
+    rk_streams_init(&worker.streams, worker.reactor.base);
     open_disk();
     open_tls();
     http = bind_protocol(&rk_http_protocol);
@@ -125,25 +125,25 @@ static void open_node(void)
     worker.reactor.is_open = true; /* the host's clock is the cluster's, and stands still */
     RK_ASSERT(rk_worker_open_services(&worker) == RK_OK &&
               rk_listeners_open(worker.listeners) == RK_OK);
-    RK_ASSERT(!rk_access_is_open(worker.access));
+    RK_ASSERT(!rk_access_is_open(worker.services.access));
 }
 
 /* Who may only be unknown here is looked at again at once. */
 static void settle(void)
 {
-    rk_list_each_safe (link, &worker.access->doubts) {
+    rk_list_each_safe (link, &worker.services.access->doubts) {
         struct rk_doubt *doubt = RK_CONTAINER(link, struct rk_doubt, link);
         doubt->after_us = doubt->until_us = 0;
         doubt->is_answered = true;
     }
-    (void)rk_access_run(worker.access);
+    (void)rk_access_run(worker.services.access);
 }
 
 static void turn(void)
 {
-    worker.reactor.start_us = rk_worker_us();
+    worker.reactor.start_us = rk_clock_us();
     worker.reactor.is_late = false;
-    (void)event_base_loop(worker.base, EVLOOP_ONCE | EVLOOP_NONBLOCK);
+    (void)event_base_loop(worker.reactor.base, EVLOOP_ONCE | EVLOOP_NONBLOCK);
     rk_streams_look(&worker.streams, &worker.reactor.is_late);
     settle();
     rk_listeners_run(worker.listeners);
@@ -198,7 +198,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct rk_reader reader;
     struct rk_buf heard;
-    if (worker.base == NULL) open_node();
+    if (worker.reactor.base == NULL) open_node();
     rk_reader_init(&reader, rk_slice_of(data, size));
     const struct rk_listener *door = fuzz_byte(&reader) % 2 == 0 ? http : rpc;
     rk_buf_init(&heard);

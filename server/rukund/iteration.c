@@ -1,18 +1,20 @@
-/* The turns of the loop: what each does, and for how long. */
-#include "rukund/runtime/worker.h"
+/* The event loop. One iteration reads the input that is ready, flushes the host, then
+ * writes once to each connection with output. Requests that arrive together therefore share
+ * one disk sync and one frame per peer. */
+#include "rukund/worker.h"
 
 #include "base/alloc.h"
-#include "rukund/auth/access.h"
 
 #include <event2/event.h>
 
 enum {
-    DRAIN_US = 1000000,             /* for calls still open after the hand-over of a stop */
+    DRAIN_US =
+        1000000, /* at shutdown, for calls still open after the leadership transfer */
     FLUSH_US = RK_REACTOR_INPUT_US, /* for the host's flush */
-    LOOKS_MAX = 4,                  /* for input in one turn */
-    SLICE_US = 1000,                /* of a turn, for the snapshot that is being taken */
-    SLICE_RESTS = 3,     /* times as long as they took until the next ones, if not urgent */
-    FREE_SIZE = 2 << 20, /* of large blocks go back to the system in a turn */
+    POLLS_MAX = 4,                  /* per iteration */
+    SLICE_US = 1000,                /* per iteration, for a snapshot in progress */
+    SLICE_RESTS = 3,     /* the pause after slices, as a multiple of their duration */
+    FREE_SIZE = 2 << 20, /* of large blocks, returned to the system per iteration */
 };
 
 void rk_worker_begin(void *context)
@@ -20,8 +22,8 @@ void rk_worker_begin(void *context)
     struct rk_worker *worker = context;
     rk_host_tick(worker->host, (struct rk_host_time){rk_clock_read_ms(CLOCK_BOOTTIME),
                                                      rk_clock_read_ms(CLOCK_REALTIME)});
-    int64_t live =
-        rk_alloc_live() + rk_disk_live(worker->disk) + rk_converter_live(worker->converter);
+    int64_t live = rk_alloc_live() + rk_disk_live(worker->disk) +
+                   rk_converter_live(worker->services.converter);
     for (int i = 0; i < RK_HOST_LANES; i++)
         live += rk_background_live(worker->lanes[i]);
     rk_pressure_check(&worker->pressure, worker->reactor.start_us, live);
@@ -34,7 +36,7 @@ bool rk_worker_is_spent(void *context)
     return rk_clock_us() - worker->flush_us >= (is_short ? FLUSH_US / 2 : FLUSH_US);
 }
 
-/* While stopping: over once nothing is led here and no call is open, or time is up. */
+/* A shutdown ends once this node leads no group and has no open call, or on timeout. */
 static void check_stop(struct rk_worker *worker)
 {
     uint64_t now = rk_clock_us();
@@ -44,7 +46,7 @@ static void check_stop(struct rk_worker *worker)
     worker->reactor.is_over = true;
 }
 
-/* Until the next slices of a snapshot, if there are any. */
+/* The time until the next slices of a snapshot are due. */
 static uint64_t slice_delay_ms(const struct rk_worker *worker)
 {
     uint64_t now_us = rk_clock_us();
@@ -54,7 +56,8 @@ static uint64_t slice_delay_ms(const struct rk_worker *worker)
     return must_rest ? (worker->slice_us - now_us + 999) / 1000 : 0;
 }
 
-static void arm_timer(struct rk_worker *worker)
+/* Returns true if work is due now. */
+static bool arm_timer(struct rk_worker *worker)
 {
     uint64_t now = rk_clock_read_ms(CLOCK_BOOTTIME);
     uint64_t next = rk_host_next_tick(worker->host);
@@ -63,11 +66,11 @@ static void arm_timer(struct rk_worker *worker)
     if (delay > most) delay = most;
     uint64_t slice_ms = slice_delay_ms(worker);
     if (delay > slice_ms) delay = slice_ms;
-    if (delay == 0) worker->is_restless = true;
     rk_alarm_set(&worker->alarm, now + (delay > 0 ? delay : most));
+    return delay == 0;
 }
 
-static void end_turn(struct rk_worker *worker)
+static void end_iteration(struct rk_worker *worker)
 {
     uint64_t now_us = rk_clock_us();
     uint64_t cpu_us = rk_clock_read_us(CLOCK_THREAD_CPUTIME_ID);
@@ -77,8 +80,8 @@ static void end_turn(struct rk_worker *worker)
     worker->reactor.copy_size = 0;
 }
 
-/* A quarter of the time at most: a loop that does not sleep any more is one that other
- * threads of a busy machine are let before. */
+/* Snapshots get at most a quarter of the time. On a busy machine, the scheduler prefers
+ * other threads to one that never sleeps. */
 static void run_slices(struct rk_worker *worker)
 {
     uint64_t start_us = rk_clock_us(), end_us = start_us;
@@ -91,22 +94,22 @@ static void run_slices(struct rk_worker *worker)
     worker->slice_us = end_us + SLICE_RESTS * (end_us - start_us);
 }
 
-/* What came while the first calls were read shares their sync and their frames. */
-static void take_input(struct rk_worker *worker)
+/* Polls again, so that requests that arrived meanwhile share the same sync and frames. */
+static void read_input(struct rk_worker *worker, bool is_busy)
 {
-    int flags = worker->is_restless ? EVLOOP_NONBLOCK : 0;
-    for (int i = 0; i < LOOKS_MAX && !worker->reactor.is_late && !worker->reactor.is_over;
+    int flags = is_busy ? EVLOOP_NONBLOCK : 0;
+    for (int i = 0; i < POLLS_MAX && !worker->reactor.is_late && !worker->reactor.is_over;
          i++) {
         uint64_t calls = rk_host_metrics(worker->host)->calls;
-        (void)event_base_loop(worker->base, EVLOOP_ONCE | flags);
+        (void)event_base_loop(worker->reactor.base, EVLOOP_ONCE | flags);
         if (rk_host_metrics(worker->host)->calls == calls) break;
         flags = EVLOOP_NONBLOCK;
     }
 }
 
-/* What has the longest way goes first: frames, which a peer has to sync and answer; then
- * the own disk, whose thread may take this processor when it wakes; then the answers. */
-static void give_output(struct rk_worker *worker)
+/* The slowest path starts first: peer frames, then the local disk, whose thread may take
+ * over this CPU when it wakes, then responses. */
+static void write_output(struct rk_worker *worker)
 {
     rk_streams_flush_first(&worker->streams);
     if (worker->batch != NULL) rk_disk_write(worker->disk, worker->wal, worker->batch);
@@ -118,29 +121,29 @@ void rk_worker_loop(struct rk_worker *worker)
 {
     worker->cpu_us = rk_clock_read_us(CLOCK_THREAD_CPUTIME_ID);
     while (!worker->reactor.is_over) {
-        worker->is_restless = rk_alloc_turn(FREE_SIZE) ||
-                              rk_streams_have_input(&worker->streams) ||
-                              rk_calls_have_more(&worker->calls) ||
-                              rk_listeners_have_more(worker->listeners) ||
-                              rk_trim_is_running(&worker->memory.trim);
-        arm_timer(worker);
-        take_input(worker);
+        bool is_busy = rk_alloc_turn(FREE_SIZE) ||
+                       rk_streams_have_input(&worker->streams) ||
+                       rk_calls_have_more(&worker->calls) ||
+                       rk_listeners_have_more(worker->listeners) ||
+                       rk_trim_is_running(&worker->memory.trim);
+        is_busy |= arm_timer(worker);
+        read_input(worker, is_busy);
         rk_reactor_touch(&worker->reactor);
         rk_streams_look(&worker->streams, &worker->reactor.is_late);
         rk_listeners_prepare(worker->listeners);
         run_slices(worker);
         worker->flush_us = rk_clock_us();
         rk_host_flush(worker->host);
-        if (rk_access_run(worker->access)) rk_host_flush(worker->host);
+        if (rk_access_run(worker->services.access)) rk_host_flush(worker->host);
         rk_answers_look(&worker->answers, worker->answers_most);
         if (rk_host_is_removed(worker->host)) rk_calls_turn_away(&worker->calls);
         rk_calls_run(&worker->calls);
         rk_listeners_run(worker->listeners);
         worker->reactor.is_open = worker->reactor.is_late = false;
-        give_output(worker);
+        write_output(worker);
         rk_buffers_run(&worker->buffers, worker->reactor.start_us);
         rk_trim_step(&worker->memory.trim);
-        end_turn(worker);
+        end_iteration(worker);
         if (worker->listeners->is_throttled) rk_listeners_resume(worker->listeners);
         if (worker->reactor.is_stopping) check_stop(worker);
     }

@@ -1,0 +1,62 @@
+/* worker.h - the owner of all subsystems of a running node.
+ *
+ * Only the top level of rukund includes this header: worker.c connects the subsystems and
+ * iteration.c runs them. Each subsystem gets pointers to the layers below it. */
+#ifndef RK_RUKUND_WORKER_H
+#define RK_RUKUND_WORKER_H
+
+#include "rukund/listener/listener.h"
+#include "rukund/runtime/services.h"
+#include "rukund/sys/alarm.h"
+#include "rukund/sys/background.h"
+
+struct rk_worker {
+    const struct rk_config *config;
+    struct rk_log log;
+    struct rk_random random;
+    struct rk_memory memory;
+    struct rk_metrics metrics;
+
+    struct rk_reactor reactor;
+    struct rk_alarm alarm;
+    struct event *signals[2];
+    struct rk_streams streams;
+    struct rk_buffers buffers;
+    struct rk_answers_all answers;
+    uint64_t answers_most; /* the limit for rk_answers_look */
+
+    struct rk_host *host;
+    struct rk_disk *disk;
+    struct rk_background *lanes[RK_HOST_LANES]; /* threads for the host's long work */
+    struct rk_engine engine;
+
+    struct rk_services services; /* owns its converter and access control */
+    struct rk_calls calls;
+    struct rk_documents documents;
+    struct rk_pressure pressure;
+    struct rk_arena arena, reply_arena;
+    struct rk_buf reply_buf, scratch;
+
+    struct rk_listeners *listeners;
+    struct rk_peers *peers; /* owned by its listener */
+
+    struct rk_wal *wal;
+    struct rk_wal_batch *batch; /* for the disk at the end of this iteration, or NULL */
+    uint64_t stop_by_us;        /* the deadline of a graceful shutdown */
+    uint64_t flush_us;          /* when the host's flush began */
+    uint64_t cpu_us;            /* this thread's CPU time after the last iteration */
+    uint64_t slice_us;          /* until then, only urgent snapshot slices run */
+};
+
+/* Runs a node until it stops, and returns the exit code. */
+int rk_worker_run(const struct rk_config *config);
+/* Two steps of rk_worker_run. The second needs the host, the disk and the event base. */
+void rk_worker_init(struct rk_worker *worker, const struct rk_config *config);
+RK_MUST_CHECK enum rk_status rk_worker_open_services(struct rk_worker *worker);
+
+/* Runs iterations until reactor.is_over. */
+void rk_worker_loop(struct rk_worker *worker);
+/* For rk_reactor.begin and rk_host_io.is_spent. The context is the worker. */
+void rk_worker_begin(void *context);
+bool rk_worker_is_spent(void *context);
+#endif
