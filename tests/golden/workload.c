@@ -209,7 +209,8 @@ static void send(struct workload *workload, const struct workload_sent *sent)
 /* As a client's next request; internal ones with own are the leader's. */
 static void ask(struct workload *workload, const struct rk_request *request)
 {
-    workload->fields[request->op] |= request->present;
+    for (uint32_t word = 0; word < RK_FIELD_WORDS; word++)
+        workload->fields[request->op][word] |= request->given[word];
     struct workload_sent *sent = &workload->sent[workload->sent_count % WORKLOAD_SENT];
     rk_buf_reset(&sent->request);
     rk_request_encode(&sent->request, request);
@@ -233,7 +234,8 @@ static void ask(struct workload *workload, const struct rk_request *request)
 static void own(struct workload *workload, const struct rk_request *request)
 {
     struct rk_buf bytes;
-    workload->fields[request->op] |= request->present;
+    for (uint32_t word = 0; word < RK_FIELD_WORDS; word++)
+        workload->fields[request->op][word] |= request->given[word];
     workload->done[request->op]++;
     rk_buf_init(&bytes);
     rk_request_encode(&bytes, request);
@@ -309,7 +311,7 @@ static void timers(struct workload *workload)
         uint32_t count = rk_machine_due(workload->machine, workload->now, 16, &due);
         if (count > 0) {
             uint8_t op = due.data[1];
-            workload->fields[op] |= RK_FIELD_BIT_DUE | RK_FIELD_BIT_NUMBER;
+            workload->fields[op][0] |= RK_FIELD_BIT_DUE | RK_FIELD_BIT_NUMBER;
             workload->done[op]++;
             append_own(workload, rk_buf_slice(&due));
         }
@@ -352,7 +354,7 @@ static void room(struct workload *workload)
     RK_SET(&request, KEYS);
     RK_SET(&request, NUMBER);
     rk_request_encode(&evict, &request);
-    workload->fields[RK_OP_EVICT] |= request.present;
+    workload->fields[RK_OP_EVICT][0] |= request.present;
     workload->done[RK_OP_EVICT]++;
     append_own(workload, rk_buf_slice(&evict));
     rk_buf_fini(&evict);
@@ -366,7 +368,7 @@ static void recency(struct workload *workload)
         struct rk_request request;
         if (rk_request_decode(&request, rk_buf_slice(&touch), &workload->arena) != RK_OK)
             abort();
-        workload->fields[RK_OP_TOUCH] |= request.present;
+        workload->fields[RK_OP_TOUCH][0] |= request.present;
         workload->done[RK_OP_TOUCH]++;
         append_own(workload, rk_buf_slice(&touch));
     }
@@ -559,7 +561,7 @@ static uint32_t lacks(const struct workload *workload, const struct rk_op_info *
     for (uint32_t i = 0; i < info->rule_count; i++) {
         const struct rk_field_rule *rule = &info->rules[i];
         if (!rk_field_is_tracked(rule->field) ||
-            (workload->fields[info->op] & UINT64_C(1) << rule->field) != 0)
+            rk_fields_have(workload->fields[info->op], rule->field))
             continue;
         (void)fprintf(stderr, "%s lacks its field %s\n", info->name,
                       rk_rule_info(rule)->name);

@@ -53,9 +53,9 @@ struct workload {
     char last_key[16];
     bool has_idled; /* all clients were away for so long that they were forgotten */
     /* What was covered. */
-    uint64_t fields[RK_OP_MAX];           /* bits of `present` */
-    uint64_t done[RK_OP_MAX];             /* times it succeeded */
-    uint64_t answered[WORKLOAD_STATUSES]; /* by status, negated */
+    uint64_t fields[RK_OP_MAX][RK_FIELD_WORDS]; /* those that were given */
+    uint64_t done[RK_OP_MAX];                   /* times it succeeded */
+    uint64_t answered[WORKLOAD_STATUSES];       /* by status, negated */
     bool kinds[RK_OBJECT_KIND_MAX];
     uint32_t failures;                                  /* most that any message had */
     void (*entry)(void *context, struct rk_slice data); /* each, in order, applied */

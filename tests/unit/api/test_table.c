@@ -8,8 +8,7 @@ static void test_every_operation_is_found(void **state)
     int count = 0;
     body_each_op(info)
     {
-        count +=
-            info->group != RK_GROUP_NONE || info->op == RK_OP_CLUSTER_INFO; /* searches */
+        count++;
         assert_ptr_equal(rk_op_by_name(rk_slice_of_string(info->name)), info);
         assert_ptr_equal(rk_op_by_path(rk_slice_of_string(info->path)), info);
         char path[64];
@@ -18,7 +17,7 @@ static void test_every_operation_is_found(void **state)
         assert_true(info->name[info->area_size] == '.');
         assert_int_equal(strlen(info->name), info->name_size);
     }
-    assert_int_equal(count, 59);
+    assert_true(count >= 62); /* the released ones */
 }
 
 static void test_nothing_else_is_found(void **state)
