@@ -6,6 +6,8 @@ pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
 add_executable(bench_load load.c load_link.c)
 target_link_libraries(bench_load
     PRIVATE rk_flags rk_base rk_api rk_pem rk_rukund_net PkgConfig::JANSSON)
+add_executable(bench_msgpack msgpack.c)
+target_link_libraries(bench_msgpack PRIVATE rk_flags rk_api)
 add_executable(bench_syncs syncs.c)
 target_link_libraries(bench_syncs PRIVATE rk_flags)
 add_executable(bench_floor floor.c)

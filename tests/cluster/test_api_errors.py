@@ -370,6 +370,19 @@ def test_malformed_rpc(cluster, data):
     assert message[2]["code"] in ("invalid", "protocol", "too_large")
 
 
+def test_hello_has_a_depth_limit(cluster):
+    nested: object = None
+    for _ in range(31):
+        nested = [nested]
+    with cluster["n1"].connect(hello=False) as rpc:
+        assert rpc.call("hello", protocol=1, extra=nested)["nodes"]
+    with cluster["n1"].connect(hello=False) as rpc:
+        with pytest.raises(RpcError, match="invalid: .*too deeply nested"):
+            rpc.call("hello", protocol=1, extra=[nested])
+        with pytest.raises(ConnectionError):
+            rpc.receive()
+
+
 def test_rpc_unknown_call(cluster):
     with cluster["n1"].connect() as rpc:
         for name in ("lock.steal", "internal.due", "call.cancel", "", "x" * 5000):

@@ -175,6 +175,16 @@ void rk_out_text(struct rk_out *out, struct rk_slice text)
     rk_out_byte(out, '"');
 }
 
+void rk_out_strings(struct rk_out *out, const struct rk_strings *strings)
+{
+    rk_out_list_begin(out, strings->count);
+    for (uint32_t i = 0; i < strings->count; i++) {
+        rk_out_item(out, i);
+        rk_out_text(out, strings->items[i]);
+    }
+    rk_out_list_end(out);
+}
+
 void rk_out_binary(struct rk_out *out, struct rk_slice bytes)
 {
     if (!out->is_msgpack) {

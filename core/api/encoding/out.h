@@ -64,6 +64,7 @@ size_t rk_real_print(char text[RK_REAL_SIZE], double value);
 /* Whether that, in JSON, is this very text. */
 bool rk_out_real_is(double value, struct rk_slice text);
 void rk_out_text(struct rk_out *out, struct rk_slice text);
+void rk_out_strings(struct rk_out *out, const struct rk_strings *strings);
 void rk_out_binary(struct rk_out *out, struct rk_slice bytes); /* JSON: base64 */
 /* A key that a user gave: escaped. */
 void rk_out_user_key(struct rk_out *out, struct rk_out_map *map, struct rk_slice name);

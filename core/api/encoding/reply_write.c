@@ -68,16 +68,6 @@ static struct rk_slice mode_text(uint8_t mode)
                                   : RK_SLICE_LITERAL("exclusive");
 }
 
-static void write_strings(struct rk_out *out, const struct rk_strings *strings)
-{
-    rk_out_list_begin(out, strings->count);
-    for (uint32_t i = 0; i < strings->count; i++) {
-        rk_out_item(out, i);
-        rk_out_text(out, strings->items[i]);
-    }
-    rk_out_list_end(out);
-}
-
 /* Older versions stored headers that no decoder accepts. One of them would make a whole
  * batch unreadable. */
 static bool is_readable(const struct rk_headers *headers, uint32_t at)
@@ -112,7 +102,7 @@ static void write_scalar(struct rk_out *out, const struct rk_part *part, const v
     case RK_PART_I64: rk_out_int(out, *(const int64_t *)at); return;
     case RK_PART_TEXT: rk_out_text(out, *(const struct rk_slice *)at); return;
     case RK_PART_MODE: rk_out_text(out, mode_text(*(const uint8_t *)at)); return;
-    case RK_PART_STRINGS: write_strings(out, at); return;
+    case RK_PART_STRINGS: rk_out_strings(out, at); return;
     case RK_PART_HEADERS: write_headers(out, at); return;
     case RK_PART_IS_OK: rk_out_bool(out, *(const enum rk_status *)at == RK_OK); return;
     default:

@@ -2,16 +2,6 @@
 #include "api/encoding/out.h"
 #include "api/request_parts.h"
 
-static void write_strings(struct rk_out *out, const struct rk_strings *strings)
-{
-    rk_out_list_begin(out, strings->count);
-    for (uint32_t i = 0; i < strings->count; i++) {
-        rk_out_item(out, i);
-        rk_out_text(out, strings->items[i]);
-    }
-    rk_out_list_end(out);
-}
-
 static void write_headers(struct rk_out *out, const struct rk_headers *headers)
 {
     struct rk_out_map map;
@@ -78,7 +68,7 @@ static void write_field(struct rk_out *out, struct rk_out_map *map,
     rk_out_key(out, map, info->name, info->name_size);
     switch (info->kind) {
     case RK_KIND_TEXT: rk_out_text(out, *(const struct rk_slice *)at); return;
-    case RK_KIND_STRINGS: write_strings(out, at); return;
+    case RK_KIND_STRINGS: rk_out_strings(out, at); return;
     case RK_KIND_HEADERS: write_headers(out, at); return;
     case RK_KIND_POSITION: write_position(out, at); return;
     case RK_KIND_MESSAGES: write_items(out, base, true); return;
