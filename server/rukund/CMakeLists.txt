@@ -54,7 +54,7 @@ rukund_library(rk_rukund_runtime
         runtime/events.c runtime/metrics_page.c runtime/pressure.c ${ui_source}
     DEPENDS rk_rukund_auth rk_rukund_engine)
 rukund_library(rk_rukund_listener
-    SOURCES listener/connection.c listener/listener.c listener/secure.c listener/strangers.c
+    SOURCES listener/connection.c listener/listener.c listener/secure.c listener/unauthenticated.c
     DEPENDS rk_rukund_runtime)
 rukund_library(rk_rukund_peer
     SOURCES peer/peers.c peer/peers_in.c

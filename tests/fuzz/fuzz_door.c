@@ -7,12 +7,11 @@
 
 #include "host/cluster.h"
 #include "rukund/auth/access_internal.h"
+#include "rukund/certificate.h"
 #include "rukund/http/http.h"
 #include "rukund/rpc/rpc.h"
 
 #include <netinet/in.h>
-#include <openssl/pem.h>
-#include <openssl/x509v3.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -30,28 +29,10 @@ static struct rk_listener *http, *rpc;
 /* --- the node --------------------------------------------------------------------------
  */
 
-static void write_pair(char path[32])
-{
-    EVP_PKEY *key = EVP_EC_gen("P-256");
-    X509 *cert = X509_new();
-    FILE *file;
-    (void)snprintf(path, 32, "/tmp/fuzz-door-XXXXXX");
-    file = fdopen(mkstemp(path), "w");
-    RK_ASSERT(key != NULL && cert != NULL && file != NULL);
-    (void)X509_gmtime_adj(X509_getm_notBefore(cert), -3600);
-    (void)X509_gmtime_adj(X509_getm_notAfter(cert), 864000);
-    (void)X509_set_pubkey(cert, key);
-    RK_ASSERT(X509_sign(cert, key, EVP_sha256()) > 0 && PEM_write_X509(file, cert) == 1 &&
-              PEM_write_PrivateKey(file, key, NULL, NULL, 0, NULL, NULL) == 1);
-    (void)fclose(file);
-    X509_free(cert);
-    EVP_PKEY_free(key);
-}
-
 static void open_tls(void)
 {
-    char path[32], error[RK_TLS_ERROR_MAX];
-    write_pair(path);
+    char path[] = "/tmp/fuzz-door-XXXXXX", error[RK_TLS_ERROR_MAX];
+    write_certificate(path);
     const struct rk_tls_files files = {.paths = {[RK_TLS_CERT] = path}};
     RK_ASSERT(rk_tls_new(&worker.listeners->secure.tls, &files, error) == RK_OK);
     (void)unlink(path);

@@ -281,7 +281,7 @@ static bool on_input_ended(struct rk_connection *base)
 {
     const struct http_connection *connection = connection_of(base);
     const struct rk_stream *stream = &base->stream;
-    if (connection->request.is_watched || rk_socket_is_gone(stream->fd, 0)) return false;
+    if (connection->request.is_watched || rk_socket_is_gone(stream->fd)) return false;
     return connection->state == HTTP_SERVING || rk_stream_pending(stream) > 0 ||
            stream->is_paused;
 }

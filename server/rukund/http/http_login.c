@@ -253,7 +253,7 @@ void rk_http_trust_early(struct http_request *in)
     struct rk_connection *base = &in->connection->base;
     struct rk_access *access = in->http->services->access;
     struct rk_login login;
-    if (!rk_list_is_linked(&base->stranger.link)) return;
+    if (!rk_list_is_linked(&base->silent)) return;
     struct rk_slice token = token_of(in);
     enum rk_status status =
         token.size == 0 && base->stream.tls != NULL

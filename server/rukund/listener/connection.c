@@ -1,5 +1,5 @@
 /* The life of a client connection, whatever its protocol. */
-#include "rukund/listener/listener.h"
+#include "rukund/listener/listener_internal.h"
 
 #include "base/alloc.h"
 
@@ -7,7 +7,41 @@
 #include <event2/event.h>
 #include <unistd.h>
 
-enum { REQUESTS_PER_ITERATION = 32 }; /* of one connection */
+enum {
+    REQUESTS_PER_ITERATION = 32, /* of one connection */
+    REJECTED_MAX = 64, /* that are sent the reason at a time; others are closed at once */
+    RETRY_AFTER_MS = 1000,
+};
+
+static void send_rejection(struct rk_connection *connection, const struct rk_reply *problem)
+{
+    struct rk_listener *listener = connection->listener;
+    struct rk_buf *out = &connection->stream.out;
+    if (listener->protocol->reject(listener, out, problem) != RK_OK || out->is_failed)
+        rk_buf_reset(out);
+    rk_connection_finish(connection, RK_LINGER_MS);
+}
+
+/* A TLS client gets an alert, which costs no handshake. */
+static size_t read_rejected(struct rk_connection *connection, struct rk_slice in)
+{
+    static const uint8_t user_canceled[] = {21, 3, 1, 0, 2, 2, 90};
+    struct rk_reply problem;
+    if (connection->listener->listeners->secure.tls != NULL && rk_tls_is_hello(in)) {
+        rk_buf_append(&connection->stream.out, user_canceled, sizeof(user_canceled));
+        rk_connection_finish(connection, RK_LINGER_MS);
+        return in.size;
+    }
+    rk_reply_problem(&problem, RK_OP_NONE, RK_EBUSY, NULL,
+                     "too many unauthenticated connections from this address; authenticate "
+                     "or close some, then retry");
+    problem.retry_after_ms = RETRY_AFTER_MS;
+    send_rejection(connection, &problem);
+    return in.size;
+}
+
+/* Serves a client that is over the limit for its address, in place of the real protocol. */
+static const struct rk_protocol rejected = {.name = "rejected", .read = read_rejected};
 
 static struct rk_connection *connection_of(struct rk_stream *stream)
 {
@@ -17,14 +51,18 @@ static struct rk_connection *connection_of(struct rk_stream *stream)
 void rk_connection_close(struct rk_connection *connection, bool is_lost)
 {
     struct rk_listener *listener = connection->listener;
-    if (listener->protocol->closed != NULL) listener->protocol->closed(connection, is_lost);
+    if (connection->protocol->closed != NULL)
+        connection->protocol->closed(connection, is_lost);
     rk_access_logout(&connection->login);
     rk_caller_leave(&listener->services->metrics->clients, connection->client);
     rk_connection_trust(connection);
     rk_list_remove(&connection->doubt.link);
     rk_list_remove(&connection->link);
     if (connection->timer != NULL) event_free(connection->timer);
-    listener->metrics.connections--;
+    if (connection->protocol == &rejected)
+        listener->listeners->rejected_count--;
+    else
+        listener->metrics.connections--;
     rk_stream_close(&connection->stream);
     rk_free(connection);
 }
@@ -35,7 +73,7 @@ static void on_timeout(evutil_socket_t fd, short what, void *context)
     struct rk_connection *connection = context;
     (void)fd;
     (void)what;
-    if (connection->is_closing)
+    if (connection->is_closing && connection->protocol != &rejected)
         (void)setsockopt(connection->stream.fd, SOL_SOCKET, SO_LINGER, &reset,
                          sizeof(reset));
     rk_connection_close(connection, false);
@@ -61,10 +99,10 @@ void rk_connection_finish(struct rk_connection *connection, unsigned timeout_ms)
 
 void rk_connection_update(struct rk_connection *connection)
 {
-    const struct rk_protocol *protocol = connection->listener->protocol;
+    const struct rk_protocol *protocol = connection->protocol;
     struct rk_stream *stream = &connection->stream;
     size_t pending = rk_stream_pending(stream);
-    if (connection->is_closing) return;
+    if (connection->is_closing || connection->is_reading) return;
     if (pending > RK_OUTPUT_MAX) {
         rk_connection_finish(connection, 0);
         return;
@@ -84,7 +122,7 @@ void rk_connection_update(struct rk_connection *connection)
 static void on_login_ready(struct rk_doubt *doubt)
 {
     struct rk_connection *connection = RK_CONTAINER(doubt, struct rk_connection, doubt);
-    const struct rk_protocol *protocol = connection->listener->protocol;
+    const struct rk_protocol *protocol = connection->protocol;
     connection->is_login_final = true;
     if (protocol->login_ready != NULL) protocol->login_ready(connection);
     rk_connection_update(connection);
@@ -113,16 +151,6 @@ enum rk_status rk_connection_login(struct rk_connection *connection, struct rk_l
     return status;
 }
 
-void rk_connection_heard(struct rk_connection *connection)
-{
-    rk_list_remove(&connection->stranger.link);
-}
-
-void rk_connection_trust(struct rk_connection *connection)
-{
-    rk_strangers_leave(&connection->listener->listeners->strangers, &connection->stranger);
-}
-
 static size_t on_data(struct rk_stream *stream, struct rk_slice in)
 {
     struct rk_connection *connection = connection_of(stream);
@@ -135,34 +163,28 @@ static size_t on_data(struct rk_stream *stream, struct rk_slice in)
             rk_stream_again(stream);
             break;
         }
+        connection->is_reading = true;
         size_t used =
-            listener->protocol->read(connection, rk_slice_of(in.data + at, in.size - at));
+            connection->protocol->read(connection, rk_slice_of(in.data + at, in.size - at));
+        connection->is_reading = false;
+        rk_connection_update(connection);
         if (used == 0) break;
         at += used;
-        rk_connection_update(connection);
     }
     return connection->is_closing ? in.size : at;
-}
-
-static void reject_plaintext(struct rk_connection *connection)
-{
-    const struct rk_protocol *protocol = connection->listener->protocol;
-    struct rk_reply problem;
-    rk_reply_problem(&problem, RK_OP_NONE, protocol->plaintext_status, NULL,
-                     "this port accepts TLS only: use %s://", protocol->tls_scheme);
-    if (protocol->reject(connection->listener, &connection->stream.out, &problem) != RK_OK)
-        rk_buf_reset(&connection->stream.out);
-    rk_connection_finish(connection, RK_LINGER_MS);
 }
 
 static void on_gone(struct rk_stream *stream, int error_number)
 {
     struct rk_connection *connection = connection_of(stream);
-    const struct rk_protocol *protocol = connection->listener->protocol;
+    const struct rk_protocol *protocol = connection->protocol;
     struct rk_listeners *listeners = connection->listener->listeners;
     rk_secure_refused(listeners, protocol->name, stream, error_number);
     if (error_number == EPROTONOSUPPORT) {
-        reject_plaintext(connection);
+        struct rk_reply problem;
+        rk_reply_problem(&problem, RK_OP_NONE, protocol->plaintext_status, NULL,
+                         "this port accepts TLS only: use %s://", protocol->tls_scheme);
+        send_rejection(connection, &problem);
     } else if (error_number == 0 && protocol->input_ended != NULL &&
                protocol->input_ended(connection)) {
         connection->is_input_ended = true;
@@ -177,7 +199,7 @@ static void on_drained(struct rk_stream *stream)
 {
     struct rk_connection *connection = connection_of(stream);
     const struct rk_listener *listener = connection->listener;
-    if (listener->protocol->drained != NULL && listener->protocol->drained(connection))
+    if (connection->protocol->drained != NULL && connection->protocol->drained(connection))
         return;
     rk_calls_go_on(listener->services->calls, &connection->behind);
     if (!connection->is_closing) {
@@ -194,14 +216,6 @@ static void on_buffer_space(struct rk_account *account)
         RK_CONTAINER(account, struct rk_connection, stream.account);
     rk_stream_resume(&connection->stream);
     rk_connection_update(connection);
-}
-
-static void on_overdue(struct rk_stranger *stranger)
-{
-    struct rk_connection *connection =
-        RK_CONTAINER(stranger, struct rk_connection, stranger);
-    connection->listener->metrics.refused++;
-    rk_connection_close(connection, false);
 }
 
 static bool has_capacity(const struct rk_listener *listener, int fd)
@@ -225,24 +239,26 @@ void rk_connection_accept(struct rk_listener *listener, int fd)
         return;
     }
     connection->listener = listener;
-    connection->stranger.overdue = on_overdue;
-    if (!rk_strangers_take(listener, &connection->stranger, fd)) {
-        rk_strangers_refuse(listener, fd);
-        rk_free(connection);
-        return;
-    }
+    bool is_admitted = rk_unauthenticated_admit(connection, fd);
     rk_socket_tune(fd, protocol->user_timeout_ms);
-    if (rk_stream_open(&connection->stream, services->streams, fd, &handler) != RK_OK) {
+    if ((!is_admitted && listener->listeners->rejected_count == REJECTED_MAX) ||
+        rk_stream_open(&connection->stream, services->streams, fd, &handler) != RK_OK) {
         rk_connection_trust(connection);
         (void)close(fd);
         rk_free(connection);
         return;
     }
+    connection->protocol = is_admitted ? protocol : &rejected;
     rk_stream_count(&connection->stream, services->buffers);
     connection->stream.account.resume = on_buffer_space;
-    rk_stream_expect(&connection->stream, &listener->listeners->secure.clients);
     rk_list_init(&connection->behind);
     rk_list_push_back(&listener->connections, &connection->link);
+    if (!is_admitted) {
+        listener->listeners->rejected_count++;
+        rk_connection_set_timeout(connection, RK_LINGER_MS);
+        return;
+    }
+    rk_stream_expect(&connection->stream, &listener->listeners->secure.clients);
     listener->metrics.connections++;
     listener->metrics.accepted++;
     if (protocol->accepted != NULL) protocol->accepted(connection);

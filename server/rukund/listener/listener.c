@@ -1,5 +1,5 @@
 /* The listening sockets: binding, accepting, and the hooks of their protocols. */
-#include "rukund/listener/listener.h"
+#include "rukund/listener/listener_internal.h"
 
 #include "base/alloc.h"
 
@@ -42,7 +42,7 @@ struct rk_listeners *rk_listeners_new(const struct rk_services *services)
     listeners->services = services;
     listeners->descriptor_max = raise_descriptor_limit();
     rk_list_init(&listeners->all);
-    rk_strangers_init(&listeners->strangers);
+    rk_map_init(&listeners->sources);
     return listeners;
 }
 
@@ -178,15 +178,16 @@ static bool is_out_of_descriptors(const struct rk_listener *listener)
     return lowest >= listener->listeners->descriptor_max;
 }
 
-void rk_listener_check_descriptors(struct rk_listener *listener)
+static void check_descriptors(struct rk_listener *listener)
 {
     listener->is_deferring =
         listener->protocol->defers_accept && is_out_of_descriptors(listener);
     if (listener->is_deferring) (void)evconnlistener_disable(listener->socket);
 }
 
-void rk_listeners_charge(struct rk_listeners *listeners)
+void rk_listeners_charge(void *context)
 {
+    struct rk_listeners *listeners = context;
     const struct rk_services *services = listeners->services;
     rk_reactor_count(services->reactor);
     if (services->reactor->is_over || !services->reactor->is_late ||
@@ -205,7 +206,7 @@ void rk_listeners_resume(struct rk_listeners *listeners)
     rk_list_each (link, &listeners->all) {
         struct rk_listener *listener = listener_at(link);
         if (listener->socket == NULL) continue;
-        if (listener->is_deferring) rk_listener_check_descriptors(listener);
+        if (listener->is_deferring) check_descriptors(listener);
         if (!listener->is_deferring) (void)evconnlistener_enable(listener->socket);
     }
 }
@@ -222,7 +223,7 @@ static void on_accept(struct evconnlistener *socket, evutil_socket_t fd,
         return;
     }
     rk_connection_accept(listener, fd);
-    rk_listener_check_descriptors(listener);
+    check_descriptors(listener);
     rk_listeners_charge(listener->listeners);
 }
 
@@ -263,7 +264,7 @@ void rk_listeners_run(struct rk_listeners *listeners)
 {
     rk_list_each (link, &listeners->all) {
         struct rk_listener *listener = listener_at(link);
-        rk_strangers_expire(listener);
+        rk_unauthenticated_expire(listener);
         if (listener->protocol->run != NULL) listener->protocol->run(listener);
     }
 }
@@ -308,7 +309,8 @@ void rk_listeners_free(struct rk_listeners *listeners)
         rk_free(listener->state);
         rk_free(listener);
     }
-    rk_strangers_fini(&listeners->strangers);
-    rk_secure_close(listeners);
+    rk_map_fini(&listeners->sources);
+    if (listeners->secure.timer != NULL) event_free(listeners->secure.timer);
+    rk_tls_free(listeners->secure.tls);
     rk_free(listeners);
 }

@@ -6,14 +6,13 @@
 #ifndef RK_RUKUND_LISTENER_H
 #define RK_RUKUND_LISTENER_H
 
-#include "rukund/listener/secure.h"
-#include "rukund/listener/strangers.h"
 #include "rukund/runtime/services.h"
 #include "rukund/sys/address.h"
 
 struct evconnlistener;
 struct rk_connection;
 struct rk_listener;
+struct rk_source;
 
 enum {
     RK_OUTPUT_PAUSE = 4 << 20, /* reading stops while more output than this is unsent */
@@ -28,7 +27,7 @@ enum rk_flow {
     RK_FLOW_PAUSE, /* stop reading, but notice if the client disconnects */
 };
 
-/* Hooks marked "optional" may be NULL. No hook may call rk_connection_close. */
+/* Hooks marked "optional" may be NULL. A connection is never freed during a hook. */
 struct rk_protocol {
     const char *name;          /* in the log, and the protocol label of metrics */
     size_t state_size;         /* of listener->state */
@@ -89,14 +88,26 @@ struct rk_listener_options {
     uint64_t connections_max;      /* 0: limited only by descriptors */
 };
 
+/* The node's TLS configuration. Its files are reloaded when they change. */
+struct rk_secure {
+    struct rk_tls *tls; /* NULL: plaintext only */
+    struct rk_stream_door clients, peers;
+    struct event *timer;
+    bool is_reviewing; /* open connections are being checked against reloaded files */
+    int64_t warn_at;   /* Unix time of the next expiry warning */
+    uint64_t quiet_until_us[2]; /* log rate limits: failed handshakes, plaintext clients */
+};
+
 /* All listeners of a node, and what they share. */
 struct rk_listeners {
     const struct rk_services *services;
     struct rk_list all; /* struct rk_listener, in table order */
     struct rk_secure secure;
-    struct rk_strangers strangers;
-    int descriptor_max; /* for clients; higher ones are reserved for files and peers */
-    bool is_throttled;  /* this iteration has no time left to accept */
+    struct rk_map sources;   /* struct rk_source: addresses with unauthenticated clients */
+    uint32_t rejected_count; /* connections that are being sent a rejection */
+    uint64_t quiet_until_us; /* log rate limit for those */
+    int descriptor_max;      /* for clients; higher ones are reserved for files and peers */
+    bool is_throttled;       /* this iteration has no time left to accept */
 };
 
 /* One port. */
@@ -107,7 +118,7 @@ struct rk_listener {
     struct rk_listeners *listeners;
     struct rk_list link;        /* in listeners->all */
     struct rk_list connections; /* struct rk_connection */
-    struct rk_list silent;      /* struct rk_stranger without a request yet, oldest first */
+    struct rk_list silent;      /* those without a first request, oldest first */
     uint64_t connections_max;
     int fd; /* until `socket` owns it */
     struct evconnlistener *socket;
@@ -120,16 +131,20 @@ struct rk_listener {
 /* One client. To respond, append to stream.out and call rk_stream_touch. */
 struct rk_connection {
     struct rk_stream stream;
+    const struct rk_protocol *protocol;
     struct rk_listener *listener;
-    struct rk_list link;         /* in listener->connections */
-    struct rk_list behind;       /* for rk_call.behind; released when the output drains */
-    struct rk_stranger stranger; /* until rk_connection_trust */
-    struct rk_login login;       /* the protocol may hold one here; closing logs it out */
-    struct rk_doubt doubt;       /* while rk_connection_login waits */
-    struct rk_caller *client;    /* by the name it gives, or NULL; released on closing */
+    struct rk_list link;      /* in listener->connections */
+    struct rk_list behind;    /* for rk_call.behind; released when the output drains */
+    struct rk_list silent;    /* in listener->silent, until rk_connection_heard */
+    uint64_t deadline_us;     /* for the first request */
+    struct rk_source *source; /* the address it counts against while unauthenticated */
+    struct rk_login login;    /* the protocol may hold one here; closing logs it out */
+    struct rk_doubt doubt;    /* while rk_connection_login waits */
+    struct rk_caller *client; /* by the name it gives, or NULL; released on closing */
     struct event *timer;
     bool is_login_final; /* the next login does not wait again */
     bool is_closing;     /* input is discarded */
+    bool is_reading;     /* inside the `read` hook */
     bool is_input_ended;
 };
 
@@ -144,6 +159,8 @@ bool rk_listeners_bind(struct rk_listeners *listeners,
 /* NULL if the protocol is disabled. */
 struct rk_listener *rk_listeners_find(struct rk_listeners *listeners,
                                       const struct rk_protocol *protocol);
+/* Loads the TLS files, if any. Returns false after logging the reason. */
+bool rk_secure_open(struct rk_listeners *listeners);
 /* Opens the protocols and starts accepting. The host and access control must be open. */
 RK_MUST_CHECK enum rk_status rk_listeners_open(struct rk_listeners *listeners);
 /* The per-iteration hooks of all protocols. rk_listeners_run also closes connections whose
@@ -180,14 +197,7 @@ void rk_connection_set_timeout(struct rk_connection *connection, unsigned timeou
  * discarded until the client closes, because closing with unread input would reset the
  * connection and lose the response. After timeout_ms the connection is reset. */
 void rk_connection_finish(struct rk_connection *connection, unsigned timeout_ms);
-
-/* Inside this directory. */
-
-/* Takes ownership of fd. */
-void rk_connection_accept(struct rk_listener *listener, int fd);
-void rk_connection_close(struct rk_connection *connection, bool is_lost);
-/* Charges an accept, a close or a TLS handshake step to the iteration's time budget. */
-void rk_listeners_charge(struct rk_listeners *listeners);
-/* Pauses a listener with defers_accept if clients use all of their descriptors. */
-void rk_listener_check_descriptors(struct rk_listener *listener);
+/* For a protocol with `adopt`: counts and logs the error if it is a TLS failure. */
+void rk_secure_refused(struct rk_listeners *listeners, const char *protocol,
+                       const struct rk_stream *stream, int error_number);
 #endif

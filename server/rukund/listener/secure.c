@@ -1,26 +1,26 @@
-#include "rukund/listener/listener.h"
+/* Loads and reloads the TLS files, warns before they expire, and reports TLS failures. */
+#include "rukund/listener/listener_internal.h"
 
 #include <errno.h>
 #include <event2/event.h>
 #include <time.h>
 
 enum {
-    LOOK_MS = 1000, /* between two looks at the files */
+    RELOAD_MS = 1000, /* between checks for changed files */
     REVIEW_MS = 10,
     WARN_SECONDS = 14 * 86400,
     AGAIN_SECONDS = 86400,
-    QUIET_US = 10000000, /* one line about strangers in so long */
 };
 
 static void set_timer(struct rk_secure *secure)
 {
-    long ms = secure->is_reviewing ? REVIEW_MS : LOOK_MS;
+    long ms = secure->is_reviewing ? REVIEW_MS : RELOAD_MS;
     struct timeval time = {ms / 1000, ms % 1000 * 1000};
     (void)event_add(secure->timer, &time);
 }
 
-/* Two weeks before its end, of a short one when a fifth of its life is left. */
-static void note_life(struct rk_listeners *listeners)
+/* Warnings start two weeks before expiry, but not before the last fifth of the lifetime. */
+static void record_expiry(struct rk_listeners *listeners)
 {
     struct rk_tls_life life = rk_tls_life(listeners->secure.tls);
     int64_t span = (life.end - life.begin) / 5;
@@ -28,7 +28,7 @@ static void note_life(struct rk_listeners *listeners)
     listeners->secure.warn_at = life.end - (span < WARN_SECONDS ? span : WARN_SECONDS);
 }
 
-static void tell_end(struct rk_listeners *listeners)
+static void warn_of_expiry(struct rk_listeners *listeners)
 {
     struct rk_tls_life life = rk_tls_life(listeners->secure.tls);
     int64_t end = life.end, now = (int64_t)time(NULL);
@@ -56,17 +56,12 @@ static void on_timer(evutil_socket_t fd, short what, void *context)
     if (is_new) {
         rk_log_event(listeners->services->log, RK_LOG_INFO, "TLS certificates reloaded",
                      RK_LOG_TEXT("certificate", listeners->services->config->tls_cert));
-        note_life(listeners);
+        record_expiry(listeners);
     }
-    tell_end(listeners);
+    warn_of_expiry(listeners);
     if (!secure->is_reviewing) rk_tls_rest(secure->tls);
     secure->is_reviewing = rk_tls_review(secure->tls);
     set_timer(secure);
-}
-
-static void on_shaken(void *context)
-{
-    rk_listeners_charge(context);
 }
 
 bool rk_secure_open(struct rk_listeners *listeners)
@@ -98,21 +93,12 @@ bool rk_secure_open(struct rk_listeners *listeners)
     secure->clients =
         (struct rk_stream_door){secure->tls, RK_TLS_TAKES_CLIENT, takes_plain};
     secure->peers = (struct rk_stream_door){secure->tls, RK_TLS_TAKES_PEER, takes_plain};
-    listeners->services->streams->shaken = on_shaken;
+    listeners->services->streams->shaken = rk_listeners_charge;
     listeners->services->streams->context = listeners;
-    note_life(listeners);
-    tell_end(listeners);
+    record_expiry(listeners);
+    warn_of_expiry(listeners);
     set_timer(secure);
     return true;
-}
-
-void rk_secure_close(struct rk_listeners *listeners)
-{
-    struct rk_secure *secure = &listeners->secure;
-    if (secure->timer != NULL) event_free(secure->timer);
-    secure->timer = NULL;
-    rk_tls_free(secure->tls);
-    secure->tls = NULL;
 }
 
 void rk_secure_refused(struct rk_listeners *listeners, const char *protocol,
@@ -125,7 +111,7 @@ void rk_secure_refused(struct rk_listeners *listeners, const char *protocol,
     listeners->services->metrics->tls_refused++;
     uint64_t now_us = rk_clock_us();
     if (now_us < listeners->secure.quiet_until_us[is_plain]) return;
-    listeners->secure.quiet_until_us[is_plain] = now_us + QUIET_US;
+    listeners->secure.quiet_until_us[is_plain] = now_us + RK_LISTENER_QUIET_US;
     rk_log_event(listeners->services->log, RK_LOG_WARN, "connection rejected",
                  RK_LOG_TEXT("door", protocol), RK_LOG_TEXT("reason", reason));
 }

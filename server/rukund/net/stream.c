@@ -183,10 +183,18 @@ static void on_read(evutil_socket_t fd, short what, void *context)
     if (stream->door == NULL || choose(stream)) receive(stream);
 }
 
+/* libevent never reports a reset as EV_CLOSED, so a paused stream also polls for one. */
+static void watch_closed(struct rk_stream *stream)
+{
+    static const struct timeval interval = {0, RESET_CHECK_US};
+    (void)event_add(stream->closed_event, &interval);
+}
+
 static void on_closed(evutil_socket_t fd, short what, void *context)
 {
     struct rk_stream *stream = context;
-    if (stream->is_paused && rk_socket_is_gone(fd, what)) stream->handler->gone(stream, 0);
+    if (stream->is_paused && ((what & EV_CLOSED) != 0 || rk_socket_is_gone(fd)))
+        stream->handler->gone(stream, 0);
 }
 
 static ssize_t write_some(struct rk_stream *stream, const void *from, size_t size)
@@ -269,7 +277,7 @@ static void write_out(struct rk_stream *stream)
             if (errno == EAGAIN) break;
             /* The reader sees the end in the next turn and tells the owner. */
             (void)shutdown(stream->fd, SHUT_RDWR);
-            if (stream->is_paused) rk_socket_watch(stream->closed_event);
+            if (stream->is_paused) watch_closed(stream);
             drop_output(stream);
             note_size(stream, false);
             return;
@@ -473,7 +481,7 @@ void rk_stream_pause(struct rk_stream *stream)
     if (stream->is_paused || !rk_stream_is_open(stream)) return;
     stream->is_paused = true;
     (void)event_del(stream->read_event);
-    rk_socket_watch(stream->closed_event);
+    watch_closed(stream);
 }
 
 void rk_stream_hold(struct rk_stream *stream)
@@ -493,16 +501,10 @@ void rk_stream_resume(struct rk_stream *stream)
     if (stream->in.size > 0 || has_more(stream)) rk_stream_again(stream);
 }
 
-void rk_socket_watch(struct event *closed)
-{
-    static const struct timeval interval = {0, RESET_CHECK_US};
-    (void)event_add(closed, &interval);
-}
-
-bool rk_socket_is_gone(int fd, short what)
+bool rk_socket_is_gone(int fd)
 {
     struct pollfd state = {.fd = fd}; /* POLLERR and POLLHUP need no request */
-    return (what & EV_CLOSED) != 0 || poll(&state, 1, 0) == 1;
+    return poll(&state, 1, 0) == 1;
 }
 
 void rk_socket_tune(int fd, unsigned user_timeout_ms)

@@ -131,11 +131,8 @@ void rk_stream_hold(struct rk_stream *stream);
 /* Reads again; what is in the buffer is shown in a later turn. */
 void rk_stream_resume(struct rk_stream *stream);
 
-/* For a socket that is not being read. libevent reports a reset as EV_READ | EV_WRITE and
- * never as EV_CLOSED, so an event for EV_CLOSED is added with a timeout by the first
- * function, and its callback asks the second whether the peer is gone. */
-void rk_socket_watch(struct event *closed);
-bool rk_socket_is_gone(int fd, short what);
+/* Whether the connection was reset, or is closed in both directions. */
+bool rk_socket_is_gone(int fd);
 
 /* TCP_NODELAY, and the connection fails when sent bytes stay unanswered for so long. */
 void rk_socket_tune(int fd, unsigned user_timeout_ms);

@@ -73,6 +73,8 @@ enum rk_tls_first {
     RK_TLS_FIRST_END, /* the next read tells of it */
 };
 enum rk_tls_first rk_tls_peek(int fd);
+/* Whether the first bytes of a connection, at least one, look like a ClientHello. */
+bool rk_tls_is_hello(struct rk_slice first);
 
 /* Begins on a connected socket, which stays the caller's. node: who is called. */
 RK_MUST_CHECK enum rk_status rk_tls_begin(struct rk_tls_link **out, struct rk_tls *tls,

@@ -75,15 +75,19 @@ static bool is_at_end(int fd)
     return poll(&asked, 1, 0) != 0;
 }
 
+/* A hello is a record of type 22 and version 3. A peer frame can also start with 22. */
+bool rk_tls_is_hello(struct rk_slice first)
+{
+    return first.data[0] == 22 && (first.size == 1 || first.data[1] == 3);
+}
+
 enum rk_tls_first rk_tls_peek(int fd)
 {
-    /* A hello is a record of type 22 and version 3: what else begins with 22, as the size
-     * of a frame can, does not go on so. */
     uint8_t head[RECORD_HEAD] = {0};
     ssize_t size = recv(fd, head, sizeof(head), MSG_PEEK);
     if (size < 0 && (errno == EAGAIN || errno == EINTR)) return RK_TLS_FIRST_NONE;
     if (size <= 0) return RK_TLS_FIRST_END;
-    bool is_tls = head[0] == 22 && (size == 1 || head[1] == 3);
+    bool is_tls = rk_tls_is_hello(rk_slice_of(head, (size_t)size));
     if (is_tls && !is_whole(fd, head, size))
         return is_at_end(fd) ? RK_TLS_FIRST_END : RK_TLS_FIRST_NONE;
     if (head[0] == 22) await_bytes(fd, 1);
