@@ -10,6 +10,7 @@
 #include "rukund/certificate.h"
 #include "rukund/http/http.h"
 #include "rukund/rpc/rpc.h"
+#include "rukund/worker.h"
 
 #include <netinet/in.h>
 #include <signal.h>

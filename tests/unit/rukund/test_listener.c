@@ -156,6 +156,7 @@ static int tear_down(void **state)
     rk_callers_fini(&node.metrics.tokens);
     rk_buf_fini(&node.text);
     rk_log_fini(&node.log);
+    rk_config_fini(&node.config);
     return 0;
 }
 
