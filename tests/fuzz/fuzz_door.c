@@ -12,6 +12,7 @@
 #include "rukund/rpc/rpc.h"
 #include "rukund/worker.h"
 
+#include <event2/event.h>
 #include <netinet/in.h>
 #include <signal.h>
 #include <stdio.h>
