@@ -8,12 +8,14 @@ that have grown past the size we aim at) do not fail.
 """
 
 import argparse
+import itertools
 import pathlib
 import sys
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 
+import dependencies  # noqa: E402
 import headers  # noqa: E402
 import layers  # noqa: E402
 import links  # noqa: E402
@@ -22,7 +24,9 @@ import style  # noqa: E402
 from tree import Tree  # noqa: E402
 
 RULES = {
-    "layers": layers.check_includes,
+    "layers": lambda tree: itertools.chain(
+        layers.check_includes(tree), dependencies.check_cycles(tree),
+        dependencies.check_directory_sizes(tree)),
     "sizes": style.check_sizes,
     "calls": style.check_calls,
     "marks": style.check_marks,

@@ -1,0 +1,53 @@
+"""The rules against cycles between directories, and against large directories."""
+
+import pathlib
+import sys
+
+import pytest
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
+
+import dependencies  # noqa: E402
+from tree import Tree  # noqa: E402
+
+HIGH = '#include "low/a.h"\nconst int rk_table[] = {1};\nint rk_high(int a,\n    int b)\n{\n}\n'
+
+
+def findings(rule, root, files):
+    for name, text in files.items():
+        (root / name).parent.mkdir(parents=True, exist_ok=True)
+        (root / name).write_text(text)
+    return [str(finding) for finding in sorted(rule(Tree(root)))]
+
+
+@pytest.mark.parametrize("name, text, found", [
+    ("a.c", '#include "high/b.h"\n', "1: includes core/high/b.h"),
+    ("a.c", "void rk_low(void)\n{\n    rk_high(1, 2);\n}\n", "3: uses rk_high"),
+    ("a.c", "static const int *first = rk_table;\n", "1: uses rk_table"),
+    ("a.h", "static inline void f(void)\n{\n    rk_high(1, 2);\n}\n", "3: uses rk_high"),
+])
+def test_a_cycle_is_reported_at_both_ends(tmp_path, name, text, found):
+    files = {"core/low/a.h": "", "core/high/b.h": "", "core/high/b.c": HIGH}
+    assert findings(dependencies.check_cycles, tmp_path, files | {f"core/low/{name}": text}) == [
+        "core/high/b.c:1: includes core/low/a.h, in the cycle core/high -> core/low -> core/high",
+        f"core/low/{name}:{found}, in the cycle core/low -> core/high -> core/low"]
+
+
+def test_a_cycle_through_three_directories(tmp_path):
+    files = {f"core/{one}/x.h": f'#include "{other}/x.h"\n' for one, other in ("ab", "bc", "ca")}
+    found = findings(dependencies.check_cycles, tmp_path, files)
+    assert len(found) == 3 and found[0].endswith("core/a -> core/b -> core/c -> core/a")
+
+
+def test_comments_types_and_callbacks_are_no_dependencies(tmp_path):
+    assert findings(dependencies.check_cycles, tmp_path, {
+        "core/high/b.c": HIGH, "core/low/a.h": "struct rk_high;\n",
+        "core/low/a.c": "/* rk_high() */\nvoid rk_low(struct rk_high *h)\n{\n    h->call();\n}\n",
+    }) == []
+
+
+def test_a_large_directory(tmp_path):
+    files = {f"server/{name}/{number}.c": "" for name, count in (("full", 40), ("over", 41))
+             for number in range(count)}
+    assert findings(dependencies.check_directory_sizes, tmp_path, files) == [
+        "server/over:1: has 41 files; split it (the limit is 40)"]
