@@ -89,6 +89,7 @@ REJECTED = {
     "space before colon": PUT + b"Content-Length : 5\r\n\r\nhello",
     "tab before colon": PUT + b"Transfer-Encoding\t: chunked\r\n\r\n" + CHUNKS,
     "space before colon, other header": PUT + b"X-Note : a\r\n" + LENGTH,
+    "empty header name": PUT + b":" + LENGTH,
     "folded length": PUT + b"Content-Length:\r\n 5\r\n\r\nhello",
     "folded coding": PUT + b"Transfer-Encoding: chunked\r\n , gzip\r\n\r\n" + CHUNKS,
     "space before first header": b"PUT /raw/cache/-/framing HTTP/1.1\r\n " + LENGTH,

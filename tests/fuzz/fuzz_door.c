@@ -13,6 +13,7 @@
 #include "rukund/worker.h"
 
 #include <event2/event.h>
+#include <llhttp.h>
 #include <netinet/in.h>
 #include <signal.h>
 #include <stdio.h>
@@ -167,10 +168,23 @@ static bool holds(struct rk_slice text, const char *word)
     return text.size > 0 && memmem(text.data, text.size, word, strlen(word)) != NULL;
 }
 
+/* The output must be a sequence of responses. One to HEAD cannot be parsed by itself. */
+static void check_responses(struct rk_slice requests, struct rk_slice responses)
+{
+    static const llhttp_settings_t settings = {0};
+    llhttp_t parser;
+    /* Every TLS record type is a control character. */
+    if (responses.size == 0 || responses.data[0] < ' ' || holds(requests, "HEAD")) return;
+    llhttp_init(&parser, HTTP_RESPONSE, &settings);
+    RK_ASSERT(llhttp_execute(&parser, (const char *)responses.data, responses.size) ==
+              HPE_OK);
+}
+
 static void check(const struct rk_listener *door, struct rk_slice said,
                   struct rk_slice heard)
 {
     RK_ASSERT(holds(said, HIDDEN) || !holds(heard, HIDDEN));
+    if (door == http) check_responses(said, heard);
     /* [1, id, error, nil], and never a result. */
     if (door == rpc && heard.size > 0 && heard.data[0] == 0x94)
         RK_ASSERT(heard.size > 3 && heard.data[1] == 1 &&
@@ -180,7 +194,7 @@ static void check(const struct rk_listener *door, struct rk_slice said,
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct rk_reader reader;
-    struct rk_buf heard;
+    struct rk_buf heard, said = {0};
     if (worker.reactor.base == NULL) open_node();
     rk_reader_init(&reader, rk_slice_of(data, size));
     const struct rk_listener *door = fuzz_byte(&reader) % 2 == 0 ? http : rpc;
@@ -188,6 +202,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     int fd = connect_to(door);
     for (int i = 0; i < PIECES && rk_reader_left(&reader) > 0; i++) {
         struct rk_slice piece = fuzz_chunk(&reader);
+        rk_buf_append_slice(&said, piece);
         if (send(fd, piece.data, piece.size, MSG_NOSIGNAL | MSG_DONTWAIT) < 0) break;
         turn();
         listen_to(fd, &heard);
@@ -195,11 +210,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     for (int i = 0; i < 4; i++)
         turn();
     listen_to(fd, &heard);
-    check(door, rk_slice_of(data, size), rk_buf_slice(&heard));
+    check(door, rk_buf_slice(&said), rk_buf_slice(&heard));
     (void)close(fd);
     for (int i = 0; i < TURNS_MAX && !is_alone(); i++)
         turn();
     RK_ASSERT(is_alone());
     rk_buf_fini(&heard);
+    rk_buf_fini(&said);
     return 0;
 }

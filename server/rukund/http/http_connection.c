@@ -25,14 +25,10 @@ static struct http_connection *connection_of(struct rk_connection *base)
 static void start_request(struct http_connection *connection)
 {
     struct http_request *in = &connection->request;
-    struct rk_http *http = connection->base.listener->state;
     rk_http_parser_reset(&connection->parser);
-    connection->parser.body_max = rk_access_is_open(http->services->access)
-                                      ? http->services->config->max_body_bytes
-                                      : HTTP_UNAUTHENTICATED_BODY_MAX;
     connection->state = HTTP_READING;
     memset(in, 0, offsetof(struct http_request, asked));
-    in->http = http;
+    in->http = connection->base.listener->state;
     in->connection = connection;
     in->parser = &connection->parser;
     in->answer = rk_media_json;
@@ -169,15 +165,18 @@ static void read_request(struct http_connection *connection, struct rk_slice *in
 {
     struct http_request *in = &connection->request;
     struct rk_http_parser *parser = &connection->parser;
+    const struct rk_services *services = in->http->services;
     struct rk_reply problem;
     enum rk_http_event event = rk_http_parse(parser, input);
     if (event == RK_HTTP_HEAD) {
         if (!check_expectation(connection)) return;
+        in->is_body_allowed = rk_access_is_open(services->access);
+        parser->body_max = in->is_body_allowed ? services->config->max_body_bytes
+                                               : HTTP_UNAUTHENTICATED_BODY_MAX;
         event = rk_http_parse(parser, input);
         if (event == RK_HTTP_MORE) rk_http_trust_early(in);
     }
-    if (event == RK_HTTP_TOO_LARGE && !in->is_body_allowed &&
-        !rk_access_is_open(in->http->services->access)) {
+    if (event == RK_HTTP_TOO_LARGE && !in->is_body_allowed) {
         enum rk_status status = rk_http_allow_body(in, &problem);
         if (status != RK_OK && status != RK_EBUSY) reject(connection, &problem);
         if (status != RK_OK) return;

@@ -121,12 +121,18 @@ static void on_complete(struct rk_subscriber *listener, uint64_t age_us)
 static void flush(struct http_request *in)
 {
     struct http_stream *stream = in->context;
+    struct rk_stream *socket = rk_http_stream(in);
     if (stream->out.is_failed) {
         rk_http_abort(in, false);
-    } else if (stream->out.size > 0 && !rk_http_stream(in)->is_write_armed) {
+        return;
+    }
+    if (stream->out.size == 0) return;
+    if (!socket->is_write_armed) {
         rk_http_write(in, rk_buf_slice(&stream->out));
         rk_buf_reset(&stream->out);
     }
+    socket->held_size = stream->out.size;
+    rk_stream_touch(socket);
 }
 
 /* The client can reconnect with its last event ID, if it still has permission. */

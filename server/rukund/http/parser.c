@@ -13,8 +13,8 @@ static int on_name(llhttp_t *llhttp, const char *text, size_t size)
 {
     struct rk_http_parser *parser = llhttp->data;
     const struct rk_http_header header = {text, "", (uint32_t)size, 0};
-    /* llhttp allows spaces in some names, which hides a header from one of two parsers. */
-    if (memchr(text, ' ', size) != NULL) return -1;
+    /* llhttp 8 allows both, and either can hide a framing header from a proxy. */
+    if (size == 0 || memchr(text, ' ', size) != NULL) return -1;
     rk_buf_append(&parser->headers, &header, sizeof(header));
     return parser->headers.is_failed ? -1 : 0;
 }

@@ -118,6 +118,7 @@ static bool shake(struct rk_stream *stream)
 static size_t chunk_of(const struct rk_stream *stream)
 {
     size_t room = stream->in.capacity - stream->in.size;
+    if (stream->held_size >= READ_CHUNK) return READ_CHUNK_LARGE;
     if (stream->in.size >= READ_CHUNK)
         return room > 0 && room < READ_CHUNK_LARGE ? room : READ_CHUNK_LARGE;
     if (stream->in.capacity == 0) return READ_CHUNK_FIRST;

@@ -65,7 +65,7 @@ struct rk_stream {
     const struct rk_stream_door *door; /* until the first bytes came, or NULL */
     struct rk_buf in;
     size_t in_wanted; /* the handler may say how large the buffer has to become */
-    size_t held_size; /* consumed input that the handler still holds; it counts as `in` */
+    size_t held_size; /* in the handler's own buffers; it counts like `in` */
     struct rk_prefault prefault; /* for a copy of the first message of `in` */
     struct rk_buf out;
     size_t out_at;        /* bytes of out that have left */
