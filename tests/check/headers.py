@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from tree import Finding, Tree
 
 PACKAGES = ("jansson", "msgpack", "libevent", "hiredis", "openssl")
+LLHTTP_INCLUDE = "/usr/share/include/llhttp"  # Debian 12; see cmake/llhttp.cmake
 INCLUDED = ("core", "server", "clients", "clients/c", "clients/c/include", "clients/c/src")
 WARNINGS = ("-Wall", "-Wextra", "-Werror", "-Wundef")
 C = ("gcc", "-std=c11", "-xc", "-Wstrict-prototypes")
@@ -20,7 +21,7 @@ PRIVATE = re.compile(r"(?:_internal|_private|/internal|/private)\.h$")
 
 def _package_flags() -> list[str]:
     asked = subprocess.run(["pkg-config", "--cflags", *PACKAGES], capture_output=True, text=True)
-    return asked.stdout.split()
+    return [*asked.stdout.split(), "-isystem", LLHTTP_INCLUDE]
 
 
 def _compile(tree: Tree, path: str, compiler: tuple[str, ...], flags: list[str]) -> str:
