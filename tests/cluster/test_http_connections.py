@@ -131,8 +131,7 @@ def test_unread_bodies_end(small):
 
 
 def test_a_closed_connection_is_not_watched_any_more():
-    """The node keeps a copy of the socket for what is unread, and with it epoll would keep the
-    number of the closed one, which the next connection or file gets."""
+    """A connection whose unread input is being discarded has one descriptor in epoll."""
     with Cluster(1) as cluster:
         node = cluster.wait_ready()["n1"]
         process = pathlib.Path(f"/proc/{node.process.pid}")

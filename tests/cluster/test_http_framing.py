@@ -12,7 +12,9 @@ import pytest
 from rukun_cluster import SLOW, Cluster, wait_until
 
 PUT = b"PUT /raw/cache/-/framing HTTP/1.1\r\nHost: x\r\n"
-CHUNKED = PUT + b"Transfer-Encoding: chunked\r\n\r\n"
+CODING = b"Transfer-Encoding: chunked\r\n"
+CHUNKED = PUT + CODING + b"\r\n"
+UPGRADE = b"Connection: Upgrade\r\nUpgrade: h2c\r\n"
 LENGTH = b"Content-Length: 5\r\n\r\nhello"
 CHUNKS = b"5\r\nhello\r\n0\r\n\r\n"
 GET = b"GET /raw/cache/-/framing HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"
@@ -60,9 +62,8 @@ ACCEPTED = {
     "no Host": b"PUT /raw/cache/-/framing HTTP/1.1\r\n" + LENGTH,
     "later minor version": PUT.replace(b"1.1", b"1.2") + LENGTH,
     "fragment": PUT.replace(b"framing", b"framing#\xc3\xa9") + LENGTH,
-    "upgrade offer": PUT + b"Connection: Upgrade\r\nUpgrade: h2c\r\n" + LENGTH,
-    "upgrade offer, chunked": PUT + b"Connection: Upgrade\r\nUpgrade: h2c\r\n"
-                              b"Transfer-Encoding: Chunked\r\n\r\n" + CHUNKS,
+    "upgrade offer": PUT + UPGRADE + LENGTH,
+    "upgrade offer, chunked": PUT + UPGRADE + b"Transfer-Encoding: Chunked\r\n\r\n" + CHUNKS,
     "chunk extensions": CHUNKED + b'2;a=b\r\nhe\r\n03 ;c="d e"\r\nllo\r\n0;f\r\n\r\n',
     "padded chunk size": CHUNKED + b"5  \r\nhello\r\n0\r\n\r\n",
     "ignored trailers": CHUNKED + b"5\r\nhello\r\n0\r\nX-Sum: 1\r\nRukun-Ttl-Ms: x\r\n\r\n",
@@ -78,8 +79,8 @@ def test_unambiguous_request_is_served(node, name, is_split):
 
 
 REJECTED = {
-    "length, then coding": PUT + b"Content-Length: 5\r\nTransfer-Encoding: chunked\r\n\r\n" + CHUNKS,
-    "coding, then length": PUT + b"Transfer-Encoding: chunked\r\nContent-Length: 5\r\n\r\n" + CHUNKS,
+    "length, then coding": PUT + b"Content-Length: 5\r\n" + CODING + b"\r\n" + CHUNKS,
+    "coding, then length": PUT + CODING + b"Content-Length: 5\r\n\r\n" + CHUNKS,
     "different lengths": PUT + b"Content-Length: 4\r\n" + LENGTH,
     "repeated length": PUT + b"Content-Length: 5\r\n" + LENGTH,
     "list of lengths": PUT + b"Content-Length: 5, 5\r\n\r\nhello",
@@ -97,7 +98,7 @@ REJECTED = {
     "NUL": PUT + b"X-Note: a\0b\r\n" + LENGTH,
     "unknown coding": PUT + b"Transfer-Encoding: identity\r\n\r\n",
     "two codings": PUT + b"Transfer-Encoding: gzip, chunked\r\n\r\n" + CHUNKS,
-    "repeated coding": PUT + b"Transfer-Encoding: chunked\r\n" * 2 + b"\r\n" + CHUNKS,
+    "repeated coding": PUT + CODING * 2 + b"\r\n" + CHUNKS,
     "empty coding": PUT + b"Transfer-Encoding:\r\n\r\n",
     "chunks in HTTP/1.0": CHUNKED.replace(b"1.1", b"1.0\r\nConnection: keep-alive") + CHUNKS,
     "chunk size with prefix": CHUNKED + b"0x" + CHUNKS,
@@ -143,7 +144,8 @@ def test_half_closed_client_gets_every_response_in_order(node, size, count):
     for number, value in enumerate(values):
         assert node.request("PUT", f"/raw/cache/-/{number}", value).status == 200
     with connect(node) as sock:
-        sock.sendall(b"".join(b"GET /raw/cache/-/%d HTTP/1.1\r\n\r\n" % (i % 2) for i in range(count)))
+        request = b"GET /raw/cache/-/%d HTTP/1.1\r\n\r\n"
+        sock.sendall(b"".join(request % (i % 2) for i in range(count)))
         sock.shutdown(socket.SHUT_WR)
         time.sleep(0.2)
         assert [body for _, _, body in read_responses(sock)] == (values * count)[:count]
@@ -151,7 +153,8 @@ def test_half_closed_client_gets_every_response_in_order(node, size, count):
 
 def test_reset_frees_a_half_closed_connection_with_unsent_output(node):
     def sockets():
-        return sum(path.is_socket() for path in pathlib.Path(f"/proc/{node.process.pid}/fd").iterdir())
+        descriptors = pathlib.Path(f"/proc/{node.process.pid}/fd")
+        return sum(path.is_socket() for path in descriptors.iterdir())
 
     node.request("PUT", "/raw/cache/-/large", b"x" * 900_000)
     with connect(node) as sock:

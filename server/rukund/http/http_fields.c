@@ -135,6 +135,7 @@ static bool is_asked(const struct http_request *in, const char *name, bool is_pa
 {
     for (uint32_t i = 0; i < in->asked_count; i++)
         if (in->asked[i].is_parameter == is_parameter &&
+            (in->asked[i].name[0] | 0x20) == (name[0] | 0x20) && /* saves most calls */
             (is_parameter ? strcmp(in->asked[i].name, name)
                           : strcasecmp(in->asked[i].name, name)) == 0)
             return true;
