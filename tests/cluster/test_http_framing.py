@@ -163,3 +163,14 @@ def test_reset_frees_a_half_closed_connection_with_unsent_output(node):
         time.sleep(0.5)
         before = sockets()
     wait_until(lambda: sockets() < before, 10, "the node closes its socket")
+
+
+def test_pipelined_long_poll_ends_when_the_client_leaves(node):
+    """The client's input ends while an earlier request is still being served."""
+    node.request("PUT", "/raw/cache/-/large", b"x" * 900_000)
+    with connect(node) as sock:
+        sock.sendall(b"GET /raw/cache/-/large HTTP/1.1\r\n\r\n" * 20
+                     + b"POST /raw/consume/empty?wait_ms=60000 HTTP/1.1\r\n\r\n")
+        sock.shutdown(socket.SHUT_WR)
+        time.sleep(0.2)
+        assert len(read_responses(sock)) == 20
