@@ -47,6 +47,47 @@ static void test_each_kind_of_framing(void **state)
           "ab0123456789");
 }
 
+static void test_interim_responses_are_skipped(void **state)
+{
+    (void)state;
+    check("HTTP/1.1 100 Continue\r\nContent-Length: 0\r\n\r\n"
+          "HTTP/1.1 103 Early Hints\r\nLink: </a>\r\n\r\nHTTP/1.1 200 OK\r\n\r\nab",
+          RK_GET_BODY_UNTIL_CLOSE, 200, "ab");
+}
+
+static void test_some_statuses_have_no_body(void **state)
+{
+    (void)state;
+    check("HTTP/1.1 204 No Content\r\n\r\n", RK_GET_DONE, 204, "");
+    check("HTTP/1.1 304 Not Modified\r\nContent-Length: 2\r\n\r\n", RK_GET_DONE, 304, "");
+}
+
+static void test_case_and_spaces_that_proxies_use(void **state)
+{
+    (void)state;
+    check("HTTP/1.1 200 OK\r\nTransfer-Encoding: Chunked \r\n\r\n2\r\nab\r\n0\r\n\r\n",
+          RK_GET_DONE, 200, "ab");
+    check(CHUNKED "1  \r\na\r\n1\t;x\r\nb\r\n0 \r\n\r\n", RK_GET_DONE, 200, "ab");
+    check("HTTP/1.1 200 OK\r\nContent-Length:\t2 \r\n\r\nab", RK_GET_DONE, 200, "ab");
+}
+
+static void test_invalid_lengths(void **state)
+{
+    static const char *const lengths[] = {"-1", "+1", "",
+                                          "x",  "1x", "99999999999999999999"};
+    char text[128];
+    (void)state;
+    for (size_t i = 0; i < sizeof(lengths) / sizeof(lengths[0]); i++) {
+        (void)snprintf(text, sizeof(text), "HTTP/1.1 200 OK\r\nContent-Length: %s\r\n\r\n",
+                       lengths[i]);
+        check(text, RK_GET_HEADERS, 200, "invalid HTTP response: malformed Content-Length");
+        (void)snprintf(text, sizeof(text), CHUNKED "%s\r\n", lengths[i]);
+        check(text, RK_GET_CHUNK_SIZE, 200, "invalid HTTP response: malformed chunk");
+    }
+    check(CHUNKED "1\r\nab\r\n0\r\n\r\n", RK_GET_CHUNK_END, 200,
+          "invalid HTTP response: malformed chunk");
+}
+
 static void test_a_truncated_response_is_not_done(void **state)
 {
     (void)state;
@@ -90,6 +131,10 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_each_kind_of_framing),
+        cmocka_unit_test(test_interim_responses_are_skipped),
+        cmocka_unit_test(test_some_statuses_have_no_body),
+        cmocka_unit_test(test_case_and_spaces_that_proxies_use),
+        cmocka_unit_test(test_invalid_lengths),
         cmocka_unit_test(test_a_truncated_response_is_not_done),
         cmocka_unit_test(test_invalid_responses),
         cmocka_unit_test(test_only_headers_may_exceed_the_line_limit),

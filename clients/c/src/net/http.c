@@ -1,5 +1,6 @@
 #include "net/http.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
@@ -18,14 +19,32 @@ size_t rk_get_format(char out[RK_GET_REQUEST_SIZE], const char *address, const c
         address, safe[0] != '\0' ? "\r\nAuthorization: Bearer " : "", safe);
 }
 
-static void parse_header(struct rk_get_response *response, const char *line)
+/* Returns the text after the number and its trailing spaces, or NULL if it is invalid. */
+static const char *take_size(uint64_t *out, const char *text, int base)
 {
-    if (strncasecmp(line, "Transfer-Encoding:", 18) == 0) {
-        response->is_chunked = strstr(line, "chunked") != NULL;
-    } else if (strncasecmp(line, "Content-Length:", 15) == 0) {
-        response->has_length = true;
-        response->left_size = strtoull(line + 15, NULL, 10);
-    } else if (line[0] == '\0') {
+    char *end;
+    text += strspn(text, " \t");
+    *out = strtoull(text, &end, base);
+    if (!isxdigit((unsigned char)text[0]) || end == text || *out == UINT64_MAX) return NULL;
+    return end + strspn(end, " \t");
+}
+
+static bool has_chunked(const char *codings)
+{
+    for (; *codings != '\0'; codings++)
+        if (strncasecmp(codings, "chunked", 7) == 0) return true;
+    return false;
+}
+
+/* RFC 9112, section 6.3. */
+static void end_headers(struct rk_get_response *response)
+{
+    if (response->status / 100 == 1) { /* an interim response precedes the final one */
+        response->is_chunked = response->has_length = false;
+        response->state = RK_GET_STATUS_LINE;
+    } else if (response->status == 204 || response->status == 304) {
+        response->state = RK_GET_DONE;
+    } else {
         response->state = response->is_chunked      ? RK_GET_CHUNK_SIZE
                           : !response->has_length   ? RK_GET_BODY_UNTIL_CLOSE
                           : response->left_size > 0 ? RK_GET_BODY
@@ -33,9 +52,25 @@ static void parse_header(struct rk_get_response *response, const char *line)
     }
 }
 
+static const char *parse_header(struct rk_get_response *response, const char *line)
+{
+    if (strncasecmp(line, "Transfer-Encoding:", 18) == 0) {
+        response->is_chunked = has_chunked(line + 18);
+    } else if (strncasecmp(line, "Content-Length:", 15) == 0) {
+        const char *rest = take_size(&response->left_size, line + 15, 10);
+        if (rest == NULL || *rest != '\0')
+            return "invalid HTTP response: malformed Content-Length";
+        response->has_length = true;
+    } else if (line[0] == '\0') {
+        end_headers(response);
+    }
+    return NULL;
+}
+
 static const char *parse_line(struct rk_get_response *response, const char *line)
 {
-    char *end;
+    static const char malformed[] = "invalid HTTP response: malformed chunk";
+    const char *rest;
     switch (response->state) {
     case RK_GET_STATUS_LINE:
         response->is_http_1_0 = strncmp(line, "HTTP/1.0 ", 9) == 0;
@@ -44,14 +79,16 @@ static const char *parse_line(struct rk_get_response *response, const char *line
         response->status = (int)strtol(line + 9, NULL, 10);
         response->state = RK_GET_HEADERS;
         return NULL;
-    case RK_GET_HEADERS: parse_header(response, line); return NULL;
+    case RK_GET_HEADERS: return parse_header(response, line);
     case RK_GET_CHUNK_SIZE: /* RFC 9112, section 7.1 */
-        response->left_size = strtoull(line, &end, 16);
-        if (end == line || (*end != '\0' && *end != ';'))
-            return "invalid HTTP response: malformed chunk";
+        rest = take_size(&response->left_size, line, 16);
+        if (rest == NULL || (*rest != '\0' && *rest != ';')) return malformed;
         response->state = response->left_size > 0 ? RK_GET_BODY : RK_GET_DONE;
         return NULL;
-    default: response->state = RK_GET_CHUNK_SIZE; return NULL;
+    default:
+        if (line[0] != '\0') return malformed;
+        response->state = RK_GET_CHUNK_SIZE;
+        return NULL;
     }
 }
 
