@@ -79,6 +79,30 @@ static const char *host_to_bind(const struct rk_address *address)
     return has_ipv6() ? "::" : "0.0.0.0";
 }
 
+static void log_failure(const struct rk_listener *listener, const char *address,
+                        const char *reason)
+{
+    rk_log_event(listener->services->log, RK_LOG_ERROR, "cannot listen",
+                 RK_LOG_TEXT("for", listener->protocol->name),
+                 RK_LOG_TEXT("address", address), RK_LOG_TEXT("reason", reason));
+}
+
+/* Parses the address into listener->bound. config.c makes the same checks earlier, but only
+ * for the settings that it lists. No protocol may expose an unsecured node. */
+static bool check_address(struct rk_listener *listener, const char *text)
+{
+    const struct rk_config *config = listener->services->config;
+    const char *reason = NULL;
+    if (rk_address_parse(&listener->bound, text) != RK_OK)
+        reason = "not a valid HOST:PORT address";
+    else if (!config->insecure && !rk_address_is_loopback(&listener->bound) &&
+             rk_config_open_needs(config) != NULL)
+        reason = "the address is reachable from other machines; enable TLS and "
+                 "authentication, or pass --insecure";
+    if (reason != NULL) log_failure(listener, text, reason);
+    return reason == NULL;
+}
+
 /* Returns the socket, or -1 after logging the reason. */
 static int bind_address(struct rk_listener *listener, const char *text)
 {
@@ -89,7 +113,7 @@ static int bind_address(struct rk_listener *listener, const char *text)
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *found = NULL;
     const char *reason = NULL;
     int fd = -1;
-    if (rk_address_parse(address, text) != RK_OK) return -1; /* checked with the settings */
+    if (!check_address(listener, text)) return -1;
     (void)snprintf(port, sizeof(port), "%u", (unsigned)address->port);
     int result = getaddrinfo(host_to_bind(address), port, &hints, &found);
     if (result != 0) {
@@ -100,8 +124,7 @@ static int bind_address(struct rk_listener *listener, const char *text)
         freeaddrinfo(found);
     }
     if (reason != NULL) {
-        rk_log_event(log, RK_LOG_ERROR, "cannot listen", RK_LOG_TEXT("for", what),
-                     RK_LOG_TEXT("address", text), RK_LOG_TEXT("reason", reason));
+        log_failure(listener, text, reason);
         return -1;
     }
     struct sockaddr_storage bound;

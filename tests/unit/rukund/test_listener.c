@@ -344,6 +344,15 @@ static void test_an_empty_address_disables_a_row(void **state)
     assert_null(rk_listeners_find(node.listeners, &unused));
 }
 
+static void test_a_public_address_must_be_secured(void **state)
+{
+    const struct rk_listener_options public = {&echo_protocol, "0.0.0.0:0", "n1:1", "", 0};
+    (void)state;
+    open_node(false);
+    assert_false(rk_listeners_bind(node.listeners, &public));
+    assert_int_equal(node.log.lines[RK_LOG_ERROR], 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -357,6 +366,7 @@ int main(void)
         cmocka_unit_test_teardown(test_shutdown, tear_down),
         cmocka_unit_test_teardown(test_metrics_are_labelled_by_the_row, tear_down),
         cmocka_unit_test_teardown(test_an_empty_address_disables_a_row, tear_down),
+        cmocka_unit_test_teardown(test_a_public_address_must_be_secured, tear_down),
     };
     (void)signal(SIGPIPE, SIG_IGN);
     return cmocka_run_group_tests(tests, NULL, NULL);
