@@ -51,7 +51,7 @@ def test_nothing_refers_to_a_deprecated_schema(api):
 
 
 def test_each_path_that_the_node_serves_is_described(api):
-    served = {path for source in (ROOT / "server/rukund").glob("http*.c")
+    served = {path for source in (ROOT / "server/rukund/http").glob("http*.c")
               for path in re.findall(r'"(/[a-z./_]*)"', source.read_text())} - {"/v1/"}
     assert {"/raw/cache/", "/events", "/ui/login"} <= served
     for path in served:  # One that ends in a slash is a prefix.
