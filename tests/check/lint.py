@@ -15,6 +15,8 @@ from tree import Finding, Tree
 
 OLDER = "tests/check/unlinted.txt"
 DATA = ("tests/released/api/rukun-0.1.0.h",)  # a copy of what was released
+#: What CMake passes to single files.
+OWN_FLAGS = {"tests/unit/api/test_wide_fields.c": ("-Itests/unit/api/wide",)}
 LINE = re.compile(r"^(?P<path>[^:\s]+):(?P<line>\d+):(?:\d+:)?\s*(?P<text>.*)$")
 PACKAGES = {"flake8": "flake8", "mypy": "mypy", "shellcheck": "shellcheck",
             "luacheck": "lua-check", "clang-tidy-14": "clang-tidy-14"}
@@ -47,8 +49,10 @@ def commands(tree: Tree) -> Iterator[list[str]]:
     if python:
         yield ["flake8", *python]
     # mypy rejects two modules with one name, so each project's setup.py gets its own run.
+    # Those files expect no stubs for setuptools, which some machines have installed.
     setups = [path for path in sources if path.endswith("/setup.py")]
-    for group in ([path for path in sources if path not in setups], *([path] for path in setups)):
+    others = [path for path in sources if path not in setups]
+    for group in (others, *(["--no-site-packages", path] for path in setups)):
         if group:
             yield ["mypy", "--strict", "--no-error-summary", "--no-color-output",
                    "--cache-dir=/dev/null", "--follow-imports=silent", *group]
@@ -60,7 +64,8 @@ def commands(tree: Tree) -> Iterator[list[str]]:
              *(f"-I{folder}" for folder in INCLUDED)]
     for path in files.get("c", []):
         if path.startswith(("core/", "server/", "clients/", "tests/")):
-            yield ["clang-tidy-14", "--quiet", path, "--", *flags, f"-I{os.path.dirname(path)}",
+            yield ["clang-tidy-14", "--quiet", path, "--", *OWN_FLAGS.get(path, ()), *flags,
+                   f"-I{os.path.dirname(path)}", '-DRK_TEST_DIR="."',
                    "-DRUKUN_HEADER=<rukun.h>", '-DRK_VERSION="0"', "-Itests", "-Itests/unit"]
 
 

@@ -42,7 +42,8 @@ def setting(name):
 
 def from_constants():
     request, table = constants("core/api/request.h"), constants("core/api/table.h")
-    queues, caches = constants("core/state/queues/queues.h"), constants("core/state/caches/caches.h")
+    queues = constants("core/state/queues/queues.h")
+    caches = constants("core/state/caches/caches.h")
     machine, tokens = constants("core/state/machine.h"), constants("core/state/tokens.h")
     shard, pressure = constants("server/host/shard/shard.h"), "server/host/node/pressure.c"
     client = constants("clients/c/src/internal.h")
@@ -82,7 +83,8 @@ def from_constants():
         "Requests in flight per RPC": setting("max_in_flight")[:1],
         "Requests in flight per node": shard("RK_HOST_CALLS_MAX"),
         "Waiting requests": shard("RK_HOST_WAITS_MAX"),
-        "Locks, topics or caches": [constant("server/rukund/runtime/events.h", "RK_WISH_NAMES_MAX")],
+        "Locks, topics or caches": [
+            constant("server/rukund/runtime/events.h", "RK_WISH_NAMES_MAX")],
         "Clock offset": [constant("server/host/node/node_internal.h", "RK_HOST_CLOCK_MAX_MS")],
         "Tokens": tokens("RK_TOKENS_MAX"),
         "Roles": tokens("RK_ROLES_MAX"),
