@@ -223,7 +223,7 @@ def test_long_poll_gets_a_problem_document_when_its_node_stops(fresh, tmp_path, 
     assert b'"retryable":true' in curl.body()
 
 
-@pytest.mark.parametrize("variant", ["nginx", "haproxy"])
+@pytest.mark.parametrize("variant", ["nginx", "nginx-http-1.0", "haproxy"])
 def test_interrupted_snapshot_is_an_error(fresh, tmp_path, variant):
     stopping = fresh(size=1).wait_ready()["n1"]
     for index in range(32):  # more than the socket buffers hold

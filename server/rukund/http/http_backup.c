@@ -18,6 +18,7 @@ static void on_cancel(struct http_request *in)
         rk_log_line(in->http->services->log, RK_LOG_WARN,
                     "backup failed: the client disconnected");
     end_backup(in);
+    if (in->has_begun && !in->is_chunked) rk_http_abort(in, true); /* see fail() */
 }
 
 static void on_drained(struct http_request *in)
