@@ -3,6 +3,7 @@
 import contextlib
 import http.client
 import json
+import mmap
 import pathlib
 import socket
 import time
@@ -174,3 +175,36 @@ def test_pipelined_long_poll_ends_when_the_client_leaves(node):
         sock.shutdown(socket.SHUT_WR)
         time.sleep(0.2)
         assert len(read_responses(sock)) == 20
+
+
+@pytest.mark.parametrize("padding", [0, 4_000_000])
+def test_client_that_leaves_is_not_granted_the_lock(node, padding):
+    """A large body is decoded on another thread, so the client is gone before the wait begins."""
+    lock = {"resource": f"left{padding}", "owner": "holder"}
+    assert node.post("/lock/acquire", lock).status == 200
+    body = json.dumps({**lock, "owner": "gone", "wait_ms": 20000}).encode() + b" " * padding
+    with connect(node) as sock:
+        sock.sendall(b"POST /lock/acquire HTTP/1.1\r\nContent-Length: %d\r\n\r\n%s"
+                     % (len(body), body))
+        sock.shutdown(socket.SHUT_WR)
+        assert read_responses(sock) == []
+    assert node.post("/lock/release", lock).status == 200
+    assert node.post("/lock/acquire", {**lock, "owner": "next"}).status == 200
+
+
+def test_rejected_body_is_freed_while_its_client_stays_connected(node):
+    def resident():
+        pages = pathlib.Path(f"/proc/{node.process.pid}/statm").read_text().split()[1]
+        return int(pages) * mmap.PAGESIZE
+
+    if "libasan" in pathlib.Path(f"/proc/{node.process.pid}/maps").read_text() or SLOW > 1:
+        pytest.skip("sanitizers keep freed memory")
+    before = resident()
+    with contextlib.ExitStack() as stack:
+        socks = [stack.enter_context(connect(node)) for _ in range(16)]
+        for count, sock in enumerate(socks, 1):
+            sock.sendall(CHUNKED + b"7a1200\r\n" + b"x" * 8_000_000 + b"\r\n7a1200\r\n")
+            assert read_responses(sock)[0][0] == 413
+            for earlier in socks[:count]:
+                earlier.sendall(b"x")
+        wait_until(lambda: resident() - before < 64 << 20, 3, "the node frees the bodies")

@@ -377,3 +377,36 @@ def test_answers_take_no_detour(node, authority):
 def metric(node, context, name):
     lines = get(node, context, "/metrics")[1].decode().splitlines()
     return sum(float(line.rsplit(" ", 1)[1]) for line in lines if line.startswith(name))
+
+
+def test_first_byte_timeout_ends_with_the_handshake(node, authority):
+    """Connection pools open connections before they have a request to send."""
+    address = node.http.rsplit(":", 1)
+    with context_of(authority).wrap_socket(socket.create_connection(address, 30),
+                                           server_hostname=address[0]) as idle:
+        time.sleep(0.5)
+        with socket.create_connection(address, 30) as silent:
+            assert silent.recv(1) == b""
+        idle.sendall(b"GET /livez HTTP/1.1\r\n\r\n")
+        assert idle.recv(100).startswith(b"HTTP/1.1 200 ")
+
+
+def test_close_notify_without_fin_closes_after_the_response(node, authority):
+    address = node.http.rsplit(":", 1)
+    incoming, outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
+    tls = context_of(authority).wrap_bio(incoming, outgoing, server_hostname=address[0])
+    with socket.create_connection(address, 20) as sock:
+        while True:
+            try:
+                tls.do_handshake()
+                break
+            except ssl.SSLWantReadError:
+                sock.sendall(outgoing.read())
+                incoming.write(sock.recv(65536))
+        tls.write(b"PUT /raw/cache/-/notify HTTP/1.1\r\nContent-Length: 1\r\n\r\nx")
+        with pytest.raises(ssl.SSLWantReadError):
+            tls.unwrap()
+        sock.sendall(outgoing.read())
+        while data := sock.recv(65536):
+            incoming.write(data)
+    assert tls.read().startswith(b"HTTP/1.1 200 ")

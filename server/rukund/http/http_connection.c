@@ -204,6 +204,7 @@ static void close_or_linger(struct http_connection *connection)
     bool lingers = (connection->has_unread_input || connection->base.stream.in.size > 0) &&
                    http->linger_count < LINGER_COUNT_MAX;
     rk_stream_finish(&connection->base.stream);
+    rk_http_parser_reset(&connection->parser); /* no memory limit counts its body now */
     connection->state = lingers ? HTTP_LINGERING : HTTP_CLOSED;
     connection->linger_until_us = rk_clock_us() + LINGER_US;
     http->linger_count += lingers;
@@ -231,13 +232,25 @@ static void on_accepted(struct rk_connection *base)
     rk_http_parser_init(&connection->parser,
                         base->listener->services->config->max_header_bytes);
     start_request(connection);
-    rk_connection_set_timeout(base, base->stream.door != NULL ? FIRST_BYTE_MS : IDLE_MS);
+    connection->is_new = base->stream.door != NULL;
+    rk_connection_set_timeout(base, connection->is_new ? FIRST_BYTE_MS : IDLE_MS);
+}
+
+/* A client that began a TLS handshake has sent its first byte, and is merely idle. */
+static bool on_timed_out(struct rk_connection *base)
+{
+    struct http_connection *connection = connection_of(base);
+    if (!connection->is_new || base->stream.door != NULL) return false;
+    connection->is_new = false;
+    rk_connection_set_timeout(base, IDLE_MS - FIRST_BYTE_MS);
+    return true;
 }
 
 static size_t on_read(struct rk_connection *base, struct rk_slice input)
 {
     struct http_connection *connection = connection_of(base);
     size_t size = input.size;
+    connection->is_new = false;
     if (connection->state >= HTTP_CLOSING) return discard(connection, size);
     if (is_blocked(connection)) {
         connection->backlog = size;
@@ -365,6 +378,7 @@ const struct rk_protocol rk_http_protocol = {
     .flow = flow,
     .drained = on_drained,
     .input_ended = on_input_ended,
+    .timed_out = on_timed_out,
     .login_ready = on_login_ready,
     .closed = on_closed,
 };

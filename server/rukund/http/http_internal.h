@@ -91,6 +91,7 @@ struct http_connection {
     enum http_state state;
     char *token;    /* the last valid one, or NULL; owned */
     size_t backlog; /* bytes of pipelined input that wait for the current response */
+    bool is_new;    /* the timer is the one for the first byte */
     bool has_unread_input;
     size_t discarded_size;
     uint64_t linger_until_us;

@@ -77,6 +77,7 @@ static void on_read(struct rk_conversion *conversion)
         rk_access_logout(&in->login); /* it stays valid during this event */
         rk_reactor_touch(in->http->services->reactor);
         go_on(in, &reading->request, reading->status, &reading->error);
+        rk_connection_update(&in->connection->base); /* the client may have left */
     }
     reading->buffers->under_way -= reading->conversion.copy_size;
     rk_buf_fini(&reading->body);

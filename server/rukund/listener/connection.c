@@ -73,6 +73,9 @@ static void on_timeout(evutil_socket_t fd, short what, void *context)
     struct rk_connection *connection = context;
     (void)fd;
     (void)what;
+    if (!connection->is_closing && connection->protocol->timed_out != NULL &&
+        connection->protocol->timed_out(connection))
+        return;
     if (connection->is_closing && connection->protocol != &rejected)
         (void)setsockopt(connection->stream.fd, SOL_SOCKET, SO_LINGER, &reset,
                          sizeof(reset));
@@ -188,6 +191,8 @@ static void on_gone(struct rk_stream *stream, int error_number)
     } else if (error_number == 0 && protocol->input_ended != NULL &&
                protocol->input_ended(connection)) {
         connection->is_input_ended = true;
+        /* A close_notify without a FIN would not make the socket readable again. */
+        (void)shutdown(stream->fd, SHUT_RD);
         rk_stream_hold(stream);
     } else {
         rk_connection_close(connection, true);

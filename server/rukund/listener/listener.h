@@ -67,6 +67,9 @@ struct rk_protocol {
     /* Optional. The client stopped sending. Return true to keep the connection until the
      * next rk_connection_update, after which the end of input is reported again. */
     bool (*input_ended)(struct rk_connection *connection);
+    /* Optional. The time of rk_connection_set_timeout is up. Return true to keep the
+     * connection. */
+    bool (*timed_out)(struct rk_connection *connection);
     /* Optional. The wait of rk_connection_login is over. Buffered input is offered to
      * `read` again in any case. */
     void (*login_ready)(struct rk_connection *connection);
