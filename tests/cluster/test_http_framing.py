@@ -208,3 +208,21 @@ def test_rejected_body_is_freed_while_its_client_stays_connected(node):
             for earlier in socks[:count]:
                 earlier.sendall(b"x")
         wait_until(lambda: resident() - before < 64 << 20, 3, "the node frees the bodies")
+
+
+@pytest.mark.parametrize("is_batch", [False, True])
+def test_client_may_send_all_requests_before_it_reads(node, is_batch):
+    """Requests and responses both exceed the socket buffers."""
+    value = b"x" * 900_000
+    assert node.request("PUT", "/raw/cache/-/large", value).status == 200
+    read = b"GET /raw/cache/-/large HTTP/1.1\r\n\r\n"
+    if is_batch:
+        body = b'{"keys":["large","none"]}'
+        read = (b"POST /cache/get HTTP/1.1\r\nAccept: application/msgpack\r\n"
+                b"Content-Length: %d\r\n\r\n%s" % (len(body), body))
+    write = PUT + b"Content-Length: %d\r\n\r\n%s" % (len(value), value)
+    with connect(node) as sock:
+        sock.sendall(read * 15 + write * 15 + GET)
+        responses = read_responses(sock)
+    assert [status for status, _, _ in responses] == [200] * 31
+    assert all(value in body for _, _, body in responses[:15] + responses[30:])

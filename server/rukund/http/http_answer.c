@@ -95,6 +95,7 @@ static void send_piece(struct http_answer *answer)
     }
     stream->is_busy = rk_answers_wait(&answer->answers);
     if (rk_stream_pending(stream) > 0) rk_stream_touch(stream);
+    rk_connection_update(&in->connection->base);
     if (stream->is_busy) return;
     answer_free(in);
     rk_http_end(in);

@@ -11,6 +11,7 @@
 enum {
     IDLE_MS = 120000,
     FIRST_BYTE_MS = 10000, /* on a port with TLS */
+    READ_AHEAD_MAX = 32 << 20,
     LINGER_COUNT_MAX = 64,
     LINGER_IDLE_MS = 5000,
     LINGER_US = 30000000,
@@ -262,7 +263,17 @@ static size_t on_read(struct rk_connection *base, struct rk_slice input)
     return size - input.size;
 }
 
-/* Pausing costs system calls, so a little pipelined input is read ahead. */
+/* Pausing costs system calls, so a little pipelined input is read ahead. While output is
+ * backed up, the client may be blocked in a send and not read until that returns, so more
+ * is read if it does not take buffer space from others. */
+static size_t read_ahead_size(const struct rk_connection *base)
+{
+    const struct rk_buffers *buffers = base->listener->services->buffers;
+    bool is_backed_up = rk_stream_pending(&base->stream) > RK_BUFFERS_SMALL;
+    return is_backed_up && buffers->size < buffers->limit / 8 ? READ_AHEAD_MAX
+                                                              : RK_BUFFERS_REQUEST;
+}
+
 static enum rk_flow flow(struct rk_connection *base)
 {
     const struct http_connection *connection = connection_of(base);
@@ -270,7 +281,7 @@ static enum rk_flow flow(struct rk_connection *base)
     if (base->is_input_ended &&
         (connection->state == HTTP_SERVING || rk_stream_pending(&base->stream) > 0))
         return RK_FLOW_PAUSE;
-    return connection->backlog >= RK_BUFFERS_REQUEST ? RK_FLOW_PAUSE : RK_FLOW_READ;
+    return connection->backlog >= read_ahead_size(base) ? RK_FLOW_PAUSE : RK_FLOW_READ;
 }
 
 static bool on_drained(struct rk_connection *base)

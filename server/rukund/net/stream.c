@@ -54,16 +54,13 @@ static void show_input(struct rk_stream *stream)
 {
     if (stream->in.size == 0 || stream->is_paused) return;
     stream->in_wanted = 0;
-    size_t used = stream->handler->data(stream, rk_buf_slice(&stream->in));
+    size_t size = stream->in.size - stream->in_at;
+    size_t used =
+        stream->handler->data(stream, rk_slice_of(stream->in.data + stream->in_at, size));
     if (!rk_stream_is_open(stream) || used == 0) return;
-    RK_ASSERT(used <= stream->in.size);
-    size_t left = stream->in.size - used;
-    if (left == 0) {
-        give_back(stream, &stream->in);
-    } else {
-        memmove(stream->in.data, stream->in.data + used, left);
-        stream->in.size = left;
-    }
+    RK_ASSERT(used <= size);
+    stream->in_at = used < size ? stream->in_at + used : 0;
+    if (used == size) give_back(stream, &stream->in);
     note_size(stream, true);
 }
 
@@ -129,6 +126,11 @@ static size_t chunk_of(const struct rk_stream *stream)
 static void receive(struct rk_stream *stream)
 {
     if (!shake(stream)) return;
+    if (stream->in_at > 0) {
+        stream->in.size -= stream->in_at;
+        memmove(stream->in.data, stream->in.data + stream->in_at, stream->in.size);
+        stream->in_at = 0;
+    }
     if (stream->account.resume != NULL &&
         !rk_account_may_read(&stream->account, stream->in.size + stream->held_size)) {
         rk_stream_pause(stream);

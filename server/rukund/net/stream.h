@@ -64,6 +64,7 @@ struct rk_stream {
     struct rk_tls_link *tls;           /* NULL: plain text */
     const struct rk_stream_door *door; /* until the first bytes came, or NULL */
     struct rk_buf in;
+    size_t in_at;     /* bytes of `in` that are consumed; the next read drops them */
     size_t in_wanted; /* the handler may say how large the buffer has to become */
     size_t held_size; /* in the handler's own buffers; it counts like `in` */
     struct rk_prefault prefault; /* for a copy of the first message of `in` */
