@@ -50,7 +50,7 @@ def commands(tree: Tree) -> Iterator[list[str]]:
         yield ["flake8", *python]
     # mypy rejects two modules with one name, so each project's setup.py gets its own run.
     # Those files expect no stubs for setuptools, which some machines have installed.
-    setups = [path for path in sources if path.endswith("/setup.py")]
+    setups = [path for path in sources if os.path.basename(path) == "setup.py"]
     others = [path for path in sources if path not in setups]
     for group in (others, *(["--no-site-packages", path] for path in setups)):
         if group:
