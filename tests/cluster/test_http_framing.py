@@ -7,6 +7,7 @@ import mmap
 import pathlib
 import socket
 import time
+import urllib.parse
 
 import pytest
 
@@ -226,3 +227,15 @@ def test_client_may_send_all_requests_before_it_reads(node, is_batch):
         responses = read_responses(sock)
     assert [status for status, _, _ in responses] == [200] * 31
     assert all(value in body for _, _, body in responses[:15] + responses[30:])
+
+
+@pytest.mark.parametrize("name, status", [("größe", 200), ("order/id[0]", 200), ("a b", 400)])
+def test_the_name_of_a_message_header_need_not_be_a_token(node, name, status):
+    with connect(node) as sock:
+        sock.sendall(f"POST /raw/queue/named HTTP/1.1\r\nRukun-Header-{name}: 1\r\n"
+                     "Connection: close\r\n".encode() + LENGTH)
+        assert read_responses(sock)[0][0] == status
+    if status == 200:
+        with connect(node) as sock:
+            sock.sendall(b"POST /raw/consume/named HTTP/1.1\r\nConnection: close\r\n\r\n")
+            assert urllib.parse.unquote(read_responses(sock)[0][1]["Rukun-Headers"]) == f"{name}=1"

@@ -9,6 +9,8 @@ enum state { HEAD, DATA, CHUNK_SIZE, CHUNK_END, TRAILERS, COMPLETE };
 
 enum { KEEP_SIZE = 4 << 10 }; /* larger buffers are freed between requests */
 
+static const char MESSAGE_HEADER[] = "rukun-header-";
+
 static int on_name(llhttp_t *llhttp, const char *text, size_t size)
 {
     struct rk_http_parser *parser = llhttp->data;
@@ -101,6 +103,29 @@ static void terminate_headers(struct rk_http_parser *parser)
     }
 }
 
+/* The NAME in Rukun-Header-NAME may have any visible characters, but llhttp accepts only
+ * tokens. It parses the lines with letters in place of each NAME, which is then restored.
+ */
+static bool feed_headers(struct rk_http_parser *parser, uint8_t *text, size_t size)
+{
+    if (!parser->has_message_header) return feed(parser, text, size);
+    struct rk_buf original;
+    rk_buf_init(&original);
+    rk_buf_append(&original, text, size);
+    if (original.is_failed) return false;
+    for (size_t at = 1; at < size; at++) {
+        if (text[at - 1] != '\n' ||
+            !starts_with(rk_slice_of(text + at, size - at), MESSAGE_HEADER))
+            continue;
+        for (; text[at] > ' ' && text[at] != ':'; at++)
+            text[at] = 'x';
+    }
+    bool is_valid = feed(parser, text, size);
+    memcpy(text, original.data, size);
+    rk_buf_fini(&original);
+    return is_valid;
+}
+
 static enum rk_http_event parse_head(struct rk_http_parser *parser)
 {
     llhttp_t *llhttp = &parser->llhttp;
@@ -115,7 +140,8 @@ static enum rk_http_event parse_head(struct rk_http_parser *parser)
     if (method > HTTP_TRACE && method != HTTP_PATCH) return RK_HTTP_BAD_METHOD;
     /* llhttp 9 rejects targets that clients do send, such as unescaped UTF-8. */
     if (!feed(parser, method == HTTP_CONNECT ? "x" : "/", 1) ||
-        !feed(parser, version, parser->head.size - (size_t)(version - line)))
+        !feed_headers(parser, (uint8_t *)version,
+                      parser->head.size - (size_t)(version - line)))
         return RK_HTTP_MALFORMED;
     terminate_headers(parser);
     *version = '\0';
@@ -168,6 +194,7 @@ static enum rk_http_event add_line(struct rk_http_parser *parser, struct rk_slic
         rk_buf_u8(lines, ' ');
     } else {
         parser->may_be_folded = !is_request_line && !is_end;
+        parser->has_message_header |= starts_with(line, MESSAGE_HEADER);
         if (is_request_line) parser->request_line_size = line.size;
         if (parser->may_be_folded && !check_framing(parser, line))
             return RK_HTTP_BAD_FRAMING;

@@ -50,8 +50,9 @@ struct rk_http_parser {
     llhttp_t llhttp;
     size_t head_size, request_line_size;
     uint8_t state;
-    bool has_framing;   /* a Content-Length or Transfer-Encoding header was seen */
-    bool may_be_folded; /* the last line may have a continuation line */
+    bool has_framing;        /* a Content-Length or Transfer-Encoding header was seen */
+    bool has_message_header; /* a Rukun-Header-NAME header was seen */
+    bool may_be_folded;      /* the last line may have a continuation line */
 };
 
 void rk_http_parser_init(struct rk_http_parser *parser, size_t head_max);
