@@ -3,6 +3,7 @@
  * only input that both versions treat alike. */
 #include "rukund/http/parser.h"
 
+#include <ctype.h>
 #include <stddef.h>
 
 enum state { HEAD, DATA, CHUNK_SIZE, CHUNK_END, TRAILERS, COMPLETE };
@@ -220,7 +221,9 @@ static bool add_chunk_line(struct rk_http_parser *parser, struct rk_slice line)
         parser->state = CHUNK_SIZE;
         return line.size == 0 && feed(parser, "\r\n", 2);
     }
-    size_t digits = strspn((const char *)line.data, "0123456789abcdefABCDEF");
+    size_t digits = 0;
+    while (digits < line.size && isxdigit(line.data[digits]))
+        digits++;
     struct rk_slice rest = trim(skip(line, digits));
     if (digits == 0 || (rest.size > 0 && rest.data[0] != ';') ||
         !feed(parser, line.data, digits) || !feed(parser, "\r\n", 2))
