@@ -129,5 +129,5 @@ def test_a_scrape_does_not_look_at_all_topics():
     assert done.returncode == 0, done.stderr[-3000:]
     assert done.stdout.startswith("100,000 topics")
     median, turn = (float(re.search(pattern, done.stdout)[1]) for pattern in (
-        r"median ([\d.]+) ms", r"longest turn of the loop ([\d.]+) ms"))
+        r"median ([\d.]+) ms", r"longest event loop iteration: ([\d.]+) ms"))
     assert 0 < median < 50 * SLOW and 0 < turn < 10 * SLOW, done.stdout

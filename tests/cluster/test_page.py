@@ -8,6 +8,7 @@ import io
 import json
 import re
 import threading
+import time
 import urllib.parse
 
 import mounts
@@ -332,12 +333,16 @@ class TestBrowser:
             assert (
                 node.post("/queue/publish", {"topic": f"small/{number}", "data": 1}).status == 200
             )
-        wait_until(
-            lambda: node.post("/queue/publish", body | {"topic": "reports"}).status == 507,
-            60,
-            "it is full",
-            pause=0,
-        )
+
+        def stays_full():
+            """The first rejection can be for buffers that the node frees a moment later."""
+            for _ in range(10):
+                if node.post("/queue/publish", body | {"topic": "reports"}).status != 507:
+                    return False
+                time.sleep(0.5)
+            return True
+
+        wait_until(stays_full, 120, "it is full", pause=0)
         page = browser.open(f"http://{nodes['n2'].http}/ui")
         problems = "document.querySelector('.problems')?.innerText"
         page.wait(f"/Node n. is (near|at) its memory limit/.test({problems})")
