@@ -58,6 +58,7 @@ def test_takes_a_lock(python, cluster, tmp_path):
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("python")  # it builds the wheel to compare with
 def test_source_package_builds(tmp_path):
     """It has all that the extension is made of, and no more."""
     run("/usr/bin/python3", "setup.py", "-q", "egg_info", "--egg-base", str(tmp_path), "sdist",
