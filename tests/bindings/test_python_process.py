@@ -175,15 +175,17 @@ def test_the_end_of_the_process_ends_the_session(node):
 
 
 def test_renewals_go_on_while_the_interpreter_is_busy(node):
-    node.answers["session.open"] = {"session": "s1", "ttl_ms": 1000}
-    node.answers["session.keepalive"] = {"ok": True, "ttl_ms": 1000}
+    """The client has its own process, because the fake node needs this one's GIL to respond."""
+    node.answers["session.open"] = {"session": "s1", "ttl_ms": 2000}
+    node.answers["session.keepalive"] = {"ok": True, "ttl_ms": 2000}
     node.answers["lock.acquire"] = node.grant
-    with rukun.Client(node.address, session_ttl=1) as client, client.lock("a") as lock:
-        end = time.monotonic() + 2.5
-        while time.monotonic() < end:
-            # One long bytecode after the other: the interpreter's lock is hardly free.
-            sum(range(2_000_000))
-        lock.check()
+    process = run_script("""
+        import ctypes, os, rukun
+        with rukun.Client(os.environ["NODE"], session_ttl=2) as client, client.lock("a") as lock:
+            ctypes.PyDLL(None).sleep(4)  # PyDLL keeps the GIL during the call
+            lock.check()
+    """, node)
+    assert finish(process) == (0, "", "")
     assert len(node.asked("session.keepalive")) >= 3
 
 
