@@ -110,8 +110,9 @@ def test_caches_and_locks_by_calls(cluster):
     at = cluster["n2"]
     for key in range(300):
         at.post("/cache/put", {"cache": "large", "k": str(key), "v": "x" * 1000})
-    assert at.post("/cache/top", {"limit": 1})["caches"][0]["cache"] == "large"
-    assert at.post("/cache/top", {})["caches"][0]["entries"] == 300
+    # The Redis engine counts in the background, and is exact only after the writes stop.
+    wait_until(lambda: [(line["cache"], line["entries"]) for line in
+                        at.post("/cache/top", {"limit": 1})["caches"]] == [("large", 300)])
     at.post("/lock/acquire", {"resource": "free", "owner": "ada"})
     at.post("/lock/acquire", {"resource": "wanted", "owner": "ada"})
     with at.connect() as rpc:
