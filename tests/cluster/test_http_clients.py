@@ -19,6 +19,7 @@ import pytest
 
 from authority import Authority
 from rukun_cluster import SLOW, Answer, Cluster, wait_until
+from stores import ENGINE
 from test_backup import rukun
 
 PROGRAMS = pathlib.Path(__file__).resolve().parent / "http_clients"
@@ -194,7 +195,8 @@ def test_head(client, node, name):
         request("HEAD", path), request("HEAD", path + "-missing"), request("HEAD", "/snapshot"),
         request("GET", path))
     assert (found.status, found.headers["Content-Length"]) == (200, "5")
-    assert (missing.status, snapshot.status, last.body) == (404, 200, b"value")
+    assert (missing.status, last.body) == (404, b"value")
+    assert snapshot.status == (200 if ENGINE == "embedded" else 501)
 
 
 def test_oversized_body_gets_a_problem_document(client, name):
@@ -226,6 +228,7 @@ def test_cancelled_acquire_does_not_get_the_lock(client, node, name):
     assert node.post("/lock/info", {"resource": name})["holders"] == []
 
 
+@pytest.mark.embedded("rukun_calls_waiting does not count consumers that wait on Redis")
 def test_cancelled_consume_does_not_get_the_message(client, node, name):
     abandon(client, request("POST", "/queue/consume", {"topic": name, "wait_ms": 60000}),
             lambda: node.metric("rukun_calls_waiting"))
@@ -246,6 +249,7 @@ def test_events_arrive_while_the_stream_is_open(client, node, name):
         wait_until(lambda: b'"key":"last"' in client.body(), what="the last event", pause=0.01)
 
 
+@pytest.mark.embedded("GET /snapshot is not supported")
 def test_snapshot(client, node):
     node.request("PUT", "/raw/cache/-/snapshot", VALUE)
     snapshot, = client.send(request("GET", "/snapshot"))
