@@ -55,7 +55,7 @@ void rk_request_to_json(struct rk_buf *out, const struct rk_request *request);
  * request_log.c and reply_log.c. The call fields (client, seq ...) are not in it. Decoding
  * trusts nothing: RK_EPROTO malformed, or a required field is not there, RK_EUNSUPPORTED
  * another version or an operation or field that is not known, RK_ENOMEM. */
-enum { RK_REQUEST_LOG_VERSION = 2 };
+enum { RK_REQUEST_LOG_VERSION = 3 };
 void rk_request_encode(struct rk_buf *out, const struct rk_request *request);
 enum rk_op rk_request_op(struct rk_slice bytes); /* of an encoded one, unchecked */
 RK_MUST_CHECK enum rk_status

@@ -82,6 +82,7 @@ enum {
 struct rk_field_rule {
     uint16_t field;   /* enum rk_field */
     uint8_t flags;    /* RK_RULE_* */
+    bool is_zero_new; /* only the value 0 needs `version` */
     uint32_t version; /* machine version that added the field; 0: that of the operation */
     uint64_t min;
     uint64_t max;

@@ -30,6 +30,7 @@ enum rk_group_kind {
     RK_GROUP_TOPIC, /* slot of `topic`; without a topic, like ALL */
     RK_GROUP_ID,    /* slot in the message or delivery ID; a batch is split by group */
     RK_GROUP_KEY,   /* slot of `key`; a batch is split by group */
+    RK_GROUP_NAME,  /* slot of `name` */
     RK_GROUP_ALL,   /* every data group; the responses are merged */
 };
 
@@ -53,6 +54,7 @@ enum rk_op_names {
     RK_NAMES_IDS,    /* the topics of the messages in `ids` */
     RK_NAMES_CACHE,  /* `cache` with `key`, `keys` or `prefix` */
     RK_NAMES_PREFIX, /* `prefix` of a listing */
+    RK_NAMES_NAME,   /* `name` of a schedule or a rate limiter */
 };
 
 /* PERMISSION, third value. A token's other requests must not delay those that keep or

@@ -14,7 +14,9 @@ struct rk_holder {
     uint8_t mode;
     uint64_t fence;
     uint64_t lease_left_ms;
-    uint32_t count; /* reentrant holds */
+    uint32_t count;      /* reentrant holds */
+    uint64_t granted_at; /* ms since 1970 in group time */
+    struct rk_slice session_name;
 };
 
 struct rk_waiter {
@@ -52,6 +54,10 @@ struct rk_delivery_out {
     struct rk_slice group;
     struct rk_headers headers;
     struct rk_slice state; /* peek: "ready", "delayed", "in_flight", "dead" */
+    struct rk_slice tenant;
+    struct rk_slice topic; /* consume with `topics` */
+    uint64_t published_at; /* peek: ms since 1970 in group time */
+    uint64_t due_at;       /* peek: when its delay or visibility timeout expires */
     const void *blob;      /* of base/blob.h, in which the message lies; or NULL */
 };
 
@@ -78,6 +84,11 @@ struct rk_topic_stats {
     bool paused;
     uint64_t visibility_ms, deliveries_max, retry_ms, retry_max_ms, dedup_ms, ttl_ms;
     uint64_t messages_max, bytes_max;
+    uint64_t outbox, outbox_bytes; /* messages that wait for the relay */
+    uint64_t unrouted;             /* published messages that matched no subscription */
+    uint64_t subscriptions, tenants;
+    uint64_t in_flight_max, rate_max, tenant_in_flight_max, tenant_rate_max;
+    struct rk_slice dead_topic;
 };
 
 struct rk_cache_stats {
@@ -130,6 +141,47 @@ struct rk_note_out {
     struct rk_slice operation;
     struct rk_slice name; /* of what it was done to */
     struct rk_slice from; /* address */
+};
+
+struct rk_subscription_line {
+    struct rk_slice topic, to;
+    struct rk_value filter;
+    uint64_t created_at;
+};
+
+/* The messages of one topic that wait for the relay to move them to one destination. */
+struct rk_outbox_line {
+    struct rk_slice topic, to;
+    uint64_t count, bytes, oldest_ms;
+};
+
+struct rk_tenant_line {
+    struct rk_slice tenant; /* empty: the messages without a tenant */
+    uint64_t ready, delayed, in_flight, bytes;
+};
+
+struct rk_consumer_line {
+    struct rk_slice consumer, address;
+    uint64_t waiting; /* long polls in progress */
+    uint64_t last_seen_at;
+};
+
+struct rk_schedule_line {
+    struct rk_slice name, cron, timezone, topic, missed, overlap;
+    uint64_t every_ms;
+    struct rk_value data;
+    struct rk_headers headers;
+    struct rk_slice group, tenant;
+    uint8_t priority;
+    uint64_t ttl_ms;
+    bool paused;
+    uint64_t next_at, last_at; /* ms since 1970; 0: none */
+    uint64_t fired;
+};
+
+struct rk_quota_line {
+    struct rk_slice prefix;
+    uint64_t bytes_max, objects_max, bytes, objects;
 };
 
 struct rk_reply {
@@ -209,6 +261,14 @@ struct rk_reply {
     const struct rk_job_out *job;
     struct rk_try_out *tries;
     uint32_t try_count;
+    struct rk_subscription_line *subscriptions;
+    struct rk_outbox_line *outboxes;
+    struct rk_tenant_line *tenants;
+    struct rk_consumer_line *consumers;
+    struct rk_schedule_line *schedules;
+    struct rk_quota_line *quotas;
+    uint32_t subscription_count, outbox_count, tenant_count, consumer_count;
+    uint32_t schedule_count, quota_count;
     uint64_t keep_ms;
     struct rk_strings ids; /* bulk publish */
     const struct rk_topic_stats *topic_stats;

@@ -2,14 +2,17 @@
  *
  * u8 version, u8 operation, zigzag status, varint parts, then the parts that are set, in
  * the order of rk_shape_reply_log. A bool has no bytes: that it is there says true. Lines
- * of lists have all their parts. */
+ * of lists have all their parts.
+ *
+ * In version 2, a list states how many parts its lines have, so that lines can grow. It is
+ * written only if a line has a value that version 1 lacks. */
 #include "api/table.h"
 #include "base/assert.h"
 
 #include <stddef.h>
 #include <stdio.h>
 
-enum { LOG_VERSION = 1, LINES_MAX = 65536, STATS_SIZE_MAX = 256 };
+enum { LOG_VERSION = 2, LINES_MAX = 65536 };
 
 static void *at_of(const struct rk_part *part, const void *base)
 {
@@ -84,8 +87,37 @@ static void put_headers(struct rk_buf *out, const struct rk_headers *headers)
     }
 }
 
-static void put_part(struct rk_buf *out, const struct rk_part *part, const void *base,
-                     bool is_line)
+static uint32_t line_count_of(const struct rk_part *part, const void *base)
+{
+    return part->kind == RK_PART_LIST ? *count_of(part, base) : 1;
+}
+
+/* How many parts of each line must be written so that no value is lost. */
+static uint32_t parts_needed(const struct rk_part *part, const void *base)
+{
+    const struct rk_shape *shape = part->shape;
+    const uint8_t *items = pointer_of(part, base);
+    uint32_t needed = shape->count - shape->added_count;
+    for (uint32_t i = 0; needed < shape->count && i < line_count_of(part, base); i++)
+        for (uint32_t j = needed; j < shape->count; j++)
+            if (is_set(&shape->parts[j], items + (size_t)i * shape->item_size))
+                needed = j + 1;
+    return needed;
+}
+
+static uint8_t version_needed(const struct rk_reply *reply, uint64_t parts)
+{
+    for (; parts != 0; parts &= parts - 1) {
+        const struct rk_part *part = &rk_shape_reply_log.parts[__builtin_ctzll(parts)];
+        if (part->shape != NULL &&
+            parts_needed(part, reply) > part->shape->count - part->shape->added_count)
+            return 2;
+    }
+    return 1;
+}
+
+static void put_part(struct rk_buf *out, uint8_t version, const struct rk_part *part,
+                     const void *base, bool is_line)
 {
     const void *at = at_of(part, base);
     switch (part->kind) {
@@ -107,15 +139,17 @@ static void put_part(struct rk_buf *out, const struct rk_part *part, const void 
     default: break;
     }
     RK_ASSERT(part->kind == RK_PART_LIST || part->kind == RK_PART_INLINE);
-    uint32_t lines = 1;
-    if (part->kind == RK_PART_LIST) {
-        lines = *count_of(part, base);
-        rk_buf_varint(out, lines);
+    uint32_t lines = line_count_of(part, base);
+    uint32_t part_count = part->shape->count - part->shape->added_count;
+    if (version > 1) {
+        part_count = parts_needed(part, base);
+        rk_buf_varint(out, part_count);
     }
+    if (part->kind == RK_PART_LIST) rk_buf_varint(out, lines);
     const uint8_t *items = pointer_of(part, base);
     for (uint32_t i = 0; i < lines; i++)
-        for (uint32_t j = 0; j < part->shape->count; j++)
-            put_part(out, &part->shape->parts[j],
+        for (uint32_t j = 0; j < part_count; j++)
+            put_part(out, version, &part->shape->parts[j],
                      items + (size_t)i * part->shape->item_size, true);
 }
 
@@ -129,12 +163,13 @@ void rk_reply_encode(struct rk_buf *out, const struct rk_reply *reply)
     for (uint32_t i = 0; i < shape->count; i++)
         if (!is_surely_unset(&shape->parts[i], reply) && is_set(&shape->parts[i], reply))
             parts |= UINT64_C(1) << i;
-    rk_buf_u8(out, LOG_VERSION);
+    uint8_t version = version_needed(reply, parts);
+    rk_buf_u8(out, version);
     rk_buf_u8(out, (uint8_t)reply->op);
     rk_buf_zigzag(out, reply->status);
     rk_buf_varint(out, parts);
     for (; parts != 0; parts &= parts - 1)
-        put_part(out, &shape->parts[__builtin_ctzll(parts)], reply, false);
+        put_part(out, version, &shape->parts[__builtin_ctzll(parts)], reply, false);
 }
 
 static void *take_items(struct rk_reader *reader, struct rk_arena *arena, size_t item_size,
@@ -187,6 +222,7 @@ static int64_t take_int(struct rk_reader *reader, int64_t min, int64_t max)
 struct take {
     struct rk_reader *reader;
     struct rk_arena *arena;
+    uint8_t version;
     bool is_full; /* no memory */
 };
 
@@ -247,6 +283,12 @@ static void take_lists(struct take *take, const struct rk_part *part, void *base
         }
         return;
     }
+    uint64_t part_count = part->shape->count - part->shape->added_count;
+    if (take->version > 1) {
+        uint64_t stated = rk_read_varint(reader);
+        if (stated < part_count || stated > part->shape->count) reader->is_failed = true;
+        part_count = stated;
+    }
     uint32_t count = 1;
     uint8_t *items;
     if (part->kind == RK_PART_LIST) {
@@ -260,7 +302,7 @@ static void take_lists(struct take *take, const struct rk_part *part, void *base
     }
     memcpy(at, &items, sizeof(items));
     for (uint32_t i = 0; i < count && !reader->is_failed && !take->is_full; i++)
-        for (uint32_t j = 0; j < part->shape->count; j++)
+        for (uint32_t j = 0; j < part_count; j++)
             take_part(take, &part->shape->parts[j],
                       items + (size_t)i * part->shape->item_size, true);
 }
@@ -274,13 +316,13 @@ enum rk_status rk_reply_decode(struct rk_reply *out, struct rk_slice bytes,
     uint8_t version = rk_read_u8(&reader);
     uint8_t op = rk_read_u8(&reader);
     if (reader.is_failed || version == 0) return RK_EPROTO;
-    if (version != LOG_VERSION || op >= RK_OP_MAX) return RK_EUNSUPPORTED;
+    if (version > LOG_VERSION || op >= RK_OP_MAX) return RK_EUNSUPPORTED;
     memset(out, 0, sizeof(*out));
     out->op = (enum rk_op)op;
     out->status = (enum rk_status)take_int(&reader, -1000, 0);
     uint64_t parts = rk_read_varint(&reader);
     if (reader.is_failed || parts >> shape->count != 0) return RK_EPROTO;
-    struct take take = {.reader = &reader, .arena = arena};
+    struct take take = {.reader = &reader, .arena = arena, .version = version};
     for (; parts != 0 && !reader.is_failed; parts &= parts - 1)
         take_part(&take, &shape->parts[__builtin_ctzll(parts)], out, false);
     if (take.is_full) return RK_ENOMEM;

@@ -8,14 +8,16 @@
         .name = (wire), .offset = offsetof(struct owner, member),                          \
         .name_size = sizeof(wire) - 1, .kind = RK_PART_##kind_, .when = RK_WHEN_##when_    \
     }
-#define COUNT_OF(array) (sizeof(array) / sizeof((array)[0]))
-#define SHAPE(name_, owner, ...)                                                           \
+#define COUNT_OF(array)          (sizeof(array) / sizeof((array)[0]))
+#define SHAPE(name_, owner, ...) GROWN_SHAPE(name_, owner, 0, __VA_ARGS__)
+#define GROWN_SHAPE(name_, owner, added, ...)                                              \
     static const struct rk_part parts_##name_[] = {__VA_ARGS__};                           \
     static const struct rk_shape shape_##name_ = {                                         \
         .name = #name_,                                                                    \
         .parts = parts_##name_,                                                            \
         .count = COUNT_OF(parts_##name_),                                                  \
         .item_size = sizeof(struct owner),                                                 \
+        .added_count = (added),                                                            \
     }
 
 #define HOLDER(kind, member, when) PART_OF(rk_holder, kind, member, #member, when)
@@ -23,7 +25,8 @@
     HOLDER(TEXT, owner, ALWAYS), HOLDER(MODE, mode, ALWAYS), HOLDER(U64, fence, ALWAYS),   \
         HOLDER(TEXT, session, SET), HOLDER(U64, lease_left_ms, SET),                       \
         HOLDER(U32, count, SET)
-SHAPE(holder, rk_holder, HOLDER_PARTS);
+#define HOLDER_ADDED HOLDER(U64, granted_at, SET), HOLDER(TEXT, session_name, SET)
+SHAPE(holder, rk_holder, HOLDER_PARTS, HOLDER_ADDED);
 
 #define WAITER(kind, member, when) PART_OF(rk_waiter, kind, member, #member, when)
 SHAPE(waiter, rk_waiter, WAITER(TEXT, owner, ALWAYS), WAITER(MODE, mode, ALWAYS),
@@ -48,11 +51,12 @@ SHAPE(edge, rk_wait_edge, EDGE(TEXT, owner, ALWAYS), EDGE(TEXT, resource, ALWAYS
     DELIVERY(U32, attempt, ALWAYS), DELIVERY(U8, priority, SET),                           \
         DELIVERY(TEXT, group, SET), DELIVERY(HEADERS, headers, SET)
 SHAPE(delivery, rk_delivery_out, DELIVERY(TEXT, id, ALWAYS),
-      DELIVERY(TEXT, message_id, ALWAYS), DELIVERY(VALUE, message, ALWAYS),
-      DELIVERY_EXTRAS);
+      DELIVERY(TEXT, message_id, ALWAYS), DELIVERY(VALUE, message, ALWAYS), DELIVERY_EXTRAS,
+      DELIVERY(TEXT, tenant, SET), DELIVERY(TEXT, topic, SET));
 SHAPE(peek_line, rk_delivery_out, DELIVERY(TEXT, id, SET),
       DELIVERY(TEXT, message_id, ALWAYS), DELIVERY(VALUE, message, ALWAYS),
-      DELIVERY(TEXT, state, ALWAYS), DELIVERY_EXTRAS);
+      DELIVERY(TEXT, state, ALWAYS), DELIVERY_EXTRAS, DELIVERY(TEXT, tenant, SET),
+      DELIVERY(U64, published_at, SET), DELIVERY(U64, due_at, SET));
 
 #define RESULT(kind, member, wire, when) PART_OF(rk_result, kind, member, wire, when)
 #define RESULT_ID                        RESULT(TEXT, id, "id", ALWAYS)
@@ -81,9 +85,18 @@ SHAPE(entry, rk_entry_out, ENTRY(TEXT, key, ALWAYS), ENTRY(BOOL, found, ALWAYS),
     TOPIC(BOOL, paused), TOPIC(U64, visibility_ms), TOPIC(U64, deliveries_max),            \
         TOPIC(U64, retry_ms), TOPIC(U64, retry_max_ms), TOPIC(U64, dedup_ms),              \
         TOPIC(U64, ttl_ms), TOPIC(U64, messages_max), TOPIC(U64, bytes_max)
-SHAPE(topic_info, rk_topic_stats, TOPIC_STATE, TOPIC_SETTINGS);
-SHAPE(topic_counts, rk_topic_stats, TOPIC_STATE, TOPIC_COUNTS);
-SHAPE(topic_all, rk_topic_stats, TOPIC_STATE, TOPIC_COUNTS, TOPIC_SETTINGS);
+#define TOPIC_SET(kind, member) PART_OF(rk_topic_stats, kind, member, #member, SET)
+#define TOPIC_OUTBOX            TOPIC_SET(U64, outbox), TOPIC_SET(U64, outbox_bytes)
+#define TOPIC_JOB_SETTINGS                                                                 \
+    TOPIC_SET(U64, subscriptions), TOPIC_SET(U64, tenants), TOPIC_SET(U64, in_flight_max), \
+        TOPIC_SET(U64, rate_max), TOPIC_SET(U64, tenant_in_flight_max),                    \
+        TOPIC_SET(U64, tenant_rate_max), TOPIC_SET(TEXT, dead_topic)
+SHAPE(topic_info, rk_topic_stats, TOPIC_STATE, TOPIC_SETTINGS, TOPIC_OUTBOX,
+      TOPIC_JOB_SETTINGS);
+SHAPE(topic_counts, rk_topic_stats, TOPIC_STATE, TOPIC_COUNTS, TOPIC_OUTBOX,
+      TOPIC_SET(U64, unrouted));
+GROWN_SHAPE(topic_all, rk_topic_stats, 10, TOPIC_STATE, TOPIC_COUNTS, TOPIC_SETTINGS,
+            TOPIC_OUTBOX, TOPIC_SET(U64, unrouted), TOPIC_JOB_SETTINGS);
 
 #define RIGHT(kind, member, when) PART_OF(rk_right_out, kind, member, #member, when)
 #define RIGHT_TIMES                                                                        \
@@ -111,7 +124,10 @@ SHAPE(cache_counts, rk_cache_stats, CACHE(entries), CACHE(bytes), CACHE(bytes_ma
         TOPIC_LINE(U64, oldest_ms, "oldest_ms"), TOPIC_NUMBER(published),                  \
         TOPIC_NUMBER(delivered), TOPIC_NUMBER(acked), TOPIC_NUMBER(failed),                \
         TOPIC_NUMBER(expired), TOPIC_LINE(BOOL, stats.paused, "paused")
-SHAPE(topic_numbers, rk_topic_line, TOPIC_NUMBERS);
+#define TOPIC_NUMBERS_ADDED                                                                \
+    PART_OF(rk_topic_line, U64, stats.outbox, "outbox", SET),                              \
+        PART_OF(rk_topic_line, U64, stats.outbox_bytes, "outbox_bytes", SET)
+SHAPE(topic_numbers, rk_topic_line, TOPIC_NUMBERS, TOPIC_NUMBERS_ADDED);
 
 #define CACHE_LINE(kind, member, wire) PART_OF(rk_cache_line, kind, member, wire, ALWAYS)
 #define CACHE_NUMBER(member)           CACHE_LINE(U64, stats.member, #member)
@@ -132,13 +148,50 @@ SHAPE(job, rk_job_out, JOB(TEXT, topic, ALWAYS), JOB(TEXT, state, ALWAYS),
 SHAPE(try_line, rk_try_out, TRY(TEXT, consumer, ALWAYS), TRY(U64, taken_at, ALWAYS),
       TRY(U64, ended_at, ALWAYS), TRY(TEXT, end, ALWAYS), TRY(TEXT, reason, SET));
 
+#define SUBSCRIPTION(kind, member, when)                                                   \
+    PART_OF(rk_subscription_line, kind, member, #member, when)
+SHAPE(subscription_line, rk_subscription_line, SUBSCRIPTION(TEXT, topic, ALWAYS),
+      SUBSCRIPTION(TEXT, to, ALWAYS), SUBSCRIPTION(VALUE, filter, SET),
+      SUBSCRIPTION(U64, created_at, ALWAYS));
+
+#define OUTBOX(kind, member, when) PART_OF(rk_outbox_line, kind, member, #member, when)
+SHAPE(outbox_line, rk_outbox_line, OUTBOX(TEXT, topic, ALWAYS), OUTBOX(TEXT, to, ALWAYS),
+      OUTBOX(U64, count, ALWAYS), OUTBOX(U64, bytes, ALWAYS),
+      OUTBOX(U64, oldest_ms, ALWAYS));
+
+#define TENANT(kind, member, when) PART_OF(rk_tenant_line, kind, member, #member, when)
+SHAPE(tenant_line, rk_tenant_line, TENANT(TEXT, tenant, ALWAYS), TENANT(U64, ready, ALWAYS),
+      TENANT(U64, delayed, ALWAYS), TENANT(U64, in_flight, ALWAYS),
+      TENANT(U64, bytes, ALWAYS));
+
+#define CONSUMER(kind, member, when) PART_OF(rk_consumer_line, kind, member, #member, when)
+SHAPE(consumer_line, rk_consumer_line, CONSUMER(TEXT, consumer, ALWAYS),
+      CONSUMER(TEXT, address, SET), CONSUMER(U64, waiting, ALWAYS),
+      CONSUMER(U64, last_seen_at, ALWAYS));
+
+#define SCHEDULE(kind, member, when) PART_OF(rk_schedule_line, kind, member, #member, when)
+SHAPE(schedule_line, rk_schedule_line, SCHEDULE(TEXT, name, ALWAYS),
+      SCHEDULE(TEXT, cron, SET), SCHEDULE(U64, every_ms, SET),
+      SCHEDULE(TEXT, timezone, ALWAYS), SCHEDULE(TEXT, topic, ALWAYS),
+      SCHEDULE(VALUE, data, ALWAYS), SCHEDULE(HEADERS, headers, SET),
+      SCHEDULE(U8, priority, SET), SCHEDULE(TEXT, group, SET), SCHEDULE(TEXT, tenant, SET),
+      SCHEDULE(U64, ttl_ms, SET), SCHEDULE(TEXT, missed, ALWAYS),
+      SCHEDULE(TEXT, overlap, ALWAYS), SCHEDULE(BOOL, paused, ALWAYS),
+      SCHEDULE(U64, next_at, SET), SCHEDULE(U64, last_at, SET),
+      SCHEDULE(U64, fired, ALWAYS));
+
+#define QUOTA(kind, member, when) PART_OF(rk_quota_line, kind, member, #member, when)
+SHAPE(quota_line, rk_quota_line, QUOTA(TEXT, prefix, ALWAYS), QUOTA(U64, bytes_max, ALWAYS),
+      QUOTA(U64, objects_max, ALWAYS), QUOTA(U64, bytes, ALWAYS),
+      QUOTA(U64, objects, ALWAYS));
+
 static const struct rk_part problem_holder_parts[] = {HOLDER(TEXT, owner, ALWAYS),
                                                       HOLDER(MODE, mode, ALWAYS)};
 const struct rk_shape rk_shape_problem_holder = {"problem_holder", problem_holder_parts,
                                                  COUNT_OF(problem_holder_parts),
-                                                 sizeof(struct rk_holder)};
+                                                 sizeof(struct rk_holder), 0};
 const struct rk_shape rk_shape_edge = {"edge", parts_edge, COUNT_OF(parts_edge),
-                                       sizeof(struct rk_wait_edge)};
+                                       sizeof(struct rk_wait_edge), 0};
 
 /* Replies. */
 #define RK_SHOW_AS(kind, member, wire, when) PART_OF(rk_reply, kind, member, wire, when)
@@ -165,7 +218,8 @@ const struct rk_shape rk_shape_edge = {"edge", parts_edge, COUNT_OF(parts_edge),
 
 static const struct rk_shape reply_shapes[RK_OP_MAX] = {
 #define RK_OPERATION(id, number, area, verb, ...)                                          \
-    [number] = {area "." verb, reply_##id, COUNT_OF(reply_##id), sizeof(struct rk_reply)},
+    [number] = {area "." verb, reply_##id, COUNT_OF(reply_##id), sizeof(struct rk_reply),  \
+                0},
 #include "api/operations.def"
 };
 
@@ -176,20 +230,22 @@ const struct rk_shape *rk_reply_shape(enum rk_op op)
 }
 
 /* The log form: everything of every line. Places are fixed for ever; add at the end. */
-SHAPE(log_holder, rk_holder, HOLDER_PARTS);
+GROWN_SHAPE(log_holder, rk_holder, 2, HOLDER_PARTS, HOLDER_ADDED);
 SHAPE(log_listed, rk_listed, LISTED(TEXT, name, "name", ALWAYS),
       LISTED(U8, mode, "mode", ALWAYS), LISTED(U64, holder_count, "holders", ALWAYS),
       LISTED(U64, waiter_count, "waiters", ALWAYS), LISTED(U64, fence, "fence", ALWAYS),
       LISTED(U64, ttl_ms, "ttl_ms", ALWAYS),
       LISTED(U64, message_count, "messages", ALWAYS));
-SHAPE(log_delivery, rk_delivery_out, DELIVERY(TEXT, id, ALWAYS),
-      DELIVERY(TEXT, message_id, ALWAYS), DELIVERY(VALUE, message, ALWAYS), DELIVERY_EXTRAS,
-      DELIVERY(TEXT, state, ALWAYS));
+GROWN_SHAPE(log_delivery, rk_delivery_out, 4, DELIVERY(TEXT, id, ALWAYS),
+            DELIVERY(TEXT, message_id, ALWAYS), DELIVERY(VALUE, message, ALWAYS),
+            DELIVERY_EXTRAS, DELIVERY(TEXT, state, ALWAYS), DELIVERY(TEXT, tenant, SET),
+            DELIVERY(TEXT, topic, SET), DELIVERY(U64, published_at, SET),
+            DELIVERY(U64, due_at, SET));
 SHAPE(log_result, rk_result, RESULT_ID, RESULT(STATUS, status, "status", ALWAYS),
       RESULT(U64, version, "version", ALWAYS), RESULT(BOOL, deleted, "deleted", ALWAYS));
 SHAPE(log_right, rk_right_out, RIGHT(TEXT, name, ALWAYS), RIGHT(TEXT, role, ALWAYS),
       RIGHT(STRINGS, rules, ALWAYS), RIGHT_TIMES, RIGHT(TEXT, limits, ALWAYS));
-SHAPE(log_topic, rk_topic_line, TOPIC_NUMBERS);
+GROWN_SHAPE(log_topic, rk_topic_line, 2, TOPIC_NUMBERS, TOPIC_NUMBERS_ADDED);
 SHAPE(log_cache, rk_cache_line, CACHE_NUMBERS);
 SHAPE(log_note, rk_note_out, NOTE_PARTS);
 
@@ -253,6 +309,13 @@ static const struct rk_part reply_log_parts[] = {
     LOG(U64, keep_ms),
     LOG_LIST(notes, note_count, log_note),
     LOG(TEXT, policy),
+    LOG_LIST(subscriptions, subscription_count, subscription_line),
+    LOG_LIST(outboxes, outbox_count, outbox_line),
+    LOG_LIST(tenants, tenant_count, tenant_line),
+    LOG_LIST(consumers, consumer_count, consumer_line),
+    LOG_LIST(schedules, schedule_count, schedule_line),
+    LOG_LIST(quotas, quota_count, quota_line),
 };
+_Static_assert(COUNT_OF(reply_log_parts) < 64, "the set of parts is one word");
 const struct rk_shape rk_shape_reply_log = {
-    "reply", reply_log_parts, COUNT_OF(reply_log_parts), sizeof(struct rk_reply)};
+    "reply", reply_log_parts, COUNT_OF(reply_log_parts), sizeof(struct rk_reply), 0};

@@ -47,6 +47,18 @@ enum rk_unique_scope {
     RK_UNIQUE_WINDOW
 };
 
+enum rk_topic_order { RK_ORDER_STRICT = 0, RK_ORDER_ROUND_ROBIN };
+
+enum rk_state_filter {
+    RK_STATE_ANY = 0,
+    RK_STATE_READY,
+    RK_STATE_DELAYED,
+    RK_STATE_IN_FLIGHT
+};
+
+enum rk_missed { RK_MISSED_ONCE = 0, RK_MISSED_SKIP, RK_MISSED_ALL };
+enum rk_overlap { RK_OVERLAP_ALLOW = 0, RK_OVERLAP_SKIP };
+
 struct rk_strings {
     struct rk_slice *items;
     uint32_t count;
@@ -62,6 +74,15 @@ struct rk_headers {
     uint32_t count;
 };
 
+/* Identifies a message that the relay or the scheduler delivers. The destination keeps the
+ * highest seq of each source and stream, and drops a message that is not above it. */
+struct rk_origin {
+    struct rk_slice source; /* a topic or a schedule; empty: the message has no origin */
+    uint64_t stream;        /* the history in which seq was assigned */
+    uint64_t seq;
+    bool is_dead_letter; /* it failed in the topic `source` */
+};
+
 /* An item of queue.publish {messages}; the single form is decoded into messages[0]. */
 struct rk_message_in {
     struct rk_value data;
@@ -74,6 +95,9 @@ struct rk_message_in {
     uint64_t deliver_at; /* ms since 1970 in group time; 0: unset */
     uint64_t ttl_ms;     /* 0: the topic's */
     struct rk_headers headers;
+    struct rk_slice tenant;
+    struct rk_slice topic; /* the destination of an item of queue.ack {publish} */
+    struct rk_origin origin;
 };
 
 /* An item of lock.acquire {resources}; the single form is decoded into resources[0]. */
@@ -145,11 +169,15 @@ struct rk_request {
     struct rk_slice role;
     struct rk_slice hash;   /* of a token: SHA-256 in hex */
     struct rk_slice limits; /* of a token: "calls=100,in_flight=20,connections=5" */
+    struct rk_slice dead_topic;
+    struct rk_slice cron;
+    struct rk_slice timezone;
 
     /* Lists. */
     struct rk_strings ids;   /* the single form `id` is decoded into ids too */
     struct rk_strings keys;  /* likewise `key` for cache.get and cache.delete */
     struct rk_strings rules; /* of a role: see rights.h */
+    struct rk_strings topics;
     /* Topic prefixes to which the node restricts queue.find and calls by message id; empty:
      * no restriction. Set from the caller's role; never on the wire or in the log. */
     struct rk_strings scope;
@@ -163,6 +191,7 @@ struct rk_request {
     bool is_bulk; /* the plural form was used: answer in the plural */
 
     struct rk_value value;
+    struct rk_value filter;
 
     /* Numbers. */
     uint64_t ttl_ms;
@@ -194,12 +223,26 @@ struct rk_request {
     uint64_t messages_max;
     uint64_t keep_ms; /* queue.configure */
     uint64_t bytes_max;
+    uint64_t objects_max;
+    uint64_t in_flight_max;
+    uint64_t rate_max;
+    uint64_t tenant_in_flight_max;
+    uint64_t tenant_rate_max;
+    uint64_t every_ms;
+    uint64_t rate;
+    uint64_t per_ms;
+    uint64_t burst;
+    uint64_t cost;
     int64_t delta;
     int64_t initial;
     int32_t priority;
     uint8_t mode;        /* enum rk_mode */
     uint8_t consistency; /* enum rk_consistency */
     uint8_t sort;        /* enum rk_topic_sort of state */
+    uint8_t order;       /* enum rk_topic_order */
+    uint8_t state;       /* enum rk_state_filter */
+    uint8_t missed;      /* enum rk_missed */
+    uint8_t overlap;     /* enum rk_overlap */
     bool if_absent;
     bool reentrant;
     bool dead;

@@ -1,7 +1,9 @@
 /* The form of requests in logs and on peer links; docs/internals/storage-format.md
  * specifies it. Version 2 differs only in that its field sets have several words. It is
  * written only for a request with a field numbered 64 or higher, so older nodes can read
- * all others. */
+ * all others. Version 3 adds a second byte of parts to each message, and is likewise
+ * written only for a request that needs it. */
+#include "api/outbox.h"
 #include "api/request_parts.h"
 
 enum { FLAG_BULK = 1, FLAG_DEFAULTED = 2 };
@@ -16,6 +18,9 @@ enum {
     MESSAGE_TTL = 64,
     MESSAGE_HEADERS = 128,
 };
+
+enum { MORE_TENANT = 1, MORE_TOPIC = 2, MORE_ORIGIN = 4, MORE_DEAD_LETTER = 8 };
+enum { VERSION_MORE_PARTS = 3 };
 
 static void put_value(struct rk_buf *out, const struct rk_value *value)
 {
@@ -54,6 +59,41 @@ static void put_message(struct rk_buf *out, const struct rk_message_in *message)
     }
 }
 
+static uint8_t more_parts_of(const struct rk_message_in *message)
+{
+    uint8_t parts = 0;
+    if (message->tenant.size > 0) parts |= MORE_TENANT;
+    if (message->topic.size > 0) parts |= MORE_TOPIC;
+    if (message->origin.source.size > 0)
+        parts |= MORE_ORIGIN | (message->origin.is_dead_letter ? MORE_DEAD_LETTER : 0);
+    return parts;
+}
+
+static bool has_more_parts(const struct rk_request *request)
+{
+    for (uint32_t i = 0; i < request->message_count; i++)
+        if (more_parts_of(&request->messages[i]) != 0) return true;
+    return false;
+}
+
+static void put_more_parts(struct rk_buf *out, const struct rk_message_in *message)
+{
+    uint8_t parts = more_parts_of(message);
+    rk_buf_u8(out, parts);
+    if ((parts & MORE_TENANT) != 0) rk_buf_blob(out, message->tenant);
+    if ((parts & MORE_TOPIC) != 0) rk_buf_blob(out, message->topic);
+    if ((parts & MORE_ORIGIN) == 0) return;
+    rk_buf_blob(out, message->origin.source);
+    rk_buf_varint(out, message->origin.stream);
+    rk_buf_varint(out, message->origin.seq);
+}
+
+void rk_message_encode(struct rk_buf *out, const struct rk_message_in *message)
+{
+    put_message(out, message);
+    put_more_parts(out, message);
+}
+
 /* At once, since growing by and by copies what is large several times. */
 static void put_messages(struct rk_buf *out, const struct rk_request *request)
 {
@@ -62,8 +102,11 @@ static void put_messages(struct rk_buf *out, const struct rk_request *request)
         size += request->messages[i].data.bytes.size;
     if (size > 0 && rk_buf_reserve(out, size + size / 64) != RK_OK) out->is_failed = true;
     rk_buf_varint(out, request->message_count);
-    for (uint32_t i = 0; i < request->message_count; i++)
+    bool has_more = has_more_parts(request);
+    for (uint32_t i = 0; i < request->message_count; i++) {
         put_message(out, &request->messages[i]);
+        if (has_more) put_more_parts(out, &request->messages[i]);
+    }
 }
 
 static void put_list(struct rk_buf *out, const struct rk_field_info *info,
@@ -123,9 +166,12 @@ static uint64_t singles_of(uint64_t fields)
 }
 
 /* Fields that no client can send: the node that takes a request sets them. `number` of
- * lock.acquire is the scope of its owner, in groups of machine version 6 or later. */
+ * lock.acquire is the scope of its owner, in groups of machine version 6 or later. Clients
+ * send the message of schedule.set as separate fields, and the node puts its first firing
+ * time in `number`. */
 static uint64_t node_fields(enum rk_op op)
 {
+    if (op == RK_OP_SCHEDULE_SET) return RK_FIELD_BIT_MESSAGES | RK_FIELD_BIT_NUMBER;
     return op == RK_OP_LOCK_ACQUIRE ? RK_FIELD_BIT_NUMBER : 0;
 }
 
@@ -146,10 +192,12 @@ void rk_request_encode(struct rk_buf *out, const struct rk_request *request)
         if ((fields[i] & ~request->given[i]) != 0) flags |= FLAG_DEFAULTED;
     }
 
-    rk_buf_u8(out, word_count == 1 ? 1 : 2);
+    uint8_t version = word_count == 1 ? 1 : 2;
+    if (has_more_parts(request)) version = VERSION_MORE_PARTS;
+    rk_buf_u8(out, version);
     rk_buf_u8(out, (uint8_t)request->op);
     rk_buf_u8(out, flags);
-    if (word_count > 1) rk_buf_varint(out, word_count);
+    if (version > 1) rk_buf_varint(out, word_count);
     for (uint32_t i = 0; i < word_count; i++) {
         rk_buf_varint(out, fields[i]);
         if ((flags & FLAG_DEFAULTED) != 0)
@@ -219,15 +267,40 @@ static bool take_message(struct rk_reader *reader, struct rk_message_in *out,
     return true;
 }
 
-static bool take_messages(struct rk_reader *reader, struct rk_request *out,
+static void take_more_parts(struct rk_reader *reader, struct rk_message_in *out)
+{
+    uint8_t parts = rk_read_u8(reader);
+    if ((parts & MORE_TENANT) != 0) out->tenant = rk_read_blob(reader);
+    if ((parts & MORE_TOPIC) != 0) out->topic = rk_read_blob(reader);
+    if ((parts & MORE_ORIGIN) != 0) {
+        out->origin.source = rk_read_blob(reader);
+        out->origin.stream = rk_read_varint(reader);
+        out->origin.seq = rk_read_varint(reader);
+        out->origin.is_dead_letter = (parts & MORE_DEAD_LETTER) != 0;
+    }
+    if (parts != more_parts_of(out)) reader->is_failed = true;
+}
+
+enum rk_status rk_message_decode(struct rk_message_in *out, struct rk_reader *reader,
+                                 struct rk_arena *arena)
+{
+    memset(out, 0, sizeof(*out));
+    if (!take_message(reader, out, arena)) return RK_ENOMEM;
+    take_more_parts(reader, out);
+    return reader->is_failed ? RK_EPROTO : RK_OK;
+}
+
+static bool take_messages(struct rk_reader *reader, uint8_t version, struct rk_request *out,
                           struct rk_arena *arena)
 {
     void *items;
     if (!take_count(reader, arena, sizeof(*out->messages), &out->message_count, &items))
         return false;
     out->messages = items;
-    for (uint32_t i = 0; i < out->message_count && !reader->is_failed; i++)
+    for (uint32_t i = 0; i < out->message_count && !reader->is_failed; i++) {
         if (!take_message(reader, &out->messages[i], arena)) return false;
+        if (version >= VERSION_MORE_PARTS) take_more_parts(reader, &out->messages[i]);
+    }
     return true;
 }
 
@@ -238,7 +311,6 @@ static bool take_list(struct rk_reader *reader, const struct rk_field_info *info
     void *items;
     struct rk_strings *strings = (void *)((uint8_t *)out + info->offset);
     switch (info->kind) {
-    case RK_KIND_MESSAGES: return take_messages(reader, out, arena);
     case RK_KIND_RESOURCES:
         if (!take_count(reader, arena, sizeof(*out->resources), &out->resource_count,
                         &items))
@@ -277,8 +349,9 @@ static uint8_t word_bound(const struct rk_field_info *info)
     return bound;
 }
 
-static bool take_field(struct rk_reader *reader, const struct rk_field_info *info,
-                       struct rk_request *out, struct rk_arena *arena)
+static bool take_field(struct rk_reader *reader, uint8_t version,
+                       const struct rk_field_info *info, struct rk_request *out,
+                       struct rk_arena *arena)
 {
     void *at = (uint8_t *)out + info->offset;
     switch (info->kind) {
@@ -299,6 +372,7 @@ static bool take_field(struct rk_reader *reader, const struct rk_field_info *inf
         rk_field_set_number(info, out, take_below(reader, word_bound(info)));
         return true;
     case RK_KIND_U8: rk_field_set_number(info, out, rk_read_u8(reader)); return true;
+    case RK_KIND_MESSAGES: return take_messages(reader, version, out, arena);
     default: return take_list(reader, info, out, arena);
     }
 }
@@ -341,7 +415,7 @@ static enum rk_status take_sets(struct rk_reader *reader, uint8_t version,
 {
     uint8_t flags = rk_read_u8(reader);
     uint64_t word_count = version == 1 ? 1 : rk_read_varint(reader);
-    if (flags > (FLAG_BULK | FLAG_DEFAULTED) || (version > 1 && word_count < 2))
+    if (flags > (FLAG_BULK | FLAG_DEFAULTED) || word_count < (version == 2 ? 2U : 1U))
         return RK_EPROTO;
     if (word_count > RK_FIELD_WORDS) return RK_EUNSUPPORTED;
     out->is_bulk = (flags & FLAG_BULK) != 0;
@@ -351,8 +425,8 @@ static enum rk_status take_sets(struct rk_reader *reader, uint8_t version,
         if ((defaulted & ~fields[i]) != 0) return RK_EPROTO;
         out->given[i] = fields[i] & ~defaulted;
     }
-    return reader->is_failed || (version > 1 && fields[word_count - 1] == 0) ? RK_EPROTO
-                                                                             : RK_OK;
+    return reader->is_failed || (word_count > 1 && fields[word_count - 1] == 0) ? RK_EPROTO
+                                                                                : RK_OK;
 }
 
 enum rk_op rk_request_op(struct rk_slice bytes)
@@ -380,7 +454,7 @@ enum rk_status rk_request_decode(struct rk_request *out, struct rk_slice bytes,
         for (uint64_t left = fields[i]; left != 0 && !reader.is_failed; left &= left - 1) {
             const struct rk_field_info *field =
                 &rk_field_infos[64 * i + __builtin_ctzll(left)];
-            if (!take_field(&reader, field, out, arena)) return RK_ENOMEM;
+            if (!take_field(&reader, version, field, out, arena)) return RK_ENOMEM;
             /* What was not given and has no value either is not written. */
             if (!rk_fields_have(out->given, field->field) &&
                 !rk_field_is_valued(field, out))
@@ -388,6 +462,8 @@ enum rk_status rk_request_decode(struct rk_request *out, struct rk_slice bytes,
         }
     }
     status = rk_reader_check(&reader, true);
+    if (status == RK_OK && version == VERSION_MORE_PARTS && !has_more_parts(out))
+        status = RK_EPROTO;
     if (status == RK_OK) restore_single(out);
     return status;
 }

@@ -378,6 +378,7 @@ bool rk_rights_cover_request(const struct rk_rights *rights,
     switch (names_of(request->op)) {
     case RK_NAMES_NONE: return false;
     case RK_NAMES_PREFIX: return covers(&covering, none, request->prefix);
+    case RK_NAMES_NAME: return covers(&covering, none, request->name);
     case RK_NAMES_CACHE: return covers_cache(&covering, request);
     case RK_NAMES_TOPIC:
     case RK_NAMES_IDS: return covers_queue(&covering, request);

@@ -11,6 +11,10 @@ static const char *const rk_words_consistency[] = {"", "local", "linearizable", 
 static const char *const rk_words_scope[] = {"", "queued", "acked", "window", NULL};
 static const char *const rk_words_sort[] = {"name", "ready", "in_flight", "delayed",
                                             "dead", "bytes", NULL};
+static const char *const rk_words_order[] = {"strict", "round_robin", NULL};
+static const char *const rk_words_state[] = {"", "ready", "delayed", "in_flight", NULL};
+static const char *const rk_words_missed[] = {"once", "skip", "all", NULL};
+static const char *const rk_words_overlap[] = {"allow", "skip", NULL};
 /* In the order of enum rk_cache_policy. */
 static const char *const rk_words_policy[] = {"s3fifo", "lru", "none", NULL};
 
@@ -54,7 +58,7 @@ const struct rk_field_info *rk_field_info(enum rk_field field)
         RK_UINT(MESSAGE_DELAY_MS, 0, 0, RK_MONTH_MS, 0),                                   \
         RK_UINT(DELIVER_AT, 0, 0, RK_EXACT_MAX, 0), RK_UINT(MESSAGE_PRIORITY, 0, 0, 9, 0), \
         RK_NAME(MESSAGE_GROUP, 0), RK_UINT(MESSAGE_TTL_MS, 0, 0, RK_YEAR_MS, 0),           \
-        RK_LIST(HEADERS, 0, 0, RK_HEADERS_MAX)
+        RK_LIST(HEADERS, 0, 0, RK_HEADERS_MAX), RK_NAME(TENANT, 0, .version = 8)
 
 #define COUNT_OF(array)   (sizeof(array) / sizeof((array)[0]))
 #define RULES(name, list) const struct rk_rules name = {list, COUNT_OF(list)}
@@ -71,6 +75,11 @@ static const struct rk_field_rule message_rules[] = {
     RK_BYTES(DATA, RK_RULE_REQUIRED, 0, RK_VALUE_MAX),
     RK_MESSAGE_OPTIONS,
 };
+static const struct rk_field_rule follow_up_rules[] = {
+    RK_NAME(MESSAGE_TOPIC, RK_RULE_REQUIRED),
+    RK_BYTES(DATA, RK_RULE_REQUIRED, 0, RK_VALUE_MAX),
+    RK_MESSAGE_OPTIONS,
+};
 static const struct rk_field_rule resource_rules[] = {
     RK_NAME(ITEM_RESOURCE, RK_RULE_REQUIRED),
     RK_WORD(ITEM_MODE, 0, RK_MODE_EXCLUSIVE),
@@ -83,6 +92,13 @@ RULES(rk_rules_call, call_rules);
 RULES(rk_rules_message, message_rules);
 RULES(rk_rules_resource, resource_rules);
 RULES(rk_rules_unique, unique_rules);
+
+struct rk_rules rk_item_rules(const struct rk_field_rule *rule)
+{
+    if (rule->field == RK_FIELD_PUBLISH)
+        return (struct rk_rules){follow_up_rules, COUNT_OF(follow_up_rules)};
+    return rule->field == RK_FIELD_MESSAGES ? rk_rules_message : rk_rules_resource;
+}
 
 #define UNWRAP(...) __VA_ARGS__
 #define RK_OPERATION(id, number, area, verb, since, effect, route, permission, audit,      \
@@ -187,16 +203,27 @@ bool rk_request_has_new_word(const struct rk_request *request,
                                                        rk_slice_of_string(rule->new_word));
 }
 
+/* Whether the request uses what the rule's version added. */
+static bool uses_rule(const struct rk_request *request, const struct rk_field_rule *rule)
+{
+    const struct rk_field_info *info = rk_rule_info(rule);
+    if (rk_field_owner(rule->field) == RK_OWNER_MESSAGE) {
+        for (uint32_t i = 0; i < request->message_count; i++)
+            if (rk_field_is_valued(info, &request->messages[i])) return true;
+        return false;
+    }
+    if (rule->new_word != NULL) return rk_request_has_new_word(request, rule);
+    return rk_request_carries(request, rule->field) &&
+           !(rule->is_zero_new && rk_field_is_valued(info, request));
+}
+
 uint32_t rk_request_version(const struct rk_request *request)
 {
     const struct rk_op_info *info = &op_infos[request->op];
     uint32_t version = info->version;
     for (uint32_t i = 0; i < info->rule_count; i++) {
         const struct rk_field_rule *rule = &info->rules[i];
-        if (rule->version > version &&
-            (rule->new_word != NULL ? rk_request_has_new_word(request, rule)
-                                    : rk_request_carries(request, rule->field)))
-            version = rule->version;
+        if (rule->version > version && uses_rule(request, rule)) version = rule->version;
     }
     return version;
 }

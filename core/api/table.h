@@ -8,6 +8,9 @@ enum {
     RK_CLIENT_MAX = 64,
     RK_DUE_MAX = 65536,  /* items of internal lists */
     RK_HEADERS_MAX = 64, /* of a message */
+    RK_CONSUME_TOPICS_MAX = 64,
+    RK_FLOW_MAX = 1000000, /* of the delivery limits of a topic */
+    RK_FILTER_MAX = 4096,
     RK_REASON_MAX = 1024,
     RK_PROGRESS_MAX = 4096,
     RK_HEADER_VALUE_MAX = 4096,
@@ -30,6 +33,14 @@ extern const struct rk_rules rk_rules_call;
 extern const struct rk_rules rk_rules_message;
 extern const struct rk_rules rk_rules_resource;
 extern const struct rk_rules rk_rules_unique;
+/* The rules for the items of a field of the kind MESSAGES or RESOURCES. */
+struct rk_rules rk_item_rules(const struct rk_field_rule *rule);
+/* Whether the fields of one message can be given at the top level of the request. They are
+ * decoded into messages[0]. */
+static inline bool rk_op_has_single_message(enum rk_op op)
+{
+    return op == RK_OP_QUEUE_PUBLISH || op == RK_OP_SCHEDULE_SET;
+}
 
 /* All fields by number; those without a name are none. */
 extern const struct rk_field_info rk_field_infos[RK_FIELD_END];
@@ -100,6 +111,7 @@ struct rk_shape {
     const struct rk_part *parts;
     uint32_t count;
     uint32_t item_size;
+    uint32_t added_count; /* its last parts, which version 1 of the log form lacks */
 };
 
 /* What the reply of an operation shows. */

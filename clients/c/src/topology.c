@@ -214,6 +214,7 @@ uint32_t rk_topology_group(const struct rukun_client *client,
         else if (request->keys.count == 1)
             slot = rk_slot_of_name(request->keys.items[0]);
         break;
+    case RK_GROUP_NAME: slot = rk_slot_of_name(request->name); break;
     case RK_GROUP_NONE:
     case RK_GROUP_ALL: break;
     }

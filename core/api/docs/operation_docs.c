@@ -19,6 +19,14 @@ const struct rk_doc rk_docs[] = {
 
 #include "api/docs/queues.def"
 
+#include "api/docs/subscriptions.def"
+
+#include "api/docs/consumers.def"
+
+#include "api/docs/schedules.def"
+
+#include "api/docs/limits.def"
+
 #include "api/docs/caches.def"
 
 #include "api/docs/admin.def"

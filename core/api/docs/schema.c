@@ -74,7 +74,8 @@ static json_t *field_schema(enum rk_op op, const struct rk_field_rule *rule)
     case RK_KIND_BOOL: return json_pack("{s:s}", "type", "boolean");
     case RK_KIND_VALUE: return json_object();
     case RK_KIND_STRINGS: return list_schema(rule, text_schema(1, RK_NAME_MAX));
-    case RK_KIND_MESSAGES: return list_schema(rule, request_schema(op, rk_rules_message));
+    case RK_KIND_MESSAGES:
+        return list_schema(rule, request_schema(op, rk_item_rules(rule)));
     case RK_KIND_RESOURCES: return list_schema(rule, request_schema(op, rk_rules_resource));
     case RK_KIND_UNIQUE: return request_schema(op, rk_rules_unique);
     case RK_KIND_HEADERS:

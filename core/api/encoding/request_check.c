@@ -155,25 +155,26 @@ static enum rk_status check_time(const struct rk_place *place, uint64_t time)
     return RK_OK;
 }
 
-static enum rk_status check_message(const struct rk_place *place,
+static enum rk_status check_message(const struct rk_place *place, struct rk_rules rules,
                                     struct rk_message_in *message)
 {
-    enum rk_status status = check_rules(place, rk_rules_message, message);
+    enum rk_status status = check_rules(place, rules, message);
     return status == RK_OK ? check_time(place, message->deliver_at) : status;
 }
 
 static enum rk_status check_items(const struct rk_place *place, struct rk_request *request,
                                   const struct rk_field_rule *rule)
 {
-    bool is_messages = rule->field == RK_FIELD_MESSAGES;
+    bool is_messages = rk_rule_info(rule)->kind == RK_KIND_MESSAGES;
     uint32_t count = is_messages ? request->message_count : request->resource_count;
     enum rk_status status = check_count(place, rule, count, "items");
     struct rk_place item = *place;
-    item.list = request->is_bulk ? rk_rule_info(rule)->name : NULL;
+    if (request->is_bulk || rule->field == RK_FIELD_PUBLISH)
+        item.list = rk_rule_info(rule)->name;
     for (uint32_t i = 0; status == RK_OK && i < count; i++) {
         item.index = i;
         status = is_messages
-                     ? check_message(&item, &request->messages[i])
+                     ? check_message(&item, rk_item_rules(rule), &request->messages[i])
                      : check_rules(&item, rk_rules_resource, &request->resources[i]);
     }
     return status;
@@ -293,7 +294,11 @@ static void note_plural(struct rk_request *request)
     if (request->ids.count > 0) RK_SET(request, IDS);
     if (request->keys.count > 0) RK_SET(request, KEYS);
     if (request->resource_count > 0) RK_SET(request, RESOURCES);
-    if (request->message_count > 0) RK_SET(request, MESSAGES);
+    if (request->message_count == 0) return;
+    if (request->op == RK_OP_QUEUE_ACK)
+        RK_SET(request, PUBLISH);
+    else
+        RK_SET(request, MESSAGES);
 }
 
 static bool has_rule(const struct rk_op_info *info, enum rk_field field)
@@ -301,6 +306,12 @@ static bool has_rule(const struct rk_op_info *info, enum rk_field field)
     for (uint32_t i = 0; i < info->rule_count; i++)
         if (info->rules[i].field == field) return true;
     return false;
+}
+
+static bool has_plural(const struct rk_op_info *info)
+{
+    return has_rule(info, RK_FIELD_IDS) || has_rule(info, RK_FIELD_KEYS) ||
+           has_rule(info, RK_FIELD_RESOURCES);
 }
 
 /* Both forms of an operation that has two: exactly one is given. */
@@ -320,7 +331,7 @@ static enum rk_status check_one_of(const struct rk_place *place,
     }
     if (known == 0 || given == 1) return RK_OK;
     /* In C the plural may be filled beside the single form that it stands for. */
-    if (given == 2 && !request->is_bulk) return RK_OK;
+    if (given == 2 && !request->is_bulk && has_plural(info)) return RK_OK;
     if (given > 1)
         return rk_fault(place, RK_EINVAL, names[1],
                         "cannot be combined with %s; pass only one of them", names[0]);
@@ -378,6 +389,13 @@ static enum rk_status check_together(const struct rk_place *place,
         return rk_fault(place, RK_ERANGE, "max_hold_ms",
                         "%" PRIu64 " must not be less than min_hold_ms (%" PRIu64 ")",
                         request->max_hold_ms, request->min_hold_ms);
+    if (request->op == RK_OP_QUEUE_ACK && request->message_count > 0 && request->is_bulk)
+        return rk_fault(place, RK_EINVAL, "publish",
+                        "cannot be combined with ids; pass a single id");
+    if (request->op == RK_OP_SCHEDULE_SET)
+        return request->message_count == 1
+                   ? check_message(place, rk_rules_message, request->messages)
+                   : rk_fault(place, RK_EINVAL, "data", "required field is missing");
     return check_duplicates(place, request);
 }
 
@@ -389,9 +407,7 @@ enum rk_status rk_request_check_at(const struct rk_place *place, struct rk_reque
     enum rk_status status = check_one_of(place, info, request);
     if (status != RK_OK) return status;
 
-    if (has_rule(info, RK_FIELD_IDS) || has_rule(info, RK_FIELD_KEYS) ||
-        has_rule(info, RK_FIELD_RESOURCES))
-        fill_plural(request);
+    if (has_plural(info)) fill_plural(request);
     note_plural(request);
     status = check_request_rules(place, info, request);
     if (status != RK_OK) return status;

@@ -203,11 +203,10 @@ static enum rk_status read_object(struct read *read, const struct rk_in *in,
 static enum rk_status read_items(struct read *read, const struct rk_field_rule *rule,
                                  const struct rk_in *in)
 {
-    bool is_messages = rule->field == RK_FIELD_MESSAGES;
+    bool is_messages = rk_rule_info(rule)->kind == RK_KIND_MESSAGES;
     size_t item_size =
         is_messages ? sizeof(struct rk_message_in) : sizeof(struct rk_resource_in);
-    const struct rk_rules lists[LISTS] = {is_messages ? rk_rules_message
-                                                      : rk_rules_resource};
+    const struct rk_rules lists[LISTS] = {rk_item_rules(rule)};
     enum rk_status status = check_list(read, rule, in);
     if (status != RK_OK) return status;
     uint8_t *items = rk_arena_calloc(read->arena, in->count, item_size);
@@ -379,6 +378,8 @@ static enum rk_status take_single(struct read *read, const struct rk_op_info *in
             &read->place, RK_EINVAL, first->name,
             "cannot be combined with messages; set it in each item of messages");
     if (read->out->is_bulk) return RK_OK;
+    if (read->single->data.encoding == RK_ENCODING_NONE && info->op == RK_OP_SCHEDULE_SET)
+        read->single->data = (struct rk_value){RK_SLICE_LITERAL("null"), RK_ENCODING_JSON};
     if (read->single->data.encoding == RK_ENCODING_NONE)
         return rk_fault(&read->place, RK_EINVAL, "data",
                         "required field is missing; pass data or messages");
@@ -424,7 +425,7 @@ static enum rk_status read_body(struct rk_request *out, enum rk_op op,
     struct read read = {
         .out = out, .arena = arena, .place = {.error = error, .is_read = true}};
     struct rk_message_in *single = NULL;
-    if (op == RK_OP_QUEUE_PUBLISH) {
+    if (rk_op_has_single_message(op)) {
         single = rk_arena_calloc(arena, 1, sizeof(*single));
         if (single == NULL) return no_memory(&read);
         read.single = single;

@@ -27,8 +27,9 @@ static void write_rules(struct rk_out *out, struct rk_out_map *map, struct rk_ru
                         const void *base, uint64_t skip);
 
 static void write_items(struct rk_out *out, const struct rk_request *request,
-                        bool is_messages)
+                        const struct rk_field_rule *rule)
 {
+    bool is_messages = rk_rule_info(rule)->kind == RK_KIND_MESSAGES;
     uint32_t count = is_messages ? request->message_count : request->resource_count;
     rk_out_list_begin(out, count);
     for (uint32_t i = 0; i < count; i++) {
@@ -36,7 +37,7 @@ static void write_items(struct rk_out *out, const struct rk_request *request,
         rk_out_item(out, i);
         rk_out_map_begin(out, &map, false);
         if (is_messages)
-            write_rules(out, &map, rk_rules_message, &request->messages[i], 0);
+            write_rules(out, &map, rk_item_rules(rule), &request->messages[i], 0);
         else
             write_rules(out, &map, rk_rules_resource, &request->resources[i], 0);
         rk_out_map_end(out, &map);
@@ -58,8 +59,9 @@ static void write_number(struct rk_out *out, const struct rk_field_info *info,
 }
 
 static void write_field(struct rk_out *out, struct rk_out_map *map,
-                        const struct rk_field_info *info, const void *base)
+                        const struct rk_field_rule *rule, const void *base)
 {
+    const struct rk_field_info *info = rk_rule_info(rule);
     const void *at = (const uint8_t *)base + info->offset;
     if (info->kind == RK_KIND_VALUE) {
         rk_out_value(out, map, info->name, info->name_size, *(const struct rk_value *)at);
@@ -71,8 +73,8 @@ static void write_field(struct rk_out *out, struct rk_out_map *map,
     case RK_KIND_STRINGS: rk_out_strings(out, at); return;
     case RK_KIND_HEADERS: write_headers(out, at); return;
     case RK_KIND_POSITION: write_position(out, at); return;
-    case RK_KIND_MESSAGES: write_items(out, base, true); return;
-    case RK_KIND_RESOURCES: write_items(out, base, false); return;
+    case RK_KIND_MESSAGES:
+    case RK_KIND_RESOURCES: write_items(out, base, rule); return;
     case RK_KIND_UNIQUE: {
         struct rk_out_map inner;
         rk_out_map_begin(out, &inner, false);
@@ -104,8 +106,7 @@ static void write_rules(struct rk_out *out, struct rk_out_map *map, struct rk_ru
     for (uint32_t i = 0; i < list.count; i++) {
         const struct rk_field_rule *rule = &list.rules[i];
         bool is_skipped = rule->field < 64 && (skip >> rule->field & 1) != 0;
-        if (!is_skipped && is_shown(rule, base))
-            write_field(out, map, rk_rule_info(rule), base);
+        if (!is_skipped && is_shown(rule, base)) write_field(out, map, rule, base);
     }
 }
 
@@ -153,7 +154,7 @@ static void write_request(struct rk_out *out, const struct rk_request *request)
         write_rules(out, &map, rk_rules_resource, one, 0);
         skip |= RK_FIELD_BIT_MODE;
     }
-    if (request->op == RK_OP_QUEUE_PUBLISH && !is_bulk && request->message_count > 0)
+    if (rk_op_has_single_message(request->op) && !is_bulk && request->message_count > 0)
         write_rules(out, &map, rk_rules_message, &request->messages[0], 0);
     if (has_field(info, RK_FIELD_RESOURCES)) skip |= RK_FIELD_BIT_RESOURCE;
     skip |= is_bulk ? skip & singles : plurals;

@@ -113,6 +113,7 @@ enum rk_status rk_node_route(struct rk_node *node, const struct rk_request *requ
                      : rk_slot_map_group(&node->slots, rk_topic_base(request->topic));
         break;
     case RK_GROUP_KEY: *group = route_keys(node, request); break;
+    case RK_GROUP_NAME: *group = rk_slot_map_group(&node->slots, request->name); break;
     case RK_GROUP_ALL: *group = RK_ROUTE_MANY; break;
     case RK_GROUP_NONE:
     case RK_GROUP_ZERO: break;

@@ -1,0 +1,79 @@
+/* outbox.h - what an engine provides so that messages can move between topics.
+ *
+ * An outbox is a FIFO list of messages for one destination topic. It belongs to a source
+ * topic and is stored in that topic's group or Redis slot. Fan-out, queue.ack with
+ * `publish`, dead-lettering to a `dead_topic` and queue.redrive append to it atomically.
+ *
+ * Each entry has a struct rk_origin. `source` is the outbox's topic and `stream` is the
+ * history at the time of the append. `seq` is the larger of the previous seq plus one and
+ * the engine's time in ms times 1000, so it also increases across idle periods and
+ * restores. A delay is stored as `deliver_at`.
+ *
+ * The relay (server/broker) uses these internal operations:
+ *
+ * routes {topic, number, value}: stores the encoded struct rk_routes with the topic, unless
+ *   the topic has routes with a higher version `number`. It creates the topic if the routes
+ *   are not empty. A topic with routes or outbox entries is never removed as idle.
+ * outbox_list {group, after}: one page of the outboxes with entries in the group's slots.
+ * outbox_read {topic, to, number, limit}: the first entries with a seq above `number`, as
+ *   `count` messages in the form of rk_message_encode in `value`. It stops before
+ *   RK_OUTBOX_READ_MAX bytes, but always returns at least one entry if there is one.
+ * outbox_trim {topic, to, number}: removes the entries with a seq up to `number`.
+ * deliver {topic, messages}: publishes messages that have an origin, in order. It drops
+ *   those at or below the watermark of their source and stream, and stops at the first
+ *   that exceeds a limit of the topic. `count` is how many were stored or dropped.
+ *
+ * All of them can be repeated, so they need no idempotency record. A watermark outlives
+ * its topic, and expires RK_WATERMARK_MS after its last use. */
+#ifndef RK_API_OUTBOX_H
+#define RK_API_OUTBOX_H
+
+#include "api/request.h"
+#include "base/arena.h"
+
+enum {
+    RK_OUTBOX_READ_MAX = 1 << 20,
+    RK_WATERMARK_MS = 7 * 86400000,
+};
+
+/* The values are stored. */
+enum rk_condition_kind {
+    RK_CONDITION_ONE_OF = 0, /* the header equals one of the values */
+    RK_CONDITION_PREFIX = 1, /* it starts with one of the values */
+    RK_CONDITION_EXISTS = 2,
+    RK_CONDITION_ABSENT = 3,
+};
+
+struct rk_condition {
+    struct rk_slice header;
+    uint8_t kind; /* enum rk_condition_kind */
+    struct rk_strings values;
+};
+
+/* A subscription. A message matches if it meets all conditions. */
+struct rk_route {
+    struct rk_slice to;
+    struct rk_condition *conditions;
+    uint32_t condition_count;
+};
+
+/* Where the messages of a topic go. */
+struct rk_routes {
+    struct rk_slice dead_topic; /* empty: <topic>/dead */
+    struct rk_route *items;
+    uint32_t count;
+};
+
+void rk_routes_encode(struct rk_buf *out, const struct rk_routes *routes);
+/* The result borrows from bytes and the arena. RK_EPROTO, RK_ENOMEM. */
+RK_MUST_CHECK enum rk_status rk_routes_decode(struct rk_routes *out, struct rk_slice bytes,
+                                              struct rk_arena *arena);
+bool rk_route_matches(const struct rk_route *route, struct rk_headers headers);
+
+/* A message with all its parts, as in version 3 of the request log format. */
+void rk_message_encode(struct rk_buf *out, const struct rk_message_in *message);
+/* The result borrows from the reader's bytes and the arena. RK_EPROTO, RK_ENOMEM. */
+RK_MUST_CHECK enum rk_status rk_message_decode(struct rk_message_in *out,
+                                               struct rk_reader *reader,
+                                               struct rk_arena *arena);
+#endif
