@@ -22,7 +22,9 @@ enum option_kind {
     OPTION_MODE,    /* rukun_mode: true is shared */
     OPTION_LOST,    /* on_lost: true is loss_note */
     OPTION_HEADERS, /* names and texts, in this thread's own array */
-    OPTION_SCOPE    /* rukun_unique_scope: its word on the wire */
+    OPTION_SCOPE,   /* rukun_unique_scope: its word on the wire */
+    OPTION_TOPICS,  /* a list of names, in this thread's own array */
+    OPTION_ORDER    /* rukun_topic_order: its word on the wire */
 };
 
 struct option {
@@ -81,6 +83,7 @@ static const struct option publish_options[] = {
     OPTION(rukun_publish_opts, deliver_at_ms, UINT64),
     OPTION(rukun_publish_opts, fence, UINT64),
     OPTION(rukun_publish_opts, fence_name, TEXT),
+    OPTION(rukun_publish_opts, tenant, TEXT),
     OPTION_END,
 };
 
@@ -90,6 +93,8 @@ static const struct option consume_options[] = {
     OPTION(rukun_consume_opts, wait_ms, WAIT),
     OPTION(rukun_consume_opts, visibility_ms, UINT64),
     OPTION(rukun_consume_opts, keepalive, BOOLEAN),
+    OPTION(rukun_consume_opts, topics, TOPICS),
+    OPTION(rukun_consume_opts, order, ORDER),
     OPTION_END,
 };
 
@@ -111,6 +116,28 @@ static const struct option near_options[] = {
 
 /* One more than a message can have: librukun then refuses them. */
 static _Thread_local rukun_header headers_given[66];
+static _Thread_local const char *topics_given[66]; /* likewise */
+
+/* The options of one follow-up message. */
+struct follow_up_opts {
+    rukun_publish_opts opts;
+    rukun_header headers[sizeof(headers_given) / sizeof(headers_given[0])];
+};
+
+/* Moves the headers out of the thread's array, which the next message overwrites. */
+static const rukun_publish_opts *follow_up_opts_keep(struct follow_up_opts *own)
+{
+    if (own->opts.headers != NULL)
+        own->opts.headers = memcpy(own->headers, headers_given, sizeof(own->headers));
+    return &own->opts;
+}
+
+/* -1: there is no such word. */
+static int order_find(const char *word)
+{
+    if (word != NULL && strcmp(word, "strict") == 0) return RUKUN_ORDER_STRICT;
+    return word != NULL && strcmp(word, "round_robin") == 0 ? RUKUN_ORDER_ROUND_ROBIN : -1;
+}
 
 /* -1: there is no such word. */
 static int scope_find(const char *word)

@@ -43,6 +43,7 @@
 %ignore rukun_member;
 %ignore rukun_resource;
 %ignore rukun_header;
+%ignore rukun_follow_up;
 %ignore RUKUN_WAIT_FOREVER;
 %rename("$ignore", regextarget=1, fullname=1) "^rukun_\\w+_init$";
 %rename("$ignore", regextarget=1, fullname=1) "^rukun_\\w+_free$";
@@ -71,6 +72,7 @@ struct rukun_completions {};
 #if defined(SWIGPYTHON)
 %include "python/python.i"
 %include "python/async.i"
+%include "python/follow_ups.i"
 #else
 %include "lua/lua.i"
 %include "lua/async.i"

@@ -71,6 +71,20 @@ static const rukun_header *headers_take(lua_State *L, int index)
     return headers_given;
 }
 
+/* A list; its texts are borrowed. */
+static const char *const *topics_take(lua_State *L, int index)
+{
+    size_t max = sizeof(topics_given) / sizeof(topics_given[0]) - 1, count = 0;
+    luaL_checktype(L, index, LUA_TTABLE);
+    for (; count < max && count < length_of(L, index); count++) {
+        lua_rawgeti(L, index, (lua_Integer)count + 1);
+        topics_given[count] = text_take(L, -1, "topic");
+        lua_pop(L, 1);
+    }
+    topics_given[count] = NULL;
+    return topics_given;
+}
+
 static void option_take(lua_State *L, int index, const struct option *option, void *opts)
 {
     char *at = (char *)opts + option->offset;
@@ -97,6 +111,13 @@ static void option_take(lua_State *L, int index, const struct option *option, vo
         *(lost_function *)at = lua_toboolean(L, index) ? loss_note : NULL;
         break;
     case OPTION_HEADERS: *(const rukun_header **)at = headers_take(L, index); break;
+    case OPTION_TOPICS: *(const char *const **)at = topics_take(L, index); break;
+    case OPTION_ORDER: {
+        int order = order_find(text_take(L, index, name));
+        if (order < 0) luaL_error(L, "%s: expected strict or round_robin", name);
+        *(rukun_topic_order *)at = (rukun_topic_order)order;
+        break;
+    }
     case OPTION_SCOPE: {
         int scope = scope_find(text_take(L, index, name));
         if (scope < 0) luaL_error(L, "%s: expected acked, queued or window", name);
@@ -146,6 +167,29 @@ static const rukun_message *messages_take(lua_State *L, int index, size_t *count
         lua_pop(L, 1);
     }
     return messages;
+}
+
+/* Each is {topic, message, options}, all of which are borrowed from the table. */
+static const rukun_follow_up *follow_ups_take(lua_State *L, int index, size_t *count)
+{
+    luaL_checktype(L, index, LUA_TTABLE);
+    *count = length_of(L, index);
+    rukun_follow_up *items = memory_push(L, (*count + 1) * sizeof(*items));
+    struct follow_up_opts *opts = memory_push(L, (*count + 1) * sizeof(*opts));
+    for (size_t i = 0; i < *count; i++) {
+        lua_rawgeti(L, index, (lua_Integer)i + 1);
+        luaL_checktype(L, -1, LUA_TTABLE);
+        int item = lua_gettop(L);
+        for (int at = 1; at <= 3; at++)
+            lua_rawgeti(L, item, at);
+        items[i].topic = text_take(L, item + 1, "topic");
+        message_take(L, item + 2, &items[i].message);
+        rukun_publish_opts_init(&opts[i].opts);
+        options_take(L, item + 3, publish_options, &opts[i].opts);
+        items[i].opts = follow_up_opts_keep(&opts[i]);
+        lua_pop(L, 4);
+    }
+    return items;
 }
 
 /* Each is {name, is_shared}; the names are borrowed from the table. */
@@ -270,6 +314,11 @@ OPTIONS_IN(rukun_near_opts, near_options)
     $1 = &temp; %}
 %typemap(in, checkfn="SWIG_lua_any") (const rukun_message *messages, size_t count) %{
     $1 = ($1_ltype)messages_take(L, $input, &$2); %}
+%typemap(in, checkfn="SWIG_lua_any") const rukun_message *job_result (rukun_message temp) %{
+    if (!lua_isnil(L, $input)) message_take(L, $input, &temp);
+    $1 = lua_isnil(L, $input) ? NULL : &temp; %}
+%typemap(in, checkfn="SWIG_lua_any") (const rukun_follow_up *follow_ups, size_t count) %{
+    $1 = ($1_ltype)follow_ups_take(L, $input, &$2); %}
 
 %typemap(in, checkfn="SWIG_lua_any") (const rukun_resource *resources, size_t count) %{
     $1 = ($1_ltype)resources_take(L, $input, &$2); %}

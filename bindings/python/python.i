@@ -168,6 +168,25 @@ static const rukun_header *headers_take(PyObject *object)
     return headers_given;
 }
 
+/* A list or tuple; its texts are borrowed. */
+static const char *const *topics_take(PyObject *object)
+{
+    size_t max = sizeof(topics_given) / sizeof(topics_given[0]) - 1, count = 0;
+    if (!PyList_Check(object) && !PyTuple_Check(object)) {
+        PyErr_SetString(PyExc_TypeError, "topics: expected list or tuple");
+        return NULL;
+    }
+    for (; count < max && count < (size_t)PySequence_Fast_GET_SIZE(object); count++) {
+        topics_given[count] = text_take(PySequence_Fast_GET_ITEM(object, count), "topic");
+        if (topics_given[count] != NULL) continue;
+        if (PyErr_Occurred() == NULL)
+            PyErr_SetString(PyExc_TypeError, "topics: expected str, got None");
+        return NULL;
+    }
+    topics_given[count] = NULL;
+    return topics_given;
+}
+
 static void option_take(PyObject *object, const struct option *option, void *opts)
 {
     char *at = (char *)opts + option->offset;
@@ -194,6 +213,15 @@ static void option_take(PyObject *object, const struct option *option, void *opt
         *(lost_function *)at = PyObject_IsTrue(object) > 0 ? loss_note : NULL;
         break;
     case OPTION_HEADERS: *(const rukun_header **)at = headers_take(object); break;
+    case OPTION_TOPICS: *(const char *const **)at = topics_take(object); break;
+    case OPTION_ORDER: {
+        int order = order_find(text_take(object, option->name));
+        if (order < 0 && PyErr_Occurred() == NULL)
+            PyErr_Format(PyExc_ValueError, "%s: expected strict or round_robin, got %R",
+                         option->name, object);
+        *(rukun_topic_order *)at = (rukun_topic_order)order;
+        break;
+    }
     case OPTION_SCOPE: {
         int scope = scope_find(text_take(object, option->name));
         if (scope < 0 && PyErr_Occurred() == NULL)
@@ -514,6 +542,8 @@ OUT(rukun_near)
 %nothread rukun_delivery_message_id;
 %nothread rukun_delivery_attempt;
 %nothread rukun_delivery_data;
+%nothread rukun_delivery_topic;
+%nothread rukun_delivery_tenant;
 %nothread rukun_delivery_header_name;
 %nothread rukun_delivery_header_value;
 %nothread rukun_delivery_encoding;

@@ -34,7 +34,10 @@ static enum rk_status explain(const struct rk_request *request, enum rk_status s
             return rk_error_set(err, problem.status, "%s: %s", name, problem.text);
         if (i == request->message_count) break;
         value = request->messages[i].data;
-        (void)snprintf(name, sizeof(name), request->is_bulk ? "messages[%u]" : "message",
+        (void)snprintf(name, sizeof(name),
+                       request->op == RK_OP_QUEUE_ACK ? "publish[%u]"
+                       : request->is_bulk             ? "messages[%u]"
+                                                      : "message",
                        i);
     }
     if (status == RK_ESIZE)
@@ -112,8 +115,10 @@ enum rk_status rk_call_new(struct rk_call **out, struct rukun_client *client,
         return rk_error_of_api(err, &problem);
     }
     const struct rk_op_info *info = rk_op_info(request->op);
-    struct rk_call *call = rk_calloc(1, sizeof(*call));
+    size_t topic_size = request->op == RK_OP_QUEUE_CONSUME ? request->topic.size : 0;
+    struct rk_call *call = rk_calloc(1, sizeof(*call) + topic_size + 1);
     if (call == NULL) return rk_error_set(err, RK_ENOMEM, "out of memory");
+    if (topic_size > 0) memcpy(call->topic, request->topic.data, topic_size);
     call->client = client;
     rk_client_retain(client);
     rk_buf_init(&call->fields);
@@ -121,6 +126,7 @@ enum rk_status rk_call_new(struct rk_call **out, struct rukun_client *client,
     rk_buf_init(&call->body);
     call->op = request->op;
     call->is_write = info->is_write;
+    call->has_effect = info->is_write || request->op == RK_OP_LIMIT_TAKE;
     call->is_wait = request->wait_ms > 0 || request->fill_ms > 0;
     call->started_ms = rk_now_ms();
     call->deadline_ms = deadline_of(client, call->started_ms, wait_ms);
@@ -330,7 +336,7 @@ enum rk_status rk_call_decode(struct rk_call *call, struct rk_arena *arena,
         if (status != RK_OK) return status;
         position_take(call->client, reply);
     }
-    if (reply->status != RK_OK && call->is_write && call->unsure_count > 0 &&
+    if (reply->status != RK_OK && call->has_effect && call->unsure_count > 0 &&
         !is_result_of_apply(reply->status))
         reply->outcome = RK_OUTCOME_UNKNOWN;
     rk_near_note(call, reply);
@@ -393,7 +399,7 @@ enum rk_status rk_call_result(struct rk_call *call, struct rk_arena *arena,
     if (status == RK_OK)
         return reply->status == RK_OK ? RK_OK : rk_error_of_reply(err, call, reply);
     (void)rk_error_set(err, status, "cannot decode the node's response");
-    if (call->is_write) rk_error_set_unknown(err);
+    if (call->has_effect) rk_error_set_unknown(err);
     return status;
 }
 

@@ -13,6 +13,10 @@ enum rk_status rk_publish_many_call(struct rk_call **out, struct rukun_client *c
                                     const char *topic, const rukun_message *messages,
                                     size_t count, const rukun_publish_opts *opts,
                                     rukun_error *err);
+/* The message with its options and headers. It borrows from both, and from the arena. */
+enum rk_status rk_message_fill(struct rk_message_in *out, const rukun_message *message,
+                               const rukun_publish_opts *opts, struct rk_arena *arena,
+                               rukun_error *err);
 /* wait_ms instead of that in opts: at most RK_DEADLINE_MAX_MS / 2. */
 enum rk_status rk_consume_call(struct rk_call **out, struct rukun_client *client,
                                const char *topic, const rukun_consume_opts *opts,
@@ -21,6 +25,10 @@ enum rk_status rk_consume_call(struct rk_call **out, struct rukun_client *client
  * or the timeout. */
 enum rk_status rk_settle_call(struct rk_call **out, struct rukun_client *client,
                               enum rk_op op, const char *id, uint64_t ms, rukun_error *err);
+enum rk_status rk_ack_publish_call(struct rk_call **out, struct rukun_client *client,
+                                   const char *id, const rukun_message *job_result,
+                                   const rukun_follow_up *follow_ups, size_t count,
+                                   rukun_error *err);
 /* failure.c: see rukun_queue_fail. */
 enum rk_status rk_fail_call(struct rk_call **out, struct rukun_client *client,
                             const char *id, uint64_t delay_ms, const char *reason,

@@ -90,6 +90,8 @@ struct rk_call {
     struct rk_call_keepalives keepalives;
     enum rk_op op;
     bool is_write;
+    bool has_effect; /* a write, or a limit.take: without a response its outcome is unknown
+                      */
     bool is_resumable; /* if it times out or is cancelled, it continues in the background */
     bool is_wait;      /* its answer may take as long as it asks for */
     uint32_t group;    /* UINT32_MAX: any node */
@@ -126,6 +128,7 @@ struct rk_call {
     bool is_problem;
     struct rk_buf body; /* msgpack */
     char text[256];
+    char topic[]; /* of a consume from one topic; otherwise "" */
 };
 
 /* --- links: one RPC connection a node, and others for large calls and for many waits */

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "api/table.h"
 #include "base/alloc.h"
 #include "options.h"
 
@@ -17,6 +18,8 @@ struct delivery {
     uint32_t attempt;
     uint8_t priority;
     const char *group;     /* in the arena, or NULL */
+    const char *tenant;    /* likewise */
+    const char *topic;     /* in the arena or in the call */
     rukun_header *headers; /* in the arena; the last one has no name */
     size_t header_count;
 };
@@ -110,11 +113,26 @@ static enum rk_status message_fill(struct rk_message_in *out, const rukun_messag
                             opts->priority);
     if (opts->publish_id != NULL) out->publish_id = rk_slice_of_string(opts->publish_id);
     if (opts->group != NULL) out->group = rk_slice_of_string(opts->group);
+    if (opts->tenant != NULL) out->tenant = rk_slice_of_string(opts->tenant);
     out->delay_ms = opts->delay_ms;
     out->ttl_ms = opts->ttl_ms;
     out->priority = (uint8_t)opts->priority;
     out->deliver_at = opts->deliver_at_ms;
     return unique_fill(out, opts, err);
+}
+
+enum rk_status rk_message_fill(struct rk_message_in *out, const rukun_message *message,
+                               const rukun_publish_opts *opts, struct rk_arena *arena,
+                               rukun_error *err)
+{
+    rukun_publish_opts own;
+    enum rk_status status = publish_opts_take(&own, opts, err);
+    if (status != RK_OK) return status;
+    if (own.fence != 0)
+        return rk_error_set(err, RK_EINVAL,
+                            "fence: only a publish can have one; remove it");
+    status = message_fill(out, message, &own, err);
+    return status == RK_OK ? headers_fill(&out->headers, &own, arena, err) : status;
 }
 
 /* One publish id for many messages: each gets one of its own made of it, so that all are
@@ -283,6 +301,15 @@ static enum rk_status headers_take(struct delivery *to, const struct rk_headers 
     return to->headers != NULL ? RK_OK : rk_error_set(err, RK_ENOMEM, "out of memory");
 }
 
+/* Leaves *out as it is if the text is empty. */
+static enum rk_status name_take(const char **out, struct rk_slice text,
+                                struct rk_arena *arena, rukun_error *err)
+{
+    if (text.size == 0) return RK_OK;
+    *out = text_copy(arena, text);
+    return *out != NULL ? RK_OK : rk_error_set(err, RK_ENOMEM, "out of memory");
+}
+
 enum rk_status rk_deliveries_take(rukun_deliveries **out, struct rk_call *call,
                                   struct rk_arena *arena, const struct rk_reply *reply,
                                   rukun_error *err)
@@ -299,10 +326,10 @@ enum rk_status rk_deliveries_take(rukun_deliveries **out, struct rk_call *call,
         if (status == RK_OK) status = rk_id_take(to->id, from->id, err);
         if (status == RK_OK) status = rk_id_take(to->message_id, from->message_id, err);
         if (status == RK_OK) status = headers_take(to, &from->headers, arena, err);
-        if (status == RK_OK && from->group.size > 0) {
-            to->group = text_copy(arena, from->group);
-            if (to->group == NULL) status = rk_error_set(err, RK_ENOMEM, "out of memory");
-        }
+        to->topic = call->topic;
+        if (status == RK_OK) status = name_take(&to->topic, from->topic, arena, err);
+        if (status == RK_OK) status = name_take(&to->group, from->group, arena, err);
+        if (status == RK_OK) status = name_take(&to->tenant, from->tenant, arena, err);
         if (status != RK_OK) {
             rk_free(deliveries);
             return status;
@@ -320,6 +347,27 @@ enum rk_status rk_deliveries_take(rukun_deliveries **out, struct rk_call *call,
     return RK_OK;
 }
 
+static enum rk_status topics_fill(struct rk_request *request,
+                                  struct rk_slice names[RK_CONSUME_TOPICS_MAX + 1],
+                                  const rukun_consume_opts *opts, rukun_error *err)
+{
+    if (opts->order != RUKUN_ORDER_STRICT && opts->order != RUKUN_ORDER_ROUND_ROBIN)
+        return rk_error_set(err, RK_ERANGE, "order: %d is out of range (0 to 1)",
+                            (int)opts->order);
+    uint32_t count = 0;
+    for (; count <= RK_CONSUME_TOPICS_MAX && opts->topics[count] != NULL; count++)
+        names[count] = rk_slice_of_string(opts->topics[count]);
+    if (count == 0 || count > RK_CONSUME_TOPICS_MAX)
+        return rk_error_set(err, RK_ERANGE, "topics: pass 1 to %d topics",
+                            RK_CONSUME_TOPICS_MAX);
+    request->topics = (struct rk_strings){names, count};
+    RK_SET(request, TOPICS);
+    request->order =
+        opts->order == RUKUN_ORDER_STRICT ? RK_ORDER_STRICT : RK_ORDER_ROUND_ROBIN;
+    RK_SET(request, ORDER);
+    return RK_OK;
+}
+
 enum rk_status rk_consume_call(struct rk_call **out, struct rukun_client *client,
                                const char *topic, const rukun_consume_opts *given,
                                uint64_t wait_ms, rukun_error *err)
@@ -327,16 +375,22 @@ enum rk_status rk_consume_call(struct rk_call **out, struct rukun_client *client
     rukun_consume_opts own, *opts = &own;
     rukun_consume_opts_init(opts);
     struct rk_request request;
-    enum rk_status status =
-        begin(&request, RK_OP_QUEUE_CONSUME, client, "topic", topic, err);
-    if (status == RK_OK) status = RK_OPTIONS_TAKE(opts, given, "opts", err);
+    struct rk_slice names[RK_CONSUME_TOPICS_MAX + 1];
+    enum rk_status status = RK_OPTIONS_TAKE(opts, given, "opts", err);
+    if (status == RK_OK)
+        status = begin(&request, RK_OP_QUEUE_CONSUME, client, "topic",
+                       opts->topics != NULL ? "" : topic, err);
+    if (status == RK_OK && opts->topics != NULL)
+        status = topics_fill(&request, names, opts, err);
     if (status != RK_OK) return status;
     if (opts->keepalive && opts->visibility_ms == 0)
         return rk_error_set(
             err, RK_EINVAL,
             "keepalive: visibility_ms is 0; set it to the timeout to renew");
-    request.topic = rk_slice_of_string(topic);
-    RK_SET(&request, TOPIC);
+    if (topic != NULL) {
+        request.topic = rk_slice_of_string(topic);
+        RK_SET(&request, TOPIC);
+    }
     request.consumer =
         rk_slice_of_string(opts->consumer != NULL ? opts->consumer : client->name);
     RK_SET(&request, CONSUMER);
@@ -437,6 +491,16 @@ int rukun_delivery_priority(const rukun_deliveries *deliveries, size_t index)
 const char *rukun_delivery_group(const rukun_deliveries *deliveries, size_t index)
 {
     return delivery_at(deliveries, index)->group;
+}
+
+const char *rukun_delivery_topic(const rukun_deliveries *deliveries, size_t index)
+{
+    return delivery_at(deliveries, index)->topic;
+}
+
+const char *rukun_delivery_tenant(const rukun_deliveries *deliveries, size_t index)
+{
+    return delivery_at(deliveries, index)->tenant;
 }
 
 const void *rukun_delivery_data(const rukun_deliveries *deliveries, size_t index,

@@ -107,7 +107,7 @@ void rk_route_end_all(struct rukun_client *client, const char *why)
 {
     rk_list_each_safe (at, &client->queued) {
         struct rk_call *call = RK_CONTAINER(at, struct rk_call, link);
-        bool is_unknown = call->was_sent && call->is_write;
+        bool is_unknown = call->was_sent && call->has_effect;
         rk_io_finish(call, is_unknown ? RK_EUNKNOWN : RK_EAUTH, why);
     }
 }

@@ -42,6 +42,53 @@ enum rk_status rk_settle_call(struct rk_call **out, struct rukun_client *client,
     return status;
 }
 
+static enum rk_status follow_ups_fill(struct rk_request *request,
+                                      const rukun_follow_up *follow_ups, size_t count,
+                                      struct rk_arena *arena, rukun_error *err)
+{
+    if (count == 0) return RK_OK;
+    if (follow_ups == NULL) return rk_error_set(err, RK_EINVAL, "follow_ups is NULL");
+    if (count > RK_BATCH_MAX)
+        return rk_error_set(err, RK_ERANGE, "publish: %zu is out of range (0 to %d)", count,
+                            RK_BATCH_MAX);
+    request->messages = rk_arena_calloc(arena, count, sizeof(*request->messages));
+    if (request->messages == NULL) return rk_error_set(err, RK_ENOMEM, "out of memory");
+    request->message_count = (uint32_t)count;
+    for (size_t i = 0; i < count; i++) {
+        const rukun_follow_up *item = &follow_ups[i];
+        if (item->topic == NULL)
+            return rk_error_set(err, RK_EINVAL, "publish[%zu]: topic is NULL", i);
+        enum rk_status status =
+            rk_message_fill(&request->messages[i], &item->message, item->opts, arena, err);
+        if (status != RK_OK) return status;
+        request->messages[i].topic = rk_slice_of_string(item->topic);
+    }
+    return RK_OK;
+}
+
+enum rk_status rk_ack_publish_call(struct rk_call **out, struct rukun_client *client,
+                                   const char *id, const rukun_message *job_result,
+                                   const rukun_follow_up *follow_ups, size_t count,
+                                   rukun_error *err)
+{
+    struct rk_request request;
+    enum rk_status status = request_begin(&request, RK_OP_QUEUE_ACK, client, id, err);
+    if (status == RK_OK && job_result != NULL)
+        status = (enum rk_status)rukun_message_check(job_result, err);
+    if (status != RK_OK) return status;
+    if (job_result != NULL) {
+        request.value = (struct rk_value){rk_slice_of(job_result->data, job_result->size),
+                                          (uint8_t)job_result->encoding};
+        RK_SET(&request, VALUE);
+    }
+    struct rk_arena arena;
+    rk_arena_init(&arena);
+    status = follow_ups_fill(&request, follow_ups, count, &arena, err);
+    if (status == RK_OK) status = rk_call_new(out, client, &request, 0, err);
+    rk_arena_fini(&arena);
+    return status;
+}
+
 static rukun_status settle(rukun_client *client, enum rk_op op, const char *id, uint64_t ms,
                            rukun_error *err)
 {
@@ -53,6 +100,17 @@ static rukun_status settle(rukun_client *client, enum rk_op op, const char *id, 
 rukun_status rukun_queue_ack(rukun_client *client, const char *id, rukun_error *err)
 {
     return settle(client, RK_OP_QUEUE_ACK, id, 0, err);
+}
+
+rukun_status rukun_queue_ack_publish(rukun_client *client, const char *id,
+                                     const rukun_message *job_result,
+                                     const rukun_follow_up *follow_ups, size_t count,
+                                     rukun_error *err)
+{
+    struct rk_call *call = NULL;
+    enum rk_status status =
+        rk_ack_publish_call(&call, client, id, job_result, follow_ups, count, err);
+    return (rukun_status)(status == RK_OK ? rk_call_wait_status(call, err) : status);
 }
 
 rukun_status rukun_queue_nack(rukun_client *client, const char *id, uint64_t delay_ms,

@@ -193,6 +193,17 @@ bool rk_topology_hint(struct rukun_client *client, uint32_t group, struct rk_sli
     return false;
 }
 
+/* The group of all these topics. If they differ, any node can serve the request. */
+static uint32_t common_group(const struct rk_topology *topology,
+                             const struct rk_strings *topics)
+{
+    if (topology->group_count == 0) return UINT32_MAX;
+    uint32_t group = topology->slots[rk_slot_of_topic(topics->items[0])];
+    for (uint32_t i = 1; i < topics->count; i++)
+        if (topology->slots[rk_slot_of_topic(topics->items[i])] != group) return UINT32_MAX;
+    return group;
+}
+
 uint32_t rk_topology_group(const struct rukun_client *client,
                            const struct rk_request *request, const struct rk_op_info *info)
 {
@@ -202,6 +213,8 @@ uint32_t rk_topology_group(const struct rukun_client *client,
     case RK_GROUP_ZERO: return 0;
     case RK_GROUP_TOPIC:
     case RK_GROUP_ID:
+        if (request->topics.count > 0)
+            return common_group(&client->topology, &request->topics);
         if (request->topic.size > 0)
             slot = rk_slot_of_topic(request->topic);
         else if (request->ids.count == 1 &&

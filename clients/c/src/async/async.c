@@ -189,6 +189,19 @@ rukun_status rukun_queue_ack_start(rukun_pending **out, rukun_client *client,
     return start(&begin, RK_GIVES_NOTHING, 0, status, call, err);
 }
 
+rukun_status rukun_queue_ack_publish_start(rukun_pending **out, rukun_client *client,
+                                           const char *id, const rukun_message *job_result,
+                                           const rukun_follow_up *follow_ups, size_t count,
+                                           rukun_completions *to, void *context,
+                                           rukun_error *err)
+{
+    struct begin begin = {out, client, to, context};
+    struct rk_call *call = NULL;
+    enum rk_status status =
+        rk_ack_publish_call(&call, client, id, job_result, follow_ups, count, err);
+    return start(&begin, RK_GIVES_NOTHING, 0, status, call, err);
+}
+
 rukun_status rukun_queue_nack_start(rukun_pending **out, rukun_client *client,
                                     const char *id, uint64_t delay_ms,
                                     rukun_completions *to, void *context, rukun_error *err)

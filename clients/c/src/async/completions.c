@@ -373,7 +373,7 @@ static void read_answer(struct rukun_pending *pending)
     enum rk_status status = rk_call_result(pending->call, &arena, &reply, &err);
     if (status == RK_OK) {
         status = take(pending, &arena, &reply, &err);
-        if (status != RK_OK && pending->call->is_write) rk_error_set_unknown(&err);
+        if (status != RK_OK && pending->call->has_effect) rk_error_set_unknown(&err);
     }
     if (pending->extend.lock != NULL)
         rk_extend_finish(&pending->extend, status, pending->call, &reply, &err);
