@@ -195,6 +195,9 @@ static void print_request_rows(struct rk_buf *out, enum rk_op op, struct rk_rule
         if (info->kind == RK_KIND_RESOURCES)
             print_request_rows(out, op, rk_rules_resource, json_object_get(field, "items"),
                                "resources[].");
+        if (rule->field == RK_FIELD_PUBLISH) /* The rest is as in queue.publish. */
+            print_request_rows(out, op, (struct rk_rules){rk_item_rules(rule).rules, 2},
+                               json_object_get(field, "items"), "publish[].");
     }
 }
 

@@ -36,7 +36,7 @@ json_t *body_sample(const struct rk_field_rule *rule)
     case RK_KIND_VALUE:
         return json_pack("{s:[i,f,n,b], s:s}", "a", 1, 2.5, 1, "b", "\xc3\xa9");
     case RK_KIND_STRINGS: return json_pack("[s,s]", "one", "two");
-    case RK_KIND_MESSAGES: return json_pack("[o]", object_of(rk_rules_message));
+    case RK_KIND_MESSAGES: return json_pack("[o]", object_of(rk_item_rules(rule)));
     case RK_KIND_RESOURCES: return json_pack("[o]", object_of(rk_rules_resource));
     case RK_KIND_HEADERS: return json_pack("{s:s,s:s}", "trace", "1", "empty", "");
     case RK_KIND_UNIQUE: return object_of(rk_rules_unique);
@@ -82,8 +82,9 @@ json_t *body_full(const struct rk_op_info *info, bool is_plural)
             if (is_second != is_plural) continue;
         }
         bool is_item = rk_field_owner(rule->field) != RK_OWNER_REQUEST;
-        bool is_single_only =
-            rule->field == RK_FIELD_MODE || rule->field == RK_FIELD_IF_VERSION;
+        bool is_single_only = rule->field == RK_FIELD_MODE ||
+                              rule->field == RK_FIELD_IF_VERSION ||
+                              rule->field == RK_FIELD_PUBLISH;
         if (is_plural && (is_item || is_single_only)) continue;
         set_in_bounds(body, rule);
     }

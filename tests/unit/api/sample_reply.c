@@ -5,32 +5,32 @@
 static void fill_lists(struct rk_reply *out)
 {
     static struct rk_holder holders[] = {
-        {TEXT("alice"), TEXT("s1"), RK_MODE_SHARED, 41, 900, 2},
-        {TEXT("bob"), {NULL, 0}, RK_MODE_SHARED, 42, 0, 0},
+        {.owner = TEXT("alice"),
+         .session = TEXT("s1"),
+         .mode = RK_MODE_SHARED,
+         .fence = 41,
+         .lease_left_ms = 900,
+         .count = 2},
+        {.owner = TEXT("bob"), .mode = RK_MODE_SHARED, .fence = 42},
     };
     static struct rk_waiter waiters[] = {{TEXT("carol"), RK_MODE_EXCLUSIVE, 12, -3}};
     static struct rk_wait_edge edges[] = {{TEXT("a"), TEXT("r1"), TEXT("b")},
                                           {TEXT("b"), TEXT("r2"), TEXT("a")}};
     static struct rk_header headers[] = {{TEXT("trace"), TEXT("1")}};
     static struct rk_delivery_out messages[] = {
-        {TEXT("d1"),
-         TEXT("m1"),
-         {TEXT("{\"x\":1}"), RK_ENCODING_JSON},
-         1,
-         9,
-         TEXT("g"),
-         {headers, 1},
-         TEXT("ready"),
-         NULL},
-        {TEXT("d2"),
-         TEXT("m2"),
-         {TEXT("\xff"), RK_ENCODING_RAW},
-         2,
-         0,
-         {NULL, 0},
-         {NULL, 0},
-         TEXT("dead"),
-         NULL},
+        {.id = TEXT("d1"),
+         .message_id = TEXT("m1"),
+         .message = {TEXT("{\"x\":1}"), RK_ENCODING_JSON},
+         .attempt = 1,
+         .priority = 9,
+         .group = TEXT("g"),
+         .headers = {headers, 1},
+         .state = TEXT("ready")},
+        {.id = TEXT("d2"),
+         .message_id = TEXT("m2"),
+         .message = {TEXT("\xff"), RK_ENCODING_RAW},
+         .attempt = 2,
+         .state = TEXT("dead")},
     };
     static struct rk_result results[] = {{TEXT("d1"), RK_OK, 7, true},
                                          {TEXT("d2"), RK_ESTALE, 0, false}};

@@ -128,7 +128,11 @@ static json_t *list_of(const struct rk_field_rule *rule, size_t count)
         json_t *item;
         switch (rk_field_info(rule->field)->kind) {
         case RK_KIND_STRINGS: item = json_sprintf("%zu", i); break;
-        case RK_KIND_MESSAGES: item = json_pack("{s:i}", "data", (int)i); break;
+        case RK_KIND_MESSAGES:
+            item = json_pack("{s:i}", "data", (int)i);
+            if (rule->field == RK_FIELD_PUBLISH)
+                json_object_set_new(item, "topic", json_string("t"));
+            break;
         default: item = json_pack("{s:o}", "resource", json_sprintf("%zu", i));
         }
         json_array_append_new(list, item);

@@ -195,12 +195,13 @@ static void test_reply_versions_and_parts(void **state)
         {"00", RK_EPROTO},
         {"000a0000", RK_EPROTO},
         {"010a0000", RK_OK},
-        {"020a0000", RK_EUNSUPPORTED},
+        {"020a0000", RK_OK},
+        {"030a0000", RK_EUNSUPPORTED},
         {"01800000", RK_EUNSUPPORTED},
         {"010a0100", RK_OK},
         {"010a0200", RK_EPROTO},
         {"010a000000", RK_EPROTO},
-        {"010a00808080808080808010", RK_EPROTO}, /* a part that nobody knows */
+        {"010a0080808080808080808001", RK_EPROTO}, /* a part that nobody knows */
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         struct rk_reply reply;

@@ -55,10 +55,13 @@ static void describe_fields(struct rk_buf *out, const struct rk_op_info *info)
         const struct rk_field_rule *rule = &info->rules[i];
         struct rk_request request;
         const char *rejected;
-        if (!rk_field_is_tracked(rule->field) || rule->version > RELEASED_VERSION) continue;
+        if (!rk_field_is_tracked(rule->field) ||
+            (rule->version > RELEASED_VERSION && !rule->is_zero_new))
+            continue;
         rk_request_init(&request, info->op);
         rk_fields_add(request.given, rule->field);
         if (rule->field == RK_FIELD_POLICY) set_text(&request, RK_FIELD_POLICY, "lru");
+        if (rule->field == RK_FIELD_DELIVERIES_MAX) request.deliveries_max = 1;
         rk_buf_printf(out, " %s=%d", rk_rule_info(rule)->name, rule->field);
         if (rk_request_version(&request) != info->version)
             rk_buf_printf(out, ",v%u", rk_request_version(&request));
@@ -69,7 +72,8 @@ static void describe_fields(struct rk_buf *out, const struct rk_op_info *info)
 static void describe(struct rk_buf *out, const struct rk_op_info *info)
 {
     static const char *const effects[] = {"read", "leader", "write", "grows", "stores"};
-    static const char *const routes[] = {"none", "zero", "topic", "id", "key", "all"};
+    static const char *const routes[] = {"none", "zero", "topic", "id",
+                                         "key",  "name", "all"};
     static const char *const on_redis[] = {"same",   "same",   "locks", "queues",
                                            "queues", "queues", "caches"};
     static const char *const pools[] = {"", " audit=data", " audit=security"};
@@ -140,7 +144,8 @@ static void test_later_fields_are_optional_and_default_to_zero(void **state)
             const struct rk_field_rule *rule = &info->rules[i];
             if (rule->version == 0) continue;
             assert_true(rule->version > info->version);
-            assert_true(rk_field_is_tracked(rule->field));
+            assert_true(rk_field_is_tracked(rule->field) ||
+                        rk_field_owner(rule->field) == RK_OWNER_MESSAGE);
             assert_int_equal(rule->flags & RK_RULE_REQUIRED, 0);
             assert_int_equal(rule->fallback, 0);
         }
