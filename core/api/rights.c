@@ -181,8 +181,8 @@ enum rk_status rk_rights_add(struct rk_rights *rights, struct rk_slice rule,
     if (!has_some)
         return rk_fault(
             &place, RK_EINVAL, "rules",
-            "\"%.*s\": only lock, queue and cache rules accept a prefix; remove the prefix",
-            shown, (const char *)rule.data);
+            "\"%.*s\": these operations do not accept a prefix; remove the prefix", shown,
+            (const char *)rule.data);
     add_company(rights, ops);
     if (blank != NULL) return add_prefixed(rights, ops, prefix);
     for (int i = 0; i < RK_RIGHT_WORDS; i++)
@@ -192,8 +192,12 @@ enum rk_status rk_rights_add(struct rk_rights *rights, struct rk_slice rule,
 
 bool rk_rights_are_wide(const struct rk_rights *rights)
 {
+    /* Later operations do not count, so that an upgrade changes nothing for a role. */
+    enum { LAST_VERSION = 7 };
     for (uint32_t op = 0; op < RK_OP_MAX; op++)
-        if (!rk_rights_have(rights->all, op) && names_of(op) != RK_NAMES_NONE) return false;
+        if (!rk_rights_have(rights->all, op) && names_of(op) != RK_NAMES_NONE &&
+            rk_op_info((enum rk_op)op)->version <= LAST_VERSION)
+            return false;
     return true;
 }
 
@@ -359,6 +363,9 @@ static bool covers_topic(const struct covering *covering, struct rk_slice topic)
  * also makes delayed messages of that topic ready. */
 static bool covers_queue(const struct covering *covering, const struct rk_request *request)
 {
+    for (uint32_t i = 0; i < request->topics.count; i++)
+        if (!covers_topic(covering, request->topics.items[i])) return false;
+    if (request->topics.count > 0) return true;
     if (!covers_topic(covering, request->topic)) return false;
     if (request->op != RK_OP_QUEUE_REDRIVE) return true;
     if (request->to.size > 0 && !covers_topic(covering, request->to)) return false;
@@ -388,4 +395,33 @@ bool rk_rights_cover_request(const struct rk_rights *rights,
     for (uint32_t i = 0; i < request->resource_count; i++)
         if (!covers(&covering, none, request->resources[i].resource)) return false;
     return true;
+}
+
+static bool may_publish(const struct rk_rights *rights, struct rk_slice topic,
+                        struct rk_slice *missing)
+{
+    *missing = rk_topic_base(topic);
+    return topic.size == 0 || rk_rights_cover_topic(rights, RK_OP_QUEUE_PUBLISH, topic);
+}
+
+bool rk_rights_cover_destinations(const struct rk_rights *rights,
+                                  const struct rk_request *request, struct rk_slice *topic)
+{
+    *topic = RK_SLICE_EMPTY;
+    if (rk_rights_have(rights->all, RK_OP_QUEUE_PUBLISH)) return true;
+    switch (request->op) {
+    case RK_OP_QUEUE_SUBSCRIBE: return may_publish(rights, request->to, topic);
+    case RK_OP_QUEUE_UNSUBSCRIBE:
+        /* The owner of a topic may remove any subscriber, and a subscriber only itself. */
+        return rk_rights_cover_topic(rights, RK_OP_QUEUE_DROP, request->topic) ||
+               may_publish(rights, request->to, topic);
+    case RK_OP_QUEUE_CONFIGURE: return may_publish(rights, request->dead_topic, topic);
+    case RK_OP_SCHEDULE_SET: return may_publish(rights, request->topic, topic);
+    case RK_OP_SCHEDULE_RUN: return rk_rights_have(rights->some, RK_OP_QUEUE_PUBLISH);
+    case RK_OP_QUEUE_ACK:
+        for (uint32_t i = 0; i < request->message_count; i++)
+            if (!may_publish(rights, request->messages[i].topic, topic)) return false;
+        return true;
+    default: return true;
+    }
 }

@@ -52,6 +52,11 @@ bool rk_rights_are_wide(const struct rk_rights *rights);
 bool rk_rights_cover_request(const struct rk_rights *rights,
                              const struct rk_request *request, struct rk_arena *arena,
                              struct rk_slice *name);
+/* Whether queue.publish is allowed for the topics to which the request directs messages. If
+ * not, *topic is the first that is missing. The scheduler checks the topic of schedule.run
+ * against rk_request.scope. */
+bool rk_rights_cover_destinations(const struct rk_rights *rights,
+                                  const struct rk_request *request, struct rk_slice *topic);
 /* What stands before the keys of a cache: nothing where it is the one without a name. */
 struct rk_slice rk_rights_space(struct rk_slice cache);
 /* Whether the operation is allowed for the name; space as above, or empty. */

@@ -19,11 +19,12 @@ FLAGS = ["--election-timeout-ms", "300", "--heartbeat-ms", "30"]
 EVERYBODY = {"cluster.info"}
 READS = {"session.list", "lock.check", "lock.info", "lock.list", "lock.graph", "queue.peek",
          "queue.info", "queue.list", "queue.find", "queue.stats", "cache.get", "cache.list",
-         "cache.find", "cache.stats"}
+         "cache.find", "cache.stats", "queue.subscriptions", "queue.outbox", "queue.tenants",
+         "queue.consumers", "schedule.list", "quota.list"}
 SESSIONS = {"session.open", "session.keepalive", "session.close", "lock.cancel"}
 ADMIN = {"cluster.add", "cluster.promote", "cluster.remove", "cluster.replace",
          "cluster.transfer", "token.create", "token.list", "token.rotate", "token.revoke",
-         "role.set", "role.list", "role.delete", "audit.list"}
+         "role.set", "role.list", "role.delete", "audit.list", "quota.set", "quota.delete"}
 
 
 def _ids(**more):
@@ -52,6 +53,16 @@ NAMED = {
     "queue.purge": lambda name: {"topic": name},
     "queue.drop": lambda name: {"topic": name},
     "queue.redrive": lambda name: {"topic": name},
+    "queue.subscriptions": lambda name: {"topic": name},
+    "queue.outbox": lambda name: {"topic": name},
+    "queue.tenants": lambda name: {"topic": name},
+    "queue.consumers": lambda name: {"topic": name},
+    "schedule.list": lambda name: {"prefix": name},
+    "schedule.pause": lambda name: {"name": name},
+    "schedule.resume": lambda name: {"name": name},
+    "schedule.delete": lambda name: {"name": name},
+    "limit.take": lambda name: {"name": name, "rate": 1},
+    "quota.list": lambda name: {"prefix": name},
     "cache.get": lambda name: {"key": name},
     "cache.put": lambda name: {"key": name, "value": 1},
     "cache.delete": lambda name: {"key": name},
@@ -68,6 +79,8 @@ NAMED = {
 NAMELESS = {"queue.ack", "queue.nack", "queue.return", "queue.extend", "queue.delete",
             "queue.progress", "queue.job", "queue.table", "queue.top",
             "lock.graph", "lock.top", "cache.top"}
+# These also need queue.publish; test_job_permissions.py has their rules with prefixes.
+NAMELESS |= {"queue.subscribe", "queue.unsubscribe", "schedule.set", "schedule.run"}
 READS |= {"lock.top", "queue.top", "queue.table", "queue.job", "cache.top"}
 
 ROLES = {"admin": EVERYBODY | READS | SESSIONS | NAMED.keys() | NAMELESS | ADMIN,
@@ -152,8 +165,9 @@ def guarded():
 
 def test_every_operation_has_a_rule():
     assert set(operations()) == ROLES["admin"]
-    assert {name for name in operations() if name.split(".")[0] in ("lock", "queue", "cache")} == \
-        NAMED.keys() | NAMELESS | {"lock.cancel"}
+    areas = ("lock", "queue", "cache", "schedule", "limit")
+    assert {name for name in operations() if name.split(".")[0] in areas} == \
+        (NAMED.keys() - {"quota.list"}) | NAMELESS | {"lock.cancel"}
 
 
 @pytest.mark.parametrize("door", DOORS)
@@ -181,7 +195,8 @@ def test_matrix_of_names(guarded, door):
                 (True, at.code(operation, fields("ours/1"))),
                 (False, at.code(operation, fields("theirs/1"))),
                 # Of these whoever has a prefix gets what is its own.
-                (operation in ("lock.list", "queue.list"), at.code(operation, fields("our"))),
+                (operation in ("lock.list", "queue.list", "schedule.list", "quota.list"),
+                 at.code(operation, fields("our"))),
                 *[(False, at.code(other, request("ours/1")))
                   for other, request in NAMED.items() if other != operation]]:
             if asked != (code != "forbidden"):

@@ -43,7 +43,10 @@ static bool allows_names(const struct rk_access *access, struct rk_call *call,
     enum rk_op op = request->op;
     /* The topics of the messages count, not the topic that the request states. */
     bool is_by_ids = rk_op_info(op)->names == RK_NAMES_IDS;
-    if ((is_by_ids || op == RK_OP_QUEUE_FIND) &&
+    /* These two can fail with a cycle, whose topics the error names only within the scope.
+     */
+    bool has_route = op == RK_OP_QUEUE_SUBSCRIBE || op == RK_OP_QUEUE_CONFIGURE;
+    if ((is_by_ids || has_route || op == RK_OP_QUEUE_FIND) &&
         rk_rights_scope(&request->scope, &who->rights, op, arena) != RK_OK)
         return refuse_memory(reply, op);
     if (is_by_ids) return rk_access_allows_ids(access, call->login, request, reply);
@@ -55,6 +58,22 @@ static bool allows_names(const struct rk_access *access, struct rk_call *call,
         return true;
     say_missing(reply, op, who, op, name);
     return false;
+}
+
+static bool allows_destinations(const struct rk_access *access, const struct rk_who *who,
+                                struct rk_request *request, struct rk_reply *reply)
+{
+    struct rk_slice topic;
+    if (!rk_rights_cover_destinations(&who->rights, request, &topic)) {
+        say_missing(reply, request->op, who, RK_OP_QUEUE_PUBLISH, topic);
+        return false;
+    }
+    if (request->op != RK_OP_SCHEDULE_RUN ||
+        rk_rights_have(who->rights.all, RK_OP_QUEUE_PUBLISH))
+        return true;
+    return rk_rights_scope(&request->scope, &who->rights, RK_OP_QUEUE_PUBLISH,
+                           access->options.arena) == RK_OK ||
+           refuse_memory(reply, request->op);
 }
 
 bool rk_access_allows(const struct rk_access *access, struct rk_call *call,
@@ -71,11 +90,12 @@ bool rk_access_allows(const struct rk_access *access, struct rk_call *call,
     if (is_blind && op == RK_OP_SESSION_LIST &&
         rk_access_blind_sessions(request, access->options.arena) != RK_OK)
         return refuse_memory(reply, op);
-    if (has_all) return true;
-    if (rk_rights_have(who->rights.some, op))
-        return allows_names(access, call, request, reply);
-    say_missing(reply, op, who, op, RK_SLICE_EMPTY);
-    return false;
+    if (!has_all && !rk_rights_have(who->rights.some, op)) {
+        say_missing(reply, op, who, op, RK_SLICE_EMPTY);
+        return false;
+    }
+    return (has_all || allows_names(access, call, request, reply)) &&
+           allows_destinations(access, who, request, reply);
 }
 
 bool rk_access_allows_right(const struct rk_login *login, uint32_t right,

@@ -50,8 +50,8 @@ static void print_peer(char out[RK_ADDRESS_MAX], int fd)
 /* To what it is done. */
 static struct rk_slice subject_of(const struct rk_request *request)
 {
-    const struct rk_slice names[] = {request->name, request->topic, request->cache,
-                                     request->resource, request->to};
+    const struct rk_slice names[] = {request->name,     request->topic, request->cache,
+                                     request->resource, request->to,    request->prefix};
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
         if (names[i].size > 0) return names[i];
     return RK_SLICE_EMPTY;

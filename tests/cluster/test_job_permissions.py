@@ -1,0 +1,93 @@
+"""Operations that direct messages to another topic need permission to publish there."""
+
+import pytest
+from rukun_cluster import Cluster, wait_until
+from test_rights import FLAGS, admin, bearer, guard, make_token
+
+
+@pytest.fixture(scope="module")
+def cluster():
+    with Cluster(size=1, flags=FLAGS) as nodes:
+        yield guard(nodes.wait_ready())
+
+
+def caller(cluster, name, *rules):
+    admin(cluster, "role.set", name=name, rules=list(rules))
+    headers = bearer(make_token(cluster, name, name))
+    return lambda operation, /, **fields: cluster["n1"].post(
+        "/" + operation.replace(".", "/"), fields, headers=headers)
+
+
+def lacks(response, rule):
+    return response.status == 403 and f'"{rule}"' in response["detail"]
+
+
+def test_a_subscriber_needs_the_source_and_the_destination(cluster):
+    team = caller(cluster, "subscriber", "queue.* a/", "queue.subscribe events",
+                  "queue.unsubscribe events")
+    assert team("queue.subscribe", topic="events", to="a/copy").status == 200
+    assert lacks(team("queue.subscribe", topic="events", to="b/copy"), "queue.publish b/copy")
+    assert lacks(team("queue.subscribe", topic="b/own", to="a/copy"), "queue.subscribe b/own")
+    assert team("queue.subscriptions").status == 403
+
+    admin(cluster, "queue.subscribe", topic="events", to="b/copy")
+    assert lacks(team("queue.unsubscribe", topic="events", to="b/copy"), "queue.publish b/copy")
+    assert team("queue.unsubscribe", topic="events", to="a/copy")["deleted"] is True
+    owner = caller(cluster, "owner", "queue.* events")
+    assert owner("queue.unsubscribe", topic="events", to="b/copy")["deleted"] is True
+
+
+def test_a_cycle_names_no_foreign_topic(cluster):
+    team = caller(cluster, "cyclist", "queue.* c/")
+    admin(cluster, "queue.subscribe", topic="c/first", to="secret")
+    admin(cluster, "queue.subscribe", topic="secret", to="c/last")
+    for response in (team("queue.subscribe", topic="c/last", to="c/first"),
+                     team("queue.configure", topic="c/last", dead_topic="c/first")):
+        assert "cycle" in response["detail"] and "secret" not in response["detail"]
+
+
+def test_a_rule_without_a_prefix_does_not_replace_publish(cluster):
+    team = caller(cluster, "settler", "queue.configure", "queue.consume", "queue.ack",
+                  "queue.publish d/")
+    assert team("queue.configure", topic="d/work", dead_topic="d/failed").status == 200
+    assert lacks(team("queue.configure", topic="d/work", dead_topic="b/x"), "queue.publish b/x")
+
+    team("queue.publish", topic="d/work", data=1)
+    delivery = team("queue.consume", topic="d/work")["id"]
+    own, foreign = {"topic": "d/next", "data": 2}, {"topic": "b/next", "data": 2}
+    assert lacks(team("queue.ack", id=delivery, publish=[own, foreign]), "queue.publish b/next")
+    assert team("queue.ack", id=delivery, publish=[own])["ack"] is True
+    assert team("queue.consume", topic="d/next", wait_ms=10000)["message"] == 2
+
+
+def test_every_topic_of_a_consume_is_checked(cluster):
+    team = caller(cluster, "consumer", "queue.* e/")
+    assert team("queue.consume", topics=["e/1", "e/2"]).status == 200
+    assert lacks(team("queue.consume", topics=["e/1", "b/2"]), "queue.consume b/2")
+
+
+def test_a_schedule_needs_its_name_and_its_topic(cluster):
+    team = caller(cluster, "planner", "schedule.* f/", "queue.publish f/")
+    yearly = {"cron": "0 0 1 1 *"}
+    assert team("schedule.set", name="f/own", topic="f/work", **yearly).status == 200
+    assert lacks(team("schedule.set", name="f/x", topic="b/x", **yearly), "queue.publish b/x")
+    assert lacks(team("schedule.set", name="b/x", topic="f/x", **yearly), "schedule.set b/x")
+
+    admin(cluster, "schedule.set", name="f/granted", topic="secret", **yearly)
+    admin(cluster, "schedule.set", name="b/hidden", topic="f/work", **yearly)
+    assert [line["name"] for line in team("schedule.list")["schedules"]] == ["f/granted", "f/own"]
+    assert team("schedule.run", name="f/own").status == 200
+    assert team("schedule.run", name="f/granted").status == 403
+    assert caller(cluster, "runner", "schedule.run")("schedule.run", name="f/own").status == 403
+
+
+def test_a_team_sees_its_quota_and_cannot_change_it(cluster):
+    team = caller(cluster, "tenant", "* g/")
+    admin(cluster, "quota.set", prefix="g/", objects_max=10)
+    admin(cluster, "quota.set", prefix="h/", objects_max=10)
+    assert [line["prefix"] for line in team("quota.list")["quotas"]] == ["g/"]
+    assert team("quota.set", prefix="g/", objects_max=99).status == 403
+    assert team("quota.delete", prefix="g/").status == 403
+    wait_until(lambda: any(note["operation"] == "quota.set" and note["name"] == "h/"
+                           for note in admin(cluster, "audit.list")["notes"]),
+               what="the audit entry")
