@@ -305,6 +305,13 @@ uint32_t rk_host_group_of(const struct rk_host *host, uint32_t slot);
 bool rk_host_is_removed(const struct rk_host *host);
 /* Whether this node leads the group, as far as it knows. */
 bool rk_host_leads(const struct rk_host *host, uint32_t group);
+/* The number of data groups. */
+uint32_t rk_host_group_count(const struct rk_host *host);
+/* The group's Raft term and its time in ms since 1970, as known here; 0 before birth. */
+uint64_t rk_host_term(const struct rk_host *host, uint32_t group);
+uint64_t rk_host_group_time(const struct rk_host *host, uint32_t group);
+/* The time of the last tick. */
+struct rk_host_time rk_host_now(const struct rk_host *host);
 /* The history of the cluster; 0 before birth. */
 uint64_t rk_host_history(const struct rk_host *host);
 /* A log entry's group and index in one word, which can be stored atomically. */

@@ -52,7 +52,7 @@ rukund_library(rk_rukund_auth
 rukund_library(rk_rukund_runtime
     SOURCES runtime/call_log.c runtime/calls.c runtime/calls_held.c runtime/documents.c
         runtime/events.c runtime/metrics_page.c runtime/pressure.c ${ui_source}
-    DEPENDS rk_rukund_auth rk_rukund_engine)
+    DEPENDS rk_rukund_auth rk_rukund_engine rk_broker)
 rukund_library(rk_rukund_listener
     SOURCES listener/connection.c listener/listener.c listener/secure.c listener/unauthenticated.c
     DEPENDS rk_rukund_runtime)
@@ -82,7 +82,7 @@ rukund_library(rk_rukund
 add_executable(rukund main.c)
 target_link_libraries(rukund PRIVATE rk_flags rk_rukund rk_commit)
 set_target_properties(rukund PROPERTIES ENABLE_EXPORTS ON)
-set_target_properties(rukund rk_host rk_storage rk_state rk_raft rk_ring rk_api rk_base
+set_target_properties(rukund rk_broker rk_host rk_storage rk_state rk_raft rk_ring rk_api rk_base
     PROPERTIES RK_IS_OF_NODE TRUE)
 include(GNUInstallDirs)
 

@@ -61,6 +61,8 @@ static bool arm_timer(struct rk_worker *worker)
 {
     uint64_t now = rk_clock_read_ms(CLOCK_BOOTTIME);
     uint64_t next = rk_host_next_tick(worker->host);
+    uint64_t broker_ms = rk_broker_next_run(worker->services.broker);
+    if (broker_ms < next) next = broker_ms;
     uint64_t most = worker->reactor.is_stopping ? 10 : 1000;
     uint64_t delay = next > now ? next - now : 0;
     if (delay > most) delay = most;
@@ -107,6 +109,17 @@ static void read_input(struct rk_worker *worker, bool is_busy)
     }
 }
 
+/* Access control and the broker react to what the first flush applied. */
+static void flush(struct rk_worker *worker)
+{
+    (void)rk_broker_run(worker->services.broker);
+    worker->flush_us = rk_clock_us();
+    rk_host_flush(worker->host);
+    bool has_calls = rk_access_run(worker->services.access);
+    has_calls |= rk_broker_run(worker->services.broker);
+    if (has_calls) rk_host_flush(worker->host);
+}
+
 /* The slowest path starts first: peer frames, then the local disk, whose thread may take
  * over this CPU when it wakes, then responses. */
 static void write_output(struct rk_worker *worker)
@@ -132,9 +145,7 @@ void rk_worker_loop(struct rk_worker *worker)
         rk_streams_look(&worker->streams, &worker->reactor.is_late);
         rk_listeners_prepare(worker->listeners);
         run_slices(worker);
-        worker->flush_us = rk_clock_us();
-        rk_host_flush(worker->host);
-        if (rk_access_run(worker->services.access)) rk_host_flush(worker->host);
+        flush(worker);
         rk_answers_look(&worker->answers, worker->answers_most);
         if (rk_host_is_removed(worker->host)) rk_calls_turn_away(&worker->calls);
         rk_calls_run(&worker->calls);

@@ -89,7 +89,7 @@ static void on_work_done(void *context, void *work)
 static void io_reply(void *context, uint64_t call, const struct rk_reply *reply)
 {
     struct rk_worker *worker = context;
-    rk_calls_answer(&worker->calls, call, reply);
+    rk_broker_reply(worker->services.broker, call, reply);
 }
 
 static bool io_prefault(void *context, struct rk_prefault *prefault,
@@ -368,10 +368,34 @@ static void start_own_call(void *context, struct rk_call *call, struct rk_reques
     rk_calls_start(&worker->calls, call, &http->metrics, request);
 }
 
+static void submit(void *context, uint64_t number, const struct rk_request *request)
+{
+    struct rk_worker *worker = context;
+    rk_calls_submit(&worker->calls, number, request);
+}
+
 static void call_engine(void *context, uint64_t number, const struct rk_request *request)
 {
     struct rk_worker *worker = context;
     worker->engine.ops->call(&worker->engine, number, request);
+}
+
+static void drop_call(void *context, uint64_t number)
+{
+    struct rk_worker *worker = context;
+    worker->engine.ops->drop(&worker->engine, number);
+}
+
+static void respond(void *context, uint64_t number, const struct rk_reply *reply)
+{
+    struct rk_worker *worker = context;
+    rk_calls_answer(&worker->calls, number, reply);
+}
+
+static void client_address(void *context, uint64_t number, char out[RK_BROKER_ADDRESS_SIZE])
+{
+    struct rk_worker *worker = context;
+    rk_calls_address(&worker->calls, number, out, RK_BROKER_ADDRESS_SIZE);
 }
 
 static const char *peer_error(void *context, const char *node)
@@ -399,10 +423,16 @@ enum rk_status rk_worker_open_services(struct rk_worker *worker)
         .has_messages = rk_engine_is_embedded(engine),
         .context = worker,
         .start = start_own_call,
-        .allow = call_engine,
-        .reject = io_reply,
+        .allow = submit,
+        .reject = respond,
     };
-    enum rk_status status = engine->ops->open != NULL ? engine->ops->open(engine) : RK_OK;
+    const struct rk_broker_options broker = {
+        .host = worker->host,
+        .io = {worker, call_engine, drop_call, respond, client_address, io_log},
+        .has_store = !rk_engine_is_embedded(engine),
+    };
+    enum rk_status status = rk_broker_new(&services->broker, &broker);
+    if (status == RK_OK && engine->ops->open != NULL) status = engine->ops->open(engine);
     if (status == RK_OK) status = rk_access_new(&services->access, &access);
     return status;
 }
@@ -486,6 +516,7 @@ static void close_all(struct rk_worker *worker)
     worker->peers = NULL;
     rk_converter_free(worker->services.converter);
     rk_access_free(worker->services.access);
+    rk_broker_free(worker->services.broker);
     rk_crash_loop_stop();
     if (worker->host != NULL) rk_host_close(worker->host);
     rk_alarm_close(&worker->alarm);

@@ -30,7 +30,7 @@ struct rk_worker {
     struct rk_background *lanes[RK_HOST_LANES]; /* threads for the host's long work */
     struct rk_engine engine;
 
-    struct rk_services services; /* owns its converter and access control */
+    struct rk_services services; /* owns its converter, broker and access control */
     struct rk_calls calls;
     struct rk_documents documents;
     struct rk_pressure pressure;

@@ -58,8 +58,10 @@ LAYERS = {
     "server/host/files": (CORE | ROOM | SHARD_DOOR | NODE_DOOR | {"server/host/files"}, PURE),
     "server/host/driver": (CORE | ROOM | SHARD_DOOR | NODE_DOOR | FILES_DOOR
                            | {"server/host/driver"}, PURE),
+    "server/broker": ({"core/base", "core/api", "server/broker"} | STATE | HOST, PURE),
     "server/redis": ({"core/base", "core/pem", "core/api", "core/ring", "server/redis"}, None),
-    "server": (CORE | HOST | {"core/pem", "server/redis", "server/rukund"}, None),
+    "server": (CORE | HOST | {"core/pem", "server/broker/broker.h", "server/redis",
+                              "server/rukund"}, None),
     "clients/c": ({"core/base", "core/pem", "core/api", "clients/c"}, None),
     # Commands that contact single nodes use librukun's code for endpoints, HTTP and msgpack.
     "clients/cli": ({"core/base", "core/pem", "clients/c/include", "clients/c/src/net",

@@ -111,7 +111,7 @@ def banned_in(path: str) -> dict[str, str]:
     # The tool stands on the public header alone, so it has the C library's allocator.
     if path.startswith(("core/", "server/", "clients/c/")):
         banned |= ALLOCATING
-    if path.startswith(("core/", "server/host/")):
+    if path.startswith(("core/", "server/host/", "server/broker/")):
         banned |= CORE_ONLY
     return banned
 

@@ -121,6 +121,7 @@ static void settle(void)
         doubt->is_answered = true;
     }
     (void)rk_access_run(worker.services.access);
+    (void)rk_broker_run(worker.services.broker);
 }
 
 static void turn(void)

@@ -171,6 +171,9 @@ static enum rk_status carry_out(struct rk_machine *machine, struct rk_apply *app
     bool is_done = false;
     enum rk_status status = rk_dedup_begin(machine, apply, &client, &is_done);
     if (status != RK_OK || is_done) return status;
+    /* The broker's internal operations can be repeated. */
+    const struct rk_op_info *info = rk_op_info(apply->request->op);
+    apply->is_forgotten = info->is_internal && info->version >= 8;
     status = handler(machine, apply);
     return status == RK_OK ? rk_dedup_end(machine, apply, client) : status;
 }

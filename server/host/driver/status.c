@@ -209,6 +209,28 @@ bool rk_host_leads(const struct rk_host *host, uint32_t group)
     return found != NULL && rk_group_is_serving(found);
 }
 
+uint32_t rk_host_group_count(const struct rk_host *host)
+{
+    return host->loop.group_count;
+}
+
+uint64_t rk_host_term(const struct rk_host *host, uint32_t group)
+{
+    const struct rk_group *found = group_of(host, group);
+    return found == NULL ? 0 : rk_raft_term(rk_group_raft(found));
+}
+
+uint64_t rk_host_group_time(const struct rk_host *host, uint32_t group)
+{
+    const struct rk_group *found = group_of(host, group);
+    return found == NULL ? 0 : rk_group_time(found);
+}
+
+struct rk_host_time rk_host_now(const struct rk_host *host)
+{
+    return host->loop.now;
+}
+
 uint64_t rk_host_history(const struct rk_host *host)
 {
     const struct rk_machine *machine = rk_host_machine(host, 0);

@@ -89,7 +89,9 @@ enum rk_status rk_node_route(struct rk_node *node, const struct rk_request *requ
 {
     struct rk_loop *loop = node->loop;
     *group = 0;
-    if (request->op == RK_OP_CLUSTER_TRANSFER) {
+    bool is_internal = rk_op_info(request->op)->is_internal;
+    if (request->op == RK_OP_CLUSTER_TRANSFER ||
+        (is_internal && RK_HAS(request, GROUP_ID))) {
         if (!RK_HAS(request, GROUP_ID)) {
             *group = RK_ROUTE_MANY;
         } else if (request->group_id > loop->group_count) {

@@ -8,7 +8,11 @@ static bool is_refused(const struct rk_node *node, uint64_t number,
 {
     struct rk_loop *loop = node->loop;
     enum rk_op op = request->op;
-    if (info == NULL || info->is_internal || info->group == RK_GROUP_NONE)
+    /* The broker's internal operations are routed like a client's. Protocols reject them.
+     */
+    bool is_of_broker = info != NULL && info->is_internal && info->version >= 8;
+    if (info == NULL ||
+        (!is_of_broker && (info->is_internal || info->group == RK_GROUP_NONE)))
         rk_call_refuse(loop, number, op, RK_EUNSUPPORTED,
                        "internal error: no Raft group handles this operation");
     else if (request->client.size > RK_CLIENT_NAME_MAX)

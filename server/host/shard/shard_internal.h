@@ -199,7 +199,6 @@ void rk_group_own_encode(struct rk_group *group); /* into the next proposals */
 void rk_group_timers(struct rk_group *group);
 
 /* clock.c */
-uint64_t rk_group_time(const struct rk_group *group);
 void rk_group_clock_lead(struct rk_group *group);
 void rk_group_clock_applied(struct rk_group *group);
 

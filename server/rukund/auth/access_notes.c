@@ -5,9 +5,7 @@
 #include "base/alloc.h"
 #include "rukund/sys/address.h"
 
-#include <arpa/inet.h>
 #include <stdio.h>
-#include <sys/socket.h>
 
 struct note {
     struct rk_list link;
@@ -31,22 +29,6 @@ void rk_access_notes_free(struct rk_access *access)
         note_free(RK_CONTAINER(link, struct note, link));
 }
 
-static void print_peer(char out[RK_ADDRESS_MAX], int fd)
-{
-    struct sockaddr_storage address;
-    socklen_t size = sizeof(address);
-    const struct sockaddr_in *four = (const void *)&address;
-    const struct sockaddr_in6 *six = (const void *)&address;
-    char text[INET6_ADDRSTRLEN] = "";
-    if (fd < 0 || getpeername(fd, (struct sockaddr *)&address, &size) != 0) return;
-    bool is_six = address.ss_family == AF_INET6;
-    (void)inet_ntop(address.ss_family,
-                    is_six ? (const void *)&six->sin6_addr : (const void *)&four->sin_addr,
-                    text, sizeof(text));
-    (void)snprintf(out, RK_ADDRESS_MAX, is_six ? "[%s]:%u" : "%s:%u", text,
-                   (unsigned)ntohs(is_six ? six->sin6_port : four->sin_port));
-}
-
 /* To what it is done. */
 static struct rk_slice subject_of(const struct rk_request *request)
 {
@@ -66,7 +48,7 @@ static struct note *note_new(struct rk_access *access, const struct rk_login *lo
     if (note == NULL) return NULL;
     note->op = op;
     (void)snprintf(note->token, sizeof(note->token), "%s", login->who->name);
-    print_peer(note->from, login->fd);
+    rk_address_print_peer(note->from, sizeof(note->from), login->fd);
     rk_list_push_back(&access->notes, &note->link);
     return note;
 }

@@ -200,6 +200,19 @@ static uint64_t size_of(const struct rk_request *request)
     return size >= RK_BUFFERS_REQUEST ? size : 0;
 }
 
+void rk_calls_submit(struct rk_calls *calls, uint64_t number,
+                     const struct rk_request *request)
+{
+    rk_reactor_touch(calls->services->reactor); /* the broker reads the host's clock */
+    rk_broker_call(calls->services->broker, number, request);
+}
+
+void rk_calls_address(const struct rk_calls *calls, uint64_t number, char *out, size_t size)
+{
+    const struct rk_call *call = find(calls, number);
+    rk_address_print_peer(out, size, call != NULL ? call->login->fd : -1);
+}
+
 void rk_calls_start(struct rk_calls *calls, struct rk_call *call,
                     struct rk_protocol_metrics *protocol, struct rk_request *request)
 {
@@ -232,7 +245,7 @@ void rk_calls_start(struct rk_calls *calls, struct rk_call *call,
     if (rk_access_is_delegated(services->access, call))
         rk_access_delegate(services->access, call, request);
     else
-        services->engine->ops->call(services->engine, call->number, request);
+        rk_calls_submit(calls, call->number, request);
 }
 
 void rk_calls_drop(struct rk_calls *calls, struct rk_call *call)
@@ -248,14 +261,13 @@ void rk_calls_drop(struct rk_calls *calls, struct rk_call *call)
     remove_call(calls, call);
     rk_access_leave(call);
     services->metrics->dropped++;
-    services->engine->ops->drop(services->engine, number);
+    rk_broker_drop(services->broker, number);
 }
 
 void rk_calls_tell(struct rk_calls *calls, const struct rk_request *request)
 {
     /* No call has such a place, so its answer goes to nobody. */
-    calls->services->engine->ops->call(calls->services->engine,
-                                       ++calls->told << 32 | UINT32_MAX, request);
+    rk_calls_submit(calls, ++calls->told << 32 | UINT32_MAX, request);
 }
 
 void rk_calls_answer(struct rk_calls *calls, uint64_t number, const struct rk_reply *reply)
@@ -283,7 +295,7 @@ void rk_calls_turn_away(struct rk_calls *calls)
         if (call == NULL || call->held != NULL) continue;
         uint64_t number = call->number;
         abort_call(calls, call, "was removed from the cluster; use another node");
-        calls->services->engine->ops->drop(calls->services->engine, number);
+        rk_broker_drop(calls->services->broker, number);
     }
 }
 

@@ -33,6 +33,12 @@ uint32_t rk_calls_count(const struct rk_calls *calls);
  * secret, in `hash`. */
 void rk_calls_start(struct rk_calls *calls, struct rk_call *call,
                     struct rk_protocol_metrics *protocol, struct rk_request *request);
+/* Passes a call that access control has allowed to the broker. */
+void rk_calls_submit(struct rk_calls *calls, uint64_t number,
+                     const struct rk_request *request);
+/* Writes the client's "host:port", or "". */
+void rk_calls_address(const struct rk_calls *calls, uint64_t number, char *out,
+                      size_t size);
 /* A call of this node's own, whose answer nobody waits for. */
 void rk_calls_tell(struct rk_calls *calls, const struct rk_request *request);
 /* The client went away; done is not called. Fine when it was answered already. */

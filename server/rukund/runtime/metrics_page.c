@@ -53,6 +53,26 @@ static void print_state(struct rk_buf *out, const struct rk_services *services)
     rk_metrics_print_state(out, &figures);
 }
 
+struct samples {
+    struct rk_buf *out;
+    const char *last_name;
+};
+
+static void print_sample(void *context, const struct rk_broker_sample *sample)
+{
+    struct samples *samples = context;
+    struct rk_buf *out = samples->out;
+    if (strcmp(samples->last_name, sample->name) != 0) rk_metrics_head(out, sample->name);
+    samples->last_name = sample->name;
+    rk_buf_append_string(out, sample->name);
+    if (sample->label != NULL) {
+        rk_buf_printf(out, "{%s=\"", sample->label);
+        rk_metrics_label(out, sample->label_value);
+        rk_buf_append_string(out, "\"}");
+    }
+    rk_buf_printf(out, " %llu\n", (unsigned long long)sample->value);
+}
+
 void rk_document_metrics(struct rk_buf *out, const struct rk_services *services)
 {
     struct rk_metrics *metrics = services->metrics;
@@ -95,6 +115,7 @@ void rk_document_metrics(struct rk_buf *out, const struct rk_services *services)
     print_groups(out, &status);
     rk_metrics_print_requests(out, metrics, (uint32_t)services->config->metrics_clients);
     print_state(out, services);
+    rk_broker_metrics(services->broker, print_sample, &(struct samples){out, ""});
     rk_metrics_print_process(out);
     if (engine->ops->print_metrics != NULL) engine->ops->print_metrics(engine, out);
     /* Labels contain names that clients chose. */

@@ -5,6 +5,7 @@
 #ifndef RK_RUKUND_SERVICES_H
 #define RK_RUKUND_SERVICES_H
 
+#include "broker/broker.h"
 #include "rukund/auth/access.h"
 #include "rukund/engine/engine.h"
 #include "rukund/metrics/metrics.h"
@@ -27,6 +28,7 @@ struct rk_services {
 
     struct rk_host *host;
     struct rk_engine *engine;
+    struct rk_broker *broker; /* every request reaches the engine through it */
     struct rk_access *access;
     struct rk_calls *calls;
     struct rk_documents *documents;

@@ -94,3 +94,20 @@ bool rk_network_of_peer(struct rk_network *out, int fd)
     rk_network_of(out, (struct sockaddr *)&address);
     return true;
 }
+
+void rk_address_print_peer(char *out, size_t size, int fd)
+{
+    struct sockaddr_storage address;
+    socklen_t address_size = sizeof(address);
+    const struct sockaddr_in *four = (const void *)&address;
+    const struct sockaddr_in6 *six = (const void *)&address;
+    char text[INET6_ADDRSTRLEN] = "";
+    out[0] = '\0';
+    if (fd < 0 || getpeername(fd, (struct sockaddr *)&address, &address_size) != 0) return;
+    bool is_six = address.ss_family == AF_INET6;
+    (void)inet_ntop(address.ss_family,
+                    is_six ? (const void *)&six->sin6_addr : (const void *)&four->sin_addr,
+                    text, sizeof(text));
+    (void)snprintf(out, size, is_six ? "[%s]:%u" : "%s:%u", text,
+                   (unsigned)ntohs(is_six ? six->sin6_port : four->sin_port));
+}

@@ -4,6 +4,8 @@
 
 #include "base/status.h"
 
+#include <stddef.h>
+
 enum {
     RK_ADDRESS_MAX = 272, /* with brackets, port and NUL */
     RK_HOST_NAME_MAX = 255,
@@ -32,6 +34,8 @@ struct sockaddr;
 void rk_network_of(struct rk_network *out, const struct sockaddr *address);
 /* For the remote end of a socket. False: it is not known. */
 bool rk_network_of_peer(struct rk_network *out, int fd);
+/* Writes the "host:port" of the remote end of a socket, or "". */
+void rk_address_print_peer(char *out, size_t size, int fd);
 
 /* 1 to RK_NODE_NAME_MAX letters, digits, '.', '_', '-'. */
 bool rk_node_name_is_valid(const char *name);

@@ -1,0 +1,225 @@
+#include "broker/broker_internal.h"
+
+#include "base/alloc.h"
+#include "base/assert.h"
+#include "base/slot.h"
+#include "state/machine.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+static const struct rk_broker_module *const modules[] = {
+#define RK_BROKER_MODULE(name) &rk_##name##_module,
+#include "broker/modules.def"
+#undef RK_BROKER_MODULE
+    NULL,
+};
+_Static_assert(sizeof(modules) / sizeof(modules[0]) <= RK_BROKER_MODULES_MAX,
+               "every module has a state");
+
+enum rk_status rk_broker_new(struct rk_broker **out,
+                             const struct rk_broker_options *options)
+{
+    struct rk_broker *broker = rk_calloc(1, sizeof(*broker));
+    if (broker == NULL) return RK_ENOMEM;
+    broker->host = options->host;
+    broker->io = options->io;
+    broker->has_store = options->has_store;
+    broker->wake_ms = UINT64_MAX;
+    rk_broker_requests_init(broker);
+    enum rk_status status = RK_OK;
+    for (size_t i = 0; modules[i] != NULL && status == RK_OK; i++)
+        status = modules[i]->open(&broker->states[i], broker);
+    if (status == RK_OK)
+        *out = broker;
+    else
+        rk_broker_free(broker);
+    return status;
+}
+
+void rk_broker_free(struct rk_broker *broker)
+{
+    if (broker == NULL) return;
+    for (size_t i = 0; modules[i] != NULL; i++)
+        if (broker->states[i] != NULL) modules[i]->close(broker->states[i]);
+    rk_broker_requests_fini(broker);
+    rk_free(broker);
+}
+
+/* Versions only rise, so the groups are not asked again after the newest one. */
+static uint32_t cluster_version(struct rk_broker *broker)
+{
+    if (broker->version == RK_MACHINE_VERSION || rk_broker_definitions(broker) == NULL)
+        return broker->version;
+    uint32_t lowest = RK_MACHINE_VERSION;
+    for (uint32_t group = 0; group <= rk_host_group_count(broker->host); group++) {
+        uint32_t version = rk_machine_version(rk_host_machine(broker->host, group));
+        if (version < lowest) lowest = version;
+    }
+    return broker->version = lowest;
+}
+
+/* Versions before the broker's are checked by the host, and the Redis engine accepts them
+ * at any time. */
+static bool reject_too_new(struct rk_broker *broker, uint64_t number,
+                           const struct rk_request *request)
+{
+    struct rk_reply reply;
+    uint32_t version = cluster_version(broker);
+    if (version == RK_MACHINE_VERSION) return false;
+    uint32_t needed = rk_request_version(request);
+    if (needed <= version || needed < RK_BROKER_VERSION) return false;
+    rk_broker_error(&reply, request->op, RK_EUNAVAILABLE, NULL,
+                    "%s: this request is not supported until all nodes are upgraded; it "
+                    "needs machine version %u, and the cluster has %u",
+                    rk_op_info(request->op)->name, needed, version);
+    broker->io.respond(broker->io.context, number, &reply);
+    return true;
+}
+
+void rk_broker_call(struct rk_broker *broker, uint64_t number,
+                    const struct rk_request *request)
+{
+    RK_ASSERT(!rk_broker_is_own(number));
+    if (reject_too_new(broker, number, request)) return;
+    for (size_t i = 0; modules[i] != NULL; i++)
+        if (modules[i]->intercept != NULL &&
+            modules[i]->intercept(broker->states[i], number, request))
+            return;
+    broker->io.call(broker->io.context, number, request);
+}
+
+void rk_broker_drop(struct rk_broker *broker, uint64_t number)
+{
+    for (size_t i = 0; modules[i] != NULL; i++)
+        if (modules[i]->dropped != NULL) modules[i]->dropped(broker->states[i], number);
+    rk_broker_requests_drop(broker, number);
+    broker->io.drop(broker->io.context, number);
+}
+
+void rk_broker_respond(struct rk_broker *broker, uint64_t number,
+                       const struct rk_reply *reply)
+{
+    for (size_t i = 0; modules[i] != NULL; i++)
+        if (modules[i]->responded != NULL)
+            modules[i]->responded(broker->states[i], number, reply);
+    broker->io.respond(broker->io.context, number, reply);
+}
+
+void rk_broker_reply(struct rk_broker *broker, uint64_t number,
+                     const struct rk_reply *reply)
+{
+    if (!rk_broker_is_own(number)) {
+        rk_broker_respond(broker, number, reply);
+        return;
+    }
+    broker->wake_ms = 0;
+    rk_broker_requests_reply(broker, number, reply);
+}
+
+bool rk_broker_run(struct rk_broker *broker)
+{
+    bool is_active =
+        cluster_version(broker) >= RK_BROKER_VERSION && !rk_host_is_removed(broker->host);
+    broker->wake_ms = UINT64_MAX;
+    for (size_t i = 0; is_active && modules[i] != NULL; i++) {
+        if (modules[i]->tick == NULL) continue;
+        uint64_t wake_ms = modules[i]->tick(broker->states[i]);
+        if (wake_ms < broker->wake_ms) broker->wake_ms = wake_ms;
+    }
+    return rk_broker_requests_start(broker);
+}
+
+uint64_t rk_broker_next_run(const struct rk_broker *broker)
+{
+    return rk_list_is_empty(&broker->queued) ? broker->wake_ms : 0;
+}
+
+void rk_broker_metrics(struct rk_broker *broker, rk_broker_emit emit, void *context)
+{
+    for (size_t i = 0; modules[i] != NULL; i++)
+        if (modules[i]->metrics != NULL)
+            modules[i]->metrics(broker->states[i], emit, context);
+}
+
+bool rk_broker_admit(struct rk_broker *broker, struct rk_slice topic,
+                     struct rk_reply *error)
+{
+    for (size_t i = 0; modules[i] != NULL; i++)
+        if (modules[i]->admit != NULL &&
+            !modules[i]->admit(broker->states[i], topic, error))
+            return false;
+    return true;
+}
+
+void rk_broker_error(struct rk_reply *out, enum rk_op op, enum rk_status status,
+                     const char *field, const char *format, ...)
+{
+    va_list arguments;
+    *out = (struct rk_reply){.op = op, .status = status};
+    if (field != NULL) out->field = rk_slice_of_string(field);
+    va_start(arguments, format);
+    (void)vsnprintf(out->text, sizeof(out->text), format, arguments);
+    va_end(arguments);
+}
+
+void rk_broker_address(struct rk_broker *broker, uint64_t number,
+                       char out[RK_BROKER_ADDRESS_SIZE])
+{
+    out[0] = '\0';
+    if (broker->io.address != NULL) broker->io.address(broker->io.context, number, out);
+}
+
+struct rk_host *rk_broker_host(const struct rk_broker *broker)
+{
+    return broker->host;
+}
+
+bool rk_broker_has_store(const struct rk_broker *broker)
+{
+    return broker->has_store;
+}
+
+void *rk_broker_state(const struct rk_broker *broker, const struct rk_broker_module *module)
+{
+    for (size_t i = 0; modules[i] != NULL; i++)
+        if (modules[i] == module) return broker->states[i];
+    return NULL;
+}
+
+const struct rk_machine *rk_broker_definitions(const struct rk_broker *broker)
+{
+    return rk_host_machine(broker->host, 0);
+}
+
+uint64_t rk_broker_leads(const struct rk_broker *broker, uint32_t group)
+{
+    return rk_host_leads(broker->host, group) ? rk_host_term(broker->host, group) : 0;
+}
+
+uint32_t rk_broker_group_of_topic(const struct rk_broker *broker, struct rk_slice topic)
+{
+    return rk_host_group_of(broker->host, rk_slot_of_topic(topic));
+}
+
+uint64_t rk_broker_now(const struct rk_broker *broker)
+{
+    return rk_host_now(broker->host).boot_ms;
+}
+
+uint64_t rk_broker_time(const struct rk_broker *broker)
+{
+    return rk_host_group_time(broker->host, 0);
+}
+
+void rk_broker_log(struct rk_broker *broker, enum rk_log_level level, const char *format,
+                   ...)
+{
+    char text[512];
+    va_list arguments;
+    if (broker->io.log == NULL) return;
+    va_start(arguments, format);
+    (void)vsnprintf(text, sizeof(text), format, arguments);
+    va_end(arguments);
+    broker->io.log(broker->io.context, level, text);
+}

@@ -1,0 +1,68 @@
+/* broker.h - the layer between access control and the storage engine.
+ *
+ * Features that span topics or groups are built here once for both engines, as the modules
+ * of module.h. Every client request passes through. The broker is deterministic: it reads
+ * time and leadership from the host, and does all I/O through struct rk_broker_io. */
+#ifndef RK_BROKER_BROKER_H
+#define RK_BROKER_BROKER_H
+
+#include "host/host.h"
+
+struct rk_broker;
+
+enum { RK_BROKER_ADDRESS_SIZE = 64 };
+
+struct rk_broker_io {
+    void *context;
+    /* Starts a request in the engine, which responds through rk_broker_reply, possibly
+     * before this returns. The request is borrowed. */
+    void (*call)(void *context, uint64_t number, const struct rk_request *request);
+    void (*drop)(void *context, uint64_t number);
+    /* The response to a client's request. It must not call the broker. */
+    void (*respond)(void *context, uint64_t number, const struct rk_reply *reply);
+    /* Optional. Writes the "host:port" of the client that sent a request in flight. */
+    void (*address)(void *context, uint64_t number, char out[RK_BROKER_ADDRESS_SIZE]);
+    /* Optional. */
+    void (*log)(void *context, enum rk_log_level level, const char *text);
+};
+
+struct rk_broker_options {
+    struct rk_host *host; /* borrowed; it outlives the broker */
+    struct rk_broker_io io;
+    bool has_store; /* queues and caches are in Redis, not in the host's data groups */
+};
+
+/* One value for /metrics. The samples of one metric are reported consecutively. */
+struct rk_broker_sample {
+    const char *name;  /* a row of metrics_catalog.def */
+    const char *label; /* NULL: it has no label */
+    struct rk_slice label_value;
+    uint64_t value;
+};
+typedef void (*rk_broker_emit)(void *context, const struct rk_broker_sample *sample);
+
+/* RK_ENOMEM. */
+RK_MUST_CHECK enum rk_status rk_broker_new(struct rk_broker **out,
+                                           const struct rk_broker_options *options);
+/* Requests in flight get no response. NULL is fine. */
+void rk_broker_free(struct rk_broker *broker);
+
+/* A client's request, checked and authorized. It is borrowed. `number` is unique among the
+ * requests in flight and not 0. Its bits 31 and 30 must not be 1 and 0, which marks the
+ * broker's own requests. io.respond is called once, possibly before this returns. */
+void rk_broker_call(struct rk_broker *broker, uint64_t number,
+                    const struct rk_request *request);
+/* The client disconnected and needs no response. */
+void rk_broker_drop(struct rk_broker *broker, uint64_t number);
+/* A response of the engine. The broker does not call the engine from within. */
+void rk_broker_reply(struct rk_broker *broker, uint64_t number,
+                     const struct rk_reply *reply);
+
+/* Ticks the modules and starts their requests. Call it before and after rk_host_flush, and
+ * never from a callback of the host or the engine. True: it called the engine. */
+bool rk_broker_run(struct rk_broker *broker);
+/* The next time (boot_ms) at which rk_broker_run has work. */
+uint64_t rk_broker_next_run(const struct rk_broker *broker);
+
+void rk_broker_metrics(struct rk_broker *broker, rk_broker_emit emit, void *context);
+#endif

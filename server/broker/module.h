@@ -1,0 +1,101 @@
+/* module.h - how a feature plugs into the broker, and what the broker offers to it.
+ *
+ * To add a module, define a struct rk_broker_module and list it in modules.def. Every
+ * function below can be called from every hook and callback: requests and cancellations are
+ * queued, and reach the engine in order at the end of the next rk_broker_run. */
+#ifndef RK_BROKER_MODULE_H
+#define RK_BROKER_MODULE_H
+
+#include "broker/broker.h"
+
+enum { RK_BROKER_VERSION = 8 }; /* the first machine version with the broker's features */
+
+/* Only `open` and `close` are required. Modules are called in the order of modules.def. */
+struct rk_broker_module {
+    enum rk_status (*open)(void **state, struct rk_broker *broker);
+    /* Frees the state. No callback of a request in flight runs afterwards. */
+    void (*close)(void *state);
+    /* Sees each client request, which is borrowed, so it must return quickly for those of
+     * other features. True: the module took it, and will call rk_broker_respond or
+     * rk_broker_pass. False: it goes on to the next module, then to the engine. */
+    bool (*intercept)(void *state, uint64_t number, const struct rk_request *request);
+    /* Any client request is about to get this response. */
+    void (*responded)(void *state, uint64_t number, const struct rk_reply *reply);
+    /* The client of any request disconnected. */
+    void (*dropped)(void *state, uint64_t number);
+    /* Runs about twice per event loop iteration, once the cluster has RK_BROKER_VERSION.
+     * Returns the latest rk_broker_now for the next tick, or UINT64_MAX. A tick follows
+     * every callback and every applied entry anyway. */
+    uint64_t (*tick)(void *state);
+    /* See rk_broker_admit. */
+    bool (*admit)(void *state, struct rk_slice topic, struct rk_reply *error);
+    void (*metrics)(void *state, rk_broker_emit emit, void *context);
+};
+
+#define RK_BROKER_MODULE(name) extern const struct rk_broker_module rk_##name##_module;
+#include "broker/modules.def"
+#undef RK_BROKER_MODULE
+
+/* Client requests. */
+
+/* Responds to an intercepted request, unless its client has disconnected. */
+void rk_broker_respond(struct rk_broker *broker, uint64_t number,
+                       const struct rk_reply *reply);
+/* Clears `out` and makes it an error with the outcome not_done. `field` may be NULL. */
+__attribute__((format(printf, 5, 6))) void
+rk_broker_error(struct rk_reply *out, enum rk_op op, enum rk_status status,
+                const char *field, const char *format, ...);
+/* Copies an intercepted request, possibly changed, for the engine. The response goes
+ * straight to the client. Later modules do not see the request. */
+void rk_broker_pass(struct rk_broker *broker, uint64_t number,
+                    const struct rk_request *request);
+/* The client's "host:port", or "". It costs a system call. */
+void rk_broker_address(struct rk_broker *broker, uint64_t number,
+                       char out[RK_BROKER_ADDRESS_SIZE]);
+
+/* The module's own requests. */
+
+/* The reply is borrowed. */
+typedef void (*rk_broker_done)(void *context, const struct rk_reply *reply);
+
+/* Copies a request for the engine, bypassing all modules. The request is a client's, or was
+ * made with rk_request_init and either rk_request_check or RK_SET. Internal operations are
+ * allowed. They leave no idempotency record and may be applied twice.
+ *
+ * `done` (may be NULL) is called once, by the request's deadline and never from within this
+ * function. Returns an ID for rk_broker_cancel, or 0 without memory: `done` is not called.
+ */
+RK_MUST_CHECK uint64_t rk_broker_send(struct rk_broker *broker,
+                                      const struct rk_request *request, rk_broker_done done,
+                                      void *context);
+/* `done` is not called any more. A write may still take effect, but messages that a consume
+ * took are returned. An ID that is 0 or finished is ignored. */
+void rk_broker_cancel(struct rk_broker *broker, uint64_t id);
+
+/* Whether messages may be added to the topic now. The relay and the scheduler ask before
+ * each delivery, and wait otherwise. False: `error` has the status and the reason. */
+bool rk_broker_admit(struct rk_broker *broker, struct rk_slice topic,
+                     struct rk_reply *error);
+
+/* The node. */
+
+/* For the functions of host.h that only read. */
+struct rk_host *rk_broker_host(const struct rk_broker *broker);
+bool rk_broker_has_store(const struct rk_broker *broker);
+/* The state of another module. */
+void *rk_broker_state(const struct rk_broker *broker,
+                      const struct rk_broker_module *module);
+/* This node's replica of group 0, which may lag. NULL before bootstrap. Keep no pointer
+ * into it after the hook returns. */
+const struct rk_machine *rk_broker_definitions(const struct rk_broker *broker);
+/* The term in which this node leads the group, or 0. A leader has applied all entries of
+ * earlier terms. A different value means that another node may have led in between. */
+uint64_t rk_broker_leads(const struct rk_broker *broker, uint32_t group);
+uint32_t rk_broker_group_of_topic(const struct rk_broker *broker, struct rk_slice topic);
+/* Monotonic ms, for timeouts and the result of `tick`. */
+uint64_t rk_broker_now(const struct rk_broker *broker);
+/* Cluster time: ms since 1970 in the time of group 0. A follower's value may lag. */
+uint64_t rk_broker_time(const struct rk_broker *broker);
+__attribute__((format(printf, 3, 4))) void
+rk_broker_log(struct rk_broker *broker, enum rk_log_level level, const char *format, ...);
+#endif
