@@ -6,6 +6,7 @@ rk_library(rk_host
         shard/feed.c shard/fills.c shard/fresh.c shard/groups.c shard/holders.c
         shard/keeper.c shard/keeper_run.c shard/large.c shard/machine.c shard/parked.c shard/pool.c
         shard/proposals.c shard/reads.c shard/shard.c shard/undo.c
+        shard/limiters.c shard/takes.c
         node/balance.c node/birth.c node/bulk.c node/clocks.c node/departure.c
         node/forward.c node/frames.c node/identity.c
         node/incoming.c node/members.c node/node.c node/pace.c node/pressure.c node/reconcile.c node/relay.c

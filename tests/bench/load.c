@@ -1,6 +1,6 @@
 /* load.c - a closed-loop load generator for a running cluster.
  *
- *     load --http HOST:PORT --work lock|queue|cache|publish|lock1 --workers 16
+ *     load --http HOST:PORT --work lock|queue|cache|publish|lock1|get|take --workers 16
  *          [--depth 1] [--seconds 5] [--warm 1] [--json] [--linearizable] [--ca FILE]
  *          [--one-node] [--paced]
  *
@@ -16,6 +16,7 @@
  * lock: acquire + release of a lock of its own (one operation is the pair). lock1: the same
  * on ONE lock that all want, waiting. queue: publish, consume, ack on 64 topics (one
  * operation is the cycle). publish: publish only. cache: 90 % get, 10 % put of 10,000 keys.
+ * get: only the gets. take: limit.take on 10,000 limiters, which allow every request.
  */
 #include "api/api.h"
 #include "base/alloc.h"
@@ -41,8 +42,17 @@ enum {
     DRAIN_SECONDS_MAX = 30,
 };
 
-enum work { WORK_LOCK, WORK_LOCK1, WORK_QUEUE, WORK_PUBLISH, WORK_CACHE };
-static const char *const work_names[] = {"lock", "lock1", "queue", "publish", "cache"};
+enum work {
+    WORK_LOCK,
+    WORK_LOCK1,
+    WORK_QUEUE,
+    WORK_PUBLISH,
+    WORK_CACHE,
+    WORK_GET,
+    WORK_TAKE
+};
+static const char *const work_names[] = {"lock",  "lock1", "queue", "publish",
+                                         "cache", "get",   "take"};
 
 struct connection {
     struct link link;
@@ -267,6 +277,29 @@ static uint32_t group_of_topic(const struct bench *bench, const char *topic)
     return bench->slots[rk_slot_of_topic(rk_slice_of_string(topic))];
 }
 
+/* Sends a request for a random cache key or rate limiter. */
+static void key_send(struct bench *bench, struct worker *worker, uint32_t number)
+{
+    char name[64];
+    (void)snprintf(name, sizeof(name), "k%llu",
+                   (unsigned long long)rk_random_below(&bench->random, KEYS));
+    uint32_t group = bench->slots[rk_slot_of_name(rk_slice_of_string(name))];
+    if (bench->work == WORK_TAKE) {
+        struct field fields[] = {{"name", name, 0, NULL}, {"rate", NULL, 1000, NULL}};
+        send_call(bench, worker, number, group, "limit.take", fields, 2);
+        return;
+    }
+    bool is_put = bench->work == WORK_CACHE && rk_random_below(&bench->random, 10) == 0;
+    struct field fields[] = {{"key", name, 0, NULL}, {"value", NULL, 0, bench->value}};
+    send_call(bench, worker, number, group, is_put ? "cache.put" : "cache.get", fields,
+              is_put ? 2 : 1);
+}
+
+static bool uses_positions(const struct bench *bench)
+{
+    return bench->work == WORK_CACHE || bench->work == WORK_GET;
+}
+
 /* Sends the call of the step's present state. */
 static void step_send(struct bench *bench, struct worker *worker, uint32_t number)
 {
@@ -310,16 +343,9 @@ static void step_send(struct bench *bench, struct worker *worker, uint32_t numbe
         }
         return;
     }
-    case WORK_CACHE: {
-        (void)snprintf(name, sizeof(name), "k%llu",
-                       (unsigned long long)rk_random_below(&bench->random, KEYS));
-        bool is_put = rk_random_below(&bench->random, 10) == 0;
-        struct field fields[] = {{"key", name, 0, NULL}, {"value", NULL, 0, bench->value}};
-        send_call(bench, worker, number,
-                  bench->slots[rk_slot_of_name(rk_slice_of_string(name))],
-                  is_put ? "cache.put" : "cache.get", fields, is_put ? 2 : 1);
-        return;
-    }
+    case WORK_CACHE:
+    case WORK_GET:
+    case WORK_TAKE: key_send(bench, worker, number); return;
     }
 }
 
@@ -443,7 +469,7 @@ static bool take_rpc(struct bench *bench, struct connection *connection)
         return true; /* the hello */
     }
     struct rk_slice body = rk_slice_of(in.data + at, size - at);
-    if (bench->work == WORK_CACHE) note_position(bench, connection->worker, id, body);
+    if (uses_positions(bench)) note_position(bench, connection->worker, id, body);
     step_answer(bench, connection->worker, id, is_error, body);
     return true;
 }
@@ -461,7 +487,7 @@ static bool take_http(struct bench *bench, struct connection *connection)
     if (left < head + size) return false;
     connection->in_at += head + size;
     uint32_t step = connection->fifo[connection->fifo_head++ % (bench->depth + 1)];
-    if (bench->work == WORK_CACHE)
+    if (uses_positions(bench))
         note_position(bench, connection->worker, step, rk_slice_of(data, head));
     step_answer(bench, connection->worker, step, memcmp(data + 9, "200", 3) != 0,
                 rk_slice_of(data + head, size));

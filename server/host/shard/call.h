@@ -52,6 +52,7 @@ struct rk_call {
     uint64_t deadline_ms; /* boot time */
     uint64_t wait_ms;     /* boot time until which a consume or fill waits; 0: not at all */
     uint64_t retry_ms;    /* boot time before which it is not sent again */
+    uint64_t led_ms;      /* boot time at which the leader began to confirm it */
     uint64_t seq;
     uint64_t first_unanswered;
     uint64_t min_index;  /* reads: the answer needs this index applied */

@@ -17,7 +17,8 @@ void rk_host_reply_init(struct rk_reply *reply, enum rk_op op)
 void rk_reply_doubt(struct rk_reply *reply)
 {
     bool is_write = rk_op_info(reply->op)->is_write;
-    if (!is_write && reply->op != RK_OP_CLUSTER_TRANSFER) return;
+    if (!is_write && reply->op != RK_OP_CLUSTER_TRANSFER && reply->op != RK_OP_LIMIT_TAKE)
+        return;
     reply->outcome = RK_OUTCOME_UNKNOWN;
     if (is_write && reply->status == RK_EUNAVAILABLE) reply->status = RK_EUNKNOWN;
 }

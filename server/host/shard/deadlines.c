@@ -34,7 +34,7 @@ static void unknown(struct rk_call *call, const char *why)
 
 void rk_call_give_up(struct rk_call *call, const char *why)
 {
-    if (call->is_write && call->sends > 0)
+    if ((call->is_write || call->op == RK_OP_LIMIT_TAKE) && call->sends > 0)
         unknown(call, why);
     else
         rk_call_fail(call, RK_EUNAVAILABLE, "%s", why);

@@ -134,11 +134,14 @@ static void lead(struct rk_call *call)
             rk_call_read(call);
         return;
     }
+    /* What only the leader knows is served after a read round confirms the leader. */
+    if (!call->is_write && call->op != RK_OP_CLUSTER_TRANSFER) {
+        call->led_ms = rk_loop_now(loop);
+        rk_call_read(call);
+        return;
+    }
     if (rk_keeper_owns(group, (enum rk_op)call->op)) {
-        if (call->is_write)
-            rk_keeper_take(call);
-        else
-            rk_call_read(call);
+        rk_keeper_take(call);
         return;
     }
     if (rk_call_awaits_locks(call)) return;

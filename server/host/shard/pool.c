@@ -147,8 +147,9 @@ enum rk_status rk_call_new(struct rk_call **out, struct rk_group *group,
         status = RK_ESIZE;
     /* A call without its deadline would never be answered. */
     if (status == RK_OK) status = rk_heap_reserve(&shard->timers, shard->call_count);
-    if (status == RK_OK && (call->is_write || call->is_fill)) {
-        if (request->client.size != 0) {
+    bool is_take = call->op == RK_OP_LIMIT_TAKE;
+    if (status == RK_OK && (call->is_write || call->is_fill || is_take)) {
+        if (request->client.size != 0 && (request->seq != 0 || !is_take)) {
             id_set(call, request->client, request->seq);
             call->first_unanswered = request->first_unanswered;
         } else {
@@ -160,7 +161,8 @@ enum rk_status rk_call_new(struct rk_call **out, struct rk_group *group,
                    ++call->lane->seq);
             call->first_unanswered = call->seq;
         }
-        if (status == RK_OK) status = rk_call_enter(call);
+        /* The state machine never responds to a take. */
+        if (status == RK_OK && !is_take) status = rk_call_enter(call);
     }
     if (status != RK_OK) {
         rk_call_free(call);

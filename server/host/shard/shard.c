@@ -14,6 +14,9 @@ enum rk_status rk_shard_new(struct rk_shard **out, struct rk_loop *loop,
     shard->outside = *options->outside;
     shard->uncommitted_bytes = options->uncommitted_bytes;
     rk_shard_calls_init(shard);
+    rk_limiters_init(&shard->limiters, options->memory_bytes != 0
+                                           ? options->memory_bytes / 8
+                                           : RK_LIMITERS_BYTES_DEFAULT);
     if (options->has_store && rk_keeper_new(shard, options->store_hold_ms) != RK_OK) {
         rk_shard_free(shard);
         return RK_ENOMEM;
@@ -26,6 +29,7 @@ void rk_shard_free(struct rk_shard *shard)
 {
     if (shard == NULL) return;
     rk_shard_calls_free(shard);
+    rk_limiters_fini(&shard->limiters);
     rk_keeper_free(shard->keeper);
     for (uint32_t id = 0; id <= RK_HOST_GROUPS_MAX; id++)
         rk_group_free(shard->groups[id]);
@@ -89,6 +93,7 @@ void rk_shard_timers(struct rk_shard *shard)
         rk_group_timers(shard->groups[id]);
     if (loop->is_running) rk_shard_evict(shard);
     rk_shard_calls_wake(shard);
+    rk_shard_limiters_sweep(shard);
 }
 
 static uint64_t due_ms(const struct rk_group *group)

@@ -100,6 +100,7 @@ struct rk_shard_outside {
 struct rk_shard_options {
     const struct rk_shard_outside *outside; /* copied */
     uint64_t uncommitted_bytes;             /* of a group's proposals; 0: raft's default */
+    uint64_t memory_bytes;                  /* the node's memory limit; 0: unknown */
     bool has_store;
     uint32_t store_hold_ms;
 };

@@ -15,6 +15,7 @@
 #include "base/list.h"
 #include "base/map.h"
 #include "host/feed.h"
+#include "host/shard/limiters.h"
 #include "host/shard/shard.h"
 
 enum {
@@ -167,6 +168,7 @@ struct rk_shard {
     struct rk_array lanes; /* pointers to all of them, owned */
     uint32_t lane_count;
 
+    struct rk_limiters limiters;
     struct rk_keeper *keeper; /* NULL: sessions and locks are in the log */
 };
 
@@ -265,6 +267,11 @@ void rk_group_reads_released(struct rk_group *group, const struct rk_raft_read_s
                              size_t count);
 void rk_group_reads_applied(struct rk_group *group);
 void rk_group_reads_tick(struct rk_group *group);
+
+/* takes.c */
+/* Responds to a limit.take for which this node was confirmed as the leader. */
+void rk_call_take(struct rk_call *call, const struct rk_request *request);
+void rk_shard_limiters_sweep(struct rk_shard *shard);
 
 /* fresh.c */
 void rk_group_fresh_confirmed(struct rk_group *group,

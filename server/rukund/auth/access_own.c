@@ -3,6 +3,8 @@
  * the name, so one token must not be able to say those of another. */
 #include "rukund/auth/access_internal.h"
 
+#include "base/hash.h"
+
 #include <inttypes.h>
 #include <openssl/sha.h>
 #include <stdio.h>
@@ -85,10 +87,19 @@ static void scope_owner(const struct rk_access *access, const struct rk_who *who
     RK_SET(request, NUMBER);
 }
 
+/* The leader gives each token its own share of the memory for rate limiters. */
+static void own_limiter(const struct rk_who *who, struct rk_request *request)
+{
+    if (who->name[0] == '\0') return;
+    request->number = rk_hash(rk_slice_of_string(who->name));
+    RK_SET(request, NUMBER);
+}
+
 bool rk_access_own(const struct rk_access *access, const struct rk_login *login,
                    struct rk_request *request, struct rk_reply *reply)
 {
     if (request->op == RK_OP_LOCK_ACQUIRE) scope_owner(access, login->who, request);
+    if (request->op == RK_OP_LIMIT_TAKE) own_limiter(login->who, request);
     /* Else a token for data could use up an administrator's id in advance, and the
      * revocation sent under it would be taken for a retry. */
     bool is_private = rk_op_info(request->op)->audit == RK_AUDIT_SECURITY;
