@@ -10,7 +10,7 @@ import subprocess
 import sys
 
 CORE = ("core/base", "core/api", "core/ring", "core/raft", "core/state", "core/storage",
-        "server/host", "server/broker")
+        "core/cron", "server/host", "server/broker")
 WRITABLE = re.compile(r"^\.(?:data|bss)(?!\.rel\.ro)")
 
 
