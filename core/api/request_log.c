@@ -167,11 +167,11 @@ static uint64_t singles_of(uint64_t fields)
 
 /* Fields that no client can send: the node that takes a request sets them. `number` of
  * lock.acquire is the scope of its owner, in groups of machine version 6 or later. Clients
- * send the message of schedule.set as separate fields, and the node puts its first firing
- * time in `number`. `number` of limit.take identifies the token. */
+ * send the message of schedule.set as separate fields. `number` of limit.take identifies
+ * the token. */
 static uint64_t node_fields(enum rk_op op)
 {
-    if (op == RK_OP_SCHEDULE_SET) return RK_FIELD_BIT_MESSAGES | RK_FIELD_BIT_NUMBER;
+    if (op == RK_OP_SCHEDULE_SET) return RK_FIELD_BIT_MESSAGES;
     return op == RK_OP_LOCK_ACQUIRE || op == RK_OP_LIMIT_TAKE ? RK_FIELD_BIT_NUMBER : 0;
 }
 

@@ -9,6 +9,7 @@ rk_library(rk_state
         idempotency/dedup.c idempotency/dedup_body.c idempotency/dedup_record.c
         idempotency/dedup_table.c
         fences/fences.c
+        schedules/schedules.c schedules/schedules_table.c
         queues/jobs.c queues/jobs_topics.c queues/queues.c queues/queues_admin.c
         queues/queues_dedup.c queues/queues_deliver.c queues/queues_gone.c queues/queues_headers.c
         queues/queues_publish.c queues/queues_read.c queues/queues_search.c

@@ -1,4 +1,6 @@
 rk_library(rk_broker
     SOURCES
         broker.c requests.c
-    DEPENDS rk_base rk_api rk_state rk_host)
+        schedules/backoff.c schedules/deliveries.c schedules/firings.c schedules/schedule_calls.c
+        schedules/scheduler.c schedules/zones.c
+    DEPENDS rk_base rk_api rk_cron rk_state rk_host)

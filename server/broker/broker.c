@@ -25,6 +25,7 @@ enum rk_status rk_broker_new(struct rk_broker **out,
     broker->host = options->host;
     broker->io = options->io;
     broker->has_store = options->has_store;
+    broker->read_zone = options->read_zone;
     broker->wake_ms = UINT64_MAX;
     rk_broker_requests_init(broker);
     enum rk_status status = RK_OK;
@@ -178,6 +179,11 @@ struct rk_host *rk_broker_host(const struct rk_broker *broker)
 bool rk_broker_has_store(const struct rk_broker *broker)
 {
     return broker->has_store;
+}
+
+rk_zone_reader rk_broker_zone_reader(const struct rk_broker *broker)
+{
+    return broker->read_zone;
 }
 
 void *rk_broker_state(const struct rk_broker *broker, const struct rk_broker_module *module)

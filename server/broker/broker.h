@@ -6,6 +6,7 @@
 #ifndef RK_BROKER_BROKER_H
 #define RK_BROKER_BROKER_H
 
+#include "cron/zone.h"
 #include "host/host.h"
 
 struct rk_broker;
@@ -30,6 +31,7 @@ struct rk_broker_options {
     struct rk_host *host; /* borrowed; it outlives the broker */
     struct rk_broker_io io;
     bool has_store; /* queues and caches are in Redis, not in the host's data groups */
+    rk_zone_reader read_zone; /* NULL: schedules can only use UTC */
 };
 
 /* One value for /metrics. The samples of one metric are reported consecutively. */

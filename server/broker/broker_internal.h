@@ -12,6 +12,7 @@ struct rk_broker {
     struct rk_host *host;
     struct rk_broker_io io;
     bool has_store;
+    rk_zone_reader read_zone;
     uint32_t version; /* the lowest machine version of all groups, as last seen */
     uint64_t wake_ms; /* the earliest that a module asked for */
     void *states[RK_BROKER_MODULES_MAX];

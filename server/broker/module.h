@@ -82,6 +82,7 @@ bool rk_broker_admit(struct rk_broker *broker, struct rk_slice topic,
 /* For the functions of host.h that only read. */
 struct rk_host *rk_broker_host(const struct rk_broker *broker);
 bool rk_broker_has_store(const struct rk_broker *broker);
+rk_zone_reader rk_broker_zone_reader(const struct rk_broker *broker);
 /* The state of another module. */
 void *rk_broker_state(const struct rk_broker *broker,
                       const struct rk_broker_module *module);

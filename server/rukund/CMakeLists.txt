@@ -26,6 +26,7 @@ endfunction()
 rukund_library(rk_rukund_sys
     SOURCES sys/address.c sys/alarm.c sys/background.c sys/convert.c sys/crash_loop.c sys/data_dir.c
         sys/disk.c sys/hide.c sys/log.c sys/memory.c sys/memory_limit.c sys/problem.c sys/trim.c
+        sys/zoneinfo.c
     DEPENDS rk_storage rk_api PkgConfig::EVENT Threads::Threads)
 rukund_library(rk_rukund_config
     SOURCES config/config.c config/config_file.c config/config_names.c config/config_pages.c
@@ -83,7 +84,7 @@ add_executable(rukund main.c)
 target_link_libraries(rukund PRIVATE rk_flags rk_rukund rk_commit)
 set_target_properties(rukund PROPERTIES ENABLE_EXPORTS ON)
 set_target_properties(rukund rk_broker rk_host rk_storage rk_state rk_raft rk_ring rk_api rk_base
-    PROPERTIES RK_IS_OF_NODE TRUE)
+    rk_cron PROPERTIES RK_IS_OF_NODE TRUE)
 include(GNUInstallDirs)
 
 # What an installed node comes with, made from the table of settings.

@@ -8,6 +8,7 @@
 #include "rukund/peer/peers.h"
 #include "rukund/protocols.h"
 #include "rukund/rpc/rpc.h"
+#include "rukund/sys/zoneinfo.h"
 #include "storage/reserve.h"
 
 #include <event2/dns.h>
@@ -430,6 +431,7 @@ enum rk_status rk_worker_open_services(struct rk_worker *worker)
         .host = worker->host,
         .io = {worker, call_engine, drop_call, respond, client_address, io_log},
         .has_store = !rk_engine_is_embedded(engine),
+        .read_zone = rk_zoneinfo_read,
     };
     enum rk_status status = rk_broker_new(&services->broker, &broker);
     if (status == RK_OK && engine->ops->open != NULL) status = engine->ops->open(engine);

@@ -16,15 +16,15 @@ FILES = {"dirent.h", "fcntl.h", "linux/falloc.h", "linux/fs.h", "sys/file.h", "s
 # The interface of the state machine, and the subdirectories that each subdirectory uses.
 STATE = {f"core/state/{name}" for name in (
     "command.h", "contents.h", "error_texts.def", "error_texts.h", "figures.h", "machine.h",
-    "members.h", "search.h", "tokens.h")}
+    "members.h", "schedules.h", "search.h", "tokens.h")}
 STATE_USES = {
     "kernel": "", "members": "kernel", "auth": "kernel", "idempotency": "kernel",
     "fences": "kernel", "queues": "kernel fences", "caches": "kernel idempotency fences",
-    "locks": "kernel idempotency",
-    "machine": "kernel members auth idempotency fences queues caches locks",
+    "locks": "kernel idempotency", "schedules": "kernel",
+    "machine": "kernel schedules members auth idempotency fences queues caches locks",
 }
 
-CORE = {"core/base", "core/api", "core/ring", "core/raft", "core/storage"} | STATE
+CORE = {"core/base", "core/api", "core/cron", "core/ring", "core/raft", "core/storage"} | STATE
 
 # What the rest of the server sees of the host, and the doors of its rooms: a shard knows
 # neither nodes nor files, the node no files, and nobody the inside of another room.
@@ -41,6 +41,7 @@ LAYERS = {
     "core/pem": ({"core/base", "core/pem"}, PURE | FILES | {"openssl/*"}),
     "core/api": ({"core/base", "core/api"},
                  PURE | {"jansson.h", "math.h", "msgpack.h", "msgpack/*"}),
+    "core/cron": ({"core/base", "core/cron"}, PURE),
     "core/ring": ({"core/base", "core/ring"}, PURE),
     "core/raft": ({"core/base", "core/raft"}, PURE),
     "core/state": ({"core/base", "core/api"} | STATE, PURE),
@@ -58,7 +59,8 @@ LAYERS = {
     "server/host/files": (CORE | ROOM | SHARD_DOOR | NODE_DOOR | {"server/host/files"}, PURE),
     "server/host/driver": (CORE | ROOM | SHARD_DOOR | NODE_DOOR | FILES_DOOR
                            | {"server/host/driver"}, PURE),
-    "server/broker": ({"core/base", "core/api", "server/broker"} | STATE | HOST, PURE),
+    "server/broker": ({"core/base", "core/api", "core/cron", "server/broker"} | STATE | HOST,
+                      PURE),
     "server/redis": ({"core/base", "core/pem", "core/api", "core/ring", "server/redis"}, None),
     "server": (CORE | HOST | {"core/pem", "server/broker/broker.h", "server/redis",
                               "server/rukund"}, None),

@@ -34,6 +34,7 @@ enum rk_object_kind {
     RK_OBJECT_TOKEN = 40, /* of who may use the cluster */
     RK_OBJECT_ROLE = 41,
     RK_OBJECT_NOTE = 42, /* a line of the audit */
+    RK_OBJECT_SCHEDULE = 46,
     RK_OBJECT_KIND_MAX = 64
 };
 
@@ -271,6 +272,7 @@ struct rk_machine {
     /* The state of the subsystems, opaque to the kernel. */
     struct rk_fences *fences;
     struct rk_locks *locks;
+    struct rk_schedules *schedules;
     struct rk_queues *queues;
     struct rk_caches *caches;
     struct rk_tokens *tokens;

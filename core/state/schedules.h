@@ -1,0 +1,69 @@
+/* schedules.h - the schedules in group 0, as the scheduler sees them.
+ *
+ * The state machine never evaluates a cron expression, because nodes may have different
+ * zone data. A new or resumed cron schedule is unplanned until a node has computed its
+ * first firing time and logged it with internal.schedule_advance. */
+#ifndef RK_STATE_SCHEDULES_H
+#define RK_STATE_SCHEDULES_H
+
+#include "state/machine.h"
+
+enum {
+    RK_SCHEDULES_MAX = 100000,
+    RK_SCHEDULES_BYTES_MAX = 128 << 20,
+    RK_SCHEDULE_MESSAGE_MAX = 256 << 10, /* bytes of the encoded message */
+    RK_SCHEDULE_FIRINGS_MAX = 100,       /* in one rk_schedule_advance */
+    RK_SCHEDULE_PLAN_WAIT_MS = 1000,     /* then the leader plans an unplanned schedule */
+};
+
+/* When a schedule fires. Times are group time. */
+struct rk_schedule_timing {
+    uint64_t id;       /* of the schedule */
+    uint64_t revision; /* rises with each change of the timing, and each resume */
+    uint64_t since;    /* when that happened; only later times fire */
+    uint64_t next_at;  /* 0: unplanned. RK_SCHEDULE_NEVER: there is no further firing. */
+    uint64_t every_ms; /* 0: it has a cron expression */
+    struct rk_slice cron, timezone;
+};
+#define RK_SCHEDULE_NEVER UINT64_MAX
+
+struct rk_schedule {
+    struct rk_schedule_timing timing;
+    uint64_t
+        history; /* in which it was created; with the ID it is unique across restores */
+    struct rk_slice name, topic;
+    struct rk_slice message; /* for rk_message_decode */
+    uint8_t missed;          /* enum rk_missed */
+    uint8_t overlap;         /* enum rk_overlap */
+    bool is_paused;
+    uint64_t last_at, fired;
+};
+
+/* The response to schedule.set and schedule.resume has the timing in `value` if the
+ * schedule is unplanned. The result borrows from `bytes`. */
+bool rk_schedule_timing_decode(struct rk_schedule_timing *out, struct rk_slice bytes);
+
+/* One item of the `value` of internal.schedule_advance. Applying it twice changes nothing.
+ * `next_at` is ignored if the revision is outdated, but the firings still count. */
+struct rk_schedule_advance {
+    uint64_t id, revision, next_at;
+    const uint64_t *fired; /* the scheduled times that were delivered, ascending */
+    uint32_t fired_count;
+};
+void rk_schedule_advance_encode(struct rk_buf *out, const struct rk_schedule_advance *item);
+
+uint64_t rk_schedules_count(const struct rk_machine *machine);
+
+/* Each replica has a queue of the active schedules, ordered by due time. It is local to the
+ * node and not part of the replicated state, so these functions take a const machine. */
+
+/* When the first schedule of the queue is due, or UINT64_MAX. */
+uint64_t rk_schedules_next_due(const struct rk_machine *machine);
+/* Removes the first schedule from the queue if it is due at `now`, or returns NULL. The
+ * result is valid until the next apply. The caller must release it later. */
+const struct rk_schedule *rk_schedules_take(const struct rk_machine *machine, uint64_t now);
+/* Returns a schedule to the queue, due no earlier than `not_before` unless it is changed.
+ * An ID that does not exist any more is ignored. */
+void rk_schedules_release(const struct rk_machine *machine, uint64_t id,
+                          uint64_t not_before);
+#endif

@@ -1,0 +1,273 @@
+/* The operations on schedules. The broker has validated cron expressions and zones. */
+#include "state/schedules/schedules_internal.h"
+
+#include "api/outbox.h"
+#include "base/mutant.h"
+
+enum { PAGE_BYTES_MAX = 1 << 20 };
+
+/* Drops the firings up to now. An interval keeps its phase. */
+static void restart(struct rk_schedule *schedule, uint64_t now)
+{
+    struct rk_schedule_timing *timing = &schedule->timing;
+    timing->revision++;
+    /* A new leader's time can be slightly behind the last firing of its predecessor. */
+    timing->since = now > schedule->last_at ? now : schedule->last_at;
+    if (timing->next_at > timing->since) return;
+    if (timing->every_ms == 0) {
+        timing->next_at = 0;
+        return;
+    }
+    uint64_t phase =
+        timing->next_at == 0 ? 0 : (timing->since - timing->next_at) % timing->every_ms;
+    timing->next_at = timing->since - phase + timing->every_ms;
+}
+
+static uint64_t shown_next_at(const struct rk_schedule *schedule)
+{
+    bool has_next = !schedule->is_paused && schedule->timing.next_at != RK_SCHEDULE_NEVER;
+    return has_next ? schedule->timing.next_at : 0;
+}
+
+/* Moves a buffer's bytes to the arena. */
+static enum rk_status keep(struct rk_slice *out, struct rk_buf *buf, struct rk_arena *arena)
+{
+    *out = buf->is_failed ? RK_SLICE_EMPTY : rk_arena_copy(arena, rk_buf_slice(buf));
+    rk_buf_fini(buf);
+    return out->size != 0 ? RK_OK : RK_ENOMEM;
+}
+
+static enum rk_status respond(struct rk_apply *apply, const struct rk_schedule *schedule)
+{
+    apply->reply->ok = true;
+    apply->reply->number_value = (int64_t)shown_next_at(schedule);
+    if (schedule->is_paused || schedule->timing.next_at != 0) return RK_OK;
+    struct rk_buf timing;
+    rk_buf_init(&timing);
+    rk_schedule_timing_encode(&timing, &schedule->timing);
+    apply->reply->value.encoding = RK_ENCODING_RAW;
+    return keep(&apply->reply->value.bytes, &timing, apply->arena);
+}
+
+/* Changes `schedule`, which is the old definition or empty, to that of the request. */
+static enum rk_status define(struct rk_schedule *schedule, const struct rk_apply *apply)
+{
+    const struct rk_request *request = apply->request;
+    struct rk_schedule_timing *timing = &schedule->timing;
+    struct rk_slice zone =
+        request->timezone.size != 0 ? request->timezone : RK_SLICE_LITERAL("UTC");
+    bool is_same_timing =
+        timing->every_ms == request->every_ms &&
+        rk_slice_is_equal(timing->cron, request->cron) &&
+        (request->every_ms != 0 || rk_slice_is_equal(timing->timezone, zone));
+    timing->every_ms = request->every_ms;
+    timing->cron = request->cron;
+    timing->timezone = zone;
+    if (!is_same_timing || RK_MUTANT(schedule_set_restarts)) {
+        timing->next_at = 0;
+        restart(schedule, apply->now);
+    }
+    schedule->name = request->name;
+    schedule->topic = request->topic;
+    schedule->missed = request->missed;
+    schedule->overlap = request->overlap;
+    struct rk_buf message;
+    rk_buf_init(&message);
+    rk_message_encode(&message, &request->messages[0]);
+    return keep(&schedule->message, &message, apply->arena);
+}
+
+static bool is_within_limits(const struct rk_schedules *schedules,
+                             const struct rk_schedule *schedule,
+                             const struct rk_schedule_object *old, struct rk_reply *reply)
+{
+    uint64_t others = schedules->bytes - (old != NULL ? old->object.bytes : 0);
+    if (schedule->message.size > RK_SCHEDULE_MESSAGE_MAX)
+        (void)rk_refuse(reply, RK_ESIZE, "data",
+                        "the message of a schedule has %llu bytes with its headers (limit "
+                        "%d); store the data elsewhere and send a reference",
+                        (unsigned long long)schedule->message.size,
+                        RK_SCHEDULE_MESSAGE_MAX);
+    else if (old == NULL && schedules->count >= RK_SCHEDULES_MAX)
+        (void)rk_refuse(reply, RK_ELIMIT, "name",
+                        "the limit of %d schedules is reached; delete unused schedules",
+                        RK_SCHEDULES_MAX);
+    else if (others + rk_schedule_cost(schedule) > RK_SCHEDULES_BYTES_MAX)
+        (void)rk_refuse(reply, RK_ELIMIT, "data",
+                        "all schedules together would exceed %d bytes; delete unused "
+                        "schedules or send less data",
+                        RK_SCHEDULES_BYTES_MAX);
+    return reply->status == RK_OK;
+}
+
+static enum rk_status set(struct rk_machine *machine, struct rk_apply *apply)
+{
+    const struct rk_request *request = apply->request;
+    if (request->name.size == 0 || request->topic.size == 0 ||
+        request->message_count != 1 ||
+        (request->every_ms == 0) == (request->cron.size == 0) ||
+        request->missed > RK_MISSED_ALL || request->overlap > RK_OVERLAP_SKIP)
+        return rk_refuse(apply->reply, RK_EINVAL, NULL,
+                         "a schedule needs a name, a topic, data, and cron or every_ms");
+    struct rk_schedule_object *object = rk_schedule_find(machine, request->name);
+    struct rk_schedule schedule = {.history = machine->history};
+    if (object != NULL) schedule = object->schedule;
+    enum rk_status status = define(&schedule, apply);
+    if (status != RK_OK) return status;
+    if (!is_within_limits(machine->schedules, &schedule, object, apply->reply))
+        return RK_OK;
+    if (object == NULL) {
+        status = rk_schedule_add(&object, machine, &schedule, 0);
+    } else {
+        status = rk_object_touch(machine, &object->object);
+        if (status == RK_OK) status = rk_schedule_replace(machine, object, &schedule);
+    }
+    return status == RK_OK ? respond(apply, &object->schedule) : status;
+}
+
+static enum rk_status pause_or_resume(struct rk_machine *machine, struct rk_apply *apply)
+{
+    struct rk_schedule_object *object = rk_schedule_find(machine, apply->request->name);
+    if (object == NULL)
+        return rk_refuse(apply->reply, RK_ENOENT, "name", "the schedule does not exist");
+    bool is_paused = apply->request->op == RK_OP_SCHEDULE_PAUSE;
+    if (object->schedule.is_paused != is_paused) {
+        enum rk_status status = rk_object_touch(machine, &object->object);
+        if (status != RK_OK) return status;
+        object->schedule.is_paused = is_paused;
+        if (!is_paused && !RK_MUTANT(schedule_resume_catches_up))
+            restart(&object->schedule, apply->now);
+        rk_schedule_requeue(machine, object, 0);
+    }
+    return respond(apply, &object->schedule);
+}
+
+static enum rk_status delete_schedule(struct rk_machine *machine, struct rk_apply *apply)
+{
+    struct rk_schedule_object *object = rk_schedule_find(machine, apply->request->name);
+    apply->reply->ok = true;
+    if (object == NULL) return RK_OK;
+    enum rk_status status = rk_object_touch(machine, &object->object);
+    if (status != RK_OK) return status;
+    rk_schedule_remove(machine, object);
+    apply->reply->deleted = true;
+    return RK_OK;
+}
+
+void rk_schedule_advance_encode(struct rk_buf *out, const struct rk_schedule_advance *item)
+{
+    rk_buf_varint(out, item->id);
+    rk_buf_varint(out, item->revision);
+    rk_buf_varint(out, item->next_at);
+    rk_buf_varint(out, item->fired_count);
+    for (uint32_t i = 0; i < item->fired_count; i++)
+        rk_buf_varint(out, item->fired[i]);
+}
+
+static bool take_advance(struct rk_schedule_advance *out, struct rk_reader *in,
+                         uint64_t fired[RK_SCHEDULE_FIRINGS_MAX])
+{
+    *out = (struct rk_schedule_advance){.id = rk_read_varint(in), .fired = fired};
+    out->revision = rk_read_varint(in);
+    out->next_at = rk_read_varint(in);
+    uint64_t count = rk_read_varint(in);
+    if (count > RK_SCHEDULE_FIRINGS_MAX) return false;
+    while (out->fired_count < count)
+        fired[out->fired_count++] = rk_read_varint(in);
+    return !in->is_failed;
+}
+
+static void advance_one(struct rk_schedule *schedule,
+                        const struct rk_schedule_advance *item)
+{
+    struct rk_schedule_timing *timing = &schedule->timing;
+    for (uint32_t i = 0; i < item->fired_count; i++) {
+        if (item->fired[i] <= schedule->last_at) continue;
+        schedule->last_at = item->fired[i];
+        schedule->fired++;
+    }
+    if (item->revision == timing->revision && item->next_at > timing->next_at)
+        timing->next_at = item->next_at;
+}
+
+static enum rk_status advance(struct rk_machine *machine, struct rk_apply *apply)
+{
+    struct rk_reader in;
+    struct rk_schedule_advance item;
+    uint64_t fired[RK_SCHEDULE_FIRINGS_MAX];
+    rk_reader_init(&in, apply->request->value.bytes);
+    while (rk_reader_left(&in) > 0 && take_advance(&item, &in, fired)) {
+        struct rk_schedule_object *object = rk_schedule_with_id(machine, item.id);
+        if (object == NULL) continue;
+        enum rk_status status = rk_object_touch(machine, &object->object);
+        if (status != RK_OK) return status;
+        advance_one(&object->schedule, &item);
+        rk_schedule_requeue(machine, object, 0);
+    }
+    apply->reply->ok = true;
+    return RK_OK;
+}
+
+static enum rk_status line_of(struct rk_schedule_line *out,
+                              const struct rk_schedule *schedule, struct rk_arena *arena)
+{
+    static const char *const missed[] = {"once", "skip", "all"};
+    static const char *const overlap[] = {"allow", "skip"};
+    struct rk_reader in;
+    struct rk_message_in message;
+    rk_reader_init(&in, schedule->message);
+    enum rk_status status = rk_message_decode(&message, &in, arena);
+    *out =
+        (struct rk_schedule_line){.name = schedule->name,
+                                  .cron = schedule->timing.cron,
+                                  .every_ms = schedule->timing.every_ms,
+                                  .timezone = schedule->timing.timezone,
+                                  .topic = schedule->topic,
+                                  .missed = rk_slice_of_string(missed[schedule->missed]),
+                                  .overlap = rk_slice_of_string(overlap[schedule->overlap]),
+                                  .data = message.data,
+                                  .headers = message.headers,
+                                  .group = message.group,
+                                  .tenant = message.tenant,
+                                  .priority = message.priority,
+                                  .ttl_ms = message.ttl_ms,
+                                  .paused = schedule->is_paused,
+                                  .next_at = shown_next_at(schedule),
+                                  .last_at = schedule->last_at,
+                                  .fired = schedule->fired};
+    return status;
+}
+
+static enum rk_status list(struct rk_machine *machine, const struct rk_request *request,
+                           uint64_t now, struct rk_arena *arena, struct rk_reply *reply)
+{
+    (void)now;
+    uint64_t limit = rk_list_limit(request), bytes = 0;
+    reply->schedules = rk_arena_calloc(arena, limit, sizeof(*reply->schedules));
+    if (reply->schedules == NULL) return RK_ENOMEM;
+    struct rk_names_walk walk;
+    rk_names_walk_begin(&walk, &machine->schedules->names, request->prefix, request->after);
+    enum rk_status status = RK_OK;
+    struct rk_name_node *node;
+    while (status == RK_OK && (node = rk_names_walk_next(&walk)) != NULL) {
+        if (reply->schedule_count == limit || bytes >= PAGE_BYTES_MAX) {
+            reply->after = reply->schedules[reply->schedule_count - 1].name;
+            break;
+        }
+        const struct rk_schedule *schedule =
+            &RK_CONTAINER(node, struct rk_schedule_object, order)->schedule;
+        bytes += schedule->message.size;
+        status = line_of(&reply->schedules[reply->schedule_count++], schedule, arena);
+    }
+    return status;
+}
+
+const struct rk_op_handler rk_schedule_handlers[] = {
+    {RK_OP_SCHEDULE_SET, set, NULL},
+    {RK_OP_SCHEDULE_LIST, NULL, list},
+    {RK_OP_SCHEDULE_PAUSE, pause_or_resume, NULL},
+    {RK_OP_SCHEDULE_RESUME, pause_or_resume, NULL},
+    {RK_OP_SCHEDULE_DELETE, delete_schedule, NULL},
+    {RK_OP_SCHEDULE_ADVANCE, advance, NULL},
+    {RK_OP_NONE, NULL, NULL},
+};
