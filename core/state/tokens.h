@@ -9,6 +9,9 @@
 
 #include "state/machine.h"
 
+/* The node that takes a session.open puts this many secret hex digits before the name. */
+enum { RK_SESSION_NONCE_DIGITS = 32 };
+
 enum {
     RK_TOKEN_HASH_SIZE = 32,
     RK_TOKEN_NAME_MAX = 64,

@@ -145,6 +145,7 @@ void rk_worker_loop(struct rk_worker *worker)
         rk_streams_look(&worker->streams, &worker->reactor.is_late);
         rk_listeners_prepare(worker->listeners);
         run_slices(worker);
+        rk_calls_prepare(&worker->calls);
         flush(worker);
         rk_answers_look(&worker->answers, worker->answers_most);
         if (rk_host_is_removed(worker->host)) rk_calls_turn_away(&worker->calls);

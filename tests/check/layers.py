@@ -29,7 +29,7 @@ CORE = {"core/base", "core/api", "core/cron", "core/ring", "core/raft", "core/st
 # What the rest of the server sees of the host, and the doors of its rooms: a shard knows
 # neither nodes nor files, the node no files, and nobody the inside of another room.
 HOST = {f"server/host/{name}" for name in ("host.h", "host_metrics.def", "feed.h", "restore.h",
-                                           "replay.h", "store.h")}
+                                           "replay.h", "store.h", "consumers.h")}
 SHARD_DOOR = {"server/host/shard/shard.h", "server/host/shard/call.h"}
 NODE_DOOR = {"server/host/node/node.h", "server/host/node/member.h"}
 FILES_DOOR = {"server/host/files/files.h"}

@@ -20,7 +20,7 @@ EVERYBODY = {"cluster.info"}
 READS = {"session.list", "lock.check", "lock.info", "lock.list", "lock.graph", "queue.peek",
          "queue.info", "queue.list", "queue.find", "queue.stats", "cache.get", "cache.list",
          "cache.find", "cache.stats", "queue.subscriptions", "queue.outbox", "queue.tenants",
-         "queue.consumers", "schedule.list", "quota.list"}
+         "queue.consumers", "schedule.list", "quota.list", "queue.history", "cache.history"}
 SESSIONS = {"session.open", "session.keepalive", "session.close", "lock.cancel"}
 ADMIN = {"cluster.add", "cluster.promote", "cluster.remove", "cluster.replace",
          "cluster.transfer", "token.create", "token.list", "token.rotate", "token.revoke",
@@ -57,6 +57,8 @@ NAMED = {
     "queue.outbox": lambda name: {"topic": name},
     "queue.tenants": lambda name: {"topic": name},
     "queue.consumers": lambda name: {"topic": name},
+    "queue.history": lambda name: {"topic": name},
+    "cache.history": lambda name: {"cache": name},
     "schedule.list": lambda name: {"prefix": name},
     "schedule.pause": lambda name: {"name": name},
     "schedule.resume": lambda name: {"name": name},

@@ -1,4 +1,5 @@
 #include "state/locks/locks.h"
+#include "state/tokens.h"
 
 enum { INFO_WAITERS_MAX = 1000, INFO_HOLDERS_MAX = 1000 };
 
@@ -42,7 +43,23 @@ enum rk_status rk_locks_query_check(struct rk_machine *machine,
     return RK_OK;
 }
 
-static enum rk_status list_holders(const struct rk_lock *lock, uint64_t now,
+/* Without the nonce, from which the session's ID could be computed. Releases that added no
+ * nonce stored the name alone. */
+static struct rk_slice session_name(const struct rk_session *session)
+{
+    struct rk_slice name = rk_slice_of(session->name, session->name_size);
+    /* To make space for the nonce, a long name may have been cut within a character. */
+    while (name.size > 0 && !rk_slice_is_utf8(name))
+        name.size--;
+    if (name.size < RK_SESSION_NONCE_DIGITS) return name;
+    for (size_t i = 0; i < RK_SESSION_NONCE_DIGITS; i++)
+        if (strchr("0123456789abcdef", name.data[i]) == NULL) return name;
+    return rk_slice_of(name.data + RK_SESSION_NONCE_DIGITS,
+                       name.size - RK_SESSION_NONCE_DIGITS);
+}
+
+static enum rk_status list_holders(const struct rk_machine *machine,
+                                   const struct rk_lock *lock, uint64_t now,
                                    struct rk_arena *arena, struct rk_reply *reply)
 {
     uint32_t max =
@@ -53,14 +70,19 @@ static enum rk_status list_holders(const struct rk_lock *lock, uint64_t now,
         const struct rk_hold *hold = rk_hold_at(link);
         const struct rk_session *session = hold->grant->owner->session;
         if (reply->holder_count == max) break;
-        reply->holders[reply->holder_count++] = (struct rk_holder){
-            .owner = hold->grant->owner->name,
-            .session = session != NULL ? rk_session_id(session) : RK_SLICE_EMPTY,
-            .mode = hold->mode,
-            .fence = hold->grant->fence,
-            .lease_left_ms = lease_left(hold->grant, now),
-            .count = hold->grant->count};
+        struct rk_holder *holder = &reply->holders[reply->holder_count++];
+        *holder = (struct rk_holder){.owner = hold->grant->owner->name,
+                                     .session = session != NULL ? rk_session_id(session)
+                                                                : RK_SLICE_EMPTY,
+                                     .mode = hold->mode,
+                                     .fence = hold->grant->fence,
+                                     .lease_left_ms = lease_left(hold->grant, now),
+                                     .count = hold->grant->count};
         reply->mode = hold->mode;
+        /* An older node cannot decode these fields in a forwarded response. */
+        if (machine->version < 8) continue;
+        holder->granted_at = hold->grant->granted_ms;
+        if (session != NULL) holder->session_name = session_name(session);
     }
     return RK_OK;
 }
@@ -74,7 +96,7 @@ enum rk_status rk_locks_query_info(struct rk_machine *machine,
     if (lock == NULL) return RK_OK;
     reply->held = lock->hold_count != 0;
     reply->fence = lock->fence;
-    enum rk_status status = list_holders(lock, now, arena, reply);
+    enum rk_status status = list_holders(machine, lock, now, arena, reply);
     if (status != RK_OK) return status;
     uint32_t max =
         lock->place_count < INFO_WAITERS_MAX ? lock->place_count : INFO_WAITERS_MAX;

@@ -1,5 +1,7 @@
 #include "host/driver/host_internal.h"
 
+#include "host/consumers.h"
+
 /* What host.h and store.h promise and one of the rooms does. */
 
 /* --- calls and peers ----------------------------------------------------------------- */
@@ -26,6 +28,12 @@ void rk_host_note(struct rk_host *host, struct rk_request *request)
 {
     if (host->loop.is_running && !host->loop.is_dead && !rk_node_is_removed(host->node))
         rk_shard_note(host->shard, request);
+}
+
+void rk_host_report_consumers(struct rk_host *host, uint32_t group, struct rk_slice report)
+{
+    if (host->loop.is_running && !host->loop.is_dead && !rk_node_is_removed(host->node))
+        rk_group_report_consumers(rk_shard_group(host->shard, group), report);
 }
 
 void rk_host_receive(struct rk_host *host, const char *from, enum rk_host_link link,

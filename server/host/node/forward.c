@@ -49,7 +49,7 @@ static void forward(struct rk_node *node, struct rk_call *call, struct rk_member
     call->target = leader;
     rk_call_sent(call);
     call->retry_ms = now + FORWARD_AGAIN_MS;
-    loop->metrics.forwarded++;
+    if (call->op != RK_OP_CONSUMERS_REPORT) loop->metrics.forwarded++;
 }
 
 void rk_node_forward(struct rk_node *node, struct rk_call *call, struct rk_member *leader)

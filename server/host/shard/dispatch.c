@@ -134,6 +134,11 @@ static void lead(struct rk_call *call)
             rk_call_read(call);
         return;
     }
+    /* The list is approximate anyway, so it needs no read round. */
+    if (call->op == RK_OP_QUEUE_CONSUMERS || call->op == RK_OP_CONSUMERS_REPORT) {
+        rk_call_consumers(call);
+        return;
+    }
     /* What only the leader knows is served after a read round confirms the leader. */
     if (!call->is_write && call->op != RK_OP_CLUSTER_TRANSFER) {
         call->led_ms = rk_loop_now(loop);

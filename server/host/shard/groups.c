@@ -180,6 +180,7 @@ void rk_group_free(struct rk_group *group)
     rk_raft_free(group->raft);
     rk_machine_free(group->machine);
     rk_feed_fini(&group->feed);
+    rk_group_consumers_fini(group);
     rk_prefault_end(&group->for_call);
     rk_prefault_end(&group->for_raft);
     rk_entry_log_free(group->log);

@@ -138,6 +138,7 @@ bool rk_shard_is_too_new(const struct rk_shard *shard, const struct rk_request *
 struct rk_call *rk_shard_leave(struct rk_shard *shard, uint64_t number);
 void rk_shard_client_closed(struct rk_shard *shard, struct rk_slice client);
 void rk_shard_note(struct rk_shard *shard, struct rk_request *request);
+void rk_group_report_consumers(struct rk_group *group, struct rk_slice report);
 
 /* See host.h, store.h. */
 uint64_t rk_shard_fresh_ask(struct rk_shard *shard, uint32_t group);

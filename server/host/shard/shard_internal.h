@@ -80,6 +80,13 @@ struct rk_eviction {
     bool is_behind;   /* the last check found something to evict */
 };
 
+/* The latest report of one node's consumers; see host/consumers.h. */
+struct rk_consumer_report {
+    uint64_t node;        /* 0: unused */
+    uint64_t received_ms; /* boot time */
+    struct rk_buf rows;
+};
+
 struct rk_group {
     struct rk_shard *shard;
     struct rk_loop *loop; /* the shard's */
@@ -134,6 +141,7 @@ struct rk_group {
     uint32_t reads_left; /* reads that may still be looked at in this turn */
     struct rk_read_round rounds[RK_HOST_READ_ROUNDS];
     struct rk_fresh fresh;
+    struct rk_consumer_report consumers[RK_HOST_PEERS_MAX];
 
     struct rk_map topics;
     struct rk_list woken;
@@ -272,6 +280,11 @@ void rk_group_reads_tick(struct rk_group *group);
 /* Responds to a limit.take for which this node was confirmed as the leader. */
 void rk_call_take(struct rk_call *call, const struct rk_request *request);
 void rk_shard_limiters_sweep(struct rk_shard *shard);
+
+/* consumers.c */
+/* At the leader: responds to queue.consumers, or stores an internal.consumers. */
+void rk_call_consumers(struct rk_call *call);
+void rk_group_consumers_fini(struct rk_group *group);
 
 /* fresh.c */
 void rk_group_fresh_confirmed(struct rk_group *group,

@@ -28,14 +28,17 @@ enum rk_status rk_access_blind_sessions(struct rk_request *request, struct rk_ar
     return RK_OK;
 }
 
-static bool filter_holders(struct rk_arena *arena, struct rk_reply *reply)
+static bool filter_holders(struct rk_arena *arena, const struct rk_who *who,
+                           struct rk_reply *reply)
 {
+    bool sees_names = rk_rights_have(who->rights.all, RK_OP_SESSION_LIST);
     struct rk_holder *holders =
         rk_arena_calloc(arena, reply->holder_count + 1, sizeof(*holders));
     if (holders == NULL) return false;
     for (uint32_t i = 0; i < reply->holder_count; i++) {
         holders[i] = reply->holders[i];
         holders[i].session = RK_SLICE_EMPTY;
+        if (!sees_names) holders[i].session_name = RK_SLICE_EMPTY;
     }
     reply->holders = holders;
     return true;
@@ -123,7 +126,7 @@ void rk_access_filter(struct rk_access *access, const struct rk_call *call,
     }
     rk_arena_reset(arena);
     bool has_sessions = reply->holder_count > 0 && !rk_access_sees_sessions(who);
-    if ((has_sessions && !filter_holders(arena, reply)) ||
+    if ((has_sessions && !filter_holders(arena, who, reply)) ||
         (reply->edge_count > 0 && !filter_edges(arena, call, reply)) ||
         (reply->listed_count > 0 && !filter_listed(arena, call, reply)) ||
         (reply->topic_count > 0 && !filter_topics(arena, call, reply)))

@@ -13,7 +13,7 @@
 enum {
     OWN_BYTES = 20, /* of the digest: nobody finds another id for the same */
     OWN_SIZE = 1 + 2 * OWN_BYTES,
-    NONCE_BYTES = 16,
+    NONCE_BYTES = RK_SESSION_NONCE_DIGITS / 2,
     SERIAL_SIZE = 17, /* "#" and 16 hex digits */
 };
 

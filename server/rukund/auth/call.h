@@ -23,7 +23,8 @@ struct rk_call {
     struct rk_list *(*behind)(struct rk_call *call);
     const struct rk_login *login; /* borrowed until the call is done */
     struct rk_caller *client;     /* likewise, or NULL */
-    const char *trace; /* the traceparent, borrowed during rk_calls_start, or NULL */
+    const char *address; /* the client's IP address, borrowed like `trace`, or NULL */
+    const char *trace;   /* the traceparent, borrowed during rk_calls_start, or NULL */
 
     struct rk_protocol_metrics *protocol; /* where it is counted */
     struct rk_call_notes *notes;          /* for the debug log, or NULL */
@@ -32,6 +33,7 @@ struct rk_call {
     uint64_t size;               /* of its values, if they count toward the buffer limit */
     struct rk_held_answer *held; /* the response while it waits for buffer space, or NULL */
     struct rk_who *counted;      /* the token whose in-flight limit it uses, or NULL */
+    struct rk_consumer *consumer; /* of a queue.consume, or NULL */
     struct rk_error_context error_context;
     uint16_t narrowed; /* a list narrowed to the role's rule with this number, from 1 */
     bool is_filtered;  /* the response passes through rk_access_filter */

@@ -177,8 +177,10 @@ void rk_http_start(struct http_request *in, struct rk_request *request,
     }
     if (!take_headers(in, request) || !rk_http_fields_check(in)) return;
     struct rk_call *call = &in->call;
-    *call = (struct rk_call){
-        .done = on_done, .login = &in->login, .client = rk_http_caller(in)};
+    *call = (struct rk_call){.done = on_done,
+                             .login = &in->login,
+                             .client = rk_http_caller(in),
+                             .address = in->connection->base.address};
     rk_access_hold(&in->login, on_logged_out);
     in->reply = reply;
     in->cancel = on_cancel;

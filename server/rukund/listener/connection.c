@@ -256,6 +256,7 @@ void rk_connection_accept(struct rk_listener *listener, int fd)
     connection->protocol = is_admitted ? protocol : &rejected;
     rk_stream_count(&connection->stream, services->buffers);
     connection->stream.account.resume = on_buffer_space;
+    rk_ip_print_peer(connection->address, fd);
     rk_list_init(&connection->behind);
     rk_list_push_back(&listener->connections, &connection->link);
     if (!is_admitted) {

@@ -145,9 +145,10 @@ struct rk_connection {
     struct rk_doubt doubt;    /* while rk_connection_login waits */
     struct rk_caller *client; /* by the name it gives, or NULL; released on closing */
     struct event *timer;
-    bool is_login_final; /* the next login does not wait again */
-    bool is_closing;     /* input is discarded */
-    bool is_reading;     /* inside the `read` hook */
+    char address[RK_IP_TEXT_MAX]; /* of the client, for rk_call.address */
+    bool is_login_final;          /* the next login does not wait again */
+    bool is_closing;              /* input is discarded */
+    bool is_reading;              /* inside the `read` hook */
     bool is_input_ended;
 };
 

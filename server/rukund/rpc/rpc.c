@@ -216,6 +216,7 @@ void rk_rpc_start(struct rpc_connection *connection, const struct rk_rpc_message
     call->call.behind = list_behind;
     call->call.login = &connection->base.login;
     call->call.client = connection->base.client;
+    call->call.address = connection->base.address;
     call->connection = connection;
     call->id = message->id;
     call->is_notification = message->kind == RK_RPC_NOTIFICATION;

@@ -17,15 +17,23 @@ static struct slot *slot_at(const struct rk_calls *calls, uint32_t place)
     return &RK_ARRAY_AT(&calls->slots, struct slot, place);
 }
 
+static uint64_t now_ms(const struct rk_calls *calls)
+{
+    return calls->services->reactor->start_us / 1000;
+}
+
 void rk_calls_init(struct rk_calls *calls, const struct rk_services *services)
 {
     *calls = (struct rk_calls){.services = services};
     rk_list_init(&calls->held);
+    rk_consumers_init(&calls->consumers);
 }
 
 void rk_calls_fini(struct rk_calls *calls)
 {
     rk_array_fini(&calls->slots);
+    rk_consumers_fini(&calls->consumers);
+    rk_history_fini(&calls->history);
     memset(calls, 0, sizeof(*calls));
 }
 
@@ -80,6 +88,7 @@ static void remove_call(struct rk_calls *calls, struct rk_call *call)
     calls->services->buffers->under_way -= call->size;
     rk_held_answer_free(call->held);
     call->held = NULL;
+    if (call->consumer != NULL) rk_consumers_end(&calls->consumers, call, now_ms(calls));
 }
 
 void rk_calls_finish(struct rk_calls *calls, struct rk_call *call,
@@ -141,6 +150,29 @@ static bool refuse_right(struct rk_calls *calls, struct rk_call *call,
     return !is_allowed;
 }
 
+/* Like every new operation, it waits for the last node's upgrade. Until then, its response
+ * would depend on the node that a load balancer picks. */
+static void reply_history(struct rk_reply *out, const struct rk_calls *calls,
+                          const struct rk_request *request)
+{
+    const struct rk_op_info *info = rk_op_info(request->op);
+    const struct rk_machine *machine = rk_host_machine(calls->services->host, 0);
+    struct rk_buf *text = calls->services->scratch;
+    if (machine == NULL || rk_machine_version(machine) < info->version) {
+        rk_reply_problem(out, request->op, RK_EUNAVAILABLE, NULL,
+                         "%s: this request is not supported until all nodes are upgraded",
+                         info->name);
+        return;
+    }
+    rk_buf_reset(text);
+    rk_history_print(text, &calls->history, request, now_ms(calls));
+    *out = (struct rk_reply){.op = request->op,
+                             .document = {rk_buf_slice(text), RK_ENCODING_JSON}};
+    if (text->is_failed)
+        rk_reply_problem(out, request->op, RK_ENOMEM, NULL,
+                         "out of memory while building the response; retry later");
+}
+
 /* What the node answers or refuses by itself; true if it did. */
 static bool answer_here(struct rk_calls *calls, struct rk_call *call,
                         const struct rk_request *request)
@@ -160,6 +192,8 @@ static bool answer_here(struct rk_calls *calls, struct rk_call *call,
         rk_reply_problem(&reply, request->op, RK_EUNAVAILABLE, NULL,
                          "node %s was removed from the cluster; use another node",
                          services->config->name);
+    } else if (request->op == RK_OP_QUEUE_HISTORY || request->op == RK_OP_CACHE_HISTORY) {
+        reply_history(&reply, calls, request);
     } else {
         return false;
     }
@@ -242,6 +276,8 @@ void rk_calls_start(struct rk_calls *calls, struct rk_call *call,
     }
     call->size = size_of(request);
     services->buffers->under_way += call->size;
+    if (request->op == RK_OP_QUEUE_CONSUME)
+        rk_consumers_begin(&calls->consumers, call, request);
     if (rk_access_is_delegated(services->access, call))
         rk_access_delegate(services->access, call, request);
     else
@@ -273,8 +309,17 @@ void rk_calls_tell(struct rk_calls *calls, const struct rk_request *request)
 void rk_calls_answer(struct rk_calls *calls, uint64_t number, const struct rk_reply *reply)
 {
     struct rk_call *call = find(calls, number);
+    if ((uint32_t)number == RK_HISTORY_PLACE) rk_history_take(&calls->history, reply);
     if (call != NULL && !rk_calls_hold(calls, call, reply))
         rk_calls_finish(calls, call, reply);
+}
+
+void rk_calls_prepare(struct rk_calls *calls)
+{
+    const struct rk_services *services = calls->services;
+    if (services->reactor->is_stopping) return;
+    rk_consumers_run(&calls->consumers, services->host, now_ms(calls));
+    rk_history_run(&calls->history, services, now_ms(calls));
 }
 
 static void abort_call(struct rk_calls *calls, struct rk_call *call, const char *why)

@@ -9,6 +9,8 @@
 #include "base/array.h"
 #include "rukund/auth/call.h"
 #include "rukund/metrics/metrics.h"
+#include "rukund/runtime/consumers.h"
+#include "rukund/runtime/history.h"
 
 struct rk_services;
 
@@ -20,6 +22,8 @@ struct rk_calls {
     uint32_t first_free; /* a place, if free_count is not 0 */
     struct rk_list held; /* struct rk_held_answer */
     uint64_t told;       /* calls that nobody waits for */
+    struct rk_consumers consumers;
+    struct rk_history history;
 };
 
 enum { RK_CALLS_MAX = 1 << 20 };
@@ -50,6 +54,8 @@ void rk_calls_end(struct rk_calls *calls);
 /* The node was removed: fails the open calls of both engines with a retryable error. */
 void rk_calls_turn_away(struct rk_calls *calls);
 
+/* Once per iteration, before the flush: reports the consumers and samples the history. */
+void rk_calls_prepare(struct rk_calls *calls);
 /* The connection with that list has taken all that was written. */
 void rk_calls_go_on(struct rk_calls *calls, struct rk_list *behind);
 /* Once a turn: gives one of the answers that waited for room. */

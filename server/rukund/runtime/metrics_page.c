@@ -51,6 +51,7 @@ static void print_state(struct rk_buf *out, const struct rk_services *services)
     }
     services->engine->ops->figures(services->engine, &figures, max);
     rk_metrics_print_state(out, &figures);
+    rk_consumers_print_metrics(out, &services->calls->consumers, max);
 }
 
 struct samples {

@@ -61,6 +61,22 @@ bool rk_address_is_loopback(const struct rk_address *address)
     return inet_pton(AF_INET6, address->host, &v6) == 1 && IN6_IS_ADDR_LOOPBACK(&v6);
 }
 
+void rk_ip_print_peer(char out[RK_IP_TEXT_MAX], int fd)
+{
+    struct sockaddr_storage address = {0};
+    socklen_t size = sizeof(address);
+    const struct in_addr *four = &((const struct sockaddr_in *)&address)->sin_addr;
+    const struct in6_addr *six = &((const struct sockaddr_in6 *)&address)->sin6_addr;
+    out[0] = '\0';
+    if (getpeername(fd, (struct sockaddr *)&address, &size) != 0) return;
+    if (address.ss_family == AF_INET)
+        (void)inet_ntop(AF_INET, four, out, RK_IP_TEXT_MAX);
+    else if (address.ss_family == AF_INET6 && IN6_IS_ADDR_V4MAPPED(six))
+        (void)inet_ntop(AF_INET, &six->s6_addr[12], out, RK_IP_TEXT_MAX);
+    else if (address.ss_family == AF_INET6)
+        (void)inet_ntop(AF_INET6, six, out, RK_IP_TEXT_MAX);
+}
+
 bool rk_node_name_is_valid(const char *name)
 {
     size_t size = strlen(name);

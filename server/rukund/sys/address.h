@@ -10,6 +10,7 @@ enum {
     RK_ADDRESS_MAX = 272, /* with brackets, port and NUL */
     RK_HOST_NAME_MAX = 255,
     RK_NODE_NAME_MAX = 64,
+    RK_IP_TEXT_MAX = 46, /* with NUL */
 };
 
 struct rk_address {
@@ -36,6 +37,9 @@ void rk_network_of(struct rk_network *out, const struct sockaddr *address);
 bool rk_network_of_peer(struct rk_network *out, int fd);
 /* Writes the "host:port" of the remote end of a socket, or "". */
 void rk_address_print_peer(char *out, size_t size, int fd);
+
+/* The IP address of a socket's remote end, or "" if it is not known. */
+void rk_ip_print_peer(char out[RK_IP_TEXT_MAX], int fd);
 
 /* 1 to RK_NODE_NAME_MAX letters, digits, '.', '_', '-'. */
 bool rk_node_name_is_valid(const char *name);

@@ -30,7 +30,9 @@ static void test_operations_outside_the_machine(void **state)
     for (int op = 0; op < RK_OP_MAX; op++) {
         const struct rk_op_info *info = rk_op_info((enum rk_op)op);
         bool is_wired = op == RK_OP_SESSION_KEEPALIVE || op == RK_OP_CLUSTER_TRANSFER ||
-                        op == RK_OP_CLUSTER_INFO || op == RK_OP_QUEUE_FIND ||
+                        op == RK_OP_CLUSTER_INFO || op == RK_OP_QUEUE_CONSUMERS ||
+                        op == RK_OP_CONSUMERS_REPORT || op == RK_OP_QUEUE_HISTORY ||
+                        op == RK_OP_CACHE_HISTORY || op == RK_OP_QUEUE_FIND ||
                         op == RK_OP_CACHE_LIST || op == RK_OP_CACHE_FIND ||
                         op == RK_OP_LIMIT_TAKE;
         assert_int_equal(info != NULL && info->embedded == RK_EMBEDDED_NODE, is_wired);
