@@ -4,7 +4,8 @@ pkg_check_modules(EVENT REQUIRED IMPORTED_TARGET libevent_core libevent_extra)
 
 # The page for operators is compiled in; the later scripts use the earlier ones.
 set(ui_folder ${PROJECT_SOURCE_DIR}/server/ui)
-set(ui_scripts text dom api plots topics messages locks caches nodes audit overview main)
+set(ui_scripts text series dom api charts waits topics consumers subscriptions messages schedules
+    locks caches limits nodes audit overview main)
 set(ui_files ${ui_folder}/index.html ${ui_folder}/style.css)
 foreach(part ${ui_scripts})
     list(APPEND ui_files ${ui_folder}/${part}.js)

@@ -68,6 +68,8 @@ const retryPause = reply => new Promise(resolve =>
 async function fetchText(path, options, retries = BUSY_RETRIES) {
   const loginsBefore = loginCount;
   const reply = await fetch(path, { ...options, headers: headers(options?.headers) }).catch(error => { throw new Unreachable(error.message); });
+  const offset = Date.parse(reply.headers.get("Date")) - Date.now();
+  clockOffsetMs = Math.abs(offset) > 3000 ? offset : 0;
   /* The rejection of a request from before the login may arrive after it. */
   if (reply.status === 401 && (loginCount !== loginsBefore || !isLoginDeclined && await logIn())) return fetchText(path, options);
   if (reply.status === 429 && retries > 0) {
@@ -89,6 +91,20 @@ const callExact = async (path, body = {}) => plain(parseJson(await post(path, bo
 /* What a token may not see is left out; others may go on. */
 const unless = (code, work, other = () => null) => work.catch(error => { if (error.code !== code) throw error; return other(); });
 const ifAllowed = (work, other) => unless("forbidden", work, other);
+/* For a part without which the page still works: null if the node rejects the request. */
+const optional = work => work.catch(error => { if (!(error instanceof Refused) || error.status === 401) throw error; return null; });
+
+/* Schedules, subscriptions, tenants and quotas exist once every node supports this machine version. */
+const JOB_SYSTEM_VERSION = 8;
+let isUpgraded = false;
+async function hasJobSystem() {
+  if (isUpgraded) return true;
+  const { groups } = await get("/raft/state");
+  return isUpgraded = groups.length > 0 && groups.every(group => group.machine_version >= JOB_SYSTEM_VERSION);
+}
+const jobCall = async (path, body) => await hasJobSystem() ? optional(callExact(path, body)) : null;
+const upgradeNotice = () => el("p", { class: "muted" }, "This feature becomes available when all nodes are upgraded.");
+
 const byPrefix = "Your token is limited to certain name prefixes. Enter one of them in the search box.";
 
 /* Runs a user's action and reports the outcome. `action` completes "Could not ...". Without

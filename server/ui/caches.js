@@ -2,7 +2,6 @@
 
 const cacheList = { search: "", stack: [""] };
 const keyList = { cache: null, search: "", stack: [""] };
-const cacheSeries = new Map();
 
 const hitRate = ({ hits, misses }) => hits + misses ? Math.round(hits / (hits + misses) * 100) + "%" : "–";
 
@@ -61,12 +60,9 @@ async function entryPart(cache, key) {
     el("pre", { tabindex: 0, "aria-label": "Value" }, el("bdi", null, visibleLines("value_base64" in entry ? showBytes(entry.value_base64) : printJson(entry.value)))));
 }
 
-function countersPart(cache, stats, hasPlots) {
-  const series = cacheSeries.get(cache) ?? new Series();
-  cacheSeries.set(cache, series);
-  series.add(Date.now(), stats);
+async function countersPart(cache, stats, hasPlots) {
   return [facts([["Entries", count(stats.entries)], ["Size", bytes(stats.bytes)], ["Size limit", bytes(stats.bytes_max)], stats.policy !== undefined && ["Eviction policy", stats.policy], ["Hit rate", hitRate(stats)], ["Evicted", count(stats.evicted)], ["Expired", count(stats.expired)]]),
-    hasPlots && el("div", { class: "plots" }, plot("Reads per second", [{ text: "hits", points: series.rates("hits") }, { text: "misses", points: series.rates("misses") }]), plot("Size", [{ text: "total", points: series.values("bytes") }], bytes))];
+    hasPlots && el("div", { class: "plots" }, cachePlots(await sampleWithHistory("cache", { cache }, stats)))];
 }
 
 async function cacheView({ parts: [cache, key], query }) {
@@ -74,7 +70,7 @@ async function cacheView({ parts: [cache, key], query }) {
   listState("caches/" + encodeURIComponent(cache), keyList, query);
   const stats = await ifAllowed(call("/cache/stats", { cache })), isAll = key === undefined;
   return [el("h1", null, link("Caches", "caches"), " / ", isAll ? name(cache) : link(name(cache), "caches", cache)),
-    stats && countersPart(cache, stats, isAll),
+    stats && await countersPart(cache, stats, isAll),
     isAll && el("div", { class: "bar" }, button("Invalidate entries …", () => removeEntries(cache), { class: "danger" }), button("Delete cache …", () => dropCache(cache), { class: "danger" })),
     isAll ? await ifAllowed(orElse(keysPart(cache), () => null)) : await entryPart(cache, key)];
 }

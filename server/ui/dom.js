@@ -1,7 +1,7 @@
 /* Elements from data. Texts only ever become text nodes, so markup in names stays text. */
 
 const SVG = "http://www.w3.org/2000/svg";
-const svgTags = new Set(["svg", "path", "line", "rect", "circle", "text", "g", "title", "polyline", "marker", "defs"]);
+const svgTags = new Set(["svg", "path", "line", "rect", "circle", "text", "g", "title", "marker", "defs"]);
 
 /* el("td", {class: "n", onclick: f}, "text", element, [more]) */
 function el(tag, attributes, ...children) {
@@ -62,6 +62,15 @@ function table(columns, rows, { order, sortBy, empty = "No results.", label } = 
 
 const facts = pairs => el("dl", { class: "facts" }, pairs.filter(Boolean).map(([key, value]) => el("div", null, el("dt", null, key), el("dd", null, value))));
 
+const actions = (...buttons) => el("div", { class: "actions" }, buttons);
+const meter = (share, isBad) => el("span", { class: isBad ? "nowrap bad" : "nowrap" }, el("progress", { max: 1, value: Math.min(share, 1).toFixed(3), "aria-hidden": "true" }), ` ${Math.floor(share * 100)}%`);
+
+/* The node's clock minus this browser's, if they differ by more than a few seconds. */
+let clockOffsetMs = 0;
+/* These two show a time that the cluster reported. */
+const relative = ms => el("time", { datetime: new Date(ms).toISOString(), title: time(ms), class: "nowrap" }, fromNow(ms, Date.now() + clockOffsetMs));
+const moment = ms => [time(ms).split(" ").map(part => [el("span", { class: "nowrap" }, part), " "]), el("small", null, relative(ms))];
+
 /* --- questions and notes */
 
 function note(text, isBad) {
@@ -72,26 +81,41 @@ function note(text, isBad) {
   setTimeout(() => line.remove(), isBad ? 30000 : 6000);
 }
 
-/* A dialog with a form; the promise gives its fields when it is sent, null when it is left. */
-function ask({ title, text, fields = [], verb, isDanger }) {
+function formField(field) {
+  const common = { name: field.name, required: field.required };
+  if (field.options) return el("select", common, Object.entries(field.options).map(([value, text]) => el("option", { value, selected: value === field.value }, text)));
+  const input = el(field.rows ? "textarea" : "input", { ...common, rows: field.rows, type: field.rows ? null : field.type ?? "text", autocomplete: "off", spellcheck: "false",
+    placeholder: field.placeholder, maxlength: field.max, list: field.list });
+  input.value = field.value ?? "";
+  return input;
+}
+
+/* A dialog with a form. The promise gives its values, or null if it is canceled. With `submit`, the
+ * dialog stays open until that function succeeds, so that a rejected input can be corrected. */
+function ask({ title, text, fields: given = [], verb, isDanger, submit, success }) {
   return new Promise(resolve => {
-    const dialog = el("dialog", { "aria-labelledby": "ask-title" });
-    const inputs = fields.map(field => el(field.rows ? "textarea" : "input", {
-      name: field.name, rows: field.rows, type: field.rows ? null : field.type ?? "text", required: field.required, autocomplete: "off", spellcheck: "false",
-      placeholder: field.placeholder, maxlength: field.max, list: field.list }));
-    inputs.forEach((input, i) => { input.value = fields[i].value ?? ""; });
-    const form = el("form", { method: "dialog", onsubmit: event => {
+    const fields = given.filter(Boolean), inputs = fields.map(formField);
+    const dialog = el("dialog", { "aria-labelledby": "ask-title", class: fields.length > 6 ? "columns" : null });
+    const values = () => Object.fromEntries(inputs.map(input => [input.name, input.value]));
+    const send = async () => {
+      const confirm = form.querySelector("[type=submit]");
+      confirm.disabled = true;
+      const problem = await submit(values()).then(() => note(success), error => error.message);
+      confirm.disabled = false;
+      refresh();
+      return problem;
+    };
+    const form = el("form", { method: "dialog", onsubmit: async event => {
       event.preventDefault();
-      const problem = fields.map((field, i) => field.check?.(inputs[i].value)).find(Boolean);
-      if (problem) { form.querySelector(".problem").textContent = problem; return; }
-      dialog.returnValue = "yes";
-      dialog.close("yes");
+      const problem = fields.map((field, i) => field.check?.(inputs[i].value, values())).find(Boolean) ?? (submit && await send());
+      if (problem) form.querySelector(".problem").textContent = visible(problem);
+      else dialog.close("yes");
     } }, el("h2", { id: "ask-title" }, title), text && el("p", null, text),
       fields.map((field, i) => el("label", null, field.label, inputs[i])), el("p", { class: "problem bad", role: "alert" }),
       el("menu", null, button("Cancel", () => dialog.close("")), el("button", { type: "submit", class: isDanger ? "danger" : "main" }, verb)));
     dialog.append(form);
     dialog.onclose = () => {
-      const answer = dialog.returnValue === "yes" ? Object.fromEntries(inputs.map(input => [input.name, input.value])) : null;
+      const answer = dialog.returnValue === "yes" ? values() : null;
       dialog.remove();
       resolve(answer);
     };

@@ -3,12 +3,17 @@
 const views = {
   "": ["Overview", overviewView],
   topics: ["Topics", place => place.parts.length ? topicView(place) : topicsView(place)],
+  subscriptions: ["Subscriptions", subscriptionsView],
+  schedules: ["Schedules", schedulesView],
   locks: ["Locks", place => place.parts.length ? lockView(place) : locksView(place)],
   sessions: ["Sessions", sessionsView],
   caches: ["Caches", place => place.parts.length ? cacheView(place) : cachesView(place)],
+  limits: ["Limits", limitsView],
   nodes: ["Nodes", nodesView],
   audit: ["Audit", auditView],
 };
+/* Views that are reached through another one instead of the header. */
+const parents = new Map([["sessions", "locks"], ["subscriptions", "topics"]]);
 const EVERY_MS = 2000, SLOWEST_MS = 15000;
 
 /* "#/topics/a%2Fb/dead?x=y" */
@@ -26,7 +31,7 @@ async function refresh() {
   const mine = ++ticket, place = where(), { area } = place, [title, view] = views[Object.hasOwn(views, area) ? area : ""], began = Date.now();
   clearTimeout(timer);
   const main = document.querySelector("main"), state = document.getElementById("state");
-  for (const to of document.querySelectorAll("header nav a")) to.toggleAttribute("aria-current", to.hash === "#/" + (area === "sessions" ? "locks" : Object.hasOwn(views, area) ? area : ""));
+  for (const to of document.querySelectorAll("header nav a")) to.toggleAttribute("aria-current", to.hash === "#/" + (parents.get(area) ?? (Object.hasOwn(views, area) ? area : "")));
   let pause = EVERY_MS;
   try {
     const parts = await view(place);
@@ -65,7 +70,7 @@ function theme(next) {
   document.documentElement.dataset.theme = now;
 }
 
-const keys = { o: "", t: "topics", l: "locks", c: "caches", n: "nodes", a: "audit" };
+const keys = { o: "", t: "topics", s: "schedules", l: "locks", c: "caches", q: "limits", n: "nodes", a: "audit" };
 addEventListener("keydown", event => {
   if (event.ctrlKey || event.altKey || event.metaKey || event.target.matches("input, textarea") || document.querySelector("dialog")) return;
   if (event.key === "/") document.getElementById("search")?.focus();
@@ -75,7 +80,7 @@ addEventListener("keydown", event => {
 });
 addEventListener("hashchange", () => { viewed.shown = null; scrollTo(0, 0); refresh(); });
 document.addEventListener("visibilitychange", () => document.hidden || refresh());
-document.querySelector("header nav").append(...Object.entries(views).filter(([area]) => area !== "sessions").map(([area, [title]]) => link(title, area)));
+document.querySelector("header nav").append(...Object.entries(views).filter(([area]) => !parents.has(area)).map(([area, [title]]) => link(title, area)));
 document.getElementById("theme").onclick = () => theme({ "": "dark", dark: "light", light: "" }[document.documentElement.dataset.theme]);
 theme();
 showWho();

@@ -10,12 +10,14 @@ function preview(message) {
 
 const stateTag = state => el("span", { class: "tag " + state }, state.replace("_", " "));
 const reasonOf = message => message.headers?.["rukun-reason"];
+/* The topic in which a dead letter failed, if it came here through that topic's `dead_topic`. */
+const sourceOf = message => message.state === "ready" ? message.headers?.["rukun-source"] : undefined;
 const firstLine = text => text.split("\n", 1)[0];
 
 /* The same message anew, with other data or elsewhere; then the old one goes. A second try of the
  * same finds the publish id. */
 async function resend(message, topic, text) {
-  const fields = [["topic", topic], ["publish_id", "again:" + message.message_id], ["priority", message.priority], ["group", message.group]]
+  const fields = [["topic", topic], ["publish_id", "again:" + message.message_id], ["priority", message.priority], ["group", message.group], ["tenant", message.tenant]]
     .filter(([, value]) => value !== undefined).map(([key, value]) => JSON.stringify(key) + ":" + JSON.stringify(value));
   const headers = Object.entries(message.headers ?? {}).filter(([key]) => !key.startsWith("rukun-"));
   if (headers.length) fields.push(`"headers":${JSON.stringify(Object.fromEntries(headers))}`);
@@ -34,18 +36,18 @@ const putBack = (messages, topic) => act("requeue the messages", async () => {
   try {
     number = (await call("/queue/redrive", { topic, ids })).count;
   } catch (error) {
-    if (error.code !== "unavailable") throw error;
+    if (error.code !== "unavailable" || isUpgraded) throw error;
     for (const message of messages) await resend(message, baseOf(topic));
   }
   for (const id of ids) viewed.selected.delete(id);
   return `Requeued ${counted(number, "message")}.`;
 }).then(closeMessage);
-const canGoBack = message => message.state === "dead" || message.state === "delayed";
+const canGoBack = message => message.state === "dead" || message.state === "delayed" || sourceOf(message) !== undefined;
+const goBackText = messages => messages.every(message => message.state === "delayed") ? "Deliver now" : "Redrive";
 
 async function edit(message, topic) {
-  const isJson = text => { try { parseJson(text); } catch (error) { return "Invalid JSON: " + error.message; } };
   const answer = await ask({ title: "Edit and republish", verb: "Republish", text: "This publishes the edited copy as a new message with a delivery count of 0, then deletes the original.",
-    fields: [{ name: "topic", label: "Topic", value: topic, required: true, max: 512 }, { name: "data", label: "Payload (JSON)", rows: 14, value: dataText(message), check: isJson, isFirst: true }] });
+    fields: [{ name: "topic", label: "Topic", value: sourceOf(message) ?? topic, required: true, max: 512 }, { name: "data", label: "Payload (JSON)", rows: 14, value: dataText(message), check: checkJson, isFirst: true }] });
   if (answer && await act("republish the message", () => resend(message, answer.topic, answer.data), "Message republished.")) closeMessage();
 }
 
@@ -79,39 +81,55 @@ function messageDetails(message, topic, job) {
     reasonOf(message) && el("p", { class: "bad" }, "Failed: ", name(firstLine(reasonOf(message)))),
     reasonOf(message)?.includes("\n") && el("pre", { tabindex: 0, "aria-label": "Failure details" }, el("bdi", null, visibleLines(reasonOf(message)))),
     facts([["ID", el("code", null, message.message_id)], ["Deliveries", count(message.attempt)], message.priority && ["Priority", message.priority], message.group && ["Group", name(message.group)],
+      message.tenant && ["Tenant", name(message.tenant)], message.published_at && ["Published", moment(message.published_at)], sourceOf(message) && ["Failed in", topicLink(sourceOf(message))],
+      message.due_at && [message.state === "delayed" ? "Due" : "Times out", moment(message.due_at)],
       job?.consumer && [message.state === "in_flight" ? "Consumer" : "Last consumer", name(job.consumer)], job?.progress !== undefined && job && ["Progress", name(printJson(job.progress, 0))]]),
     job?.tries?.length > 0 && el("h3", null, "Failed deliveries"), jobTries(job),
     headers.length > 0 && el("h3", null, "Headers"),
     headers.length > 0 && table([{ text: "Header" }, { text: "Value" }], headers.map(([key, value]) => [name(key), name(value)]), { label: "Headers" }),
     el("h3", null, "Payload"),
     el("pre", { tabindex: 0, "aria-label": "Payload" }, el("bdi", null, visibleLines(dataText(message)))),
-    el("div", { class: "bar" }, canGoBack(message) && button(message.state === "dead" ? "Redrive" : "Deliver now", () => putBack([message], topic), { class: "main" }), isText && button("Edit and republish …", () => edit(message, baseOf(topic))),
+    el("div", { class: "bar" }, canGoBack(message) && button(goBackText([message]), () => putBack([message], topic), { class: "main" }), isText && button("Edit and republish …", () => edit(message, baseOf(topic))),
       button("Move …", () => sendSelected([message])), button("Delete …", () => remove([message.message_id]), { class: "danger" })));
 }
 
 /* All of them, as far as a spreadsheet takes them. */
-const exportMessages = (topic, isDead) => act("export the messages", async () => {
+const exportMessages = (topic, isDead, state) => act("export the messages", async () => {
   const rows = [];
   for (let after; rows.length < 100000;) {
-    const found = await callExact("/queue/peek", { topic, dead: isDead, limit: 500, ...after && { after } });
+    const found = await callExact("/queue/peek", { topic, dead: isDead, limit: 500, ...state && { state }, ...after && { after } });
     rows.push(...found.messages.map(message => [message.message_id, message.state, message.attempt, message.priority ?? 0, message.group, reasonOf(message),
-      "message_base64" in message ? message.message_base64 : isNumber(message.message) ? message.message : printJson(message.message, 0)]));
+      "message_base64" in message ? message.message_base64 : isNumber(message.message) ? message.message : printJson(message.message, 0),
+      message.tenant, message.published_at && new Date(message.published_at).toISOString()]));
     after = found.after;
     if (!after) break;
   }
-  save("messages.csv", "text/csv", csvFile(["id", "state", "deliveries", "priority", "group", "reason", "data"], rows));
+  save("messages.csv", "text/csv", csvFile(["id", "state", "deliveries", "priority", "group", "reason", "data", "tenant", "published_at"], rows));
   return `Exported ${counted(rows.length, "message")}.`;
 });
 
-async function messagesPart(topic, isDead) {
-  const after = viewed.stack.at(-1);
+const messageStates = ["ready", "delayed", "in_flight"];
+
+/* The filter is in the URL, so that the view can be shared. */
+const stateFilter = (topic, info) => el("div", { class: "bar", role: "group", "aria-label": "Filter by state" }, el("span", { class: "muted" }, "State"), ["", ...messageStates].map(state =>
+  button(state ? `${state.replace("_", " ")} (${count(info[state])})` : "all", () => {
+    history.replaceState(null, "", `#/topics/${encodeURIComponent(topic)}${state && "?state=" + state}`);
+    refresh();
+  }, { "aria-pressed": String(state === viewed.state) })));
+
+const foreignDeadLetters = (topic, info) => el("div", { class: "bar" }, el("span", { class: "muted" }, "This topic holds dead letters of other topics."),
+  button("Redrive all to their sources", () => redrive(topic, info.ready + info.dead)), button("Move all …", () => redrive(topic, info.ready + info.dead, true)));
+
+async function messagesPart(topic, isDead, info) {
+  const after = viewed.stack.at(-1), { state } = viewed;
   let found;
   try {
-    found = await callExact("/queue/peek", { topic, dead: isDead, limit: PAGE, ...after && { after } });
+    found = await callExact("/queue/peek", { topic, dead: isDead, limit: PAGE, ...state && { state }, ...after && { after } });
   } catch (error) {
+    if (error.code === "not_found") return null;
     if (error.code !== "gone") throw error;
     viewed.stack = [""]; /* the message that the page began behind is no more */
-    return messagesPart(topic, isDead);
+    return messagesPart(topic, isDead, info);
   }
   const all = found.messages, chosen = all.filter(message => viewed.selected.has(message.message_id));
   const shown = viewed.shown && all.find(message => message.message_id === viewed.shown);
@@ -121,13 +139,17 @@ async function messagesPart(topic, isDead) {
     box.toggleAttribute("checked", isOn);
     return box;
   };
+  const hasTenants = all.some(message => message.tenant), hasReasons = isDead || all.some(reasonOf);
   const rows = all.map(message => [check("Select message", [message.message_id], viewed.selected.has(message.message_id)),
     button(el("bdi", { class: "name" }, preview(message)), () => { viewed.shown = message.message_id; refresh(); }, { class: "plain row" }),
-    stateTag(message.state), count(message.attempt), reasonOf(message) ? name(firstLine(reasonOf(message))) : ""]);
-  return [shown && messageDetails(shown, topic, await jobOf(shown, topic)),
-    chosen.length > 0 && el("div", { class: "bar" }, el("span", null, `${chosen.length} selected`), chosen.some(canGoBack) && button(isDead ? "Redrive" : "Deliver now", () => putBack(chosen.filter(canGoBack), topic)), button("Move …", () => sendSelected(chosen)),
+    [stateTag(message.state), message.due_at && el("small", null, message.state === "delayed" ? "due " : "times out ", relative(message.due_at))], message.published_at ? moment(message.published_at) : "–",
+    ...hasTenants ? [name(message.tenant ?? "")] : [], count(message.attempt), ...hasReasons ? [name(firstLine(reasonOf(message) ?? ""))] : []]);
+  return [isUpgraded && !isDead && !isDeadName(topic) && [stateFilter(topic, info), all.some(sourceOf) && foreignDeadLetters(topic, info)],
+    shown && messageDetails(shown, topic, await jobOf(shown, topic)),
+    chosen.length > 0 && el("div", { class: "bar" }, el("span", null, `${chosen.length} selected`), chosen.some(canGoBack) && button(goBackText(chosen.filter(canGoBack)), () => putBack(chosen.filter(canGoBack), topic)), button("Move …", () => sendSelected(chosen)),
       button("Delete …", () => remove(chosen.map(message => message.message_id)), { class: "danger" })),
-    table([{ text: all.length ? check("Select all", all.map(message => message.message_id), chosen.length === all.length) : "" }, { text: "Payload" }, { text: "State" }, { text: "Deliveries", n: 1 }, { text: "Failure reason", wide: 1 }], rows,
-      { label: "Messages", empty: isDead ? "No dead letters." : "No messages." }),
-    el("div", { class: "bar" }, pager(viewed, found.after, all.length), all.length > 0 && button("Export CSV", () => exportMessages(topic, isDead), { title: "Download up to 100,000 messages" }))];
+    table([{ text: all.length ? check("Select all", all.map(message => message.message_id), chosen.length === all.length) : "" }, { text: "Payload" }, { text: "State" }, { text: "Published" },
+      hasTenants && { text: "Tenant", wide: 1 }, { text: "Deliveries", n: 1, wide: 1 }, hasReasons && { text: "Failure reason", wide: 1 }].filter(Boolean), rows,
+      { label: "Messages", empty: found.after ? "No matches yet. Select Next to continue the search." : isDead ? "No dead letters." : state ? "No messages in this state." : "No messages." }),
+    el("div", { class: "bar" }, pager(viewed, found.after, all.length), all.length > 0 && button("Export CSV", () => exportMessages(topic, isDead, state), { title: "Download up to 100,000 messages" }))];
 }

@@ -1,7 +1,5 @@
 /* What is wrong now, and how much is going on. */
 
-const totals = new Series();
-
 /* /health reports only its status to a request without a token. */
 const hasQuorum = health => health.quorum ?? health.status === "ok";
 
@@ -14,7 +12,7 @@ function outage(health, cluster) {
   return `${node} is not ready.${reason}`;
 }
 
-function problems(health, cluster, stats) {
+function problems(health, cluster, stats, quotas) {
   const out = [], says = (text, to) => out.push(el("li", { class: "bad" }, text, " ", el("a", { href: "#/" + to }, "View")));
   if (!hasQuorum(health)) says(outage(health, cluster), "nodes");
   if (health.redis_full) says("Redis is above 90% of its maxmemory, so cache writes are rejected. At 100%, all writes that add data are rejected.", "caches");
@@ -33,19 +31,18 @@ function problems(health, cluster, stats) {
   }
   const leaderless = cluster.groups.filter(group => !group.leader).map(group => group.id);
   if (leaderless.length) says(`No leader in Raft group${leaderless.length > 1 ? "s" : ""} ${leaderless.join(", ")}.`, "nodes");
+  for (const quota of quotas?.filter(one => quotaShare(one) >= 1).slice(0, 5) ?? []) says(`The quota for "${visible(quota.prefix)}" is used up. Writes that add data under this prefix are rejected.`, "limits");
   if (stats?.dead) says(`${counted(stats.dead, "message is", "messages are")} in dead-letter queues.`, "topics?sort=dead");
   return out;
 }
 
 /* Of what the token may see. */
-function figures(queue, cache, waits) {
-  if (queue || cache) totals.add(Date.now(), { ...queue, hits: cache?.hits, misses: cache?.misses, cacheBytes: cache?.bytes });
-  const line = (text, key, rate) => ({ text, points: rate ? totals.rates(key) : totals.values(key) });
+async function figures(queue, cache, waits) {
+  const [queues, caches] = await Promise.all([queue && sampleWithHistory("queue", {}, queue), cache && sampleWithHistory("cache", {}, cache)]);
   return [facts([...queue ? [["Ready messages", count(queue.ready)], ["In flight", count(queue.in_flight)], ["Delayed", count(queue.delayed)], ["Dead letters", worry(queue.dead)]] : [],
+    queue?.outbox > 0 && ["In the relay", link(count(queue.outbox), "subscriptions")],
     waits && ["Lock waits", count(waits.edges.length)], ...cache ? [["Cache entries", count(cache.entries)], ["Cache size", bytes(cache.bytes)]] : []]),
-  el("div", { class: "plots" },
-    queue && [plot("Queue depth", [line("ready", "ready"), line("in flight", "in_flight"), line("dead letters", "dead")]), plot("Messages per second", [line("published", "published", 1), line("acked", "acked", 1), line("failed", "failed", 1)])],
-    cache && [plot("Cache reads per second", [line("hits", "hits", 1), line("misses", "misses", 1)]), plot("Cache size", [line("total", "cacheBytes")], bytes)])];
+  el("div", { class: "plots" }, queues && queuePlots(queues), caches && cachePlots(caches))];
 }
 
 async function overviewView() {
@@ -58,6 +55,7 @@ async function overviewView() {
     return null;
   });
   const parts = hasQuorum(health) ? await Promise.all(["/queue/stats", "/cache/stats", "/lock/graph"].map(stats)) : null;
-  const found = [...problems(health, cluster, parts?.[0]), ...[...failures].map(text => el("li", { class: "bad" }, "Statistics are unavailable: " + visible(text)))];
-  return [el("h1", null, "Overview"), found.length ? el("ul", { class: "problems", role: "alert" }, found) : el("p", { class: "good" }, "No problems detected."), parts && figures(...parts)];
+  const quotas = parts && (await jobCall("/quota/list", { limit: 1000 }))?.quotas;
+  const found = [...problems(health, cluster, parts?.[0], quotas), ...[...failures].map(text => el("li", { class: "bad" }, "Statistics are unavailable: " + visible(text)))];
+  return [el("h1", null, "Overview"), found.length ? el("ul", { class: "problems", role: "alert" }, found) : el("p", { class: "good" }, "No problems detected."), parts && await figures(...parts)];
 }

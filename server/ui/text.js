@@ -60,9 +60,21 @@ function printJson(value, step = 2, indent = "") {
   return JSON.stringify(value) ?? "null";
 }
 
+/* For the fields of a form: the problem with the text, if there is one. */
+function checkJson(text) {
+  try { parseJson(text); } catch (error) { return "Invalid JSON: " + error.message; }
+}
+const optionalJson = text => text.trim() ? checkJson(text) : undefined;
+
+/* A request body from `fields` and from `texts`, which are JSON already. Empty texts are left out. */
+function jsonWith(fields, texts) {
+  const parts = Object.entries(texts).filter(([, text]) => text.trim()).map(([key, text]) => JSON.stringify(key) + ":" + text);
+  return "{" + [JSON.stringify(fields).slice(1, -1), ...parts].filter(Boolean).join(",") + "}";
+}
+
 /* Maps of parseJson as plain objects, for what has known names; what users stored stays as it is.
  * "__proto__" stays a name. */
-const stored = new Set(["message", "value"]);
+const stored = new Set(["message", "value", "data", "filter"]);
 function plain(value) {
   if (value instanceof Map) {
     const object = Object.create(null);
@@ -136,6 +148,12 @@ function span(ms) {
 function time(ms) {
   const at = new Date(ms), two = number => String(number).padStart(2, "0");
   return `${at.getFullYear()}-${two(at.getMonth() + 1)}-${two(at.getDate())} ${two(at.getHours())}:${two(at.getMinutes())}:${two(at.getSeconds())}`;
+}
+
+/* "5 min ago" or "in 2 h 10 min", to the second. */
+function fromNow(ms, now) {
+  const seconds = Math.round(Math.abs(ms - now) / 1000), text = seconds < 10 ? seconds + " s" : span(1000 * seconds);
+  return seconds === 0 ? "now" : ms < now ? text + " ago" : "in " + text;
 }
 
 const bytesOf = base64 => Uint8Array.from(atob(base64), c => c.charCodeAt(0));

@@ -1,16 +1,6 @@
 /* Topics: the list, and one of them. */
 
 const PAGE = 25;
-const topicSeries = new Map(); /* by name, of those that are shown */
-
-function topicSample(topic, stats) {
-  const series = topicSeries.get(topic) ?? new Series();
-  topicSeries.delete(topic);
-  topicSeries.set(topic, series); /* the longest unseen goes first */
-  if (topicSeries.size > 200) topicSeries.delete(topicSeries.keys().next().value);
-  series.add(Date.now(), stats);
-  return series;
-}
 
 const perSecond = rate => rate === undefined ? "…" : count(rate) + "/s";
 const worry = (number, isBad = number > 0) => el("span", { class: isBad ? "bad" : null }, count(number));
@@ -96,17 +86,19 @@ const findAllowed = state => ifAllowed(findTopics(state), () => ifAllowed(listTo
 async function topicsView({ query }) {
   listState("topics", topicList, query);
   const found = await orElse(findAllowed(topicList), () => listTopics(topicList));
+  /* A search does not report the age of messages, but the ranking of the largest topics does. */
+  const largest = found.isPlain ? null : await optional(call("/queue/top", { limit: 200 })), ages = new Map(largest?.topics.map(one => [one.topic, one.oldest_ms]));
   const rows = found.topics.map(stats => {
-    const { topic } = stats, series = topicSample(topic, stats);
+    const { topic } = stats, series = sample("list:" + topic, stats);
     return [[link(name(topic), "topics", topic), stats.paused && el("span", { class: "tag" }, "paused")], count(stats.ready), count(stats.in_flight), count(stats.delayed),
-      worry(stats.dead), perSecond(series.rate("published")), perSecond(series.rate("acked")), bytes(stats.bytes)];
+      worry(stats.dead), ages.get(topic) ? span(ages.get(topic)) : "–", perSecond(series.rate("published")), perSecond(series.rate("acked")), bytes(stats.bytes)];
   });
   const column = (text, sort, more) => ({ text, n: 1, ...!found.isPlain && { sort }, ...more });
   return [el("h1", null, "Topics"),
     el("div", { class: "bar" }, searchBox(topicList, "Search topics", found.isPlain ? "Filter by name prefix" : "Search by name"),
-      button("Publish …", () => publish("")), button("Export CSV", exportTopics, { title: "Download all matching topics" })),
+      button("Publish …", () => publish("")), button("Export CSV", exportTopics, { title: "Download all matching topics" }), link("Subscriptions", "subscriptions")),
     table([{ text: "Topic", ...!found.isPlain && { sort: "name" } }, column("Ready", "ready"), column("In flight", "in_flight"), column("Delayed", "delayed", { wide: 1 }), column("Dead letters", "dead"),
-      { text: "Publish rate", n: 1, wide: 1 }, { text: "Ack rate", n: 1, wide: 1 }, column("Size", "bytes", { wide: 1 })], rows,
+      { text: "Oldest ready", n: 1, wide: 1 }, { text: "Publish rate", n: 1, wide: 1 }, { text: "Ack rate", n: 1, wide: 1 }, column("Size", "bytes", { wide: 1 })], rows,
     { label: "Topics", order: topicList.sort, sortBy: sort => topicList.change({ sort }), empty: found.isHidden ? byPrefix : topicList.search ? "No topics match this search." : "No topics yet. Publishing a message creates its topic." }),
     pager(topicList, found.after, rows.length, found.matched === undefined ? "" : `${count(found.matched)} found, `)];
 }
@@ -125,25 +117,30 @@ const exportTopics = () => act("export the topics", async () => {
 
 /* --- one topic */
 
-const viewed = { topic: null, isDead: false, stack: [""], selected: new Set() };
+const viewed = { topic: null, isDead: false, state: "", stack: [""], selected: new Set() };
 
 async function publish(topic) {
-  const isJson = text => { try { parseJson(text); } catch (error) { return "Invalid JSON: " + error.message; } };
-  const answer = await ask({ title: "Publish a message", verb: "Publish",
-    fields: [{ name: "topic", label: "Topic", value: topic, required: true, max: 512 }, { name: "data", label: "Payload (JSON)", rows: 8, value: "{}", check: isJson, isFirst: topic !== "" }] });
-  if (answer) await act("publish the message", () => post("/queue/publish", `{"topic":${JSON.stringify(answer.topic)},"data":${answer.data}}`), "Message published.");
+  await ask({ title: "Publish a message", verb: "Publish", success: "Message published.",
+    fields: [{ name: "topic", label: "Topic", value: topic, required: true, max: 512 }, { name: "data", label: "Payload (JSON)", rows: 8, value: "{}", check: checkJson, isFirst: topic !== "" },
+      { name: "headers", label: "Headers (JSON, optional)", rows: 2, check: optionalJson }, await hasJobSystem() && { name: "tenant", label: "Tenant (optional)", max: 512 }],
+    submit: form => post("/queue/publish", jsonWith({ topic: form.topic, tenant: form.tenant || undefined }, { data: form.data, headers: form.headers })) });
 }
 
 const settings = [["visibility_ms", "Visibility timeout (ms)"], ["deliveries_max", "Maximum deliveries before dead-lettering"], ["retry_ms", "Initial retry delay (ms)"],
   ["retry_max_ms", "Maximum retry delay (ms)"], ["dedup_ms", "Deduplication window for publish IDs (ms)"], ["ttl_ms", "Message TTL (ms, 0 = no expiry)"], ["messages_max", "Maximum messages (0 = unlimited)"], ["bytes_max", "Maximum size (bytes, 0 = unlimited)"],
   ["keep_ms", "Job history retention (ms, 0 = off)"]];
 
-async function configure(topic, info) {
-  const answer = await ask({ title: "Topic settings", verb: "Save",
-    fields: settings.map(([key, label]) => ({ name: key, label, value: info[key] ?? 0, type: "number", required: true })) });
-  if (!answer) return;
-  const changed = Object.fromEntries(settings.map(([key]) => [key, Number(answer[key])]).filter(([key, value]) => value !== (info[key] ?? 0)));
-  if (Object.keys(changed).length) await act("save the settings", () => call("/queue/configure", { topic, ...changed }), "Settings saved.");
+const flowSettings = [["in_flight_max", "in flight", "Maximum in flight (0 = unlimited)"], ["rate_max", "per second", "Maximum deliveries per second (0 = unlimited)"],
+  ["tenant_in_flight_max", "in flight per tenant", "Maximum in flight per tenant (0 = unlimited)"], ["tenant_rate_max", "per second per tenant", "Maximum deliveries per second per tenant (0 = unlimited)"]];
+
+function configure(topic, info) {
+  const numbers = [...settings, ...isUpgraded ? flowSettings : []].map(row => ({ name: row[0], label: row.at(-1), value: info[row[0]] ?? (info.isAbsent ? "" : 0), type: "number", required: !info.isAbsent }));
+  const fields = [...numbers, ...isUpgraded && !isDeadName(topic) ? [{ name: "dead_topic", label: "Dead-letter topic", value: info.dead_topic ?? "", placeholder: topic + DEAD, max: 512 }] : []];
+  const submit = async form => {
+    const changed = fields.filter(field => form[field.name] !== String(field.value)).map(field => [field.name, field.type ? Number(form[field.name]) : form[field.name]]);
+    if (changed.length) await call("/queue/configure", { topic, ...Object.fromEntries(changed) }).catch(error => { throw new Error("Could not save the settings: " + error.message); });
+  };
+  return ask({ title: "Topic settings", verb: "Save", fields, submit, success: "Settings saved." });
 }
 
 async function purge(topic, info, isDead) {
@@ -155,12 +152,12 @@ async function purge(topic, info, isDead) {
 }
 
 /* A thousand a call; no more than there were, or letters that die again would go round for ever. */
-async function redrive(topic, info, isElsewhere) {
-  const to = isElsewhere ? await ask({ title: "Move all dead letters", verb: "Move " + counted(info.dead, "message"), fields: [{ name: "to", label: "Destination topic (must have the same {tag} in its name)", required: true, max: 512 }] }) : {};
+async function redrive(topic, total, isElsewhere) {
+  const to = isElsewhere ? await ask({ title: "Move all dead letters", verb: "Move", fields: [{ name: "to", label: "Destination topic" + (isUpgraded ? "" : " (must have the same {tag} in its name)"), required: true, max: 512 }] }) : {};
   if (to) await act("redrive the dead letters", async () => {
     let done = 0;
-    while (done < info.dead) {
-      const { count: moved } = await call("/queue/redrive", { topic, limit: Math.min(info.dead - done, 1000), ...to });
+    while (done < total) {
+      const { count: moved } = await call("/queue/redrive", { topic, limit: Math.min(total - done, 1000), ...to });
       if (!moved) break;
       done += moved;
     }
@@ -175,24 +172,48 @@ async function drop(topic, info) {
   if (answer && await act("delete the topic", () => call("/queue/drop", { topic }), "Topic deleted.")) location.hash = "#/topics";
 }
 
-async function topicView({ parts: [topic, tab] }) {
-  const isDead = tab === "dead";
-  if (viewed.topic !== topic || viewed.isDead !== isDead) Object.assign(viewed, { topic, isDead, stack: [""] }).selected.clear();
-  const [info, stats] = await Promise.all([call("/queue/info", { topic }), call("/queue/stats", { topic })]);
-  const series = topicSample(topic, stats), toggle = info.paused ? "resume" : "pause";
-  const has = !isDeadName(topic);
+/* A topic exists only while it has messages or settings, but it can have consumers and subscriptions before that. */
+const ABSENT = { isAbsent: true, ready: 0, in_flight: 0, delayed: 0, dead: 0, bytes: 0 };
+
+async function oldestReady(topic) {
+  const first = (await optional(call("/queue/table", { prefix: topic, limit: 1 })))?.topics[0];
+  return first?.topic === topic ? first.oldest_ms : undefined;
+}
+
+function topicFacts(topic, info, stats, { series, consumers, oldestMs }) {
+  const rate = (text, key) => series && [text, perSecond(series.rate(key))], limits = flowSettings.filter(([key]) => info[key]);
+  return [facts([["Ready", count(info.ready)], ["In flight", count(info.in_flight)], ["Delayed", count(info.delayed)], !isDeadName(topic) && ["Dead letters", worry(info.dead)],
+    oldestMs !== undefined && ["Oldest ready message", span(oldestMs)], consumers && ["Consumers", worry(consumers.length, !consumers.length && info.ready > 0)],
+    info.outbox > 0 && ["In the relay", count(info.outbox)], stats?.unrouted > 0 && ["Matched no subscription", count(stats.unrouted)],
+    rate("Publish rate", "published"), rate("Ack rate", "acked"), rate("Failure rate", "failed"), ["Size", bytes(info.bytes)]]),
+  el("p", { class: "muted" }, info.isAbsent && "This topic has no messages or settings. ",
+    limits.length > 0 && `Delivery is limited to ${limits.map(([key, unit]) => `${count(info[key])} ${unit}`).join(", ")}. `, info.dead_topic && ["Dead letters go to ", topicLink(info.dead_topic), "."])];
+}
+
+const topicActions = (topic, info, toggle = info.paused ? "resume" : "pause") => el("div", { class: "bar" }, button("Publish …", () => publish(topic)),
+  button(info.paused ? "Resume" : "Pause", () => act(toggle + " the topic", () => call("/queue/" + toggle, { topic }), `Topic ${toggle}d.`)),
+  button("Settings …", () => configure(topic, info)), isUpgraded && !isDeadName(topic) && button("Subscribe …", () => subscribe({ topic }, true)),
+  !info.isAbsent && [button("Purge …", () => purge(topic, info, false), { class: "danger" }), button("Delete topic …", () => drop(topic, info), { class: "danger" })]);
+
+const topicTabs = (topic, info, isDead) => el("nav", { class: "tabs", "aria-label": "Messages" }, [[false, "Messages", backlogOf(info)], [true, "Dead letters", info.dead]].map(([dead, text, number]) => {
+  const to = link(`${text} (${count(number)})`, "topics", topic, ...dead ? ["dead"] : []);
+  if (dead === isDead) to.setAttribute("aria-current", "page");
+  return to;
+}));
+
+async function topicView({ parts: [topic, tab], query }) {
+  const isDead = tab === "dead", state = await hasJobSystem() && !isDead && messageStates.includes(query.get("state")) ? query.get("state") : "";
+  if (viewed.topic !== topic || viewed.isDead !== isDead || viewed.state !== state) Object.assign(viewed, { topic, isDead, state, stack: [""] }).selected.clear();
+  const [info, stats] = await Promise.all([unless("not_found", call("/queue/info", { topic }), () => ABSENT), optional(call("/queue/stats", { topic }))]);
+  const [series, found, tenants, oldestMs, routes, messages] = await Promise.all([stats && sampleWithHistory("queue", { topic }, stats), jobCall("/queue/consumers", { topic }),
+    info.tenants > 0 && jobCall("/queue/tenants", { topic, limit: TENANTS_SHOWN }), info.ready > 0 ? oldestReady(topic) : undefined, routesPart(topic, info),
+    !info.isAbsent && ifAllowed(messagesPart(topic, isDead, info), () => el("p", { class: "muted" }, "Your token does not have permission to read the messages."))]);
+  /* Optional parts are wrapped, so that their appearance does not replace the elements after them. */
   return [el("h1", null, link("Topics", "topics"), " / ", name(topic), info.paused && el("span", { class: "tag" }, "paused")),
-    facts([["Ready", count(info.ready)], ["In flight", count(info.in_flight)], ["Delayed", count(info.delayed)], has && ["Dead letters", worry(info.dead)],
-      ["Publish rate", perSecond(series.rate("published"))], ["Ack rate", perSecond(series.rate("acked"))], ["Failure rate", perSecond(series.rate("failed"))], ["Size", bytes(info.bytes)]]),
-    el("div", { class: "bar" }, button("Publish …", () => publish(topic)), button(info.paused ? "Resume" : "Pause", () => act(toggle + " the topic", () => call("/queue/" + toggle, { topic }), `Topic ${toggle}d.`)),
-      button("Settings …", () => configure(topic, info)), button("Purge …", () => purge(topic, info, false), { class: "danger" }), button("Delete topic …", () => drop(topic, info), { class: "danger" })),
-    el("div", { class: "plots" }, plot("Queue depth", [{ text: "ready", points: series.values("ready") }, { text: "in flight", points: series.values("in_flight") }, has && { text: "dead letters", points: series.values("dead") }].filter(Boolean)),
-      plot("Messages per second", [{ text: "published", points: series.rates("published") }, { text: "acked", points: series.rates("acked") }, { text: "failed", points: series.rates("failed") }])),
-    has && el("nav", { class: "tabs", "aria-label": "Messages" }, [["", "Messages", info.ready + info.in_flight + info.delayed], ["dead", "Dead letters", info.dead]].map(([key, text, number]) => {
-      const to = link(`${text} (${count(number)})`, "topics", topic, ...key ? [key] : []);
-      if (key === (tab ?? "")) to.setAttribute("aria-current", "page");
-      return to;
-    })),
-    isDead && info.dead > 0 && el("div", { class: "bar" }, button("Redrive all", () => redrive(topic, info), { class: "main", title: "Return all dead letters to the topic" }), button("Move all …", () => redrive(topic, info, true)), button("Purge dead letters …", () => purge(topic, info, true), { class: "danger" })),
-    await messagesPart(topic, isDead)];
+    topicFacts(topic, info, stats, { series, consumers: found?.consumers, oldestMs }), topicActions(topic, info),
+    el("div", { class: "panels" }, found && consumersPart(found.consumers, info), tenants && tenantsPart(tenants, info)), el("div", null, routes),
+    el("div", { class: "plots" }, series && queuePlots(series, !isDeadName(topic))),
+    !isDeadName(topic) && !info.isAbsent && topicTabs(topic, info, isDead),
+    isDead && info.dead > 0 && el("div", { class: "bar" }, button("Redrive all", () => redrive(topic, info.dead), { class: "main", title: "Return all dead letters to the topic" }), button("Move all …", () => redrive(topic, info.dead, true)), button("Purge dead letters …", () => purge(topic, info, true), { class: "danger" })),
+    messages];
 }

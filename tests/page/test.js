@@ -7,8 +7,9 @@ const path = require("node:path");
 const { test } = require("node:test");
 
 const folder = path.join(__dirname, "../../server/ui");
-const source = ["text.js", "plots.js"].map(file => fs.readFileSync(path.join(folder, file), "utf8")).join("");
-const names = ["parseJson", "printJson", "plain", "visible", "visibleLines", "csvCell", "csvFile", "count", "bytes", "span", "showBytes", "compareNames", "Series", "rings", "layers", "short"];
+const source = ["text.js", "series.js", "waits.js"].map(file => fs.readFileSync(path.join(folder, file), "utf8")).join("");
+const names = ["parseJson", "printJson", "plain", "visible", "visibleLines", "csvCell", "csvFile", "count", "bytes", "span", "showBytes", "compareNames", "Series", "rings", "layers", "short",
+  "segments", "valueTicks", "timeScale", "metricValue", "fromNow", "jsonWith"];
 const page = new Function(`${source}; return { ${names.join(", ")} };`)();
 
 test("numbers keep their digits", () => {
@@ -77,14 +78,43 @@ test("figures", () => {
   assert.strictEqual(page.short("a".repeat(50), 10), "a".repeat(9) + "…");
 });
 
-test("rates begin anew when a counter falls back", () => {
-  const series = new page.Series(3);
-  for (const [at, published] of [[0, 0], [1000, 10], [2000, 30], [3000, 60]]) series.add(at, { published, ready: 1 });
-  assert.deepStrictEqual(series.rates("published"), [[2000, 20], [3000, 30]]);
-  assert.strictEqual(series.rate("published"), 25);
-  series.add(4000, { published: 1, ready: 0 });
-  assert.deepStrictEqual(series.rates("published"), []);
+test("a rate spans several samples, but never a counter reset", () => {
+  const series = new page.Series();
+  [0, 10, 40, 60].forEach((published, i) => series.add(2000 * i, { published }));
+  assert.deepStrictEqual(series.rates("published"), [[2000, 5], [4000, 10], [6000, 12.5]]);
+  assert.strictEqual(series.rate("published"), 10);
+  series.add(8000, { published: 1 });
   assert.strictEqual(series.rate("published"), undefined);
+  series.add(10000, { published: 5 });
+  assert.deepStrictEqual(series.rates("published").slice(2), [[6000, 12.5], [10000, 2]]);
+});
+
+test("a node's history is moved to the browser's clock, and an hour is kept", () => {
+  const series = new page.Series();
+  for (const at of [80000, 92000, 100000]) series.add(at, { ready: 9 });
+  series.merge({ now: 5000000, samples: [{ at: 4990000, ready: 1 }, { at: 4995000, ready: 2 }] }, 100000);
+  series.merge({ now: 5000000, samples: [] }, 100000);
+  assert.deepStrictEqual(series.values("ready"), [[80000, 9], [90000, 1], [95000, 2], [100000, 9]]);
+  series.add(3696000, {});
+  assert.deepStrictEqual(page.segments(series.values("ready")), [[[100000, 9]], [[3696000, 0]]]);
+});
+
+test("axes have round values and cover the data", () => {
+  assert.deepStrictEqual(page.valueTicks(0), [0, 1, 2]);
+  assert.deepStrictEqual(page.valueTicks(130), [0, 50, 100, 150]);
+  assert.deepStrictEqual(page.valueTicks(3 << 20, 1024).map(page.bytes), ["0 B", "1.0 MiB", "2.0 MiB", "3.0 MiB"]);
+  for (let peak = 0.1; peak < 1e15; peak *= 1.07) {
+    for (const ticks of [page.valueTicks(peak), page.valueTicks(peak, 1024)]) assert.ok(ticks.at(-1) >= peak && ticks.length <= 5, String(peak));
+  }
+  const minutes = (first, to) => { const { from, ticks } = page.timeScale(first * 60000, to * 60000); return [from, ...ticks].map(ms => ms / 60000); };
+  assert.deepStrictEqual(minutes(100, 100.5), [97.5, 98, 99, 100]);
+  assert.deepStrictEqual(minutes(41, 100), [40, 45, 60, 75, 90]);
+});
+
+test("relative times, metrics and request bodies", () => {
+  assert.deepStrictEqual([0, -3000, 300000, -7800000].map(ms => page.fromNow(1e9 + ms, 1e9)), ["now", "3 s ago", "in 5 min", "2 h 10 min ago"]);
+  assert.strictEqual(page.metricValue("# HELP a 7\na_total 1\na 42\n", "a"), 42);
+  assert.strictEqual(page.jsonWith({ topic: '"', tenant: undefined }, { data: "1.10", headers: " " }), '{"topic":"\\"","data":1.10}');
 });
 
 test("who waits stands left of whom it waits for, and rings are found", () => {
