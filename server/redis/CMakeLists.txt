@@ -34,9 +34,14 @@ rk_redis_embed(lua_clock clock lua/clock.lua)
 rk_redis_embed(lua_meta store_meta lua/meta.lua)
 rk_redis_embed(lua_topics store_topics lua/topics.lua)
 rk_redis_embed(lua_figures figures lua/figures.lua)
-set(queue_parts lua/queue.lua lua/queue_ready.lua lua/queue_jobs.lua lua/queue_moves.lua
-    lua/queue_answers.lua)
-rk_redis_embed(lua_publish queue_publish ${queue_parts} lua/queue_publish.lua)
+set(queue_parts lua/queue.lua lua/queue_ready.lua lua/queue_jobs.lua lua/queue_outbox.lua
+    lua/queue_moves.lua lua/queue_answers.lua)
+set(enter_parts ${queue_parts} lua/queue_fanout.lua lua/queue_enter.lua)
+rk_redis_embed(lua_publish queue_publish ${enter_parts} lua/queue_publish.lua)
+rk_redis_embed(lua_deliver queue_deliver ${enter_parts} lua/queue_deliver.lua)
+rk_redis_embed(lua_relay queue_relay ${queue_parts} lua/queue_relay.lua)
+rk_redis_embed(lua_redrive queue_redrive ${queue_parts} lua/queue_redrive.lua)
+rk_redis_embed(lua_watch watch lua/watch.lua)
 rk_redis_embed(lua_consume queue_consume ${queue_parts} lua/queue_consume.lua)
 rk_redis_embed(lua_settle queue_settle ${queue_parts} lua/queue_settle.lua)
 rk_redis_embed(lua_admin queue_admin ${queue_parts} lua/queue_admin.lua)
@@ -46,7 +51,9 @@ rk_library(rk_store
         queues/queues.c queues/queues_consume.c queues/queues_figures.c queues/queues_ids.c queues/queues_jobs.c queues/queues_reply.c
         queues/queues_top.c queues/queues_topics.c queues/queues_walk.c queues/store.c queues/store_calls.c ${lua_figures} ${lua_lock}
         ${lua_clock} ${lua_meta} ${lua_topics} ${lua_publish} ${lua_consume} ${lua_settle}
-        ${lua_admin} ${lua_read}
+        ${lua_admin} ${lua_read} ${lua_deliver} ${lua_relay} ${lua_redrive} ${lua_watch}
+        queues/queues_publish.c queues/queues_outbox.c queues/queues_outbox_list.c
+        queues/queues_watch.c
     DEPENDS rk_redis rk_api rk_base)
 
 # cache.* over it: entries in Redis, copies at the node.

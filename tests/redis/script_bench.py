@@ -54,13 +54,16 @@ class Connection:
         return self.read()
 
 
-PARTS = ("queue.lua", "queue_ready.lua", "queue_jobs.lua", "queue_moves.lua", "queue_answers.lua")
+PARTS = ("queue.lua", "queue_ready.lua", "queue_jobs.lua", "queue_outbox.lua", "queue_moves.lua",
+         "queue_answers.lua")
 
 
 def script(name, parts=PARTS, has_clock=True):
     clock = (LUA / "clock.lua").read_text()
     if has_clock:
         clock = clock.replace("redis.call('TIME')", "{redis.call('GET', 'test:now') / 1000, 0}")
+    if name in ("queue_publish.lua", "queue_deliver.lua"):
+        parts = (*parts, "queue_fanout.lua", "queue_enter.lua")
     return clock + "\n".join((LUA / part).read_text() for part in (*parts, name))
 
 
@@ -71,12 +74,13 @@ class Topics:
     SCRIPTS = {op: f"queue_{file}.lua" for file, ops in {
         "publish": ["publish"], "consume": ["consume"],
         "settle": ["ack", "nack", "extend", "progress", "return", "delete"],
-        "admin": ["configure", "pause", "resume", "purge", "redrive", "number"],
+        "admin": ["configure", "pause", "resume", "purge", "number"], "redrive": ["redrive"],
         "read": ["info", "numbers", "peek", "job"],
         "import": ["topic", "message", "window", "fence"]}.items() for op in ops}
     INFO = ("ready delayed in_flight dead bytes published delivered acked failed expired "
             "paused visibility_ms deliveries_max retry_ms retry_max_ms dedup_ms ttl_ms "
             "messages_max bytes_max count since keep_ms").split()
+    LATER_FIELDS = {"tenant": ""}  # of a message
 
     def __init__(self, connection, has_clock=True):
         self.redis = connection
@@ -120,7 +124,7 @@ class Topics:
                 number=None, keys=(), **each):
         fields = {"cost": 336, "size": 1, "priority": 0, "group": "", "delay_ms": 0,
                   "deliver_at": 0, "ttl_ms": 0, "publish_id": "", "scope": 0, "unique": ""}
-        fields.update(each)
+        fields.update(self.LATER_FIELDS, **each)
         # What the beginning of ids says is the node's affair: slot 0 and HISTORY here.
         head = b"m" + bytes([1, 0, HISTORY])
         # Three bytes after the letter: four digits, and the last four bits.
@@ -160,8 +164,8 @@ class Topics:
         return dict(zip(self.INFO, self.run("info", topic)))
 
     def peek(self, topic, dead=0, id="", after="", limit=100, bytes_max=1 << 20):
-        more, *out = self.run("peek", topic, dead, id, after, limit, bytes_max)
-        self.more = more
+        after, *out = self.run("peek", topic, dead, id, after, limit, bytes_max, "")
+        self.more = int(after != b"")
         return out
 
 

@@ -19,6 +19,9 @@ def released(name):
 class OldTopics(Topics):
     """As a node of the release runs them; its settle knows no reason and no value."""
 
+    SCRIPTS = {**Topics.SCRIPTS, "redrive": "queue_admin.lua"}
+    LATER_FIELDS = {}
+
     def __init__(self, connection):
         super().__init__(connection)
         clock = released("clock.lua").replace("redis.call('TIME')",

@@ -180,6 +180,13 @@ static bool on_leads(void *context, uint32_t slot)
     return true;
 }
 
+static uint32_t on_group_of(void *context, uint32_t slot)
+{
+    (void)context;
+    (void)slot;
+    return 1;
+}
+
 static void set_time(const struct bench *bench)
 {
     char text[24];
@@ -207,7 +214,8 @@ static void twin_open(struct bench *bench)
         .io = {.reply = on_reply,
                .log = on_redis_log,
                .cluster = on_cluster,
-               .leads = on_leads},
+               .leads = on_leads,
+               .group_of = on_group_of},
     };
     RK_ASSERT(rk_store_new(&twin->store, &options) == RK_OK);
 }

@@ -4,13 +4,14 @@
 -- for want of which a Cluster runs no script while the slot moves.
 -- A line: time in us, ready, delayed, in flight, dead, bytes, published, delivered, acked, failed,
 -- expired, whether paused, since when the oldest could have been handed out in ms; '-' of a name
--- whose topic was never made. The sums: topics, then ready to expired.
+-- whose topic was never made. The sums: topics, then ready to expired. Outbox entries, their bytes
+-- and unrouted messages follow in both, unless they are 0.
 -- ARGV: note and pairs of name and line; top and how many; find, prefix, after and how many.
 -- Answers: time in us, how many of the listed topics have no line, the sums, and of top and find
 -- names and lines, of find one more than asked for if there are more; dead letters, which count
 -- for their topic, have '-' there, too.
 local call, format = redis.call, string.format
-local SUMS = 11
+local SUMS, MORE = 11, 3
 local TRAFFIC_MAX = 1000
 
 local function numbers(line)
@@ -26,6 +27,7 @@ local function base_of(name) return name:match('^(.+)/dead$') end
 local function share(name, line)
     local n, out = numbers(line), {}
     for i = 2, SUMS do out[i] = n[i] or 0 end
+    for i = 1, MORE do out[SUMS + i] = n[SUMS + 2 + i] or 0 end
     out[1] = n[1] and not base_of(name) and 1 or 0
     if base_of(name) then out[2], out[7] = 0, 0 end
     return out
@@ -39,7 +41,7 @@ end
 
 local function rank(name, line)
     local n = is_part(name) and {} or numbers(line)
-    local size = (n[2] or 0) + (n[3] or 0) + (n[4] or 0) + (n[5] or 0)
+    local size = (n[2] or 0) + (n[3] or 0) + (n[4] or 0) + (n[5] or 0) + (n[14] or 0)
     if size > 0 then
         call('ZADD', KEYS[2], format('%.0f', size), name)
     else
@@ -70,14 +72,15 @@ local function note()
                 sums = numbers(call('HGET', KEYS[1], ''))
             end
             local less, more = share(name, old), share(name, line)
-            for k = 1, SUMS do sums[k] = (sums[k] or 0) + more[k] - less[k] end
+            for k = 1, SUMS + MORE do sums[k] = (sums[k] or 0) + more[k] - less[k] end
             call('HSET', KEYS[1], name, line)
             rank(name, line)
         end
     end
     if not sums then return end
-    for k = 1, SUMS do sums[k] = format('%.0f', math.max(sums[k], 0)) end
-    call('HSET', KEYS[1], '', table.concat(sums, ' '))
+    for k = 1, SUMS + MORE do sums[k] = format('%.0f', math.max(sums[k], 0)) end
+    local has_more = table.concat(sums, '', SUMS + 1) ~= '000'
+    call('HSET', KEYS[1], '', table.concat(sums, ' ', 1, has_more and #sums or SUMS))
     call('ZREMRANGEBYRANK', KEYS[3], 0, -TRAFFIC_MAX - 1)
 end
 

@@ -1,5 +1,8 @@
--- What all scripts of topics share, in five parts: this one has topics and messages, then come
--- queue_ready, queue_jobs, queue_moves and queue_answers.
+-- What all topic scripts share: this part has topics and messages. It is followed by
+-- queue_ready, queue_jobs, queue_outbox, queue_tenants, queue_moves and queue_answers.
+--
+-- Redis creates every function of a script again on each call. Code that most topics never need
+-- is therefore inside a function that builds its module on first use.
 --
 -- A message is ready, delayed or in flight; of an ordering group only the oldest can be
 -- handed out. What can be handed out ("poppable") stands in a list for each priority, in
@@ -15,7 +18,8 @@
 -- 4 channel, 5 client or '', 6 seq, 7 first_unanswered, 8 how long the answer is kept.
 -- Answers: status, time in us, whether a topic is to be listed, then what the operation
 -- says; of a refusal field, text and a number. Status 1: the topic has to be listed first;
--- 2: Redis holds, or held when the topic was made, another history than the node knows.
+-- 2: Redis holds, or held when the topic was made, another history than the node knows;
+-- 3: the topic whose name follows has to be on the watch list first.
 local call, format = redis.call, string.format
 local now = math.floor(now_us / 1000)
 local ARGS = 8 -- before those of the operation
@@ -36,6 +40,7 @@ local FIELDS = {unpack(NUMBERS)}
 FIELDS[COUNT + 1] = 'topic'
 FIELDS[COUNT + 2] = 'levels'
 FIELDS[COUNT + 3] = 'history'
+FIELDS[COUNT + 4] = 'extended'
 
 -- The first write, which changes nothing. For want of memory, disk or replicas Redis refuses
 -- the first write of a script alone, so that the call is refused as a whole or not at all. A
@@ -54,6 +59,7 @@ local now_text = text(now)
 
 local needs_listing = false
 local opened = {}
+local outboxes, fairness -- return the modules of queue_outbox and queue_tenants
 
 -- --- topics
 
@@ -63,6 +69,26 @@ local function set(topic, field, value)
 end
 
 local function add(topic, field, by) set(topic, field, topic[field] + by) end
+
+-- Loads the fields that only topics with routes, outboxes, tenants or limits have. Only a topic
+-- with the field `extended` is loaded when it is opened.
+local function extension_load(topic)
+    local names = {
+        'dead_topic', 'subscriptions', 'routes_version', 'unrouted', 'outbox', 'outbox_bytes',
+        'seq', 'watched', 'watched_at', 'retired', 'fair', 'turn', 'rate_at',
+        'in_flight_max', 'rate_max', 'tenant_in_flight_max', 'tenant_rate_max',
+    }
+    local values = call('HMGET', topic.base .. ':info', unpack(names))
+    for i = 2, #names do topic[names[i]] = tonumber(values[i]) or 0 end
+    topic.dead_topic, topic.is_extended = values[1] or '', true
+    topic.tenants = topic.fair ~= 0 and fairness()
+end
+
+local function extend(topic)
+    if topic.is_extended then return end
+    extension_load(topic)
+    set(topic, 'extended', 1)
+end
 
 -- Only read: it may be absent.
 local function topic_open(base, is_dead)
@@ -78,6 +104,7 @@ local function topic_open(base, is_dead)
     topic.name = values[COUNT + 1] or ''
     topic.levels = values[COUNT + 2] or '0'
     topic.history = values[COUNT + 3] or ''
+    if values[COUNT + 4] then extension_load(topic) end
     opened[base] = topic
     return topic
 end
@@ -165,6 +192,10 @@ local function message_load(topic, id)
     m.group = value:sub(at, at + group_size - 1)
     m.unique = value:sub(at + group_size, at + group_size + unique_size - 1)
     m.home = value:sub(at + group_size + unique_size)
+    -- A tenant and the source of a dead letter follow, each after a NUL, if there is either.
+    if topic.is_extended and m.home:find('\0', 1, true) then
+        m.home, m.tenant, m.source = m.home:match('^(%Z*)%z(%Z*)%z(.*)$')
+    end
     return m
 end
 
@@ -173,7 +204,20 @@ local function message_save(topic, m)
         format('%s%s%s%s %.0f %.0f %d %.0f %.0f %.0f %.0f %.0f %.0f %s %d %d ', m.state,
             m.place, m.settled, m.ghost, m.number, m.order, m.priority, m.expires_at,
             m.attempt, m.deliveries, m.failures, m.cost, m.size, m.scope, #m.group,
-            #m.unique) .. m.group .. m.unique .. m.home)
+            #m.unique) .. m.group .. m.unique .. m.home ..
+        (m.tenant and '\0' .. m.tenant .. '\0' .. m.source or ''))
+end
+
+local MESSAGE_ARGS = 12
+
+-- A message to publish, from the arguments after ARGV[at].
+local function message_in(at)
+    return {
+        body = ARGV[at + 1], cost = ARGV[at + 2] + 0, size = ARGV[at + 3] + 0,
+        priority = ARGV[at + 4] + 0, group = ARGV[at + 5], delay_ms = ARGV[at + 6] + 0,
+        deliver_at = ARGV[at + 7] + 0, ttl_ms = ARGV[at + 8] + 0, publish_id = ARGV[at + 9],
+        scope = ARGV[at + 10], unique = ARGV[at + 11], tenant = ARGV[at + 12],
+    }
 end
 
 -- Numbers of seven bits a byte, the lowest first, and texts behind their sizes.
@@ -215,6 +259,28 @@ local function body_parts(body)
         at = value_at + value_size
     end
     return head, headers
+end
+
+-- Each {name, value} of `added` becomes a last header, in place of an earlier one of that name.
+local function with_headers(body, added)
+    local head, headers = body_parts(body)
+    local kept, is_added = {}, {}
+    for _, header in ipairs(added) do is_added[header[1]] = true end
+    for _, header in ipairs(headers) do
+        if not is_added[header.name] then kept[#kept + 1] = header.bytes end
+    end
+    for _, header in ipairs(added) do
+        local name, value = header[1], header[2]
+        kept[#kept + 1] = number_write(#name) .. name .. number_write(#value) .. value
+    end
+    return head .. number_write(#kept) .. table.concat(kept)
+end
+
+-- What the message counts with that body, as in core/state.
+local function cost_of(m, body)
+    local _, at = number_read(body, 2)
+    local size = #body - at + 1 + #m.group + #(m.tenant or '') + #(m.source or '')
+    return 320 + math.ceil(size / 16) * 16
 end
 
 -- Those who wait look again when the first timer runs out: they have to know of a sooner one.

@@ -7,6 +7,15 @@ end
 
 local function answer_of(...) return {0, now_us, needs_listing and 1 or 0, ...} end
 
+-- The response if a topic cannot be created yet, else nil. The first arguments of the operation
+-- are its name, its number or '', and the history. at: see is_as_told.
+local function not_yet(at)
+    local name, number, history = unpack(ARGV, ARGS + 1, ARGS + 3)
+    if number == '' then return {1, now_us, 0} end
+    if not is_as_told(at, name, number, history) then return {2, now_us, 0} end
+    return nil
+end
+
 local function answers_key() return KEYS[1] .. ':client:' .. ARGV[5] end
 
 local function forget_below(key, from, below)

@@ -1,7 +1,7 @@
 -- queue.consume. ARGV after the common ones: 1 max, 2 visibility_ms or '', 3 bytes of bodies
 -- after the first message, 4 consumer, 5 for how long the caller waits, in ms, or ''. The
 -- answer goes on with how many more there are, in how many ms to look again (-1: nothing is
--- due), and the deliveries: message id, attempt, priority, group, body.
+-- due), and the deliveries: message id, attempt, priority, group, body, tenant.
 local function arg(i) return ARGV[ARGS + i] end
 
 local function due_in(topic)
@@ -34,7 +34,8 @@ local function hand_out(topic, m, visibility_ms)
     call('HSET', topic.flight, m.id,
         format('attempt=%.0f until=%.0f consumer=', m.attempt, now + visibility_ms) .. arg(4))
     message_save(topic, m)
-    return {m.id, m.attempt, m.priority, m.group, call('HGET', topic.base .. ':msg', m.id)}
+    return {m.id, m.attempt, m.priority, m.group, call('HGET', topic.base .. ':msg', m.id),
+        m.tenant}
 end
 
 local function consume(topic, out)
@@ -64,6 +65,12 @@ local function main()
     local out = {}
     topic.wakes = false -- what became ready is taken here, or told by `left`
     if not topic.is_absent and topic.paused == 0 and topic.poppable > 0 then
+        answer = topic.is_extended and topic.dead_topic ~= '' and outboxes().unwatched(topic)
+        if answer then
+            topic.wakes = true
+            forget(true)
+            return answer
+        end
         begin()
         consume(topic, out)
     end

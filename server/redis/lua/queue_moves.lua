@@ -9,6 +9,10 @@ end
 
 -- At the end of a topic; its order and state are set. Saves it.
 local function attach(topic, m, is_newest)
+    if m.tenant then
+        extend(topic)
+        if m.source ~= '' then call('ZADD', topic.base .. ':letters', text(m.order), m.id) end
+    end
     if m.group ~= '' then call('ZADD', topic.base .. ':groups', 0, group_member(m)) end
     call('ZADD', topic.base .. ':order', text(m.order), m.id)
     add(topic, 'count', 1)
@@ -24,6 +28,7 @@ local function detach(topic, m)
     ready_remove(topic, m)
     call('HDEL', topic.base .. ':state', m.id)
     call('ZREM', topic.base .. ':order', m.id)
+    if m.tenant and m.source ~= '' then call('ZREM', topic.base .. ':letters', m.id) end
     timer_stop(topic, m)
     add(topic, 'count', -1)
     add(topic, 'bytes', -m.cost)
@@ -97,6 +102,10 @@ end
 -- Body, number and history stay, so a late ack still finds it. Its time to live ends with
 -- its life; the dead letters' own begins at `at`.
 local function bury(topic, m, at)
+    if topic.is_extended and topic.dead_topic ~= '' then
+        outboxes().send_dead_letter(topic, m)
+        return remove(topic, m, at)
+    end
     local dead = topic_dead(topic)
     if dead.is_absent then
         topic_create(dead, topic.name .. '/dead', 0)

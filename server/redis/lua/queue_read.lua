@@ -1,11 +1,13 @@
 -- queue.info, numbers (the same, for who looks after the topic), await (somebody wants to hear
 -- of its messages; ARGV: for how many ms), queue.job (ARGV: a message's id) and queue.peek, whose
 -- ARGV after the common ones: 1 whether the dead letters are meant, 2 a message's id or '',
--- 3 the id after which the page begins or '', 4 limit, 5 bytes of bodies after the first message.
+-- 3 the id after which the page begins or '', 4 limit, 5 bytes of bodies after the first message,
+-- 6 the only state to show or ''.
 -- Beside what became due nothing changes.
 local function arg(i) return ARGV[ARGS + i] end
 
 local LOOKS = 16                -- for the oldest, in each place
+local PEEK_EXAMINED_MAX = 8192  -- messages for one page with a state filter
 
 -- Since when there is a message that could have been handed out, in ms; 0: there is none. What
 -- came back, then the first of each place that is as it was published.
@@ -46,44 +48,66 @@ local function info(topic)
         dead.count, topic.bytes, topic.published, topic.delivered, topic.acked, topic.failed,
         topic.expired, topic.paused, topic.visibility_ms, topic.deliveries_max,
         topic.retry_ms, topic.retry_max_ms, topic.dedup_ms, topic.ttl_ms, topic.messages_max,
-        topic.bytes_max, topic.count, waits_since(topic), topic.keep_ms)
+        topic.bytes_max, topic.count, waits_since(topic), topic.keep_ms, topic.outbox or 0,
+        topic.outbox_bytes or 0, topic.unrouted or 0, topic.subscriptions or 0,
+        topic.tenants and topic.tenants.named_count(topic) or 0, topic.in_flight_max or 0,
+        topic.rate_max or 0, topic.tenant_in_flight_max or 0, topic.tenant_rate_max or 0,
+        topic.dead_topic or '')
 end
 
 local function show(topic, m)
+    local due_at = m.state ~= 'R' and call('ZSCORE', topic.base .. ':due', m.id) or 0
     return {m.id, m.attempt, m.priority, m.group, call('HGET', topic.base .. ':msg', m.id),
-        m.state}
+        m.tenant or '', m.state, published_ms(job_home(topic, m), m), due_at + 0}
 end
 
--- The answer goes on with whether there are more, and the messages.
+-- The ids of a page, and the last id that was examined if more follow.
+local function page_ids(topic, from, limit, state)
+    local ids, order = {}, topic.base .. ':order'
+    local first = call('ZCOUNT', order, '-inf', from)
+    local last, last_id = first + (state == '' and limit or PEEK_EXAMINED_MAX), nil
+    while first < math.min(last, topic.count) and #ids < limit do
+        local batch = call('ZRANGE', order, first, math.min(first + 512, last) - 1)
+        if #batch == 0 then break end
+        local states = state ~= '' and call('HMGET', topic.base .. ':state', unpack(batch))
+        for i, id in ipairs(batch) do
+            if #ids == limit then break end
+            if not states or states[i]:sub(1, 1) == state then ids[#ids + 1] = id end
+            first, last_id = first + 1, id
+        end
+    end
+    return ids, first < topic.count and last_id
+end
+
+-- The answer goes on with the id after which the next page begins or '', and the messages.
 local function peek(topic)
     if arg(2) ~= '' then
         local m = message_load(topic, arg(2))
         if not m then
             return refuse(-4, 'id', 'there is no such message in the topic')
         end
-        return answer_of(0, show(topic, m))
+        return answer_of('', show(topic, m))
     end
     local from = '-inf'
     if arg(3) ~= '' then
         local m = message_load(topic, arg(3))
         if not m then return refuse(-12, 'after', 'that message is gone') end
-        from = '(' .. text(m.order)
+        from = text(m.order)
     end
     local limit, bytes_max, bytes = tonumber(arg(4)), tonumber(arg(5)), 0
-    local ids = call('ZRANGEBYSCORE', topic.base .. ':order', from, '+inf', 'LIMIT', 0,
-        limit + 1)
-    local out, more = {}, #ids > limit and 1 or 0
+    local ids, after = page_ids(topic, from, limit, arg(6))
+    local out = {}
     local cost = 0 -- includes headers; core/state has the same limit
-    for i = 1, math.min(#ids, limit) do
+    for i = 1, #ids do
         local m = message_load(topic, ids[i])
         bytes, cost = bytes + m.size, cost + m.cost
         if i > 1 and (bytes > bytes_max or cost > 4 * bytes_max) then
-            more = 1
+            after = ids[i - 1]
             break
         end
         out[i] = show(topic, m)
     end
-    return answer_of(more, unpack(out))
+    return answer_of(after or '', unpack(out))
 end
 
 local JOB = {'topic', 'state', 'attempts', 'failures', 'published', 'reason', 'consumer', 'taken',
@@ -143,7 +167,7 @@ local function main()
     if topic.is_absent then return refuse(-4, 'topic', 'there is no such topic') end
     if ARGV[1] ~= 'peek' then return info(topic) end
     if arg(1) == '1' and not topic.is_dead then topic = topic_dead(topic) end
-    if topic.is_absent then return answer_of(0) end
+    if topic.is_absent then return answer_of('') end
     return peek(topic)
 end
 

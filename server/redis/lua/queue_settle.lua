@@ -1,9 +1,13 @@
 -- What becomes of deliveries: ack, nack, extend, progress, return, and delete. ARGV after the
--- common ones: 1 delay_ms or '' (nack), 2 whether to bury (nack), 3 visibility_ms (extend),
--- 4 reason or '' (nack), 5 encoding and value or '' (ack: the result; progress), then message id
--- and attempt for each. One more, if the caller is restricted to some topics: their prefixes, each
--- followed by a NUL. The answer goes on with a status for each.
+-- common ones: 1 delay_ms or '' (nack), 2 whether to bury (nack), 3 visibility_ms (extend) or the
+-- number of follow-up messages (ack), 4 reason or '' (nack), 5 encoding and value or '' (ack: the
+-- result; progress). Then come the follow-up messages, each as for message_in and then its topic,
+-- and then message id and attempt for each delivery. One more, if the caller is restricted to some
+-- topics: their prefixes, each followed by a NUL. The answer goes on with a status for each.
 local function arg(i) return ARGV[ARGS + i] end
+
+local follow_ups = ARGV[1] == 'ack' and arg(3) + 0 or 0
+local IDS = ARGS + 6 + follow_ups * (MESSAGE_ARGS + 1) -- where the first id is
 
 local settle = {}
 local displaced = {} -- ids of jobs whose results are not stored; see find_displaced
@@ -12,20 +16,18 @@ function settle.ack(topic, m)
     add(topic, 'acked', 1)
     if displaced[m.id] then job_discard(topic, m) else job_done(topic, m, arg(5)) end
     remove(topic, m)
+    if follow_ups == 0 then return end
+    for at = ARGS + 5, IDS - 2, MESSAGE_ARGS + 1 do
+        outboxes().append(topic, message_in(at), {ARGV[at + MESSAGE_ARGS + 1]})
+    end
+    outboxes().flush(topic)
 end
 
 -- The reason becomes a header, in place of an earlier one.
 local function note(topic, m, reason)
-    local head, headers = body_parts(call('HGET', topic.base .. ':msg', m.id))
-    local kept = {}
-    for _, header in ipairs(headers) do
-        if header.name ~= REASON then kept[#kept + 1] = header.bytes end
-    end
-    kept[#kept + 1] = number_write(#REASON) .. REASON .. number_write(#reason) .. reason
-    local noted = head .. number_write(#kept) .. table.concat(kept)
+    local noted = with_headers(call('HGET', topic.base .. ':msg', m.id), {{REASON, reason}})
     call('HSET', topic.base .. ':msg', m.id, noted)
-    -- As core/state counts it.
-    local cost = 320 + math.ceil((m.size + #noted - #head + #m.group) / 16) * 16
+    local cost = cost_of(m, noted)
     add(topic, 'bytes', cost - m.cost)
     m.cost = cost
 end
@@ -91,8 +93,8 @@ local function is_in_scope(scope, name)
 end
 
 local function has_foreign(home)
-    if (#ARGV - ARGS - 5) % 2 == 0 or home.is_absent then return false end
-    for i = ARGS + 6, #ARGV - 1, 2 do
+    if (#ARGV - IDS) % 2 == 1 or home.is_absent then return false end
+    for i = IDS, #ARGV - 1, 2 do
         local topic = find(home, ARGV[i])
         if topic and not is_in_scope(ARGV[#ARGV], topic.name) then return true end
     end
@@ -104,9 +106,9 @@ end
 -- append-only file and its replicas.
 local function find_displaced(home)
     local size, bytes, seen = #arg(5), 0, {}
-    local count = math.floor((#ARGV - ARGS - 5) / 2)
+    local count = math.floor((#ARGV - IDS + 1) / 2)
     if home.is_absent or size * count <= JOBS_ENDED_MAX then return end
-    for i = ARGS + 4 + 2 * count, ARGS + 6, -2 do
+    for i = IDS + 2 * count - 2, IDS, -2 do
         local topic, m = find(home, ARGV[i])
         local is_acked = status_of(topic, m, tonumber(ARGV[i + 1])) == 0
         if is_acked and not seen[m.id] and job_of(topic, m) then
@@ -116,19 +118,39 @@ local function find_displaced(home)
     end
 end
 
+-- Follow-up messages and dead letters go to an outbox. An extend restarts a timer that can.
+local function unwatched(home)
+    if follow_ups == 0 then
+        if ARGV[1] ~= 'nack' and ARGV[1] ~= 'extend' then return nil end
+        if not home.is_extended and call('EXISTS', home.base .. ':moved') == 0 then return nil end
+    end
+    for i = IDS, home.is_absent and 0 or #ARGV - 1, 2 do
+        local topic = find(home, ARGV[i])
+        local answer = topic and (follow_ups > 0 or (topic.dead_topic or '') ~= '') and
+            outboxes().unwatched(topic)
+        if answer then return answer end
+    end
+    return nil
+end
+
 local function main()
     local answer = repeated_answer()
     if answer then return answer end
-    begin()
+    begin(follow_ups > 0)
     forget()
     local home = topic_begin()
     if has_foreign(home) then
         return remember(refuse(-23, 'id', 'the token may not use the topic of a message'))
     end
+    answer = unwatched(home)
+    if answer then
+        forget(true)
+        return answer
+    end
     local one = ARGV[1] == 'delete' and remove or settle[ARGV[1]]
     local statuses = {}
     if ARGV[1] == 'ack' then find_displaced(home) end
-    for i = ARGS + 6, #ARGV - 1, 2 do
+    for i = IDS, #ARGV - 1, 2 do
         local topic, m
         if not home.is_absent then topic, m = find(home, ARGV[i]) end
         local status = status_of(topic, m, tonumber(ARGV[i + 1]))

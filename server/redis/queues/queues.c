@@ -1,13 +1,6 @@
 #include "redis/queues/queues_internal.h"
 
-#include "base/crc32c.h"
-
-enum {
-    COMMON_ARGS = 8,
-    EACH_ARGS = 11, /* of a message, in publish */
-    FENCE_IDLE_MS = 86400000,
-    MESSAGE_BYTES = 320, /* as core/state counts them beside body, headers and group */
-};
+enum { COMMON_ARGS = 8, SETTINGS_MAX = 13 };
 
 /* --- arguments --------------------------------------------------------------------- */
 
@@ -74,8 +67,12 @@ void rk_topic_list(struct rk_ask *call, struct rk_slice name, rk_ask_heard *answ
     struct rk_store *store = call->store;
     rk_arena_reset(&store->args);
     struct rk_slice args[] = {RK_SLICE_LITERAL("add"), name,
-                              rk_store_text(store, RK_STORE_TOPICS_MAX)};
-    rk_ask_eval(call, RK_SCRIPT_TOPICS, store->queues->topics_keys, 3, args, 3, answered);
+                              rk_store_text(store, RK_STORE_TOPICS_MAX),
+                              RK_SLICE_LITERAL("force")};
+    /* The relay must be able to create its destination in a full Redis. */
+    uint32_t count = call->request.op == RK_OP_DELIVER ? 4 : 3;
+    rk_ask_eval(call, RK_SCRIPT_TOPICS, store->queues->topics_keys, 3, args, count,
+                answered);
 }
 
 uint64_t rk_topic_listed(struct rk_ask *call, const struct redisReply *reply)
@@ -89,6 +86,16 @@ uint64_t rk_topic_listed(struct rk_ask *call, const struct redisReply *reply)
 /* --- calls on one topic ------------------------------------------------------------ */
 
 static void run(struct rk_ask *call);
+
+/* Whether a redrive's destination is in the slot of its source. The tags decide, so that
+ * the result does not depend on a hash. */
+static bool is_near(const struct rk_request *request)
+{
+    struct rk_slice base = rk_topic_base(request->topic);
+    struct rk_slice to = request->to.size != 0 ? request->to : base;
+    struct rk_slice tag = rk_topic_tag(base), to_tag = rk_topic_tag(to);
+    return rk_slice_is_equal(tag.size != 0 ? tag : base, to_tag.size != 0 ? to_tag : to);
+}
 
 static struct rk_store_topic *made_topic(struct rk_ask *call)
 {
@@ -109,7 +116,7 @@ static void listed(struct rk_ask *call, const struct redisReply *reply)
 
 /* The call may make the topic, which then needs a number first. If it had one, Redis lost
  * what it held: whose data it holds now is asked before anything is made there. */
-static void list_first(struct rk_ask *call)
+void rk_topic_list_first(struct rk_ask *call)
 {
     struct rk_store_topic *topic = made_topic(call);
     if (call->listed != 0 || topic == NULL) {
@@ -125,8 +132,8 @@ static void list_first(struct rk_ask *call)
     }
 }
 
-static void add_made(struct rk_args *args, const struct rk_ask *call,
-                     const struct rk_store_topic *topic)
+void rk_args_made(struct rk_args *args, const struct rk_ask *call,
+                  const struct rk_store_topic *topic)
 {
     rk_args_add(args, topic->name);
     if (call->listed != 0)
@@ -136,126 +143,17 @@ static void add_made(struct rk_args *args, const struct rk_ask *call,
     rk_args_number(args, call->store->history);
 }
 
-static void published(struct rk_ask *call, const struct redisReply *reply)
-{
-    bool needs_listing;
-    if (!rk_script_ok(call, reply, &needs_listing)) {
-        if (needs_listing) list_first(call);
-        return;
-    }
-    struct rk_reply out;
-    memset(&out, 0, sizeof(out));
-    uint32_t count = (uint32_t)(reply->elements - 3);
-    struct rk_slice *ids = rk_arena_calloc(&call->store->replies, count + 1, sizeof(*ids));
-    if (ids == NULL) {
-        rk_ask_fail(call, RK_ENOMEM, NULL, "out of memory");
-        return;
-    }
-    for (uint32_t i = 0; i < count; i++)
-        ids[i] = rk_answer_text(reply->element[3 + i]);
-    rk_topic_changed(call->store, call->topic);
-    out.ok = true;
-    out.is_bulk = call->request.is_bulk;
-    out.id = ids[0];
-    out.ids = (struct rk_strings){ids, count};
-    rk_ask_answer(call, &out);
-}
-
-struct id_head {
-    uint32_t bits, bit_count; /* that do not fill a digit */
-};
-
-/* How the texts of this topic's message ids begin, before the number; its check digits are
- * the script's affair. */
-static void add_id_head(struct rk_args *args, const struct rk_store_topic *topic,
-                        struct id_head *out)
-{
-    struct rk_store *store = args->store;
-    char text[RK_DELIVERY_ID_SIZE];
-    struct rk_delivery_id id = {.slot = topic->slot, .history = store->history};
-    (void)rk_delivery_id_print(text, &id);
-    rk_buf_reset(&store->scratch);
-    rk_buf_u8(&store->scratch, 'm');
-    rk_buf_u8(&store->scratch, RK_DELIVERY_ID_VERSION);
-    rk_buf_varint(&store->scratch, topic->slot);
-    rk_buf_varint(&store->scratch, store->history);
-    struct rk_slice bytes = rk_buf_slice(&store->scratch);
-    *out = (struct id_head){0};
-    size_t bits = 8 * (bytes.size - 1);
-    struct rk_slice head = rk_arena_copy(&store->args, rk_slice_of(text, 1 + bits / 5));
-    if (rk_buf_check(&store->scratch) != RK_OK || head.data == NULL) {
-        args->items = NULL;
-        return;
-    }
-    out->bit_count = bits % 5;
-    out->bits = bytes.data[bytes.size - 1] & ((1u << out->bit_count) - 1);
-    rk_args_add(args, head);
-    rk_args_number(args, rk_crc32c(0, bytes.data, bytes.size));
-}
-
-static void add_message(struct rk_args *args, const struct rk_message_in *in)
-{
-    struct rk_store *store = args->store;
-    rk_buf_reset(&store->scratch);
-    rk_body_encode(&store->scratch, in);
-    struct rk_slice body = rk_arena_copy(&store->args, rk_buf_slice(&store->scratch));
-    if (rk_buf_check(&store->scratch) != RK_OK || body.data == NULL) {
-        args->items = NULL;
-        return;
-    }
-    uint64_t size =
-        in->data.bytes.size + rk_body_headers_size(in->headers) + in->group.size;
-    rk_args_add(args, body);
-    rk_args_number(args, MESSAGE_BYTES + (size + 15) / 16 * 16);
-    rk_args_number(args, in->data.bytes.size);
-    rk_args_number(args, in->priority < 10 ? in->priority : 9);
-    rk_args_add(args, in->group);
-    rk_args_number(args, in->delay_ms);
-    rk_args_number(args, in->deliver_at);
-    rk_args_number(args, in->ttl_ms);
-    rk_args_add(args, in->publish_id);
-    rk_args_number(args, in->unique_scope);
-    rk_args_add(args, in->unique_key);
-}
-
-static void publish(struct rk_ask *call)
-{
-    const struct rk_request *request = &call->request;
-    struct rk_args args;
-    struct id_head head;
-    if (request->message_count == 0) {
-        rk_ask_fail(call, RK_EINVAL, "messages", "there is nothing to publish");
-        return;
-    }
-    rk_args_begin(&args, call, "publish", 12 + request->message_count * EACH_ARGS);
-    add_made(&args, call, call->topic);
-    add_id_head(&args, call->topic, &head);
-    if (RK_HAS(request, FENCE))
-        rk_args_number(&args, request->fence);
-    else
-        rk_args_text(&args, "");
-    rk_args_text(&args, RK_HAS(request, FENCE_NAME) ? "1" : "0");
-    rk_args_add(&args, request->fence_name);
-    rk_args_number(&args, FENCE_IDLE_MS);
-    rk_args_text(&args, call->begins != 0 ? "1" : "0");
-    rk_args_number(&args, head.bits);
-    rk_args_number(&args, head.bit_count);
-    for (uint32_t i = 0; i < request->message_count; i++)
-        add_message(&args, &request->messages[i]);
-    rk_args_eval(&args, call, RK_SCRIPT_PUBLISH, NULL, published);
-}
-
 static void ruled(struct rk_ask *call, const struct redisReply *reply)
 {
     bool needs_listing;
     if (!rk_script_ok(call, reply, &needs_listing)) {
-        if (needs_listing) list_first(call);
+        if (needs_listing) rk_topic_list_first(call);
         return;
     }
     struct rk_reply out;
     memset(&out, 0, sizeof(out));
     rk_topic_changed(call->store, call->topic);
-    if (call->request.op == RK_OP_QUEUE_REDRIVE)
+    if (call->request.op == RK_OP_QUEUE_REDRIVE && is_near(&call->request))
         rk_topic_changed(call->store, made_topic(call));
     out.ok = true;
     out.count = rk_answer_number(reply, 3);
@@ -306,42 +204,39 @@ static void add_message_id(struct rk_args *args, struct rk_slice text)
 static void rule(struct rk_ask *call)
 {
     const struct rk_request *request = &call->request;
-    const struct rk_store_topic *made = made_topic(call);
     struct rk_args args;
-    if (made == NULL) {
-        rk_ask_fail(call, RK_ENOMEM, NULL, "out of memory");
-        return;
-    }
-    rk_args_begin(&args, call, rk_op_info(request->op)->verb, 5 + 18 + request->ids.count);
-    add_made(&args, call, made);
+    rk_args_begin(&args, call, rk_op_info(request->op)->verb, 5 + 2 * SETTINGS_MAX);
+    rk_args_made(&args, call, call->topic);
     rk_args_text(&args, request->dead ? "1" : "0");
-    rk_args_number(&args, request->limit != 0 ? request->limit : RK_BATCH_MAX);
+    rk_args_text(&args, "0");
     if (request->op == RK_OP_QUEUE_CONFIGURE) add_settings(&args, request);
-    for (uint32_t i = 0; i < request->ids.count; i++)
-        add_message_id(&args, request->ids.items[i]);
-    rk_args_eval(&args, call, RK_SCRIPT_ADMIN,
-                 request->op == RK_OP_QUEUE_REDRIVE ? made : NULL, ruled);
+    rk_args_eval(&args, call, RK_SCRIPT_ADMIN, NULL, ruled);
 }
 
 static void redrive(struct rk_ask *call)
 {
     const struct rk_request *request = &call->request;
-    struct rk_slice base = rk_topic_base(request->topic);
-    struct rk_slice to = request->to.size != 0 ? request->to : base;
-    struct rk_slice tag = rk_topic_tag(base);
-    /* Told apart by their tags, not by what slot those give: what may go where must not
-     * hang on a hash. */
-    bool is_near = rk_slice_is_equal(to, base) ||
-                   (tag.size != 0 && rk_slice_is_equal(rk_topic_tag(to), tag)) ||
-                   (tag.size != 0 && rk_slice_is_equal(to, tag)) ||
-                   (tag.size == 0 && rk_slice_is_equal(rk_topic_tag(to), base));
-    if (rk_topic_base(to).size != to.size)
+    const struct rk_store_topic *to = made_topic(call);
+    const char *flags = request->to.size == 0 ? ""
+                        : is_near(request)    ? "named"
+                                              : "named far";
+    struct rk_args args;
+    if (to == NULL) {
+        rk_ask_fail(call, RK_ENOMEM, NULL, "out of memory");
+        return;
+    }
+    if (to->is_dead) {
         rk_ask_fail(call, RK_ERANGE, "to", "dead letters cannot go to dead letters");
-    else if (!is_near)
-        rk_ask_fail(call, RK_ERANGE, "to",
-                    "dead letters go to topics of the same {tag} only");
-    else
-        rule(call);
+        return;
+    }
+    rk_args_begin(&args, call, "redrive", 5 + request->ids.count);
+    rk_args_made(&args, call, to);
+    rk_args_text(&args, flags);
+    rk_args_number(&args, request->limit != 0 ? request->limit : RK_BATCH_MAX);
+    for (uint32_t i = 0; i < request->ids.count; i++)
+        add_message_id(&args, request->ids.items[i]);
+    rk_args_eval(&args, call, RK_SCRIPT_REDRIVE, is_near(request) ? to : call->topic,
+                 ruled);
 }
 
 static void shown(struct rk_ask *call, const struct redisReply *reply)
@@ -389,21 +284,25 @@ static void peeked(struct rk_ask *call, const struct redisReply *reply)
         rk_ask_unreadable(call, status);
         return;
     }
-    if (rk_answer_number(reply, 3) != 0 && count != 0)
-        out.after = out.messages[count - 1].message_id;
+    if (reply->elements > 3) out.after = rk_answer_text(reply->element[3]);
     rk_ask_answer(call, &out);
 }
 
 static void peek(struct rk_ask *call)
 {
+    static const char *const states[] = {[RK_STATE_ANY] = "",
+                                         [RK_STATE_READY] = "R",
+                                         [RK_STATE_DELAYED] = "D",
+                                         [RK_STATE_IN_FLIGHT] = "F"};
     const struct rk_request *request = &call->request;
     struct rk_args args;
-    rk_args_begin(&args, call, "peek", 5);
+    rk_args_begin(&args, call, "peek", 6);
     rk_args_text(&args, request->dead ? "1" : "0");
     add_message_id(&args, request->id);
     add_message_id(&args, request->after);
     rk_args_number(&args, request->limit != 0 ? request->limit : 100);
     rk_args_number(&args, RK_CONSUME_BYTES_MAX);
+    rk_args_text(&args, states[request->state]);
     rk_args_eval(&args, call, RK_SCRIPT_READ, NULL, peeked);
 }
 
@@ -413,7 +312,7 @@ typedef void handler(struct rk_ask *call);
 static handler *handler_of(enum rk_op op)
 {
     static handler *const handlers[RK_OP_MAX] = {
-        [RK_OP_QUEUE_PUBLISH] = publish,
+        [RK_OP_QUEUE_PUBLISH] = rk_publish_start,
         [RK_OP_QUEUE_CONSUME] = rk_consume_start,
         [RK_OP_QUEUE_REDRIVE] = redrive,
         [RK_OP_QUEUE_PEEK] = peek,
@@ -425,6 +324,12 @@ static handler *handler_of(enum rk_op op)
         [RK_OP_QUEUE_TABLE] = rk_walk_start,
         [RK_OP_QUEUE_FIND] = rk_figures_start,
         [RK_OP_QUEUE_TOP] = rk_figures_start,
+        [RK_OP_QUEUE_OUTBOX] = rk_outbox_page_start,
+        [RK_OP_ROUTES] = rk_routes_start,
+        [RK_OP_OUTBOX_LIST] = rk_outbox_list_start,
+        [RK_OP_OUTBOX_READ] = rk_outbox_read_start,
+        [RK_OP_OUTBOX_TRIM] = rk_outbox_trim_start,
+        [RK_OP_DELIVER] = rk_publish_start,
     };
     enum rk_on_redis support = rk_op_info(op)->redis;
     if (support == RK_ON_REDIS_TOPIC_SCRIPT) return rule;

@@ -38,6 +38,11 @@ void rk_figures_told(struct rk_ask *call, const struct redisReply *reply)
     for (size_t i = LINE_FIRST; i <= LINE_LAST; i++)
         rk_buf_printf(line, " %" PRIu64, rk_answer_number(reply, i));
     rk_buf_printf(line, " %" PRIu64, rk_answer_number(reply, RK_INFO_SINCE));
+    if (rk_answer_number(reply, RK_INFO_OUTBOX) +
+            rk_answer_number(reply, RK_INFO_OUTBOX + 2) !=
+        0)
+        for (size_t i = RK_INFO_OUTBOX; i <= RK_INFO_OUTBOX + 2; i++)
+            rk_buf_printf(line, " %" PRIu64, rk_answer_number(reply, i));
     if (!line->is_failed) line_add(store, call->topic->name, rk_buf_slice(line));
 }
 
@@ -49,6 +54,17 @@ static void numbered(struct rk_ask *job, const struct redisReply *reply)
     rk_ask_answer(job, &(struct rk_reply){.status = RK_OK});
 }
 
+/* A failover can lose an entry of the watch list but keep the topic's outbox. */
+static void swept(struct rk_ask *job, const struct redisReply *reply)
+{
+    struct rk_topic_line line;
+    rk_stats_read(reply, &line);
+    if (line.stats.outbox != 0 ||
+        (line.stats.dead_topic.size != 0 && line.stats.in_flight != 0))
+        rk_watch_repair(job->store, job->topic->name);
+    numbered(job, reply);
+}
+
 static void asked(struct rk_ask *job, const struct rk_reply *reply)
 {
     struct rk_store *store = job->store;
@@ -58,14 +74,14 @@ static void asked(struct rk_ask *job, const struct rk_reply *reply)
     go_on(store);
 }
 
-bool rk_topic_note(struct rk_store *store, struct rk_slice name)
+bool rk_topic_note(struct rk_store *store, struct rk_slice name, bool is_sweep)
 {
     struct rk_args args;
     struct rk_ask *job = rk_topic_job(store, name, asked);
     if (job == NULL) return false;
     store->queues->noting.asking++;
     rk_args_begin(&args, job, "numbers", 0);
-    rk_args_eval(&args, job, RK_SCRIPT_READ, NULL, numbered);
+    rk_args_eval(&args, job, RK_SCRIPT_READ, NULL, is_sweep ? swept : numbered);
     return true;
 }
 
@@ -139,7 +155,7 @@ static void take_changed(struct rk_store *store)
         struct rk_store_topic *topic =
             RK_CONTAINER(noting->changed.next, struct rk_store_topic, changed);
         rk_list_remove(&topic->changed);
-        if (!rk_topic_note(store, topic->name)) break;
+        if (!rk_topic_note(store, topic->name, false)) break;
     }
     serve_wanted(noting);
     noting->asking--;

@@ -132,15 +132,22 @@ static void settle(struct rk_ask *call)
     const struct rk_request *request = &call->request;
     struct settling *settling = call->gathered;
     struct rk_args args;
-    rk_args_begin(&args, call, rk_op_info(request->op)->verb, 6 + 2 * settling->count);
+    uint32_t follow_ups = request->message_count;
+    rk_args_begin(&args, call, rk_op_info(request->op)->verb,
+                  6 + follow_ups * (RK_MESSAGE_ARGS + 1) + 2 * settling->count);
     if (request->op == RK_OP_QUEUE_NACK && RK_HAS(request, DELAY_MS))
         rk_args_number(&args, request->delay_ms);
     else
         rk_args_text(&args, "");
     rk_args_text(&args, request->dead ? "1" : "0");
-    rk_args_number(&args, request->visibility_ms);
+    rk_args_number(&args,
+                   request->op == RK_OP_QUEUE_ACK ? follow_ups : request->visibility_ms);
     rk_args_add(&args, request->reason);
     add_value(&args, &request->value);
+    for (uint32_t i = 0; i < follow_ups; i++) {
+        rk_args_message(&args, &request->messages[i]);
+        rk_args_add(&args, request->messages[i].topic);
+    }
     for (uint32_t i = 0; i < settling->count; i++)
         if (settling->lines[i].topic != 0) add_line(&args, &settling->lines[i]);
     if (request->scope.count > 0) add_scope(&args, request->scope);

@@ -3,6 +3,7 @@
 #define RK_REDIS_QUEUES_INTERNAL_H
 
 #include "api/delivery_id.h"
+#include "api/outbox.h"
 #include "base/slot.h"
 #include "redis/queues/store_internal.h"
 
@@ -13,8 +14,10 @@ enum {
     RK_NUMBER_BITS = 40,            /* of a message's number within its topic */
     RK_AWAIT_MS = 30000,            /* Redis knows so long that a topic is waited for, */
     RK_AWAIT_AGAIN_MS = 10000,      /* and is told again after this */
-    RK_INFO_SINCE = 23, /* of an answer to queue.info: since when the oldest waits */
-    RK_INFO_KEEP = 24,  /* likewise: keep_ms */
+    RK_INFO_SINCE = 23,   /* of an answer to queue.info: since when the oldest waits */
+    RK_INFO_KEEP = 24,    /* likewise: keep_ms */
+    RK_INFO_OUTBOX = 25,  /* likewise: outbox, outbox_bytes, unrouted and so on */
+    RK_MESSAGE_ARGS = 12, /* of a message in a script's arguments */
     RK_FIGURES_KEYS = 6,
     RK_FIGURES_MOST = 100,     /* topics for /metrics, until it says how many */
     RK_FIGURES_LOOK_MS = 5000, /* between two looks at what is due in them */
@@ -77,6 +80,14 @@ struct rk_figures_kept {
     bool is_asked;
 };
 
+/* A pass over the watch list: see queues_watch.c. */
+struct rk_watching {
+    struct rk_slice keys[2];
+    struct rk_buf from; /* where the next page begins, as a range; empty: at the start */
+    uint64_t next_ms;   /* when the next pass starts */
+    uint32_t open;      /* calls in progress */
+};
+
 struct rk_queue_store {
     struct rk_map topics;
     struct rk_map numbers;
@@ -87,6 +98,7 @@ struct rk_queue_store {
     struct rk_slice figures_keys[RK_FIGURES_KEYS];
     struct rk_buf keys; /* where those stand */
     struct rk_noting noting;
+    struct rk_watching watching;
     struct rk_figures_kept kept;
     uint64_t sweep_ms;
     uint32_t sweep_page;
@@ -132,6 +144,47 @@ void rk_args_eval(struct rk_args *args, struct rk_ask *call, enum rk_store_scrip
 void rk_topic_list(struct rk_ask *call, struct rk_slice name, rk_ask_heard *answered);
 /* The number in the answer to that; 0: the call was answered with why there is none. */
 uint64_t rk_topic_listed(struct rk_ask *call, const struct redisReply *reply);
+/* The response has status 1: lists the topic that the call creates, and runs it again. */
+void rk_topic_list_first(struct rk_ask *call);
+/* Adds the name, number and history of a topic that the script may have to create. */
+void rk_args_made(struct rk_args *args, const struct rk_ask *call,
+                  const struct rk_store_topic *topic);
+
+/* --- queues_publish.c */
+
+void rk_publish_start(struct rk_ask *call); /* queue.publish, internal.deliver */
+void rk_args_message(struct rk_args *args, const struct rk_message_in *in);
+
+/* --- queues_outbox.c */
+
+void rk_routes_start(struct rk_ask *call);
+void rk_outbox_read_start(struct rk_ask *call);
+void rk_outbox_trim_start(struct rk_ask *call);
+void rk_outbox_page_start(struct rk_ask *call); /* queue.outbox */
+/* Parses an entry of queue_outbox.lua. The origin's source and seq are not part of it. The
+ * result borrows from bytes and the arena. RK_EPROTO, RK_ENOMEM. */
+RK_MUST_CHECK enum rk_status rk_outbox_entry_parse(struct rk_message_in *out,
+                                                   struct rk_slice bytes,
+                                                   struct rk_arena *arena);
+/* Wakes the relay, if it runs on this node. */
+void rk_outbox_wake(struct rk_store *store, struct rk_slice topic, struct rk_slice to);
+/* A message on the wake channel that starts with NUL. */
+void rk_outbox_announced(struct rk_store *store, struct rk_slice payload);
+
+/* --- queues_outbox_list.c */
+
+void rk_outbox_list_start(struct rk_ask *call);
+
+/* --- queues_watch.c */
+
+/* The response has status 3: adds its topic to the watch list, and runs the call again. */
+void rk_watch_first(struct rk_ask *call, const struct redisReply *reply);
+/* Adds the topic to the list in the background, in case Redis has lost it there. */
+void rk_watch_repair(struct rk_store *store, struct rk_slice name);
+/* Reads names and tokens, starting at a range such as "-", "(name" or "[name". */
+void rk_watch_page(struct rk_ask *call, struct rk_slice from, uint32_t limit,
+                   rk_ask_heard *answered);
+void rk_watch_tick(struct rk_store *store, uint64_t now);
 
 /* --- queues_consume.c */
 
@@ -171,7 +224,7 @@ void rk_topic_changed(struct rk_store *store, struct rk_store_topic *topic);
 /* An answer to queue.info: the numbers in it are noted, too. */
 void rk_figures_told(struct rk_ask *call, const struct redisReply *reply);
 /* Carries out what is due in the topic and notes its numbers. False: no memory. */
-bool rk_topic_note(struct rk_store *store, struct rk_slice name);
+bool rk_topic_note(struct rk_store *store, struct rk_slice name, bool is_sweep);
 /* queue.top, queue.find, queue.stats of all: once what this node changed is noted. */
 void rk_figures_start(struct rk_ask *call);
 void rk_figures_eval(struct rk_ask *call, const struct rk_slice *args, uint32_t arg_count,
@@ -195,7 +248,12 @@ uint64_t rk_answer_number(const struct redisReply *reply, size_t at);
 struct rk_slice rk_answer_text(const struct redisReply *reply);
 /* The body of a message as Redis keeps it, and back. */
 void rk_body_encode(struct rk_buf *out, const struct rk_message_in *in);
-uint64_t rk_body_headers_size(struct rk_headers headers);
+/* The result borrows from bytes and the arena. RK_EPROTO, RK_ENOMEM. */
+RK_MUST_CHECK enum rk_status rk_body_decode(struct rk_value *data,
+                                            struct rk_headers *headers,
+                                            struct rk_slice bytes, struct rk_arena *arena);
+/* What a message counts toward bytes_max, as in core/state. */
+uint64_t rk_message_in_cost(const struct rk_message_in *in);
 /* From one of a consume or peek. RK_EPROTO: not what the scripts write. */
 RK_MUST_CHECK enum rk_status rk_message_read(struct rk_store *store,
                                              const struct redisReply *line,

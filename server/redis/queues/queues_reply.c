@@ -50,6 +50,8 @@ bool rk_script_ok(struct rk_ask *call, const struct redisReply *reply, bool *nee
         *needs_listing = true;
     else if (status == 2)
         rk_ask_again(call);
+    else if (status == 3 && reply->elements == 5)
+        rk_watch_first(call, reply);
     else
         refused(call, reply, status);
     return false;
@@ -79,7 +81,7 @@ static uint64_t varint_size(uint64_t value)
     return size;
 }
 
-uint64_t rk_body_headers_size(struct rk_headers headers)
+static uint64_t headers_size(struct rk_headers headers)
 {
     if (headers.count == 0) return 0;
     uint64_t size = varint_size(headers.count);
@@ -89,24 +91,31 @@ uint64_t rk_body_headers_size(struct rk_headers headers)
     return size;
 }
 
-static enum rk_status body_decode(struct rk_store *store, struct rk_slice bytes,
-                                  struct rk_delivery_out *out)
+uint64_t rk_message_in_cost(const struct rk_message_in *in)
+{
+    enum { MESSAGE_BYTES = 320 };
+    uint64_t size =
+        in->data.bytes.size + headers_size(in->headers) + in->group.size + in->tenant.size;
+    return MESSAGE_BYTES + (size + 15) / 16 * 16;
+}
+
+enum rk_status rk_body_decode(struct rk_value *data, struct rk_headers *headers,
+                              struct rk_slice bytes, struct rk_arena *arena)
 {
     struct rk_reader reader;
     rk_reader_init(&reader, bytes);
-    out->message.encoding = rk_read_u8(&reader);
-    out->message.bytes = rk_read_blob(&reader);
-    if (out->message.encoding > RK_ENCODING_RAW) return RK_EPROTO;
+    data->encoding = rk_read_u8(&reader);
+    data->bytes = rk_read_blob(&reader);
+    if (data->encoding > RK_ENCODING_RAW) return RK_EPROTO;
     if (rk_reader_left(&reader) == 0) return rk_reader_check(&reader, true);
     uint64_t count = rk_read_varint(&reader);
     if (count > bytes.size) return RK_EPROTO;
-    out->headers.items =
-        rk_arena_calloc(&store->replies, count + 1, sizeof(*out->headers.items));
-    if (out->headers.items == NULL) return RK_ENOMEM;
-    out->headers.count = (uint32_t)count;
+    headers->items = rk_arena_calloc(arena, count + 1, sizeof(*headers->items));
+    if (headers->items == NULL) return RK_ENOMEM;
+    headers->count = (uint32_t)count;
     for (uint64_t i = 0; i < count; i++) {
-        out->headers.items[i].name = rk_read_blob(&reader);
-        out->headers.items[i].value = rk_read_blob(&reader);
+        headers->items[i].name = rk_read_blob(&reader);
+        headers->items[i].value = rk_read_blob(&reader);
     }
     return rk_reader_check(&reader, true);
 }
@@ -131,10 +140,15 @@ enum rk_status rk_message_read(struct rk_store *store, const struct redisReply *
         .priority = (uint8_t)rk_answer_number(line, 2),
         .group = rk_answer_text(line->element[3]),
     };
-    if (line->elements > 5)
-        out->state = state_text(rk_answer_text(line->element[5]), is_dead);
+    if (line->elements > 5) out->tenant = rk_answer_text(line->element[5]);
+    if (line->elements > 6) {
+        out->state = state_text(rk_answer_text(line->element[6]), is_dead);
+        out->published_at = rk_answer_number(line, 7);
+        out->due_at = rk_answer_number(line, 8);
+    }
     out->id = out->message_id;
-    enum rk_status status = body_decode(store, rk_answer_text(line->element[4]), out);
+    enum rk_status status = rk_body_decode(
+        &out->message, &out->headers, rk_answer_text(line->element[4]), &store->replies);
     if (status == RK_OK) status = rk_delivery_id_parse(&id, out->message_id);
     if (status != RK_OK || !is_delivery) return status;
     id.attempt = out->attempt;
@@ -176,12 +190,24 @@ void rk_stats_read(const struct redisReply *reply, struct rk_topic_line *out)
         &stats->ttl_ms,
         &stats->messages_max,
         &stats->bytes_max,
+        [RK_INFO_OUTBOX - 3] = &stats->outbox,
+        &stats->outbox_bytes,
+        &stats->unrouted,
+        &stats->subscriptions,
+        &stats->tenants,
+        &stats->in_flight_max,
+        &stats->rate_max,
+        &stats->tenant_in_flight_max,
+        &stats->tenant_rate_max,
     };
+    enum { DEAD_TOPIC = 3 + sizeof(fields) / sizeof(fields[0]) };
     uint64_t now_ms = rk_answer_number(reply, 1) / 1000;
     uint64_t since_ms = rk_answer_number(reply, RK_INFO_SINCE);
     memset(stats, 0, sizeof(*stats));
     for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++)
         if (fields[i] != NULL) *fields[i] = rk_answer_number(reply, 3 + i);
+    if (reply->elements > DEAD_TOPIC)
+        stats->dead_topic = rk_answer_text(reply->element[DEAD_TOPIC]);
     stats->paused = rk_answer_number(reply, 13) != 0;
     out->oldest_ms = since_ms != 0 && since_ms < now_ms ? now_ms - since_ms : 0;
 }

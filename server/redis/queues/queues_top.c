@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 enum { FIND_LOOKS = 2000, /* names in one call: about a millisecond of Redis */ SUMS = 11 };
+enum { LINE = 13, MORE = 3 /* numbers that follow either, unless they are 0 */ };
 
 /* --- lines --------------------------------------------------------------------------- */
 
@@ -26,7 +27,8 @@ static uint32_t numbers_read(const struct redisReply *reply, size_t at, uint64_t
 }
 
 /* A topic's line and the line of sums have their counters in the same places. */
-static struct rk_topic_stats stats_of(const uint64_t numbers[SUMS])
+static struct rk_topic_stats stats_of(const uint64_t numbers[SUMS],
+                                      const uint64_t more[MORE])
 {
     return (struct rk_topic_stats){
         .ready = numbers[1],
@@ -39,16 +41,19 @@ static struct rk_topic_stats stats_of(const uint64_t numbers[SUMS])
         .acked = numbers[8],
         .failed = numbers[9],
         .expired = numbers[10],
+        .outbox = more[0],
+        .outbox_bytes = more[1],
+        .unrouted = more[2],
     };
 }
 
 bool rk_figures_line(const struct redisReply *reply, size_t at, struct rk_topic_line *out)
 {
-    uint64_t numbers[13];
+    uint64_t numbers[LINE + MORE] = {0};
     uint64_t now_ms = rk_answer_number(reply, 0) / 1000;
     memset(out, 0, sizeof(*out));
-    if (numbers_read(reply, at, numbers, 13) != 13) return false;
-    out->stats = stats_of(numbers);
+    if (numbers_read(reply, at, numbers, LINE + MORE) < LINE) return false;
+    out->stats = stats_of(numbers, numbers + LINE);
     out->stats.paused = numbers[11] != 0;
     if (numbers[12] != 0 && numbers[12] < now_ms) out->oldest_ms = now_ms - numbers[12];
     return true;
@@ -56,10 +61,10 @@ bool rk_figures_line(const struct redisReply *reply, size_t at, struct rk_topic_
 
 uint64_t rk_figures_sums(const struct redisReply *reply, struct rk_topic_stats *out)
 {
-    uint64_t sums[SUMS];
+    uint64_t sums[SUMS + MORE] = {0};
     memset(out, 0, sizeof(*out));
-    if (numbers_read(reply, 2, sums, SUMS) != SUMS) return 0;
-    *out = stats_of(sums);
+    if (numbers_read(reply, 2, sums, SUMS + MORE) < SUMS) return 0;
+    *out = stats_of(sums, sums + SUMS);
     return sums[0];
 }
 

@@ -155,6 +155,10 @@ static bool looks_before(const struct rk_heap_node *a, const struct rk_heap_node
 static void on_wake(void *context, struct rk_slice payload)
 {
     struct rk_store *store = context;
+    if (payload.size != 0 && payload.data[0] == '\0') {
+        rk_outbox_announced(store, payload);
+        return;
+    }
     struct rk_store_topic *topic = topic_of_key(store->queues, payload);
     if (topic == NULL) return;
     if (topic->listened_ms > rk_store_now())
@@ -200,9 +204,16 @@ static void on_wake_state(void *context, bool is_up)
 static enum rk_status keys_make(struct rk_store *store)
 {
     struct rk_queue_store *queues = store->queues;
-    static const char *const ends[] = {
-        "q:wake",           "{q:topics}",      "{q:topics}:numbers", "{q:topics}:names",
-        "{q:topics}:lines", "{q:topics}:size", "{q:topics}:traffic", "{q:topics}:none"};
+    static const char *const ends[] = {"q:wake",
+                                       "{q:topics}",
+                                       "{q:topics}:numbers",
+                                       "{q:topics}:names",
+                                       "{q:topics}:lines",
+                                       "{q:topics}:size",
+                                       "{q:topics}:traffic",
+                                       "{q:topics}:none",
+                                       "{q:topics}:watched",
+                                       "{q:topics}:watched:names"};
     enum { ENDS = sizeof(ends) / sizeof(ends[0]) };
     size_t at[ENDS + 1] = {0};
     for (int i = 0; i < ENDS; i++) {
@@ -220,6 +231,7 @@ static enum rk_status keys_make(struct rk_store *store)
     const struct rk_slice figures[RK_FIGURES_KEYS] = {keys[4], keys[5], keys[6],
                                                       keys[1], keys[3], keys[7]};
     memcpy(queues->figures_keys, figures, sizeof(figures));
+    memcpy(queues->watching.keys, keys + 8, sizeof(queues->watching.keys));
     return RK_OK;
 }
 
@@ -233,6 +245,7 @@ enum rk_status rk_queues_open(struct rk_store *store)
     rk_heap_init(&queues->looks, looks_before);
     rk_buf_init(&queues->keys);
     rk_buf_init(&queues->sweep_after);
+    rk_buf_init(&queues->watching.from);
     enum rk_status status = rk_figures_open(store);
     if (status == RK_OK) status = keys_make(store);
     if (status != RK_OK) return status;
@@ -259,6 +272,7 @@ void rk_queues_close(struct rk_store *store)
     rk_heap_fini(&queues->looks);
     rk_buf_fini(&queues->keys);
     rk_buf_fini(&queues->sweep_after);
+    rk_buf_fini(&queues->watching.from);
     rk_figures_close(store);
     rk_free(queues);
     store->queues = NULL;
@@ -293,5 +307,6 @@ uint64_t rk_queues_tick(struct rk_store *store, uint64_t now)
         rk_sweep(store, now);
     }
     rk_figures_tick(store, now);
+    rk_watch_tick(store, now);
     return next_ms;
 }

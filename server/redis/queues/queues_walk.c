@@ -60,6 +60,7 @@ static void part_done(struct rk_ask *whole, struct rk_ask *part,
         walk->listed[part->part].message_count =
             stats->ready + stats->delayed + stats->in_flight;
         walk->lines[part->part] = reply->topics[0];
+        walk->lines[part->part].stats.dead_topic = RK_SLICE_EMPTY; /* lent, and not shown */
         walk->lines[part->part].name = walk->listed[part->part].name;
     } else if (reply->status != RK_ENOENT && !whole->has_failed) {
         walk->failure = *reply;
@@ -211,7 +212,7 @@ static void sweep_ended(struct rk_ask *job, const struct rk_reply *reply)
 static void sweep_topic(struct rk_store *store, struct rk_slice name)
 {
     if (store->io.leads(store->io.context, rk_slot_of_topic(name)) &&
-        rk_topic_note(store, name))
+        rk_topic_note(store, name, true))
         store->stats.swept++;
 }
 

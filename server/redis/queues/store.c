@@ -23,6 +23,10 @@ extern const uint32_t rk_lua_clock_size, rk_lua_store_meta_size, rk_lua_store_to
 extern const uint32_t rk_lua_queue_publish_size, rk_lua_queue_consume_size;
 extern const uint32_t rk_lua_queue_settle_size, rk_lua_queue_admin_size;
 extern const uint32_t rk_lua_queue_read_size, rk_lua_figures_size;
+extern const char rk_lua_queue_deliver[], rk_lua_queue_relay[], rk_lua_queue_redrive[];
+extern const char rk_lua_watch[];
+extern const uint32_t rk_lua_queue_deliver_size, rk_lua_queue_relay_size;
+extern const uint32_t rk_lua_queue_redrive_size, rk_lua_watch_size;
 
 struct embedded {
     const char *name;
@@ -44,6 +48,12 @@ static const struct embedded embedded[RK_SCRIPT_COUNT] = {
     [RK_SCRIPT_ADMIN] = {"queue_admin", rk_lua_queue_admin, &rk_lua_queue_admin_size, true},
     [RK_SCRIPT_READ] = {"queue_read", rk_lua_queue_read, &rk_lua_queue_read_size, true},
     [RK_SCRIPT_FIGURES] = {"figures", rk_lua_figures, &rk_lua_figures_size, true},
+    [RK_SCRIPT_DELIVER] = {"queue_deliver", rk_lua_queue_deliver,
+                           &rk_lua_queue_deliver_size, true},
+    [RK_SCRIPT_RELAY] = {"queue_relay", rk_lua_queue_relay, &rk_lua_queue_relay_size, true},
+    [RK_SCRIPT_REDRIVE] = {"queue_redrive", rk_lua_queue_redrive,
+                           &rk_lua_queue_redrive_size, true},
+    [RK_SCRIPT_WATCH] = {"watch", rk_lua_watch, &rk_lua_watch_size, false},
 };
 
 uint64_t rk_store_now(void)

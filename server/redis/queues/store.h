@@ -26,7 +26,7 @@ enum {
 #define RK_STORE_UNFINISHED "(migration not finished)"
 
 /* Called from the loop. No function of this header may be called within, but
- * rk_store_call and rk_store_drop within reply. */
+ * rk_store_call and rk_store_drop within reply and outbox. */
 struct rk_store_io {
     void *context;
     /* The answer to a call, which rk_store_call may give before it returns; lent. Each call
@@ -40,6 +40,12 @@ struct rk_store_io {
     bool (*leads)(void *context, uint32_t slot);
     /* A topic that is listened for has something to consume. May be NULL. */
     void (*ready)(void *context, struct rk_slice topic);
+    /* The group of a slot, for internal.outbox_list. */
+    uint32_t (*group_of)(void *context, uint32_t slot);
+    /* An outbox of a topic whose slot this node leads has entries. Called when it gets its
+     * first entry, when a trim leaves entries, and about once per second while it has any.
+     * The names are lent. May be NULL. */
+    void (*outbox)(void *context, struct rk_slice topic, struct rk_slice to);
 };
 
 struct rk_store_options {

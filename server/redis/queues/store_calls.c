@@ -89,6 +89,7 @@ static struct rk_ask *ask_new(struct rk_store *store, const struct rk_request *r
     call->came_ms = rk_store_now();
     call->deadline_ms = deadline_ms;
     call->is_write = rk_op_info(request->op)->is_write;
+    call->awaits_replicas = call->is_write || request->op == RK_OP_OUTBOX_READ;
     rk_buf_init(&call->bytes);
     rk_arena_init(&call->arena);
     rk_list_push_back(&store->asks, &call->all);
@@ -229,11 +230,15 @@ static void fail_as(struct rk_ask *call, const struct rk_redis_result *result)
 static void heard(void *context, const struct rk_redis_result *result)
 {
     struct rk_ask *call = context;
-    uint32_t wait = call->is_write ? call->store->wait : 0;
+    uint32_t wait = call->awaits_replicas ? call->store->wait : 0;
     call->redis_id = 0;
     rk_arena_reset(&call->store->replies);
     if (result->status != RK_OK)
         fail_as(call, result);
+    else if (wait != 0 && !call->is_write && result->replicas < (int32_t)wait)
+        rk_ask_fail(call, RK_EUNAVAILABLE, NULL,
+                    "fewer than %" PRIu32 " Redis replicas have confirmed the outbox",
+                    wait);
     else if (wait != 0 && result->replicas < 0)
         rk_ask_fail(call, RK_EUNKNOWN, NULL,
                     "the write was applied, but the connection to Redis was lost before "
@@ -282,7 +287,8 @@ static bool ask_begin(struct rk_ask *call, rk_ask_heard *answered, struct rk_red
                                  .context = call,
                                  .deadline_ms = (uint32_t)(call->deadline_ms - now),
                                  .may_repeat = true,
-                                 .wait_replicas = call->is_write ? call->store->wait : 0};
+                                 .wait_replicas =
+                                     call->awaits_replicas ? call->store->wait : 0};
     return true;
 }
 

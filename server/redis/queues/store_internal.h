@@ -30,6 +30,10 @@ enum rk_store_script_id {
     RK_SCRIPT_ADMIN,
     RK_SCRIPT_READ,
     RK_SCRIPT_FIGURES,
+    RK_SCRIPT_DELIVER,
+    RK_SCRIPT_RELAY,
+    RK_SCRIPT_REDRIVE,
+    RK_SCRIPT_WATCH,
     RK_SCRIPT_COUNT
 };
 
@@ -61,6 +65,7 @@ struct rk_ask {
     uint8_t client_size;
     uint32_t lane; /* + 1, of a call without an id of its own */
     bool is_write;
+    bool awaits_replicas; /* a write, or a read whose result must survive a failover */
     bool is_dropped;
     bool is_sent; /* a script of it was sent at least once */
     uint64_t
@@ -85,6 +90,7 @@ struct rk_ask {
     struct rk_list parked;        /* in topic->parked */
     bool is_looking;              /* its script is one of topic->looks */
     bool was_parked;
+    uint64_t token; /* of its topic on the watch list */
 };
 
 struct rk_lane {

@@ -273,6 +273,12 @@ static bool is_led_here(void *context, uint32_t slot)
     return rk_host_leads(host, rk_host_group_of(host, slot));
 }
 
+static uint32_t group_of_slot(void *context, uint32_t slot)
+{
+    struct rk_redis_engine *engine = context;
+    return rk_host_group_of(engine->base->host, slot);
+}
+
 /* --- the engine ---------------------------------------------------------------------- */
 
 static void refuse(struct rk_engine *base, uint64_t number, enum rk_op op,
@@ -373,7 +379,7 @@ static enum rk_status open_store(struct rk_redis_engine *engine)
         .prefix = engine->url.prefix,
         .wait = engine->url.wait,
         .seed = rk_random_next(base->random),
-        .io = {engine, on_reply, on_log, cluster_of, is_led_here, on_ready},
+        .io = {engine, on_reply, on_log, cluster_of, is_led_here, on_ready, group_of_slot},
     };
     return rk_store_new(&engine->store, &options);
 }

@@ -1,0 +1,77 @@
+-- internal.deliver. The arguments are those of queue_enter.lua. Four more follow each message:
+-- source, stream, seq, and whether it is a dead letter. The response has the number of messages
+-- that were stored or dropped.
+local EACH = MESSAGE_ARGS + 4
+local WATERMARK_MS = 7 * 86400000
+
+local marks = {} -- key -> the highest seq
+
+local function mark_of(key)
+    if not marks[key] then
+        local seq, expires_at = (call('GET', key) or ''):match('^(%d+) until=(%d+)$')
+        marks[key] = seq and now < expires_at + 0 and seq + 0 or 0
+    end
+    return marks[key]
+end
+
+local function inputs_read(topic)
+    local inputs = {}
+    for at = ARGS + BEFORE, #ARGV - 1, EACH do
+        local input, origin = message_in(at), at + MESSAGE_ARGS
+        input.mark = KEYS[1] .. ':mark:' .. ARGV[origin + 2] .. ':' .. ARGV[origin + 1]
+        input.seq = ARGV[origin + 3] + 0
+        if ARGV[origin + 4] == '1' then
+            input.is_dead, input.publish_id, input.scope = true, '', '0'
+            if not topic.routed then
+                input.source = ARGV[origin + 1]
+                input.cost = cost_of(input, input.body)
+            end
+        end
+        inputs[#inputs + 1] = input
+    end
+    return inputs
+end
+
+-- Whether a full Redis has to reject the batch. Its memory may be held by outboxes, which only
+-- consumers can free. So a topic with nothing to deliver still gets one batch, and dead letters,
+-- which only change their place, always move.
+local function grows(topic, inputs)
+    if (topic.routed and topic.outbox or topic.poppable) == 0 then return false end
+    for _, input in ipairs(inputs) do
+        if input.seq > mark_of(input.mark) and not input.is_dead then return true end
+    end
+    return false
+end
+
+local function deliver(topic, inputs)
+    local count = 0
+    prepare(topic)
+    for _, input in ipairs(inputs) do
+        if input.seq > mark_of(input.mark) then
+            if topic.routed and not topic.routed.admits(input) then break end
+            local has_limit = topic.messages_max ~= 0 or topic.bytes_max ~= 0
+            if has_limit and no_room(topic, {input}, topic.routed) then break end
+            publish_one(topic, input)
+            marks[input.mark] = input.seq
+        end
+        count = count + 1
+    end
+    if topic.routed then outboxes().flush(topic) end
+    -- Also after a repeat: WAIT confirms the first attempt only if this one writes, too.
+    for key, seq in pairs(marks) do
+        call('SET', key, format('%.0f until=%.0f', seq, now + WATERMARK_MS), 'PX',
+            keep_ms(WATERMARK_MS))
+    end
+    return answer_of(count)
+end
+
+local function main()
+    local topic = topic_open(KEYS[1], ARGV[2] == '1')
+    local answer = not_ready(topic)
+    if answer then return answer end
+    local inputs = inputs_read(topic)
+    begin(grows(topic, inputs))
+    return deliver(topic_begin(), inputs)
+end
+
+return finish(main())

@@ -1,0 +1,91 @@
+-- Part of the publish and deliver scripts: copies messages to the outboxes of the matching
+-- subscriptions.
+local function fanout(topic)
+    local ONE_OF, PREFIX, EXISTS, ABSENT = 0, 1, 2, 3
+    local COPIES_MAX, SIZE_MAX = 20000, 64 * 2 ^ 20
+    local outbox, routed = outboxes(), {}
+
+    -- The subscriptions in the format of rk_routes_encode.
+    local bytes, at = call('GET', topic.base .. ':routes'), 1
+    local function number()
+        local value
+        value, at = number_read(bytes, at)
+        return value
+    end
+    local function blob()
+        local size = number()
+        at = at + size
+        return bytes:sub(at - size, at - 1)
+    end
+    local routes, has_filter = {}, false
+    blob() -- the dead_topic
+    for i = 1, number() do
+        routes[i] = {to = blob()}
+        for j = 1, number() do
+            local condition = {header = blob(), is_value = {}}
+            condition.kind = number()
+            for k = 1, number() do
+                condition[k] = blob()
+                condition.is_value[condition[k]] = true
+            end
+            routes[i][j], has_filter = condition, true
+        end
+    end
+
+    local function meets(condition, value)
+        if not value then return condition.kind == ABSENT end
+        if condition.kind == ONE_OF then return condition.is_value[value] end
+        if condition.kind ~= PREFIX then return condition.kind == EXISTS end
+        for _, prefix in ipairs(condition) do
+            if value:sub(1, #prefix) == prefix then return true end
+        end
+        return false
+    end
+
+    local function matching(values)
+        local destinations = {}
+        for _, route in ipairs(routes) do
+            local is_match = true
+            for _, condition in ipairs(route) do
+                is_match = is_match and meets(condition, values[condition.header])
+            end
+            if is_match then destinations[#destinations + 1] = route.to end
+        end
+        return destinations
+    end
+
+    local all = not has_filter and matching({})
+
+    function routed.destinations(input)
+        input.destinations = input.destinations or all
+        if not input.destinations then
+            local values, _, headers = {}, body_parts(input.body)
+            for i = #headers, 1, -1 do values[headers[i].name] = headers[i].value end
+            input.destinations = matching(values)
+        end
+        return input.destinations
+    end
+
+    local count, size = 0, 0
+
+    -- Adds a message to the batch. False: that exceeds a limit of core/api/outbox.h.
+    function routed.admits(input)
+        local _, data_at = number_read(input.body, 2)
+        count, size = count + 1, size + #input.body - data_at + 1
+        return count == 1 or (count * #routes <= COPIES_MAX and size * #routes <= SIZE_MAX)
+    end
+
+    function routed.enter(input)
+        local destinations = routed.destinations(input)
+        local copy = setmetatable({publish_id = '', is_dead = false}, {__index = input})
+        if input.ttl_ms == 0 then copy.ttl_ms = topic.ttl_ms end
+        add(topic, 'published', 1)
+        if #destinations == 0 then
+            add(topic, 'unrouted', 1)
+        else
+            outbox.append(topic, copy, destinations)
+        end
+    end
+
+    return routed
+end

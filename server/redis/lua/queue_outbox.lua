@@ -1,0 +1,110 @@
+-- Part of all topic scripts: appends messages to outboxes. core/api/outbox.h has the rules.
+--
+-- An entry is stored once under its seq, however many outboxes of the topic refer to it:
+--   :outbox:entries  seq -> the message; queues_outbox.c parses it
+--   :outbox:refs     seq -> outboxes that have it, cost, stored size, time of the append
+--   :outbox:to:<to>  the seqs of one destination
+--   :outbox:names    the destinations with entries
+--   :outbox:bytes    destination -> sum of the costs
+local outbox_module
+
+function outboxes()
+    if outbox_module then return outbox_module end
+    local outbox = {}
+    outbox_module = outbox
+
+    function outbox.key(topic, to) return topic.base .. ':outbox:to:' .. to end
+
+    -- The response that makes the node add the topic to the watch list and try again, or nil
+    -- if the topic is on it. A script checks this before it appends, or starts a timer that
+    -- can append. See queues_watch.c.
+    function outbox.unwatched(topic)
+        if topic.is_extended and topic.watched ~= 0 then return nil end
+        return {3, now_us, 0, topic.name, topic.retired or 0}
+    end
+
+    -- Whether it has entries, or can get one when a visibility timeout expires.
+    function outbox.is_active(topic)
+        return topic.outbox ~= 0 or (topic.dead_topic ~= '' and call('HLEN', topic.flight) > 0)
+    end
+
+    -- A dead-letter queue that a script created has no history of its own.
+    local function stream_of(topic)
+        local history = topic.history
+        if history == '' then history = topic_open(strip(topic.base), false).history end
+        return history ~= '' and history or '0'
+    end
+
+    function outbox.encode(input, stream)
+        local deliver_at = input.deliver_at
+        if deliver_at == 0 and input.delay_ms ~= 0 then deliver_at = now + input.delay_ms end
+        return format('%s %d %d %s %.0f %.0f %d %d %d %d ', stream, input.is_dead and 1 or 0,
+            input.priority, input.scope, deliver_at, input.ttl_ms, #input.group, #input.tenant,
+            #input.publish_id, #input.unique) ..
+            input.group .. input.tenant .. input.publish_id .. input.unique .. input.body
+    end
+
+    -- Nothing is written before outbox.flush.
+    function outbox.add(topic, seq, entry, cost, destinations)
+        local batch = topic.batch or {entries = {}, refs = {}, lanes = {}}
+        local at, member = #batch.entries, text(seq)
+        topic.batch = batch
+        batch.entries[at + 1], batch.entries[at + 2] = member, entry
+        batch.refs[at + 1] = member
+        batch.refs[at + 2] = format('%d %d %d %s', #destinations, cost, #entry, now_text)
+        for _, to in ipairs(destinations) do
+            local lane = batch.lanes[to] or {bytes = 0, size = 0}
+            batch.lanes[to] = lane
+            lane[lane.size + 1], lane[lane.size + 2] = member, member
+            lane.size, lane.bytes = lane.size + 2, lane.bytes + cost
+        end
+        add(topic, 'outbox', #destinations)
+        add(topic, 'outbox_bytes', #destinations * cost)
+    end
+
+    function outbox.append(topic, input, destinations)
+        set(topic, 'seq', math.max(topic.seq + 1, now * 1000))
+        outbox.add(topic, topic.seq, outbox.encode(input, stream_of(topic)), input.cost,
+            destinations)
+    end
+
+    -- Announces the outboxes that were empty: NUL, the topic, then NUL and a destination each.
+    function outbox.flush(topic)
+        local batch, woken = topic.batch, {'', topic.name}
+        if not batch then return end
+        topic.batch = nil
+        call('HSET', topic.base .. ':outbox:entries', unpack(batch.entries))
+        call('HSET', topic.base .. ':outbox:refs', unpack(batch.refs))
+        for to, lane in pairs(batch.lanes) do
+            call('ZADD', outbox.key(topic, to), unpack(lane))
+            if call('HINCRBY', topic.base .. ':outbox:bytes', to, text(lane.bytes)) == lane.bytes
+            then
+                call('ZADD', topic.base .. ':outbox:names', 0, to)
+                woken[#woken + 1] = to
+            end
+        end
+        if #woken > 2 and ARGV[4] ~= '' then
+            call('PUBLISH', ARGV[4], table.concat(woken, '\0'))
+        end
+    end
+
+    -- Appends a copy of a stored message, without its TTL, delay and unique key.
+    function outbox.send(topic, m, body, to, is_dead)
+        local input = {
+            body = body, priority = m.priority, group = m.group, tenant = m.tenant or '',
+            delay_ms = 0, deliver_at = 0, ttl_ms = 0, publish_id = '', scope = '0', unique = '',
+            is_dead = is_dead,
+        }
+        input.cost = cost_of(input, body)
+        outbox.append(topic, input, {to})
+    end
+
+    function outbox.send_dead_letter(topic, m)
+        local body = call('HGET', topic.base .. ':msg', m.id)
+        body = with_headers(body, {{'rukun-source', topic.name}, {'rukun-source-id', m.id}})
+        outbox.send(topic, m, body, topic.dead_topic, true)
+        outbox.flush(topic)
+    end
+
+    return outbox
+end

@@ -1,0 +1,157 @@
+-- queue.redrive. KEYS 4: the destination if it is in the same slot, else the topic itself;
+-- 5, 6: see is_as_told. ARGV after the common ones: 1 name of the destination, 2 its number or '',
+-- 3 history, 4 flags, 5 limit, then the only ids that are meant. The flags are 'far' if the
+-- destination is in another slot, and 'named' if the request has `to`.
+local function arg(i) return ARGV[ARGS + i] end
+
+local is_far, has_to = arg(4):find('far'), arg(4):find('named')
+
+-- The topic that made a message finds it where it is.
+local function settle_home(m, from, to)
+    local home = m.home ~= '' and m.home or strip(from.base)
+    if home == to.base then
+        call('HDEL', home .. ':moved', m.id)
+        m.home = ''
+    else
+        call('HSET', home .. ':moved', m.id, to.base)
+        m.home = home
+    end
+end
+
+local function revive(m, from, to)
+    detach(from, m)
+    local body = call('HGET', from.base .. ':msg', m.id)
+    call('HSET', to.base .. ':msg', m.id, body)
+    call('HDEL', from.base .. ':msg', m.id)
+    settle_home(m, from, to)
+    -- It stays a dead letter only in the topic that received it as one.
+    if m.tenant and to.base ~= strip(from.base) then
+        m.source = ''
+        m.cost = cost_of(m, body)
+    end
+    m.deliveries, m.failures, m.settled = 0, 0, 's'
+    add(to, 'order', 1)
+    m.order, m.state = to.order, 'R'
+    m.expires_at = to.ttl_ms ~= 0 and now + to.ttl_ms or 0
+    if m.expires_at ~= 0 then timer_set(to, m, m.expires_at) end
+    attach(to, m, true)
+end
+
+local function is_full(to, m)
+    return (to.messages_max ~= 0 and to.count >= to.messages_max) or
+        (to.bytes_max ~= 0 and to.bytes + m.cost > to.bytes_max)
+end
+
+-- Through the outbox of the request's topic. The message gets a new id at its destination.
+local function send(topic, from, m, to)
+    outboxes().send(topic, m, call('HGET', from.base .. ':msg', m.id), to, false)
+    remove(from, m)
+end
+
+-- Each of these moves a message, or returns false if its destination is full.
+local function movers(topic, from, to)
+    local function move_dead(m)
+        if to and is_full(to, m) then return false end
+        if to then revive(m, from, to) else send(topic, from, m, arg(1)) end
+        return true
+    end
+    local function move_letter(m)
+        send(topic, topic, m, has_to and arg(1) or m.source)
+        return true
+    end
+    return move_dead, move_letter
+end
+
+-- Oldest first, skipping those in flight. Returns the count, and whether the destination is full.
+local function redrive(from, index, limit, move_one)
+    local count, after = 0, 0
+    while count < limit do
+        local ids = call('ZRANGEBYSCORE', from.base .. index, '(' .. text(after), '+inf',
+            'LIMIT', 0, 100)
+        if #ids == 0 then break end
+        for _, id in ipairs(ids) do
+            local m = message_load(from, id)
+            after = m.order
+            if count >= limit then break end
+            if m.state ~= 'F' then
+                if not move_one(m) then return count, true end
+                count = count + 1
+            end
+        end
+    end
+    return count, false
+end
+
+local function redrive_all(topic, from, to)
+    local move_dead, move_letter = movers(topic, from, to)
+    local limit, count, is_stopped = tonumber(arg(5)), 0, false
+    if from then count, is_stopped = redrive(from, ':order', limit, move_dead) end
+    if is_stopped or topic.is_dead then return count end
+    return count + redrive(topic, ':letters', limit - count, move_letter)
+end
+
+-- Only those that are named: dead letters, and delayed messages of their topic, which become
+-- ready at once.
+local function redrive_named(topic, base, from, to)
+    local move_dead, move_letter = movers(topic, from, to)
+    local count = 0
+    for i = ARGS + 6, #ARGV do
+        local dead = from and message_load(from, ARGV[i])
+        local m = not dead and message_load(base, ARGV[i])
+        local is_moved = dead and dead.state ~= 'F' and move_dead(dead)
+        if m and m.state ~= 'F' and (m.source or '') ~= '' and topic == base then
+            is_moved = move_letter(m)
+        elseif m and m.state == 'D' then
+            make_ready(base, m)
+            is_moved = true
+        end
+        if is_moved then count = count + 1 end
+    end
+    return count
+end
+
+-- The destination of direct moves, or nil if they go through the outbox. Or nil and a response.
+local function destination()
+    local to = not is_far and topic_open(KEYS[4], false)
+    if not to or (to.is_extended and to.subscriptions ~= 0) then return nil end
+    if not to.is_absent then
+        due_move(to)
+        return to
+    end
+    local answer = not_yet(5)
+    if answer then return nil, answer end
+    topic_create(to, arg(1), tonumber(arg(2)))
+    set(to, 'history', arg(3))
+    return to
+end
+
+local function run(topic)
+    local base, is_named = topic_open(strip(KEYS[1]), false), #ARGV > ARGS + 5
+    local from, to, answer = topic, nil, nil
+    if not topic.is_dead then from = not topic.is_absent and topic_dead(topic) or nil end
+    if from and from.is_absent then from = nil end
+    if not from and base.is_absent then return refuse(-4, 'topic', 'there is no such topic') end
+    if from or is_named then to, answer = destination() end
+    local has_letters = topic.is_extended and not topic.is_dead and
+        call('EXISTS', topic.base .. ':letters') == 1
+    if not answer and (has_letters or (from and from.count > 0 and not to)) then
+        answer = outboxes().unwatched(topic)
+    end
+    if answer then return answer end
+    local count = is_named and redrive_named(topic, base, from, to) or redrive_all(topic, from, to)
+    if topic.batch then outboxes().flush(topic) end
+    return answer_of(count)
+end
+
+local function main()
+    local answer = repeated_answer()
+    if answer then return answer end
+    begin()
+    forget()
+    answer = run(topic_begin())
+    if answer[1] <= 0 then return remember(answer) end
+    forget(true)
+    return answer
+end
+
+return finish(main())

@@ -1,0 +1,220 @@
+/* The operations on the routes and outboxes of one topic. See lua/queue_relay.lua. */
+#include "redis/queues/queues_internal.h"
+
+/* --- waking the relay --- */
+
+void rk_outbox_wake(struct rk_store *store, struct rk_slice topic, struct rk_slice to)
+{
+    if (store->io.outbox != NULL &&
+        store->io.leads(store->io.context, rk_slot_of_topic(topic)))
+        store->io.outbox(store->io.context, topic, to);
+}
+
+/* Takes a NUL and the name after it. */
+static struct rk_slice name_take(struct rk_slice *rest)
+{
+    size_t end = 1;
+    while (end < rest->size && rest->data[end] != '\0')
+        end++;
+    struct rk_slice name = rk_slice_of(rest->data + 1, end - 1);
+    *rest = rk_slice_of(rest->data + end, rest->size - end);
+    return name;
+}
+
+void rk_outbox_announced(struct rk_store *store, struct rk_slice payload)
+{
+    struct rk_slice topic = name_take(&payload);
+    while (topic.size != 0 && payload.size != 0) {
+        struct rk_slice to = name_take(&payload);
+        if (to.size != 0) rk_outbox_wake(store, topic, to);
+    }
+}
+
+/* --- routes --- */
+
+static void routes_stored(struct rk_ask *call, const struct redisReply *reply)
+{
+    bool needs_listing;
+    if (!rk_script_ok(call, reply, &needs_listing)) {
+        if (needs_listing) rk_topic_list_first(call);
+        return;
+    }
+    rk_topic_changed(call->store, call->topic);
+    rk_ask_answer(call, &(struct rk_reply){.ok = true});
+}
+
+void rk_routes_start(struct rk_ask *call)
+{
+    const struct rk_request *request = &call->request;
+    struct rk_routes routes;
+    struct rk_args args;
+    enum rk_status status = rk_routes_decode(&routes, request->value.bytes, &call->arena);
+    if (status == RK_ENOMEM) {
+        rk_ask_fail(call, status, NULL, "out of memory");
+        return;
+    }
+    if (status != RK_OK) {
+        rk_ask_fail(call, RK_EINVAL, "value", "the routes are malformed");
+        return;
+    }
+    rk_args_begin(&args, call, "routes", 7);
+    rk_args_made(&args, call, call->topic);
+    rk_args_number(&args, request->number);
+    rk_args_add(&args, request->value.bytes);
+    rk_args_add(&args, routes.dead_topic);
+    rk_args_number(&args, routes.count);
+    rk_args_eval(&args, call, RK_SCRIPT_RELAY, NULL, routes_stored);
+}
+
+/* --- reading --- */
+
+/* A decimal number and the space after it. */
+static uint64_t decimal_take(struct rk_reader *reader)
+{
+    uint64_t number = 0;
+    for (uint8_t byte; (byte = rk_read_u8(reader)) != ' ' && !reader->is_failed;) {
+        if (byte < '0' || byte > '9') reader->is_failed = true;
+        number = number * 10 + (uint8_t)(byte - '0');
+    }
+    return number;
+}
+
+enum rk_status rk_outbox_entry_parse(struct rk_message_in *out, struct rk_slice bytes,
+                                     struct rk_arena *arena)
+{
+    struct rk_slice *const texts[] = {&out->group, &out->tenant, &out->publish_id,
+                                      &out->unique_key};
+    enum { TEXTS = sizeof(texts) / sizeof(texts[0]) };
+    uint64_t sizes[TEXTS];
+    struct rk_reader reader;
+    rk_reader_init(&reader, bytes);
+    memset(out, 0, sizeof(*out));
+    out->origin.stream = decimal_take(&reader);
+    out->origin.is_dead_letter = decimal_take(&reader) != 0;
+    out->priority = (uint8_t)decimal_take(&reader);
+    out->unique_scope = (uint8_t)decimal_take(&reader);
+    out->deliver_at = decimal_take(&reader);
+    out->ttl_ms = decimal_take(&reader);
+    for (size_t i = 0; i < TEXTS; i++)
+        sizes[i] = decimal_take(&reader);
+    for (size_t i = 0; i < TEXTS; i++)
+        *texts[i] = rk_read_bytes(&reader, sizes[i]);
+    struct rk_slice body = rk_read_bytes(&reader, rk_reader_left(&reader));
+    if (reader.is_failed) return RK_EPROTO;
+    return rk_body_decode(&out->data, &out->headers, body, arena);
+}
+
+static enum rk_status entries_encode(struct rk_buf *out, uint64_t *count,
+                                     const struct rk_ask *call,
+                                     const struct redisReply *reply)
+{
+    for (size_t at = 3; at + 1 < reply->elements; at += 2) {
+        struct rk_message_in message;
+        size_t before = out->size;
+        enum rk_status status = rk_outbox_entry_parse(
+            &message, rk_answer_text(reply->element[at + 1]), &call->store->replies);
+        if (status != RK_OK) return status;
+        message.origin.source = call->topic->name;
+        message.origin.seq = rk_answer_number(reply, at);
+        rk_message_encode(out, &message);
+        if (before != 0 && out->size > RK_OUTBOX_READ_MAX) {
+            out->size = before;
+            break;
+        }
+        ++*count;
+    }
+    return rk_buf_check(out);
+}
+
+static void entries_read(struct rk_ask *call, const struct redisReply *reply)
+{
+    struct rk_reply out = {.value.encoding = RK_ENCODING_RAW};
+    struct rk_buf bytes;
+    bool needs_listing;
+    if (!rk_script_ok(call, reply, &needs_listing)) return;
+    rk_buf_init(&bytes);
+    enum rk_status status = entries_encode(&bytes, &out.count, call, reply);
+    out.value.bytes = rk_buf_slice(&bytes);
+    if (status == RK_OK)
+        rk_ask_answer(call, &out);
+    else
+        rk_ask_unreadable(call, status);
+    rk_buf_fini(&bytes);
+}
+
+void rk_outbox_read_start(struct rk_ask *call)
+{
+    const struct rk_request *request = &call->request;
+    struct rk_args args;
+    rk_args_begin(&args, call, "outbox_read", 5);
+    rk_args_add(&args, request->to);
+    rk_args_number(&args, request->number);
+    rk_args_number(&args, request->limit != 0 ? request->limit : RK_BATCH_MAX);
+    rk_args_number(&args, RK_OUTBOX_READ_MAX);
+    rk_args_text(&args, call->store->wait != 0 ? "1" : "0");
+    rk_args_eval(&args, call, RK_SCRIPT_RELAY, NULL, entries_read);
+}
+
+/* --- trimming --- */
+
+static void trimmed(struct rk_ask *call, const struct redisReply *reply)
+{
+    bool needs_listing;
+    if (!rk_script_ok(call, reply, &needs_listing)) return;
+    rk_topic_changed(call->store, call->topic);
+    /* Entries that arrived after the relay's last read were not announced. */
+    if (rk_answer_number(reply, 3) != 0)
+        rk_outbox_wake(call->store, call->request.topic, call->request.to);
+    rk_ask_answer(call, &(struct rk_reply){.ok = true});
+}
+
+void rk_outbox_trim_start(struct rk_ask *call)
+{
+    struct rk_args args;
+    rk_args_begin(&args, call, "outbox_trim", 2);
+    rk_args_add(&args, call->request.to);
+    rk_args_number(&args, call->request.number);
+    rk_args_eval(&args, call, RK_SCRIPT_RELAY, NULL, trimmed);
+}
+
+/* --- queue.outbox --- */
+
+static void page_read(struct rk_ask *call, const struct redisReply *reply)
+{
+    struct rk_reply out = {.is_bulk = true};
+    bool needs_listing;
+    if (!rk_script_ok(call, reply, &needs_listing)) return;
+    size_t count = reply->elements > 4 ? reply->elements - 4 : 0;
+    out.outboxes = rk_arena_calloc(&call->store->replies, count + 1, sizeof(*out.outboxes));
+    if (out.outboxes == NULL) {
+        rk_ask_unreadable(call, RK_ENOMEM);
+        return;
+    }
+    for (size_t i = 0; i < count; i++) {
+        const struct redisReply *line = reply->element[4 + i];
+        if (line->type != REDIS_REPLY_ARRAY || line->elements != 4) {
+            rk_ask_unreadable(call, RK_EPROTO);
+            return;
+        }
+        out.outboxes[out.outbox_count++] = (struct rk_outbox_line){
+            .topic = call->topic->name,
+            .to = rk_answer_text(line->element[0]),
+            .count = rk_answer_number(line, 1),
+            .bytes = rk_answer_number(line, 2),
+            .oldest_ms = rk_answer_number(line, 3),
+        };
+    }
+    if (rk_answer_number(reply, 3) != 0 && count != 0)
+        out.after = out.outboxes[count - 1].to;
+    rk_ask_answer(call, &out);
+}
+
+void rk_outbox_page_start(struct rk_ask *call)
+{
+    const struct rk_request *request = &call->request;
+    struct rk_args args;
+    rk_args_begin(&args, call, "outbox", 2);
+    rk_args_add(&args, request->after);
+    rk_args_number(&args, request->limit != 0 ? request->limit : 100);
+    rk_args_eval(&args, call, RK_SCRIPT_RELAY, NULL, page_read);
+}

@@ -1,0 +1,141 @@
+/* queue.publish and internal.deliver. lua/queue_enter.lua describes the arguments. */
+#include "redis/queues/queues_internal.h"
+
+#include "base/crc32c.h"
+
+enum { HEAD_ARGS = 12, ORIGIN_ARGS = 4, FENCE_IDLE_MS = 86400000 };
+
+static void published(struct rk_ask *call, const struct redisReply *reply)
+{
+    bool needs_listing;
+    if (!rk_script_ok(call, reply, &needs_listing)) {
+        if (needs_listing) rk_topic_list_first(call);
+        return;
+    }
+    struct rk_reply out;
+    memset(&out, 0, sizeof(out));
+    uint32_t count = (uint32_t)(reply->elements - 3);
+    struct rk_slice *ids = rk_arena_calloc(&call->store->replies, count + 1, sizeof(*ids));
+    if (ids == NULL) {
+        rk_ask_fail(call, RK_ENOMEM, NULL, "out of memory");
+        return;
+    }
+    for (uint32_t i = 0; i < count; i++)
+        ids[i] = rk_answer_text(reply->element[3 + i]);
+    rk_topic_changed(call->store, call->topic);
+    out.ok = true;
+    out.is_bulk = call->request.is_bulk;
+    out.id = ids[0];
+    out.ids = (struct rk_strings){ids, count};
+    rk_ask_answer(call, &out);
+}
+
+static void delivered(struct rk_ask *call, const struct redisReply *reply)
+{
+    bool needs_listing;
+    if (!rk_script_ok(call, reply, &needs_listing)) {
+        if (needs_listing) rk_topic_list_first(call);
+        return;
+    }
+    rk_topic_changed(call->store, call->topic);
+    rk_ask_answer(call, &(struct rk_reply){.count = rk_answer_number(reply, 3)});
+}
+
+struct id_head {
+    uint32_t bits, bit_count; /* that do not fill a digit */
+};
+
+/* How the texts of this topic's message ids begin, before the number; its check digits are
+ * the script's affair. */
+static void add_id_head(struct rk_args *args, const struct rk_store_topic *topic,
+                        struct id_head *out)
+{
+    struct rk_store *store = args->store;
+    char text[RK_DELIVERY_ID_SIZE];
+    struct rk_delivery_id id = {.slot = topic->slot, .history = store->history};
+    (void)rk_delivery_id_print(text, &id);
+    rk_buf_reset(&store->scratch);
+    rk_buf_u8(&store->scratch, 'm');
+    rk_buf_u8(&store->scratch, RK_DELIVERY_ID_VERSION);
+    rk_buf_varint(&store->scratch, topic->slot);
+    rk_buf_varint(&store->scratch, store->history);
+    struct rk_slice bytes = rk_buf_slice(&store->scratch);
+    *out = (struct id_head){0};
+    size_t bits = 8 * (bytes.size - 1);
+    struct rk_slice head = rk_arena_copy(&store->args, rk_slice_of(text, 1 + bits / 5));
+    if (rk_buf_check(&store->scratch) != RK_OK || head.data == NULL) {
+        args->items = NULL;
+        return;
+    }
+    out->bit_count = bits % 5;
+    out->bits = bytes.data[bytes.size - 1] & ((1u << out->bit_count) - 1);
+    rk_args_add(args, head);
+    rk_args_number(args, rk_crc32c(0, bytes.data, bytes.size));
+}
+
+void rk_args_message(struct rk_args *args, const struct rk_message_in *in)
+{
+    struct rk_store *store = args->store;
+    rk_buf_reset(&store->scratch);
+    rk_body_encode(&store->scratch, in);
+    struct rk_slice body = rk_arena_copy(&store->args, rk_buf_slice(&store->scratch));
+    if (rk_buf_check(&store->scratch) != RK_OK || body.data == NULL) {
+        args->items = NULL;
+        return;
+    }
+    rk_args_add(args, body);
+    rk_args_number(args, rk_message_in_cost(in));
+    rk_args_number(args, in->data.bytes.size);
+    rk_args_number(args, in->priority < 10 ? in->priority : 9);
+    rk_args_add(args, in->group);
+    rk_args_number(args, in->delay_ms);
+    rk_args_number(args, in->deliver_at);
+    rk_args_number(args, in->ttl_ms);
+    rk_args_add(args, in->publish_id);
+    rk_args_number(args, in->unique_scope);
+    rk_args_add(args, in->unique_key);
+    rk_args_add(args, in->tenant);
+}
+
+static void add_origin(struct rk_args *args, const struct rk_origin *origin)
+{
+    rk_args_add(args, origin->source);
+    rk_args_number(args, origin->stream);
+    rk_args_number(args, origin->seq);
+    rk_args_text(args, origin->is_dead_letter ? "1" : "0");
+}
+
+void rk_publish_start(struct rk_ask *call)
+{
+    const struct rk_request *request = &call->request;
+    struct rk_args args;
+    struct id_head head;
+    if (request->message_count == 0) {
+        rk_ask_fail(call, RK_EINVAL, "messages", "there is nothing to publish");
+        return;
+    }
+    bool is_deliver = request->op == RK_OP_DELIVER;
+    uint32_t each = RK_MESSAGE_ARGS + (is_deliver ? ORIGIN_ARGS : 0);
+    rk_args_begin(&args, call, rk_op_info(request->op)->verb,
+                  HEAD_ARGS + request->message_count * each);
+    rk_args_made(&args, call, call->topic);
+    add_id_head(&args, call->topic, &head);
+    if (RK_HAS(request, FENCE))
+        rk_args_number(&args, request->fence);
+    else
+        rk_args_text(&args, "");
+    rk_args_text(&args, RK_HAS(request, FENCE_NAME) ? "1" : "0");
+    rk_args_add(&args, request->fence_name);
+    rk_args_number(&args, FENCE_IDLE_MS);
+    rk_args_text(&args, call->begins != 0 ? "1" : "0");
+    rk_args_number(&args, head.bits);
+    rk_args_number(&args, head.bit_count);
+    for (uint32_t i = 0; i < request->message_count; i++) {
+        rk_args_message(&args, &request->messages[i]);
+        if (is_deliver) add_origin(&args, &request->messages[i].origin);
+    }
+    if (is_deliver)
+        rk_args_eval(&args, call, RK_SCRIPT_DELIVER, NULL, delivered);
+    else
+        rk_args_eval(&args, call, RK_SCRIPT_PUBLISH, NULL, published);
+}
