@@ -35,7 +35,7 @@ rk_redis_embed(lua_meta store_meta lua/meta.lua)
 rk_redis_embed(lua_topics store_topics lua/topics.lua)
 rk_redis_embed(lua_figures figures lua/figures.lua)
 set(queue_parts lua/queue.lua lua/queue_ready.lua lua/queue_jobs.lua lua/queue_outbox.lua
-    lua/queue_moves.lua lua/queue_answers.lua)
+    lua/queue_tenants.lua lua/queue_moves.lua lua/queue_answers.lua)
 set(enter_parts ${queue_parts} lua/queue_fanout.lua lua/queue_enter.lua)
 rk_redis_embed(lua_publish queue_publish ${enter_parts} lua/queue_publish.lua)
 rk_redis_embed(lua_deliver queue_deliver ${enter_parts} lua/queue_deliver.lua)

@@ -54,8 +54,8 @@ class Connection:
         return self.read()
 
 
-PARTS = ("queue.lua", "queue_ready.lua", "queue_jobs.lua", "queue_outbox.lua", "queue_moves.lua",
-         "queue_answers.lua")
+PARTS = ("queue.lua", "queue_ready.lua", "queue_jobs.lua", "queue_outbox.lua", "queue_tenants.lua",
+         "queue_moves.lua", "queue_answers.lua")
 
 
 def script(name, parts=PARTS, has_clock=True):
@@ -75,11 +75,14 @@ class Topics:
         "publish": ["publish"], "consume": ["consume"],
         "settle": ["ack", "nack", "extend", "progress", "return", "delete"],
         "admin": ["configure", "pause", "resume", "purge", "number"], "redrive": ["redrive"],
-        "read": ["info", "numbers", "peek", "job"],
+        "deliver": ["deliver"],
+        "relay": ["routes", "outbox", "outbox_read", "outbox_trim", "watch", "poll"],
+        "read": ["info", "numbers", "peek", "job", "tenants"],
         "import": ["topic", "message", "window", "fence"]}.items() for op in ops}
     INFO = ("ready delayed in_flight dead bytes published delivered acked failed expired "
             "paused visibility_ms deliveries_max retry_ms retry_max_ms dedup_ms ttl_ms "
-            "messages_max bytes_max count since keep_ms").split()
+            "messages_max bytes_max count since keep_ms outbox outbox_bytes unrouted "
+            "subscriptions tenants").split()
     LATER_FIELDS = {"tenant": ""}  # of a message
 
     def __init__(self, connection, has_clock=True):
@@ -112,7 +115,7 @@ class Topics:
             if not str(error).startswith("NOSCRIPT"):
                 raise
             answer = self.redis("EVAL", text, *call)
-        self.listing = answer[2]
+        self.status, self.listing = answer[0], answer[2]
         if answer[0] < 0:
             raise Refused(answer)
         return answer[3:] if answer[0] == 0 else None
@@ -121,7 +124,7 @@ class Topics:
         return self.numbers.setdefault(topic, len(self.numbers) + 1)
 
     def publish(self, topic, *bodies, client="", seq=0, first=0, fence="", fence_name=None,
-                number=None, keys=(), **each):
+                number=None, keys=(), origins=None, **each):
         fields = {"cost": 336, "size": 1, "priority": 0, "group": "", "delay_ms": 0,
                   "deliver_at": 0, "ttl_ms": 0, "publish_id": "", "scope": 0, "unique": ""}
         fields.update(self.LATER_FIELDS, **each)
@@ -132,9 +135,10 @@ class Topics:
         args = [topic, self.number(topic) if number is None else number, HISTORY, digits,
                 crc32c(head), fence, "0" if fence_name is None else "1", fence_name or "",
                 86400000, 0, HISTORY & 15, 4]
-        for body in bodies:
-            args += [body, *fields.values()]
-        return self.run("publish", topic, *args, client=client, seq=seq, first=first, keys=keys)
+        for i, body in enumerate(bodies):
+            args += [body, *fields.values(), *(origins[i] if origins else ())]
+        return self.run("deliver" if origins else "publish", topic, *args, client=client, seq=seq,
+                        first=first, keys=keys)
 
     def consume(self, topic, max=1, visibility="", wait="", bytes_max=1 << 20, **call):
         left, due, *out = self.run("consume", topic, max, visibility, bytes_max, "c1", wait,

@@ -75,7 +75,7 @@ local function add(topic, field, by) set(topic, field, topic[field] + by) end
 local function extension_load(topic)
     local names = {
         'dead_topic', 'subscriptions', 'routes_version', 'unrouted', 'outbox', 'outbox_bytes',
-        'seq', 'watched', 'watched_at', 'retired', 'fair', 'turn', 'rate_at',
+        'seq', 'watched', 'watched_at', 'retired', 'fair', 'turn', 'rate_used', 'rate_at',
         'in_flight_max', 'rate_max', 'tenant_in_flight_max', 'tenant_rate_max',
     }
     local values = call('HMGET', topic.base .. ':info', unpack(names))
@@ -148,6 +148,7 @@ local function is_awaited(topic)
 end
 
 local function topic_save(topic)
+    if topic.unsaved then topic.tenants.save(topic) end
     local values = {}
     for field in pairs(topic.changed) do
         local value = topic[field]
@@ -163,7 +164,7 @@ end
 
 local function finish(answer)
     for _, topic in pairs(opened) do
-        if next(topic.changed) or topic.wakes then topic_save(topic) end
+        if next(topic.changed) or topic.wakes or topic.unsaved then topic_save(topic) end
     end
     return answer
 end

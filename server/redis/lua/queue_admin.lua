@@ -23,6 +23,18 @@ local function ensure(topic)
     return nil
 end
 
+local function settings_apply(topic, settings)
+    local limits = {}
+    for field, value in pairs(settings) do
+        if not field:find('in_flight_max$') and not field:find('rate_max$') then
+            set(topic, field, value)
+        elseif value ~= (topic[field] or 0) then
+            limits[field] = value
+        end
+    end
+    if next(limits) then fairness().configure(topic, limits) end
+end
+
 function admin.configure(topic)
     local answer = ensure(topic)
     if answer then return answer end
@@ -33,7 +45,7 @@ function admin.configure(topic)
         return refuse(-6, 'retry_max_ms', 'retry_max_ms ' .. text(wanted.retry_max_ms) ..
             ' is below retry_ms ' .. text(wanted.retry_ms))
     end
-    for field, value in pairs(wanted) do set(topic, field, value) end
+    settings_apply(topic, wanted)
     return answer_of(0)
 end
 
@@ -71,6 +83,7 @@ local function empty(topic)
         set(topic, field, 0)
     end
     set(topic, 'levels', '0')
+    if topic.tenants then topic.tenants.purge(topic) end
     return count
 end
 
@@ -87,6 +100,10 @@ function admin.drop(topic)
     for _, one in ipairs({topic, not topic.is_dead and topic_dead(topic) or nil}) do
         count = count + empty(one)
         if not one.is_absent then set_usual(one) end
+        if one.tenants then
+            one.tenants.configure(one,
+                {in_flight_max = 0, rate_max = 0, tenant_in_flight_max = 0, tenant_rate_max = 0})
+        end
     end
     jobs_drop(topic)
     return answer_of(count)

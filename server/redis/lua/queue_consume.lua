@@ -4,8 +4,8 @@
 -- due), and the deliveries: message id, attempt, priority, group, body, tenant.
 local function arg(i) return ARGV[ARGS + i] end
 
-local function due_in(topic)
-    local bases, least = {topic.base}, nil
+local function due_in(topic, rate_wait_ms)
+    local bases, least = {topic.base}, rate_wait_ms and now + rate_wait_ms
     if topic.is_dead then bases[2] = topic.base:sub(1, -6) end
     for _, base in ipairs(bases) do
         local first = call('ZRANGE', base .. ':due', 0, 0, 'WITHSCORES')[2]
@@ -22,8 +22,11 @@ local function hand_out(topic, m, visibility_ms)
     m.settled = '-'
     add(topic, 'delivered', 1)
     job_taken(topic, m, arg(4))
+    if topic.tenants then topic.tenants.charge(topic, m) end
     -- It is the first of where it stands.
-    if m.place == 'l' then
+    if m.place == 't' then
+        topic.tenants.remove(topic, m)
+    elseif m.place == 'l' then
         call('LPOP', list_of(topic, m.priority))
     else
         call('ZREM', topic.base .. ':back', m.id)
@@ -42,8 +45,15 @@ local function consume(topic, out)
     local visibility_ms = tonumber(arg(2)) or topic.visibility_ms
     local max, bytes_max, bytes = tonumber(arg(1)), tonumber(arg(3)), 0
     local expired, cost = 0, 0 -- the cost includes headers; core/state has the same limit
+    local first = ready_first
+    if topic.tenants then
+        topic.tenants.release_due(topic)
+        first = function()
+            return topic.tenants.allowance(topic) > 0 and topic.tenants.first(topic)
+        end
+    end
     while #out < max and expired < DUE_MAX do
-        local m = ready_first(topic)
+        local m = first(topic)
         if not m then return end
         if m.expires_at ~= 0 and now >= m.expires_at then
             add(topic, 'expired', 1)
@@ -78,8 +88,13 @@ local function main()
         begin()
         call('SET', topic.base .. ':awaited', '1', 'PX', arg(5))
     end
-    local left = topic.paused == 0 and topic.poppable or 0
-    answer = answer_of(left, due_in(topic), unpack(out))
+    local left, rate_wait_ms = topic.paused == 0 and topic.poppable or 0, nil
+    if left > 0 and topic.tenants then
+        left, rate_wait_ms = topic.tenants.outlook(topic)
+        -- The waiting consumers of all nodes have to learn when the rate allows more.
+        if rate_wait_ms and #out > 0 then topic.wakes = true end
+    end
+    answer = answer_of(left, due_in(topic, rate_wait_ms), unpack(out))
     if #out > 0 then return remember(answer) end
     forget(true)
     return answer

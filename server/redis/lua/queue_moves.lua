@@ -5,6 +5,7 @@
 
 local function count_state(topic, m, by)
     if m.state == 'D' then add(topic, 'delayed', by) end
+    if topic.tenants then topic.tenants.count_state(topic, m, by) end
 end
 
 -- At the end of a topic; its order and state are set. Saves it.
@@ -12,7 +13,9 @@ local function attach(topic, m, is_newest)
     if m.tenant then
         extend(topic)
         if m.source ~= '' then call('ZADD', topic.base .. ':letters', text(m.order), m.id) end
+        if m.tenant ~= '' then fairness().enable(topic) end
     end
+    if topic.tenants then topic.tenants.count(topic, m, 1) end
     if m.group ~= '' then call('ZADD', topic.base .. ':groups', 0, group_member(m)) end
     call('ZADD', topic.base .. ':order', text(m.order), m.id)
     add(topic, 'count', 1)
@@ -32,6 +35,7 @@ local function detach(topic, m)
     timer_stop(topic, m)
     add(topic, 'count', -1)
     add(topic, 'bytes', -m.cost)
+    if topic.tenants then topic.tenants.count(topic, m, -1) end
     count_state(topic, m, -1)
     if m.state == 'F' then call('HDEL', topic.flight, m.id) end
     if m.group == '' then return end

@@ -3,6 +3,7 @@
 -- ARGV after the common ones: 1 whether the dead letters are meant, 2 a message's id or '',
 -- 3 the id after which the page begins or '', 4 limit, 5 bytes of bodies after the first message,
 -- 6 the only state to show or ''.
+-- queue.tenants has its limit.
 -- Beside what became due nothing changes.
 local function arg(i) return ARGV[ARGS + i] end
 
@@ -110,6 +111,19 @@ local function peek(topic)
     return answer_of(after or '', unpack(out))
 end
 
+-- The answer goes on with the number of tenants, and a line for each of the largest.
+local function tenants_show(topic)
+    if topic.tenants then topic.tenants.save(topic) end
+    if topic.tenants then
+        local count, lines = topic.tenants.largest(topic, arg(1) + 0)
+        return answer_of(count, unpack(lines))
+    end
+    if topic.count == 0 then return answer_of(0) end
+    local in_flight = call('HLEN', topic.flight)
+    return answer_of(1,
+        {'', topic.count - topic.delayed - in_flight, topic.delayed, in_flight, topic.bytes})
+end
+
 local JOB = {'topic', 'state', 'attempts', 'failures', 'published', 'reason', 'consumer', 'taken',
     'ended', 'progress', 'result', 'tries', 'keep_ms'}
 
@@ -165,6 +179,7 @@ local function main()
         return answer_of(topic.paused == 0 and topic.poppable or 0)
     end
     if topic.is_absent then return refuse(-4, 'topic', 'there is no such topic') end
+    if ARGV[1] == 'tenants' then return tenants_show(topic) end
     if ARGV[1] ~= 'peek' then return info(topic) end
     if arg(1) == '1' and not topic.is_dead then topic = topic_dead(topic) end
     if topic.is_absent then return answer_of('') end

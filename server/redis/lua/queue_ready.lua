@@ -46,6 +46,12 @@ end
 -- Into its list where publish order allows, else between the others. is_newest: it is
 -- known to be after all others of its priority.
 local function ready_insert(topic, m, is_newest)
+    add(topic, 'poppable', 1)
+    topic.wakes = true
+    if topic.tenants and topic.tenants.insert(topic, m) then
+        m.place = 't'
+        return since_start(topic, m)
+    end
     local list = list_of(topic, m.priority)
     use_level(topic, m.priority)
     m.place = 'l'
@@ -64,8 +70,6 @@ local function ready_insert(topic, m, is_newest)
     end
     if m.place == 'b' then call('ZADD', topic.base .. ':back', back_score(m), m.id) end
     if not is_newest or not is_fresh(m) then since_start(topic, m) end
-    add(topic, 'poppable', 1)
-    topic.wakes = true
 end
 
 -- Many entries of the list are stale, the one of `gone` among them: from its head on they
@@ -106,6 +110,7 @@ local function ready_remove(topic, m)
     since_stop(topic, m)
     local place = m.place
     m.place = '-'
+    if place == 't' then return topic.tenants.remove(topic, m) end
     if place == 'b' then
         call('ZREM', topic.base .. ':back', m.id)
         return

@@ -18,14 +18,13 @@ local function settle_home(m, from, to)
     end
 end
 
-local function revive(m, from, to)
+local function revive(m, from, to, keeps_source)
     detach(from, m)
     local body = call('HGET', from.base .. ':msg', m.id)
     call('HSET', to.base .. ':msg', m.id, body)
     call('HDEL', from.base .. ':msg', m.id)
     settle_home(m, from, to)
-    -- It stays a dead letter only in the topic that received it as one.
-    if m.tenant and to.base ~= strip(from.base) then
+    if m.tenant and not keeps_source then
         m.source = ''
         m.cost = cost_of(m, body)
     end
@@ -50,23 +49,25 @@ end
 
 -- Each of these moves a message, or returns false if its destination is full.
 local function movers(topic, from, to)
-    local function move_dead(m)
-        if to and is_full(to, m) then return false end
-        if to then revive(m, from, to) else send(topic, from, m, arg(1)) end
-        return true
-    end
     local function move_letter(m)
         send(topic, topic, m, has_to and arg(1) or m.source)
+        return true
+    end
+    local function move_dead(m)
+        if topic == from and (m.source or '') ~= '' then return move_letter(m) end
+        if to and is_full(to, m) then return false end
+        -- One that also failed in its dead_topic returns there as a dead letter.
+        if to then revive(m, from, to, to == topic) else send(topic, from, m, arg(1)) end
         return true
     end
     return move_dead, move_letter
 end
 
 -- Oldest first, skipping those in flight. Returns the count, and whether the destination is full.
-local function redrive(from, index, limit, move_one)
+local function redrive(from, index, last, limit, move_one)
     local count, after = 0, 0
     while count < limit do
-        local ids = call('ZRANGEBYSCORE', from.base .. index, '(' .. text(after), '+inf',
+        local ids = call('ZRANGEBYSCORE', from.base .. index, '(' .. text(after), last,
             'LIMIT', 0, 100)
         if #ids == 0 then break end
         for _, id in ipairs(ids) do
@@ -85,9 +86,10 @@ end
 local function redrive_all(topic, from, to)
     local move_dead, move_letter = movers(topic, from, to)
     local limit, count, is_stopped = tonumber(arg(5)), 0, false
-    if from then count, is_stopped = redrive(from, ':order', limit, move_dead) end
+    local last = text(topic.order)
+    if from then count, is_stopped = redrive(from, ':order', '+inf', limit, move_dead) end
     if is_stopped or topic.is_dead then return count end
-    return count + redrive(topic, ':letters', limit - count, move_letter)
+    return count + redrive(topic, ':letters', last, limit - count, move_letter)
 end
 
 -- Only those that are named: dead letters, and delayed messages of their topic, which become
@@ -132,8 +134,7 @@ local function run(topic)
     if from and from.is_absent then from = nil end
     if not from and base.is_absent then return refuse(-4, 'topic', 'there is no such topic') end
     if from or is_named then to, answer = destination() end
-    local has_letters = topic.is_extended and not topic.is_dead and
-        call('EXISTS', topic.base .. ':letters') == 1
+    local has_letters = topic.is_extended and call('EXISTS', topic.base .. ':letters') == 1
     if not answer and (has_letters or (from and from.count > 0 and not to)) then
         answer = outboxes().unwatched(topic)
     end

@@ -21,8 +21,13 @@ end
 -- KEYS 4, 5: see is_as_told.
 function relay.routes(topic)
     local is_empty = arg(6) == '' and arg(7) == '0'
-    if topic.is_absent and is_empty then return answer_of() end
     if topic.is_extended and topic.routes_version > arg(4) + 0 then return answer_of() end
+    if topic.is_absent and is_empty then
+        begin()
+        extend(topic)
+        set(topic, 'routes_version', arg(4) + 0)
+        return answer_of()
+    end
     local answer = topic.number == 0 and not_yet(4)
     if answer then return answer end
     local unwatched = arg(6) ~= '' and call('HLEN', topic.flight) > 0 and outbox.unwatched(topic)

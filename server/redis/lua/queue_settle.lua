@@ -29,6 +29,7 @@ local function note(topic, m, reason)
     call('HSET', topic.base .. ':msg', m.id, noted)
     local cost = cost_of(m, noted)
     add(topic, 'bytes', cost - m.cost)
+    if topic.tenants then topic.tenants.resize(topic, m, cost - m.cost) end
     m.cost = cost
 end
 
@@ -79,6 +80,9 @@ local function status_of(topic, m, attempt)
     if attempt < m.attempt or m.settled == 's' then return -11 end
     if attempt > m.attempt then return -12 end
     if ARGV[1] ~= 'ack' and topic.is_dead and m.state ~= 'F' then return -11 end
+    if ARGV[1] == 'extend' and m.state ~= 'F' and topic.tenants then
+        return topic.tenants.admits(topic, m) and 0 or -11
+    end
     return 0
 end
 

@@ -176,6 +176,11 @@ static void add_settings(struct rk_args *args, const struct rk_request *request)
         {"messages_max", request->messages_max, RK_HAS(request, MESSAGES_MAX)},
         {"bytes_max", request->bytes_max, RK_HAS(request, BYTES_MAX)},
         {"keep_ms", request->keep_ms, RK_HAS(request, KEEP_MS)},
+        {"in_flight_max", request->in_flight_max, RK_HAS(request, IN_FLIGHT_MAX)},
+        {"rate_max", request->rate_max, RK_HAS(request, RATE_MAX)},
+        {"tenant_in_flight_max", request->tenant_in_flight_max,
+         RK_HAS(request, TENANT_IN_FLIGHT_MAX)},
+        {"tenant_rate_max", request->tenant_rate_max, RK_HAS(request, TENANT_RATE_MAX)},
     };
     for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]); i++) {
         if (!settings[i].is_given) continue;
@@ -306,6 +311,43 @@ static void peek(struct rk_ask *call)
     rk_args_eval(&args, call, RK_SCRIPT_READ, NULL, peeked);
 }
 
+static void tenants_read(struct rk_ask *call, const struct redisReply *reply)
+{
+    struct rk_reply out = {.is_bulk = true};
+    bool needs_listing;
+    if (!rk_script_ok(call, reply, &needs_listing)) return;
+    size_t count = reply->elements > 4 ? reply->elements - 4 : 0;
+    out.count = rk_answer_number(reply, 3);
+    out.tenants = rk_arena_calloc(&call->store->replies, count + 1, sizeof(*out.tenants));
+    if (out.tenants == NULL) {
+        rk_ask_unreadable(call, RK_ENOMEM);
+        return;
+    }
+    for (size_t i = 0; i < count; i++) {
+        const struct redisReply *line = reply->element[4 + i];
+        if (line->type != REDIS_REPLY_ARRAY || line->elements != 5) {
+            rk_ask_unreadable(call, RK_EPROTO);
+            return;
+        }
+        out.tenants[out.tenant_count++] = (struct rk_tenant_line){
+            .tenant = rk_answer_text(line->element[0]),
+            .ready = rk_answer_number(line, 1),
+            .delayed = rk_answer_number(line, 2),
+            .in_flight = rk_answer_number(line, 3),
+            .bytes = rk_answer_number(line, 4),
+        };
+    }
+    rk_ask_answer(call, &out);
+}
+
+static void tenants(struct rk_ask *call)
+{
+    struct rk_args args;
+    rk_args_begin(&args, call, "tenants", 1);
+    rk_args_number(&args, call->request.limit != 0 ? call->request.limit : 100);
+    rk_args_eval(&args, call, RK_SCRIPT_READ, NULL, tenants_read);
+}
+
 typedef void handler(struct rk_ask *call);
 
 /* An operation that is routed by topic starts with call->topic held. */
@@ -324,6 +366,7 @@ static handler *handler_of(enum rk_op op)
         [RK_OP_QUEUE_TABLE] = rk_walk_start,
         [RK_OP_QUEUE_FIND] = rk_figures_start,
         [RK_OP_QUEUE_TOP] = rk_figures_start,
+        [RK_OP_QUEUE_TENANTS] = tenants,
         [RK_OP_QUEUE_OUTBOX] = rk_outbox_page_start,
         [RK_OP_ROUTES] = rk_routes_start,
         [RK_OP_OUTBOX_LIST] = rk_outbox_list_start,

@@ -1,0 +1,164 @@
+"""The scripts of outboxes: their keys, the watch list and a full Redis. test_queue_twin.c compares
+their responses with those of the embedded engine."""
+import pytest
+from redis_server import Redis
+from script_bench import HISTORY, LUA, Connection, RedisError, Topics
+
+BODY = b"\x01\x011"  # JSON, one byte
+UNWATCHED = 3
+IDLE_MS = 31000
+
+
+class Outboxes(Topics):
+    def routes(self, topic, *subscribers, dead_topic="", version=1):
+        def blob(name):
+            return bytes([len(name)]) + name.encode()
+
+        value = blob(dead_topic) + bytes([len(subscribers)])
+        value += b"".join(blob(to) + b"\0" for to in subscribers)
+        self.run("routes", topic, topic, self.number(topic), HISTORY, version, value, dead_topic,
+                 len(subscribers))
+
+    def listed(self, *args):
+        return self.redis("EVAL", (LUA / "watch.lua").read_text(), 2, "watched", "names", *args)
+
+    def watch(self, topic, floor=0):
+        token = self.listed("add", topic, floor)
+        self.run("watch", topic, token)
+        return token
+
+    def seqs(self, topic, to, confirm=0):
+        return self.run("outbox_read", topic, to, 0, 1000, 1 << 20, confirm)[::2]
+
+    def deliver(self, topic, *seqs, is_dead=0):
+        origins = [("source", HISTORY, seq, is_dead) for seq in seqs]
+        return self.publish(topic, *[BODY] * len(seqs), origins=origins)[0]
+
+
+@pytest.fixture(scope="module")
+def server():
+    with Redis() as server:
+        yield server
+
+
+@pytest.fixture
+def topics(server):
+    connection = Connection(server.port)
+    connection("CONFIG", "SET", "maxmemory", 0)
+    connection("FLUSHALL")
+    yield Outboxes(connection)
+    connection.close()
+
+
+def test_copies_share_one_entry_until_the_last_is_trimmed(topics):
+    topics.routes("t", "a", "b")
+    topics.watch("t")
+    topics.publish("t", BODY, BODY)
+    assert topics.redis("HLEN", "q:{t}:outbox:entries") == 2
+    assert topics.info("t")["outbox"] == 4
+    first, last = topics.seqs("t", "a")
+    assert topics.run("outbox_trim", "t", "a", last) == [0]
+    assert topics.seqs("t", "b") == [first, last]
+    assert topics.run("outbox_trim", "t", "b", first) == [1]
+    assert topics.redis("HLEN", "q:{t}:outbox:entries") == 1
+    topics.run("outbox_trim", "t", "b", last)
+    assert sorted(topics.redis("KEYS", "q:*")) == [b"q:{t}:info", b"q:{t}:routes"]
+    assert topics.info("t")["outbox_bytes"] == 0
+
+
+def test_only_the_first_entry_is_announced(topics, server):
+    listener = Connection(server.port)
+    listener("SUBSCRIBE", "q:wake")
+    topics.routes("t", "a")
+    topics.watch("t")
+    topics.publish("t", BODY)
+    topics.publish("t", BODY)
+    topics.redis("PUBLISH", "q:wake", "end")
+    assert [listener.read()[2] for _ in range(2)] == [b"\0t\0a", b"end"]
+    listener.close()
+
+
+def test_no_script_appends_to_a_topic_that_is_not_watched(topics):
+    topics.publish("t", BODY, BODY, BODY)
+    topics.settle("nack", "t", topics.take("t"), dead=1)
+    delivery = topics.take("t", visibility=100)
+    topics.routes("t", dead_topic="d")
+    assert topics.status == UNWATCHED
+    topics.at(topics.now + 100)
+    topics.routes("t", "a", dead_topic="d")
+    follow_up = (BODY, 336, 1, 0, "", 0, 0, 0, "", 0, "", "", "next")
+    for op, *args in (("consume", 1, "", 1 << 20, "c", ""),
+                      ("nack", "", 1, 0, "", "", *delivery),
+                      ("extend", "", 0, 100, "", "", *delivery),
+                      ("ack", "", 0, 1, "", "", *follow_up, *delivery),
+                      ("redrive", "far", "", HISTORY, "named far", 10)):
+        topics.run(op, "t", *args, keys=["q:{t}"] if op == "redrive" else [])
+        assert topics.status == UNWATCHED, op
+    assert topics.publish("t", BODY) is None and topics.status == UNWATCHED
+    info = topics.info("t")
+    assert (info["ready"], info["dead"], info["outbox"]) == (2, 1, 0)
+
+
+def test_a_poll_runs_timers_and_retires_only_an_idle_topic(topics):
+    topics.configure("t", deliveries_max=1)
+    topics.routes("t", dead_topic="d")
+    token = topics.watch("t")
+    topics.publish("t", BODY)
+    topics.take("t", visibility=2 * IDLE_MS)
+    topics.at(topics.now + IDLE_MS)
+    assert topics.run("poll", "t", token, 10) == [0, 0]
+    topics.at(topics.now + IDLE_MS)
+    assert topics.run("poll", "t", token, 10) == [0, 1, b"d"]
+    topics.at(topics.now + IDLE_MS)
+    assert topics.run("poll", "t", token, 10) == [0, 0, b"d"]
+    topics.run("outbox_trim", "t", "d", topics.seqs("t", "d")[0])
+    assert topics.run("poll", "t", token, 10) == [1, 0]
+
+
+def test_a_topic_is_never_marked_without_being_on_the_list(topics):
+    topics.routes("t", "a")
+    topics.at(topics.now + IDLE_MS)
+    # A poll overtakes the node that has added the topic.
+    late = topics.listed("add", "t", 0)
+    assert topics.run("poll", "t", late, 10)[0] == 1
+    assert topics.listed("remove", "t", late) == 1
+    topics.run("watch", "t", late)
+    assert topics.publish("t", BODY) is None
+    # A node overtakes the poll that removes the topic.
+    token = topics.watch("t", floor=late)
+    assert topics.listed("remove", "t", late) == 0
+    assert topics.listed("page", "-", 10) == [b"t", token]
+    assert topics.publish("t", BODY) is not None
+
+
+def test_repeats_and_reads_write_so_that_wait_covers_them(topics):
+    def changes():
+        info = topics.redis("INFO", "persistence").decode()
+        return int(info.split("rdb_changes_since_last_save:")[1].split()[0])
+
+    topics.routes("t", "a")
+    topics.watch("t")
+    assert topics.deliver("t", 5) == 1
+    before = changes()
+    assert len(topics.seqs("t", "a")) == 1 and changes() == before
+    assert len(topics.seqs("t", "a", confirm=1)) == 1 and changes() > before
+    before = changes()
+    assert topics.deliver("t", 5) == 1 and changes() > before
+    assert topics.info("t")["published"] == 1
+
+
+def test_a_full_redis_lets_the_relay_feed_consumers(topics):
+    topics.routes("t", "a")
+    topics.watch("t")
+    topics.publish("t", BODY)
+    topics.redis("CONFIG", "SET", "maxmemory", 1)
+    assert topics.watch("t") == 2
+    assert topics.deliver("a", 1) == 1
+    with pytest.raises(RedisError, match="OOM"):
+        topics.deliver("a", 2)
+    assert topics.deliver("a", 1) == 1
+    assert topics.settle("ack", "a", topics.take("a")) == 0
+    assert topics.deliver("a", 2) == 1
+    assert topics.deliver("a", 3, is_dead=1) == 1
+    assert topics.run("outbox_trim", "t", "a", topics.seqs("t", "a", confirm=1)[0]) == [0]
+    assert topics.info("a")["published"] == 3
