@@ -397,6 +397,20 @@ static void forgive_rush(struct rk_reply *expected, const struct rk_reply *reply
     expected->job = job;
 }
 
+/* The same for queue.peek, which has times since machine version 8. */
+static void forgive_peek(const struct bench *bench, const struct rk_reply *expected,
+                         struct rk_reply *reply)
+{
+    for (uint32_t i = 0; i < reply->message_count && i < expected->message_count; i++) {
+        struct rk_delivery_out *seen = &reply->messages[i];
+        uint64_t at = expected->messages[i].published_at;
+        if (rk_machine_version(bench->machine) < 8)
+            seen->published_at = seen->due_at = 0;
+        else if (seen->published_at >= at && seen->published_at <= at + RUSH_MS)
+            seen->published_at = at;
+    }
+}
+
 /* A refusal is what a client sees of it; else all that is in the reply counts. */
 static void compare(const struct rk_reply *expected, const struct rk_reply *reply)
 {
@@ -466,6 +480,7 @@ static void twin_call(struct bench *bench, const struct rk_request *request, uin
     reply_across(bench, &twin->reply);
     struct rk_reply expected = expected_of(reply);
     forgive_rush(&expected, &twin->reply);
+    forgive_peek(bench, &expected, &twin->reply);
     compare(&expected, &twin->reply);
 }
 

@@ -59,8 +59,8 @@ local function deliver(topic, inputs)
     if topic.routed then outboxes().flush(topic) end
     -- Also after a repeat: WAIT confirms the first attempt only if this one writes, too.
     for key, seq in pairs(marks) do
-        call('SET', key, format('%.0f until=%.0f', seq, now + WATERMARK_MS), 'PX',
-            keep_ms(WATERMARK_MS))
+        local value = format('%.0f until=%.0f', seq, now + WATERMARK_MS)
+        if seq ~= 0 then call('SET', key, value, 'PX', keep_ms(WATERMARK_MS)) end
     end
     return answer_of(count)
 end
