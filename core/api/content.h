@@ -17,12 +17,16 @@ enum rk_content_kind {
     RK_CONTENT_CACHE, /* before its entries */
     RK_CONTENT_ENTRY,
     RK_CONTENT_CACHE_FENCE,
+    RK_CONTENT_ROUTES,    /* after the topics, before the outbox entries of its topic */
+    RK_CONTENT_OUTBOX,    /* one entry; those of one outbox come in order */
+    RK_CONTENT_WATERMARK, /* its topic need not exist */
     RK_CONTENT_KINDS
 };
 
 struct rk_content_topic {
     uint64_t visibility_ms, deliveries_max, retry_ms, retry_max_ms, dedup_ms, ttl_ms;
     uint64_t messages_max, bytes_max, keep_ms;
+    uint64_t in_flight_max, rate_max, tenant_in_flight_max, tenant_rate_max;
     uint64_t published, delivered, acked, failed, expired;
     uint64_t last; /* no message of it has a higher number */
     bool is_paused;
@@ -32,7 +36,9 @@ struct rk_content_message {
     uint64_t number;
     struct rk_slice headers; /* encoded; empty: none */
     struct rk_slice group;
-    struct rk_slice unique_key; /* goes with the message */
+    struct rk_slice tenant;
+    struct rk_slice dead_source; /* the topic in which a dead letter failed, or empty */
+    struct rk_slice unique_key;  /* goes with the message */
     uint64_t expires_at;
     uint64_t delay; /* 0: it is ready, else when it is: is_absolute tells what it says */
     uint32_t attempt, deliveries, failures;
@@ -47,6 +53,25 @@ struct rk_content_window {
     uint64_t number;
     uint64_t expires_at;
     bool is_unique; /* a unique key, else a publish id */
+};
+
+/* `value` is the encoded struct rk_routes, or empty if none were installed. */
+struct rk_content_routes {
+    uint64_t version;
+    uint64_t seq; /* no outbox entry of the topic ever had a higher one */
+    uint64_t unrouted;
+};
+
+/* `key` is the destination. `value` is the message, with its origin, in the form of
+ * rk_message_encode. */
+struct rk_content_outbox {
+    uint64_t appended_at;
+};
+
+/* `name` is the destination and `key` is the source. */
+struct rk_content_watermark {
+    uint64_t stream, seq;
+    uint64_t expires_at;
 };
 
 struct rk_content_cache {
@@ -76,6 +101,9 @@ struct rk_content {
         struct rk_content_topic topic;
         struct rk_content_message message;
         struct rk_content_window window;
+        struct rk_content_routes routes;
+        struct rk_content_outbox outbox;
+        struct rk_content_watermark watermark;
         struct rk_content_cache cache;
         struct rk_content_entry entry;
         struct rk_content_fence fence;

@@ -5,7 +5,7 @@
 
 static uint64_t backlog_of(const struct rk_topic_stats *stats)
 {
-    return stats->ready + stats->delayed + stats->in_flight + stats->dead;
+    return stats->ready + stats->delayed + stats->in_flight + stats->dead + stats->outbox;
 }
 
 static int compare(uint64_t a, uint64_t b)
@@ -52,6 +52,9 @@ void rk_topic_stats_merge(struct rk_topic_stats *sum, const struct rk_topic_stat
     sum->acked += part->acked;
     sum->failed += part->failed;
     sum->expired += part->expired;
+    sum->outbox += part->outbox;
+    sum->outbox_bytes += part->outbox_bytes;
+    sum->unrouted += part->unrouted;
 }
 
 void rk_cache_stats_merge(struct rk_cache_stats *sum, const struct rk_cache_stats *part)

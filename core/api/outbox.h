@@ -34,6 +34,12 @@
 enum {
     RK_OUTBOX_READ_MAX = 1 << 20,
     RK_WATERMARK_MS = 7 * 86400000,
+    /* Limits on a batch for a topic with subscriptions, whatever their filters: the number
+     * of messages, and the size of their data and headers, each multiplied by the number of
+     * subscriptions. A single message always passes. A publish above a limit is rejected,
+     * and a deliver stops there. */
+    RK_FANOUT_COPIES_MAX = 20000,
+    RK_FANOUT_SIZE_MAX = 64 << 20,
 };
 
 /* The values are stored. */

@@ -113,6 +113,10 @@ void rk_topic_search_print(struct rk_buf *out, const struct rk_topic_search *sea
         put_number(out, "delayed", stats->delayed);
         put_number(out, "dead", stats->dead);
         put_number(out, "bytes", stats->bytes);
+        if (stats->outbox != 0) {
+            put_number(out, "outbox", stats->outbox);
+            put_number(out, "outbox_bytes", stats->outbox_bytes);
+        }
         put_number(out, "published", stats->published);
         put_number(out, "acked", stats->acked);
         put_number(out, "failed", stats->failed);

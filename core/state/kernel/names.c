@@ -67,6 +67,14 @@ void rk_names_remove(struct rk_names *names, struct rk_name_node *node)
     node->left = node->right = NULL;
 }
 
+struct rk_name_node *rk_names_find(const struct rk_names *names, struct rk_slice name)
+{
+    struct rk_name_node *node = names->root;
+    for (int order; node != NULL && (order = rk_slice_compare(name, node->name)) != 0;)
+        node = order < 0 ? node->left : node->right;
+    return node;
+}
+
 struct rk_name_node *rk_names_first(const struct rk_names *names)
 {
     struct rk_name_node *at = names->root;

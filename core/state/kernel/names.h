@@ -23,6 +23,8 @@ struct rk_names {
 void rk_names_insert(struct rk_names *names, struct rk_name_node *node);
 void rk_names_remove(struct rk_names *names, struct rk_name_node *node); /* must be in it */
 struct rk_name_node *rk_names_first(const struct rk_names *names);       /* or NULL */
+struct rk_name_node *rk_names_find(const struct rk_names *names,
+                                   struct rk_slice name); /* or NULL */
 /* The first of a page: >= prefix and, if after is not empty, > after. NULL if there is
  * none, or the next one does not begin with prefix. Pass the last name as `after` for the
  * one that follows it. */

@@ -26,7 +26,12 @@ enum rk_object_kind {
     RK_OBJECT_DEDUP = 22, /* a publish id or unique key in its window */
     RK_OBJECT_JOB = 23,   /* what became of a message */
     RK_OBJECT_JOB_DROP =
-        24,               /* jobs of a dropped topic are being removed; since version 6 */
+        24,                /* jobs of a dropped topic are being removed; since version 6 */
+    RK_OBJECT_SOURCE = 25, /* the routes of a topic; 25 to 29 exist since version 8 */
+    RK_OBJECT_OUTBOX_ENTRY = 26,
+    RK_OBJECT_WATERMARK = 27,
+    RK_OBJECT_FLOW = 28, /* the limits on delivery of a topic */
+    RK_OBJECT_TENANT = 29,
     RK_OBJECT_CACHE = 30, /* a namespace with its bound */
     RK_OBJECT_ENTRY = 31,
     RK_OBJECT_FENCE = 32, /* the highest fence seen under a name */
@@ -229,6 +234,7 @@ struct rk_gone {
     uint64_t published, delivered, acked, failed, expired; /* topics */
     uint64_t cache_evicted, cache_expired;
     uint64_t cache_floor; /* no fill token from before it is valid in a new cache */
+    uint64_t unrouted;
 };
 
 struct rk_machine {
@@ -273,6 +279,7 @@ struct rk_machine {
     struct rk_fences *fences;
     struct rk_locks *locks;
     struct rk_schedules *schedules;
+    struct rk_outboxes *outboxes;
     struct rk_queues *queues;
     struct rk_caches *caches;
     struct rk_tokens *tokens;

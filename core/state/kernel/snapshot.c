@@ -68,6 +68,7 @@ static void gone_encode(const struct rk_gone *gone, struct rk_buf *out)
                                gone->cache_expired, gone->cache_floor};
     for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++)
         rk_buf_varint(out, counts[i]);
+    if (gone->unrouted != 0) rk_buf_varint(out, gone->unrouted); /* since version 8 */
 }
 
 static bool gone_is_set(const struct rk_gone *gone)
@@ -83,7 +84,10 @@ static void gone_decode(struct rk_gone *gone, struct rk_reader *in)
         &gone->expired,   &gone->cache_evicted, &gone->cache_expired, &gone->cache_floor};
     for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++)
         *counts[i] = rk_read_varint(in);
-    if (!gone_is_set(gone)) in->is_failed = true; /* a record has one form */
+    bool has_unrouted = rk_reader_left(in) != 0;
+    if (has_unrouted) gone->unrouted = rk_read_varint(in);
+    /* A record has one form. */
+    if (!gone_is_set(gone) || has_unrouted != (gone->unrouted != 0)) in->is_failed = true;
 }
 
 void rk_record_meta(const struct rk_machine *machine, struct rk_buf *out)

@@ -2,7 +2,8 @@
 
 #include "base/alloc.h"
 #include "state/caches/caches.h"
-#include "state/queues/queues.h"
+#include "state/outbox/outboxes.h"
+#include "state/queues/flow.h"
 
 enum {
     DEDUP_HEAD = 9, /* of a dedup's key: u64 topic id, u8 whether it is a unique key */
@@ -17,6 +18,7 @@ static enum rk_status topic_give(const struct rk_machine *machine,
                                  void *context)
 {
     const struct rk_topic_settings *settings = &topic->settings;
+    const struct rk_flow_limits limits = rk_flow_limits_of(topic);
     const struct rk_content content = {
         .kind = RK_CONTENT_TOPIC,
         .name = rk_topic_name(topic),
@@ -29,6 +31,10 @@ static enum rk_status topic_give(const struct rk_machine *machine,
                   .messages_max = settings->messages_max,
                   .bytes_max = settings->bytes_max,
                   .keep_ms = settings->keep_ms,
+                  .in_flight_max = limits.in_flight_max,
+                  .rate_max = limits.rate_max,
+                  .tenant_in_flight_max = limits.tenant_in_flight_max,
+                  .tenant_rate_max = limits.tenant_rate_max,
                   .published = topic->published,
                   .delivered = topic->delivered,
                   .acked = topic->acked,
@@ -57,6 +63,8 @@ static enum rk_status message_give(const struct rk_machine *machine,
         .message = {.number = message->object.id,
                     .headers = rk_buf_slice(&headers),
                     .group = rk_message_group(message),
+                    .tenant = rk_message_tenant(message),
+                    .dead_source = rk_message_source(message),
                     .expires_at = message->expires_at,
                     .attempt = message->attempt,
                     .deliveries = message->deliveries,
@@ -119,6 +127,57 @@ static enum rk_status window_give(const struct rk_machine *machine,
     return take(context, &content);
 }
 
+static enum rk_status routes_give(const struct rk_source *source, rk_content_take *take,
+                                  void *context)
+{
+    const struct rk_content content = {
+        .kind = RK_CONTENT_ROUTES,
+        .name = source->name_node.name,
+        .value = source->encoded,
+        .routes = {.version = source->version,
+                   .seq = source->seq,
+                   .unrouted = source->unrouted},
+    };
+    return take(context, &content);
+}
+
+static enum rk_status outbox_entry_give(const struct rk_outbox_entry *entry,
+                                        rk_content_take *take, void *context)
+{
+    struct rk_buf message;
+    struct rk_arena arena;
+    rk_buf_init(&message);
+    rk_arena_init(&arena);
+    enum rk_status status = rk_outbox_entry_encode(&message, entry, &arena);
+    const struct rk_content content = {
+        .kind = RK_CONTENT_OUTBOX,
+        .name = entry->outbox->source->name_node.name,
+        .key = entry->outbox->name_node.name,
+        .value = rk_buf_slice(&message),
+        .outbox = {.appended_at = entry->appended_ms},
+    };
+    if (status == RK_OK) status = take(context, &content);
+    rk_arena_fini(&arena);
+    rk_buf_fini(&message);
+    return status;
+}
+
+static enum rk_status watermark_give(const struct rk_watermark *watermark,
+                                     rk_content_take *take, void *context)
+{
+    struct rk_origin origin;
+    struct rk_slice topic = rk_watermark_topic(watermark, &origin);
+    const struct rk_content content = {
+        .kind = RK_CONTENT_WATERMARK,
+        .name = topic,
+        .key = origin.source,
+        .watermark = {.stream = origin.stream,
+                      .seq = origin.seq,
+                      .expires_at = watermark->object.timer.deadline_ms},
+    };
+    return take(context, &content);
+}
+
 static enum rk_status fence_give(const struct rk_fence *fence, rk_content_take *take,
                                  void *context)
 {
@@ -174,6 +233,9 @@ static enum rk_status object_give(const struct rk_machine *machine,
     switch (object->kind) {
     case RK_OBJECT_TOPIC: return topic_give(machine, as, take, context);
     case RK_OBJECT_DEDUP: return window_give(machine, as, take, context);
+    case RK_OBJECT_SOURCE: return routes_give(as, take, context);
+    case RK_OBJECT_OUTBOX_ENTRY: return outbox_entry_give(as, take, context);
+    case RK_OBJECT_WATERMARK: return watermark_give(as, take, context);
     case RK_OBJECT_FENCE: return fence_give(as, take, context);
     case RK_OBJECT_CACHE: return cache_give(as, take, context);
     default: return entry_give(as, take, context);
@@ -195,8 +257,9 @@ static enum rk_status kind_give(const struct rk_machine *machine, uint8_t kind,
 enum rk_status rk_machine_contents(const struct rk_machine *machine, rk_content_take *take,
                                    void *context)
 {
-    static const uint8_t kinds[] = {RK_OBJECT_DEDUP, RK_OBJECT_CACHE, RK_OBJECT_ENTRY,
-                                    RK_OBJECT_FENCE};
+    static const uint8_t kinds[] = {
+        RK_OBJECT_DEDUP, RK_OBJECT_SOURCE, RK_OBJECT_OUTBOX_ENTRY, RK_OBJECT_WATERMARK,
+        RK_OBJECT_CACHE, RK_OBJECT_ENTRY,  RK_OBJECT_FENCE};
     enum rk_status status = kind_give(machine, RK_OBJECT_TOPIC, take, context);
     rk_list_each (link, &machine->objects) {
         const struct rk_object *object = RK_CONTAINER(link, struct rk_object, link);

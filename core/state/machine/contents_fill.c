@@ -1,8 +1,10 @@
 /* Contents come into a fresh machine, which is then saved as any other. */
+#include "api/table.h"
 #include "base/slot.h"
 #include "state/caches/caches.h"
 #include "state/contents.h"
-#include "state/queues/queues.h"
+#include "state/outbox/outboxes.h"
+#include "state/queues/flow.h"
 
 void rk_machine_fill_begin(struct rk_machine *machine, uint64_t index, uint64_t now_ms)
 {
@@ -10,13 +12,21 @@ void rk_machine_fill_begin(struct rk_machine *machine, uint64_t index, uint64_t 
     machine->time_ms = now_ms;
 }
 
+static bool is_topic_name(struct rk_slice name)
+{
+    return name.size != 0 && name.size <= RK_NAME_MAX + RK_TOPIC_DEAD_SUFFIX.size;
+}
+
 static enum rk_status topic_fill(struct rk_machine *machine,
                                  const struct rk_content *content)
 {
     const struct rk_content_topic *from = &content->topic;
     struct rk_topic *topic = NULL;
-    if (content->name.size == 0 ||
-        content->name.size > RK_NAME_MAX + RK_TOPIC_DEAD_SUFFIX.size)
+    const struct rk_flow_limits limits = {from->in_flight_max, from->rate_max,
+                                          from->tenant_in_flight_max,
+                                          from->tenant_rate_max};
+    if (!is_topic_name(content->name) || limits.rate_max > RK_FLOW_MAX ||
+        limits.tenant_rate_max > RK_FLOW_MAX)
         return RK_ERANGE;
     if (rk_topic_find(machine, content->name) != NULL) return RK_OK;
     enum rk_status status = rk_topic_enter(machine, content->name, 0, &topic);
@@ -38,7 +48,7 @@ static enum rk_status topic_fill(struct rk_machine *machine,
     topic->failed = from->failed;
     topic->expired = from->expired;
     topic->is_paused = from->is_paused;
-    return RK_OK;
+    return rk_flow_configure(machine, topic, &limits);
 }
 
 static void message_time(struct rk_machine *machine, struct rk_message *message,
@@ -57,11 +67,11 @@ static enum rk_status message_fill(struct rk_machine *machine,
                                    const struct rk_content *content, uint64_t *number)
 {
     const struct rk_content_message *from = &content->message;
-    const struct rk_slice parts[3] = {content->value, from->headers, from->group};
+    const struct rk_message_parts parts = {content->value, from->headers, from->group,
+                                           from->tenant, from->dead_source};
     struct rk_topic *topic = rk_topic_find(machine, content->name);
-    struct rk_object *object = NULL;
     bool is_held = from->unique_scope != RK_UNIQUE_NONE;
-    if (topic == NULL || from->group.size > RK_NAME_MAX ||
+    if (topic == NULL || !rk_message_parts_are_valid(&parts) ||
         from->unique_key.size > RK_NAME_MAX || from->priority >= RK_PRIORITY_COUNT ||
         content->encoding > RK_ENCODING_RAW || content->value.size > UINT32_MAX ||
         (is_held && from->unique_scope != RK_UNIQUE_QUEUED &&
@@ -78,21 +88,18 @@ static enum rk_status message_fill(struct rk_machine *machine,
         .is_settled = from->is_settled,
         .priority = from->priority,
         .encoding = content->encoding,
-        .data_size = (uint32_t)content->value.size,
-        .headers_size = (uint32_t)from->headers.size,
-        .group_size = (uint32_t)from->group.size,
     };
-    enum rk_status status = rk_message_enter(machine, &fields, parts, 0, &object);
+    struct rk_message *message;
+    enum rk_status status = rk_message_enter(&message, machine, &fields, &parts, 0);
     if (status != RK_OK) return status;
-    struct rk_message *message = RK_CONTAINER(object, struct rk_message, object);
     topic->order++;
-    *number = object->id;
+    *number = message->object.id;
     message_time(machine, message, from);
-    status = rk_message_attach(NULL, message, topic);
+    status = rk_message_attach(machine, NULL, message, topic);
     if (status == RK_OK && is_held)
         status = rk_dedup_remember(machine, NULL, topic,
                                    (enum rk_unique_scope)from->unique_scope,
-                                   from->unique_key, object->id, message);
+                                   from->unique_key, *number, message);
     return status;
 }
 
@@ -105,6 +112,71 @@ static enum rk_status window_fill(struct rk_machine *machine,
     if (*number == 0) *number = ++machine->object_id; /* that no message gets any more */
     return rk_dedup_fill(machine, topic, content->window.is_unique, content->key, *number,
                          content->window.expires_at);
+}
+
+/* A topic with routes or outbox entries always exists. */
+static enum rk_status source_filled(struct rk_machine *machine, struct rk_source *source)
+{
+    struct rk_topic *topic = rk_topic_find(machine, source->name_node.name);
+    rk_source_watch(machine, source);
+    if (topic != NULL || !rk_source_is_used(source)) return RK_OK;
+    return rk_topic_enter(machine, source->name_node.name, 0, &topic);
+}
+
+static enum rk_status routes_fill(struct rk_machine *machine,
+                                  const struct rk_content *content)
+{
+    const struct rk_content_routes *from = &content->routes;
+    struct rk_source *source;
+    if (!is_topic_name(content->name)) return RK_ERANGE;
+    if (rk_source_find(machine, content->name) != NULL) return RK_OK;
+    enum rk_status status = rk_source_ensure(&source, machine, content->name);
+    if (status != RK_OK) return status;
+    source->version = from->version;
+    source->seq = from->seq;
+    rk_source_count_unrouted(machine, source, from->unrouted);
+    if (content->value.size != 0)
+        status = rk_source_set_routes(machine, source, from->version, content->value);
+    if (status == RK_OK) status = source_filled(machine, source);
+    return status == RK_EPROTO ? RK_ERANGE : status;
+}
+
+static enum rk_status outbox_entry_fill(struct rk_machine *machine,
+                                        const struct rk_content *content)
+{
+    struct rk_reader reader;
+    struct rk_message_in message;
+    rk_reader_init(&reader, content->value);
+    rk_arena_reset(&machine->arena);
+    enum rk_status status = rk_message_decode(&message, &reader, &machine->arena);
+    if (status == RK_ENOMEM) return status;
+    if (status != RK_OK || !is_topic_name(content->name) || !is_topic_name(content->key))
+        return RK_ERANGE;
+    struct rk_source *source;
+    struct rk_outbox_body body;
+    status = rk_topic_body_init(&body, message, NULL, machine->time_ms);
+    if (status == RK_OK) status = rk_source_ensure(&source, machine, content->name);
+    if (status == RK_OK)
+        status = rk_outbox_fill(machine, source, content->key, &body, &message.origin,
+                                content->outbox.appended_at);
+    rk_outbox_body_fini(&body);
+    return status == RK_OK ? source_filled(machine, source) : status;
+}
+
+static enum rk_status watermark_fill(struct rk_machine *machine,
+                                     const struct rk_content *content)
+{
+    const struct rk_content_watermark *from = &content->watermark;
+    const struct rk_origin origin = {.source = content->key, .stream = from->stream};
+    if (!is_topic_name(content->name) || content->key.size == 0) return RK_ERANGE;
+    uint64_t ttl_ms = from->expires_at > machine->time_ms
+                          ? from->expires_at - machine->time_ms
+                          : RK_WATERMARK_MS;
+    struct rk_watermark *watermark;
+    enum rk_status status =
+        rk_watermark_use(&watermark, machine, content->name, &origin, ttl_ms);
+    if (status == RK_OK && from->seq > watermark->seq) watermark->seq = from->seq;
+    return status;
 }
 
 static enum rk_status cache_fill(struct rk_machine *machine,
@@ -167,6 +239,9 @@ enum rk_status rk_machine_fill(struct rk_machine *machine, const struct rk_conte
     case RK_CONTENT_TOPIC: return topic_fill(machine, content);
     case RK_CONTENT_MESSAGE: return message_fill(machine, content, number);
     case RK_CONTENT_WINDOW: return window_fill(machine, content, number);
+    case RK_CONTENT_ROUTES: return routes_fill(machine, content);
+    case RK_CONTENT_OUTBOX: return outbox_entry_fill(machine, content);
+    case RK_CONTENT_WATERMARK: return watermark_fill(machine, content);
     case RK_CONTENT_CACHE: return cache_fill(machine, content);
     case RK_CONTENT_ENTRY: return entry_fill(machine, content);
     default: break;

@@ -16,6 +16,8 @@
 #include "state/locks/sessions.h"
 #include "state/machine/memories.h"
 #include "state/members/handlers.h"
+#include "state/outbox/outboxes.h"
+#include "state/queues/flow.h"
 #include "state/queues/jobs.h"
 #include "state/schedules/schedules_internal.h"
 
@@ -60,10 +62,12 @@ static const struct rk_op_handler machine_handlers[] = {
 };
 
 static const struct rk_object_class *const class_tables[] = {
-    rk_token_classes,    rk_audit_classes,         rk_dedup_classes,   rk_fence_classes,
-    rk_queue_classes,    rk_publish_dedup_classes, rk_job_classes,     rk_job_drop_classes,
-    rk_cache_classes,    rk_sweep_classes,         rk_session_classes, rk_lock_classes,
-    rk_schedule_classes,
+    rk_token_classes,     rk_audit_classes,    rk_dedup_classes,
+    rk_fence_classes,     rk_queue_classes,    rk_publish_dedup_classes,
+    rk_job_classes,       rk_job_drop_classes, rk_cache_classes,
+    rk_sweep_classes,     rk_session_classes,  rk_lock_classes,
+    rk_schedule_classes,  rk_source_classes,   rk_outbox_entry_classes,
+    rk_watermark_classes, rk_flow_classes,
 };
 
 /* The machine and the state of its subsystems share one allocation. */
@@ -72,6 +76,7 @@ struct storage {
     struct rk_tokens tokens;
     struct rk_fences fences;
     struct rk_schedules schedules;
+    struct rk_outboxes outboxes;
     struct rk_queues queues;
     struct rk_caches caches;
     struct rk_locks locks;
@@ -118,6 +123,7 @@ enum rk_status rk_machine_new(struct rk_machine **out,
     add_handlers(machine, rk_session_handlers);
     add_handlers(machine, rk_lock_handlers);
     add_handlers(machine, rk_schedule_handlers);
+    add_handlers(machine, rk_outbox_handlers);
     add_handlers(machine, rk_queue_handlers);
     add_handlers(machine, rk_cache_handlers);
     add_handlers(machine, rk_token_handlers);
@@ -127,6 +133,7 @@ enum rk_status rk_machine_new(struct rk_machine **out,
     rk_tokens_init(machine->tokens = &storage->tokens);
     rk_fences_init(machine->fences = &storage->fences);
     rk_schedules_init(machine->schedules = &storage->schedules);
+    rk_outboxes_init(machine->outboxes = &storage->outboxes);
     rk_queues_init(machine->queues = &storage->queues);
     rk_caches_init(machine->caches = &storage->caches);
     rk_locks_init(machine->locks = &storage->locks);
@@ -150,6 +157,7 @@ void rk_machine_free(struct rk_machine *machine)
     rk_tokens_fini(machine->tokens);
     rk_fences_fini(machine->fences);
     rk_schedules_fini(machine->schedules);
+    rk_outboxes_fini(machine->outboxes);
     rk_queues_fini(machine->queues);
     rk_caches_fini(machine->caches);
     rk_locks_fini(machine->locks);

@@ -3,6 +3,7 @@
 #include "base/alloc.h"
 #include "base/blob.h"
 #include "base/slot.h"
+#include "state/queues/flow.h"
 #include "state/queues/jobs.h"
 #include "state/kernel/snapshot.h"
 
@@ -126,8 +127,7 @@ static void topic_free(struct rk_object *object)
         rk_free(group);
     }
     rk_map_fini(&topic->groups);
-    topic->returned.count = 0; /* its members may be freed already */
-    rk_heap_fini(&topic->returned);
+    rk_ready_fini(&topic->ready);
     rk_free(topic);
 }
 
@@ -150,39 +150,52 @@ static void message_encode(const struct rk_machine *machine, const struct rk_obj
     rk_buf_varint(out, rk_message_headers_size(message));
     rk_message_headers_encode(machine, message, out);
     rk_buf_blob(out, rk_message_group(message));
+    if (message->tenant_size == 0 && message->source_size == 0) return;
+    rk_buf_blob(out, rk_message_tenant(message));
+    rk_buf_blob(out, rk_message_source(message));
 }
 
-static enum rk_status message_check(const struct rk_message *fields)
+bool rk_message_parts_are_valid(const struct rk_message_parts *parts)
 {
-    bool is_known = fields->state <= RK_MESSAGE_IN_FLIGHT &&
-                    fields->priority < RK_PRIORITY_COUNT &&
-                    fields->encoding <= RK_ENCODING_RAW;
-    return is_known && fields->order != 0 && fields->group_size <= RK_NAME_MAX ? RK_OK
-                                                                               : RK_EPROTO;
+    return parts->group.size <= RK_NAME_MAX && parts->tenant.size <= RK_NAME_MAX &&
+           parts->source.size <= RK_NAME_MAX;
 }
 
-enum rk_status rk_message_enter(struct rk_machine *machine, const struct rk_message *fields,
-                                const struct rk_slice parts[3], uint64_t id,
-                                struct rk_object **out)
+static uint8_t *copy_part(uint8_t *at, struct rk_slice part)
 {
-    size_t size = parts[0].size + parts[1].size + parts[2].size;
+    if (part.size != 0) memcpy(at, part.data, part.size);
+    return at + part.size;
+}
+
+enum rk_status rk_message_enter(struct rk_message **out, struct rk_machine *machine,
+                                const struct rk_message *fields,
+                                const struct rk_message_parts *parts, uint64_t id)
+{
+    size_t size = parts->data.size + parts->headers.size + parts->group.size +
+                  parts->tenant.size + parts->source.size;
+    if (parts->source.size != 0)
+        size += _Alignof(struct rk_dead_letter) + sizeof(struct rk_dead_letter);
     struct rk_message *message = rk_blob_alloc(sizeof(*message) + size);
     if (message == NULL) return RK_ENOMEM;
     *message = *fields;
-    uint8_t *at = message->bytes;
-    for (int i = 0; i < 3; i++) {
-        if (parts[i].size != 0) memcpy(at, parts[i].data, parts[i].size);
-        at += parts[i].size;
-    }
+    message->data_size = (uint32_t)parts->data.size;
+    message->headers_size = (uint32_t)parts->headers.size;
+    message->group_size = (uint16_t)parts->group.size;
+    message->tenant_size = (uint16_t)parts->tenant.size;
+    message->source_size = (uint16_t)parts->source.size;
+    uint8_t *at = copy_part(message->bytes, parts->data);
+    at = copy_part(at, parts->headers);
+    at = copy_part(at, parts->group);
+    at = copy_part(at, parts->tenant);
+    (void)copy_part(at, parts->source);
     enum rk_status status =
         rk_object_enter(machine, &message->object, RK_OBJECT_MESSAGE, id);
     if (status != RK_OK) {
         rk_blob_drop(message);
         return status;
     }
-    rk_object_count(machine, &message->object,
-                    rk_message_cost(parts[0].size, parts[1].size, parts[2].size));
-    *out = &message->object;
+    rk_object_count(machine, &message->object, rk_message_cost(message));
+    *out = message;
     return RK_OK;
 }
 
@@ -202,15 +215,23 @@ static enum rk_status message_restore(struct rk_machine *machine, struct rk_read
     fields.is_settled = rk_record_flags(body, 1) != 0;
     fields.priority = rk_read_u8(body);
     fields.encoding = rk_read_u8(body);
-    struct rk_slice parts[3];
-    for (int i = 0; i < 3; i++)
-        parts[i] = rk_read_blob(body);
-    fields.data_size = (uint32_t)parts[0].size;
-    fields.headers_size = (uint32_t)parts[1].size;
-    fields.group_size = (uint32_t)parts[2].size;
-    enum rk_status status = rk_reader_check(body, true);
-    if (status == RK_OK) status = message_check(&fields);
-    return status == RK_OK ? rk_message_enter(machine, &fields, parts, id, out) : status;
+    struct rk_message_parts parts = {0};
+    parts.data = rk_read_blob(body);
+    parts.headers = rk_read_blob(body);
+    parts.group = rk_read_blob(body);
+    if (rk_reader_left(body) != 0) { /* since machine version 8 */
+        parts.tenant = rk_read_blob(body);
+        parts.source = rk_read_blob(body);
+        if (parts.tenant.size == 0 && parts.source.size == 0) return RK_EPROTO;
+    }
+    if (rk_reader_check(body, true) != RK_OK || !rk_message_parts_are_valid(&parts) ||
+        fields.state > RK_MESSAGE_IN_FLIGHT || fields.priority >= RK_PRIORITY_COUNT ||
+        fields.encoding > RK_ENCODING_RAW || fields.order == 0)
+        return RK_EPROTO;
+    struct rk_message *message;
+    enum rk_status status = rk_message_enter(&message, machine, &fields, &parts, id);
+    if (status == RK_OK) *out = &message->object;
+    return status;
 }
 
 static void message_free(struct rk_object *object)
@@ -243,7 +264,7 @@ static enum rk_status attach_restored(struct rk_machine *machine,
         RK_CONTAINER(topic->messages.prev, struct rk_message, topic_link)->order >=
             message->order)
         return RK_EPROTO;
-    return rk_message_attach(NULL, message, topic);
+    return rk_message_attach(machine, NULL, message, topic);
 }
 
 /* Messages are attached in publish order, whatever order their records stood in: one that
@@ -278,6 +299,10 @@ const struct rk_op_handler rk_queue_handlers[] = {
     {RK_OP_QUEUE_JOB, NULL, rk_queue_job},
     {RK_OP_QUEUE_TOP, NULL, rk_queue_top},
     {RK_OP_QUEUE_TABLE, NULL, rk_queue_table},
+    {RK_OP_QUEUE_TENANTS, NULL, rk_queue_tenants},
+    {RK_OP_QUEUE_OUTBOX, NULL, rk_queue_outbox},
+    {RK_OP_ROUTES, rk_queue_routes, NULL},
+    {RK_OP_DELIVER, rk_queue_accept, NULL},
     {RK_OP_NONE, NULL, NULL},
 };
 

@@ -53,6 +53,13 @@ struct rk_topic_settings {
 /* Of a topic that nobody configured. */
 struct rk_topic_settings rk_topic_settings_usual(bool is_dead);
 
+/* Deliverable messages: see the top of this file. */
+struct rk_ready {
+    struct rk_list fifo[RK_PRIORITY_COUNT];
+    struct rk_heap returned;
+    uint64_t count;
+};
+
 struct rk_topic {
     struct rk_object object; /* first */
     struct rk_map_node node;
@@ -72,14 +79,14 @@ struct rk_topic {
     uint64_t bytes;
     uint64_t message_count;
     uint64_t state_counts[3]; /* by enum rk_message_state */
-    uint64_t poppable;
-    uint64_t event_index;    /* the entry that said so last that something is ready */
-    struct rk_list messages; /* by order */
-    struct rk_list purged;   /* to be removed; counted nowhere, but block their groups */
-    struct rk_map groups;    /* struct rk_order_group by key */
-    struct rk_list fifo[RK_PRIORITY_COUNT];
-    struct rk_heap returned;
-    struct rk_list changed; /* in rk_queues.changed while not in the totals */
+    uint64_t event_index;     /* the entry that said so last that something is ready */
+    struct rk_list messages;  /* by order */
+    struct rk_list purged;    /* to be removed; counted nowhere, but block their groups */
+    struct rk_map groups;     /* struct rk_order_group by key */
+    struct rk_ready ready;    /* of the messages without a tenant */
+    struct rk_flow *flow;     /* NULL: no tenants and no limits on delivery; see flow.h */
+    struct rk_list dead_letters; /* struct rk_dead_letter, by order */
+    struct rk_list changed;      /* in rk_queues.changed while not in the totals */
     struct rk_rank by_size, by_traffic;
     size_t name_size;
     uint8_t name[];
@@ -127,10 +134,23 @@ struct rk_message {          /* a blob: a snapshot may hold its data */
     uint8_t encoding;
     uint32_t data_size;
     uint32_t headers_size;
-    uint32_t group_size;
-    uint32_t reason_size;
+    uint16_t group_size;
+    uint16_t tenant_size;
+    uint16_t source_size; /* not 0: it arrived as a dead letter of that topic */
+    uint16_t reason_size;
     uint8_t *reason; /* owned, or NULL; replaces the header RK_MESSAGE_REASON */
-    uint8_t bytes[]; /* data, headers (encoded), group key */
+    uint8_t bytes[]; /* data, headers (encoded), group key, tenant, source */
+};
+
+/* Follows the bytes of a message that has a source, so other messages do not pay for it. */
+struct rk_dead_letter {
+    struct rk_list link;
+    struct rk_message *message;
+};
+
+/* What a message stores in its bytes. */
+struct rk_message_parts {
+    struct rk_slice data, headers, group, tenant, source;
 };
 
 struct rk_queues {
@@ -163,6 +183,21 @@ enum rk_status rk_queue_top(struct rk_machine *machine, const struct rk_request 
                             uint64_t now, struct rk_arena *arena, struct rk_reply *reply);
 enum rk_status rk_queue_table(struct rk_machine *machine, const struct rk_request *request,
                               uint64_t now, struct rk_arena *arena, struct rk_reply *reply);
+
+/* --- queues_ready.c */
+
+void rk_ready_init(struct rk_ready *ready);
+void rk_ready_fini(struct rk_ready *ready);
+/* Forgets all members in O(1). Their own links become invalid. */
+void rk_ready_clear(struct rk_ready *ready);
+struct rk_message *rk_ready_first(const struct rk_ready *ready); /* or NULL */
+RK_MUST_CHECK enum rk_status rk_ready_insert(struct rk_ready *ready,
+                                             struct rk_message *message);
+void rk_ready_remove(struct rk_ready *ready, struct rk_message *message); /* if in it */
+static inline bool rk_ready_has(const struct rk_message *message)
+{
+    return rk_list_is_linked(&message->ready_link) || rk_heap_has(&message->ready_node);
+}
 
 /* --- queues_topic.c: topics and where their messages stand */
 
@@ -197,17 +232,41 @@ static inline struct rk_slice rk_message_group(const struct rk_message *message)
     return rk_slice_of(message->bytes + message->data_size + message->headers_size,
                        message->group_size);
 }
-/* Its logical bytes for those sizes. */
-uint32_t rk_message_cost(size_t data_size, size_t headers_size, size_t group_size);
-/* First in the topic's ready order, NULL if nothing can be handed out. */
+static inline struct rk_slice rk_message_tenant(const struct rk_message *message)
+{
+    return rk_slice_of(rk_message_group(message).data + message->group_size,
+                       message->tenant_size);
+}
+static inline struct rk_slice rk_message_source(const struct rk_message *message)
+{
+    return rk_slice_of(rk_message_tenant(message).data + message->tenant_size,
+                       message->source_size);
+}
+/* The logical bytes of a message, and those that a published one would have. */
+uint32_t rk_message_cost(const struct rk_message *message);
+uint32_t rk_publish_cost(const struct rk_message_in *in);
+/* Updates the logical bytes of a touched message after a change to its size. */
+void rk_message_recount(struct rk_machine *machine, struct rk_message *message);
+/* A touched message in no topic stops being a dead letter of another topic. */
+void rk_message_forget_source(struct rk_machine *machine, struct rk_message *message);
+/* A number of messages that a consume can take at `now`. It is 0 only if it gets none. */
+uint64_t rk_topic_deliverable(const struct rk_topic *topic, uint64_t now);
+/* The message that is delivered next, whatever the topic's own limits; or NULL. */
 struct rk_message *rk_message_first_ready(const struct rk_topic *topic);
 /* Puts a message, whose order and state are set, at the end of a topic. apply may be NULL:
  * no event then (restore). RK_ENOMEM. */
-RK_MUST_CHECK enum rk_status rk_message_attach(struct rk_apply *apply,
+RK_MUST_CHECK enum rk_status rk_message_attach(struct rk_machine *machine,
+                                               struct rk_apply *apply,
+                                               struct rk_message *message,
+                                               struct rk_topic *topic);
+/* Attaches a message from another topic as ready, with the TTL of this one. RK_ENOMEM. */
+RK_MUST_CHECK enum rk_status rk_message_arrive(struct rk_machine *machine,
+                                               struct rk_apply *apply,
                                                struct rk_message *message,
                                                struct rk_topic *topic);
 /* Takes it out of its topic; the next of its group may become ready. RK_ENOMEM. */
-RK_MUST_CHECK enum rk_status rk_message_detach(struct rk_apply *apply,
+RK_MUST_CHECK enum rk_status rk_message_detach(struct rk_machine *machine,
+                                               struct rk_apply *apply,
                                                struct rk_message *message);
 /* Changes the state and what follows from it; not the timer. RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_message_move(struct rk_apply *apply,
@@ -240,12 +299,15 @@ enum rk_status rk_topic_due(struct rk_machine *machine, struct rk_apply *apply,
 /* Tells that the topic has something to hand out, once an entry. */
 void rk_topic_tell_ready(struct rk_apply *apply, struct rk_topic *topic);
 
-/* Enters a message, in no topic yet, with the fields (all but object) and copies of data,
- * headers and group. RK_ENOMEM. */
-RK_MUST_CHECK enum rk_status rk_message_enter(struct rk_machine *machine,
+/* Enters a message, in no topic yet, with the fields (all but object and sizes) and a copy
+ * of the parts. RK_ENOMEM. */
+RK_MUST_CHECK enum rk_status rk_message_enter(struct rk_message **out,
+                                              struct rk_machine *machine,
                                               const struct rk_message *fields,
-                                              const struct rk_slice parts[3], uint64_t id,
-                                              struct rk_object **out);
+                                              const struct rk_message_parts *parts,
+                                              uint64_t id);
+/* Whether the names among the parts are within their limits. */
+bool rk_message_parts_are_valid(const struct rk_message_parts *parts);
 
 /* --- queues_headers.c */
 
@@ -291,6 +353,41 @@ RK_MUST_CHECK enum rk_status rk_dedup_release(struct rk_machine *machine,
 /* --- queues_publish.c */
 
 enum rk_status rk_queue_publish(struct rk_machine *machine, struct rk_apply *apply);
+/* RK_OP_DELIVER */
+enum rk_status rk_queue_accept(struct rk_machine *machine, struct rk_apply *apply);
+
+/* --- queues_routes.c; all can fail with RK_ENOMEM */
+
+struct rk_source;
+struct rk_outbox_body;
+enum rk_status rk_queue_routes(struct rk_machine *machine, struct rk_apply *apply);
+enum rk_status rk_queue_outbox(struct rk_machine *machine, const struct rk_request *request,
+                               uint64_t now, struct rk_arena *arena,
+                               struct rk_reply *reply);
+/* rk_outbox_body_init with the cost of a message, and its delay counted from `now`. */
+RK_MUST_CHECK enum rk_status rk_topic_body_init(struct rk_outbox_body *out,
+                                                struct rk_message_in message,
+                                                const void *data_blob, uint64_t now);
+/* The number of subscriptions that match the message. */
+uint32_t rk_fanout_count(const struct rk_source *source, const struct rk_message_in *in);
+/* How many of the request's first messages are within the limits on fan-out. */
+uint32_t rk_fanout_batch_count(const struct rk_source *source,
+                               const struct rk_request *request);
+/* Appends the message to the outbox of each matching subscription. */
+RK_MUST_CHECK enum rk_status rk_fanout(struct rk_machine *machine,
+                                       const struct rk_topic *topic,
+                                       struct rk_source *source,
+                                       const struct rk_message_in *in);
+/* Appends each message of the request to the topic's outbox for its destination. */
+RK_MUST_CHECK enum rk_status rk_topic_send_all(struct rk_machine *machine,
+                                               struct rk_topic *topic,
+                                               const struct rk_request *request);
+/* Removes the message from its touched topic, and appends it to an outbox of `from`. */
+RK_MUST_CHECK enum rk_status rk_message_send(struct rk_machine *machine,
+                                             struct rk_apply *apply,
+                                             struct rk_message *message,
+                                             struct rk_topic *from, struct rk_slice to,
+                                             bool is_dead_letter);
 
 /* --- queues_deliver.c: hand-out and what becomes of it */
 
@@ -314,16 +411,22 @@ enum rk_status rk_queue_configure(struct rk_machine *machine, struct rk_apply *a
 enum rk_status rk_queue_pause(struct rk_machine *machine, struct rk_apply *apply);
 enum rk_status rk_queue_resume(struct rk_machine *machine, struct rk_apply *apply);
 enum rk_status rk_queue_purge(struct rk_machine *machine, struct rk_apply *apply);
+
+/* --- queues_redrive.c */
+
 enum rk_status rk_queue_redrive(struct rk_machine *machine, struct rk_apply *apply);
 
 /* --- queues_read.c */
 
+/* Rejects a request because its topic does not exist. */
+enum rk_status rk_topic_refuse_unknown(struct rk_reply *reply);
 /* Fills a line for consume (is_delivery: with the delivery's id) or peek. RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_message_show(const struct rk_machine *machine,
                                              const struct rk_message *message,
                                              bool is_delivery, struct rk_arena *arena,
                                              struct rk_delivery_out *out);
-/* The message that a message or delivery id names, if it stands in that topic; or NULL. */
+/* The message that a message or delivery id names, if it is in that topic. NULL otherwise,
+ * and if topic is NULL. */
 struct rk_message *rk_message_in(const struct rk_machine *machine,
                                  const struct rk_topic *topic, struct rk_slice text);
 /* The text of a message id, in arena; empty without memory. */

@@ -1,10 +1,4 @@
-#include "base/slot.h"
-#include "state/queues/queues.h"
-
-static enum rk_status refuse_unknown(struct rk_apply *apply)
-{
-    return rk_refuse(apply->reply, RK_ENOENT, "topic", "there is no such topic");
-}
+#include "state/queues/flow.h"
 
 /* The topic of the request, entered if it is new. *out is NULL when that was refused. */
 static enum rk_status topic_ensure(struct rk_machine *machine, struct rk_apply *apply,
@@ -12,7 +6,7 @@ static enum rk_status topic_ensure(struct rk_machine *machine, struct rk_apply *
 {
     *out = rk_topic_find(machine, apply->request->topic);
     if (*out != NULL) return rk_object_touch(machine, &(*out)->object);
-    if (apply->request->topic.size == 0) return refuse_unknown(apply);
+    if (apply->request->topic.size == 0) return rk_topic_refuse_unknown(apply->reply);
     if (rk_topics_are_full(machine, apply, "topic")) return RK_OK;
     return rk_topic_enter(machine, apply->request->topic, 0, out);
 }
@@ -20,6 +14,23 @@ static enum rk_status topic_ensure(struct rk_machine *machine, struct rk_apply *
 static void set_if(bool is_given, uint64_t *setting, uint64_t value)
 {
     if (is_given) *setting = value;
+}
+
+static enum rk_status configure_flow(struct rk_machine *machine, struct rk_apply *apply,
+                                     struct rk_topic *topic)
+{
+    const struct rk_request *request = apply->request;
+    struct rk_flow_limits limits = rk_flow_limits_of(topic);
+    set_if(RK_HAS(request, IN_FLIGHT_MAX), &limits.in_flight_max, request->in_flight_max);
+    set_if(RK_HAS(request, RATE_MAX), &limits.rate_max, request->rate_max);
+    set_if(RK_HAS(request, TENANT_IN_FLIGHT_MAX), &limits.tenant_in_flight_max,
+           request->tenant_in_flight_max);
+    set_if(RK_HAS(request, TENANT_RATE_MAX), &limits.tenant_rate_max,
+           request->tenant_rate_max);
+    bool had_limits = rk_flow_has_limits(topic);
+    enum rk_status status = rk_flow_configure(machine, topic, &limits);
+    if (status == RK_OK && had_limits) rk_topic_tell_ready(apply, topic);
+    return status;
 }
 
 enum rk_status rk_queue_configure(struct rk_machine *machine, struct rk_apply *apply)
@@ -48,7 +59,7 @@ enum rk_status rk_queue_configure(struct rk_machine *machine, struct rk_apply *a
     topic->settings = next;
     rk_topic_watch(machine, topic);
     apply->reply->ok = true;
-    return RK_OK;
+    return configure_flow(machine, apply, topic);
 }
 
 enum rk_status rk_queue_pause(struct rk_machine *machine, struct rk_apply *apply)
@@ -64,7 +75,7 @@ enum rk_status rk_queue_pause(struct rk_machine *machine, struct rk_apply *apply
 enum rk_status rk_queue_resume(struct rk_machine *machine, struct rk_apply *apply)
 {
     struct rk_topic *topic = rk_topic_find(machine, apply->request->topic);
-    if (topic == NULL) return refuse_unknown(apply);
+    if (topic == NULL) return rk_topic_refuse_unknown(apply->reply);
     enum rk_status status = rk_object_touch(machine, &topic->object);
     if (status != RK_OK) return status;
     topic->is_paused = false;
@@ -78,7 +89,7 @@ enum rk_status rk_queue_resume(struct rk_machine *machine, struct rk_apply *appl
 enum rk_status rk_queue_purge(struct rk_machine *machine, struct rk_apply *apply)
 {
     struct rk_topic *topic = rk_topic_find(machine, apply->request->topic);
-    if (topic == NULL && machine->version < 2) return refuse_unknown(apply);
+    if (topic == NULL && machine->version < 2) return rk_topic_refuse_unknown(apply->reply);
     apply->reply->ok = true;
     if (topic == NULL) return RK_OK; /* as empty as it is to be */
     if (apply->request->dead && !topic->is_dead) topic = rk_topic_dead(machine, topic);
@@ -88,106 +99,4 @@ enum rk_status rk_queue_purge(struct rk_machine *machine, struct rk_apply *apply
     apply->reply->count = topic->message_count;
     rk_topic_purge(topic);
     return rk_topic_sweep(machine, apply, topic);
-}
-
-static enum rk_status revive(struct rk_machine *machine, struct rk_apply *apply,
-                             struct rk_message *message, struct rk_topic *to)
-{
-    enum rk_status status = rk_object_touch(machine, &message->object);
-    if (status == RK_OK) status = rk_message_detach(apply, message);
-    if (status != RK_OK) return status;
-    message->deliveries = 0;
-    message->failures = 0;
-    message->is_settled = true;
-    message->order = ++to->order;
-    message->expires_at = to->settings.ttl_ms != 0 ? apply->now + to->settings.ttl_ms : 0;
-    if (message->expires_at != 0)
-        rk_timer_start_at(machine, &message->object, message->expires_at);
-    else
-        rk_timer_stop(machine, &message->object);
-    message->state = RK_MESSAGE_READY;
-    return rk_message_attach(apply, message, to);
-}
-
-static bool is_full(const struct rk_topic *topic, const struct rk_message *message)
-{
-    const struct rk_topic_settings *settings = &topic->settings;
-    return (settings->messages_max != 0 &&
-            topic->message_count >= settings->messages_max) ||
-           (settings->bytes_max != 0 &&
-            topic->bytes + message->object.bytes > settings->bytes_max);
-}
-
-/* Oldest first, as far as the target has room. Those in flight stay with who reads the
- * dead letters. */
-static enum rk_status redrive(struct rk_machine *machine, struct rk_apply *apply,
-                              struct rk_topic *from, struct rk_topic *to)
-{
-    uint64_t limit = apply->request->limit != 0 ? apply->request->limit : RK_BATCH_MAX;
-    enum rk_status status = rk_object_touch(machine, &from->object);
-    if (status == RK_OK) status = rk_object_touch(machine, &to->object);
-    if (status != RK_OK) return status;
-    rk_list_each_safe (link, &from->messages) {
-        struct rk_message *message = RK_CONTAINER(link, struct rk_message, topic_link);
-        if (apply->reply->count >= limit || is_full(to, message)) break;
-        if (message->state == RK_MESSAGE_IN_FLIGHT) continue;
-        status = revive(machine, apply, message, to);
-        if (status != RK_OK) return status;
-        apply->reply->count++;
-    }
-    return RK_OK;
-}
-
-/* Only those that are named: dead letters, and what waits in their topic for its time,
- * which is ready at once. Since machine version 4. */
-static enum rk_status redrive_named(struct rk_machine *machine, struct rk_apply *apply,
-                                    struct rk_topic *from, struct rk_topic *to)
-{
-    const struct rk_request *request = apply->request;
-    struct rk_topic *base = rk_topic_find(machine, rk_topic_base(request->topic));
-    enum rk_status status = rk_object_touch(machine, &to->object);
-    if (status == RK_OK && from != NULL) status = rk_object_touch(machine, &from->object);
-    if (status == RK_OK && base != NULL) status = rk_object_touch(machine, &base->object);
-    for (uint32_t i = 0; status == RK_OK && i < request->ids.count; i++) {
-        struct rk_slice id = request->ids.items[i];
-        struct rk_message *message = from != NULL ? rk_message_in(machine, from, id) : NULL;
-        if (message != NULL) {
-            if (message->state == RK_MESSAGE_IN_FLIGHT || is_full(to, message)) continue;
-            status = revive(machine, apply, message, to);
-        } else {
-            message = base != NULL ? rk_message_in(machine, base, id) : NULL;
-            if (message == NULL || message->state != RK_MESSAGE_DELAYED) continue;
-            status = rk_object_touch(machine, &message->object);
-            if (status == RK_OK) status = rk_message_make_ready(machine, apply, message);
-        }
-        apply->reply->count++;
-    }
-    return status;
-}
-
-enum rk_status rk_queue_redrive(struct rk_machine *machine, struct rk_apply *apply)
-{
-    const struct rk_request *request = apply->request;
-    struct rk_slice base = rk_topic_base(request->topic);
-    struct rk_slice to_name = request->to.size != 0 ? request->to : base;
-    if (rk_slot_of_topic(to_name) != rk_slot_of_topic(base))
-        return rk_refuse(apply->reply, RK_ERANGE, "to",
-                         "dead letters go to topics of the same {tag} only");
-    if (rk_topic_base(to_name).size != to_name.size)
-        return rk_refuse(apply->reply, RK_ERANGE, "to",
-                         "dead letters cannot go to dead letters");
-    struct rk_topic *from = rk_topic_find(machine, request->topic);
-    if (from != NULL && !from->is_dead) from = rk_topic_dead(machine, from);
-    if (from == NULL && rk_topic_find(machine, base) == NULL) return refuse_unknown(apply);
-    apply->reply->ok = true;
-    if (from == NULL && request->ids.count == 0) return RK_OK;
-
-    struct rk_topic *to = rk_topic_find(machine, to_name);
-    if (to == NULL) {
-        if (rk_topics_are_full(machine, apply, "to")) return RK_OK;
-        enum rk_status status = rk_topic_enter(machine, to_name, 0, &to);
-        if (status != RK_OK) return status;
-    }
-    if (request->ids.count != 0) return redrive_named(machine, apply, from, to);
-    return redrive(machine, apply, from, to);
 }

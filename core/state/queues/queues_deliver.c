@@ -3,6 +3,8 @@
 #include "base/mutant.h"
 #include "base/slot.h"
 #include "api/delivery_id.h"
+#include "state/outbox/outboxes.h"
+#include "state/queues/flow.h"
 #include "state/queues/jobs.h"
 
 /* What a delivery id names now, or why it names nothing. */
@@ -18,7 +20,7 @@ struct named {
  * says is then still true, and believing it saves a duplicate. Among the dead letters only
  * the ack is still of use. */
 static struct named delivery_find(const struct rk_machine *machine, struct rk_slice text,
-                                  bool is_ack)
+                                  enum rk_op op)
 {
     struct rk_delivery_id id;
     enum rk_status status = rk_delivery_id_parse(&id, text);
@@ -32,7 +34,10 @@ static struct named delivery_find(const struct rk_machine *machine, struct rk_sl
     bool is_stale = id.attempt < message->attempt || message->is_settled;
     if (is_stale && !RK_MUTANT(stale_ack)) return (struct named){RK_ESTALE, NULL};
     if (id.attempt > message->attempt) return (struct named){RK_EGONE, NULL};
-    if (!is_ack && message->topic->is_dead && message->state != RK_MESSAGE_IN_FLIGHT)
+    if (op == RK_OP_QUEUE_ACK || message->state == RK_MESSAGE_IN_FLIGHT)
+        return (struct named){RK_OK, message};
+    /* An extend puts it in flight again, and another delivery may have taken its place. */
+    if (message->topic->is_dead || (op == RK_OP_QUEUE_EXTEND && !rk_flow_admits(message)))
         return (struct named){RK_ESTALE, NULL};
     return (struct named){RK_OK, message};
 }
@@ -61,8 +66,7 @@ static enum rk_status settle_all(struct rk_machine *machine, struct rk_apply *ap
     if (results == NULL) return RK_ENOMEM;
     *is_all = true;
     for (uint32_t i = 0; i < count; i++) {
-        struct named named =
-            delivery_find(machine, request->ids.items[i], request->op == RK_OP_QUEUE_ACK);
+        struct named named = delivery_find(machine, request->ids.items[i], request->op);
         results[i] =
             (struct rk_result){.id = request->ids.items[i], .status = named.status};
         if (named.status != RK_OK) {
@@ -90,6 +94,8 @@ static enum rk_status hand_out(struct rk_machine *machine, struct rk_apply *appl
                                struct rk_message *message, uint64_t visibility_ms)
 {
     enum rk_status status = rk_object_touch(machine, &message->object);
+    if (status == RK_OK && message->topic->flow != NULL)
+        status = rk_flow_charge(machine, message);
     if (status != RK_OK) return status;
     if (message->unique != NULL && message->unique->scope == RK_UNIQUE_QUEUED) {
         status = rk_dedup_release(machine, message);
@@ -111,7 +117,7 @@ enum rk_status rk_queue_consume(struct rk_machine *machine, struct rk_apply *app
     struct rk_reply *reply = apply->reply;
     reply->is_bulk = RK_HAS(request, MAX);
     struct rk_topic *topic = rk_topic_find(machine, request->topic);
-    if (topic == NULL || topic->is_paused || topic->poppable == 0) {
+    if (topic == NULL || rk_topic_deliverable(topic, apply->now) == 0) {
         apply->is_forgotten = true;
         return RK_OK;
     }
@@ -125,8 +131,8 @@ enum rk_status rk_queue_consume(struct rk_machine *machine, struct rk_apply *app
     enum rk_status status = rk_object_touch(machine, &topic->object);
     size_t bytes = 0, cost = 0;
     while (status == RK_OK && reply->message_count < max) {
+        if (rk_topic_deliverable(topic, apply->now) == 0) break;
         struct rk_message *message = rk_message_first_ready(topic);
-        if (message == NULL) break;
         if (rk_message_is_expired(message, apply->now)) {
             topic->expired++;
             status = rk_message_remove(machine, apply, message);
@@ -150,11 +156,16 @@ enum rk_status rk_queue_consume(struct rk_machine *machine, struct rk_apply *app
 /* --- what becomes of a delivery */
 
 /* Into the topic's dead letters, in the same entry: body and history stay, the message
- * number too, so a late ack still finds it. Their time to live ends with their life. */
+ * number too, so a late ack still finds it. Their time to live ends with their life.
+ * With a dead_topic, the relay delivers it as a new message instead. */
 static enum rk_status bury(struct rk_machine *machine, struct rk_apply *apply,
                            struct rk_message *message)
 {
     struct rk_topic *topic = message->topic;
+    const struct rk_source *source = rk_source_find(machine, rk_topic_name(topic));
+    if (source != NULL && source->routes.dead_topic.size != 0)
+        return rk_message_send(machine, apply, message, topic, source->routes.dead_topic,
+                               true);
     struct rk_topic *dead = rk_topic_dead(machine, topic);
     enum rk_status status = RK_OK;
     if (dead == NULL) {
@@ -168,24 +179,17 @@ static enum rk_status bury(struct rk_machine *machine, struct rk_apply *apply,
     }
     if (status == RK_OK) status = rk_object_touch(machine, &dead->object);
     if (status == RK_OK) status = rk_dedup_release(machine, message);
-    if (status == RK_OK) status = rk_message_detach(apply, message);
+    if (status == RK_OK) status = rk_message_detach(machine, apply, message);
     if (status != RK_OK) return status;
-    message->order = ++dead->order;
-    message->state = RK_MESSAGE_READY;
-    message->expires_at =
-        dead->settings.ttl_ms != 0 ? apply->now + dead->settings.ttl_ms : 0;
-    if (message->expires_at != 0)
-        rk_timer_start_at(machine, &message->object, message->expires_at);
-    else
-        rk_timer_stop(machine, &message->object);
     dead->published++;
-    return rk_message_attach(apply, message, dead);
+    return rk_message_arrive(machine, apply, message, dead);
 }
 
 static uint64_t backoff_ms(const struct rk_message *message)
 {
     const struct rk_topic_settings *settings = &message->topic->settings;
     uint64_t delay_ms = settings->retry_ms;
+    if (delay_ms == 0) return 0;
     for (uint32_t i = 1; i < message->failures && delay_ms < settings->retry_max_ms; i++)
         delay_ms *= 2;
     return delay_ms < settings->retry_max_ms ? delay_ms : settings->retry_max_ms;
@@ -209,6 +213,9 @@ static enum rk_status ack_one(struct rk_machine *machine, struct rk_apply *apply
 {
     message->topic->acked++;
     enum rk_status status = rk_job_done(machine, apply, message);
+    if (status == RK_OK && apply->request->message_count != 0 &&
+        apply->request->ids.count == 1)
+        status = rk_topic_send_all(machine, message->topic, apply->request);
     return status == RK_OK ? rk_message_remove(machine, apply, message) : status;
 }
 

@@ -1,6 +1,8 @@
 /* Topics that go, by themselves or because somebody says so. */
 #include "base/alloc.h"
 #include "base/mutant.h"
+#include "state/outbox/outboxes.h"
+#include "state/queues/flow.h"
 #include "state/queues/jobs.h"
 
 enum { PASS_MAX = 64 }; /* topics looked at for the next one that nobody watches */
@@ -24,14 +26,17 @@ static uint64_t activity_of(const struct rk_topic *topic)
 static bool is_configured(const struct rk_topic *topic)
 {
     const struct rk_topic_settings usual = rk_topic_settings_usual(topic->is_dead);
-    return topic->is_paused || memcmp(&topic->settings, &usual, sizeof(usual)) != 0;
+    return topic->is_paused || rk_flow_has_limits(topic) ||
+           memcmp(&topic->settings, &usual, sizeof(usual)) != 0;
 }
 
 /* Its dead letters are asked for by its name. */
 static bool can_go(const struct rk_machine *machine, const struct rk_topic *topic)
 {
     return topic->message_count == 0 && rk_list_is_empty(&topic->purged) &&
-           !is_configured(topic) && rk_topic_dead(machine, topic) == NULL;
+           !is_configured(topic) && topic->flow == NULL &&
+           rk_topic_dead(machine, topic) == NULL &&
+           !rk_source_is_used(rk_source_find(machine, rk_topic_name(topic)));
 }
 
 void rk_topic_watch(struct rk_machine *machine, struct rk_topic *topic)
@@ -90,7 +95,7 @@ static enum rk_status topic_remove(struct rk_machine *machine, struct rk_topic *
     rk_map_remove(&machine->queues->topics, &topic->node);
     rk_object_leave(machine, &topic->object);
     rk_map_fini(&topic->groups);
-    rk_heap_fini(&topic->returned);
+    rk_ready_fini(&topic->ready);
     rk_free(topic);
     return RK_OK;
 }
@@ -129,7 +134,13 @@ static enum rk_status topic_drop(struct rk_machine *machine, struct rk_apply *ap
     topic->settings = rk_topic_settings_usual(topic->is_dead);
     topic->is_paused = false;
     rk_topic_purge(topic);
-    status = rk_topic_sweep(machine, apply, topic);
+    struct rk_source *source = rk_source_find(machine, rk_topic_name(topic));
+    if (source != NULL) {
+        status = rk_object_touch(machine, &source->object);
+        rk_source_reset_unrouted(machine, source);
+    }
+    if (status == RK_OK) status = rk_flow_drop(machine, topic);
+    if (status == RK_OK) status = rk_topic_sweep(machine, apply, topic);
     if (status != RK_OK) return status;
     if (can_go(machine, topic)) return topic_remove(machine, topic);
     if (topic->mark != 0) topic->mark = activity_of(topic);

@@ -129,15 +129,12 @@ void rk_message_headers_encode(const struct rk_machine *machine,
 enum rk_status rk_message_set_reason(struct rk_machine *machine, struct rk_message *message,
                                      struct rk_slice reason)
 {
+    if (reason.size > UINT16_MAX) reason.size = UINT16_MAX;
     uint8_t *copy = rk_memdup(reason.data, reason.size);
     if (copy == NULL) return RK_ENOMEM;
     rk_free(message->reason);
     message->reason = copy;
-    message->reason_size = (uint32_t)reason.size;
-    message->topic->bytes -= message->object.bytes;
-    rk_object_count(machine, &message->object,
-                    rk_message_cost(message->data_size, rk_message_headers_size(message),
-                                    message->group_size));
-    message->topic->bytes += message->object.bytes;
+    message->reason_size = (uint16_t)reason.size;
+    rk_message_recount(machine, message);
     return RK_OK;
 }

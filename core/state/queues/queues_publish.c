@@ -1,61 +1,38 @@
-#include "base/alloc.h"
-#include "base/blob.h"
-#include "base/slot.h"
+/* queue.publish, and internal.deliver, which publishes for the relay and the scheduler. */
 #include "state/queues/queues.h"
 
+#include "state/outbox/outboxes.h"
+
+/* A topic that messages are published to. */
+struct target {
+    struct rk_topic *topic;
+    struct rk_source *source; /* or NULL */
+    bool is_fanout;
+};
+
+struct load {
+    uint64_t count, bytes;
+};
+
+static struct target target_of(const struct rk_machine *machine, struct rk_slice name)
+{
+    struct rk_source *source = rk_source_find(machine, name);
+    return (struct target){rk_topic_find(machine, name), source,
+                           source != NULL && source->routes.count != 0};
+}
+
 /* The first message that this one repeats, by publish id or unique key; 0 if it is new.
- * Decided here, inside the log, so that two nodes cannot decide differently. */
-static uint64_t repeated(const struct rk_machine *machine, const struct rk_topic *topic,
+ * Decided here, inside the log, so that two nodes cannot decide differently. With fan-out,
+ * each destination checks the unique key. */
+static uint64_t repeated(const struct rk_machine *machine, const struct target *target,
                          const struct rk_message_in *in, uint64_t now)
 {
     const struct rk_dedup *dedup = NULL;
     if (in->publish_id.size != 0)
-        dedup = rk_dedup_find(machine, topic, false, in->publish_id, now);
-    if (dedup == NULL && in->unique_scope != RK_UNIQUE_NONE)
-        dedup = rk_dedup_find(machine, topic, true, in->unique_key, now);
+        dedup = rk_dedup_find(machine, target->topic, false, in->publish_id, now);
+    if (dedup == NULL && in->unique_scope != RK_UNIQUE_NONE && !target->is_fanout)
+        dedup = rk_dedup_find(machine, target->topic, true, in->unique_key, now);
     return dedup != NULL ? dedup->message : 0;
-}
-
-static uint64_t cost_of(const struct rk_message_in *in)
-{
-    return rk_message_cost(in->data.bytes.size, rk_headers_size(in->headers),
-                           in->group.size);
-}
-
-/* Header and all parts in one block. */
-static enum rk_status message_alloc(struct rk_message **out, const struct rk_message_in *in)
-{
-    size_t data_size = in->data.bytes.size;
-    size_t head_size = rk_headers_size(in->headers);
-    struct rk_message *message =
-        rk_blob_alloc(sizeof(*message) + data_size + head_size + in->group.size);
-    if (message == NULL) return RK_ENOMEM;
-    memset(message, 0, sizeof(*message));
-    uint8_t *at = message->bytes;
-    if (data_size != 0) memcpy(at, in->data.bytes.data, data_size);
-    at += data_size;
-    if (head_size != 0) {
-        struct rk_buf buf;
-        rk_buf_init(&buf);
-        rk_headers_encode(&buf, in->headers);
-        if (rk_buf_check(&buf) != RK_OK) {
-            rk_buf_fini(&buf);
-            rk_blob_drop(message);
-            return RK_ENOMEM;
-        }
-        memcpy(at, buf.data, head_size);
-        rk_buf_fini(&buf);
-        at += head_size;
-    }
-    if (in->group.size != 0) memcpy(at, in->group.data, in->group.size);
-    message->data_size = (uint32_t)data_size;
-    message->headers_size = (uint32_t)head_size;
-    message->group_size = (uint32_t)in->group.size;
-    message->encoding = in->data.encoding;
-    message->priority =
-        in->priority < RK_PRIORITY_COUNT ? in->priority : RK_PRIORITY_COUNT - 1;
-    *out = message;
-    return RK_OK;
 }
 
 static void start_timer(struct rk_machine *machine, struct rk_apply *apply,
@@ -76,42 +53,59 @@ static enum rk_status message_enter(struct rk_machine *machine, struct rk_apply 
                                     struct rk_topic *topic, const struct rk_message_in *in,
                                     struct rk_message **out)
 {
-    struct rk_message *message;
-    enum rk_status status = message_alloc(&message, in);
-    if (status != RK_OK) return status;
-    status = rk_object_enter(machine, &message->object, RK_OBJECT_MESSAGE, 0);
-    if (status != RK_OK) {
-        rk_blob_drop(message);
-        return status;
-    }
-    rk_object_count(machine, &message->object, (uint32_t)cost_of(in));
+    struct rk_buf *headers = &machine->scratch;
+    rk_buf_reset(headers);
+    rk_headers_encode(headers, in->headers);
+    if (headers->is_failed) return RK_ENOMEM;
     uint64_t ttl_ms = in->ttl_ms != 0 ? in->ttl_ms : topic->settings.ttl_ms;
-    message->published_ms = apply->now;
-    message->expires_at = ttl_ms != 0 ? apply->now + ttl_ms : 0;
-    message->order = ++topic->order;
-    start_timer(machine, apply, in, message);
-    *out = message;
-    return rk_message_attach(apply, message, topic);
+    const struct rk_message fields = {
+        .order = ++topic->order,
+        .published_ms = apply->now,
+        .expires_at = ttl_ms != 0 ? apply->now + ttl_ms : 0,
+        .priority = in->priority < RK_PRIORITY_COUNT ? in->priority : RK_PRIORITY_COUNT - 1,
+        .encoding = in->data.encoding,
+    };
+    const struct rk_message_parts parts = {
+        .data = in->data.bytes,
+        .headers = rk_buf_slice(headers),
+        .group = in->group,
+        .tenant = in->tenant,
+        .source = in->origin.is_dead_letter ? in->origin.source : RK_SLICE_EMPTY,
+    };
+    enum rk_status status = rk_message_enter(out, machine, &fields, &parts, 0);
+    if (status != RK_OK) return status;
+    start_timer(machine, apply, in, *out);
+    return rk_message_attach(machine, apply, *out, topic);
+}
+
+static enum rk_status publish_new(struct rk_machine *machine, struct rk_apply *apply,
+                                  const struct target *target,
+                                  const struct rk_message_in *in, uint64_t *number)
+{
+    target->topic->published++;
+    if (target->is_fanout) {
+        *number = ++machine->object_id; /* no message will have it */
+        return rk_fanout(machine, target->topic, target->source, in);
+    }
+    struct rk_message *message;
+    enum rk_status status = message_enter(machine, apply, target->topic, in, &message);
+    if (status != RK_OK) return status;
+    *number = message->object.id;
+    if (in->unique_scope == RK_UNIQUE_NONE) return RK_OK;
+    return rk_dedup_remember(machine, apply, target->topic,
+                             (enum rk_unique_scope)in->unique_scope, in->unique_key,
+                             *number, message);
 }
 
 /* One message, or the number of the one that it repeats. */
 static enum rk_status publish_one(struct rk_machine *machine, struct rk_apply *apply,
-                                  struct rk_topic *topic, const struct rk_message_in *in,
-                                  uint64_t *number)
+                                  const struct target *target,
+                                  const struct rk_message_in *in, uint64_t *number)
 {
-    *number = repeated(machine, topic, in, apply->now);
-    struct rk_message *message = NULL;
-    enum rk_status status = RK_OK;
-    if (*number == 0) {
-        status = message_enter(machine, apply, topic, in, &message);
-        if (status != RK_OK) return status;
-        *number = message->object.id;
-        topic->published++;
-        if (in->unique_scope != RK_UNIQUE_NONE)
-            status = rk_dedup_remember(machine, apply, topic,
-                                       (enum rk_unique_scope)in->unique_scope,
-                                       in->unique_key, *number, message);
-    }
+    struct rk_topic *topic = target->topic;
+    *number = repeated(machine, target, in, apply->now);
+    enum rk_status status =
+        *number == 0 ? publish_new(machine, apply, target, in, number) : RK_OK;
     if (status != RK_OK || in->publish_id.size == 0) return status;
     /* Also when a unique key refused it: a later repeat gets the same answer. */
     if (rk_dedup_find(machine, topic, false, in->publish_id, apply->now) != NULL)
@@ -120,48 +114,60 @@ static enum rk_status publish_one(struct rk_machine *machine, struct rk_apply *a
                              NULL);
 }
 
-/* Limits are checked for the whole call before anything changes: all or nothing. */
-static bool has_room(const struct rk_machine *machine, struct rk_apply *apply,
-                     const struct rk_topic *topic)
+/* What the topic holds, including its outboxes. */
+static struct load load_of(const struct target *target)
 {
-    const struct rk_request *request = apply->request;
-    uint64_t count = 0;
-    uint64_t bytes = 0;
-    for (uint32_t i = 0; i < request->message_count; i++) {
-        if (repeated(machine, topic, &request->messages[i], apply->now) != 0) continue;
-        count++;
-        bytes += cost_of(&request->messages[i]);
+    const struct rk_source *source = target->source;
+    return (struct load){target->topic->message_count +
+                             (source != NULL ? source->entry_count : 0),
+                         target->topic->bytes + (source != NULL ? source->bytes : 0)};
+}
+
+/* Whether the messages are within the limits of the topic. If not, and reply is not NULL,
+ * the request is rejected. */
+static bool has_room(const struct rk_machine *machine, const struct target *target,
+                     const struct rk_message_in *messages, uint32_t count,
+                     struct rk_reply *reply)
+{
+    const struct rk_topic_settings *settings = &target->topic->settings;
+    if (settings->messages_max == 0 && settings->bytes_max == 0) return true;
+    struct load held = load_of(target), added = {0, 0};
+    for (const struct rk_message_in *in = messages; in < messages + count; in++) {
+        if (repeated(machine, target, in, machine->time_ms) != 0) continue;
+        uint64_t copies = target->is_fanout ? rk_fanout_count(target->source, in) : 1;
+        added.count += copies;
+        added.bytes += copies * rk_publish_cost(in);
     }
-    const struct rk_topic_settings *settings = &topic->settings;
-    if (count != 0 && settings->messages_max != 0 &&
-        topic->message_count + count > settings->messages_max) {
-        (void)rk_refuse(apply->reply, RK_EBUSY, "topic",
-                        "the topic holds %llu of at most %llu messages",
-                        (unsigned long long)topic->message_count,
-                        (unsigned long long)settings->messages_max);
+    if (added.count == 0) return true;
+    if (settings->messages_max != 0 && held.count + added.count > settings->messages_max) {
+        if (reply != NULL)
+            (void)rk_refuse(
+                reply, RK_EBUSY, "topic", "the topic holds %llu of at most %llu messages",
+                (unsigned long long)held.count, (unsigned long long)settings->messages_max);
         return false;
     }
-    if (count != 0 && settings->bytes_max != 0 &&
-        topic->bytes + bytes > settings->bytes_max) {
-        (void)rk_refuse(
-            apply->reply, RK_EBUSY, "topic", "the topic holds %llu of at most %llu bytes",
-            (unsigned long long)topic->bytes, (unsigned long long)settings->bytes_max);
+    if (settings->bytes_max != 0 && held.bytes + added.bytes > settings->bytes_max) {
+        if (reply != NULL)
+            (void)rk_refuse(
+                reply, RK_EBUSY, "topic", "the topic holds %llu of at most %llu bytes",
+                (unsigned long long)held.bytes, (unsigned long long)settings->bytes_max);
         return false;
     }
     return true;
 }
 
 static enum rk_status publish_all(struct rk_machine *machine, struct rk_apply *apply,
-                                  struct rk_topic *topic)
+                                  const struct target *target)
 {
     const struct rk_request *request = apply->request;
+    struct rk_topic *topic = target->topic;
     struct rk_slice *ids =
         rk_arena_calloc(apply->arena, request->message_count, sizeof(*ids));
     if (ids == NULL) return RK_ENOMEM;
     enum rk_status status = rk_object_touch(machine, &topic->object);
     for (uint32_t i = 0; status == RK_OK && i < request->message_count; i++) {
         uint64_t number = 0;
-        status = publish_one(machine, apply, topic, &request->messages[i], &number);
+        status = publish_one(machine, apply, target, &request->messages[i], &number);
         if (status != RK_OK) break;
         ids[i] = rk_message_id_text(machine, topic, number, 0, apply->arena);
         if (ids[i].size == 0) status = RK_ENOMEM;
@@ -185,14 +191,66 @@ enum rk_status rk_queue_publish(struct rk_machine *machine, struct rk_apply *app
                                            RK_SLICE_EMPTY, &is_passed);
     if (status != RK_OK || !is_passed) return status;
 
-    struct rk_topic *topic = rk_topic_find(machine, request->topic);
-    if (topic == NULL) {
+    struct target target = target_of(machine, request->topic);
+    if (target.topic == NULL) {
         if (rk_topics_are_full(machine, apply, "topic")) return RK_OK;
-        status = rk_topic_enter(machine, request->topic, 0, &topic);
+        status = rk_topic_enter(machine, request->topic, 0, &target.topic);
         if (status != RK_OK) return status;
     }
-    if (!has_room(machine, apply, topic)) return RK_OK;
-    status = publish_all(machine, apply, topic);
+    /* Limits are checked before anything changes: all or nothing. */
+    if (target.is_fanout &&
+        rk_fanout_batch_count(target.source, request) < request->message_count)
+        return rk_refuse(apply->reply, RK_ERANGE, "messages",
+                         "the batch is too large for %llu subscriptions",
+                         (unsigned long long)target.source->routes.count);
+    if (!has_room(machine, &target, request->messages, request->message_count,
+                  apply->reply))
+        return RK_OK;
+    status = publish_all(machine, apply, &target);
     if (status != RK_OK) return status;
     return rk_fence_note(machine, apply, RK_FENCE_TOPIC, request->topic, RK_SLICE_EMPTY);
+}
+
+static bool is_same_stream(const struct rk_origin *a, const struct rk_origin *b)
+{
+    return a->stream == b->stream && rk_slice_is_equal(a->source, b->source);
+}
+
+/* RK_EBUSY: the topic is full. A repeated delivery does not create the topic again. */
+static enum rk_status accept_one(struct rk_machine *machine, struct rk_apply *apply,
+                                 struct target *target, const struct rk_message_in *in,
+                                 struct rk_watermark *watermark)
+{
+    if (watermark != NULL && in->origin.seq <= watermark->seq) return RK_OK;
+    enum rk_status status =
+        target->topic != NULL
+            ? rk_object_touch(machine, &target->topic->object)
+            : rk_topic_enter(machine, apply->request->topic, 0, &target->topic);
+    if (status != RK_OK) return status;
+    if (!has_room(machine, target, in, 1, NULL)) return RK_EBUSY;
+    if (watermark != NULL) watermark->seq = in->origin.seq;
+    uint64_t number;
+    return publish_one(machine, apply, target, in, &number);
+}
+
+enum rk_status rk_queue_accept(struct rk_machine *machine, struct rk_apply *apply)
+{
+    const struct rk_request *request = apply->request;
+    if (request->topic.size == 0) return rk_topic_refuse_unknown(apply->reply);
+    struct target target = target_of(machine, request->topic);
+    uint32_t count = target.is_fanout ? rk_fanout_batch_count(target.source, request)
+                                      : request->message_count;
+    struct rk_watermark *watermark = NULL;
+    enum rk_status status = RK_OK;
+    for (uint32_t i = 0; status == RK_OK && i < count; i++) {
+        const struct rk_message_in *in = &request->messages[i];
+        if (in->origin.source.size == 0)
+            watermark = NULL;
+        else if (i == 0 || !is_same_stream(&in->origin, &in[-1].origin))
+            status = rk_watermark_use(&watermark, machine, request->topic, &in->origin,
+                                      RK_WATERMARK_MS);
+        if (status == RK_OK) status = accept_one(machine, apply, &target, in, watermark);
+        apply->reply->count += status == RK_OK;
+    }
+    return status == RK_EBUSY ? RK_OK : status;
 }

@@ -1,7 +1,10 @@
 #include "base/alloc.h"
 #include "api/delivery_id.h"
 #include "state/figures.h"
-#include "state/queues/queues.h"
+#include "state/outbox/outboxes.h"
+#include "state/queues/flow.h"
+
+enum { PEEK_LOOKS_MAX = 65536 }; /* messages examined for one page with a state filter */
 
 struct rk_slice rk_message_id_text(const struct rk_machine *machine,
                                    const struct rk_topic *topic, uint64_t number,
@@ -36,6 +39,7 @@ enum rk_status rk_message_show(const struct rk_machine *machine,
         .attempt = message->attempt,
         .priority = message->priority,
         .group = rk_message_group(message),
+        .tenant = rk_message_tenant(message),
         .state = state_text(message),
         .blob = message,
     };
@@ -46,7 +50,7 @@ enum rk_status rk_message_show(const struct rk_machine *machine,
     return rk_message_headers(&out->headers, message, arena);
 }
 
-static enum rk_status refuse_unknown(struct rk_reply *reply)
+enum rk_status rk_topic_refuse_unknown(struct rk_reply *reply)
 {
     return rk_refuse(reply, RK_ENOENT, "topic", "there is no such topic");
 }
@@ -55,12 +59,29 @@ struct rk_message *rk_message_in(const struct rk_machine *machine,
                                  const struct rk_topic *topic, struct rk_slice text)
 {
     struct rk_delivery_id id;
-    if (rk_delivery_id_parse(&id, text) != RK_OK || id.history != machine->history)
+    if (topic == NULL || rk_delivery_id_parse(&id, text) != RK_OK ||
+        id.history != machine->history)
         return NULL;
     struct rk_object *object = rk_object_find(machine, RK_OBJECT_MESSAGE, id.message);
     if (object == NULL) return NULL;
     struct rk_message *message = RK_CONTAINER(object, struct rk_message, object);
     return message->topic == topic && !rk_message_is_purged(message) ? message : NULL;
+}
+
+/* Adds a line to the reply. */
+static enum rk_status peek_line(const struct rk_machine *machine,
+                                const struct rk_message *message, struct rk_arena *arena,
+                                struct rk_reply *reply)
+{
+    struct rk_delivery_out *line = &reply->messages[reply->message_count++];
+    enum rk_status status = rk_message_show(machine, message, false, arena, line);
+    /* An older node that forwarded the request could not decode the times. */
+    if (machine->version < 8) return status;
+    line->published_at = message->published_ms;
+    const struct rk_timer *timer = &message->object.timer;
+    if (message->state != RK_MESSAGE_READY)
+        line->due_at = timer->is_absolute ? timer->duration_ms : timer->deadline_ms;
+    return status;
 }
 
 static enum rk_status peek_one(const struct rk_machine *machine,
@@ -72,8 +93,13 @@ static enum rk_status peek_one(const struct rk_machine *machine,
         return rk_refuse(reply, RK_ENOENT, "id", "there is no such message in the topic");
     reply->messages = rk_arena_calloc(arena, 1, sizeof(*reply->messages));
     if (reply->messages == NULL) return RK_ENOMEM;
-    reply->message_count = 1;
-    return rk_message_show(machine, message, false, arena, reply->messages);
+    return peek_line(machine, message, arena, reply);
+}
+
+static enum rk_message_state state_of(enum rk_state_filter filter)
+{
+    if (filter == RK_STATE_DELAYED) return RK_MESSAGE_DELAYED;
+    return filter == RK_STATE_IN_FLIGHT ? RK_MESSAGE_IN_FLIGHT : RK_MESSAGE_READY;
 }
 
 /* In publish order, from the message after `after`. */
@@ -89,27 +115,31 @@ static enum rk_status peek_page(const struct rk_machine *machine,
             return rk_refuse(reply, RK_EGONE, "after", "that message is gone");
         at = after->topic_link.next;
     }
-    uint64_t limit = rk_list_limit(request);
-    if (limit > topic->message_count) limit = topic->message_count;
+    bool is_filtered = request->state != RK_STATE_ANY;
+    enum rk_message_state state = state_of((enum rk_state_filter)request->state);
+    uint64_t all = is_filtered ? topic->state_counts[state] : topic->message_count;
+    uint64_t limit = rk_list_limit(request) < all ? rk_list_limit(request) : all;
     reply->messages = rk_arena_calloc(arena, limit + 1, sizeof(*reply->messages));
     if (reply->messages == NULL) return RK_ENOMEM;
     size_t bytes = 0, cost = 0;
-    for (; at != &topic->messages && reply->message_count < limit; at = at->next) {
-        const char *base = (const char *)at - offsetof(struct rk_message, topic_link);
-        const struct rk_message *message = (const void *)base;
+    for (int looks = 0;
+         at != &topic->messages && reply->message_count < limit && looks < PEEK_LOOKS_MAX;
+         at = at->next, looks++) {
+        const struct rk_message *message =
+            RK_CONTAINER_CONST(at, struct rk_message, topic_link);
+        if (is_filtered && message->state != state) continue;
         bytes += message->data_size;
         cost += message->object.bytes;
         if (reply->message_count != 0 &&
             (bytes > RK_CONSUME_BYTES_MAX || cost > RK_CONSUME_COST_MAX))
             break;
-        enum rk_status status = rk_message_show(machine, message, false, arena,
-                                                &reply->messages[reply->message_count]);
+        enum rk_status status = peek_line(machine, message, arena, reply);
         if (status != RK_OK) return status;
-        reply->message_count++;
     }
-    if (at != &topic->messages && reply->message_count != 0)
-        reply->after = reply->messages[reply->message_count - 1].message_id;
-    return RK_OK;
+    if (at == &topic->messages || reply->message_count == all) return RK_OK;
+    const struct rk_message *last = RK_CONTAINER(at->prev, struct rk_message, topic_link);
+    reply->after = rk_message_id_text(machine, topic, last->object.id, 0, arena);
+    return reply->after.size != 0 ? RK_OK : RK_ENOMEM;
 }
 
 enum rk_status rk_queue_peek(struct rk_machine *machine, const struct rk_request *request,
@@ -118,7 +148,7 @@ enum rk_status rk_queue_peek(struct rk_machine *machine, const struct rk_request
     (void)now;
     reply->is_bulk = true;
     const struct rk_topic *topic = rk_topic_find(machine, request->topic);
-    if (topic == NULL) return refuse_unknown(reply);
+    if (topic == NULL) return rk_topic_refuse_unknown(reply);
     if (request->dead && !topic->is_dead) topic = rk_topic_dead(machine, topic);
     if (topic == NULL) return RK_OK;
     if (request->id.size != 0) return peek_one(machine, topic, request->id, arena, reply);
@@ -130,6 +160,7 @@ void rk_topic_stats_of(const struct rk_machine *machine, const struct rk_topic *
 {
     const struct rk_topic *dead = topic->is_dead ? topic : rk_topic_dead(machine, topic);
     const struct rk_topic_settings *settings = &topic->settings;
+    const struct rk_flow_limits limits = rk_flow_limits_of(topic);
     *out = (struct rk_topic_stats){
         .ready = topic->state_counts[RK_MESSAGE_READY],
         .delayed = topic->state_counts[RK_MESSAGE_DELAYED],
@@ -150,7 +181,19 @@ void rk_topic_stats_of(const struct rk_machine *machine, const struct rk_topic *
         .ttl_ms = settings->ttl_ms,
         .messages_max = settings->messages_max,
         .bytes_max = settings->bytes_max,
+        .tenants = topic->flow != NULL ? topic->flow->active_count : 0,
+        .in_flight_max = limits.in_flight_max,
+        .rate_max = limits.rate_max,
+        .tenant_in_flight_max = limits.tenant_in_flight_max,
+        .tenant_rate_max = limits.tenant_rate_max,
     };
+    const struct rk_source *source = rk_source_find(machine, rk_topic_name(topic));
+    if (source == NULL) return;
+    out->outbox = source->entry_count;
+    out->outbox_bytes = source->bytes;
+    out->unrouted = source->unrouted;
+    out->subscriptions = source->routes.count;
+    out->dead_topic = source->routes.dead_topic;
 }
 
 enum rk_status rk_queue_info(struct rk_machine *machine, const struct rk_request *request,
@@ -158,7 +201,7 @@ enum rk_status rk_queue_info(struct rk_machine *machine, const struct rk_request
 {
     (void)now;
     const struct rk_topic *topic = rk_topic_find(machine, request->topic);
-    if (topic == NULL) return refuse_unknown(reply);
+    if (topic == NULL) return rk_topic_refuse_unknown(reply);
     struct rk_topic_stats *stats = rk_arena_calloc(arena, 1, sizeof(*stats));
     if (stats == NULL) return RK_ENOMEM;
     rk_topic_stats_of(machine, topic, stats);
@@ -199,7 +242,7 @@ enum rk_status rk_queue_stats(struct rk_machine *machine, const struct rk_reques
 uint64_t rk_machine_ready_count(const struct rk_machine *machine, struct rk_slice topic)
 {
     const struct rk_topic *found = rk_topic_find(machine, topic);
-    return found == NULL || found->is_paused ? 0 : found->poppable;
+    return found != NULL ? rk_topic_deliverable(found, machine->time_ms) : 0;
 }
 
 uint64_t rk_machine_delivery_size(const struct rk_machine *machine, struct rk_slice entry,
@@ -212,11 +255,12 @@ uint64_t rk_machine_delivery_size(const struct rk_machine *machine, struct rk_sl
         rk_request_decode(&request, command.request, arena) != RK_OK)
         return 0;
     struct rk_topic *topic = rk_topic_find(machine, request.topic);
-    const struct rk_message *first = topic != NULL ? rk_message_first_ready(topic) : NULL;
-    if (first == NULL || topic->is_paused) return 0;
+    uint64_t ready = topic != NULL ? rk_topic_deliverable(topic, command.stamp_ms) : 0;
+    if (ready == 0) return 0;
+    const struct rk_message *first = rk_message_first_ready(topic);
     uint64_t count = RK_HAS(&request, MAX) ? request.max : 1;
     uint64_t each = topic->bytes / topic->message_count;
-    if (count > topic->poppable) count = topic->poppable;
+    if (count > ready) count = ready;
     if (count * each > RK_CONSUME_BYTES_MAX) count = RK_CONSUME_BYTES_MAX / each;
     return count > 1 && count * each > first->data_size ? count * each : first->data_size;
 }

@@ -5,10 +5,12 @@
 
 #include "base/slot.h"
 #include "state/figures.h"
+#include "state/outbox/outboxes.h"
 
 enum {
-    BACKLOG_UNIT = 16, /* smaller backlogs are normal in a busy queue and are not ranked */
-    LOOKS = 16,        /* messages examined in each ready list to find the oldest */
+    BACKLOG_UNIT = 16,  /* smaller backlogs are normal in a busy queue and are not ranked */
+    LOOKS = 16,         /* messages examined in each ready list to find the oldest */
+    TENANT_LOOKS = 256, /* the same in a topic with tenants, in publish order */
 };
 
 /* sign is 1 to add, or UINT64_MAX to subtract. */
@@ -75,6 +77,9 @@ void rk_machine_topic_totals(struct rk_machine *machine, struct rk_topic_stats *
     out->acked += gone->acked;
     out->failed += gone->failed;
     out->expired += gone->expired;
+    out->outbox = machine->outboxes->entry_count;
+    out->outbox_bytes = machine->outboxes->bytes;
+    out->unrouted = machine->outboxes->unrouted + gone->unrouted;
     *count = machine->queues->live_count;
 }
 
@@ -88,16 +93,24 @@ static uint64_t oldest_ms(const struct rk_topic *topic, uint64_t now)
 {
     uint64_t most = 0;
     for (int i = 0; i < RK_PRIORITY_COUNT; i++) {
-        const struct rk_list *link = topic->fifo[i].next;
-        for (int k = 0; k < LOOKS && link != &topic->fifo[i]; k++, link = link->next)
+        const struct rk_list *link = topic->ready.fifo[i].next;
+        for (int k = 0; k < LOOKS && link != &topic->ready.fifo[i]; k++, link = link->next)
             most =
                 since(RK_CONTAINER_CONST(link, struct rk_message, ready_link), now, most);
     }
-    for (uint32_t i = 0; i < topic->returned.count && i < LOOKS; i++)
-        most = since(RK_CONTAINER_CONST(rk_heap_at(&topic->returned, i), struct rk_message,
-                                        ready_node),
+    for (uint32_t i = 0; i < topic->ready.returned.count && i < LOOKS; i++)
+        most = since(RK_CONTAINER_CONST(rk_heap_at(&topic->ready.returned, i),
+                                        struct rk_message, ready_node),
                      now, most);
-    return most;
+    if (topic->flow == NULL) return most;
+    const struct rk_list *link = topic->messages.next;
+    for (int i = 0; i < TENANT_LOOKS && link != &topic->messages; i++, link = link->next) {
+        const struct rk_message *message =
+            RK_CONTAINER_CONST(link, struct rk_message, topic_link);
+        if (rk_ready_has(message)) most = since(message, now, most);
+    }
+    const struct rk_message *next = rk_message_first_ready(topic);
+    return next != NULL ? since(next, now, most) : most;
 }
 
 static void topic_show(const struct rk_machine *machine, const struct rk_topic *topic,

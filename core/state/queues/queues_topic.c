@@ -2,34 +2,12 @@
 #include "base/assert.h"
 #include "base/blob.h"
 #include "base/slot.h"
+#include "state/queues/flow.h"
 #include "state/queues/jobs.h"
-
-static struct rk_message *message_of_ready_link(struct rk_list *link)
-{
-    return RK_CONTAINER(link, struct rk_message, ready_link);
-}
-
-static struct rk_message *message_of_ready_node(struct rk_heap_node *node)
-{
-    return RK_CONTAINER(node, struct rk_message, ready_node);
-}
 
 static struct rk_message *message_of_group_link(struct rk_list *link)
 {
     return RK_CONTAINER(link, struct rk_message, group_link);
-}
-
-static bool is_before(const struct rk_message *a, const struct rk_message *b)
-{
-    if (a->priority != b->priority) return a->priority > b->priority;
-    return a->order < b->order;
-}
-
-static bool heap_before(const struct rk_heap_node *a, const struct rk_heap_node *b)
-{
-    const char *left = (const char *)a - offsetof(struct rk_message, ready_node);
-    const char *right = (const char *)b - offsetof(struct rk_message, ready_node);
-    return is_before((const void *)left, (const void *)right);
 }
 
 struct rk_topic *rk_topic_find(const struct rk_machine *machine, struct rk_slice name)
@@ -60,9 +38,8 @@ static void topic_init(struct rk_topic *topic, struct rk_slice name)
     rk_list_init(&topic->messages);
     rk_list_init(&topic->purged);
     rk_map_init(&topic->groups);
-    rk_heap_init(&topic->returned, heap_before);
-    for (int i = 0; i < RK_PRIORITY_COUNT; i++)
-        rk_list_init(&topic->fifo[i]);
+    rk_list_init(&topic->dead_letters);
+    rk_ready_init(&topic->ready);
 }
 
 enum rk_status rk_topic_enter(struct rk_machine *machine, struct rk_slice name, uint64_t id,
@@ -101,16 +78,67 @@ struct rk_topic *rk_topic_dead(const struct rk_machine *machine,
     return rk_topic_find(machine, rk_slice_of(name, topic->name_size + suffix.size));
 }
 
-uint32_t rk_message_cost(size_t data_size, size_t headers_size, size_t group_size)
+static uint32_t cost_of(size_t size)
 {
-    size_t size = data_size + headers_size + group_size;
     return (uint32_t)(RK_MESSAGE_BYTES + (size + 15) / 16 * 16);
+}
+
+uint32_t rk_message_cost(const struct rk_message *message)
+{
+    return cost_of(message->data_size + rk_message_headers_size(message) +
+                   message->group_size + message->tenant_size + message->source_size);
+}
+
+uint32_t rk_publish_cost(const struct rk_message_in *in)
+{
+    return cost_of(in->data.bytes.size + rk_headers_size(in->headers) + in->group.size +
+                   in->tenant.size +
+                   (in->origin.is_dead_letter ? in->origin.source.size : 0));
+}
+
+/* NULL if the topic has no flow. */
+static struct rk_tenant *tenant_of(const struct rk_message *message)
+{
+    const struct rk_topic *topic = message->topic;
+    return topic->flow != NULL ? rk_tenant_find(topic, rk_message_tenant(message)) : NULL;
+}
+
+void rk_message_recount(struct rk_machine *machine, struct rk_message *message)
+{
+    uint64_t before = message->object.bytes;
+    rk_object_count(machine, &message->object, rk_message_cost(message));
+    if (message->topic == NULL) return;
+    message->topic->bytes += message->object.bytes - before;
+    struct rk_tenant *tenant = tenant_of(message);
+    if (tenant != NULL) tenant->bytes += message->object.bytes - before;
+}
+
+void rk_message_forget_source(struct rk_machine *machine, struct rk_message *message)
+{
+    if (message->source_size == 0) return;
+    message->source_size = 0;
+    rk_message_recount(machine, message);
+}
+
+static struct rk_dead_letter *dead_letter_of(struct rk_message *message)
+{
+    const size_t align = _Alignof(struct rk_dead_letter);
+    size_t size = (size_t)(rk_message_source(message).data - (uint8_t *)message) +
+                  message->source_size;
+    return (void *)((uint8_t *)message + (size + align - 1) / align * align);
+}
+
+uint64_t rk_topic_deliverable(const struct rk_topic *topic, uint64_t now)
+{
+    if (topic->is_paused) return 0;
+    return topic->flow != NULL ? rk_flow_allowance(topic->flow, now) : topic->ready.count;
 }
 
 void rk_topic_tell_ready(struct rk_apply *apply, struct rk_topic *topic)
 {
-    if (apply == NULL || topic->is_paused || topic->poppable == 0) return;
-    if (topic->event_index == apply->index) return;
+    if (apply == NULL || topic->event_index == apply->index ||
+        rk_topic_deliverable(topic, apply->now) == 0)
+        return;
     topic->event_index = apply->index;
     struct rk_event event = {.kind = RK_EVENT_TOPIC_READY, .topic = rk_topic_name(topic)};
     rk_event_emit(apply, &event);
@@ -118,49 +146,47 @@ void rk_topic_tell_ready(struct rk_apply *apply, struct rk_topic *topic)
 
 struct rk_message *rk_message_first_ready(const struct rk_topic *topic)
 {
-    struct rk_heap_node *top = rk_heap_top(&topic->returned);
-    struct rk_message *best = top != NULL ? message_of_ready_node(top) : NULL;
-    for (int priority = RK_PRIORITY_COUNT - 1; priority >= 0; priority--) {
-        struct rk_list *link = rk_list_first(&topic->fifo[priority]);
-        if (link == NULL) continue;
-        struct rk_message *message = message_of_ready_link(link);
-        return best == NULL || is_before(message, best) ? message : best;
-    }
-    return best;
+    return topic->flow != NULL ? rk_flow_next(topic->flow) : rk_ready_first(&topic->ready);
 }
 
-static bool is_in_ready(const struct rk_message *message)
+static struct rk_ready *ready_of(const struct rk_message *message, struct rk_tenant *tenant)
 {
-    return rk_list_is_linked(&message->ready_link) || rk_heap_has(&message->ready_node);
+    return tenant != NULL ? tenant->ready : &message->topic->ready;
 }
 
-/* At either end of its priority's list where publish order allows, else into the heap. */
-static enum rk_status ready_insert(struct rk_apply *apply, struct rk_message *message)
+static enum rk_status ready_insert(struct rk_apply *apply, struct rk_message *message,
+                                   struct rk_tenant *tenant)
 {
-    RK_ASSERT(!is_in_ready(message));
-    struct rk_topic *topic = message->topic;
-    struct rk_list *fifo = &topic->fifo[message->priority];
-    if (rk_list_is_empty(fifo) ||
-        message_of_ready_link(fifo->prev)->order < message->order) {
-        rk_list_push_back(fifo, &message->ready_link);
-    } else if (message->order < message_of_ready_link(fifo->next)->order) {
-        rk_list_push_front(fifo, &message->ready_link);
-    } else {
-        enum rk_status status = rk_heap_push(&topic->returned, &message->ready_node);
-        if (status != RK_OK) return status;
-    }
-    topic->poppable++;
+    enum rk_status status = rk_ready_insert(ready_of(message, tenant), message);
+    if (status != RK_OK) return status;
+    if (tenant != NULL) rk_tenant_schedule(tenant);
     message->ready_ms = apply != NULL ? apply->now : message->published_ms;
-    rk_topic_tell_ready(apply, topic);
+    rk_topic_tell_ready(apply, message->topic);
     return RK_OK;
 }
 
-static void ready_remove(struct rk_message *message)
+/* sign is 1 to add the message to the counts of its topic and tenant, or UINT64_MAX to
+ * subtract it. */
+static void count(const struct rk_message *message, struct rk_tenant *tenant, uint64_t sign)
 {
-    if (!is_in_ready(message)) return;
-    rk_list_remove(&message->ready_link);
-    rk_heap_remove(&message->topic->returned, &message->ready_node);
-    message->topic->poppable--;
+    struct rk_topic *topic = message->topic;
+    topic->message_count += sign;
+    topic->bytes += sign * message->object.bytes;
+    topic->state_counts[message->state] += sign;
+    if (tenant == NULL) return;
+    tenant->bytes += sign * message->object.bytes;
+    tenant->state_counts[message->state] += sign;
+}
+
+/* After a message of the tenant left the state `before`. The end of a delivery can make
+ * other messages deliverable. */
+static void reschedule(struct rk_apply *apply, struct rk_tenant *tenant, uint8_t before)
+{
+    const struct rk_flow *flow = tenant->flow;
+    rk_tenant_schedule(tenant);
+    if (before == RK_MESSAGE_IN_FLIGHT &&
+        (flow->limits.in_flight_max != 0 || flow->limits.tenant_in_flight_max != 0))
+        rk_topic_tell_ready(apply, flow->topic);
 }
 
 static bool is_poppable(const struct rk_message *message)
@@ -193,8 +219,8 @@ static enum rk_status group_of(struct rk_topic *topic, struct rk_slice key,
     return RK_OK;
 }
 
-enum rk_status rk_message_attach(struct rk_apply *apply, struct rk_message *message,
-                                 struct rk_topic *topic)
+enum rk_status rk_message_attach(struct rk_machine *machine, struct rk_apply *apply,
+                                 struct rk_message *message, struct rk_topic *topic)
 {
     message->topic = topic;
     message->topic_id = topic->object.id;
@@ -208,48 +234,84 @@ enum rk_status rk_message_attach(struct rk_apply *apply, struct rk_message *mess
         rk_list_push_back(&topic->purged, &message->topic_link);
         return RK_OK;
     }
+    struct rk_tenant *tenant = NULL;
+    if (topic->flow != NULL || message->tenant_size != 0) {
+        enum rk_status status =
+            rk_tenant_join(&tenant, machine, topic, rk_message_tenant(message));
+        if (status != RK_OK) return status;
+    }
+    if (message->source_size != 0) {
+        dead_letter_of(message)->message = message;
+        rk_list_push_back(&topic->dead_letters, &dead_letter_of(message)->link);
+    }
     rk_list_push_back(&topic->messages, &message->topic_link);
-    topic->message_count++;
-    topic->bytes += message->object.bytes;
-    topic->state_counts[message->state]++;
-    return is_poppable(message) ? ready_insert(apply, message) : RK_OK;
+    count(message, tenant, 1);
+    if (is_poppable(message)) return ready_insert(apply, message, tenant);
+    if (tenant != NULL) rk_tenant_schedule(tenant); /* a restored one may be in flight */
+    return RK_OK;
 }
 
-enum rk_status rk_message_detach(struct rk_apply *apply, struct rk_message *message)
+enum rk_status rk_message_arrive(struct rk_machine *machine, struct rk_apply *apply,
+                                 struct rk_message *message, struct rk_topic *topic)
 {
-    struct rk_topic *topic = message->topic;
-    struct rk_order_group *group = message->group;
-    rk_list_remove(&message->topic_link);
-    if (!rk_message_is_purged(message)) {
-        ready_remove(message);
-        topic->message_count--;
-        topic->bytes -= message->object.bytes;
-        topic->state_counts[message->state]--;
-    }
-    message->topic = NULL;
-    message->group = NULL;
-    if (group == NULL) return RK_OK;
+    uint64_t ttl_ms = topic->settings.ttl_ms;
+    message->order = ++topic->order;
+    message->state = RK_MESSAGE_READY;
+    message->expires_at = ttl_ms != 0 ? apply->now + ttl_ms : 0;
+    if (message->expires_at != 0)
+        rk_timer_start_at(machine, &message->object, message->expires_at);
+    else
+        rk_timer_stop(machine, &message->object);
+    return rk_message_attach(machine, apply, message, topic);
+}
 
+/* The next message of the group may become ready. */
+static enum rk_status group_leave(struct rk_apply *apply, struct rk_message *message)
+{
+    struct rk_order_group *group = message->group;
+    message->group = NULL;
     rk_list_remove(&message->group_link);
     struct rk_list *first = rk_list_first(&group->messages);
     if (first == NULL) {
-        rk_map_remove(&topic->groups, &group->node);
+        rk_map_remove(&message->topic->groups, &group->node);
         rk_free(group);
         return RK_OK;
     }
     struct rk_message *next = message_of_group_link(first);
-    if (!is_poppable(next) || is_in_ready(next)) return RK_OK;
-    return ready_insert(apply, next);
+    if (!is_poppable(next) || rk_ready_has(next)) return RK_OK;
+    return ready_insert(apply, next, tenant_of(next));
+}
+
+enum rk_status rk_message_detach(struct rk_machine *machine, struct rk_apply *apply,
+                                 struct rk_message *message)
+{
+    struct rk_tenant *tenant = tenant_of(message);
+    rk_list_remove(&message->topic_link);
+    if (!rk_message_is_purged(message)) {
+        rk_ready_remove(ready_of(message, tenant), message);
+        count(message, tenant, UINT64_MAX);
+        if (message->source_size != 0) rk_list_remove(&dead_letter_of(message)->link);
+        if (tenant != NULL) reschedule(apply, tenant, message->state);
+        if (message->tenant_size != 0 && rk_tenant_message_count(tenant) == 0)
+            tenant->flow->active_count--;
+    }
+    enum rk_status status = message->group != NULL ? group_leave(apply, message) : RK_OK;
+    message->topic = NULL;
+    return status == RK_OK && tenant != NULL ? rk_tenant_release(machine, tenant) : status;
 }
 
 enum rk_status rk_message_move(struct rk_apply *apply, struct rk_message *message,
                                enum rk_message_state state)
 {
-    ready_remove(message);
-    message->topic->state_counts[message->state]--;
+    struct rk_tenant *tenant = tenant_of(message);
+    uint8_t before = message->state;
+    rk_ready_remove(ready_of(message, tenant), message);
+    count(message, tenant, UINT64_MAX);
     message->state = (uint8_t)state;
-    message->topic->state_counts[state]++;
-    return is_poppable(message) ? ready_insert(apply, message) : RK_OK;
+    count(message, tenant, 1);
+    if (is_poppable(message)) return ready_insert(apply, message, tenant);
+    if (tenant != NULL) reschedule(apply, tenant, before);
+    return RK_OK;
 }
 
 enum rk_status rk_message_remove(struct rk_machine *machine, struct rk_apply *apply,
@@ -258,7 +320,7 @@ enum rk_status rk_message_remove(struct rk_machine *machine, struct rk_apply *ap
     enum rk_status status = rk_object_touch(machine, &message->object);
     if (status == RK_OK) status = rk_job_message_gone(machine, apply, message);
     if (status == RK_OK) status = rk_dedup_release(machine, message);
-    if (status == RK_OK) status = rk_message_detach(apply, message);
+    if (status == RK_OK) status = rk_message_detach(machine, apply, message);
     if (status != RK_OK) return status;
     rk_object_leave(machine, &message->object);
     rk_free(message->reason);
@@ -290,10 +352,10 @@ void rk_topic_purge(struct rk_topic *topic)
         topic->purged.prev = last;
         rk_list_init(&topic->messages);
     }
-    for (int i = 0; i < RK_PRIORITY_COUNT; i++)
-        rk_list_init(&topic->fifo[i]);
-    topic->returned.count = 0;
-    topic->message_count = topic->bytes = topic->poppable = 0;
+    rk_ready_clear(&topic->ready);
+    rk_list_init(&topic->dead_letters);
+    if (topic->flow != NULL) rk_flow_purge(topic->flow);
+    topic->message_count = topic->bytes = 0;
     memset(topic->state_counts, 0, sizeof(topic->state_counts));
 }
 

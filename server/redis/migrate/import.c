@@ -26,6 +26,9 @@ static const char *const kinds[] = {
     [RK_CONTENT_CACHE] = "cache settings",
     [RK_CONTENT_ENTRY] = "cache entries",
     [RK_CONTENT_CACHE_FENCE] = "cache key fencing tokens",
+    [RK_CONTENT_ROUTES] = "topic routes",
+    [RK_CONTENT_OUTBOX] = "outbox entries",
+    [RK_CONTENT_WATERMARK] = "relay watermarks",
 };
 
 static const char *const reasons[] = {

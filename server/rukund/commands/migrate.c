@@ -45,6 +45,9 @@ static void print_json(const struct move *move, const uint64_t taken[RK_CONTENT_
         [RK_CONTENT_CACHE] = "caches",
         [RK_CONTENT_ENTRY] = "entries",
         [RK_CONTENT_CACHE_FENCE] = "cache_fences",
+        [RK_CONTENT_ROUTES] = "routes",
+        [RK_CONTENT_OUTBOX] = "outbox_entries",
+        [RK_CONTENT_WATERMARK] = "watermarks",
     };
     (void)printf("{\"dry_run\":%s", move->is_dry ? "true" : "false");
     for (int i = 0; i < RK_CONTENT_KINDS; i++)

@@ -1,0 +1,19 @@
+/* outbox.h - tells the relay which outboxes of a machine have new entries.
+ *
+ * None of this is replicated. api/outbox.h describes outboxes. */
+#ifndef RK_STATE_OUTBOX_H
+#define RK_STATE_OUTBOX_H
+
+#include "state/machine.h"
+
+/* Reports one outbox that got entries since it was last reported and still has some, in
+ * O(1). After a restore, every outbox is reported. False: there is none. The names are
+ * valid until the next apply. A node that never calls this loses nothing. */
+bool rk_machine_outbox_take(struct rk_machine *machine, struct rk_slice *topic,
+                            struct rk_slice *to);
+/* Whether rk_machine_outbox_take would report one. */
+bool rk_machine_outbox_has_news(const struct rk_machine *machine);
+
+/* The version of the routes that are installed for a topic; 0 if there are none. */
+uint64_t rk_machine_routes_version(const struct rk_machine *machine, struct rk_slice topic);
+#endif

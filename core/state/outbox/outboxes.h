@@ -1,0 +1,159 @@
+/* outboxes.h - inside core/state: routes, outboxes and watermarks, as api/outbox.h
+ * specifies them.
+ *
+ * This module stores them by topic name and knows nothing else about topics. The
+ * operations that also change a topic are in queues/queues_routes.c. */
+#ifndef RK_STATE_OUTBOXES_H
+#define RK_STATE_OUTBOXES_H
+
+#include "api/outbox.h"
+#include "state/kernel/object.h"
+
+enum {
+    /* Logical bytes, without names and contents. */
+    RK_SOURCE_BYTES = 384,
+    RK_ROUTES_BYTES = 4096,      /* the first block of their arena */
+    RK_OUTBOX_ENTRY_BYTES = 384, /* also covers the outbox, which may have only one entry */
+    RK_WATERMARK_BYTES = 224,
+};
+
+/* The routes and outboxes of one topic. It is removed only after RK_NAMES_IDLE_MS without
+ * routes and entries, so that neither `version` nor `seq` can go back. */
+struct rk_source {
+    struct rk_object object; /* first */
+    struct rk_name_node name_node;
+    uint64_t version; /* of the routes; 0: none were installed */
+    uint64_t seq;     /* of the newest entry */
+    uint64_t unrouted;
+    struct rk_slice encoded; /* in the arena, like `routes` */
+
+    /* Derived. */
+    struct rk_routes routes;
+    struct rk_arena arena;
+    struct rk_names outboxes; /* struct rk_outbox by destination */
+    uint64_t entry_count, bytes;
+    uint8_t name[];
+};
+
+/* Derived from its entries, and freed with the last one. */
+struct rk_outbox {
+    struct rk_name_node name_node;
+    struct rk_source *source;
+    struct rk_list entries; /* by seq */
+    struct rk_list news;    /* in rk_outboxes.news until the relay takes it */
+    uint64_t entry_count, bytes;
+    uint8_t to[];
+};
+
+/* A message without its origin. The copies for several destinations share both blobs. */
+struct rk_outbox_body {
+    struct rk_slice data;
+    const void *data_blob; /* held; contains data */
+    struct rk_slice rest;  /* a held blob: the encoded message with empty data */
+    uint32_t cost;         /* what it counts toward the bytes_max of its source */
+    bool is_dead_letter;
+};
+
+struct rk_outbox_entry {
+    struct rk_object object; /* first */
+    struct rk_outbox *outbox;
+    struct rk_list link;
+    uint64_t stream, seq;
+    uint64_t appended_ms;
+    struct rk_outbox_body body;
+};
+
+/* The highest seq that a topic has accepted from one source and stream. */
+struct rk_watermark {
+    struct rk_object object; /* first */
+    struct rk_map_node node;
+    uint64_t seq;
+    uint8_t key[]; /* blob topic, blob source, varint stream */
+};
+
+struct rk_outboxes {
+    struct rk_names sources;
+    struct rk_map watermarks;
+
+    /* Derived. */
+    struct rk_list news;
+    uint64_t entry_count, bytes, unrouted; /* of all sources */
+};
+
+/* Every function here that returns a status can fail with RK_ENOMEM. */
+
+/* --- sources.c */
+
+struct rk_source *rk_source_find(const struct rk_machine *machine, struct rk_slice topic);
+/* The source of a topic, touched. It is created if there is none. */
+RK_MUST_CHECK enum rk_status
+rk_source_ensure(struct rk_source **out, struct rk_machine *machine, struct rk_slice topic);
+/* Replaces the routes of a touched source. RK_EPROTO: `encoded` is malformed, and nothing
+ * changed. */
+RK_MUST_CHECK enum rk_status rk_source_set_routes(struct rk_machine *machine,
+                                                  struct rk_source *source,
+                                                  uint64_t version,
+                                                  struct rk_slice encoded);
+/* Whether it has routes or entries. NULL has neither. */
+bool rk_source_is_used(const struct rk_source *source);
+/* Starts the countdown to the removal of a touched source, if it is unused. */
+void rk_source_watch(struct rk_machine *machine, struct rk_source *source);
+/* Adds to the count of unrouted messages of a touched source. */
+void rk_source_count_unrouted(struct rk_machine *machine, struct rk_source *source,
+                              uint64_t count);
+/* Resets that count. The total of the group stays the same. */
+void rk_source_reset_unrouted(struct rk_machine *machine, struct rk_source *source);
+
+/* --- entries.c */
+
+/* Copies the message. If data_blob is not NULL, it contains the message's data and is held
+ * instead. Call rk_outbox_body_fini afterwards, also after a failure. */
+RK_MUST_CHECK enum rk_status rk_outbox_body_init(struct rk_outbox_body *out,
+                                                 const struct rk_message_in *message,
+                                                 const void *data_blob, uint32_t cost);
+void rk_outbox_body_fini(struct rk_outbox_body *body);
+/* Appends an entry with the next seq to an outbox of a touched source. */
+RK_MUST_CHECK enum rk_status rk_outbox_append(struct rk_machine *machine,
+                                              struct rk_source *source, struct rk_slice to,
+                                              const struct rk_outbox_body *body);
+/* The same for an entry that has an origin already. RK_ERANGE: its seq is not above that of
+ * the last entry. */
+RK_MUST_CHECK enum rk_status rk_outbox_fill(struct rk_machine *machine,
+                                            struct rk_source *source, struct rk_slice to,
+                                            const struct rk_outbox_body *body,
+                                            const struct rk_origin *origin,
+                                            uint64_t appended_ms);
+struct rk_outbox *rk_outbox_find(const struct rk_source *source, struct rk_slice to);
+/* Appends the entry in the form of rk_message_encode. */
+RK_MUST_CHECK enum rk_status rk_outbox_entry_encode(struct rk_buf *out,
+                                                    const struct rk_outbox_entry *entry,
+                                                    struct rk_arena *arena);
+enum rk_status rk_outbox_trim(struct rk_machine *machine, struct rk_apply *apply);
+
+/* --- reads.c */
+
+/* Responds to queue.outbox. source may be NULL. */
+RK_MUST_CHECK enum rk_status rk_outbox_page(struct rk_reply *reply,
+                                            const struct rk_source *source,
+                                            const struct rk_request *request, uint64_t now,
+                                            struct rk_arena *arena);
+
+/* --- watermarks.c */
+
+/* The watermark for the origin's source and stream, touched and with a new TTL. A new one
+ * has seq 0. */
+RK_MUST_CHECK enum rk_status
+rk_watermark_use(struct rk_watermark **out, struct rk_machine *machine,
+                 struct rk_slice topic, const struct rk_origin *origin, uint64_t ttl_ms);
+/* Takes its key apart. The results borrow from it. */
+struct rk_slice rk_watermark_topic(const struct rk_watermark *watermark,
+                                   struct rk_origin *origin);
+
+/* --- for the machine */
+
+void rk_outboxes_init(struct rk_outboxes *outboxes);
+void rk_outboxes_fini(struct rk_outboxes *outboxes);
+extern const struct rk_op_handler rk_outbox_handlers[];
+extern const struct rk_object_class rk_source_classes[], rk_outbox_entry_classes[],
+    rk_watermark_classes[];
+#endif

@@ -1,0 +1,169 @@
+/* What the relay reads from outboxes. */
+#include "state/outbox/outboxes.h"
+
+#include "state/outbox.h"
+
+enum {
+    LIST_LINES_MAX = 1000,
+    LIST_LOOKS_MAX = 16384, /* sources examined for one page */
+};
+
+static struct rk_outbox *outbox_after(const struct rk_source *source, struct rk_slice to)
+{
+    struct rk_name_node *node = rk_names_next(&source->outboxes, RK_SLICE_EMPTY, to);
+    return node != NULL ? RK_CONTAINER(node, struct rk_outbox, name_node) : NULL;
+}
+
+static struct rk_outbox_line line_of(const struct rk_outbox *outbox, uint64_t now)
+{
+    uint64_t since =
+        RK_CONTAINER_CONST(outbox->entries.next, struct rk_outbox_entry, link)->appended_ms;
+    return (struct rk_outbox_line){.topic = outbox->source->name_node.name,
+                                   .to = outbox->name_node.name,
+                                   .count = outbox->entry_count,
+                                   .bytes = outbox->bytes,
+                                   .oldest_ms = now > since ? now - since : 0};
+}
+
+/* Adds the outboxes after *to until the reply has `limit` lines, and moves *to along.
+ * False: more follow. */
+static bool add_lines(struct rk_reply *reply, const struct rk_source *source,
+                      struct rk_slice *to, uint64_t limit, uint64_t now)
+{
+    for (const struct rk_outbox *outbox; (outbox = outbox_after(source, *to)) != NULL;) {
+        if (reply->outbox_count == limit) return false;
+        reply->outboxes[reply->outbox_count++] = line_of(outbox, now);
+        *to = outbox->name_node.name;
+    }
+    return true;
+}
+
+enum rk_status rk_outbox_page(struct rk_reply *reply, const struct rk_source *source,
+                              const struct rk_request *request, uint64_t now,
+                              struct rk_arena *arena)
+{
+    uint64_t limit = rk_list_limit(request);
+    struct rk_slice to = request->after;
+    reply->is_bulk = true;
+    if (source == NULL) return RK_OK;
+    reply->outboxes = rk_arena_calloc(arena, limit, sizeof(*reply->outboxes));
+    if (reply->outboxes == NULL) return RK_ENOMEM;
+    if (!add_lines(reply, source, &to, limit, now)) reply->after = to;
+    return RK_OK;
+}
+
+/* The cursor is the size of the topic in decimal, a colon, the topic and the destination.
+ */
+static enum rk_status cursor_make(struct rk_slice *out, struct rk_slice topic,
+                                  struct rk_slice to, struct rk_arena *arena)
+{
+    struct rk_buf text;
+    rk_buf_init(&text);
+    rk_buf_printf(&text, "%zu:", topic.size);
+    rk_buf_append_slice(&text, topic);
+    rk_buf_append_slice(&text, to);
+    if (rk_buf_check(&text) == RK_OK) *out = rk_arena_copy(arena, rk_buf_slice(&text));
+    rk_buf_fini(&text);
+    return out->size != 0 ? RK_OK : RK_ENOMEM;
+}
+
+/* A malformed cursor starts from the beginning. */
+static struct rk_slice cursor_topic(struct rk_slice cursor, struct rk_slice *to)
+{
+    struct rk_reader reader;
+    size_t size = 0;
+    rk_reader_init(&reader, cursor);
+    for (uint8_t c; (c = rk_read_u8(&reader)) >= '0' && c <= '9' && size <= cursor.size;)
+        size = 10 * size + (size_t)(c - '0');
+    struct rk_slice topic = rk_read_bytes(&reader, size);
+    *to = rk_read_bytes(&reader, rk_reader_left(&reader));
+    return topic;
+}
+
+static enum rk_status outbox_list(struct rk_machine *machine,
+                                  const struct rk_request *request, uint64_t now,
+                                  struct rk_arena *arena, struct rk_reply *reply)
+{
+    const struct rk_outboxes *outboxes = machine->outboxes;
+    reply->is_bulk = true;
+    if (outboxes->entry_count == 0) return RK_OK;
+    reply->outboxes = rk_arena_calloc(arena, LIST_LINES_MAX, sizeof(*reply->outboxes));
+    if (reply->outboxes == NULL) return RK_ENOMEM;
+    struct rk_slice to;
+    struct rk_slice topic = cursor_topic(request->after, &to);
+    const struct rk_source *source = rk_source_find(machine, topic);
+    for (int looks = 0; looks < LIST_LOOKS_MAX; looks++) {
+        if (source != NULL && !add_lines(reply, source, &to, LIST_LINES_MAX, now)) break;
+        struct rk_name_node *node =
+            rk_names_next(&outboxes->sources, RK_SLICE_EMPTY, topic);
+        if (node == NULL) return RK_OK;
+        source = RK_CONTAINER(node, struct rk_source, name_node);
+        topic = node->name;
+        to = RK_SLICE_EMPTY;
+    }
+    return cursor_make(&reply->after, topic, to, arena);
+}
+
+static enum rk_status read_entries(struct rk_buf *out, const struct rk_outbox *outbox,
+                                   const struct rk_request *request, struct rk_arena *arena,
+                                   uint64_t *count)
+{
+    uint64_t limit = request->limit != 0 ? request->limit : RK_BATCH_MAX;
+    rk_list_each (link, &outbox->entries) {
+        const struct rk_outbox_entry *entry =
+            RK_CONTAINER(link, struct rk_outbox_entry, link);
+        if (entry->seq <= request->number) continue;
+        size_t size = out->size;
+        if (*count != 0 && size + entry->body.data.size > RK_OUTBOX_READ_MAX) break;
+        enum rk_status status = rk_outbox_entry_encode(out, entry, arena);
+        if (status != RK_OK) return status;
+        if (*count != 0 && out->size > RK_OUTBOX_READ_MAX) {
+            out->size = size;
+            break;
+        }
+        if (++*count == limit) break;
+    }
+    return RK_OK;
+}
+
+static enum rk_status outbox_read(struct rk_machine *machine,
+                                  const struct rk_request *request, uint64_t now,
+                                  struct rk_arena *arena, struct rk_reply *reply)
+{
+    (void)now;
+    const struct rk_outbox *outbox =
+        rk_outbox_find(rk_source_find(machine, request->topic), request->to);
+    reply->value.encoding = RK_ENCODING_RAW;
+    if (outbox == NULL) return RK_OK;
+    struct rk_buf messages;
+    rk_buf_init(&messages);
+    enum rk_status status = read_entries(&messages, outbox, request, arena, &reply->count);
+    if (status == RK_OK) reply->value.bytes = rk_arena_copy(arena, rk_buf_slice(&messages));
+    if (reply->value.bytes.size != messages.size) status = RK_ENOMEM;
+    rk_buf_fini(&messages);
+    return status;
+}
+
+bool rk_machine_outbox_take(struct rk_machine *machine, struct rk_slice *topic,
+                            struct rk_slice *to)
+{
+    struct rk_list *link = rk_list_first(&machine->outboxes->news);
+    if (link == NULL) return false;
+    const struct rk_outbox *outbox = RK_CONTAINER(link, struct rk_outbox, news);
+    rk_list_remove(link);
+    *topic = outbox->source->name_node.name;
+    *to = outbox->name_node.name;
+    return true;
+}
+
+bool rk_machine_outbox_has_news(const struct rk_machine *machine)
+{
+    return !rk_list_is_empty(&machine->outboxes->news);
+}
+
+const struct rk_op_handler rk_outbox_handlers[] = {
+    {RK_OP_OUTBOX_LIST, NULL, outbox_list},
+    {RK_OP_OUTBOX_READ, NULL, outbox_read},
+    {RK_OP_OUTBOX_TRIM, rk_outbox_trim, NULL},
+    {RK_OP_NONE, NULL, NULL},
+};

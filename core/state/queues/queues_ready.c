@@ -1,0 +1,80 @@
+/* The deliverable messages of a topic or tenant, by priority and then in publish order. */
+#include "state/queues/queues.h"
+
+#include "base/assert.h"
+
+static struct rk_message *message_at(struct rk_list *link)
+{
+    return RK_CONTAINER(link, struct rk_message, ready_link);
+}
+
+static bool is_before(const struct rk_message *a, const struct rk_message *b)
+{
+    if (a->priority != b->priority) return a->priority > b->priority;
+    return a->order < b->order;
+}
+
+static bool heap_before(const struct rk_heap_node *a, const struct rk_heap_node *b)
+{
+    return is_before(RK_CONTAINER_CONST(a, struct rk_message, ready_node),
+                     RK_CONTAINER_CONST(b, struct rk_message, ready_node));
+}
+
+void rk_ready_init(struct rk_ready *ready)
+{
+    rk_heap_init(&ready->returned, heap_before);
+    rk_ready_clear(ready);
+}
+
+void rk_ready_fini(struct rk_ready *ready)
+{
+    ready->returned.count = 0; /* its members may be freed already */
+    rk_heap_fini(&ready->returned);
+}
+
+void rk_ready_clear(struct rk_ready *ready)
+{
+    for (int i = 0; i < RK_PRIORITY_COUNT; i++)
+        rk_list_init(&ready->fifo[i]);
+    ready->returned.count = 0;
+    ready->count = 0;
+}
+
+struct rk_message *rk_ready_first(const struct rk_ready *ready)
+{
+    struct rk_heap_node *top = rk_heap_top(&ready->returned);
+    struct rk_message *best =
+        top != NULL ? RK_CONTAINER(top, struct rk_message, ready_node) : NULL;
+    for (int priority = RK_PRIORITY_COUNT - 1; priority >= 0; priority--) {
+        struct rk_list *link = rk_list_first(&ready->fifo[priority]);
+        if (link == NULL) continue;
+        struct rk_message *message = message_at(link);
+        return best == NULL || is_before(message, best) ? message : best;
+    }
+    return best;
+}
+
+/* At either end of its priority's list where publish order allows, else into the heap. */
+enum rk_status rk_ready_insert(struct rk_ready *ready, struct rk_message *message)
+{
+    RK_ASSERT(!rk_ready_has(message));
+    struct rk_list *fifo = &ready->fifo[message->priority];
+    if (rk_list_is_empty(fifo) || message_at(fifo->prev)->order < message->order) {
+        rk_list_push_back(fifo, &message->ready_link);
+    } else if (message->order < message_at(fifo->next)->order) {
+        rk_list_push_front(fifo, &message->ready_link);
+    } else {
+        enum rk_status status = rk_heap_push(&ready->returned, &message->ready_node);
+        if (status != RK_OK) return status;
+    }
+    ready->count++;
+    return RK_OK;
+}
+
+void rk_ready_remove(struct rk_ready *ready, struct rk_message *message)
+{
+    if (!rk_ready_has(message)) return;
+    rk_list_remove(&message->ready_link);
+    rk_heap_remove(&ready->returned, &message->ready_node);
+    ready->count--;
+}

@@ -1,0 +1,174 @@
+/* queue.redrive: dead letters return to their topic, or move to another one. */
+#include "state/queues/queues.h"
+
+#include "base/slot.h"
+#include "state/outbox/outboxes.h"
+
+struct redrive {
+    struct rk_machine *machine;
+    struct rk_apply *apply;
+    struct rk_topic *named; /* the topic of the request; it may be `dead`, or NULL */
+    struct rk_topic *dead;  /* or NULL */
+    struct rk_topic *base;  /* or NULL */
+};
+
+/* Whether a message can move without the relay. */
+static bool is_direct(const struct redrive *redrive, struct rk_slice to)
+{
+    const struct rk_source *source = rk_source_find(redrive->machine, to);
+    return rk_slot_of_topic(to) == rk_slot_of_topic(redrive->apply->request->topic) &&
+           (source == NULL || source->routes.count == 0);
+}
+
+static bool is_full(const struct rk_topic *topic, const struct rk_message *message)
+{
+    const struct rk_topic_settings *settings = &topic->settings;
+    return (settings->messages_max != 0 &&
+            topic->message_count >= settings->messages_max) ||
+           (settings->bytes_max != 0 &&
+            topic->bytes + message->object.bytes > settings->bytes_max);
+}
+
+static enum rk_status revive(const struct redrive *redrive, struct rk_message *message,
+                             struct rk_topic *to)
+{
+    struct rk_machine *machine = redrive->machine;
+    struct rk_apply *apply = redrive->apply;
+    enum rk_status status = rk_object_touch(machine, &message->object);
+    if (status == RK_OK) status = rk_message_detach(machine, apply, message);
+    if (status != RK_OK) return status;
+    /* A dead letter that also failed in its dead_topic returns there as a dead letter. */
+    if (to != redrive->base) rk_message_forget_source(machine, message);
+    message->deliveries = 0;
+    message->failures = 0;
+    message->is_settled = true;
+    return rk_message_arrive(machine, apply, message, to);
+}
+
+/* Whether it arrived as a dead letter in the topic that the request names. These always
+ * leave through the outbox, as they do on the Redis engine. */
+static bool has_arrived(const struct redrive *redrive, const struct rk_message *message)
+{
+    return message->topic == redrive->named && message->source_size != 0;
+}
+
+static struct rk_slice destination_of(const struct redrive *redrive,
+                                      const struct rk_message *message)
+{
+    const struct rk_request *request = redrive->apply->request;
+    if (request->to.size != 0) return request->to;
+    if (has_arrived(redrive, message)) return rk_message_source(message);
+    return rk_topic_base(request->topic);
+}
+
+/* Moves and counts a message, unless it is in flight. RK_EBUSY: its destination is full. */
+static enum rk_status move(const struct redrive *redrive, struct rk_message *message)
+{
+    struct rk_machine *machine = redrive->machine;
+    if (message->state == RK_MESSAGE_IN_FLIGHT) return RK_OK;
+    struct rk_slice name = destination_of(redrive, message);
+    enum rk_status status;
+    if (!has_arrived(redrive, message) && is_direct(redrive, name)) {
+        struct rk_topic *to = rk_topic_find(machine, name);
+        if (to != NULL && is_full(to, message)) return RK_EBUSY;
+        status = to == NULL ? rk_topic_enter(machine, name, 0, &to)
+                            : rk_object_touch(machine, &to->object);
+        if (status == RK_OK) status = revive(redrive, message, to);
+    } else {
+        struct rk_topic *from = redrive->named != NULL ? redrive->named : message->topic;
+        status = rk_message_send(machine, redrive->apply, message, from, name, false);
+    }
+    redrive->apply->reply->count++;
+    return status;
+}
+
+/* Oldest first, until a destination is full. */
+static enum rk_status move_oldest(const struct redrive *redrive)
+{
+    const struct rk_apply *apply = redrive->apply;
+    uint64_t limit = apply->request->limit != 0 ? apply->request->limit : RK_BATCH_MAX;
+    struct rk_topic *named = redrive->named != redrive->dead ? redrive->named : NULL;
+    uint64_t last_order = named != NULL ? named->order : 0;
+    enum rk_status status = RK_OK;
+    if (redrive->dead != NULL) {
+        rk_list_each_safe (link, &redrive->dead->messages) {
+            if (status != RK_OK || apply->reply->count >= limit) break;
+            status = move(redrive, RK_CONTAINER(link, struct rk_message, topic_link));
+        }
+    }
+    if (named != NULL) {
+        rk_list_each_safe (link, &named->dead_letters) {
+            struct rk_message *message =
+                RK_CONTAINER(link, struct rk_dead_letter, link)->message;
+            if (status != RK_OK || apply->reply->count >= limit) break;
+            if (message->order > last_order) break; /* the loop above put it here */
+            status = move(redrive, message);
+        }
+    }
+    return status == RK_EBUSY ? RK_OK : status;
+}
+
+/* A dead letter is moved. A delayed message of the topic itself becomes ready. */
+static enum rk_status move_by_id(const struct redrive *redrive, struct rk_slice id)
+{
+    struct rk_machine *machine = redrive->machine;
+    struct rk_message *message = rk_message_in(machine, redrive->dead, id);
+    if (message != NULL) return move(redrive, message);
+    message = rk_message_in(machine, redrive->base, id);
+    if (message == NULL) return RK_OK;
+    if (has_arrived(redrive, message)) return move(redrive, message);
+    if (message->state != RK_MESSAGE_DELAYED) return RK_OK;
+    redrive->apply->reply->count++;
+    enum rk_status status = rk_object_touch(machine, &message->object);
+    return status == RK_OK ? rk_message_make_ready(machine, redrive->apply, message)
+                           : status;
+}
+
+static enum rk_status move_all(const struct redrive *redrive)
+{
+    const struct rk_strings *ids = &redrive->apply->request->ids;
+    enum rk_status status = RK_OK;
+    if (redrive->dead != NULL)
+        status = rk_object_touch(redrive->machine, &redrive->dead->object);
+    if (status == RK_OK && redrive->base != NULL)
+        status = rk_object_touch(redrive->machine, &redrive->base->object);
+    if (status == RK_OK && ids->count == 0) return move_oldest(redrive);
+    for (uint32_t i = 0; status == RK_OK && i < ids->count; i++) {
+        status = move_by_id(redrive, ids->items[i]);
+        if (status == RK_EBUSY) status = RK_OK;
+    }
+    return status;
+}
+
+enum rk_status rk_queue_redrive(struct rk_machine *machine, struct rk_apply *apply)
+{
+    const struct rk_request *request = apply->request;
+    struct rk_slice base = rk_topic_base(request->topic);
+    struct rk_slice to = request->to.size != 0 ? request->to : base;
+    if (machine->version < 8 && rk_slot_of_topic(to) != rk_slot_of_topic(base))
+        return rk_refuse(apply->reply, RK_ERANGE, "to",
+                         "dead letters go to topics of the same {tag} only");
+    if (rk_topic_base(to).size != to.size)
+        return rk_refuse(apply->reply, RK_ERANGE, "to",
+                         "dead letters cannot go to dead letters");
+    struct rk_topic *named = rk_topic_find(machine, request->topic);
+    struct redrive redrive = {
+        .machine = machine,
+        .apply = apply,
+        .named = named,
+        .dead = named != NULL && !named->is_dead ? rk_topic_dead(machine, named) : named,
+    };
+    if (redrive.dead == NULL && rk_topic_find(machine, base) == NULL)
+        return rk_topic_refuse_unknown(apply->reply);
+    apply->reply->ok = true;
+    /* The destination is created even if no message moves. */
+    if ((redrive.dead != NULL || request->ids.count != 0) && is_direct(&redrive, to) &&
+        rk_topic_find(machine, to) == NULL) {
+        struct rk_topic *created;
+        if (rk_topics_are_full(machine, apply, "to")) return RK_OK;
+        enum rk_status status = rk_topic_enter(machine, to, 0, &created);
+        if (status != RK_OK) return status;
+    }
+    redrive.base = rk_topic_find(machine, base);
+    return move_all(&redrive);
+}

@@ -1,0 +1,153 @@
+/* The ways from a topic into its outboxes: fan-out, queue.ack with `publish`, dead letters
+ * and redrive. */
+#include "state/queues/queues.h"
+
+#include "state/outbox/outboxes.h"
+
+#define HEADER_SOURCE    RK_SLICE_LITERAL("rukun-source")
+#define HEADER_SOURCE_ID RK_SLICE_LITERAL("rukun-source-id")
+
+enum rk_status rk_queue_routes(struct rk_machine *machine, struct rk_apply *apply)
+{
+    const struct rk_request *request = apply->request;
+    struct rk_source *source;
+    enum rk_status status = rk_source_ensure(&source, machine, request->topic);
+    if (status == RK_OK && request->number >= source->version)
+        status =
+            rk_source_set_routes(machine, source, request->number, request->value.bytes);
+    if (status == RK_ENOMEM) return status;
+    rk_source_watch(machine, source);
+    if (status != RK_OK)
+        return rk_refuse(apply->reply, RK_EINVAL, "value", "the routes are malformed");
+    apply->reply->ok = true;
+    struct rk_topic *topic = rk_topic_find(machine, request->topic);
+    if (topic != NULL || !rk_source_is_used(source)) return RK_OK;
+    return rk_topic_enter(machine, request->topic, 0, &topic);
+}
+
+enum rk_status rk_queue_outbox(struct rk_machine *machine, const struct rk_request *request,
+                               uint64_t now, struct rk_arena *arena, struct rk_reply *reply)
+{
+    const struct rk_topic *topic = rk_topic_find(machine, request->topic);
+    if (topic == NULL) return rk_topic_refuse_unknown(reply);
+    return rk_outbox_page(reply, rk_source_find(machine, request->topic), request, now,
+                          arena);
+}
+
+enum rk_status rk_topic_body_init(struct rk_outbox_body *out, struct rk_message_in message,
+                                  const void *data_blob, uint64_t now)
+{
+    if (message.deliver_at == 0 && message.delay_ms != 0)
+        message.deliver_at = now + message.delay_ms;
+    message.delay_ms = 0;
+    message.origin.source = RK_SLICE_EMPTY;
+    return rk_outbox_body_init(out, &message, data_blob, rk_publish_cost(&message));
+}
+
+static enum rk_status append(struct rk_machine *machine, struct rk_topic *topic,
+                             struct rk_slice to, const struct rk_message_in *message,
+                             const void *data_blob)
+{
+    struct rk_source *source;
+    struct rk_outbox_body body;
+    enum rk_status status =
+        rk_topic_body_init(&body, *message, data_blob, machine->time_ms);
+    if (status == RK_OK) status = rk_source_ensure(&source, machine, rk_topic_name(topic));
+    if (status == RK_OK) status = rk_outbox_append(machine, source, to, &body);
+    rk_outbox_body_fini(&body);
+    return status;
+}
+
+uint32_t rk_fanout_count(const struct rk_source *source, const struct rk_message_in *in)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < source->routes.count; i++)
+        count += rk_route_matches(&source->routes.items[i], in->headers);
+    return count;
+}
+
+uint32_t rk_fanout_batch_count(const struct rk_source *source,
+                               const struct rk_request *request)
+{
+    uint64_t copies = 0, size = 0;
+    for (uint32_t i = 0; i < request->message_count; i++) {
+        const struct rk_message_in *in = &request->messages[i];
+        copies += source->routes.count;
+        size += (in->data.bytes.size + rk_headers_size(in->headers)) * source->routes.count;
+        if (i != 0 && (copies > RK_FANOUT_COPIES_MAX || size > RK_FANOUT_SIZE_MAX))
+            return i;
+    }
+    return request->message_count;
+}
+
+enum rk_status rk_fanout(struct rk_machine *machine, const struct rk_topic *topic,
+                         struct rk_source *source, const struct rk_message_in *in)
+{
+    struct rk_message_in copy = *in;
+    copy.publish_id = RK_SLICE_EMPTY;
+    copy.origin = (struct rk_origin){0};
+    if (copy.ttl_ms == 0) copy.ttl_ms = topic->settings.ttl_ms;
+    struct rk_outbox_body body = {0};
+    enum rk_status status = rk_object_touch(machine, &source->object);
+    bool is_routed = false;
+    for (uint32_t i = 0; status == RK_OK && i < source->routes.count; i++) {
+        const struct rk_route *route = &source->routes.items[i];
+        if (!rk_route_matches(route, in->headers)) continue;
+        if (!is_routed) status = rk_topic_body_init(&body, copy, NULL, machine->time_ms);
+        is_routed = true;
+        if (status == RK_OK) status = rk_outbox_append(machine, source, route->to, &body);
+    }
+    rk_outbox_body_fini(&body);
+    rk_source_count_unrouted(machine, source, !is_routed);
+    return status;
+}
+
+enum rk_status rk_topic_send_all(struct rk_machine *machine, struct rk_topic *topic,
+                                 const struct rk_request *request)
+{
+    enum rk_status status = RK_OK;
+    for (uint32_t i = 0; status == RK_OK && i < request->message_count; i++) {
+        struct rk_message_in message = request->messages[i];
+        message.origin = (struct rk_origin){0};
+        if (message.topic.size != 0)
+            status = append(machine, topic, message.topic, &message, NULL);
+    }
+    return status;
+}
+
+/* Replaces the headers that say where a dead letter failed. */
+static enum rk_status name_source(struct rk_headers *headers,
+                                  const struct rk_machine *machine,
+                                  const struct rk_message *message, struct rk_arena *arena)
+{
+    struct rk_header *items = rk_arena_calloc(arena, headers->count + 2, sizeof(*items));
+    struct rk_slice id =
+        rk_message_id_text(machine, message->topic, message->object.id, 0, arena);
+    if (items == NULL || id.size == 0) return RK_ENOMEM;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < headers->count; i++)
+        if (!rk_slice_is_equal(headers->items[i].name, HEADER_SOURCE) &&
+            !rk_slice_is_equal(headers->items[i].name, HEADER_SOURCE_ID))
+            items[count++] = headers->items[i];
+    items[count++] = (struct rk_header){HEADER_SOURCE, rk_topic_name(message->topic)};
+    items[count++] = (struct rk_header){HEADER_SOURCE_ID, id};
+    *headers = (struct rk_headers){items, count};
+    return RK_OK;
+}
+
+enum rk_status rk_message_send(struct rk_machine *machine, struct rk_apply *apply,
+                               struct rk_message *message, struct rk_topic *from,
+                               struct rk_slice to, bool is_dead_letter)
+{
+    struct rk_message_in out = {.data = {rk_message_data(message), message->encoding},
+                                .priority = message->priority,
+                                .group = rk_message_group(message),
+                                .tenant = rk_message_tenant(message),
+                                .origin.is_dead_letter = is_dead_letter};
+    if (out.data.encoding == RK_ENCODING_NONE) out.data.encoding = RK_ENCODING_RAW;
+    enum rk_status status = rk_message_headers(&out.headers, message, apply->arena);
+    if (status == RK_OK && is_dead_letter)
+        status = name_source(&out.headers, machine, message, apply->arena);
+    if (status == RK_OK) status = append(machine, from, to, &out, message);
+    return status == RK_OK ? rk_message_remove(machine, apply, message) : status;
+}
