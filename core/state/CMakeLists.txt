@@ -9,6 +9,7 @@ rk_library(rk_state
         idempotency/dedup.c idempotency/dedup_body.c idempotency/dedup_record.c
         idempotency/dedup_table.c
         fences/fences.c
+        routes/backup_holds.c routes/queries.c routes/routes.c routes/table.c
         schedules/schedules.c schedules/schedules_table.c
         outbox/entries.c outbox/reads.c outbox/sources.c outbox/watermarks.c
         queues/flow.c queues/flow_read.c queues/flow_tenants.c

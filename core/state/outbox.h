@@ -16,4 +16,8 @@ bool rk_machine_outbox_has_news(const struct rk_machine *machine);
 
 /* The version of the routes that are installed for a topic; 0 if there are none. */
 uint64_t rk_machine_routes_version(const struct rk_machine *machine, struct rk_slice topic);
+/* Finds the first topic after a name that has or recently had routes or outbox entries.
+ * False: there is none. */
+bool rk_machine_source_next(const struct rk_machine *machine, struct rk_slice after,
+                            struct rk_slice *topic, bool *has_routes);
 #endif

@@ -1,6 +1,7 @@
 rk_library(rk_broker
     SOURCES
         broker.c requests.c
+        backup.c relay.c relay_trim.c repair.c routes.c
         schedules/backoff.c schedules/deliveries.c schedules/firings.c schedules/schedule_calls.c
         schedules/scheduler.c schedules/zones.c
     DEPENDS rk_base rk_api rk_cron rk_state rk_host)

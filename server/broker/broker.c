@@ -60,6 +60,11 @@ static uint32_t cluster_version(struct rk_broker *broker)
     return broker->version = lowest;
 }
 
+bool rk_broker_is_active(struct rk_broker *broker)
+{
+    return cluster_version(broker) >= RK_BROKER_VERSION;
+}
+
 /* Versions before the broker's are checked by the host, and the Redis engine accepts them
  * at any time. */
 static bool reject_too_new(struct rk_broker *broker, uint64_t number,
@@ -120,8 +125,7 @@ void rk_broker_reply(struct rk_broker *broker, uint64_t number,
 
 bool rk_broker_run(struct rk_broker *broker)
 {
-    bool is_active =
-        cluster_version(broker) >= RK_BROKER_VERSION && !rk_host_is_removed(broker->host);
+    bool is_active = rk_broker_is_active(broker) && !rk_host_is_removed(broker->host);
     broker->wake_ms = UINT64_MAX;
     for (size_t i = 0; is_active && modules[i] != NULL; i++) {
         if (modules[i]->tick == NULL) continue;
@@ -162,13 +166,6 @@ void rk_broker_error(struct rk_reply *out, enum rk_op op, enum rk_status status,
     va_start(arguments, format);
     (void)vsnprintf(out->text, sizeof(out->text), format, arguments);
     va_end(arguments);
-}
-
-void rk_broker_address(struct rk_broker *broker, uint64_t number,
-                       char out[RK_BROKER_ADDRESS_SIZE])
-{
-    out[0] = '\0';
-    if (broker->io.address != NULL) broker->io.address(broker->io.context, number, out);
 }
 
 struct rk_host *rk_broker_host(const struct rk_broker *broker)

@@ -11,8 +11,6 @@
 
 struct rk_broker;
 
-enum { RK_BROKER_ADDRESS_SIZE = 64 };
-
 struct rk_broker_io {
     void *context;
     /* Starts a request in the engine, which responds through rk_broker_reply, possibly
@@ -21,8 +19,6 @@ struct rk_broker_io {
     void (*drop)(void *context, uint64_t number);
     /* The response to a client's request. It must not call the broker. */
     void (*respond)(void *context, uint64_t number, const struct rk_reply *reply);
-    /* Optional. Writes the "host:port" of the client that sent a request in flight. */
-    void (*address)(void *context, uint64_t number, char out[RK_BROKER_ADDRESS_SIZE]);
     /* Optional. */
     void (*log)(void *context, enum rk_log_level level, const char *text);
 };
@@ -65,6 +61,19 @@ void rk_broker_reply(struct rk_broker *broker, uint64_t number,
 bool rk_broker_run(struct rk_broker *broker);
 /* The next time (boot_ms) at which rk_broker_run has work. */
 uint64_t rk_broker_next_run(const struct rk_broker *broker);
+
+/* For an external store: an outbox in a group that this node leads has entries. */
+void rk_broker_outbox_ready(struct rk_broker *broker, struct rk_slice topic,
+                            struct rk_slice to);
+
+/* Like rk_host_backup_begin, _read and _end. The backup also has every message that was
+ * acknowledged before it began and is on its way to another topic. */
+RK_MUST_CHECK enum rk_status rk_broker_backup_begin(struct rk_broker *broker,
+                                                    const char *program);
+RK_MUST_CHECK enum rk_status rk_broker_backup_read(struct rk_broker *broker,
+                                                   struct rk_buf *out, size_t size,
+                                                   bool *is_done, char *error);
+void rk_broker_backup_end(struct rk_broker *broker);
 
 void rk_broker_metrics(struct rk_broker *broker, rk_broker_emit emit, void *context);
 #endif

@@ -49,9 +49,6 @@ rk_broker_error(struct rk_reply *out, enum rk_op op, enum rk_status status,
  * straight to the client. Later modules do not see the request. */
 void rk_broker_pass(struct rk_broker *broker, uint64_t number,
                     const struct rk_request *request);
-/* The client's "host:port", or "". It costs a system call. */
-void rk_broker_address(struct rk_broker *broker, uint64_t number,
-                       char out[RK_BROKER_ADDRESS_SIZE]);
 
 /* The module's own requests. */
 
@@ -77,12 +74,21 @@ void rk_broker_cancel(struct rk_broker *broker, uint64_t id);
 bool rk_broker_admit(struct rk_broker *broker, struct rk_slice topic,
                      struct rk_reply *error);
 
+/* A copy of a request with its ID, deadline and position. The decoded request borrows from
+ * the bytes and the arena. RK_ENOMEM. */
+void rk_broker_request_encode(struct rk_buf *out, const struct rk_request *request);
+RK_MUST_CHECK enum rk_status rk_broker_request_decode(struct rk_request *out,
+                                                      struct rk_slice bytes,
+                                                      struct rk_arena *arena);
+
 /* The node. */
 
 /* For the functions of host.h that only read. */
 struct rk_host *rk_broker_host(const struct rk_broker *broker);
 bool rk_broker_has_store(const struct rk_broker *broker);
 rk_zone_reader rk_broker_zone_reader(const struct rk_broker *broker);
+/* Whether all groups have RK_BROKER_VERSION, as far as this node knows. */
+bool rk_broker_is_active(struct rk_broker *broker);
 /* The state of another module. */
 void *rk_broker_state(const struct rk_broker *broker,
                       const struct rk_broker_module *module);

@@ -17,7 +17,7 @@ struct pending {
 };
 
 /* The log form has no room for the fields that describe the call. */
-static void encode(struct rk_buf *out, const struct rk_request *request)
+void rk_broker_request_encode(struct rk_buf *out, const struct rk_request *request)
 {
     rk_buf_blob(out, request->client);
     rk_buf_varint(out, request->seq);
@@ -25,6 +25,7 @@ static void encode(struct rk_buf *out, const struct rk_request *request)
     rk_buf_varint(out, request->deadline_ms);
     rk_buf_u8(out, request->forward);
     rk_buf_u8(out, request->is_kept);
+    rk_buf_u8(out, request->consistency);
     rk_buf_varint(out, request->scope.count);
     for (uint32_t i = 0; i < request->scope.count; i++)
         rk_buf_blob(out, request->scope.items[i]);
@@ -37,8 +38,8 @@ static void encode(struct rk_buf *out, const struct rk_request *request)
     rk_request_encode(out, request);
 }
 
-static enum rk_status decode(struct rk_request *out, struct rk_slice bytes,
-                             struct rk_arena *arena)
+enum rk_status rk_broker_request_decode(struct rk_request *out, struct rk_slice bytes,
+                                        struct rk_arena *arena)
 {
     struct rk_reader in;
     struct rk_strings scope;
@@ -50,6 +51,7 @@ static enum rk_status decode(struct rk_request *out, struct rk_slice bytes,
     uint64_t deadline_ms = rk_read_varint(&in);
     bool forward = rk_read_u8(&in) != 0;
     bool is_kept = rk_read_u8(&in) != 0;
+    uint8_t consistency = rk_read_u8(&in);
     scope.count = (uint32_t)rk_read_varint(&in);
     scope.items = rk_arena_calloc(arena, scope.count + 1, sizeof(*scope.items));
     if (scope.items == NULL) return RK_ENOMEM;
@@ -71,6 +73,7 @@ static enum rk_status decode(struct rk_request *out, struct rk_slice bytes,
     out->deadline_ms = deadline_ms;
     out->forward = forward;
     out->is_kept = is_kept;
+    out->consistency = consistency;
     out->scope = scope;
     out->position = position;
     return status;
@@ -92,7 +95,7 @@ static struct pending *enqueue(struct rk_broker *broker, uint64_t number,
     pending->number = number;
     pending->op = request->op;
     rk_list_push_back(&broker->queued, &pending->link);
-    encode(&pending->bytes, request);
+    rk_broker_request_encode(&pending->bytes, request);
     enum rk_status status = rk_buf_check(&pending->bytes);
     if (status == RK_OK && rk_broker_is_own(number)) {
         pending->node.key = rk_slice_of(&pending->number, sizeof(pending->number));
@@ -210,7 +213,8 @@ static void start(struct rk_broker *broker, struct pending *pending)
     rk_list_remove(&pending->link);
     rk_list_push_back(&broker->started, &pending->link);
     if (!rk_broker_is_own(number)) pending_free(broker, pending);
-    enum rk_status status = decode(&request, rk_buf_slice(&bytes), &broker->arena);
+    enum rk_status status =
+        rk_broker_request_decode(&request, rk_buf_slice(&bytes), &broker->arena);
     if (status == RK_OK) {
         broker->io.call(broker->io.context, number, &request);
     } else {

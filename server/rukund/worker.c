@@ -393,10 +393,10 @@ static void respond(void *context, uint64_t number, const struct rk_reply *reply
     rk_calls_answer(&worker->calls, number, reply);
 }
 
-static void client_address(void *context, uint64_t number, char out[RK_BROKER_ADDRESS_SIZE])
+static void outbox_ready(void *context, struct rk_slice topic, struct rk_slice to)
 {
     struct rk_worker *worker = context;
-    rk_calls_address(&worker->calls, number, out, RK_BROKER_ADDRESS_SIZE);
+    rk_broker_outbox_ready(worker->services.broker, topic, to);
 }
 
 static const char *peer_error(void *context, const char *node)
@@ -429,7 +429,7 @@ enum rk_status rk_worker_open_services(struct rk_worker *worker)
     };
     const struct rk_broker_options broker = {
         .host = worker->host,
-        .io = {worker, call_engine, drop_call, respond, client_address, io_log},
+        .io = {worker, call_engine, drop_call, respond, io_log},
         .has_store = !rk_engine_is_embedded(engine),
         .read_zone = rk_zoneinfo_read,
     };
@@ -461,6 +461,7 @@ void rk_worker_init(struct rk_worker *worker, const struct rk_config *config)
         .reactor = &worker->reactor,
         .random = &worker->random,
         .respond = io_reply,
+        .outbox_ready = outbox_ready,
         .context = worker,
     };
     worker->pressure = (struct rk_pressure){

@@ -145,7 +145,7 @@ static void drop_call(struct sim *sim, struct sim_node *node, void *context,
     (void)sim;
     (void)context;
     sim_node_touch(node);
-    rk_host_drop(node->host, number);
+    rk_broker_drop(node->broker, number);
 }
 
 static void timed_out(struct sim *sim, struct sim_node *node, void *context,
@@ -173,7 +173,7 @@ static void call_arrives(struct sim *sim, struct sim_node *node, void *context,
     struct sim_op *op = context;
     sim->counts.calls++;
     sim_node_touch(node);
-    rk_host_call(node->host, number, &op->request);
+    rk_broker_call(node->broker, number, &op->request);
     op_release(op);
 }
 
@@ -436,7 +436,7 @@ static void next(struct sim *sim, struct sim_node *node, void *context, uint64_t
         if (!sim->is_draining) sim_soak_next(client);
         return;
     }
-    if (locks_go_on(client) || queues_go_on(client)) return;
+    if (locks_go_on(client) || queues_go_on(client) || fan_out_next(client)) return;
     if (sim->is_draining) {
         if (queues_drain(client)) return;
         if (client->drained < 12)
@@ -477,6 +477,7 @@ void sim_clients_start(struct sim *sim)
     locks_init(sim);
     queues_init(sim);
     caches_init(sim);
+    fan_out_init(sim);
     for (uint32_t i = 0; i < callers(sim); i++) {
         struct sim_client *client = &sim->clients[i];
         client->sim = sim;
@@ -504,12 +505,13 @@ void sim_clients_free(struct sim *sim)
     locks_free(sim);
     queues_free(sim);
     caches_free(sim);
+    free(sim->fan_out);
     free(sim->clients);
 }
 
 bool sim_clients_are_done(struct sim *sim)
 {
-    if (!queues_are_empty(sim)) return false;
+    if (!queues_are_empty(sim) || !fan_out_is_done(sim)) return false;
     for (uint32_t i = 0; i < sim->config.clients; i++)
         if (sim->clients[i].op != NULL || sim->clients[i].drained < 12) return false;
     return true;
@@ -517,8 +519,10 @@ bool sim_clients_are_done(struct sim *sim)
 
 void sim_clients_end(struct sim *sim)
 {
+    fan_out_end(sim);
     queues_end(sim);
     caches_end(sim);
+
     for (uint32_t i = 0; i < sim->config.clients; i++)
         if (sim->clients[i].op != NULL || sim->clients[i].drained < 12)
             sim_fail(sim, "%s is not served after healing: %s", sim->clients[i].name,
@@ -530,6 +534,7 @@ void sim_clients_end(struct sim *sim)
 void sim_clients_left(struct sim *sim)
 {
     locks_left(sim);
+    fan_out_left(sim);
 }
 
 void sim_clients_state(struct sim_node *node)

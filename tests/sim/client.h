@@ -116,6 +116,12 @@ bool queues_are_empty(const struct sim *sim);
 void queues_end(struct sim *sim);
 void queues_configure(struct sim_client *client, uint32_t topic);
 
+void fan_out_init(struct sim *sim);
+bool fan_out_next(struct sim_client *client); /* also while draining */
+bool fan_out_is_done(const struct sim *sim);
+void fan_out_end(struct sim *sim);
+void fan_out_left(struct sim *sim);
+
 void caches_init(struct sim *sim);
 void caches_free(struct sim *sim);
 void caches_next(struct sim_client *client);

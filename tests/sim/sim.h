@@ -6,8 +6,8 @@
  * connections do, disk.c what a node writes and what a crash leaves of it, faults.c what
  * goes wrong, raft_check.c, matching.c, bounds.c and ballots.c what must hold inside,
  * members.c and operator.c who takes part, client.c and the workloads locks.c, queues.c,
- * caches.c what clients do and what they must see, streams.c what nodes say of how complete
- * they are, programs.c an upgrade, probes.c that the cluster goes on once
+ * fan_out.c, caches.c what clients do and what they must see, streams.c what nodes say of
+ * how complete they are, programs.c an upgrade, probes.c that the cluster goes on once
  * faults are over, soak.c that weeks of ordinary use leave nothing behind. */
 #ifndef RK_TEST_SIM_H
 #define RK_TEST_SIM_H
@@ -16,7 +16,7 @@
 #include "base/list.h"
 #include "base/map.h"
 #include "base/random.h"
-#include "host/host.h"
+#include "broker/broker.h"
 #include "support/memfs.h"
 #include "storage/reserve.h"
 
@@ -139,19 +139,21 @@ struct sim_node {
     uint64_t number;                      /* under which it takes part; 0: not yet */
     uint64_t table_version, members_seen; /* of the host's, when last looked at */
     struct rk_memfs *disk;
-    struct rk_host *host; /* NULL: down */
-    uint64_t life;        /* raised at each start and each end */
+    struct rk_host *host;     /* NULL: down */
+    struct rk_broker *broker; /* likewise */
+    uint64_t life;            /* raised at each start and each end */
     uint64_t wipes;
     uint32_t program,
         runs; /* the machine version that it knows: of its next start, of this */
     bool is_paused, is_turn_open, is_stopping;
-    bool is_silent;  /* down without anyone to refuse connections */
-    bool is_absent;  /* nobody starts it: a spare, or its disk is corrupt */
-    bool is_lost;    /* the number that it had is gone with its disk */
-    bool is_joiner;  /* started with the members of now as its peers */
-    bool is_flipped; /* its data may be refused by our doing */
-    bool may_fail;   /* its disk fails by our doing */
-    bool has_fallen; /* fatal was reported */
+    bool is_silent;        /* down without anyone to refuse connections */
+    bool is_absent;        /* nobody starts it: a spare, or its disk is corrupt */
+    bool is_lost;          /* the number that it had is gone with its disk */
+    bool is_joiner;        /* started with the members of now as its peers */
+    bool is_flipped;       /* its data may be refused by our doing */
+    bool may_fail;         /* its disk fails by our doing */
+    bool has_fallen;       /* fatal was reported */
+    bool has_broker_calls; /* that the host has not flushed yet */
     bool is_cleanly_idle;
     struct rk_list backlog; /* of a paused node */
     uint64_t timer;         /* number of the timer that counts */
@@ -292,7 +294,8 @@ struct sim {
     struct sim_locks *locks;
     struct sim_queues *queues;
     struct sim_caches *caches;
-    struct sim_soak *soak; /* NULL: none */
+    struct sim_fan_out *fan_out; /* NULL: the seed has none */
+    struct sim_soak *soak;       /* NULL: none */
     struct sim_counts counts;
 };
 
@@ -345,6 +348,13 @@ bool sim_node_is_up(const struct sim_node *node);
 uint64_t sim_node_boot_us(const struct sim_node *node);
 /* A node that leads some group; a random one if there is none. */
 struct sim_node *sim_some_leader(struct sim *sim);
+
+/* broker.c */
+void sim_broker_open(struct sim_node *node);
+/* Frees the broker and closes the host. */
+void sim_broker_close(struct sim_node *node);
+/* rk_host_flush with the broker's work around it. */
+void sim_broker_flush(struct sim_node *node);
 
 /* programs.c */
 void sim_programs_start(struct sim *sim);

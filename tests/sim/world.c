@@ -208,7 +208,8 @@ static void timer(struct sim *sim, struct sim_node *node, void *context, uint64_
 static void timer_arm(struct sim_node *node)
 {
     struct sim *sim = node->sim;
-    uint64_t next_ms = rk_host_next_tick(node->host);
+    uint64_t next_ms = node->has_broker_calls ? 0 : rk_broker_next_run(node->broker);
+    if (rk_host_next_tick(node->host) < next_ms) next_ms = rk_host_next_tick(node->host);
     uint64_t boot_us = sim_node_boot_us(node), delay = TIMER_US;
     if (next_ms <= boot_us / 1000)
         delay = sim_between(sim, 20, 200);
@@ -233,7 +234,7 @@ static void flush(struct sim *sim, struct sim_node *node, void *context, uint64_
     (void)context;
     (void)number;
     if (!sim_node_is_up(node)) return;
-    rk_host_flush(node->host);
+    sim_broker_flush(node);
     node->is_turn_open = false;
     if (node->has_fallen) return;
     sim_check_flushed(node);
@@ -265,7 +266,8 @@ static void on_work(void *context, struct rk_host_work *work)
 
 static void on_reply(void *context, uint64_t call, const struct rk_reply *reply)
 {
-    sim_clients_reply(context, call, reply);
+    const struct sim_node *node = context;
+    rk_broker_reply(node->broker, call, reply);
 }
 
 static void on_log(void *context, enum rk_log_level level, const char *text)
@@ -337,8 +339,7 @@ static bool fails_at_start(struct sim_node *node, enum rk_status status)
     RK_ASSERT(status != RK_OK || node->host != NULL);
     sim_say(sim, "%s loses power while it starts", node->name);
     rk_memfs_restart(node->disk, (enum rk_memfs_crash_mode)sim_below(sim, 3));
-    if (node->host != NULL) rk_host_close(node->host);
-    node->host = NULL;
+    sim_broker_close(node);
     node->life++;
     sim_world_after(sim, 1000 * sim_between(sim, 10, 300), node, restart, NULL, node->life);
     return true;
@@ -401,6 +402,7 @@ void sim_node_start(struct sim_node *node)
     if (status != RK_OK)
         sim_fail(sim, "%s does not start: %s: %s", node->name, rk_status_text(status),
                  error);
+    sim_broker_open(node);
     sim_say(sim, "%s starts", node->name);
     sim_trace(sim, node->life);
     sim_check_opened(node);
@@ -436,8 +438,7 @@ void sim_node_kill(struct sim_node *node, enum rk_memfs_crash_mode mode, bool is
     sim->counts.crashes++;
     if (mode != RK_MEMFS_CRASH_KEEP_ALL) sim->counts.powers++;
     sim_disk_crash(node, mode);
-    rk_host_close(node->host);
-    node->host = NULL;
+    sim_broker_close(node);
     node->life++;
     node->is_paused = node->is_turn_open = node->is_stopping = node->has_fallen = false;
     node->is_silent = is_silent;

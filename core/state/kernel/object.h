@@ -39,6 +39,9 @@ enum rk_object_kind {
     RK_OBJECT_TOKEN = 40, /* of who may use the cluster */
     RK_OBJECT_ROLE = 41,
     RK_OBJECT_NOTE = 42, /* a line of the audit */
+    RK_OBJECT_ROUTE_SOURCE = 43,
+    RK_OBJECT_SUBSCRIPTION = 44,
+    RK_OBJECT_BACKUP_HOLD = 45,
     RK_OBJECT_SCHEDULE = 46,
     RK_OBJECT_KIND_MAX = 64
 };
@@ -282,6 +285,7 @@ struct rk_machine {
     struct rk_outboxes *outboxes;
     struct rk_queues *queues;
     struct rk_caches *caches;
+    struct rk_route_table *route_table;
     struct rk_tokens *tokens;
 };
 

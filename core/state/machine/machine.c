@@ -19,6 +19,7 @@
 #include "state/outbox/outboxes.h"
 #include "state/queues/flow.h"
 #include "state/queues/jobs.h"
+#include "state/routes/routes_internal.h"
 #include "state/schedules/schedules_internal.h"
 
 static const uint64_t YEAR_2020_MS = UINT64_C(1577836800000);
@@ -32,6 +33,8 @@ static enum rk_status apply_birth(struct rk_machine *machine, struct rk_apply *a
     if (machine->fence < floor) machine->fence = floor;
     machine->history = apply->request->history;
     apply->reply->ok = true;
+    enum rk_status status = rk_routes_renew(machine, apply->now);
+    if (status != RK_OK) return status;
     return rk_locks_settle(machine, apply); /* grants may have been held back before it */
 }
 
@@ -62,12 +65,13 @@ static const struct rk_op_handler machine_handlers[] = {
 };
 
 static const struct rk_object_class *const class_tables[] = {
-    rk_token_classes,     rk_audit_classes,    rk_dedup_classes,
-    rk_fence_classes,     rk_queue_classes,    rk_publish_dedup_classes,
-    rk_job_classes,       rk_job_drop_classes, rk_cache_classes,
-    rk_sweep_classes,     rk_session_classes,  rk_lock_classes,
-    rk_schedule_classes,  rk_source_classes,   rk_outbox_entry_classes,
-    rk_watermark_classes, rk_flow_classes,
+    rk_token_classes,    rk_audit_classes,        rk_dedup_classes,
+    rk_fence_classes,    rk_queue_classes,        rk_publish_dedup_classes,
+    rk_job_classes,      rk_job_drop_classes,     rk_cache_classes,
+    rk_sweep_classes,    rk_session_classes,      rk_lock_classes,
+    rk_schedule_classes, rk_route_table_classes,  rk_backup_hold_classes,
+    rk_source_classes,   rk_outbox_entry_classes, rk_watermark_classes,
+    rk_flow_classes,
 };
 
 /* The machine and the state of its subsystems share one allocation. */
@@ -79,6 +83,7 @@ struct storage {
     struct rk_outboxes outboxes;
     struct rk_queues queues;
     struct rk_caches caches;
+    struct rk_route_table route_table;
     struct rk_locks locks;
 };
 
@@ -126,6 +131,7 @@ enum rk_status rk_machine_new(struct rk_machine **out,
     add_handlers(machine, rk_outbox_handlers);
     add_handlers(machine, rk_queue_handlers);
     add_handlers(machine, rk_cache_handlers);
+    add_handlers(machine, rk_route_table_handlers);
     add_handlers(machine, rk_token_handlers);
     add_handlers(machine, rk_audit_handlers);
     for (size_t i = 0; i < sizeof(class_tables) / sizeof(class_tables[0]); i++)
@@ -137,6 +143,7 @@ enum rk_status rk_machine_new(struct rk_machine **out,
     rk_queues_init(machine->queues = &storage->queues);
     rk_caches_init(machine->caches = &storage->caches);
     rk_locks_init(machine->locks = &storage->locks);
+    machine->route_table = &storage->route_table;
     *out = machine;
     return RK_OK;
 }

@@ -42,6 +42,7 @@ struct rk_outbox {
     struct rk_list entries; /* by seq */
     struct rk_list news;    /* in rk_outboxes.news until the relay takes it */
     uint64_t entry_count, bytes;
+    uint64_t bookmark; /* the ID of the last entry that a read skipped */
     uint8_t to[];
 };
 

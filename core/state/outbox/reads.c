@@ -104,15 +104,31 @@ static enum rk_status outbox_list(struct rk_machine *machine,
     return cursor_make(&reply->after, topic, to, arena);
 }
 
+/* Skips what the relay has read before, which is a lot while a backup holds its trims. */
+static const struct rk_list *read_start(const struct rk_machine *machine,
+                                        struct rk_outbox *outbox, uint64_t seq)
+{
+    const struct rk_outbox_entry *at =
+        (const void *)rk_object_find(machine, RK_OBJECT_OUTBOX_ENTRY, outbox->bookmark);
+    const struct rk_list *link =
+        at != NULL && at->seq <= seq ? &at->link : outbox->entries.next;
+    for (; link != &outbox->entries; link = link->next) {
+        at = RK_CONTAINER_CONST(link, struct rk_outbox_entry, link);
+        if (at->seq > seq) break;
+        outbox->bookmark = at->object.id;
+    }
+    return link;
+}
+
 static enum rk_status read_entries(struct rk_buf *out, const struct rk_outbox *outbox,
+                                   const struct rk_list *link,
                                    const struct rk_request *request, struct rk_arena *arena,
                                    uint64_t *count)
 {
     uint64_t limit = request->limit != 0 ? request->limit : RK_BATCH_MAX;
-    rk_list_each (link, &outbox->entries) {
+    for (; link != &outbox->entries; link = link->next) {
         const struct rk_outbox_entry *entry =
-            RK_CONTAINER(link, struct rk_outbox_entry, link);
-        if (entry->seq <= request->number) continue;
+            RK_CONTAINER_CONST(link, struct rk_outbox_entry, link);
         size_t size = out->size;
         if (*count != 0 && size + entry->body.data.size > RK_OUTBOX_READ_MAX) break;
         enum rk_status status = rk_outbox_entry_encode(out, entry, arena);
@@ -131,13 +147,15 @@ static enum rk_status outbox_read(struct rk_machine *machine,
                                   struct rk_arena *arena, struct rk_reply *reply)
 {
     (void)now;
-    const struct rk_outbox *outbox =
+    struct rk_outbox *outbox =
         rk_outbox_find(rk_source_find(machine, request->topic), request->to);
     reply->value.encoding = RK_ENCODING_RAW;
     if (outbox == NULL) return RK_OK;
     struct rk_buf messages;
     rk_buf_init(&messages);
-    enum rk_status status = read_entries(&messages, outbox, request, arena, &reply->count);
+    enum rk_status status =
+        read_entries(&messages, outbox, read_start(machine, outbox, request->number),
+                     request, arena, &reply->count);
     if (status == RK_OK) reply->value.bytes = rk_arena_copy(arena, rk_buf_slice(&messages));
     if (reply->value.bytes.size != messages.size) status = RK_ENOMEM;
     rk_buf_fini(&messages);
@@ -159,6 +177,19 @@ bool rk_machine_outbox_take(struct rk_machine *machine, struct rk_slice *topic,
 bool rk_machine_outbox_has_news(const struct rk_machine *machine)
 {
     return !rk_list_is_empty(&machine->outboxes->news);
+}
+
+bool rk_machine_source_next(const struct rk_machine *machine, struct rk_slice after,
+                            struct rk_slice *topic, bool *has_routes)
+{
+    struct rk_name_node *node =
+        rk_names_next(&machine->outboxes->sources, RK_SLICE_EMPTY, after);
+    if (node == NULL) return false;
+    const struct rk_routes *routes =
+        &RK_CONTAINER(node, struct rk_source, name_node)->routes;
+    *topic = node->name;
+    *has_routes = routes->count != 0 || routes->dead_topic.size != 0;
+    return true;
 }
 
 const struct rk_op_handler rk_outbox_handlers[] = {

@@ -25,6 +25,8 @@ struct rk_engine {
     struct rk_random *random;
     uint64_t memory_bound;
     void (*respond)(void *context, uint64_t number, const struct rk_reply *reply);
+    /* An external store reports an outbox with entries in a group that this node leads. */
+    void (*outbox_ready)(void *context, struct rk_slice topic, struct rk_slice to);
     void *context;
 };
 

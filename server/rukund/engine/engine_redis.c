@@ -209,6 +209,12 @@ static void on_ready(void *context, struct rk_slice topic)
     rk_redis_events_put(&engine->events, group, &event);
 }
 
+static void on_outbox(void *context, struct rk_slice topic, struct rk_slice to)
+{
+    const struct rk_redis_engine *engine = context;
+    engine->base->outbox_ready(engine->base->context, topic, to);
+}
+
 static void on_marked(void *context, uint64_t mark, uint64_t at_us)
 {
     struct rk_redis_engine *engine = context;
@@ -379,7 +385,8 @@ static enum rk_status open_store(struct rk_redis_engine *engine)
         .prefix = engine->url.prefix,
         .wait = engine->url.wait,
         .seed = rk_random_next(base->random),
-        .io = {engine, on_reply, on_log, cluster_of, is_led_here, on_ready, group_of_slot},
+        .io = {engine, on_reply, on_log, cluster_of, is_led_here, on_ready, group_of_slot,
+               on_outbox},
     };
     return rk_store_new(&engine->store, &options);
 }

@@ -9,7 +9,7 @@ static void end_backup(struct http_request *in)
 {
     in->http->backup = NULL;
     in->cancel = NULL;
-    rk_host_backup_end(in->http->services->host);
+    rk_broker_backup_end(in->http->services->broker);
 }
 
 static void on_cancel(struct http_request *in)
@@ -56,7 +56,7 @@ void rk_http_backup_run(struct rk_http *http)
     if (in == NULL || rk_stream_pending(rk_http_stream(in)) > 0) return;
     rk_buf_reset(bytes);
     enum rk_status status =
-        rk_host_backup_read(http->services->host, bytes, PIECE_SIZE, &is_done, error);
+        rk_broker_backup_read(http->services->broker, bytes, PIECE_SIZE, &is_done, error);
     if (status != RK_OK) {
         fail(in, status, error);
         return;
@@ -79,7 +79,7 @@ static void begin(struct http_request *in)
     }
     rk_reactor_touch(http->services->reactor);
     enum rk_status status =
-        rk_host_backup_begin(http->services->host, "rukund " RK_VERSION);
+        rk_broker_backup_begin(http->services->broker, "rukund " RK_VERSION);
     if (status != RK_OK) {
         rk_http_problem(
             in, status, NULL, "%s",

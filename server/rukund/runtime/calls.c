@@ -241,12 +241,6 @@ void rk_calls_submit(struct rk_calls *calls, uint64_t number,
     rk_broker_call(calls->services->broker, number, request);
 }
 
-void rk_calls_address(const struct rk_calls *calls, uint64_t number, char *out, size_t size)
-{
-    const struct rk_call *call = find(calls, number);
-    rk_address_print_peer(out, size, call != NULL ? call->login->fd : -1);
-}
-
 void rk_calls_start(struct rk_calls *calls, struct rk_call *call,
                     struct rk_protocol_metrics *protocol, struct rk_request *request)
 {

@@ -40,9 +40,6 @@ void rk_calls_start(struct rk_calls *calls, struct rk_call *call,
 /* Passes a call that access control has allowed to the broker. */
 void rk_calls_submit(struct rk_calls *calls, uint64_t number,
                      const struct rk_request *request);
-/* Writes the client's "host:port", or "". */
-void rk_calls_address(const struct rk_calls *calls, uint64_t number, char *out,
-                      size_t size);
 /* A call of this node's own, whose answer nobody waits for. */
 void rk_calls_tell(struct rk_calls *calls, const struct rk_request *request);
 /* The client went away; done is not called. Fine when it was answered already. */

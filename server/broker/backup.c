@@ -1,0 +1,176 @@
+/* Backups that lose no message in the relay.
+ *
+ * A backup snapshots one group after the other. If the relay moved a message in between,
+ * the destination's snapshot could be too early for it and the source's too late. The
+ * backup therefore takes a lease in group 0 first, and the relay trims an outbox only after
+ * it has seen that no lease existed when the delivery was complete. A message that was
+ * trimmed is then in the destination's snapshot. One that is in both is dropped by its
+ * watermark. */
+#include "broker/module.h"
+
+#include "base/alloc.h"
+#include "base/hash.h"
+
+#include <stdio.h>
+
+enum { LEASE_MS = 30000, RENEW_MS = 3000, START_MS = 10000 };
+
+static const char no_quorum[] =
+    "group 0: timed out waiting for a quorum to confirm the commit index";
+
+enum phase {
+    IDLE,
+    STARTING,  /* the node does not know the cluster's version yet */
+    UNHELD,    /* the cluster's version has no relay */
+    ACQUIRING, /* no snapshot is started yet */
+    HOLDING,
+    VERIFYING, /* the last bytes wait until the lease is known to have lasted */
+    VERIFIED,
+    FAILED,
+};
+
+struct backup {
+    struct rk_broker *broker;
+    enum phase phase;
+    uint64_t lease;   /* its number */
+    uint64_t request; /* in flight, or 0 */
+    uint64_t due_ms;  /* to renew the lease, or to give up starting */
+    struct rk_buf last;
+    const char *failure;
+};
+
+static void fail(struct backup *backup, const char *why)
+{
+    backup->phase = FAILED;
+    backup->failure = why;
+}
+
+static void on_lease(void *context, const struct rk_reply *reply)
+{
+    struct backup *backup = context;
+    backup->request = 0;
+    if (reply->status != RK_OK && backup->phase != HOLDING)
+        fail(backup, no_quorum);
+    else if (reply->status == RK_OK && !reply->ok)
+        fail(backup, "the node lost contact with the cluster during the backup; retry");
+    else if (backup->phase == ACQUIRING)
+        backup->phase = HOLDING;
+    else if (backup->phase == VERIFYING)
+        backup->phase = VERIFIED;
+}
+
+/* A TTL of 0 releases the lease. */
+static void send_lease(struct backup *backup, uint64_t ttl_ms)
+{
+    struct rk_request request;
+    rk_request_init(&request, RK_OP_BACKUP_HOLD);
+    request.number = backup->lease;
+    request.ttl_ms = ttl_ms;
+    request.if_absent = backup->phase == ACQUIRING;
+    RK_SET(&request, NUMBER);
+    RK_SET(&request, TTL_MS);
+    if (request.if_absent) RK_SET(&request, IF_ABSENT);
+    rk_broker_cancel(backup->broker, backup->request);
+    uint64_t id =
+        rk_broker_send(backup->broker, &request, ttl_ms != 0 ? on_lease : NULL, backup);
+    backup->request = ttl_ms != 0 ? id : 0;
+    backup->due_ms = rk_broker_now(backup->broker) + RENEW_MS;
+    if (id == 0 && ttl_ms != 0) fail(backup, "out of memory");
+}
+
+static void start(struct backup *backup)
+{
+    struct rk_host *host = rk_broker_host(backup->broker);
+    struct rk_host_status node;
+    rk_host_status(host, &node);
+    if (rk_broker_is_active(backup->broker)) {
+        backup->phase = ACQUIRING;
+        backup->lease = rk_hash_mix(rk_hash_mix(backup->lease, node.number),
+                                    rk_host_now(host).wall_ms) |
+                        1;
+        send_lease(backup, LEASE_MS);
+    } else if (node.is_caught_up) {
+        backup->phase = UNHELD;
+    } else if (rk_broker_now(backup->broker) >= backup->due_ms) {
+        fail(backup, no_quorum);
+    }
+}
+
+enum rk_status rk_broker_backup_begin(struct rk_broker *broker, const char *program)
+{
+    struct backup *backup = rk_broker_state(broker, &rk_backup_module);
+    enum rk_status status = rk_host_backup_begin(rk_broker_host(broker), program);
+    if (status != RK_OK) return status;
+    backup->phase = STARTING;
+    backup->due_ms = rk_broker_now(broker) + START_MS;
+    return RK_OK;
+}
+
+enum rk_status rk_broker_backup_read(struct rk_broker *broker, struct rk_buf *out,
+                                     size_t size, bool *is_done, char *error)
+{
+    struct backup *backup = rk_broker_state(broker, &rk_backup_module);
+    struct rk_host *host = rk_broker_host(broker);
+    *is_done = false;
+    if (backup->phase == STARTING) start(backup);
+    if (backup->phase == UNHELD)
+        return rk_host_backup_read(host, out, size, is_done, error);
+    if (backup->phase == HOLDING) {
+        size_t start = out->size;
+        bool is_last = false;
+        enum rk_status status = rk_host_backup_read(host, out, size, &is_last, error);
+        if (status != RK_OK || !is_last) return status;
+        rk_buf_append(&backup->last, out->data + start, out->size - start);
+        out->size = start;
+        backup->phase = VERIFYING;
+        send_lease(backup, LEASE_MS);
+    }
+    if (backup->phase == VERIFIED) {
+        rk_buf_append_slice(out, rk_buf_slice(&backup->last));
+        *is_done = rk_buf_check(&backup->last) == RK_OK && rk_buf_check(out) == RK_OK;
+        if (!*is_done) fail(backup, "out of memory");
+    }
+    if (backup->phase != FAILED) return RK_OK;
+    (void)snprintf(error, 256, "%s", backup->failure);
+    return RK_EUNAVAILABLE;
+}
+
+void rk_broker_backup_end(struct rk_broker *broker)
+{
+    struct backup *backup = rk_broker_state(broker, &rk_backup_module);
+    bool has_lease = backup->phase >= ACQUIRING && rk_broker_is_active(broker);
+    backup->phase = IDLE;
+    if (has_lease) send_lease(backup, 0);
+    rk_buf_fini(&backup->last);
+    rk_buf_init(&backup->last);
+    rk_host_backup_end(rk_broker_host(broker));
+}
+
+static uint64_t tick(void *state)
+{
+    struct backup *backup = state;
+    if (backup->phase != HOLDING || backup->request != 0) return UINT64_MAX;
+    if (rk_broker_now(backup->broker) >= backup->due_ms) send_lease(backup, LEASE_MS);
+    return backup->due_ms;
+}
+
+static enum rk_status open_backup(void **state, struct rk_broker *broker)
+{
+    struct backup *backup = *state = rk_calloc(1, sizeof(*backup));
+    if (backup == NULL) return RK_ENOMEM;
+    backup->broker = broker;
+    return RK_OK;
+}
+
+static void close_backup(void *state)
+{
+    struct backup *backup = state;
+    rk_buf_fini(&backup->last);
+    rk_free(backup);
+}
+
+const struct rk_broker_module rk_backup_module = {
+    .open = open_backup,
+    .close = close_backup,
+    .tick = tick,
+};

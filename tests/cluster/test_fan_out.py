@@ -1,0 +1,296 @@
+"""Subscriptions, dead_topic, queue.ack with `publish`, and the relay behind them."""
+
+import itertools
+import socket
+
+import pytest
+from rukun_cluster import MSGPACK, wait_until
+from test_backup import ok, prepare
+
+counter = itertools.count()
+
+
+@pytest.fixture
+def t():
+    """Makes topic names that no other test uses."""
+    number = next(counter)
+    return lambda name: f"t{number}.{name}"
+
+
+def take(node, topic, count):
+    """Consumes and acks that many messages, and returns them in the order of delivery."""
+    taken = []
+
+    def has_all():
+        batch = ok(node, "/queue/consume", topic=topic, max=1000, wait_ms=1000)["messages"]
+        if batch:
+            ok(node, "/queue/ack", ids=[line["id"] for line in batch])
+        taken.extend(batch)
+        return len(taken) >= count
+
+    wait_until(has_all, what=f"{count} messages in {topic}", pause=0)
+    return taken
+
+
+def data(messages):
+    return [line["message"] for line in messages]
+
+
+def waiting(node, topic):
+    return {line["to"]: line["count"]
+            for line in ok(node, "/queue/outbox", topic=topic)["outboxes"]}
+
+
+def drained(node, topic):
+    wait_until(lambda: not waiting(node, topic), what=f"empty outboxes of {topic}")
+
+
+def publish(node, topic, values, **options):
+    ok(node, "/queue/publish", topic=topic, messages=[{"data": one, **options} for one in values])
+
+
+def total(cluster, metric):
+    return sum(node.metric(metric) for node in cluster)
+
+
+def test_every_subscriber_gets_every_message_in_order(cluster, t):
+    moved = total(cluster, "rukun_relay_messages_total")
+    publish(cluster["n1"], t("source"), ["before"])
+    subscribers = [t(f"copy{i}") for i in range(4)]
+    for node, to in zip(itertools.cycle(cluster), subscribers):
+        ok(node, "/queue/subscribe", topic=t("source"), to=to)
+    for first in range(0, 1500, 500):
+        publish(cluster["n2"], t("source"), range(first, first + 500))
+    for to in subscribers:
+        assert data(take(cluster["n3"], to, 1500)) == list(range(1500))
+    drained(cluster["n1"], t("source"))
+    assert data(take(cluster["n1"], t("source"), 1)) == ["before"]
+    assert total(cluster, "rukun_relay_messages_total") >= moved + 6000
+
+
+def test_large_messages_pass_through_two_levels(cluster, t):
+    node = cluster["n1"]
+    ok(node, "/queue/subscribe", topic=t("first"), to=t("second"))
+    ok(node, "/queue/subscribe", topic=t("second"), to=t("third"))
+    values = [str(i) * 700_000 for i in range(3)]
+    for value in values:
+        ok(node, "/queue/publish", topic=t("first"), data=value, headers={"a": "b"}, tenant="x")
+    taken = take(node, t("third"), 3)
+    assert data(taken) == values
+    assert (taken[0]["headers"], taken[0]["tenant"]) == ({"a": "b"}, "x")
+
+
+def test_filters(cluster, t):
+    node = cluster["n1"]
+    headers = [{"region": "eu"}, {"region": "eu-west", "vip": ""}, {"region": "us"}, {}]
+    cases = [({"region": "eu"}, [0]), ({"region": {"equals": "us"}}, [2]),
+             ({"region": ["us", "eu"]}, [0, 2]), ({"region": {"one_of": ["eu-west"]}}, [1]),
+             ({"region": {"prefix": "eu"}}, [0, 1]), ({"region": {"exists": False}}, [3]),
+             ({"region": {"prefix": "eu"}, "vip": {"exists": True}}, [1]), ({}, [0, 1, 2, 3])]
+    for i, (condition, _) in enumerate(cases):
+        fields = {"topic": t("source"), "to": t(i), "filter": condition}
+        assert node.post("/queue/subscribe", fields, *[MSGPACK][:i % 2]).status == 200
+    ok(node, "/queue/publish", topic=t("source"),
+       messages=[{"data": i, "headers": one} for i, one in enumerate(headers)])
+    drained(node, t("source"))
+    for i, (_, expected) in enumerate(cases):
+        assert data(take(node, t(i), len(expected))) == expected
+
+
+@pytest.mark.parametrize("condition, cause", [
+    ("region=eu", "expected an object"),
+    ({"n": 1}, 'header "n": expected a string'),
+    ({"n": []}, "empty list"),
+    ({"n": ["a", None]}, "expected a string"),
+    ({"n": {"regex": "a"}}, 'unknown operator "regex"'),
+    ({"n": {"prefix": "a", "exists": True}}, "2 operators"),
+    ({"n": {"one_of": "a"}}, "one_of takes a list"),
+    ({"n": {"exists": "yes"}}, "true or false"),
+    ({"": "a"}, "header name"),
+    ({f"h{i}": "" for i in range(65)}, "65 headers"),
+    ({"n": "a" * 5000}, "4096"),
+])
+def test_a_bad_filter_is_rejected_with_its_cause(cluster, t, condition, cause):
+    response = cluster["n1"].post("/queue/subscribe",
+                                  {"topic": t("a"), "to": t("b"), "filter": condition})
+    assert 400 <= response.status < 500 and response["field"] == "filter", response
+    assert cause in response["detail"]
+    assert not ok(cluster["n1"], "/queue/subscriptions", topic=t("a"))["subscriptions"]
+
+
+def test_resubscribing_and_unsubscribing(cluster, t):
+    node = cluster["n2"]
+    for kind in ("old", "new"):
+        ok(node, "/queue/subscribe", topic=t("a"), to=t("b"), filter={"kind": kind})
+    (line,) = ok(node, "/queue/subscriptions", topic=t("a"))["subscriptions"]
+    assert (line["to"], line["filter"]) == (t("b"), {"kind": "new"})
+    for kind in ("old", "new"):
+        publish(node, t("a"), [kind], headers={"kind": kind})
+    assert ok(node, "/queue/stats", topic=t("a"))["unrouted"] == 1
+    assert ok(node, "/queue/unsubscribe", topic=t("a"), to=t("b"))["deleted"]
+    assert not ok(node, "/queue/unsubscribe", topic=t("a"), to=t("b"))["deleted"]
+    publish(node, t("a"), ["stays"], headers={"kind": "new"})
+    assert data(take(node, t("a"), 1)) == ["stays"]
+    assert data(take(node, t("b"), 1)) == ["new"]
+
+
+def test_listing_in_pages_and_the_limit_per_topic(cluster, t):
+    expected = [(t("a"), t(f"{i:03}")) for i in range(256)] + [(t("ab"), t("x"))]
+    with cluster["n1"].connect() as rpc:
+        for number in [rpc.send("queue.subscribe", topic=a, to=b) for a, b in expected]:
+            rpc.wait(number)
+        listed, page = [], {}
+        while not listed or "after" in page:
+            cursor = {"after": page["after"]} if page else {}
+            page = rpc.call("queue.subscriptions", limit=64, **cursor)
+            listed += [(line["topic"], line["to"]) for line in page["subscriptions"]]
+    assert [pair for pair in listed if pair[0].startswith(t(""))] == expected
+    response = cluster["n1"].post("/queue/subscribe", {"topic": t("a"), "to": t("more")})
+    assert response["code"] == "limit" and "256" in response["detail"]
+    assert "cursor" in cluster["n1"].post("/queue/subscriptions", {"after": "9:a"})["detail"]
+
+
+def test_cycles_are_named(cluster, t):
+    node = cluster["n3"]
+    a, b, c = t("a"), t("b"), t("c")
+    ok(node, "/queue/subscribe", topic=a, to=b)
+    ok(node, "/queue/configure", topic=b, dead_topic=c)
+    for path, fields, cycle in [
+            ("subscribe", {"topic": c, "to": a}, [c, a, b, c]),
+            ("subscribe", {"topic": a, "to": a}, [a, a]),
+            ("configure", {"topic": c, "dead_topic": b, "ttl_ms": 5}, [c, b, c])]:
+        response = node.post(f"/queue/{path}", fields)
+        assert response.status == 400 and " -> ".join(cycle) in response["detail"], response
+    assert node.post("/queue/info", {"topic": c}).data.get("ttl_ms") != 5
+    assert "/dead" in node.post("/queue/subscribe", {"topic": f"{a}/dead", "to": c})["detail"]
+
+
+def test_a_full_subscriber_delays_no_other(cluster, t):
+    node = cluster["n1"]
+    ok(node, "/queue/configure", topic=t("slow"), messages_max=3)
+    for to in (t("slow"), t("fast")):
+        ok(node, "/queue/subscribe", topic=t("source"), to=to)
+    publish(node, t("source"), range(10))
+    assert data(take(node, t("fast"), 10)) == list(range(10))
+    wait_until(lambda: waiting(node, t("source")) == {t("slow"): 7}, what="a backlog")
+    wait_until(lambda: total(cluster, "rukun_relay_blocked_lanes") == 1, what="a blocked lane")
+    assert data(take(node, t("slow"), 10)) == list(range(10))
+    wait_until(lambda: total(cluster, "rukun_relay_lanes") == 0, what="no lanes")
+
+
+def bury(node, topic, value):
+    publish(node, topic, [value])
+    delivery = ok(node, "/queue/consume", topic=topic, wait_ms=10000)
+    ok(node, "/queue/nack", id=delivery["id"], dead=True, reason="broken")
+    return delivery["message_id"]
+
+
+def test_dead_letters_go_to_any_topic_and_back(cluster, t):
+    node = cluster["n1"]
+    ok(node, "/queue/configure", topic=t("work"), dead_topic=t("failed"), visibility_ms=50000)
+    info = ok(node, "/queue/info", topic=t("work"))
+    assert (info["dead_topic"], info["visibility_ms"]) == (t("failed"), 50000)
+    source_id = bury(node, t("work"), "job")
+    drained(node, t("work"))
+    (letter,) = ok(node, "/queue/peek", topic=t("failed"))["messages"]
+    assert letter["headers"] == {"rukun-source": t("work"), "rukun-source-id": source_id,
+                                 "rukun-reason": "broken"}
+    assert ok(node, "/queue/redrive", topic=t("failed"))["count"] == 1
+    assert data(take(node, t("work"), 1)) == ["job"]
+
+
+@pytest.mark.parametrize("path, fields", [("configure", {"dead_topic": ""}), ("drop", {})])
+def test_resetting_dead_topic(cluster, t, path, fields):
+    node = cluster["n2"]
+    ok(node, "/queue/configure", topic=t("work"), dead_topic=t("failed"))
+    ok(node, f"/queue/{path}", topic=t("work"), **fields)
+    bury(node, t("work"), "job")
+    assert data(take(node, t("work/dead"), 1)) == ["job"]
+    ok(node, "/queue/subscribe", topic=t("failed"), to=t("work"))  # no longer a cycle
+
+
+def test_a_retry_does_not_undo_a_later_dead_topic(cluster, t):
+    node = cluster["n1"]
+    for name in ("first", "second", "first"):
+        response = node.post("/queue/configure", {"topic": t("work"), "dead_topic": t(name)},
+                             headers={"Idempotency-Key": t(name)})
+        assert response.status == 200
+    assert ok(node, "/queue/info", topic=t("work"))["dead_topic"] == t("second")
+
+
+def test_follow_ups_exist_only_for_an_accepted_ack(cluster, t):
+    node = cluster["n1"]
+    publish(node, t("step1"), ["job"])
+    stale = ok(node, "/queue/consume", topic=t("step1"))["id"]
+    ok(node, "/queue/return", id=stale)
+    current = ok(node, "/queue/consume", topic=t("step1"))["id"]
+    for delivery, value, status in [(stale, "stale", 409), (current, "next", 200),
+                                    (current, "again", 409)]:
+        fields = {"id": delivery, "publish": [{"topic": t("step2"), "data": value}]}
+        assert node.post("/queue/ack", fields).status == status
+    drained(node, t("step1"))
+    assert data(take(node, t("step2"), 1)) == ["next"]
+
+
+def test_clients_cannot_send_the_relays_operations(cluster):
+    for name in ("deliver", "routes", "outbox_trim", "routes_change", "backup_hold"):
+        assert cluster["n1"].post(f"/internal/{name}", {"topic": "a"}).status == 404
+
+
+def test_routes_return_after_redis_lost_them(fresh):
+    cluster = fresh(size=1)
+    if cluster.redis is None or cluster.redis.own is None:
+        pytest.skip("needs a Redis of its own")
+    (node,) = cluster.wait_ready()
+    ok(node, "/queue/subscribe", topic="source", to="copy")
+    cluster.redis.own("FLUSHALL")
+    wait_until(lambda: node.post("/queue/info", {"topic": "source"}).data.get("subscriptions"),
+               what="the repair")
+    publish(node, "source", [1])
+    assert data(take(node, "copy", 1)) == [1]
+
+
+def name_in_group(node, stem, group):
+    """A name that is stored in the group, found by the position of a write."""
+    for number in range(1000):
+        name = f"{stem}{number}"
+        position = node.post("/cache/put", {"k": name, "v": 0}).headers["Rukun-Position"]
+        if position.split(":")[1].startswith(f"{group}="):
+            return name
+    raise AssertionError(f"no name is in group {group}")
+
+
+@pytest.mark.embedded("the data is backed up in Redis")
+def test_a_backup_has_messages_that_move_while_it_is_read(fresh, tmp_path):
+    """The reader stalls between the snapshots of the destination and of the source."""
+    (node,) = fresh(size=1, flags=["--groups", "3"]).wait_ready()
+    copy, filler, source, late = (name_in_group(node, *pair) for pair in
+                                  [("copy", 1), ("filler", 2), ("source", 3), ("late", 3)])
+    for _ in range(24):
+        publish(node, filler, ["x" * 500_000])
+    ok(node, "/queue/configure", topic=copy, messages_max=2)
+    ok(node, "/queue/subscribe", topic=source, to=copy)
+    publish(node, source, range(10))
+    with socket.socket() as reader:
+        reader.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 16)
+        reader.connect(("127.0.0.1", int(node.http.split(":")[1])))
+        reader.sendall(b"GET /snapshot HTTP/1.0\r\n\r\n")
+        with reader.makefile("rb") as stream:
+            start = stream.read(200_000)
+            ok(node, "/queue/configure", topic=copy, messages_max=0)
+            wait_until(lambda: ok(node, "/queue/info", topic=copy)["ready"] == 10, what="copies")
+            for topic in (source, late):  # group 0's snapshot is too early for these
+                ok(node, "/queue/subscribe", topic=topic, to="unknown")
+            (tmp_path / "backup").write_bytes((start + stream.read()).split(b"\r\n\r\n", 1)[1])
+    drained(node, source)
+
+    restored = fresh(size=1, flags=["--groups", "3"], start=False)
+    prepare(restored, tmp_path / "backup")
+    restored.start()
+    (node,) = restored.wait_ready()
+    ok(node, "/queue/configure", topic=copy, messages_max=0)
+    publish(node, source, [10])
+    assert data(take(node, copy, 11)) == list(range(11))
+    drained(node, source)
+    wait_until(lambda: [ok(node, "/queue/info", topic=topic).get("subscriptions", 0)
+                        for topic in (source, late)] == [1, 0], what="the restored routes")

@@ -1,0 +1,46 @@
+/* The broker of a node, between its clients and its host. */
+#include "sim.h"
+
+#include "base/assert.h"
+
+static void call(void *context, uint64_t number, const struct rk_request *request)
+{
+    const struct sim_node *node = context;
+    rk_host_call(node->host, number, request);
+}
+
+static void drop(void *context, uint64_t number)
+{
+    const struct sim_node *node = context;
+    rk_host_drop(node->host, number);
+}
+
+static void respond(void *context, uint64_t number, const struct rk_reply *reply)
+{
+    sim_clients_reply(context, number, reply);
+}
+
+void sim_broker_open(struct sim_node *node)
+{
+    const struct rk_broker_options options = {
+        .host = node->host,
+        .io = {.context = node, .call = call, .drop = drop, .respond = respond},
+    };
+    RK_ASSERT(rk_broker_new(&node->broker, &options) == RK_OK);
+}
+
+void sim_broker_close(struct sim_node *node)
+{
+    rk_broker_free(node->broker);
+    rk_host_close(node->host);
+    node->broker = NULL;
+    node->host = NULL;
+}
+
+/* The checks expect one flush per turn, so the second run's requests wait for the next. */
+void sim_broker_flush(struct sim_node *node)
+{
+    (void)rk_broker_run(node->broker);
+    rk_host_flush(node->host);
+    node->has_broker_calls = !node->has_fallen && rk_broker_run(node->broker);
+}
