@@ -98,6 +98,7 @@ static void fill_settings(struct rk_request *request, enum leaf leaf)
         request->messages_max = 5;
         request->in_flight_max = IN_FLIGHT_MAX;
         request->dead_topic = rk_slice_of_string(leaf_names[LEAF_DEAD]);
+        RK_SET(request, DEAD_TOPIC);
     } else if (leaf == LEAF_B) {
         request->tenant_in_flight_max = 1;
         request->rate_max = 30;
