@@ -20,7 +20,7 @@
 enum leaf { LEAF_A, LEAF_B, LEAF_FOLLOW_UP, LEAF_DEAD, LEAF_COUNT };
 static const char *const leaf_names[LEAF_COUNT] = {"fa", "fb", "fu", "fd"};
 
-enum { ITEMS_MAX = 4096, BACKLOG_MAX = 24, IN_FLIGHT_MAX = 3, TENANT_COUNT = 3 };
+enum { ITEMS_MAX = 4096, BACKLOG_MAX = 24, A_IN_FLIGHT_MAX = 3, TENANT_COUNT = 3 };
 
 enum expectation { NEVER, MAYBE, SURELY };
 
@@ -93,15 +93,21 @@ static void fill_settings(struct rk_request *request, enum leaf leaf)
 {
     request->topic = rk_slice_of_string(leaf_names[leaf]);
     request->retry_ms = request->retry_max_ms = 20;
+    RK_SET(request, RETRY_MS);
+    RK_SET(request, RETRY_MAX_MS);
     RK_SET(request, DELIVERIES_MAX); /* unlimited */
     if (leaf == LEAF_A) {
         request->messages_max = 5;
-        request->in_flight_max = IN_FLIGHT_MAX;
+        request->in_flight_max = A_IN_FLIGHT_MAX;
         request->dead_topic = rk_slice_of_string(leaf_names[LEAF_DEAD]);
+        RK_SET(request, MESSAGES_MAX);
+        RK_SET(request, IN_FLIGHT_MAX);
         RK_SET(request, DEAD_TOPIC);
     } else if (leaf == LEAF_B) {
         request->tenant_in_flight_max = 1;
         request->rate_max = 30;
+        RK_SET(request, TENANT_IN_FLIGHT_MAX);
+        RK_SET(request, RATE_MAX);
     }
 }
 
@@ -221,7 +227,7 @@ static void check_limits(struct sim *sim, uint32_t tenant, enum leaf leaf)
     for (uint32_t i = 0; i < fan->item_count; i++)
         count += fan->items[i].copies[leaf].quiet_us > sim->now_us &&
                  (leaf == LEAF_A || fan->items[i].tenant == tenant);
-    if ((leaf == LEAF_A && count > IN_FLIGHT_MAX) || (leaf == LEAF_B && count > 1))
+    if ((leaf == LEAF_A && count > A_IN_FLIGHT_MAX) || (leaf == LEAF_B && count > 1))
         sim_fail(sim, "%u messages of %s are in flight, above its limit", count,
                  leaf_names[leaf]);
 }
@@ -247,6 +253,8 @@ static void delivered(struct sim_op *op, const struct rk_delivery_out *out,
     }
     if (!rk_slice_is_equal(rk_slice_of_string(copy->id), out->message_id))
         sim_fail(sim, "item %s arrived twice in %s", text, leaf_names[held->leaf]);
+    sim_say(sim, "%s: item %s of tenant %u in %s, attempt %u", op->client->name, text,
+            item->tenant, leaf_names[held->leaf], out->attempt);
     check_order(sim, held->item, held->leaf);
     /* A tenth is for clock drift. A delivery whose connection was dropped is returned. */
     if (!op->was_asked_twice)
@@ -270,6 +278,9 @@ static void consume(struct sim_client *client, enum leaf leaf)
     op->request.is_bulk = true;
     op->request.wait_ms = sim_below(client->sim, 2) * 100;
     op->request.visibility_ms = sim_between(client->sim, 200, 800);
+    RK_SET(&op->request, MAX);
+    RK_SET(&op->request, WAIT_MS);
+    RK_SET(&op->request, VISIBILITY_MS);
     op_send(op);
 }
 
