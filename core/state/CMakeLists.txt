@@ -3,12 +3,13 @@ rk_library(rk_state
     SOURCES
         error_texts.c
         kernel/apply.c kernel/changes.c kernel/command.c kernel/names.c kernel/object.c
-        kernel/shared_values.c kernel/snapshot.c kernel/timers.c
+        kernel/meter.c kernel/shared_values.c kernel/snapshot.c kernel/timers.c
         members/members.c
         auth/audit.c auth/tokens.c auth/tokens_record.c
         idempotency/dedup.c idempotency/dedup_body.c idempotency/dedup_record.c
         idempotency/dedup_table.c
         fences/fences.c
+        quotas/quotas.c quotas/rules.c quotas/usage.c
         routes/backup_holds.c routes/queries.c routes/routes.c routes/table.c
         schedules/schedules.c schedules/schedules_table.c
         outbox/entries.c outbox/reads.c outbox/sources.c outbox/watermarks.c

@@ -95,10 +95,15 @@ void rk_broker_call(struct rk_broker *broker, uint64_t number,
     broker->io.call(broker->io.context, number, request);
 }
 
-void rk_broker_drop(struct rk_broker *broker, uint64_t number)
+void rk_broker_modules_drop(struct rk_broker *broker, uint64_t number)
 {
     for (size_t i = 0; modules[i] != NULL; i++)
         if (modules[i]->dropped != NULL) modules[i]->dropped(broker->states[i], number);
+}
+
+void rk_broker_drop(struct rk_broker *broker, uint64_t number)
+{
+    rk_broker_modules_drop(broker, number);
     rk_broker_requests_drop(broker, number);
     broker->io.drop(broker->io.context, number);
 }
@@ -109,18 +114,18 @@ void rk_broker_respond(struct rk_broker *broker, uint64_t number,
     for (size_t i = 0; modules[i] != NULL; i++)
         if (modules[i]->responded != NULL)
             modules[i]->responded(broker->states[i], number, reply);
-    broker->io.respond(broker->io.context, number, reply);
+    if (!rk_broker_is_own(number)) {
+        broker->io.respond(broker->io.context, number, reply);
+        return;
+    }
+    broker->wake_ms = 0;
+    rk_broker_requests_reply(broker, number, reply);
 }
 
 void rk_broker_reply(struct rk_broker *broker, uint64_t number,
                      const struct rk_reply *reply)
 {
-    if (!rk_broker_is_own(number)) {
-        rk_broker_respond(broker, number, reply);
-        return;
-    }
-    broker->wake_ms = 0;
-    rk_broker_requests_reply(broker, number, reply);
+    rk_broker_respond(broker, number, reply);
 }
 
 bool rk_broker_run(struct rk_broker *broker)
@@ -147,14 +152,13 @@ void rk_broker_metrics(struct rk_broker *broker, rk_broker_emit emit, void *cont
             modules[i]->metrics(broker->states[i], emit, context);
 }
 
-bool rk_broker_admit(struct rk_broker *broker, struct rk_slice topic,
-                     struct rk_reply *error)
+bool rk_broker_offer(struct rk_broker *broker, uint64_t id,
+                     const struct rk_request *request)
 {
     for (size_t i = 0; modules[i] != NULL; i++)
-        if (modules[i]->admit != NULL &&
-            !modules[i]->admit(broker->states[i], topic, error))
-            return false;
-    return true;
+        if (modules[i]->admit != NULL && modules[i]->admit(broker->states[i], id, request))
+            return true;
+    return false;
 }
 
 void rk_broker_error(struct rk_reply *out, enum rk_op op, enum rk_status status,

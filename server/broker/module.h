@@ -19,16 +19,16 @@ struct rk_broker_module {
      * other features. True: the module took it, and will call rk_broker_respond or
      * rk_broker_pass. False: it goes on to the next module, then to the engine. */
     bool (*intercept)(void *state, uint64_t number, const struct rk_request *request);
-    /* Any client request is about to get this response. */
+    /* Any request of a client or a module is about to get this response. */
     void (*responded)(void *state, uint64_t number, const struct rk_reply *reply);
-    /* The client of any request disconnected. */
+    /* The client of any request disconnected, or a module cancelled its request. */
     void (*dropped)(void *state, uint64_t number);
     /* Runs about twice per event loop iteration, once the cluster has RK_BROKER_VERSION.
      * Returns the latest rk_broker_now for the next tick, or UINT64_MAX. A tick follows
      * every callback and every applied entry anyway. */
     uint64_t (*tick)(void *state);
-    /* See rk_broker_admit. */
-    bool (*admit)(void *state, struct rk_slice topic, struct rk_reply *error);
+    /* Like `intercept`, for each request of a module that stores data. */
+    bool (*admit)(void *state, uint64_t number, const struct rk_request *request);
     void (*metrics)(void *state, rk_broker_emit emit, void *context);
 };
 
@@ -57,7 +57,8 @@ typedef void (*rk_broker_done)(void *context, const struct rk_reply *reply);
 
 /* Copies a request for the engine, bypassing all modules. The request is a client's, or was
  * made with rk_request_init and either rk_request_check or RK_SET. Internal operations are
- * allowed. They leave no idempotency record and may be applied twice.
+ * allowed. They leave no idempotency record and may be applied twice. A quota can
+ * shorten the batch of an internal.deliver, or fail it with RK_EFULL.
  *
  * `done` (may be NULL) is called once, by the request's deadline and never from within this
  * function. Returns an ID for rk_broker_cancel, or 0 without memory: `done` is not called.
@@ -69,10 +70,16 @@ RK_MUST_CHECK uint64_t rk_broker_send(struct rk_broker *broker,
  * took are returned. An ID that is 0 or finished is ignored. */
 void rk_broker_cancel(struct rk_broker *broker, uint64_t id);
 
-/* Whether messages may be added to the topic now. The relay and the scheduler ask before
- * each delivery, and wait otherwise. False: `error` has the status and the reason. */
-bool rk_broker_admit(struct rk_broker *broker, struct rk_slice topic,
-                     struct rk_reply *error);
+/* Returns deliveries that reached no consumer to their topics. */
+void rk_broker_return(struct rk_broker *broker, const struct rk_delivery_out *messages,
+                      uint32_t count);
+
+/* A copy of a request with its ID, deadline and position. The decoded request borrows from
+ * the bytes and the arena. RK_ENOMEM. */
+void rk_broker_request_encode(struct rk_buf *out, const struct rk_request *request);
+RK_MUST_CHECK enum rk_status rk_broker_request_decode(struct rk_request *out,
+                                                      struct rk_slice bytes,
+                                                      struct rk_arena *arena);
 
 /* A copy of a request with its ID, deadline and position. The decoded request borrows from
  * the bytes and the arena. RK_ENOMEM. */

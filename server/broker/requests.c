@@ -13,6 +13,7 @@ struct pending {
     void *context;
     bool is_started;
     bool is_cancelled;
+    bool is_admitted;    /* a module has passed it on */
     struct rk_buf bytes; /* until it is started */
 };
 
@@ -142,11 +143,26 @@ uint64_t rk_broker_send(struct rk_broker *broker, const struct rk_request *reque
     return id;
 }
 
+/* A module's request keeps its ID and its callback. */
+static bool enqueue_admitted(struct rk_broker *broker, uint64_t id,
+                             const struct rk_request *request)
+{
+    struct pending *pending = find(broker, id);
+    if (pending == NULL || pending->is_cancelled) return true;
+    rk_broker_request_encode(&pending->bytes, request);
+    pending->is_admitted = true;
+    rk_list_remove(&pending->link);
+    rk_list_push_back(&broker->queued, &pending->link);
+    return rk_buf_check(&pending->bytes) == RK_OK;
+}
+
 void rk_broker_pass(struct rk_broker *broker, uint64_t number,
                     const struct rk_request *request)
 {
     struct rk_reply reply;
-    if (enqueue(broker, number, request) != NULL) return;
+    if (rk_broker_is_own(number) ? enqueue_admitted(broker, number, request)
+                                 : enqueue(broker, number, request) != NULL)
+        return;
     rk_broker_error(&reply, request->op, RK_ENOMEM, NULL, "out of memory");
     rk_broker_respond(broker, number, &reply);
 }
@@ -172,20 +188,24 @@ void rk_broker_requests_drop(struct rk_broker *broker, uint64_t number)
     }
 }
 
-/* The engine does the same for a consume that it was told to drop in time. */
-static void return_messages(struct rk_broker *broker, const struct rk_reply *reply)
+void rk_broker_return(struct rk_broker *broker, const struct rk_delivery_out *messages,
+                      uint32_t count)
 {
     struct rk_slice ids[RK_BATCH_MAX];
     struct rk_request request;
     rk_request_init(&request, RK_OP_QUEUE_RETURN);
-    for (uint32_t i = 0; i < reply->message_count && i < RK_BATCH_MAX; i++)
-        ids[request.ids.count++] = reply->messages[i].id;
     request.ids.items = ids;
     request.is_bulk = true;
     RK_SET(&request, IDS);
-    if (rk_broker_send(broker, &request, NULL, NULL) == 0)
-        rk_broker_log(broker, RK_LOG_WARN,
-                      "out of memory: cannot return the messages of an abandoned request");
+    for (uint32_t i = 0; i < count; i++) {
+        ids[request.ids.count++] = messages[i].id;
+        if (request.ids.count < RK_BATCH_MAX && i + 1 < count) continue;
+        if (rk_broker_send(broker, &request, NULL, NULL) == 0)
+            rk_broker_log(
+                broker, RK_LOG_WARN,
+                "out of memory: cannot return the messages of an abandoned request");
+        request.ids.count = 0;
+    }
 }
 
 void rk_broker_requests_reply(struct rk_broker *broker, uint64_t id,
@@ -196,9 +216,9 @@ void rk_broker_requests_reply(struct rk_broker *broker, uint64_t id,
     struct pending copy = *pending;
     pending_free(broker, pending);
     if (!copy.is_cancelled && copy.done != NULL) copy.done(copy.context, reply);
-    if (copy.is_cancelled && copy.op == RK_OP_QUEUE_CONSUME && reply->status == RK_OK &&
-        reply->message_count > 0)
-        return_messages(broker, reply);
+    /* The engine does the same for a consume that it was told to drop in time. */
+    if (copy.is_cancelled && copy.op == RK_OP_QUEUE_CONSUME && reply->status == RK_OK)
+        rk_broker_return(broker, reply->messages, reply->message_count);
 }
 
 static void start(struct rk_broker *broker, struct pending *pending)
@@ -208,6 +228,8 @@ static void start(struct rk_broker *broker, struct pending *pending)
     struct rk_buf bytes = pending->bytes;
     uint64_t number = pending->number;
     enum rk_op op = pending->op;
+    bool needs_admission = rk_broker_is_own(number) && !pending->is_admitted &&
+                           rk_op_info(op)->effect == RK_EFFECT_STORES;
     rk_buf_init(&pending->bytes);
     pending->is_started = true;
     rk_list_remove(&pending->link);
@@ -216,7 +238,8 @@ static void start(struct rk_broker *broker, struct pending *pending)
     enum rk_status status =
         rk_broker_request_decode(&request, rk_buf_slice(&bytes), &broker->arena);
     if (status == RK_OK) {
-        broker->io.call(broker->io.context, number, &request);
+        if (!needs_admission || !rk_broker_offer(broker, number, &request))
+            broker->io.call(broker->io.context, number, &request);
     } else {
         rk_broker_error(&reply, op, status, NULL, "cannot start %s: %s",
                         rk_op_info(op)->name, rk_status_text(status));
@@ -238,6 +261,7 @@ bool rk_broker_requests_start(struct rk_broker *broker)
         uint64_t number = pending->number;
         if (pending->is_cancelled) {
             pending_free(broker, pending);
+            rk_broker_modules_drop(broker, number);
             broker->io.drop(broker->io.context, number);
         } else {
             start(broker, pending);

@@ -49,7 +49,7 @@ rk_redis_embed(lua_read queue_read ${queue_parts} lua/queue_read.lua)
 rk_library(rk_store
     SOURCES
         queues/queues.c queues/queues_consume.c queues/queues_figures.c queues/queues_ids.c queues/queues_jobs.c queues/queues_reply.c
-        queues/queues_top.c queues/queues_topics.c queues/queues_walk.c queues/store.c queues/store_calls.c ${lua_figures} ${lua_lock}
+        queues/queues_top.c queues/queues_topics.c queues/queues_usage.c queues/queues_walk.c queues/store.c queues/store_calls.c ${lua_figures} ${lua_lock}
         ${lua_clock} ${lua_meta} ${lua_topics} ${lua_publish} ${lua_consume} ${lua_settle}
         ${lua_admin} ${lua_read} ${lua_deliver} ${lua_relay} ${lua_redrive} ${lua_watch}
         queues/queues_publish.c queues/queues_outbox.c queues/queues_outbox_list.c
@@ -72,7 +72,7 @@ endforeach()
 rk_library(rk_redis_caches
     SOURCES
         caches/caches.c caches/caches_bus.c caches/caches_count.c caches/caches_figures.c caches/caches_find.c caches/caches_read.c
-        caches/caches_scan.c caches/caches_script.c caches/caches_write.c caches/lru.c keys/names.c ${cache_scripts}
+        caches/caches_scan.c caches/caches_script.c caches/caches_usage.c caches/caches_write.c caches/lru.c keys/names.c ${cache_scripts}
     DEPENDS rk_redis rk_api)
 
 # Data of the embedded engine come and go, without a cluster.

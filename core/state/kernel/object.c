@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "state/kernel/changes.h"
+#include "state/kernel/meter.h"
 #include "state/kernel/snapshot.h"
 
 enum { ID_SLOTS_MIN = 64, SPLIT_AHEAD = 2 };
@@ -88,6 +89,7 @@ void rk_object_leave(struct rk_machine *machine, struct rk_object *object)
     rk_heap_remove(&machine->timers, &object->timer.node);
     if (machine->snapshot.is_running) rk_snapshot_skip(machine, object);
     rk_changes_leave(machine, object);
+    if (rk_meter_has(&machine->meter, object)) rk_meter_leave(machine, object);
     rk_list_remove(&object->link);
     struct rk_object **at = bucket_at(machine, bucket_of(machine, object->id));
     while (*at != object) {
@@ -112,5 +114,7 @@ struct rk_object *rk_object_find(const struct rk_machine *machine, uint8_t kind,
 void rk_object_count(struct rk_machine *machine, struct rk_object *object, uint32_t bytes)
 {
     machine->bytes = machine->bytes - object->bytes + bytes;
+    if (rk_meter_has(&machine->meter, object))
+        machine->meter.accounts[object->account].bytes += (uint64_t)bytes - object->bytes;
     object->bytes = bytes;
 }

@@ -43,6 +43,7 @@ enum rk_object_kind {
     RK_OBJECT_SUBSCRIPTION = 44,
     RK_OBJECT_BACKUP_HOLD = 45,
     RK_OBJECT_SCHEDULE = 46,
+    RK_OBJECT_QUOTA = 48,
     RK_OBJECT_KIND_MAX = 64
 };
 
@@ -75,7 +76,8 @@ struct rk_object {
     uint32_t bytes;    /* logical bytes now counted for it */
     uint32_t saved_in; /* number of the snapshot whose side buffer has it */
     uint8_t kind;
-    bool is_changed; /* marked in the change feed */
+    bool is_changed;  /* marked in the change feed */
+    uint16_t account; /* valid if the meter has the object; see meter.h */
 };
 
 struct rk_apply; /* one entry being applied */
@@ -240,6 +242,19 @@ struct rk_gone {
     uint64_t unrouted;
 };
 
+/* See meter.h. */
+struct rk_account {
+    uint64_t bytes, objects;
+};
+typedef uint16_t (*rk_meter_assign)(const struct rk_machine *machine,
+                                    const struct rk_object *object);
+struct rk_meter {
+    struct rk_account *accounts; /* owned; NULL: the meter is off */
+    rk_meter_assign assign;
+    struct rk_list *cursor; /* the last assigned object, or the head of the list */
+    uint64_t last_id;       /* objects up to this ID are assigned */
+};
+
 struct rk_machine {
     uint32_t group;
     uint32_t version;     /* behaviour in force */
@@ -269,6 +284,7 @@ struct rk_machine {
     struct rk_buf scratch; /* encoding of answers */
     struct rk_snapshot_run snapshot;
     struct rk_changes changes;
+    struct rk_meter meter;
     const struct rk_op_handler *handlers[RK_OP_MAX];
     const struct rk_object_class *classes[RK_OBJECT_KIND_MAX];
     uint64_t doubted;       /* a fence, see rk_machine_doubt_grants */
@@ -282,6 +298,7 @@ struct rk_machine {
     struct rk_fences *fences;
     struct rk_locks *locks;
     struct rk_schedules *schedules;
+    struct rk_quotas *quotas;
     struct rk_outboxes *outboxes;
     struct rk_queues *queues;
     struct rk_caches *caches;

@@ -19,6 +19,7 @@
 #include "state/outbox/outboxes.h"
 #include "state/queues/flow.h"
 #include "state/queues/jobs.h"
+#include "state/quotas/quotas_internal.h"
 #include "state/routes/routes_internal.h"
 #include "state/schedules/schedules_internal.h"
 
@@ -71,7 +72,7 @@ static const struct rk_object_class *const class_tables[] = {
     rk_sweep_classes,    rk_session_classes,      rk_lock_classes,
     rk_schedule_classes, rk_route_table_classes,  rk_backup_hold_classes,
     rk_source_classes,   rk_outbox_entry_classes, rk_watermark_classes,
-    rk_flow_classes,
+    rk_flow_classes,     rk_quota_classes,
 };
 
 /* The machine and the state of its subsystems share one allocation. */
@@ -80,6 +81,7 @@ struct storage {
     struct rk_tokens tokens;
     struct rk_fences fences;
     struct rk_schedules schedules;
+    struct rk_quotas quotas;
     struct rk_outboxes outboxes;
     struct rk_queues queues;
     struct rk_caches caches;
@@ -128,6 +130,8 @@ enum rk_status rk_machine_new(struct rk_machine **out,
     add_handlers(machine, rk_session_handlers);
     add_handlers(machine, rk_lock_handlers);
     add_handlers(machine, rk_schedule_handlers);
+    add_handlers(machine, rk_quota_handlers);
+    add_handlers(machine, rk_usage_handlers);
     add_handlers(machine, rk_outbox_handlers);
     add_handlers(machine, rk_queue_handlers);
     add_handlers(machine, rk_cache_handlers);
@@ -138,6 +142,7 @@ enum rk_status rk_machine_new(struct rk_machine **out,
         add_classes(machine, class_tables[i]);
     rk_tokens_init(machine->tokens = &storage->tokens);
     rk_fences_init(machine->fences = &storage->fences);
+    machine->quotas = &storage->quotas;
     rk_schedules_init(machine->schedules = &storage->schedules);
     rk_outboxes_init(machine->outboxes = &storage->outboxes);
     rk_queues_init(machine->queues = &storage->queues);
@@ -163,6 +168,7 @@ void rk_machine_free(struct rk_machine *machine)
     }
     rk_tokens_fini(machine->tokens);
     rk_fences_fini(machine->fences);
+    rk_quotas_fini(machine);
     rk_schedules_fini(machine->schedules);
     rk_outboxes_fini(machine->outboxes);
     rk_queues_fini(machine->queues);

@@ -2,6 +2,7 @@
 #include "base/assert.h"
 #include "base/blob.h"
 #include "base/slot.h"
+#include "state/kernel/meter.h"
 #include "state/queues/flow.h"
 #include "state/queues/jobs.h"
 
@@ -223,6 +224,7 @@ enum rk_status rk_message_attach(struct rk_machine *machine, struct rk_apply *ap
                                  struct rk_message *message, struct rk_topic *topic)
 {
     message->topic = topic;
+    rk_meter_reassign(machine, &message->object);
     message->topic_id = topic->object.id;
     struct rk_slice key = rk_message_group(message);
     if (key.size != 0) {

@@ -229,12 +229,10 @@ void rk_scheduler_deliver(struct rk_scheduler *scheduler, const struct rk_due *d
         struct rk_reply error;
         /* After a failure, one batch finds out whether the topic has space again. */
         if (retry_at != 0) (void)rk_backoff_extend(&scheduler->backoff, topic, now);
-        if (rk_broker_admit(scheduler->broker, topic, &error)) {
-            struct delivery *delivery = delivery_new(scheduler, due, count);
-            if (delivery != NULL && send_delivery(delivery, due, now)) return;
-            if (delivery != NULL) delivery_free(delivery);
-            rk_broker_error(&error, RK_OP_DELIVER, RK_ENOMEM, NULL, "out of memory");
-        }
+        struct delivery *delivery = delivery_new(scheduler, due, count);
+        if (delivery != NULL && send_delivery(delivery, due, now)) return;
+        if (delivery != NULL) delivery_free(delivery);
+        rk_broker_error(&error, RK_OP_DELIVER, RK_ENOMEM, NULL, "out of memory");
         retry_at = back_off(scheduler, topic, &error);
     }
     for (uint32_t i = 0; i < count; i++)

@@ -195,7 +195,7 @@ static void on_found(void *context, const struct rk_reply *reply)
     } else if (!rk_scope_has_topic(call->request.scope, line->topic)) {
         rk_broker_error(&error, RK_OP_SCHEDULE_RUN, RK_EDENIED, "name",
                         "the token needs queue.publish for the schedule's topic");
-    } else if (rk_broker_admit(call->calls->broker, line->topic, &error)) {
+    } else {
         if (!send_run(call, line)) finish_without_memory(call);
         return;
     }

@@ -210,7 +210,8 @@ void rk_call_start(struct rk_call *call, const struct rk_request *request,
     call->group->reads_left++;
     call->deadline_ms = deadline_ms;
     rk_call_wake_at(call, deadline_ms);
-    if ((request->op == RK_OP_QUEUE_CONSUME || call->is_fill) && request->wait_ms > 0)
+    bool may_park = request->op == RK_OP_QUEUE_CONSUME || request->op == RK_OP_TOPIC_WATCH;
+    if ((may_park || call->is_fill) && request->wait_ms > 0)
         call->wait_ms = now + request->wait_ms;
     if (rk_call_is_plain_read(call))
         rk_call_read_start(call, request);

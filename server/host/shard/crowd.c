@@ -21,6 +21,7 @@ static struct rk_slice name_of(const struct rk_request *request, const char **fi
         *field = "resource";
         return request->resource_count > 0 ? request->resources[0].resource
                                            : request->resource;
+    case RK_OP_TOPIC_WATCH:
     case RK_OP_QUEUE_CONSUME: *field = "topic"; return request->topic;
     default:
         *field = "key";

@@ -62,7 +62,7 @@ void rk_shard_calls_wake(struct rk_shard *shard)
         if (call->wake_ms > rk_loop_now(loop)) return;
         if (call->state == RK_CALL_PARKED && call->wait_ms <= rk_loop_now(loop)) {
             struct rk_reply reply;
-            rk_host_reply_init(&reply, RK_OP_QUEUE_CONSUME);
+            rk_host_reply_init(&reply, (enum rk_op)call->op);
             reply.is_bulk = call->is_bulk;
             rk_call_answer(call, &reply);
         } else if (call->state == RK_CALL_FILLING && call->wait_ms <= rk_loop_now(loop)) {

@@ -78,6 +78,7 @@ static struct rk_group *group_new(struct rk_shard *shard, uint32_t id)
     rk_list_init(&group->reads_ready);
     rk_list_init(&group->unled_reads);
     rk_list_init(&group->woken);
+    rk_list_init(&group->reserving);
     rk_group_fills_init(group);
     for (int i = 0; i < RK_HOST_READ_ROUNDS; i++)
         rk_list_init(&group->rounds[i].calls);

@@ -1,9 +1,10 @@
 #include "host/shard/shard_internal.h"
 
 /* Consumes that wait stand here, at the leader, and cost the log nothing: one is proposed
- * when its topic has a message for it. */
+ * when its topic has a message for it. A watch (internal.topic_watch) waits in the same
+ * line. When its turn comes, a message is reserved for the consume that it leads to. */
 
-enum { IDLE_TOPICS_MAX = 1024 };
+enum { IDLE_TOPICS_MAX = 1024, RESERVE_MS = 100 };
 
 static struct rk_topic *topic_find(const struct rk_group *group, struct rk_slice name)
 {
@@ -28,7 +29,7 @@ static struct rk_topic *topic_make(struct rk_group *group, struct rk_slice name)
 
 static void topic_release(struct rk_group *group, struct rk_topic *topic)
 {
-    if (topic->in_log > 0 || !rk_list_is_empty(&topic->parked) ||
+    if (topic->in_log > 0 || topic->reserved > 0 || !rk_list_is_empty(&topic->parked) ||
         group->topics.count <= IDLE_TOPICS_MAX)
         return;
     rk_list_remove(&topic->woken);
@@ -73,7 +74,16 @@ static void park(struct rk_call *call, struct rk_topic *topic)
 static uint64_t ready_for(const struct rk_group *group, const struct rk_topic *topic)
 {
     uint64_t ready = rk_machine_ready_count(group->machine, topic->node.key);
-    return ready > topic->in_log ? ready - topic->in_log : 0;
+    uint64_t promised = (uint64_t)topic->in_log + topic->reserved;
+    return ready > promised ? ready - promised : 0;
+}
+
+/* Later reservations do not extend the time, so that unused ones cannot add up. */
+static void reserve(struct rk_group *group, struct rk_topic *topic)
+{
+    if (topic->reserved++ > 0) return;
+    topic->reserved_ms = rk_loop_now(group->loop) + RESERVE_MS;
+    rk_list_push_back(&group->reserving, &topic->reserving);
 }
 
 void rk_call_consume(struct rk_call *call, const struct rk_request *request)
@@ -85,6 +95,8 @@ void rk_call_consume(struct rk_call *call, const struct rk_request *request)
         rk_call_fail(call, RK_ENOMEM, "out of memory");
         return;
     }
+    if (!call->has_wait && topic->reserved > 0 && --topic->reserved == 0)
+        rk_list_remove(&topic->reserving);
     /* A repeat may have an answer already: only the log knows. */
     if (!call->was_asked && rk_call_may_repeat(call)) {
         into_log(call, topic);
@@ -118,6 +130,36 @@ void rk_call_consume_probed(struct rk_call *call)
         reply.is_bulk = call->is_bulk;
         rk_call_answer(call, &reply);
     }
+}
+
+static bool has_reached_log(struct rk_group *group, struct rk_slice client, uint64_t seq)
+{
+    if (client.size == 0) return false;
+    for (const struct rk_call *call = rk_group_call_find(group, client, seq); call != NULL;
+         call = call->next_same)
+        if (call->state == RK_CALL_PROPOSED) return true;
+    return rk_machine_remembers(group->machine, client, seq);
+}
+
+void rk_call_watch(struct rk_call *call, const struct rk_request *request)
+{
+    struct rk_group *group = call->group;
+    struct rk_topic *topic = topic_make(group, request->topic);
+    struct rk_reply reply;
+    if (topic == NULL) {
+        rk_call_fail(call, RK_ENOMEM, "out of memory");
+        return;
+    }
+    uint64_t ready = ready_for(group, topic);
+    rk_host_reply_init(&reply, RK_OP_TOPIC_WATCH);
+    reply.count = ready > topic->parked_count ? ready - topic->parked_count : 0;
+    reply.found = has_reached_log(group, request->target_client, request->target_seq);
+    if (reply.count == 0 && !reply.found && call->wait_ms > rk_loop_now(group->loop)) {
+        park(call, topic);
+        return;
+    }
+    topic_release(group, topic);
+    rk_call_answer(call, &reply);
 }
 
 void rk_call_unpark(struct rk_call *call)
@@ -157,8 +199,30 @@ void rk_group_topic_ready(struct rk_group *group, struct rk_slice name)
     if (topic != NULL) wake(group, topic);
 }
 
+static void reservations_expire(struct rk_group *group)
+{
+    rk_list_each_safe (link, &group->reserving) {
+        struct rk_topic *topic = RK_CONTAINER(link, struct rk_topic, reserving);
+        if (topic->reserved_ms > rk_loop_now(group->loop)) return;
+        rk_list_remove(link);
+        topic->reserved = 0;
+        wake(group, topic);
+        topic_release(group, topic);
+    }
+}
+
+static void wake_watch(struct rk_call *call, struct rk_topic *topic)
+{
+    struct rk_reply reply;
+    rk_host_reply_init(&reply, RK_OP_TOPIC_WATCH);
+    reply.count = ready_for(call->group, topic);
+    reserve(call->group, topic);
+    rk_call_answer(call, &reply);
+}
+
 void rk_group_topics_wake(struct rk_group *group)
 {
+    reservations_expire(group);
     while (!rk_list_is_empty(&group->woken)) {
         struct rk_topic *topic = RK_CONTAINER(group->woken.next, struct rk_topic, woken);
         if (!group->is_serving || rk_list_is_empty(&topic->parked) ||
@@ -168,6 +232,10 @@ void rk_group_topics_wake(struct rk_group *group)
         }
         if (!rk_group_may_step(group, &group->wakes_left)) break;
         struct rk_call *call = RK_CONTAINER(topic->parked.next, struct rk_call, link);
+        if (call->op == RK_OP_TOPIC_WATCH) {
+            wake_watch(call, topic);
+            continue;
+        }
         rk_list_remove(&call->parked_link);
         topic->parked_count--;
         rk_call_wake_at(call, call->deadline_ms);

@@ -148,7 +148,8 @@ enum rk_status rk_call_new(struct rk_call **out, struct rk_group *group,
     /* A call without its deadline would never be answered. */
     if (status == RK_OK) status = rk_heap_reserve(&shard->timers, shard->call_count);
     bool is_take = call->op == RK_OP_LIMIT_TAKE;
-    if (status == RK_OK && (call->is_write || call->is_fill || is_take)) {
+    if (status == RK_OK &&
+        (call->is_write || call->is_fill || is_take || call->op == RK_OP_TOPIC_WATCH)) {
         if (request->client.size != 0 && (request->seq != 0 || !is_take)) {
             id_set(call, request->client, request->seq);
             call->first_unanswered = request->first_unanswered;

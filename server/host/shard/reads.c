@@ -183,6 +183,10 @@ static void finish(struct rk_call *call)
         rk_call_fail(call, status, "internal error: cannot decode the pending request");
         return;
     }
+    if (call->op == RK_OP_TOPIC_WATCH) {
+        rk_call_watch(call, &request);
+        return;
+    }
     if (call->op == RK_OP_LIMIT_TAKE) {
         rk_call_take(call, &request);
         return;

@@ -46,6 +46,9 @@ struct rk_topic {
     struct rk_list parked;   /* struct rk_call, first come first */
     uint32_t in_log;         /* consumes proposed and not answered */
     uint32_t parked_count;
+    uint32_t reserved;        /* messages promised to watches, until reserved_ms */
+    uint64_t reserved_ms;     /* boot time */
+    struct rk_list reserving; /* in group->reserving while reserved is not 0 */
     uint8_t name[];
 };
 
@@ -145,6 +148,7 @@ struct rk_group {
 
     struct rk_map topics;
     struct rk_list woken;
+    struct rk_list reserving;
     struct rk_lane
         *free_lanes;     /* its own, so that it remembers no more clients than it needs */
     struct rk_map fills; /* of caches; at the leader */
@@ -306,6 +310,8 @@ bool rk_call_awaits_memory(struct rk_call *call, bool is_full);
 /* parked.c */
 void rk_call_consume(struct rk_call *call, const struct rk_request *request);
 void rk_call_consume_probed(struct rk_call *call);
+/* Serves an internal.topic_watch for which this node was confirmed as the leader. */
+void rk_call_watch(struct rk_call *call, const struct rk_request *request);
 void rk_call_unpark(struct rk_call *call);
 /* A consume that was in the log is answered or lost. */
 void rk_call_consumed(struct rk_call *call);

@@ -123,7 +123,8 @@ void rk_call_drop(struct rk_call *call)
     const struct rk_shard_outside *outside = &call->group->shard->outside;
     bool is_acquire = call->op == RK_OP_LOCK_ACQUIRE;
     bool is_consume = call->op == RK_OP_QUEUE_CONSUME;
-    if (call->state == RK_CALL_FORWARDED && call->is_fill)
+    if (call->state == RK_CALL_FORWARDED &&
+        (call->is_fill || call->op == RK_OP_TOPIC_WATCH))
         outside->forget(outside->context, call);
     if (call->state == RK_CALL_PARKED || call->state == RK_CALL_READING ||
         call->state == RK_CALL_MOVING || !call->is_write || call->sends == 0) {

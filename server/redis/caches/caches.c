@@ -523,6 +523,7 @@ enum rk_status rk_redis_caches_new(struct rk_redis_caches **out,
         rk_buf_init(&caches->keys[i]);
     rk_buf_init(&caches->text);
     rk_cache_figures_init(caches);
+    rk_cache_usage_init(caches);
     rk_map_init(&caches->counting.caches);
     scripts_init(caches);
     caches->node = rk_strdup(options->node);
@@ -552,6 +553,7 @@ void rk_redis_caches_free(struct rk_redis_caches *caches)
     if (caches == NULL) return;
     rk_caches_bus_close(caches);
     rk_cache_counting_end(caches);
+    rk_cache_usage_fini(caches);
     rk_cache_figures_close(caches);
     struct rk_map_cursor cursor;
     rk_map_each (node, &caches->calls, &cursor)

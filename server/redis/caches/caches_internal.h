@@ -50,7 +50,8 @@ struct rk_cache_call {
     struct rk_cache_part *parts;
     uint32_t part_count;
     uint32_t open_count;  /* commands under way */
-    uint64_t value_bytes; /* cache.get: of the values read so far */
+    uint64_t value_bytes; /* of the values read or counted so far */
+    uint64_t entry_count; /* internal.cache_usage: entries counted so far */
     bool is_filling;      /* in a list of waiting */
     bool has_done;        /* a key was changed, or may have been */
     struct rk_entry_out *entries;
@@ -127,6 +128,18 @@ struct rk_cache_counting {
     uint32_t open; /* of them */
 };
 
+/* A pass over all entries for quotas: see caches_usage.c. */
+struct rk_cache_usage {
+    struct rk_list waiting, served; /* calls, for the next pass and for this one */
+    bool is_running, has_failed;
+    uint32_t node; /* the master being scanned, from 1 */
+    uint64_t cursor, masters_seen;
+    uint64_t scan_id;                /* the SCAN in flight, or 0 */
+    struct rk_cache_sizing *sizings; /* of the current page, in the arena */
+    uint32_t open_count;             /* those in flight */
+    struct rk_arena arena;
+};
+
 /* The settings of a cache. */
 struct rk_cache_setting {
     struct rk_map_node node;
@@ -149,6 +162,7 @@ struct rk_redis_caches {
     struct rk_redis_script get, put, remove, touch, add, show, mark;
     struct rk_cache_figures figures;
     struct rk_cache_counting counting;
+    struct rk_cache_usage usage;
     struct rk_redis_subscription bus;
     struct rk_lru lru;
     struct rk_map calls;
@@ -279,6 +293,11 @@ bool rk_cache_figures_line(const struct redisReply *reply, size_t at,
 /* caches_count.c */
 void rk_cache_counting_run(struct rk_redis_caches *caches, uint64_t now_ms);
 void rk_cache_counting_end(struct rk_redis_caches *caches);
+
+/* caches_usage.c */
+void rk_cache_usage_init(struct rk_redis_caches *caches);
+void rk_cache_usage_fini(struct rk_redis_caches *caches);
+void rk_cache_usage_start(struct rk_cache_call *call);
 
 /* caches_bus.c */
 enum rk_status rk_caches_bus_open(struct rk_redis_caches *caches);

@@ -404,6 +404,7 @@ const struct rk_redis_cache_handler rk_redis_cache_handlers[RK_OP_MAX] = {
     [RK_OP_CACHE_DROP] = {rk_cache_scan_start, rk_cache_scan_done},
     [RK_OP_CACHE_FIND] = {rk_cache_find_start, rk_cache_find_done},
     [RK_OP_CACHE_LIST] = {rk_cache_figures_start, write_done},
+    [RK_OP_CACHE_USAGE] = {rk_cache_usage_start, write_done},
     [RK_OP_CACHE_TOP] = {rk_cache_figures_start, write_done},
     [RK_OP_CACHE_STATS] = {rk_cache_figures_start, write_done},
 };

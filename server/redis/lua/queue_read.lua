@@ -170,9 +170,25 @@ local function job_show(home, id)
     return answer_of(unpack(out))
 end
 
+-- The objects and bytes that the topic holds for its quotas: messages, outboxes and jobs.
+local function usage(topic)
+    local objects = topic.count + (topic.outbox or 0)
+    local bytes = topic.bytes + (topic.outbox_bytes or 0)
+    if topic.jobs == 0 then return answer_of(objects, bytes) end
+    local ended = topic.base .. ':ended'
+    for _, line in ipairs(call('ZRANGEBYSCORE', ended, '-inf', now_text, 'LIMIT', 0, DUE_MAX)) do
+        begin()
+        job_forget(topic, line)
+    end
+    local live, kept = call('ZCARD', topic.base .. ':jobs'), call('ZCARD', ended)
+    return answer_of(objects + live + kept,
+        bytes + live * JOB_BYTES + (kept > 0 and topic.jobs_bytes or 0))
+end
+
 local function main()
     local topic = topic_begin()
     if ARGV[1] == 'job' then return job_show(topic, arg(1)) end
+    if ARGV[1] == 'usage' then return usage(topic) end
     if ARGV[1] == 'await' then
         begin()
         call('SET', topic.base .. ':awaited', '1', 'PX', arg(1))

@@ -356,6 +356,8 @@ static handler *handler_of(enum rk_op op)
     static handler *const handlers[RK_OP_MAX] = {
         [RK_OP_QUEUE_PUBLISH] = rk_publish_start,
         [RK_OP_QUEUE_CONSUME] = rk_consume_start,
+        [RK_OP_TOPIC_WATCH] = rk_consume_start,
+        [RK_OP_TOPIC_USAGE] = rk_usage_start,
         [RK_OP_QUEUE_REDRIVE] = redrive,
         [RK_OP_QUEUE_PEEK] = peek,
         [RK_OP_QUEUE_INFO] = info,

@@ -1,8 +1,11 @@
 /* Consumers: those who find nothing wait at this node, first come first served; Redis is
- * told that their topic is awaited, and says on a channel when to look again. */
+ * told that their topic is awaited, and says on a channel when to look again.
+ *
+ * A watch (internal.topic_watch) waits in the same line. It runs the consume script for 0
+ * messages. */
 #include "redis/queues/queues_internal.h"
 
-enum { LOOKS_MAX = 64, LOOK_AGAIN_MS = 500 };
+enum { LOOKS_MAX = 64, LOOK_AGAIN_MS = 500, RESERVE_MS = 100 };
 
 static void look(struct rk_ask *call);
 
@@ -59,6 +62,38 @@ static void look_first(struct rk_store_topic *topic)
     rk_consume_park_end(call);
     rk_heap_remove(&call->store->timers, &call->timer);
     look(call);
+}
+
+static bool is_watch(const struct rk_ask *call)
+{
+    return call->request.op == RK_OP_TOPIC_WATCH;
+}
+
+static void watch_answer(struct rk_ask *call, uint64_t count, bool is_found)
+{
+    struct rk_store_topic *topic = call->topic;
+    topic->holds++;
+    rk_ask_answer(call, &(struct rk_reply){.count = count, .found = is_found});
+    topic->holds--;
+}
+
+/* The consume that a watch leads to wakes the next in line. A timer does if none comes. */
+static bool wake_first_watch(struct rk_store *store, struct rk_store_topic *topic,
+                             uint64_t count)
+{
+    if (topic->parked_count == 0) return false;
+    struct rk_ask *call = RK_CONTAINER(topic->parked.next, struct rk_ask, parked);
+    if (!is_watch(call)) return false;
+    watch_answer(call, count, false);
+    rk_topic_look_by(store, topic, rk_store_now() + RESERVE_MS);
+    return true;
+}
+
+/* All nodes race for a new message. A watch that looked first would always lose. */
+void rk_topic_notified(struct rk_store *store, struct rk_store_topic *topic)
+{
+    if (topic->looks != 0 || !wake_first_watch(store, topic, RK_BATCH_MAX))
+        rk_topic_woken(store, topic);
 }
 
 void rk_topic_woken(struct rk_store *store, struct rk_store_topic *topic)
@@ -145,8 +180,12 @@ static void look_if_woken(struct rk_store *store, struct rk_store_topic *topic)
 /* `left` more may be handed out: as many of those who wait look at once. */
 static void look_on(struct rk_store *store, struct rk_store_topic *topic, uint64_t left)
 {
-    while (left > topic->looks && topic->parked_count != 0 && topic->looks < LOOKS_MAX)
-        look_first(topic);
+    while (left > topic->looks && topic->parked_count != 0 && topic->looks < LOOKS_MAX) {
+        if (wake_first_watch(store, topic, left))
+            left--;
+        else
+            look_first(topic);
+    }
     look_if_woken(store, topic);
 }
 
@@ -167,11 +206,34 @@ static void found(struct rk_ask *call, const struct redisReply *reply, uint64_t 
     look_on(store, topic, left);
 }
 
+/* True: the watch is over, because the topic has messages or knows the request ID. */
+static bool watch_ends(struct rk_ask *call, const struct redisReply *reply)
+{
+    struct rk_store_topic *topic = call->topic;
+    struct rk_store *store = call->store;
+    if (reply->type != REDIS_REPLY_ARRAY || reply->elements < 4) return false;
+    long long status = reply->element[0]->integer;
+    bool is_found = status == RK_ERANGE || (status == RK_OK && reply->elements > 5);
+    if (status != RK_OK && !is_found) return false;
+    uint64_t left = is_found ? 0 : rk_answer_number(reply, 3);
+    bool waits = call->wait_ms > rk_store_now();
+    if (waits && left == 0) return false;
+    if (rk_answer_number(reply, 2) != 0 && !is_found) rk_topic_announce(store, topic);
+    bool is_served = waits && !call->is_dropped;
+    call->is_looking = false;
+    topic->looks--;
+    watch_answer(call, left, is_found);
+    rk_topic_look_by(store, topic, rk_store_now() + RESERVE_MS);
+    look_on(store, topic, is_served ? left - 1 : left);
+    return true;
+}
+
 static void looked(struct rk_ask *call, const struct redisReply *reply)
 {
     struct rk_store_topic *topic = call->topic;
     struct rk_store *store = call->store;
     bool needs_listing;
+    if (is_watch(call) && watch_ends(call, reply)) return;
     if (!rk_script_ok(call, reply, &needs_listing)) return;
     call->is_looking = false;
     topic->looks--;
@@ -197,12 +259,26 @@ static void looked(struct rk_ask *call, const struct redisReply *reply)
     look_if_woken(store, topic);
 }
 
+/* Replaces the client and seq among the common arguments, which a read leaves empty. */
+static void use_target_id(struct rk_args *args, const struct rk_request *request)
+{
+    enum { CLIENT_AT = 4, SEQ_AT = 5 };
+    if (args->items == NULL || request->target_client.size == 0) return;
+    args->items[CLIENT_AT] = request->target_client;
+    args->items[SEQ_AT] = rk_store_text(args->store, request->target_seq);
+    if (args->items[SEQ_AT].size == 0) args->items = NULL;
+}
+
 static void look(struct rk_ask *call)
 {
     const struct rk_request *request = &call->request;
     struct rk_args args;
     rk_args_begin(&args, call, "consume", 5);
-    rk_args_number(&args, RK_HAS(request, MAX) ? request->max : 1);
+    use_target_id(&args, request);
+    if (is_watch(call))
+        rk_args_number(&args, 0);
+    else
+        rk_args_number(&args, RK_HAS(request, MAX) ? request->max : 1);
     if (RK_HAS(request, VISIBILITY_MS))
         rk_args_number(&args, request->visibility_ms);
     else
@@ -227,7 +303,7 @@ static void look(struct rk_ask *call)
 void rk_consume_start(struct rk_ask *call)
 {
     bool waits = call->wait_ms > rk_store_now();
-    if (waits && call->lane != 0 && call->topic->parked_count != 0)
+    if (waits && (call->lane != 0 || is_watch(call)) && call->topic->parked_count != 0)
         park(call);
     else
         look(call);

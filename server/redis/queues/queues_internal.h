@@ -191,6 +191,8 @@ void rk_watch_tick(struct rk_store *store, uint64_t now);
 void rk_consume_start(struct rk_ask *call);
 /* The topic may have something for those who wait. */
 void rk_topic_woken(struct rk_store *store, struct rk_store_topic *topic);
+/* The same, when Redis has announced it. */
+void rk_topic_notified(struct rk_store *store, struct rk_store_topic *topic);
 /* Those who wait for it, if any, look at that moment. */
 void rk_topic_look_by(struct rk_store *store, struct rk_store_topic *topic, uint64_t at_ms);
 /* A look ended without an answer of the script. */
@@ -213,6 +215,10 @@ struct rk_ask *rk_topic_job(struct rk_store *store, struct rk_slice name,
                             void (*finished)(struct rk_ask *, const struct rk_reply *));
 void rk_topic_announce(struct rk_store *store, const struct rk_store_topic *topic);
 void rk_sweep(struct rk_store *store, uint64_t now);
+
+/* --- queues_usage.c */
+
+void rk_usage_start(struct rk_ask *call);
 
 /* --- queues_figures.c */
 

@@ -163,7 +163,7 @@ static void on_wake(void *context, struct rk_slice payload)
     if (topic == NULL) return;
     if (topic->listened_ms > rk_store_now())
         store->io.ready(store->io.context, topic->name);
-    rk_topic_woken(store, topic);
+    rk_topic_notified(store, topic);
 }
 
 static void awaited(struct rk_ask *job, const struct redisReply *reply)

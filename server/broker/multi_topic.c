@@ -1,0 +1,496 @@
+/* queue.consume with `topics`, built from requests for single topics.
+ *
+ * The module first asks every topic what it has (internal.topic_watch), and then consumes
+ * from one topic after another, each at most once. If all are empty, it watches them until
+ * one has a message. A watch takes nothing, so no more messages are taken than asked for.
+ *
+ * The consume of each topic has a request ID that is derived from the client's. A retry on
+ * any node learns in the first step which topics have a response for that ID, and repeats
+ * only those. */
+#include "broker/module.h"
+
+#include "api/kept.h"
+#include "api/table.h"
+#include "base/alloc.h"
+#include "base/hash.h"
+#include "base/list.h"
+#include "base/map.h"
+#include "state/machine.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+enum {
+    BATCH_BYTES = 1 << 20, /* no further topic is added to a response of this size */
+    CURSORS = 4096,
+    DEADLINE_MARGIN_MS = 10000, /* after wait_ms, as in the engines */
+    SUFFIX_SIZE = 17,           /* "~" and 16 hex digits */
+};
+
+/* Where the round-robin order continues for one list of topics. */
+struct cursor {
+    uint64_t list_hash;
+    uint32_t next;
+};
+
+struct topics {
+    struct rk_broker *broker;
+    struct rk_map consumes; /* by the number of the client's request */
+    uint64_t started;
+    struct cursor cursors[CURSORS];
+};
+
+struct source {
+    struct consume *consume;
+    struct rk_slice topic;
+    uint64_t request_id; /* of the watch or consume in flight, or 0 */
+    uint64_t ready;      /* messages that it is believed to have */
+    bool is_replay;      /* it has the response to an earlier attempt */
+    uint32_t taken;
+    struct rk_kept_reply reply;
+    struct rk_position_item position;
+};
+
+struct consume {
+    struct rk_map_node node;
+    struct topics *topics;
+    uint64_t number;
+    struct rk_buf bytes;
+    struct rk_arena arena;
+    struct rk_request request;
+    uint64_t wait_end_ms, deadline_ms;
+    uint64_t list_hash, history;
+    uint32_t first; /* the source at which the order starts */
+    uint32_t probes_open;
+    bool is_taking;
+    uint32_t taken;
+    uint64_t taken_bytes;
+    uint32_t source_count;
+    struct source sources[];
+};
+
+static void advance(struct consume *consume);
+
+static void consume_free(struct consume *consume)
+{
+    for (uint32_t i = 0; i < consume->source_count; i++) {
+        rk_broker_cancel(consume->topics->broker, consume->sources[i].request_id);
+        rk_kept_drop(&consume->sources[i].reply);
+    }
+    if (consume->node.key.size != 0)
+        rk_map_remove(&consume->topics->consumes, &consume->node);
+    rk_arena_fini(&consume->arena);
+    rk_buf_fini(&consume->bytes);
+    rk_free(consume);
+}
+
+static bool is_round_robin(const struct consume *consume)
+{
+    return consume->request.order == RK_ORDER_ROUND_ROBIN;
+}
+
+/* A list that displaces another starts anywhere, so that collisions favor no topic. */
+static struct cursor *cursor_of(const struct consume *consume)
+{
+    struct topics *topics = consume->topics;
+    struct cursor *cursor = &topics->cursors[consume->list_hash % CURSORS];
+    if (cursor->list_hash != consume->list_hash && cursor->list_hash != 0)
+        cursor->next = (uint32_t)rk_hash_mix(consume->list_hash, topics->started);
+    cursor->list_hash = consume->list_hash;
+    return cursor;
+}
+
+static struct source *source_at(struct consume *consume, uint32_t turn)
+{
+    return &consume->sources[(consume->first + turn) % consume->source_count];
+}
+
+static void cursor_pass(struct consume *consume, const struct source *source)
+{
+    cursor_of(consume)->next = (uint32_t)(source - consume->sources) + 1;
+}
+
+/* The order continues after the topic that had the last turn of the batch. */
+static void cursor_pass_batch(struct consume *consume)
+{
+    const struct source *last = source_at(consume, 0);
+    for (uint32_t turn = 1; turn < consume->source_count; turn++)
+        if (source_at(consume, turn)->taken >= last->taken) last = source_at(consume, turn);
+    cursor_pass(consume, last);
+}
+
+/* Merges the deliveries in the order of `topics`: one topic after another, or in turns. */
+static enum rk_status merge(struct rk_reply *out, struct consume *consume)
+{
+    struct rk_arena *arena = &consume->arena;
+    const struct rk_delivery_out *lists[RK_CONSUME_TOPICS_MAX] = {NULL};
+    out->messages = rk_arena_calloc(arena, consume->taken + 1, sizeof(*out->messages));
+    out->positions = rk_arena_calloc(arena, consume->source_count, sizeof(*out->positions));
+    if (out->messages == NULL || out->positions == NULL) return RK_ENOMEM;
+    for (uint32_t i = 0; i < consume->source_count; i++) {
+        struct rk_reply part;
+        if (consume->sources[i].taken == 0) continue;
+        enum rk_status status = rk_kept_show(&part, &consume->sources[i].reply, arena);
+        if (status != RK_OK) return status;
+        lists[i] = part.messages;
+    }
+    uint32_t step = is_round_robin(consume) ? 1 : RK_BATCH_MAX;
+    for (uint32_t from = 0; out->message_count < consume->taken; from += step) {
+        for (uint32_t i = 0; i < consume->source_count; i++) {
+            const struct source *source = &consume->sources[i];
+            for (uint32_t k = from;
+                 lists[i] != NULL && k < source->taken && k < from + step; k++) {
+                out->messages[out->message_count] = lists[i][k];
+                out->messages[out->message_count++].topic = source->topic;
+            }
+        }
+    }
+    return RK_OK;
+}
+
+static void add_position(struct rk_reply *out, struct rk_position_item item)
+{
+    uint32_t at = 0;
+    while (at < out->position_count && out->positions[at].group != item.group)
+        at++;
+    if (at == out->position_count) out->position_count++;
+    if (item.index >= out->positions[at].index) out->positions[at] = item;
+}
+
+static void finish(struct consume *consume)
+{
+    struct rk_broker *broker = consume->topics->broker;
+    uint32_t max = (uint32_t)consume->request.max;
+    struct rk_reply reply = {.op = RK_OP_QUEUE_CONSUME,
+                             .is_bulk = RK_HAS(&consume->request, MAX),
+                             .position_history = consume->history};
+    if (merge(&reply, consume) != RK_OK) {
+        rk_broker_error(&reply, RK_OP_QUEUE_CONSUME, RK_ENOMEM, NULL, "out of memory");
+        reply.outcome = RK_OUTCOME_UNKNOWN;
+    }
+    /* Two attempts that ran at the same time can have taken more between them. */
+    if (reply.message_count > max) {
+        rk_broker_return(broker, reply.messages + max, reply.message_count - max);
+        reply.message_count = max;
+    }
+    for (uint32_t i = 0; reply.status == RK_OK && i < consume->source_count; i++)
+        if (consume->sources[i].position.index != 0)
+            add_position(&reply, consume->sources[i].position);
+    if (reply.position_count == 0) reply.position_history = 0;
+    if (is_round_robin(consume) && consume->taken > 1) cursor_pass_batch(consume);
+    rk_broker_respond(broker, consume->number, &reply);
+    consume_free(consume);
+}
+
+/* Messages that were already taken are delivered instead of the error. */
+static void fail(struct consume *consume, const struct rk_reply *error)
+{
+    if (consume->taken > 0) {
+        finish(consume);
+        return;
+    }
+    struct rk_reply reply = *error;
+    reply.op = RK_OP_QUEUE_CONSUME;
+    rk_broker_respond(consume->topics->broker, consume->number, &reply);
+    consume_free(consume);
+}
+
+/* A client ID that fits is kept whole. The IDs of a restricted token always fit, so no
+ * choice of topic lets it produce the ID of another token. */
+static struct rk_slice client_for(const struct source *source,
+                                  char out[static RK_CLIENT_NAME_MAX + 1])
+{
+    struct rk_slice client = source->consume->request.client;
+    size_t size = client.size;
+    if (size + SUFFIX_SIZE <= RK_CLIENT_NAME_MAX)
+        memcpy(out, client.data, size);
+    else
+        size = (size_t)snprintf(out, RK_CLIENT_NAME_MAX, "%016" PRIx64 "%016" PRIx64,
+                                rk_hash_seeded(client, 1), rk_hash_seeded(client, 2));
+    (void)snprintf(out + size, SUFFIX_SIZE + 1, "~%016" PRIx64, rk_hash(source->topic));
+    return rk_slice_of(out, size + SUFFIX_SIZE);
+}
+
+/* False: the consume has failed and is freed. */
+static bool send_for(struct source *source, struct rk_request *request, rk_broker_done done)
+{
+    struct consume *consume = source->consume;
+    struct rk_broker *broker = consume->topics->broker;
+    struct rk_reply error;
+    uint64_t now = rk_broker_now(broker);
+    request->topic = source->topic;
+    RK_SET(request, TOPIC);
+    request->deadline_ms = consume->deadline_ms > now ? consume->deadline_ms - now : 1;
+    source->request_id = rk_broker_send(broker, request, done, source);
+    if (source->request_id != 0) return true;
+    rk_broker_error(&error, RK_OP_QUEUE_CONSUME, RK_ENOMEM, NULL, "out of memory");
+    fail(consume, &error);
+    return false;
+}
+
+static void on_taken(void *context, const struct rk_reply *reply)
+{
+    struct source *source = context;
+    struct consume *consume = source->consume;
+    struct rk_reply error;
+    source->request_id = 0;
+    consume->is_taking = false;
+    if (reply->status != RK_OK) {
+        fail(consume, reply);
+        return;
+    }
+    if (reply->message_count > 0 && rk_reply_keep(&source->reply, reply) != RK_OK) {
+        rk_broker_return(consume->topics->broker, reply->messages, reply->message_count);
+        rk_broker_error(&error, RK_OP_QUEUE_CONSUME, RK_ENOMEM, NULL, "out of memory");
+        fail(consume, &error);
+        return;
+    }
+    source->taken = reply->message_count;
+    source->position =
+        (struct rk_position_item){reply->position_group, reply->position_index};
+    consume->history = reply->position_history;
+    consume->taken += source->taken;
+    if (source->taken > 0) consume->taken_bytes += rk_kept_size(&source->reply);
+    /* A replayed response is complete: it gets no messages from other topics. */
+    for (uint32_t i = 0;
+         source->is_replay && source->taken > 0 && i < consume->source_count; i++)
+        consume->sources[i].ready = 0;
+    source->ready = 0;
+    source->is_replay = false;
+    advance(consume);
+}
+
+static void take(struct source *source, uint64_t max)
+{
+    struct consume *consume = source->consume;
+    const struct rk_request *original = &consume->request;
+    struct rk_request request;
+    char client[RK_CLIENT_NAME_MAX + 1];
+    rk_request_init(&request, RK_OP_QUEUE_CONSUME);
+    request.is_bulk = true;
+    request.max = max;
+    RK_SET(&request, MAX);
+    request.visibility_ms = original->visibility_ms;
+    if (RK_HAS(original, VISIBILITY_MS)) RK_SET(&request, VISIBILITY_MS);
+    request.consumer = original->consumer.size != 0 ? original->consumer : original->client;
+    if (request.consumer.size != 0) RK_SET(&request, CONSUMER);
+    if (original->client.size != 0) {
+        request.client = client_for(source, client);
+        request.seq = original->seq;
+        request.first_unanswered = original->first_unanswered;
+        request.is_kept = original->is_kept;
+    }
+    consume->is_taking = true;
+    (void)send_for(source, &request, on_taken);
+}
+
+static void on_watched(void *context, const struct rk_reply *reply)
+{
+    struct source *source = context;
+    struct consume *consume = source->consume;
+    bool is_probe = consume->probes_open > 0;
+    source->request_id = 0;
+    if (is_probe) consume->probes_open--;
+    if (reply->status != RK_OK && !consume->is_taking) {
+        fail(consume, reply);
+        return;
+    }
+    source->ready = reply->count;
+    source->is_replay = reply->found;
+    if (!is_probe && reply->status == RK_OK && reply->count == 0) consume->wait_end_ms = 0;
+    advance(consume);
+}
+
+static bool watch(struct source *source, uint64_t wait_ms)
+{
+    const struct rk_request *original = &source->consume->request;
+    struct rk_request request;
+    char client[RK_CLIENT_NAME_MAX + 1];
+    rk_request_init(&request, RK_OP_TOPIC_WATCH);
+    request.wait_ms = wait_ms;
+    RK_SET(&request, WAIT_MS);
+    if (wait_ms == 0 && original->client.size != 0) {
+        request.target_client = client_for(source, client);
+        request.target_seq = original->seq;
+        RK_SET(&request, TARGET_CLIENT);
+        RK_SET(&request, TARGET_SEQ);
+    }
+    return send_for(source, &request, on_watched);
+}
+
+/* How many messages the other topics would give in a number of turns. */
+static uint64_t others_give(const struct source *source, uint64_t turns)
+{
+    const struct consume *consume = source->consume;
+    uint64_t sum = 0;
+    for (const struct source *other = consume->sources;
+         other < consume->sources + consume->source_count; other++)
+        if (other != source) sum += other->ready < turns ? other->ready : turns;
+    return sum;
+}
+
+/* The number of turns that the first topic gets before the batch is full. */
+static uint64_t share_of(const struct source *source, uint64_t wanted)
+{
+    uint64_t low = 1, high = wanted;
+    while (low < high) {
+        uint64_t turns = (low + high) / 2;
+        if (turns + others_give(source, turns) >= wanted)
+            high = turns;
+        else
+            low = turns + 1;
+    }
+    return low;
+}
+
+/* False: no topic is to be consumed from now. */
+static bool take_next(struct consume *consume)
+{
+    uint64_t max = consume->request.max;
+    for (uint32_t i = 0; i < consume->source_count; i++) {
+        if (!consume->sources[i].is_replay) continue;
+        take(&consume->sources[i], max > consume->taken ? max - consume->taken : 1);
+        return true;
+    }
+    if (consume->taken >= max || consume->taken_bytes >= BATCH_BYTES) return false;
+    uint64_t wanted = max - consume->taken;
+    bool starts_round = is_round_robin(consume) && consume->taken == 0;
+    if (starts_round) consume->first = cursor_of(consume)->next % consume->source_count;
+    for (uint32_t turn = 0; turn < consume->source_count; turn++) {
+        struct source *source = source_at(consume, turn);
+        if (source->ready == 0) continue;
+        /* Moving the cursor now spreads concurrent requests over the topics. */
+        if (starts_round) cursor_pass(consume, source);
+        take(source, is_round_robin(consume) ? share_of(source, wanted) : wanted);
+        return true;
+    }
+    return false;
+}
+
+static void advance(struct consume *consume)
+{
+    uint64_t now = rk_broker_now(consume->topics->broker);
+    if (consume->probes_open > 0 || consume->is_taking || take_next(consume)) return;
+    if (consume->taken > 0 || now >= consume->wait_end_ms) {
+        finish(consume);
+        return;
+    }
+    for (uint32_t i = 0; i < consume->source_count; i++)
+        if (consume->sources[i].request_id == 0 &&
+            !watch(&consume->sources[i], consume->wait_end_ms - now))
+            return;
+}
+
+static void add_source(struct consume *consume, struct rk_slice topic)
+{
+    for (uint32_t i = 0; i < consume->source_count; i++)
+        if (rk_slice_is_equal(consume->sources[i].topic, topic)) return;
+    consume->sources[consume->source_count++] =
+        (struct source){.consume = consume, .topic = topic};
+    consume->list_hash = rk_hash_seeded(topic, consume->list_hash);
+}
+
+static struct consume *consume_new(struct topics *topics, uint64_t number,
+                                   const struct rk_request *request)
+{
+    struct consume *consume =
+        rk_calloc(1, sizeof(*consume) + request->topics.count * sizeof(struct source));
+    if (consume == NULL) return NULL;
+    uint64_t now = rk_broker_now(topics->broker);
+    consume->topics = topics;
+    consume->number = number;
+    consume->wait_end_ms = now + request->wait_ms;
+    consume->deadline_ms = request->deadline_ms != 0
+                               ? now + request->deadline_ms
+                               : consume->wait_end_ms + DEADLINE_MARGIN_MS;
+    rk_arena_init(&consume->arena);
+    rk_broker_request_encode(&consume->bytes, request);
+    consume->node.key = rk_slice_of(&consume->number, sizeof(consume->number));
+    if (rk_buf_check(&consume->bytes) != RK_OK ||
+        rk_broker_request_decode(&consume->request, rk_buf_slice(&consume->bytes),
+                                 &consume->arena) != RK_OK ||
+        rk_map_insert(&topics->consumes, &consume->node) != RK_OK) {
+        consume->node.key = RK_SLICE_EMPTY;
+        consume_free(consume);
+        return NULL;
+    }
+    if (!RK_HAS(request, MAX)) consume->request.max = 1;
+    for (uint32_t i = 0; i < consume->request.topics.count; i++)
+        add_source(consume, consume->request.topics.items[i]);
+    return consume;
+}
+
+static bool intercept(void *state, uint64_t number, const struct rk_request *request)
+{
+    struct topics *topics = state;
+    struct rk_reply error;
+    if (request->op != RK_OP_QUEUE_CONSUME || request->topics.count == 0) return false;
+    if (request->client.size != 0 && request->seq == 0) {
+        rk_broker_error(&error, request->op, RK_EINVAL, "seq",
+                        "seq: required when client is set");
+        rk_broker_respond(topics->broker, number, &error);
+        return true;
+    }
+    struct consume *consume = consume_new(topics, number, request);
+    if (consume == NULL) {
+        rk_broker_error(&error, request->op, RK_ENOMEM, NULL, "out of memory");
+        rk_broker_respond(topics->broker, number, &error);
+        return true;
+    }
+    topics->started++;
+    consume->probes_open = consume->source_count;
+    for (uint32_t i = 0; i < consume->source_count; i++)
+        if (!watch(&consume->sources[i], 0)) break;
+    return true;
+}
+
+static void dropped(void *state, uint64_t number)
+{
+    struct topics *topics = state;
+    struct rk_reply taken = {0};
+    struct rk_map_node *node =
+        rk_map_find(&topics->consumes, rk_slice_of(&number, sizeof(number)));
+    if (node == NULL) return;
+    struct consume *consume = RK_CONTAINER(node, struct consume, node);
+    /* Without memory, the messages return when their visibility timeout expires. */
+    if (merge(&taken, consume) == RK_OK)
+        rk_broker_return(topics->broker, taken.messages, taken.message_count);
+    consume_free(consume);
+}
+
+static void report(void *state, rk_broker_emit emit, void *context)
+{
+    const struct topics *topics = state;
+    emit(context, &(struct rk_broker_sample){.name = "rukun_multi_topic_consumes",
+                                             .value = topics->consumes.count});
+    emit(context, &(struct rk_broker_sample){.name = "rukun_multi_topic_consumes_total",
+                                             .value = topics->started});
+}
+
+static enum rk_status open_module(void **state, struct rk_broker *broker)
+{
+    struct topics *topics = rk_calloc(1, sizeof(*topics));
+    if (topics == NULL) return RK_ENOMEM;
+    topics->broker = broker;
+    rk_map_init(&topics->consumes);
+    *state = topics;
+    return RK_OK;
+}
+
+static void close_module(void *state)
+{
+    struct topics *topics = state;
+    struct rk_map_cursor cursor;
+    rk_map_each (node, &topics->consumes, &cursor)
+        consume_free(RK_CONTAINER(node, struct consume, node));
+    rk_map_fini(&topics->consumes);
+    rk_free(topics);
+}
+
+const struct rk_broker_module rk_multi_topic_module = {
+    .open = open_module,
+    .close = close_module,
+    .intercept = intercept,
+    .dropped = dropped,
+    .metrics = report,
+};

@@ -1,0 +1,110 @@
+/* internal.topic_usage: adds up the topics under a prefix, one page of names at a time. */
+#include "redis/queues/queues_internal.h"
+
+enum { PAGE_SIZE = 256 };
+
+/* In the call's arena. */
+struct usage {
+    struct rk_topic_stats stats;
+    uint64_t objects;
+    struct rk_reply failure;
+    bool has_more;
+    size_t after_size;
+    uint8_t after[RK_NAME_MAX + 32]; /* the name of dead letters can be longer */
+};
+
+static void page_ask(struct rk_ask *call);
+
+static void page_done(struct rk_ask *call)
+{
+    struct usage *usage = call->gathered;
+    struct rk_reply out = {
+        .ok = true, .count = usage->objects, .topic_stats = &usage->stats};
+    if (call->has_failed)
+        rk_ask_answer(call, &usage->failure);
+    else if (usage->has_more && !call->is_dropped)
+        page_ask(call);
+    else
+        rk_ask_answer(call, &out);
+}
+
+static void part_done(struct rk_ask *whole, struct rk_ask *part,
+                      const struct rk_reply *reply, bool is_last)
+{
+    struct usage *usage = whole->gathered;
+    (void)part;
+    if (reply->status == RK_OK) {
+        usage->objects += reply->count;
+        usage->stats.bytes += reply->topic_stats->bytes;
+    } else {
+        usage->failure = *reply;
+        usage->failure.field = RK_SLICE_EMPTY;
+        whole->has_failed = true;
+    }
+    if (is_last) page_done(whole);
+}
+
+static void topic_counted(struct rk_ask *part, const struct redisReply *reply)
+{
+    bool needs_listing;
+    if (!rk_script_ok(part, reply, &needs_listing)) return;
+    const struct rk_topic_stats stats = {.bytes = rk_answer_number(reply, 4)};
+    rk_ask_answer(part, &(struct rk_reply){.count = rk_answer_number(reply, 3),
+                                           .topic_stats = &stats});
+}
+
+static void topic_count(struct rk_ask *whole, struct rk_slice name)
+{
+    struct rk_args args;
+    struct rk_ask *part = rk_ask_part_new(whole, &whole->request, 0);
+    if (part == NULL) {
+        ((struct usage *)whole->gathered)->failure.status = RK_EBUSY;
+        whole->has_failed = true;
+    } else if (rk_topic_hold(part, name) == NULL) {
+        rk_ask_fail(part, RK_ENOMEM, NULL, "out of memory");
+    } else {
+        rk_args_begin(&args, part, "usage", 0);
+        rk_args_eval(&args, part, RK_SCRIPT_READ, NULL, topic_counted);
+    }
+}
+
+static void paged(struct rk_ask *call, const struct redisReply *reply)
+{
+    struct usage *usage = call->gathered;
+    if (reply->type != REDIS_REPLY_ARRAY) {
+        rk_ask_fail(call, RK_EIO, NULL, "cannot read the topic list from Redis");
+        return;
+    }
+    usage->has_more = reply->elements > PAGE_SIZE;
+    call->open_parts++; /* so that no part is the last one before all have started */
+    for (size_t i = 0; i < reply->elements && i < PAGE_SIZE && !call->has_failed; i++) {
+        struct rk_slice name = rk_answer_text(reply->element[i]);
+        if (name.size == 0 || name.size > sizeof(usage->after)) continue;
+        memcpy(usage->after, name.data, name.size);
+        usage->after_size = name.size;
+        if (rk_slice_has_prefix(rk_topic_base(name), call->request.prefix))
+            topic_count(call, name);
+    }
+    if (--call->open_parts == 0) page_done(call);
+}
+
+static void page_ask(struct rk_ask *call)
+{
+    struct rk_store *store = call->store;
+    const struct usage *usage = call->gathered;
+    rk_arena_reset(&store->args);
+    const struct rk_slice args[] = {RK_SLICE_LITERAL("page"), call->request.prefix,
+                                    rk_slice_of(usage->after, usage->after_size),
+                                    rk_store_text(store, PAGE_SIZE)};
+    rk_ask_eval(call, RK_SCRIPT_TOPICS, store->queues->topics_keys, 3, args, 4, paged);
+}
+
+void rk_usage_start(struct rk_ask *call)
+{
+    call->gathered = rk_arena_calloc(&call->arena, 1, sizeof(struct usage));
+    call->part_done = part_done;
+    if (call->gathered == NULL)
+        rk_ask_fail(call, RK_ENOMEM, NULL, "out of memory");
+    else
+        page_ask(call);
+}

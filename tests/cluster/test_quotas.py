@@ -1,0 +1,216 @@
+"""Quotas on every engine."""
+
+import pytest
+
+from rukun_cluster import RpcError, wait_until
+from test_api_calls import unique
+
+
+@pytest.fixture
+def rpc(cluster):
+    with cluster["n1"].connect() as connection:
+        yield connection
+
+
+def new_quota(rpc, **limits):
+    prefix = unique("team") + "/"
+    rpc.call("quota.set", prefix=prefix, **limits)
+    return prefix
+
+
+def usage(rpc, prefix):
+    line = rpc.call("quota.list", prefix=prefix, limit=1)["quotas"][0]
+    return line["objects"], line["bytes"]
+
+
+def wait_for_objects(rpc, prefix, count):
+    wait_until(lambda: usage(rpc, prefix)[0] == count, what=f"{count} objects under {prefix}")
+
+
+def rejection(rpc, operation, **fields):
+    with pytest.raises(RpcError) as caught:
+        rpc.call(operation, **fields)
+    assert (caught.value.code, caught.value.problem["outcome"]) == ("full", "not_done")
+    return caught.value.problem["detail"]
+
+
+def accepted(rpc, number):
+    try:
+        rpc.wait(number)
+    except RpcError as error:
+        assert error.code == "full", error
+        return False
+    return True
+
+
+def test_set_list_and_delete(rpc):
+    root = unique("list")
+    for name in "cab":
+        rpc.call("quota.set", prefix=root + name, bytes_max=5, objects_max=7)
+    rpc.call("quota.set", prefix=root + "a", objects_max=1)
+    page = rpc.call("quota.list", prefix=root, limit=2)
+    assert [(one["prefix"], one["bytes_max"], one["objects_max"]) for one in page["quotas"]] == [
+        (root + "a", 0, 1), (root + "b", 5, 7)]
+    assert len(rpc.call("quota.list", prefix=root, after=page["after"])["quotas"]) == 1
+    assert "0 of 5 bytes" in rejection(rpc, "queue.publish", topic=root + "b", data=1)
+    assert [rpc.call("quota.delete", prefix=root + "b")["deleted"] for _ in "12"] == [True, False]
+    rpc.call("queue.publish", topic=root + "b", data=1)
+
+
+def test_usage_covers_everything_under_the_prefix(rpc):
+    prefix = unique("all") + "/"
+    topic = prefix + "jobs"
+    rpc.call("queue.configure", topic=topic, keep_ms=600000)
+    rpc.call("queue.publish", topic=topic, messages=[{"data": "x" * 1000}] * 3)
+    rpc.call("cache.put", key=prefix + "key", value=1)
+    rpc.call("cache.put", cache=prefix[:-1], key="{a:b}", value=1)
+    rpc.call("cache.put", cache=prefix + "cache", key="key", value=1)
+    rpc.call("lock.acquire", resource=prefix + "lock", owner="o")
+    rpc.call("cache.put", cache="other", key=prefix + "key", value=1)
+    rpc.call("queue.publish", topic=prefix[:-1], data=1)
+    rpc.call("quota.set", prefix=prefix)
+    wait_for_objects(rpc, prefix, 7)
+    assert 3000 < usage(rpc, prefix)[1] < 8000
+
+    done, dead = rpc.call("queue.consume", topic=topic, max=2)["messages"]
+    rpc.call("queue.ack", id=done["id"], value="r" * 20000)
+    rpc.call("queue.nack", id=dead["id"], dead=True)
+    wait_for_objects(rpc, prefix, 8)  # one message less, and two job records
+    assert usage(rpc, prefix)[1] > 22000
+
+    rpc.call("queue.drop", topic=topic)
+    rpc.call("cache.delete", key=prefix + "key")
+    for cache in (prefix[:-1], prefix + "cache"):
+        rpc.call("cache.drop", cache=cache)
+    rpc.call("lock.release", resource=prefix + "lock", owner="o")
+    wait_until(lambda: usage(rpc, prefix) == (0, 0))
+
+
+def test_a_full_quota_rejects_only_what_adds_data(cluster, rpc):
+    prefix = new_quota(rpc, objects_max=5)
+    topic, lock = prefix + "jobs", {"resource": prefix + "lock", "owner": "o"}
+    retried = {"topic": topic, "data": 1, "client": unique("client"), "seq": 1}
+    first = rpc.call("queue.publish", **retried)["id"]
+    rpc.call("queue.publish", topic=topic, data=2)
+    rpc.call("cache.put", key=prefix + "key", value="old")
+    rpc.call("cache.add", key=prefix + "counter", delta=1)
+    rpc.call("lock.acquire", reentrant=True, **lock)
+    for node in cluster:
+        with node.connect() as other:
+            assert f'quota "{prefix}" exceeded: 5 of 5 objects' in rejection(
+                other, "queue.publish", topic=topic, data=3)
+            assert other.call("queue.publish", **retried)["id"] == first
+    rejection(rpc, "cache.put", key=prefix + "new", value=1)
+    rejection(rpc, "cache.add", cache=prefix + "c", key="new", delta=1)
+    rejection(rpc, "lock.acquire", resources=[{"resource": "free"}, {"resource": prefix}], owner="o")
+    assert f'rukun_quota_rejected_total{{prefix="{prefix}"}} 4' in (
+        cluster["n1"].get("/metrics").body.decode())
+
+    rpc.call("queue.publish", topic=unique("elsewhere"), data=1)
+    rpc.call("cache.put", key=prefix + "key", value="a longer value than before")
+    assert rpc.call("cache.add", key=prefix + "counter", delta=1)["value"] == 2
+    rpc.call("lock.acquire", reentrant=True, **lock)
+    rpc.call("queue.ack", id=rpc.call("queue.consume", topic=topic)["id"])
+    rpc.call("queue.publish", topic=topic, data=3)
+    rejection(rpc, "queue.publish", topic=topic, data=4)
+    rpc.call("quota.set", prefix=prefix, objects_max=6)
+    rpc.call("queue.publish", topic=topic, data=4)
+
+
+def test_nested_quotas_all_apply(rpc):
+    outer = new_quota(rpc, objects_max=3)
+    rpc.call("quota.set", prefix=outer + "a", objects_max=1)
+    rpc.call("quota.set", prefix=outer + "b", bytes_max=3000)
+    rpc.call("queue.publish", topic=outer + "a", data=1)
+    assert f'"{outer}a"' in rejection(rpc, "queue.publish", topic=outer + "a2", data=1)
+    rpc.call("cache.put", key=outer + "b", value="x" * 2000)
+    assert "of 3000 bytes" in rejection(rpc, "cache.put", key=outer + "b", value="x" * 4000)
+    rpc.call("queue.publish", topic=outer + "c", data=1)
+    assert f'"{outer}"' in rejection(rpc, "queue.publish", topic=outer + "b", data=1)
+
+
+def test_one_node_fills_a_quota_exactly_and_in_order(rpc):
+    prefix = new_quota(rpc, objects_max=200)
+    # With Redis, the publishes that race to create a topic can overtake each other.
+    rpc.call("queue.publish", topic=prefix + "t", data=None)
+    rpc.call("queue.purge", topic=prefix + "t")
+    sent = [rpc.send("queue.publish", topic=prefix + "t", data=number) for number in range(600)]
+    assert [accepted(rpc, number) for number in sent] == [True] * 200 + [False] * 400
+    messages = rpc.call("queue.consume", topic=prefix + "t", max=1000)["messages"]
+    assert [one["message"] for one in messages] == list(range(200))
+
+
+def test_pipelined_producers_stay_within_the_allowance(cluster, rpc):
+    limit = 320_000
+    prefix = new_quota(rpc, bytes_max=limit)
+    connections = [node.connect() for node in cluster]
+    for connection in connections:
+        assert usage(connection, prefix) == (0, 0)
+    sent = [(connection, connection.send("queue.publish", topic=f"{prefix}{number % 5}",
+                                         data="x" * 1000))
+            for number in range(300) for connection in connections]
+    assert not all([accepted(connection, number) for connection, number in sent])
+    assert limit - 1500 < usage(rpc, prefix)[1] <= limit + 2 * limit // 16
+    for connection in connections:
+        connection.close()
+
+
+def test_a_redrive_moves_usage_to_its_destination(rpc):
+    tag = f"{{{unique('tag')}}}"
+    source, to = new_quota(rpc, objects_max=2), new_quota(rpc, objects_max=1)
+    rpc.call("queue.publish", topic=source + tag, messages=[{"data": 1}] * 2)
+    for message in rpc.call("queue.consume", topic=source + tag, max=2)["messages"]:
+        rpc.call("queue.nack", id=message["id"], dead=True)
+    wait_for_objects(rpc, source, 2)
+    assert rpc.call("queue.redrive", topic=source + tag, to=to + tag, limit=1)["count"] == 1
+    rejection(rpc, "queue.redrive", topic=source + tag, to=to + tag)
+    assert rpc.call("queue.redrive", topic=source + tag, to=source + tag)["count"] == 1
+    wait_for_objects(rpc, source, 1)
+    wait_for_objects(rpc, to, 1)
+
+
+def test_schedules_wait_for_free_space(cluster, rpc):
+    prefix = new_quota(rpc, objects_max=1)
+    name, topic = unique("schedule"), prefix + "t"
+    rejected = "rukun_quota_rejected_total"
+    rpc.call("queue.publish", topic=topic, data="first")
+    before = sum(node.metric(rejected) for node in cluster)
+    rpc.call("schedule.set", name=name, every_ms=100, topic=topic, data="fired")
+    wait_until(lambda: sum(node.metric(rejected) for node in cluster) > before)
+    rejection(rpc, "schedule.run", name=name)
+    assert rpc.call("queue.info", topic=topic)["ready"] == 1
+    rpc.call("queue.ack", id=rpc.call("queue.consume", topic=topic)["id"])
+    assert rpc.call("queue.consume", topic=topic, wait_ms=15000)["message"] == "fired"
+    rpc.call("schedule.delete", name=name)
+
+
+def test_the_leader_reports_usage_in_metrics(cluster, rpc):
+    prefix = new_quota(rpc, objects_max=9)
+    rpc.call("queue.publish", topic=prefix, data=1)
+    lines = {f'rukun_quota_objects{{prefix="{prefix}"}} 1',
+             f'rukun_quota_limit_objects{{prefix="{prefix}"}} 9'}
+    wait_until(lambda: lines <= set(cluster.leader().get("/metrics").body.decode().splitlines()))
+
+
+def test_the_relay_delivers_what_fits_and_the_rest_waits(rpc):
+    source, to = new_quota(rpc, objects_max=10), new_quota(rpc, objects_max=4)
+    rpc.call("queue.subscribe", topic=source + "t", to=to + "t")
+    rpc.call("queue.publish", topic=source + "t", messages=[{"data": n} for n in range(10)])
+    wait_for_objects(rpc, source, 6)
+    assert usage(rpc, to)[0] == 4
+    rejection(rpc, "queue.publish", topic=source + "t", messages=[{"data": 0}] * 5)
+    for number in range(10):
+        message = rpc.call("queue.consume", topic=to + "t", wait_ms=15000)
+        assert message["message"] == number
+        rpc.call("queue.ack", id=message["id"])
+        if number == 4:
+            rpc.call("quota.delete", prefix=to)
+
+
+def test_a_full_quota_does_not_block_moves_within_it(rpc):
+    prefix = new_quota(rpc, objects_max=3)
+    for name in "ab":
+        rpc.call("queue.subscribe", topic=prefix + "t", to=prefix + name)
+    rpc.call("queue.publish", topic=prefix + "t", messages=[{"data": 1}] * 3)
+    for name in "ab" * 3:
+        assert rpc.call("queue.consume", topic=prefix + name, wait_ms=15000)["message"] == 1
