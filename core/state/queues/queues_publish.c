@@ -238,6 +238,8 @@ enum rk_status rk_queue_accept(struct rk_machine *machine, struct rk_apply *appl
     const struct rk_request *request = apply->request;
     if (request->topic.size == 0) return rk_topic_refuse_unknown(apply->reply);
     struct target target = target_of(machine, request->topic);
+    /* Outboxes do not count here, or a topic could never receive its own entries. */
+    if (!target.is_fanout) target.source = NULL;
     uint32_t count = target.is_fanout ? rk_fanout_batch_count(target.source, request)
                                       : request->message_count;
     struct rk_watermark *watermark = NULL;

@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 
 #include <cmocka.h>
 
@@ -133,5 +134,34 @@ int queue_teardown(void **state)
     struct bench *bench = *state;
     bench_check_replay(bench);
     bench_free(bench);
+    return 0;
+}
+
+const struct rk_reply *q_json(struct bench *bench, enum rk_op op, const char *format, ...)
+{
+    char body[1024];
+    va_list arguments;
+    va_start(arguments, format);
+    int size = vsnprintf(body, sizeof(body), format, arguments);
+    va_end(arguments);
+    assert_in_range(size, 2, sizeof(body) - 1);
+    for (char *quote = body; (quote = strchr(quote, '\'')) != NULL;)
+        *quote = '"';
+    struct rk_arena arena;
+    struct rk_request request;
+    struct rk_api_error error;
+    rk_arena_init(&arena);
+    if (rk_request_from_json(&request, op, text_slice(body), &arena, &error) != RK_OK)
+        fail_msg("%s: %s: %s", body, error.field, error.text);
+    const struct rk_reply *reply = rk_op_info(op)->is_write ? bench_call(bench, &request)
+                                                            : bench_query(bench, &request);
+    rk_arena_fini(&arena);
+    return reply;
+}
+
+int newest_setup(void **state)
+{
+    *state = bench_new();
+    bench_raise(*state, RK_MACHINE_VERSION);
     return 0;
 }

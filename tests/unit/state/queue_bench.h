@@ -30,9 +30,16 @@ enum rk_status q_simple(struct bench *bench, enum rk_op op, const char *topic);
 struct rk_request q_configure_request(const char *topic);
 /* How many messages could be handed out. */
 uint64_t q_ready(struct bench *bench, const char *topic);
+/* A request as JSON with single quotes, made as by printf. */
+__attribute__((format(printf, 3, 4))) const struct rk_reply *
+q_json(struct bench *bench, enum rk_op op, const char *format, ...);
 
 int queue_setup(void **state);
 /* Replays the log and compares. */
 int queue_teardown(void **state);
 #define QUEUE_TEST(name) cmocka_unit_test_setup_teardown(name, queue_setup, queue_teardown)
+/* The same at the newest machine version. */
+int newest_setup(void **state);
+#define NEWEST_TEST(name)                                                                  \
+    cmocka_unit_test_setup_teardown(name, newest_setup, queue_teardown)
 #endif
