@@ -150,7 +150,11 @@ static bool take_request(struct world *world, struct rk_reader *in, struct rk_bu
     struct rk_api_error error;
     enum rk_op op = (enum rk_op)(fuzz_byte(in) % RK_OP_MAX);
     take_body(world, in, body);
-    return rk_op_info(op) != NULL &&
+    const struct rk_op_info *info = rk_op_info(op);
+    if (info != NULL && info->is_internal && !info->is_write) /* it has no JSON form */
+        return rk_request_decode(request, rk_buf_slice(body), arena) == RK_OK &&
+               request->op == op && rk_request_check(request, NULL) == RK_OK;
+    return info != NULL &&
            rk_request_from_json(request, op, rk_buf_slice(body), arena, &error) == RK_OK;
 }
 

@@ -76,6 +76,29 @@ struct cache_marks cache_marks_take(struct rk_machine *machine);
 void check_cache_marks(struct rk_machine *machine, struct cache_marks before,
                        enum rk_op op);
 
+/* --- queues.c */
+
+enum { METERS_MAX = 64 };
+
+/* What was delivered since limits last changed. Zeroed, it is empty. */
+struct delivery_watch {
+    const struct rk_topic *topic; /* of the consume that is being applied, or NULL */
+    uint64_t delivered;           /* its count before that consume */
+    struct meter {
+        uint64_t key; /* of a topic or tenant */
+        uint64_t due; /* GCRA's theoretical arrival time, in ms times the rate */
+    } meters[METERS_MAX];
+    uint32_t meter_count;
+};
+/* Before each entry, with its request. */
+void delivery_watch_begin(struct delivery_watch *watch, const struct rk_machine *machine,
+                          struct rk_slice encoded);
+/* Fails if the response to that entry exceeds a limit on delivery. */
+void check_deliveries(struct delivery_watch *watch, const struct rk_reply *reply,
+                      uint64_t now);
+/* Fails if the derived state of tenants or outboxes is wrong, or would stay forever. */
+void check_queues(const struct rk_machine *machine);
+
 /* --- allocations.c */
 
 /* Until the next call, fails when the memory in use rises by more than `limit` bytes above
@@ -86,7 +109,7 @@ void allocations_ignore(bool is_on);
 
 /* --- history.c */
 
-enum { FIRST_VERSION = 4 }; /* the oldest machine version that has every operation */
+enum { FIRST_VERSION = 4 }; /* the oldest machine version that a history starts with */
 
 struct settings {
     uint32_t version; /* the highest machine version to reach */

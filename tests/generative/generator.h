@@ -63,4 +63,6 @@ struct rk_slice recent_at(const struct recent *recent, uint64_t age);
 enum rk_op mix_next_operation(struct generator *generator);
 /* Mostly removes the fields for which the machine would reject the request at once. */
 void mix_make_plausible(struct generator *generator, struct rk_request *request);
+/* The part of it for the broker's operations. */
+void broker_make_plausible(struct generator *generator, struct rk_request *request);
 #endif

@@ -32,6 +32,7 @@ struct history {
     struct generator *generator;
     struct rk_machine *primary, *replica;
     struct store store;
+    struct delivery_watch deliveries;
     uint64_t index, now, work;
     uint32_t pace_ms;      /* the most time between two requests */
     bool is_deadlock_free; /* no wait of an older version is left */
@@ -102,7 +103,11 @@ static void on_reply(void *context, struct rk_slice client, uint64_t seq,
     digest_bytes(listener, rk_buf_slice(&encoded));
     size_t size = encoded.size;
     rk_buf_fini(&encoded);
-    if (listener->history != NULL) check_response(listener->history, reply, size);
+    struct history *history = listener->history;
+    if (history != NULL) {
+        check_response(history, reply, size);
+        check_deliveries(&history->deliveries, reply, history->now);
+    }
     allocations_ignore(false);
 }
 
@@ -198,6 +203,8 @@ static void check_state(struct history *history)
     struct rk_random *random = &history->random;
     if (state_hash(history->primary) != state_hash(history->replica))
         fail("the restored machine has another state");
+    check_queues(history->primary);
+    check_queues(history->replica);
     if (chance(random, 10))
         replace_replica(history, state_copy(history->replica));
     else if (chance(random, 90))
@@ -225,6 +232,7 @@ static void append(struct history *history, const struct rk_command *command)
         printf("entry %" PRIu64 " at %" PRIu64 ": %s\n", history->index, history->now,
                rk_op_info(rk_request_op(command->request))->name);
     struct cache_marks marks = cache_marks_take(primary);
+    delivery_watch_begin(&history->deliveries, primary, command->request);
     uint64_t digest = apply_to(history, primary, history->index, entry);
     check_cache_marks(primary, marks, rk_request_op(command->request));
     if (apply_to(history, history->replica, history->index, entry) != digest)
@@ -323,6 +331,14 @@ static bool is_local(enum rk_op op)
            op == RK_OP_QUEUE_TABLE || op == RK_OP_CACHE_STATS || op == RK_OP_CACHE_TOP;
 }
 
+/* A visibility timeout starts again in a restored machine. */
+static void forget_deadlines(struct rk_reply *reply)
+{
+    for (uint32_t i = 0; i < reply->message_count; i++)
+        if (rk_slice_is_equal(reply->messages[i].state, RK_SLICE_LITERAL("in_flight")))
+            reply->messages[i].due_at = 0;
+}
+
 static uint64_t read_from(struct history *history, struct rk_machine *machine,
                           const struct rk_request *request)
 {
@@ -331,8 +347,10 @@ static uint64_t read_from(struct history *history, struct rk_machine *machine,
     struct rk_buf packed;
     rk_arena_init(&arena);
     rk_buf_init(&packed);
-    if (rk_machine_query(machine, request, history->now, &arena, &reply) != RK_OK ||
-        rk_reply_to_msgpack(&packed, &reply, &arena) != RK_OK)
+    enum rk_status status =
+        rk_machine_query(machine, request, history->now, &arena, &reply);
+    forget_deadlines(&reply);
+    if (status != RK_OK || rk_reply_to_msgpack(&packed, &reply, &arena) != RK_OK)
         fail("%s fails", rk_op_info(request->op)->name);
     uint64_t digest = rk_hash(rk_buf_slice(&packed));
     if (machine == history->primary) check_response(history, &reply, packed.size);

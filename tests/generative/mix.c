@@ -106,6 +106,7 @@ void mix_make_plausible(struct generator *generator, struct rk_request *request)
 {
     const struct rk_machine *machine = generator->machine;
     if (chance(generator->random, 5)) return;
+    broker_make_plausible(generator, request);
     if (rk_session_find(machine, request->session) == NULL)
         UNSET(request, SESSION, session);
     if (request->session.size != 0) UNSET(request, LEASE_MS, lease_ms);
@@ -157,7 +158,7 @@ static void pick_operations(struct generator *generator)
                                          ? rk_op_info(RK_OP_LOCK_ACQUIRE)
                                          : NULL;
     while (focus == NULL || !is_drawn(generator->machine, focus) ||
-           focus->group == RK_GROUP_NONE)
+           focus->group == RK_GROUP_NONE || focus->is_internal)
         focus = rk_op_info((enum rk_op)below(random, RK_OP_MAX));
     for (uint32_t i = 0; i < RK_OP_MAX; i++) {
         const struct rk_op_info *op = rk_op_info((enum rk_op)i);
@@ -166,8 +167,11 @@ static void pick_operations(struct generator *generator)
         /* Most requests are of one area, and make or take what the others work on. */
         bool is_focus = op->area_size == focus->area_size &&
                         memcmp(op->name, focus->name, op->area_size) == 0;
-        if (op->op == RK_OP_QUEUE_CONFIGURE || op->op == RK_OP_QUEUE_ACK) weight += 2;
+        if (op->op == RK_OP_QUEUE_CONFIGURE || op->op == RK_OP_QUEUE_ACK ||
+            op->role == RK_ROLE_CREDENTIALS)
+            weight += 2;
         if (is_focus && op->is_write) weight *= 5;
+        if (op->op == RK_OP_DELIVER || op->op == RK_OP_OUTBOX_TRIM) weight *= 3;
         if (op->op == RK_OP_LOCK_ACQUIRE || op->op == RK_OP_QUEUE_PUBLISH ||
             op->op == RK_OP_QUEUE_CONSUME || op->op == RK_OP_CACHE_PUT)
             weight = !is_focus                        ? 10
@@ -223,6 +227,7 @@ struct generator *generator_new(struct rk_random *random, const struct rk_machin
     /* Fields that open up whole features. */
     static const uint8_t frequent[] = {RK_FIELD_WAIT_MS, RK_FIELD_LIMIT, RK_FIELD_MAX,
                                        RK_FIELD_KEEP_MS, RK_FIELD_VALUE, RK_FIELD_HEADERS};
+    generator->presence[RK_FIELD_TENANT] = (uint8_t)ONE_OF(random, 0, 50, 90);
     for (size_t i = 0; i < sizeof(frequent); i++)
         generator->presence[frequent[i]] = (uint8_t)ONE_OF(random, 10, 50, 50, 95);
 

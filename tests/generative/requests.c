@@ -129,6 +129,7 @@ static struct rk_slice draw_text(struct generator *generator,
     case RK_FIELD_PEER:
     case RK_FIELD_HTTP:
     case RK_FIELD_RPC: return copy(generator, "localhost:1");
+    case RK_FIELD_TENANT: count = 4; break;
     case RK_FIELD_KEY:
     case RK_FIELD_PUBLISH_ID:
     case RK_FIELD_UNIQUE_KEY: count *= ONE_OF(random, 2, 30); break;
@@ -248,6 +249,8 @@ static bool is_given(struct generator *generator, const struct rk_field_rule *ru
 {
     uint32_t percent = generator->presence[rule->field];
     if ((rule->flags & RK_RULE_REQUIRED) != 0) return true;
+    if (rule->version > rk_machine_version(generator->machine) && !rule->is_zero_new)
+        return false;
     if (generator->salt % 2 == 0 || chance(generator->random, 5))
         return chance(generator->random, percent);
     return rk_hash_mix(generator->subject ^ generator->salt, rule->field) % 100 < percent;
@@ -280,16 +283,16 @@ static void draw_field(struct generator *generator, struct rk_request *request,
 }
 
 static void draw_messages(struct generator *generator, struct rk_request *request,
-                          uint32_t count)
+                          struct rk_rules rules, uint32_t count)
 {
     request->message_count = count;
     request->messages =
         must(rk_arena_calloc(&generator->arena, count, sizeof(*request->messages)));
     for (uint32_t i = 0; i < count; i++)
-        for (uint32_t j = 0; j < rk_rules_message.count; j++)
-            if (is_given(generator, &rk_rules_message.rules[j]))
-                draw_field(generator, request, &rk_rules_message.rules[j],
-                           &request->messages[i], count - i);
+        for (uint32_t j = 0; j < rules.count; j++)
+            if (is_given(generator, &rules.rules[j]))
+                draw_field(generator, request, &rules.rules[j], &request->messages[i],
+                           count - i);
 }
 
 /* Consecutive names, because a lock must not be named twice. */
@@ -316,18 +319,22 @@ static void draw_fields(struct generator *generator, struct rk_request *request)
 {
     const struct rk_op_info *op = rk_op_info(request->op);
     uint32_t form = chance(generator->random, 25 + generator->bulk_percent / 2), forms = 0;
+    if (request->op == RK_OP_QUEUE_CONSUME) form = 0; /* the broker resolves `topics` */
+    if (request->op == RK_OP_SCHEDULE_SET)
+        draw_messages(generator, request, rk_rules_message, 1);
     for (uint32_t i = 0; i < op->rule_count; i++) {
         const struct rk_field_rule *rule = &op->rules[i];
         uint8_t kind = rk_field_info(rule->field)->kind;
         bool is_form = (rule->flags & RK_RULE_ONE_OF) != 0; /* the single one comes first */
         if (is_form ? forms++ != form : !is_given(generator, rule)) continue;
-        if (is_form) request->is_bulk = form == 1;
+        if (is_form) request->is_bulk = form == 1 && request->op != RK_OP_SCHEDULE_SET;
         if (rk_field_owner(rule->field) == RK_OWNER_MESSAGE) {
-            if (is_form) draw_messages(generator, request, 1);
+            if (is_form) draw_messages(generator, request, rk_rules_message, 1);
             continue;
         }
         if (kind == RK_KIND_MESSAGES)
-            draw_messages(generator, request, draw_count(generator, rule));
+            draw_messages(generator, request, rk_item_rules(rule),
+                          draw_count(generator, rule));
         else if (kind == RK_KIND_RESOURCES)
             draw_resources(generator, request, draw_count(generator, rule));
         else
@@ -348,6 +355,7 @@ struct rk_slice generator_draw(struct generator *generator, struct rk_request *o
         mix_make_plausible(generator, out);
         if (rk_request_check(out, NULL) != RK_OK)
             continue; /* fields that exclude each other */
+        if (rk_request_version(out) > rk_machine_version(generator->machine)) continue;
         if (op == RK_OP_LOCK_ACQUIRE &&
             chance(generator->random, generator->presence[RK_FIELD_NUMBER] / 2)) {
             out->number = 1 + below(generator->random, 2); /* the scope of a token */

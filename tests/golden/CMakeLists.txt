@@ -2,7 +2,7 @@
 if(NOT RK_TESTS)
     return()
 endif()
-add_executable(golden_record record.c golden.c node.c shapes.c workload.c)
+add_executable(golden_record record.c broker.c golden.c node.c shapes.c workload.c)
 target_link_libraries(golden_record PRIVATE rk_flags rk_host_cluster rk_state)
 # A history of today's programs can be recorded, with all that they write.
 add_test(NAME golden_record

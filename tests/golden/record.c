@@ -13,7 +13,7 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-enum { ENTRIES = 1600, SNAPSHOT_AT = 1000 };
+enum { ENTRIES = 1600, ENTRIES_MAX = 8 * ENTRIES, SNAPSHOT_AT = 1000 };
 
 static const char *folder;
 static struct rk_buf expected;
@@ -130,8 +130,12 @@ static void record_group(uint32_t group)
     workload->entry = on_entry;
     workload->context = recording;
     workload_open(workload, group, 1 + group);
-    while (recording->count < ENTRIES)
-        workload_step(workload);
+    /* The history goes on while it lacks a rare case. */
+    for (uint64_t end = ENTRIES; end <= ENTRIES_MAX; end += ENTRIES / 2) {
+        while (recording->count < end)
+            workload_step(workload);
+        if (recording->has_snapshot && workload_gaps(workload) == 0) break;
+    }
     rk_buf_printf(&expected, "hash %u %" PRIu64 " %016" PRIx64 "\n", group, workload->index,
                   hash_of(workload->machine));
     if (!recording->has_snapshot) die("no moment for the snapshot", RK_EINVAL);

@@ -44,6 +44,27 @@ static const struct workload_shape zero_shapes[] = {
                          "\"" HASH "\"}"},
     {RK_OP_TOKEN_ROTATE, "{\"name\":\"tok$n\",\"ttl_ms\":$N,\"hash\":\"" HASH "\"}"},
     {RK_OP_TOKEN_REVOKE, "{\"name\":\"tok$n\"}"},
+    {RK_OP_SCHEDULE_SET,
+     "{\"name\":\"s$n\",\"cron\":\"$n * * * "
+     "*\",\"timezone\":\"Europe/Berlin\",\"topic\":\"$t\","
+     "\"data\":$N,\"headers\":{\"a\":\"b\"},\"missed\":\"all\",\"overlap\":\"skip\"}"},
+    {RK_OP_SCHEDULE_SET, "{\"name\":\"s$n\",\"every_ms\":$N,\"topic\":\"$t\",\"data\":$n,"
+                         "\"priority\":$n,\"group\":\"g\",\"tenant\":\"a\",\"ttl_ms\":$N}"},
+    {RK_OP_SCHEDULE_PAUSE, "{\"name\":\"s$n\"}"},
+    {RK_OP_SCHEDULE_RESUME, "{\"name\":\"s$n\"}"},
+    {RK_OP_SCHEDULE_DELETE, "{\"name\":\"s$n\"}"},
+    {RK_OP_SCHEDULE_ADVANCE, NULL},
+    {RK_OP_QUEUE_SUBSCRIBE, "{\"topic\":\"$t\",\"to\":\"$t\"}"},
+    {RK_OP_QUEUE_SUBSCRIBE, "{\"topic\":\"$t\",\"to\":\"$t\",\"filter\":{\"a\":[\"b$n\"],"
+                            "\"c\":{\"exists\":false}}}"},
+    {RK_OP_QUEUE_UNSUBSCRIBE, "{\"topic\":\"$t\",\"to\":\"$t\"}"},
+    {RK_OP_ROUTES_CHANGE, NULL},
+    {RK_OP_ROUTES_CHANGE, NULL},
+    {RK_OP_ROUTES_FORGET, NULL},
+    {RK_OP_BACKUP_HOLD, NULL},
+    {RK_OP_BACKUP_HOLD, NULL},
+    {RK_OP_QUOTA_SET, "{\"prefix\":\"t$n\",\"bytes_max\":$N,\"objects_max\":$n}"},
+    {RK_OP_QUOTA_DELETE, "{\"prefix\":\"t$n\"}"},
     {RK_OP_CLUSTER_ADD, "{\"name\":\"n$n\",\"peer\":\"127.0.0.1:$N\",\"http\":"
                         "\"127.0.0.1:$N\",\"rpc\":\"127.0.0.1:$N\"}"},
     {RK_OP_CLUSTER_PROMOTE, "{\"name\":\"n$n\"}"},
@@ -108,6 +129,18 @@ static const struct workload_shape data_shapes[] = {
     {RK_OP_QUEUE_REDRIVE, "{\"topic\":\"$t\",\"to\":\"$t\",\"limit\":$n}"},
     {RK_OP_QUEUE_REDRIVE, "{\"topic\":\"$t\"}"},
     {RK_OP_QUEUE_REDRIVE, "{\"topic\":\"$t\",\"ids\":[\"$m\",\"$d\",\"$m\"]}"},
+    {RK_OP_QUEUE_PUBLISH,
+     "{\"topic\":\"$t\",\"messages\":[{\"data\":1,\"tenant\":\"a\"},"
+     "{\"data\":2,\"tenant\":\"a\"},{\"data\":3,\"tenant\":\"b$n\"}]}"},
+    {RK_OP_QUEUE_CONFIGURE, "{\"topic\":\"t2\",\"in_flight_max\":1$n,\"rate_max\":$n,"
+                            "\"tenant_in_flight_max\":$n,\"tenant_rate_max\":1,"
+                            "\"deliveries_max\":0,\"dead_topic\":\"t1\"}"},
+    {RK_OP_QUEUE_CONSUME, "{\"topics\":[\"$t\",\"u\"],\"order\":\"round_robin\"}"},
+    {RK_OP_QUEUE_ACK, "{\"id\":\"$d\",\"publish\":[{\"topic\":\"u\",\"data\":$n,"
+                      "\"publish_id\":\"p$n\",\"delay_ms\":$N}]}"},
+    {RK_OP_ROUTES, NULL},
+    {RK_OP_OUTBOX_TRIM, NULL},
+    {RK_OP_DELIVER, NULL},
     {RK_OP_CACHE_PUT, "{\"key\":\"$k\",\"value\":$N}"},
     {RK_OP_CACHE_PUT, "{\"key\":\"$k\",\"value\":\"a value of some length: $N\","
                       "\"cache\":\"$c\",\"ttl_ms\":$N,\"soft_ttl_ms\":$n}"},

@@ -284,8 +284,13 @@ static void from_table(struct workload *workload)
          shape->op == RK_OP_CACHE_DROP || shape->op == RK_OP_LOCK_BREAK) &&
         below(workload, 3) != 0)
         return;
-    struct rk_buf json;
     struct rk_request request;
+    if (shape->json == NULL) {
+        workload_broker_request(&request, workload, shape->op);
+        ask(workload, &request);
+        return;
+    }
+    struct rk_buf json;
     struct rk_api_error error = {0};
     rk_buf_init(&json);
     struct rk_slice body = expand(workload, &json, shape->json);
@@ -578,14 +583,11 @@ static bool is_of_zero(const struct rk_op_info *info)
 
 static bool is_of_group(const struct workload *workload, uint32_t kind)
 {
-    static const uint8_t zero_kinds[] = {
-        RK_OBJECT_SESSION, RK_OBJECT_LOCK, RK_OBJECT_GRANT, RK_OBJECT_WAIT,
-        RK_OBJECT_TOKEN,   RK_OBJECT_ROLE, RK_OBJECT_NOTE};
     if (workload->machine->classes[kind] == NULL) return false;
     if (kind == RK_OBJECT_SWEEP) return false; /* of more entries than a history here has */
     if (kind == RK_OBJECT_JOB_DROP) return false; /* likewise, of more jobs */
     if (kind == RK_OBJECT_CLIENT || kind == RK_OBJECT_ANSWER) return true;
-    bool is_zero = memchr(zero_kinds, (int)kind, sizeof(zero_kinds)) != NULL;
+    bool is_zero = kind < RK_OBJECT_TOPIC || kind >= RK_OBJECT_TOKEN;
     return is_zero == (workload->group == 0);
 }
 

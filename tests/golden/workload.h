@@ -73,6 +73,10 @@ struct workload_shape {
 /* Those of group 0, or of data groups. */
 const struct workload_shape *workload_shapes(uint32_t group, size_t *count);
 
+/* A request for a shape without JSON: an internal operation of the broker. */
+void workload_broker_request(struct rk_request *out, struct workload *workload,
+                             enum rk_op op);
+
 void workload_open(struct workload *workload, uint32_t group, uint64_t seed);
 void workload_close(struct workload *workload);
 /* One moment: a request or what the leader does by itself; some entries. */

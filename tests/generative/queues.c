@@ -1,0 +1,183 @@
+/* Checks tenants, limits on delivery and outboxes against slow, obvious computations. */
+#include "generative.h"
+
+#include "base/hash.h"
+#include "state/outbox/outboxes.h"
+#include "state/queues/flow.h"
+
+enum { SCAN_MAX = 300 }; /* larger topics are too slow to check against every tenant */
+
+static const struct rk_message *message_at(const struct rk_list *link)
+{
+    return RK_CONTAINER_CONST(link, struct rk_message, topic_link);
+}
+
+static uint64_t count_in_flight(const struct rk_topic *topic, const struct rk_slice *tenant)
+{
+    uint64_t count = 0;
+    rk_list_each (link, &topic->messages)
+        count += message_at(link)->state == RK_MESSAGE_IN_FLIGHT &&
+                 (tenant == NULL ||
+                  rk_slice_is_equal(*tenant, rk_message_tenant(message_at(link))));
+    return count;
+}
+
+/* --- around each delivery */
+
+void delivery_watch_begin(struct delivery_watch *watch, const struct rk_machine *machine,
+                          struct rk_slice encoded)
+{
+    enum rk_op op = rk_request_op(encoded);
+    struct rk_request request;
+    struct rk_arena arena;
+    watch->topic = NULL;
+    if (op == RK_OP_QUEUE_CONFIGURE || op == RK_OP_QUEUE_DROP) watch->meter_count = 0;
+    if (op != RK_OP_QUEUE_CONSUME) return;
+    rk_arena_init(&arena);
+    if (rk_request_decode(&request, encoded, &arena) == RK_OK)
+        watch->topic = rk_topic_find(machine, request.topic);
+    if (watch->topic != NULL) watch->delivered = watch->topic->delivered;
+    rk_arena_fini(&arena);
+}
+
+/* GCRA, which is a different algorithm from the machine's. */
+static void check_rate(struct delivery_watch *watch, uint64_t key, uint64_t rate,
+                       uint64_t now)
+{
+    uint32_t at = 0;
+    while (at < watch->meter_count && watch->meters[at].key != key)
+        at++;
+    if (rate == 0 || at == METERS_MAX) return;
+    if (at == watch->meter_count)
+        watch->meters[watch->meter_count++] = (struct meter){key, 0};
+    uint64_t *due = &watch->meters[at].due;
+    *due = (*due > now * rate ? *due : now * rate) + 1000;
+    if (*due > (now + 1000) * rate) fail("deliveries exceed a rate limit");
+}
+
+void check_deliveries(struct delivery_watch *watch, const struct rk_reply *reply,
+                      uint64_t now)
+{
+    const struct rk_topic *topic = watch->topic;
+    if (topic == NULL || topic->delivered == watch->delivered) return; /* a retry */
+    const struct rk_flow_limits limits = rk_flow_limits_of(topic);
+    if (limits.in_flight_max != 0 && count_in_flight(topic, NULL) > limits.in_flight_max)
+        fail("a consume exceeds in_flight_max");
+    for (uint32_t i = 0; i < reply->message_count; i++) {
+        const struct rk_slice *tenant = &reply->messages[i].tenant;
+        check_rate(watch, topic->object.id, limits.rate_max, now);
+        check_rate(watch, rk_hash_seeded(*tenant, topic->object.id), limits.tenant_rate_max,
+                   now);
+        if (limits.tenant_in_flight_max != 0 && topic->message_count <= SCAN_MAX &&
+            count_in_flight(topic, tenant) > limits.tenant_in_flight_max)
+            fail("a consume exceeds tenant_in_flight_max");
+    }
+}
+
+/* --- the whole state */
+
+static bool is_deliverable(const struct rk_message *message, const struct rk_tenant *tenant)
+{
+    const struct rk_flow_limits *limits = &tenant->flow->limits;
+    if (message->state != RK_MESSAGE_READY ||
+        (message->group != NULL && message->group->messages.next != &message->group_link))
+        return false;
+    if (limits->tenant_rate_max != 0 && tenant->is_throttled) return false;
+    return limits->tenant_in_flight_max == 0 ||
+           count_in_flight(message->topic, &tenant->node.key) <
+               limits->tenant_in_flight_max;
+}
+
+/* The next message has the highest priority, and then the tenant that waited longest. */
+static void check_next(const struct rk_topic *topic, uint64_t now)
+{
+    const struct rk_message *next = NULL;
+    uint64_t next_turn = 0;
+    rk_list_each (link, &topic->messages) {
+        const struct rk_message *message = message_at(link);
+        const struct rk_tenant *tenant = rk_tenant_find(topic, rk_message_tenant(message));
+        if (tenant == NULL) fail("a message has no tenant");
+        uint64_t turn = tenant->turns[message->priority];
+        if (next != NULL &&
+            (message->priority != next->priority ? message->priority < next->priority
+                                                 : turn >= next_turn))
+            continue;
+        if (!is_deliverable(message, tenant)) continue;
+        next = message;
+        next_turn = turn;
+    }
+    if (next != rk_message_first_ready(topic)) fail("the wrong tenant is next");
+    uint64_t in_flight_max = topic->flow->limits.in_flight_max;
+    bool is_blocked = next == NULL || topic->is_paused ||
+                      (in_flight_max != 0 && count_in_flight(topic, NULL) >= in_flight_max);
+    bool is_offered = rk_topic_deliverable(topic, now) != 0;
+    if (is_blocked && is_offered) fail("a topic offers messages that it cannot deliver");
+    if (!is_blocked && !is_offered && !rk_timer_is_armed(&topic->flow->object))
+        fail("a topic holds back messages, and no timer will wake its consumers");
+}
+
+static void check_tenants(const struct rk_topic *topic)
+{
+    uint64_t count = 0, bytes = 0, active = 0;
+    rk_list_each (link, &topic->flow->tenants) {
+        struct rk_tenant *tenant = RK_CONTAINER(link, struct rk_tenant, link);
+        rk_tenant_refresh(tenant);
+        uint64_t own = rk_tenant_message_count(tenant);
+        count += own;
+        bytes += tenant->bytes;
+        active += own != 0 && tenant->node.key.size != 0;
+        if (rk_timer_is_armed(&tenant->object)) continue;
+        if (tenant->is_throttled) fail("a tenant is throttled forever");
+        if (own == 0 && rk_list_is_empty(&topic->purged))
+            fail("an empty tenant stays forever");
+    }
+    if (count != topic->message_count || bytes != topic->bytes ||
+        active != topic->flow->active_count)
+        fail("the tenants do not add up to their topic");
+    if (topic->flow->named_count == 0 && !rk_flow_has_limits(topic))
+        fail("a topic without tenants and limits still pays for them");
+}
+
+static uint64_t check_source(const struct rk_machine *machine,
+                             const struct rk_source *source)
+{
+    uint64_t count = 0, bytes = 0;
+    struct rk_name_node *node = rk_names_first(&source->outboxes);
+    for (; node != NULL;
+         node = rk_names_next(&source->outboxes, RK_SLICE_EMPTY, node->name)) {
+        uint64_t seq = 0;
+        rk_list_each (link, &RK_CONTAINER(node, struct rk_outbox, name_node)->entries) {
+            const struct rk_outbox_entry *entry =
+                RK_CONTAINER(link, struct rk_outbox_entry, link);
+            if (entry->seq <= seq || entry->seq > source->seq)
+                fail("an outbox is out of order");
+            seq = entry->seq;
+            count++;
+            bytes += entry->body.cost;
+        }
+        if (seq == 0) fail("an empty outbox stays");
+    }
+    if (count != source->entry_count || bytes != source->bytes)
+        fail("the outboxes do not add up to their topic");
+    if (rk_source_is_used(source) ? rk_topic_find(machine, source->name_node.name) == NULL
+                                  : !rk_timer_is_armed(&source->object))
+        fail("routes or outboxes outlive their topic");
+    return count;
+}
+
+void check_queues(const struct rk_machine *machine)
+{
+    uint64_t entry_count = 0;
+    rk_list_each (link, &machine->objects) {
+        const struct rk_object *object = RK_CONTAINER(link, struct rk_object, link);
+        if (object->kind == RK_OBJECT_SOURCE)
+            entry_count += check_source(machine, (const void *)object);
+        if (object->kind != RK_OBJECT_FLOW) continue;
+        const struct rk_topic *topic =
+            RK_CONTAINER_CONST(object, struct rk_flow, object)->topic;
+        check_tenants(topic);
+        if (topic->message_count <= SCAN_MAX) check_next(topic, machine->time_ms);
+    }
+    if (entry_count != machine->outboxes->entry_count)
+        fail("the total of outboxes is wrong");
+}

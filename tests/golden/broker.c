@@ -1,0 +1,85 @@
+/* The broker's internal requests, which have no JSON form. */
+#include "workload.h"
+
+#include "api/outbox.h"
+#include "api/table.h"
+#include "base/assert.h"
+#include "state/routes.h"
+#include "state/schedules/schedules_internal.h"
+
+static void put_routes(struct rk_buf *out, struct rk_random *random)
+{
+    struct rk_slice value = RK_SLICE_LITERAL("b");
+    struct rk_condition condition = {
+        RK_SLICE_LITERAL("a"),
+        (uint8_t)rk_random_below(random, RK_CONDITION_ABSENT + 1),
+        {&value, 1}};
+    struct rk_route items[] = {{RK_SLICE_LITERAL("v"), &condition, 1},
+                               {RK_SLICE_LITERAL("u"), NULL, 0}};
+    struct rk_routes routes = {.items = items,
+                               .count = (uint32_t)rk_random_below(random, 3)};
+    if (rk_random_below(random, 3) != 0) routes.dead_topic = RK_SLICE_LITERAL("u");
+    rk_routes_encode(out, &routes);
+}
+
+static void put_advances(struct rk_buf *out, const struct workload *workload)
+{
+    rk_list_each (link, &workload->machine->objects) {
+        const struct rk_object *object = RK_CONTAINER(link, struct rk_object, link);
+        if (object->kind != RK_OBJECT_SCHEDULE) continue;
+        const struct rk_schedule_timing *timing =
+            &RK_CONTAINER_CONST(object, struct rk_schedule_object, object)->schedule.timing;
+        const struct rk_schedule_advance item = {.id = timing->id,
+                                                 .revision = timing->revision,
+                                                 .next_at = workload->now + 60000,
+                                                 .fired = &workload->now,
+                                                 .fired_count = 1};
+        rk_schedule_advance_encode(out, &item);
+    }
+}
+
+/* Consecutive deliveries overlap, so that some messages are repeats. */
+static void put_deliveries(struct rk_request *out, struct workload *workload)
+{
+    out->message_count = 2;
+    out->messages = rk_arena_calloc(&workload->arena, 2, sizeof(*out->messages));
+    RK_ASSERT(out->messages != NULL);
+    out->is_bulk = true;
+    for (uint32_t i = 0; i < out->message_count; i++)
+        out->messages[i] = (struct rk_message_in){
+            .data = {RK_SLICE_LITERAL("8"), RK_ENCODING_JSON},
+            .origin = {.source = RK_SLICE_LITERAL("t0"),
+                       .stream = rk_machine_history(workload->machine),
+                       .seq = 1 + workload->index / 200 + i,
+                       .is_dead_letter = rk_random_below(&workload->random, 2) == 0}};
+}
+
+void workload_broker_request(struct rk_request *out, struct workload *workload,
+                             enum rk_op op)
+{
+    bool is_first_kind = rk_random_below(&workload->random, 2) == 0;
+    struct rk_routes_view routes;
+    struct rk_buf value;
+    rk_buf_init(&value);
+    rk_request_init(out, op);
+    out->topic = rk_slice_of(op == RK_OP_DELIVER && is_first_kind ? "t1" : "t2", 2);
+    out->to = RK_SLICE_LITERAL("u");
+    out->dead_topic = is_first_kind ? out->to : RK_SLICE_EMPTY;
+    out->number = workload->now * 1000;
+    out->ttl_ms = is_first_kind ? 60000 : 0;
+    out->if_absent = is_first_kind;
+    if (op == RK_OP_DELIVER) put_deliveries(out, workload);
+    if (op == RK_OP_ROUTES) put_routes(&value, &workload->random);
+    if (op == RK_OP_SCHEDULE_ADVANCE) put_advances(&value, workload);
+    if (op == RK_OP_BACKUP_HOLD) out->number = 1 + workload->index % 3;
+    if (op == RK_OP_ROUTES_FORGET &&
+        rk_machine_routes_find(workload->machine, out->topic, &routes))
+        out->number = routes.version;
+    out->value = (struct rk_value){rk_arena_copy(&workload->arena, rk_buf_slice(&value)),
+                                   RK_ENCODING_RAW};
+    rk_buf_fini(&value);
+    /* Of all these fields, only those of the operation are encoded. */
+    const struct rk_op_info *info = rk_op_info(op);
+    for (uint32_t i = 0; i < info->rule_count; i++)
+        rk_fields_add(out->given, info->rules[i].field);
+}
