@@ -198,7 +198,7 @@ step_engines() {
     export RUKUN_READS=1000
     local engine_suites=("${engine_suites[@]}" tests/cluster/test_{metrics,event_stream}.py
         tests/cluster/test_{rights,isolation,tokens_in_use}.py
-        tests/cluster/test_{openapi,trace,readable_messages}.py)
+        tests/cluster/test_{openapi,trace,readable_messages,fairness}.py)
     run_engine redis -m 'not slow' --deselect tests/cluster/test_api_errors.py \
         --deselect tests/cluster/test_client.py --deselect tests/bindings/test_python_cluster.py \
         --deselect tests/bindings/test_smoke.py::test_c_leaks_nothing

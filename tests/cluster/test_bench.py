@@ -35,3 +35,9 @@ def test_near_counts_hits_and_changes() -> None:
 def test_growth_has_each_kind_at_each_size() -> None:
     text = bench("growth", "--sizes", "100,1000", "--calls", "500")
     assert len(re.findall(r"^\| \w+ \|( [0-9.]+ us \|){2}$", text, re.MULTILINE)) == 4, text
+
+
+def test_tenants_has_a_row_for_each_count() -> None:
+    text = bench("tenants", "--tenants", "0,500", "--backlog", "1000", "--messages", "500",
+                 "--rounds", "1")
+    assert len(re.findall(r"^\| \d+ \|( [0-9.]+ us \|){2}$", text, re.MULTILINE)) == 2, text

@@ -12,7 +12,8 @@ import pytest
 
 from rukun_cluster import ROOT
 
-PAGES = ["concepts/locks", "concepts/queues", "concepts/caches", "clients/http"]
+PAGES = ["concepts/locks", "concepts/queues", "concepts/caches", "concepts/fairness",
+         "clients/http"]
 GENERATED = re.compile(r'"(?:id|message_id|session|fill_token|fence|version)":"?([\w-]+)'
                        r"|Rukun-Position: (\S+)")
 
