@@ -13,7 +13,7 @@ if(RK_PYTHON)
 endif()
 find_program(SWIG_PROGRAM NAMES swig4.0 swig REQUIRED)
 
-set(public_headers rukun.h rukun/async.h rukun/cache.h rukun/election.h rukun/lock.h rukun/near.h rukun/queue.h)
+set(public_headers rukun.h rukun/async.h rukun/cache.h rukun/election.h rukun/limit.h rukun/lock.h rukun/near.h rukun/queue.h)
 list(TRANSFORM public_headers PREPEND ${PROJECT_SOURCE_DIR}/clients/c/include/)
 
 # rk_binding(TARGET LANGUAGE OUTPUT-FOLDER swig options ...): _rukun.so in the folder.
@@ -69,7 +69,7 @@ set(lua_folder ${CMAKE_CURRENT_BINARY_DIR}/lua)
 rk_binding(rukun_lua lua ${lua_folder}/rukun)
 target_include_directories(rukun_lua PRIVATE ${RK_LUA_INCLUDE} ${LUA_INCLUDE_DIRS})
 rk_copied(rukun_lua lua/rukun ${lua_folder}/rukun
-    init.lua async.lua cache.lua calls.lua failures.lua
+    init.lua async.lua cache.lua calls.lua failures.lua jobs.lua
     json.lua msgpack.lua options.lua queue.lua resty.lua
     resty_calls.lua resty_leases.lua values.lua versions.lua)
 endif()

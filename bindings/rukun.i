@@ -41,6 +41,9 @@
 %ignore rukun_message;
 %ignore rukun_completions_next;
 %ignore rukun_member;
+%ignore rukun_list_opts;
+%ignore rukun_list_count;
+%ignore rukun_list_after;
 %ignore rukun_resource;
 %ignore rukun_header;
 %ignore rukun_follow_up;

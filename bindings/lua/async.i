@@ -26,12 +26,32 @@ static int ids_push(lua_State *L, const rukun_pending *ended)
     return 1;
 }
 
+static const struct option limit_options[] = {
+    OPTION(rukun_limit_opts, rate, UINT64),  OPTION(rukun_limit_opts, per_ms, UINT64),
+    OPTION(rukun_limit_opts, burst, UINT64), OPTION(rukun_limit_opts, cost, UINT64),
+    OPTION(rukun_limit_opts, wait_ms, WAIT), OPTION_END,
+};
+
+/* As the response of limit.take. */
+static int limit_push(lua_State *L, const rukun_limit_result *result)
+{
+    lua_createtable(L, 0, 3);
+    lua_pushboolean(L, result->allowed);
+    lua_setfield(L, -2, "allowed");
+    lua_pushinteger(L, (lua_Integer)result->remaining);
+    lua_setfield(L, -2, "remaining");
+    lua_pushinteger(L, (lua_Integer)result->retry_after_ms);
+    lua_setfield(L, -2, "retry_after_ms");
+    return 1;
+}
+
 static int outcome_push(lua_State *L, rukun_pending *ended)
 {
     rukun_error err;
     rukun_error_init(&err);
     rukun_status status = rukun_pending_result(ended, &err);
     if (status != RUKUN_OK) return error_push(L, status, &err);
+    if (rukun_pending_limit(ended) != NULL) return limit_push(L, rukun_pending_limit(ended));
     void *made = NULL;
     if ((made = rukun_pending_lock(ended)) != NULL)
         SWIG_NewPointerObj(L, made, SWIGTYPE_p_rukun_lock, 1);
@@ -76,3 +96,15 @@ static void completions_wait(rukun_completions *completions, int ms)
     (void)poll(&fd, 1, ms);
 }
 %}
+
+/* Lua cannot sleep, so librukun waits for a rate limiter. */
+OPTIONS_IN(rukun_limit_opts, limit_options)
+%typemap(in, numinputs=0) rukun_limit_result *result (rukun_limit_result temp) %{ $1 = &temp; %}
+%typemap(argout) rukun_limit_result *result %{
+    if (result == RUKUN_OK) SWIG_arg += limit_push(L, $1); %}
+rukun_status rukun_limit_take(rukun_client *client, const char *name,
+                              const rukun_limit_opts *opts, rukun_limit_result *result,
+                              rukun_error *err);
+rukun_status rukun_limit_take_start(rukun_pending **out, rukun_client *client,
+                                    const char *name, const rukun_limit_opts *opts,
+                                    rukun_completions *to, void *context, rukun_error *err);

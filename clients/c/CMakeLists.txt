@@ -12,8 +12,10 @@ set(client_sources
     src/keepalive.c src/latch.c src/learn.c src/leases.c src/link.c src/lookup.c src/lost.c
     src/mismatch.c src/near.c src/near_stream.c src/near_table.c src/options.c src/queue.c
     src/route.c src/send.c src/session.c src/settle.c src/told.c src/topology.c src/watch.c
-    src/lock/acquire.c src/lock/election.c src/lock/extend.c src/lock/lock.c
-    src/async/async.c src/async/completions.c)
+    src/jobs/limit.c src/jobs/list.c src/jobs/redrive.c src/jobs/request.c src/jobs/schedule.c
+    src/jobs/topic.c
+    src/lock/acquire.c src/lock/election.c src/lock/extend.c src/lock/holders.c src/lock/lock.c
+    src/async/async.c src/async/completions.c src/async/jobs.c)
 
 add_library(rukun_client_objects OBJECT ${client_sources})
 target_link_libraries(rukun_client_objects

@@ -29,9 +29,9 @@ local function flag(number, ...) if number == nil then return nil, ... end retur
 for name, shape in pairs {
     lock_acquire = same, lock_acquire_many = same, lock_release = done,
     queue_publish = first, queue_publish_many = same, queue_consume = same,
-    queue_ack = done, queue_fail = done, queue_extend = done,
+    queue_ack = done, queue_ack_publish = done, queue_fail = done, queue_extend = done,
     cache_put = same, cache_get = found, near_get = found, cache_delete = flag, cache_add = same,
-    call = same,
+    limit_take = same, call = same,
 } do
     local block, start = core[name], core[name .. "_start"]
     calls[name] = function(...)

@@ -15,9 +15,10 @@
 -- "held" and the like. Wrong arguments raise. Durations are seconds.
 
 local core = require "rukun.calls"
+local jobs = require "rukun.jobs"
 local json = require "rukun.json"
 local new_cache = require "rukun.cache"
-local new_queue = require "rukun.queue"
+local queues = require "rukun.queue"
 local values = require "rukun.values"
 local versions = require "rukun.versions"
 
@@ -257,8 +258,20 @@ end
 
 --- The queue of a topic. No I/O.
 function Client:queue(topic)
-    return new_queue(self, topic)
+    return queues.one(self, topic)
 end
+
+--- Up to 64 topics to consume together, with take, consume and run. No I/O.
+--- options.order: "strict" (the default; earlier topics first) or "round_robin".
+function Client:queues(topics, options)
+    options = values.check(options, values.set("order"))
+    return queues.several(self, values.topics(topics), options.order)
+end
+
+jobs.extend_client(Client, function(client, name, fields, wait_ms)
+    fields.wait_ms = wait_ms
+    return core.limit_take(client.handle, name, fields)
+end)
 
 --- The cache of that name; nil or "" is the default one. No I/O.
 --- options.near: keep copies of what is read in this process, which the nodes keep right: true,

@@ -56,6 +56,14 @@ function options.length(list, name)
     return count
 end
 
+--- A copy of a list of topics, which must not be empty.
+function options.topics(list)
+    local topics = {}
+    for i = 1, options.length(list, "topics") do topics[i] = list[i] end
+    if #topics == 0 then error("topics: the list is empty", 3) end
+    return topics
+end
+
 --- Refuses what can not be called.
 function options.callable(value, name, level)
     local meta = getmetatable(value)

@@ -1,16 +1,33 @@
--- Queues and jobs. Made by client:queue(topic).
+-- Queues and jobs. Made by client:queue(topic) and client:queues(topics).
 
 local core = require "rukun.calls"
 local failures = require "rukun.failures"
+local shared = require "rukun.jobs"
 local values = require "rukun.values"
 
 local VISIBILITY_DEFAULT_MS = 30000
 local VISIBILITY_CACHE_SECONDS = 10
-local REDRIVE_PAGE = 1000
+
+local function publish_options(given)
+    return {
+        publish_id = given.id,
+        group = given.group,
+        tenant = given.tenant,
+        delay_ms = values.milliseconds(given.delay, "delay", 2),
+        priority = given.priority,
+        ttl_ms = values.milliseconds(given.ttl, "ttl", 2),
+        headers = given.headers,
+        unique = given.unique,
+        unique_scope = given.unique_until,
+        deliver_at_ms = values.moment(given.deliver_at, "deliver_at", 2),
+        fence = values.number(given.fence, "fence", 2),
+        fence_name = given.fence_name,
+    }
+end
 
 -- jobs -----------------------------------------------------------------------------------
 
---- One delivery of a message: data, id, message_id, attempt, headers.
+--- One delivery of a message: data, id, message_id, attempt, headers, topic, tenant.
 ---
 ---     local job <close> = ...
 ---
@@ -20,11 +37,21 @@ local Job = {}
 Job.__index = Job
 Job.__name = "rukun.Job"
 
+local function follow_up(item)
+    return { item.topic, values.encode(item.data, item.raw), publish_options(item) }
+end
+
 --- The message is done: true, or nil, message, code (stale_delivery: it is not).
 --- result: what queue:job tells afterwards, where the topic is configured with keep_ms.
-function Job:ack(result)
+--- options.publish: a list of messages that are published if and only if the ack is accepted.
+--- Each has topic, data and the options of queue:publish, except a fence.
+function Job:ack(result, options)
     local ok, message, code, details
-    if result == nil then
+    local follow_ups = shared.follow_ups(options, follow_up)
+    if follow_ups then
+        ok, message, code, details = core.queue_ack_publish(
+            self.client.handle, self.id, result ~= nil and values.encode(result) or nil, follow_ups)
+    elseif result == nil then
         ok, message, code, details = core.queue_ack(self.client.handle, self.id)
     else
         ok, message, code, details = self.client:call("queue.ack", { id = self.id, value = result })
@@ -117,6 +144,8 @@ local function new_job(client, deliveries, index)
         message_id = core.delivery_message_id(deliveries, index),
         attempt = core.delivery_attempt(deliveries, index),
         headers = headers_of(deliveries, index),
+        topic = core.delivery_topic(deliveries, index),
+        tenant = core.delivery_tenant(deliveries, index),
         keepalive = core.delivery_keepalive(deliveries, index),
         raw = raw,
         data = data,
@@ -130,31 +159,17 @@ end
 local Queue = {}
 Queue.__index = Queue
 Queue.__name = "rukun.Queue"
+shared.extend_queue(Queue)
 
 local publish_known = values.set("id", "group", "delay", "priority", "ttl", "raw", "headers",
-                                 "unique", "unique_until", "deliver_at", "fence", "fence_name")
-
-local function publish_options(given)
-    return {
-        publish_id = given.id,
-        group = given.group,
-        delay_ms = values.milliseconds(given.delay, "delay", 2),
-        priority = given.priority,
-        ttl_ms = values.milliseconds(given.ttl, "ttl", 2),
-        headers = given.headers,
-        unique = given.unique,
-        unique_scope = given.unique_until,
-        deliver_at_ms = values.moment(given.deliver_at, "deliver_at", 2),
-        fence = values.number(given.fence, "fence", 2),
-        fence_name = given.fence_name,
-    }
-end
+                                 "unique", "unique_until", "deliver_at", "fence", "fence_name",
+                                 "tenant")
 
 --- Puts a message into the topic, durably: its id, or nil, message, code.
 --- options: id (of the publish; a second one of the same id adds nothing), group, delay,
 --- priority (0 to 9, 9 first), ttl, raw (data is a string that goes as it is), headers (names
 --- and texts), unique (a key of which the topic has one message at a time), unique_until
---- ("acked", "queued" or "window"), deliver_at (seconds since 1970), fence, fence_name.
+--- ("acked", "queued" or "window"), deliver_at (seconds since 1970), fence, fence_name, tenant.
 function Queue:publish(data, options)
     options = values.check(options, publish_known)
     return core.queue_publish(self.client.handle, self.topic,
@@ -187,6 +202,15 @@ local function topic_visibility_ms(self)
     return self.visibility_ms
 end
 
+-- The jobs of several topics were all delivered with the first topic's visibility timeout. The
+-- keepalive retries an extension that fails.
+local function use_own_visibility(self, jobs, requested_ms)
+    for _, job in ipairs(jobs) do
+        local own_ms = topic_visibility_ms(self.by_topic[job.topic])
+        if own_ms and own_ms ~= requested_ms then job:extend(own_ms / 1000) end
+    end
+end
+
 --- A list of up to options.max (1) jobs, perhaps empty; or nil, message, code.
 --- options: visibility (seconds; default the topic's), max, wait (seconds, default 0), keepalive
 --- (the client extends each job until it is settled, lost or garbage collected).
@@ -195,7 +219,8 @@ function Queue:take(options)
     local visibility_ms = values.milliseconds(options.visibility, "visibility")
     if options.keepalive and not visibility_ms then
         local message, code, details
-        visibility_ms, message, code, details = topic_visibility_ms(self)
+        visibility_ms, message, code, details =
+            topic_visibility_ms(self.topics and self.by_topic[self.topics[1]] or self)
         if not visibility_ms then return nil, message, code, details end
     end
     local deliveries, message, code, details = core.queue_consume(self.client.handle, self.topic, {
@@ -204,11 +229,16 @@ function Queue:take(options)
         wait_ms = values.wait(options.wait or 0, "wait"),
         visibility_ms = visibility_ms,
         keepalive = options.keepalive,
+        topics = self.topics,
+        order = self.order,
     })
     if not deliveries then return nil, message, code, details end
     local jobs = {}
     for i = 1, core.deliveries_count(deliveries) do
         jobs[i] = new_job(self.client, deliveries, i - 1)
+    end
+    if self.topics and options.keepalive and not options.visibility then
+        use_own_visibility(self, jobs, visibility_ms)
     end
     return jobs
 end
@@ -271,53 +301,6 @@ function Queue:run(handle, options)
     end
 end
 
-local function by_call(operation)
-    return function(self, fields)
-        local request = { topic = self.topic }
-        for name, value in pairs(fields or {}) do request[name] = value end
-        return self.client:call(operation, request)
-    end
-end
-
-Queue.info = by_call "queue.info"
-Queue.stats = by_call "queue.stats"
-Queue.pause = by_call "queue.pause"
-Queue.resume = by_call "queue.resume"
-Queue.purge = by_call "queue.purge"
-
-local configure, redrive_page = by_call "queue.configure", by_call "queue.redrive"
-
-function Queue:configure(settings)
-    self.visibility_expires = nil
-    return configure(self, settings)
-end
-
---- Requeues all dead letters that exist now: { ok = true, count = N }, or nil, message, code.
---- fields: to, limit, ids. It stops early if the destination is full.
-function Queue:redrive(fields)
-    local request = {}
-    for name, value in pairs(fields or {}) do request[name] = value end
-    local limit = request.limit or math.huge
-    if request.ids or type(limit) ~= "number" or limit <= REDRIVE_PAGE then
-        return redrive_page(self, request)
-    end
-    -- Counted first, because messages that fail again would keep the loop going forever.
-    local info, message, code, details = self:info({ topic = (self.topic:gsub("/dead$", "")) })
-    if not info and code ~= "forbidden" then return nil, message, code, details end
-    local wanted, total = math.min(info and info.dead or math.huge, limit), 0
-    repeat
-        request.limit = math.max(math.min(wanted - total, REDRIVE_PAGE), 1)
-        local page
-        page, message, code, details = redrive_page(self, request)
-        if not page then
-            if total > 0 and details then details.outcome = "unknown" end
-            return nil, message, code, details
-        end
-        total = total + page.count
-    until page.count == 0 or total >= wanted or (not info and page.count < request.limit)
-    return { ok = true, count = total }
-end
-
 --- What became of a message, by the id that publish gave: state, attempts, failures, reason; and
 --- where the topic is configured with keep_ms consumer, progress, result and tries, for that time
 --- after its end as well. Or nil, message, code.
@@ -329,6 +312,22 @@ function Queue:__tostring()
     return "rukun.Queue " .. self.topic
 end
 
-return function(client, topic)
+--- Several topics that are consumed together.
+local Queues = { take = Queue.take, consume = Queue.consume, run = Queue.run }
+Queues.__index = Queues
+Queues.__name = "rukun.Queues"
+
+local queues = {}
+
+function queues.one(client, topic)
     return setmetatable({ client = client, topic = topic }, Queue)
 end
+
+function queues.several(client, topics, order)
+    local by_topic = {}
+    for _, topic in ipairs(topics) do by_topic[topic] = queues.one(client, topic) end
+    return setmetatable({ client = client, topics = topics, order = order, by_topic = by_topic },
+                        Queues)
+end
+
+return queues

@@ -16,6 +16,7 @@ local json = require "rukun.json"
 local leases = require "rukun.resty_leases"
 local new_calls = require "rukun.resty_calls"
 local options_of = require "rukun.options"
+local shared = require "rukun.jobs"
 
 local milliseconds, check, set = options_of.milliseconds, options_of.check, options_of.set
 local ngx = ngx
@@ -114,7 +115,24 @@ end
 
 -- queues ---------------------------------------------------------------------------------
 
---- One delivery of a message: data, id, message_id, attempt, headers.
+local function message_fields(topic, data, options)
+    local fields = {
+        topic = topic, publish_id = options.id, group = options.group, tenant = options.tenant,
+        delay_ms = milliseconds(options.delay, "delay", 2), priority = options.priority,
+        ttl_ms = milliseconds(options.ttl, "ttl", 2), headers = options.headers,
+        deliver_at = milliseconds(options.deliver_at, "deliver_at", 2),
+        fence = options.fence, fence_name = options.fence_name,
+        unique = options.unique and { key = options.unique, scope = options.unique_until },
+    }
+    put_value(fields, "data", data, options.raw)
+    return fields
+end
+
+local function follow_up(item)
+    return message_fields(item.topic, item.data, item)
+end
+
+--- One delivery of a message: data, id, message_id, attempt, headers, topic, tenant.
 local Job = {}
 Job.__index = Job
 
@@ -126,7 +144,11 @@ local function settle(job, operation, fields)
 end
 
 --- The message is done: true, or nil, message, code (stale_delivery: it is not).
-function Job:ack() return settle(self, "queue.ack", {}) end
+--- result and options.publish: as in rukun.
+function Job:ack(result, options)
+    return settle(self, "queue.ack",
+                  { value = result, publish = shared.follow_ups(options, follow_up) })
+end
 
 --- Gives the message back, ready after `delay` seconds; nil: the topic's backoff.
 --- reason: valid UTF-8 of up to 1024 bytes, which stays with the message.
@@ -149,22 +171,14 @@ end
 
 local Queue = {}
 Queue.__index = Queue
+shared.extend_queue(Queue)
 
 local publish_known = set("id", "group", "delay", "priority", "ttl", "raw", "headers", "unique",
-                          "unique_until", "deliver_at", "fence", "fence_name")
+                          "unique_until", "deliver_at", "fence", "fence_name", "tenant")
 
 --- Puts a message into the topic, durably: its id, or nil, message, code. options: as in rukun.
 function Queue:publish(data, options)
-    options = check(options, publish_known)
-    local fields = {
-        topic = self.topic, publish_id = options.id, group = options.group,
-        delay_ms = milliseconds(options.delay, "delay"), priority = options.priority,
-        ttl_ms = milliseconds(options.ttl, "ttl"), headers = options.headers,
-        deliver_at = milliseconds(options.deliver_at, "deliver_at"),
-        fence = options.fence, fence_name = options.fence_name,
-        unique = options.unique and { key = options.unique, scope = options.unique_until },
-    }
-    put_value(fields, "data", data, options.raw)
+    local fields = message_fields(self.topic, data, check(options, publish_known))
     local answer, message, code, details =
         self.calls:call("queue.publish", "q/" .. self.topic, fields)
     if not answer then return nil, message, code, details end
@@ -175,21 +189,26 @@ end
 --- options: visibility (seconds; default the topic's), max, wait (seconds, default 0), consumer.
 function Queue:take(options)
     options = check(options, set("consumer", "visibility", "max", "wait"))
-    local wait_ms = wait_of(options.wait or 0)
-    local answer, message, code, details = self.calls:call("queue.consume", "q/" .. self.topic, {
-        topic = self.topic, consumer = options.consumer, max = options.max or 1, wait_ms = wait_ms,
+    local answer, message, code, details = self.client:call("queue.consume", {
+        topic = self.topic, topics = self.topics, order = self.order, consumer = options.consumer,
+        max = options.max or 1, wait_ms = wait_of(options.wait or 0),
         visibility_ms = milliseconds(options.visibility, "visibility"),
-    }, wait_ms)
+    })
     if not answer then return nil, message, code, details end
     local jobs = {}
     for i, line in ipairs(answer.messages) do
         jobs[i] = setmetatable({
-            calls = self.calls, topic = self.topic, id = line.id, message_id = line.message_id,
-            attempt = line.attempt, headers = line.headers or {}, data = take_value(line, "message"),
+            calls = self.calls, topic = line.topic or self.topic, tenant = line.tenant,
+            id = line.id, message_id = line.message_id, attempt = line.attempt,
+            headers = line.headers or {}, data = take_value(line, "message"),
         }, Job)
     end
     return jobs
 end
+
+--- Several topics that are consumed together.
+local Queues = { take = Queue.take }
+Queues.__index = Queues
 
 -- caches ---------------------------------------------------------------------------------
 
@@ -275,19 +294,46 @@ end
 
 --- The queue of a topic. No I/O.
 function Client:queue(topic)
-    return setmetatable({ calls = self.calls, topic = topic }, Queue)
+    return setmetatable({ client = self, calls = self.calls, topic = topic }, Queue)
 end
+
+--- Up to 64 topics to consume together, with take. No I/O.
+--- options.order: "strict" (the default; earlier topics first) or "round_robin".
+function Client:queues(topics, options)
+    options = check(options, set("order"))
+    return setmetatable({ client = self, calls = self.calls, topics = options_of.topics(topics),
+                          order = options.order }, Queues)
+end
+
+shared.extend_client(Client, function(client, name, fields, wait_ms)
+    local ends = wait_ms and leases.now() + wait_ms / 1000 or math.huge
+    fields.name = name
+    while true do
+        local response, message, code, details = client:call("limit.take", fields)
+        if not response then return nil, message, code, details end
+        local pause = response.retry_after_ms / 1000
+        if response.allowed or leases.now() + pause >= ends then return response end
+        ngx.sleep(pause + 0.001)
+    end
+end)
 
 --- The cache of that name; nil or "" is the default one. No I/O.
 function Client:cache(name)
     return setmetatable({ calls = self.calls, name = name or "" }, Cache)
 end
 
+-- The name whose leader serves the request. "" is group 0, and false is any node.
+local function route_of(operation, fields)
+    if fields.topics then return false end
+    if operation == "limit.take" then return "l/" .. tostring(fields.name) end
+    if operation:find("^schedule%.") or operation:find("subscri", 1, true) then return "" end
+    return fields.topic and "q/" .. fields.topic or fields.key and "c/" .. fields.key or ""
+end
+
 --- Any operation by its name in the API reference, fields and answer as there, in milliseconds.
 function Client:call(operation, fields)
     fields = fields or {}
-    local name = fields.topic and "q/" .. fields.topic or fields.key and "c/" .. fields.key or ""
-    return self.calls:call(operation, name, fields, fields.wait_ms)
+    return self.calls:call(operation, route_of(operation, fields), fields, fields.wait_ms)
 end
 
 -- The addresses, and whether they are for TLS.

@@ -147,7 +147,7 @@ end
 -- Which group a name belongs to stands in the position that comes with each answer.
 local function learn(self, name, headers, leader)
     local group = (headers["rukun-position"] or ""):match(":(%d+)=%d+$")
-    if not group then return end
+    if not group or not name then return end
     if not self.groups[name] then
         if self.group_count >= NAMES_MAX then self.groups, self.group_count = {}, 0 end
         self.group_count = self.group_count + 1
@@ -230,7 +230,7 @@ end
 -- The answer of the first node that can give one; a problem document is one, too.
 local function travel(self, operation, name, body, ends)
     local path = "POST /" .. operation:gsub("%.", "/") .. " HTTP/1.1\r\n"
-    local hops, is_forwarding, is_lost, problem = 0, false, false, "no node responded"
+    local hops, is_forwarding, is_lost, problem = 0, not name, false, "no node responded"
     while true do
         ngx.update_time() -- socket timeouts count from the time that nginx has cached
         local left_ms = math.floor((ends - now()) * 1000)
@@ -296,7 +296,8 @@ function Calls:change(operation, name, fields, wait_ms)
 end
 
 --- The response of an operation as a table; or nil, message, code, details. name: selects the
---- group. wait_ms: how long the node may wait for what was requested.
+--- group; false: any node, which forwards. wait_ms: how long the node may wait for what was
+--- requested.
 function Calls:call(operation, name, fields, wait_ms)
     local answer, message, code, details = self:change(operation, name, fields, wait_ms)
     return answer, message, code, details

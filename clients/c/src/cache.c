@@ -351,7 +351,7 @@ rukun_status rukun_call(rukun_text **out, rukun_client *client, const char *oper
     status = rk_call_wait(call, &arena, &reply, err);
     if (status == RK_OK) {
         status = rk_text_take(out, &arena, &reply, err);
-        if (status != RK_OK && call->has_effect) rk_error_set_unknown(err);
+        if (status != RK_OK && call->is_write) rk_error_set_unknown(err);
         rk_call_free(call);
     }
     rk_arena_fini(&arena);

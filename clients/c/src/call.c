@@ -125,8 +125,7 @@ enum rk_status rk_call_new(struct rk_call **out, struct rukun_client *client,
     rk_buf_init(&call->exact);
     rk_buf_init(&call->body);
     call->op = request->op;
-    call->is_write = info->is_write;
-    call->has_effect = info->is_write || request->op == RK_OP_LIMIT_TAKE;
+    call->is_write = info->is_write || request->op == RK_OP_LIMIT_TAKE;
     call->is_wait = request->wait_ms > 0 || request->fill_ms > 0;
     call->started_ms = rk_now_ms();
     call->deadline_ms = deadline_of(client, call->started_ms, wait_ms);
@@ -336,7 +335,7 @@ enum rk_status rk_call_decode(struct rk_call *call, struct rk_arena *arena,
         if (status != RK_OK) return status;
         position_take(call->client, reply);
     }
-    if (reply->status != RK_OK && call->has_effect && call->unsure_count > 0 &&
+    if (reply->status != RK_OK && call->is_write && call->unsure_count > 0 &&
         !is_result_of_apply(reply->status))
         reply->outcome = RK_OUTCOME_UNKNOWN;
     rk_near_note(call, reply);
@@ -399,7 +398,7 @@ enum rk_status rk_call_result(struct rk_call *call, struct rk_arena *arena,
     if (status == RK_OK)
         return reply->status == RK_OK ? RK_OK : rk_error_of_reply(err, call, reply);
     (void)rk_error_set(err, status, "cannot decode the node's response");
-    if (call->has_effect) rk_error_set_unknown(err);
+    if (call->is_write) rk_error_set_unknown(err);
     return status;
 }
 

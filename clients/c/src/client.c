@@ -192,6 +192,11 @@ static enum rk_status options_take(struct rukun_client *client, const rukun_opti
     else
         (void)snprintf(client->name, sizeof(client->name), "%s.%ld", rk_program_name(),
                        (long)getpid());
+    char host[65] = "";
+    bool has_host = opts->name == NULL && gethostname(host, sizeof(host) - 1) == 0 &&
+                    rk_slice_is_utf8(rk_slice_of_string(host));
+    (void)snprintf(client->session_name, sizeof(client->session_name), "%s%s%s",
+                   client->name, has_host ? "@" : "", has_host ? host : "");
     const char *endpoints = opts->endpoints;
     if (endpoints == NULL) endpoints = getenv("RUKUN_ENDPOINTS");
     if (endpoints == NULL || *endpoints == '\0') endpoints = rk_endpoints_here();

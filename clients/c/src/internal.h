@@ -89,9 +89,7 @@ struct rk_call {
     struct rk_lease_change *change; /* (lock) its effect on a grant, or NULL */
     struct rk_call_keepalives keepalives;
     enum rk_op op;
-    bool is_write;
-    bool has_effect; /* a write, or a limit.take: without a response its outcome is unknown
-                      */
+    bool is_write;     /* it has a request ID: a write, or a limit.take */
     bool is_resumable; /* if it times out or is cancelled, it continues in the background */
     bool is_wait;      /* its answer may take as long as it asks for */
     uint32_t group;    /* UINT32_MAX: any node */
@@ -102,7 +100,8 @@ struct rk_call {
     uint32_t exact_count;
     uint32_t depth; /* of the map that they are in */
     uint64_t started_ms;
-    uint64_t deadline_ms; /* monotonic; UINT64_MAX: none */
+    uint64_t deadline_ms;     /* monotonic; UINT64_MAX: none */
+    uint64_t denied_until_ms; /* a limit.take is repeated after a denial until then */
     /* (io) */
     uint64_t rpc_id;
     uint64_t sent_ms;  /* the newest attempt */
@@ -250,6 +249,7 @@ struct rukun_client {
     atomic_int references;
     uint64_t process; /* rukun_process_id() */
     char name[128];
+    char session_name[200]; /* the default name also has the host */
     char token[256];
     char id[40]; /* of requests: random */
     uint64_t session_ttl_ms;
@@ -408,6 +408,8 @@ void rk_route_pump(struct rukun_client *client, uint64_t now);
 void rk_route_refresh(struct rukun_client *client, uint64_t now);
 void rk_route_want_refresh(struct rukun_client *client, uint64_t at_ms);
 void rk_route_problem(struct rk_call *call, struct rk_slice body);
+/* True if the response denies a limit.take that can wait. The call is queued again then. */
+bool rk_route_denial(struct rk_call *call, struct rk_slice body);
 void rk_route_retry(struct rk_call *call, bool is_at_once);
 /* The token is refused: what waits for a node waits for nothing. */
 void rk_route_end_all(struct rukun_client *client, const char *why);

@@ -119,7 +119,7 @@ static void expire(struct rukun_client *client, uint64_t now)
         if (call->deadline_ms > now) return;
         char text[256];
         uint64_t span = now - call->started_ms;
-        if (call->was_sent && call->has_effect) {
+        if (call->was_sent && call->is_write) {
             (void)snprintf(text, sizeof(text), "no response within %llu ms%s%.200s",
                            (unsigned long long)span, call->last_text[0] != '\0' ? ": " : "",
                            call->last_text);
@@ -165,8 +165,14 @@ static uint64_t next_wake(struct rukun_client *client, uint64_t now)
     if (lost < next) next = lost;
     uint64_t watch = rk_watch_next(client);
     if (watch < next) next = watch;
-    if (!rk_list_is_empty(&client->queued) && now + RK_RETRY_FIRST_MS < next)
-        next = now + RK_RETRY_FIRST_MS;
+    /* Queued calls are polled, except those that wait for a rate limiter. */
+    rk_list_each_safe (at, &client->queued) {
+        const struct rk_call *call = RK_CONTAINER(at, struct rk_call, link);
+        uint64_t soon = now + RK_RETRY_FIRST_MS;
+        if (call->denied_until_ms == 0 || call->retry_ms <= soon)
+            return soon < next ? soon : next;
+        if (call->retry_ms < next) next = call->retry_ms;
+    }
     return next;
 }
 

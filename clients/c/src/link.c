@@ -321,7 +321,7 @@ static bool take_message(struct rk_link *link, struct rk_slice message)
     (void)snprintf(call->last_node, sizeof(call->last_node), "%s", link->node);
     if (is_problem)
         rk_route_problem(call, body);
-    else
+    else if (!rk_route_denial(call, body))
         rk_io_answer(call, false, body);
     return true;
 }

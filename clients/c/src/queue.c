@@ -165,7 +165,7 @@ enum rk_status rk_id_take(char *out, struct rk_slice id, rukun_error *err)
     if (id.size >= RUKUN_ID_SIZE)
         return rk_error_set(err, RK_EPROTO,
                             "the node's response has an invalid message ID");
-    memcpy(out, id.data, id.size);
+    if (id.size > 0) memcpy(out, id.data, id.size);
     out[id.size] = '\0';
     return RK_OK;
 }

@@ -103,11 +103,33 @@ void rk_route_problem(struct rk_call *call, struct rk_slice body)
     rk_arena_fini(&arena);
 }
 
+bool rk_route_denial(struct rk_call *call, struct rk_slice body)
+{
+    if (call->denied_until_ms == 0) return false;
+    struct rk_arena arena;
+    rk_arena_init(&arena);
+    struct rk_reply reply = {0};
+    enum rk_status status = rk_reply_from_msgpack(&reply, call->op, false, body, &arena);
+    rk_arena_fini(&arena);
+    uint64_t due_ms = rk_now_ms() + reply.retry_after_ms;
+    if (status != RK_OK || reply.granted || due_ms >= call->denied_until_ms) return false;
+    /* The next attempt is a new request, or the leader would repeat the denial. */
+    pthread_mutex_lock(&call->client->lock);
+    rk_call_number(call);
+    pthread_mutex_unlock(&call->client->lock);
+    call->was_sent = false;
+    call->unsure_count = call->attempts = 0;
+    /* The jitter keeps the same waiter from always winning. */
+    call->retry_ms = due_ms + backoff(call);
+    rk_io_queue(call);
+    return true;
+}
+
 void rk_route_end_all(struct rukun_client *client, const char *why)
 {
     rk_list_each_safe (at, &client->queued) {
         struct rk_call *call = RK_CONTAINER(at, struct rk_call, link);
-        bool is_unknown = call->was_sent && call->has_effect;
+        bool is_unknown = call->was_sent && call->is_write;
         rk_io_finish(call, is_unknown ? RK_EUNKNOWN : RK_EAUTH, why);
     }
 }

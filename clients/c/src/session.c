@@ -62,7 +62,7 @@ static enum rk_status open_session(struct rukun_client *client)
     request.op = RK_OP_SESSION_OPEN;
     request.ttl_ms = client->session_ttl_ms;
     RK_SET(&request, TTL_MS);
-    request.name = rk_slice_of_string(client->name);
+    request.name = rk_slice_of_string(client->session_name);
     RK_SET(&request, NAME);
     request.forward = true;
     return rk_call_background(client, &request, opened_done, client);

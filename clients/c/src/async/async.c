@@ -6,17 +6,9 @@
 
 #include "base/alloc.h"
 
-/* What every call is begun with. */
-struct begin {
-    rukun_pending **out;
-    rukun_client *client;
-    rukun_completions *to;
-    void *context;
-};
-
-/* The status says whether the call could be made; then it is under way from here on. */
-static rukun_status start(const struct begin *begin, enum rk_gives gives, uint32_t goes,
-                          enum rk_status status, struct rk_call *call, rukun_error *err)
+rukun_status rk_pending_begin(const struct rk_begin *begin, enum rk_gives gives,
+                              uint32_t goes, enum rk_status status, struct rk_call *call,
+                              rukun_error *err)
 {
     if (begin->out != NULL) *begin->out = NULL;
     if (status != RK_OK) return (rukun_status)status;
@@ -36,7 +28,7 @@ static rukun_status start(const struct begin *begin, enum rk_gives gives, uint32
 
 /* --- locks */
 
-static rukun_status acquire(const struct begin *begin, const struct rk_wanted *wanted,
+static rukun_status acquire(const struct rk_begin *begin, const struct rk_wanted *wanted,
                             rukun_error *err)
 {
     rukun_lock_opts own;
@@ -64,7 +56,7 @@ rukun_status rukun_lock_acquire_start(rukun_pending **out, rukun_client *client,
                                       rukun_completions *to, void *context,
                                       rukun_error *err)
 {
-    return acquire(&(struct begin){out, client, to, context},
+    return acquire(&(struct rk_begin){out, client, to, context},
                    &(struct rk_wanted){resource, NULL, 0, opts, false}, err);
 }
 
@@ -74,7 +66,7 @@ rukun_status rukun_lock_acquire_many_start(rukun_pending **out, rukun_client *cl
                                            rukun_completions *to, void *context,
                                            rukun_error *err)
 {
-    return acquire(&(struct begin){out, client, to, context},
+    return acquire(&(struct rk_begin){out, client, to, context},
                    &(struct rk_wanted){NULL, resources, count, opts, false}, err);
 }
 
@@ -84,14 +76,14 @@ rukun_status rukun_lock_release_start(rukun_pending **out, rukun_lock *lock,
 {
     if (out != NULL) *out = NULL;
     if (lock == NULL) return (rukun_status)rk_error_set(err, RK_EINVAL, "lock is NULL");
-    struct begin begin = {out, lock->client, to, context};
+    struct rk_begin begin = {out, lock->client, to, context};
     struct rk_call *call = NULL;
     enum rk_status status = rk_release_call(&call, lock, err);
-    return start(&begin, RK_GIVES_NOTHING, 0, status, call, err);
+    return rk_pending_begin(&begin, RK_GIVES_NOTHING, 0, status, call, err);
 }
 
 /* status is the result of beginning the operation. */
-static rukun_status start_extend(const struct begin *begin, enum rk_status status,
+static rukun_status start_extend(const struct rk_begin *begin, enum rk_status status,
                                  const struct rk_extend *extend, rukun_error *err)
 {
     if (begin->out != NULL) *begin->out = NULL;
@@ -116,7 +108,7 @@ rukun_status rukun_lock_extend_start(rukun_pending **out, rukun_lock *lock,
 {
     struct rk_extend extend;
     enum rk_status status = rk_extend_begin(&extend, lock, lease_ms, err);
-    return start_extend(&(struct begin){out, NULL, to, context}, status, &extend, err);
+    return start_extend(&(struct rk_begin){out, NULL, to, context}, status, &extend, err);
 }
 
 rukun_status rukun_lock_upgrade_start(rukun_pending **out, rukun_lock *lock,
@@ -125,7 +117,7 @@ rukun_status rukun_lock_upgrade_start(rukun_pending **out, rukun_lock *lock,
 {
     struct rk_extend extend;
     enum rk_status status = rk_extend_begin_upgrade(&extend, lock, wait_ms, err);
-    return start_extend(&(struct begin){out, NULL, to, context}, status, &extend, err);
+    return start_extend(&(struct rk_begin){out, NULL, to, context}, status, &extend, err);
 }
 
 /* --- queues */
@@ -136,10 +128,10 @@ rukun_status rukun_queue_publish_start(rukun_pending **out, rukun_client *client
                                        rukun_completions *to, void *context,
                                        rukun_error *err)
 {
-    struct begin begin = {out, client, to, context};
+    struct rk_begin begin = {out, client, to, context};
     struct rk_call *call = NULL;
     enum rk_status status = rk_publish_call(&call, client, topic, message, opts, err);
-    return start(&begin, RK_GIVES_IDS, 0, status, call, err);
+    return rk_pending_begin(&begin, RK_GIVES_IDS, 0, status, call, err);
 }
 
 rukun_status rukun_queue_publish_many_start(rukun_pending **out, rukun_client *client,
@@ -149,11 +141,11 @@ rukun_status rukun_queue_publish_many_start(rukun_pending **out, rukun_client *c
                                             rukun_completions *to, void *context,
                                             rukun_error *err)
 {
-    struct begin begin = {out, client, to, context};
+    struct rk_begin begin = {out, client, to, context};
     struct rk_call *call = NULL;
     enum rk_status status =
         rk_publish_many_call(&call, client, topic, messages, count, opts, err);
-    return start(&begin, RK_GIVES_IDS, 0, status, call, err);
+    return rk_pending_begin(&begin, RK_GIVES_IDS, 0, status, call, err);
 }
 
 /* One request waits at most so long: a longer wait is several of the same. */
@@ -171,22 +163,22 @@ rukun_status rukun_queue_consume_start(rukun_pending **out, rukun_client *client
                                        rukun_completions *to, void *context,
                                        rukun_error *err)
 {
-    struct begin begin = {out, client, to, context};
+    struct rk_begin begin = {out, client, to, context};
     struct rk_call *call = NULL;
     uint32_t goes = 0;
     uint64_t wait_ms = wait_share(opts != NULL ? opts->wait_ms : 0, &goes);
     enum rk_status status = rk_consume_call(&call, client, topic, opts, wait_ms, err);
-    return start(&begin, RK_GIVES_DELIVERIES, goes, status, call, err);
+    return rk_pending_begin(&begin, RK_GIVES_DELIVERIES, goes, status, call, err);
 }
 
 rukun_status rukun_queue_ack_start(rukun_pending **out, rukun_client *client,
                                    const char *id, rukun_completions *to, void *context,
                                    rukun_error *err)
 {
-    struct begin begin = {out, client, to, context};
+    struct rk_begin begin = {out, client, to, context};
     struct rk_call *call = NULL;
     enum rk_status status = rk_settle_call(&call, client, RK_OP_QUEUE_ACK, id, 0, err);
-    return start(&begin, RK_GIVES_NOTHING, 0, status, call, err);
+    return rk_pending_begin(&begin, RK_GIVES_NOTHING, 0, status, call, err);
 }
 
 rukun_status rukun_queue_ack_publish_start(rukun_pending **out, rukun_client *client,
@@ -195,32 +187,32 @@ rukun_status rukun_queue_ack_publish_start(rukun_pending **out, rukun_client *cl
                                            rukun_completions *to, void *context,
                                            rukun_error *err)
 {
-    struct begin begin = {out, client, to, context};
+    struct rk_begin begin = {out, client, to, context};
     struct rk_call *call = NULL;
     enum rk_status status =
         rk_ack_publish_call(&call, client, id, job_result, follow_ups, count, err);
-    return start(&begin, RK_GIVES_NOTHING, 0, status, call, err);
+    return rk_pending_begin(&begin, RK_GIVES_NOTHING, 0, status, call, err);
 }
 
 rukun_status rukun_queue_nack_start(rukun_pending **out, rukun_client *client,
                                     const char *id, uint64_t delay_ms,
                                     rukun_completions *to, void *context, rukun_error *err)
 {
-    struct begin begin = {out, client, to, context};
+    struct rk_begin begin = {out, client, to, context};
     struct rk_call *call = NULL;
     enum rk_status status =
         rk_settle_call(&call, client, RK_OP_QUEUE_NACK, id, delay_ms, err);
-    return start(&begin, RK_GIVES_NOTHING, 0, status, call, err);
+    return rk_pending_begin(&begin, RK_GIVES_NOTHING, 0, status, call, err);
 }
 
 rukun_status rukun_queue_fail_start(rukun_pending **out, rukun_client *client,
                                     const char *id, uint64_t delay_ms, const char *reason,
                                     rukun_completions *to, void *context, rukun_error *err)
 {
-    struct begin begin = {out, client, to, context};
+    struct rk_begin begin = {out, client, to, context};
     struct rk_call *call = NULL;
     enum rk_status status = rk_fail_call(&call, client, id, delay_ms, reason, err);
-    return start(&begin, RK_GIVES_NOTHING, 0, status, call, err);
+    return rk_pending_begin(&begin, RK_GIVES_NOTHING, 0, status, call, err);
 }
 
 rukun_status rukun_queue_extend_start(rukun_pending **out, rukun_client *client,
@@ -228,11 +220,11 @@ rukun_status rukun_queue_extend_start(rukun_pending **out, rukun_client *client,
                                       rukun_completions *to, void *context,
                                       rukun_error *err)
 {
-    struct begin begin = {out, client, to, context};
+    struct rk_begin begin = {out, client, to, context};
     struct rk_call *call = NULL;
     enum rk_status status =
         rk_settle_call(&call, client, RK_OP_QUEUE_EXTEND, id, visibility_ms, err);
-    return start(&begin, RK_GIVES_NOTHING, 0, status, call, err);
+    return rk_pending_begin(&begin, RK_GIVES_NOTHING, 0, status, call, err);
 }
 
 /* --- caches */
@@ -242,20 +234,20 @@ rukun_status rukun_cache_put_start(rukun_pending **out, rukun_client *client,
                                    const rukun_message *value, const rukun_put_opts *opts,
                                    rukun_completions *to, void *context, rukun_error *err)
 {
-    struct begin begin = {out, client, to, context};
+    struct rk_begin begin = {out, client, to, context};
     struct rk_call *call = NULL;
     enum rk_status status = rk_put_call(&call, client, cache, key, value, opts, err);
-    return start(&begin, RK_GIVES_VERSION, 0, status, call, err);
+    return rk_pending_begin(&begin, RK_GIVES_VERSION, 0, status, call, err);
 }
 
 rukun_status rukun_cache_get_start(rukun_pending **out, rukun_client *client,
                                    const char *cache, const char *key,
                                    rukun_completions *to, void *context, rukun_error *err)
 {
-    struct begin begin = {out, client, to, context};
+    struct rk_begin begin = {out, client, to, context};
     struct rk_call *call = NULL;
     enum rk_status status = rk_get_call(&call, client, cache, key, err);
-    return start(&begin, RK_GIVES_VALUE, 0, status, call, err);
+    return rk_pending_begin(&begin, RK_GIVES_VALUE, 0, status, call, err);
 }
 
 static enum rk_status near_read_new(struct rk_near_read **out, struct rk_call **call,
@@ -307,10 +299,10 @@ rukun_status rukun_cache_delete_start(rukun_pending **out, rukun_client *client,
                                       uint64_t if_version, rukun_completions *to,
                                       void *context, rukun_error *err)
 {
-    struct begin begin = {out, client, to, context};
+    struct rk_begin begin = {out, client, to, context};
     struct rk_call *call = NULL;
     enum rk_status status = rk_delete_call(&call, client, cache, key, if_version, err);
-    return start(&begin, RK_GIVES_DELETED, 0, status, call, err);
+    return rk_pending_begin(&begin, RK_GIVES_DELETED, 0, status, call, err);
 }
 
 rukun_status rukun_cache_add_start(rukun_pending **out, rukun_client *client,
@@ -318,11 +310,11 @@ rukun_status rukun_cache_add_start(rukun_pending **out, rukun_client *client,
                                    int64_t initial, uint64_t ttl_ms, rukun_completions *to,
                                    void *context, rukun_error *err)
 {
-    struct begin begin = {out, client, to, context};
+    struct rk_begin begin = {out, client, to, context};
     struct rk_call *call = NULL;
     enum rk_status status =
         rk_add_call(&call, client, cache, key, delta, initial, ttl_ms, err);
-    return start(&begin, RK_GIVES_NUMBER, 0, status, call, err);
+    return rk_pending_begin(&begin, RK_GIVES_NUMBER, 0, status, call, err);
 }
 
 /* --- all else */
@@ -331,8 +323,8 @@ rukun_status rukun_call_start(rukun_pending **out, rukun_client *client,
                               const char *operation, const char *request,
                               rukun_completions *to, void *context, rukun_error *err)
 {
-    struct begin begin = {out, client, to, context};
+    struct rk_begin begin = {out, client, to, context};
     struct rk_call *call = NULL;
     enum rk_status status = rk_named_call(&call, client, operation, request, err);
-    return start(&begin, RK_GIVES_TEXT, 0, status, call, err);
+    return rk_pending_begin(&begin, RK_GIVES_TEXT, 0, status, call, err);
 }

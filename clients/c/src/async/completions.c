@@ -279,6 +279,7 @@ void rk_pending_destroy(struct rukun_pending *pending)
     rukun_deliveries_free(pending->deliveries);
     rukun_value_free(pending->value);
     rukun_text_free(pending->text);
+    rukun_list_free(pending->list);
     if (pending->read != NULL) rk_near_release(pending->read->near);
     rk_free(pending->read);
     rk_free(pending->ids);
@@ -359,6 +360,9 @@ static enum rk_status take(struct rukun_pending *pending, struct rk_arena *arena
     case RK_GIVES_VERSION: pending->number = (int64_t)reply->version; break;
     case RK_GIVES_NUMBER: pending->number = reply->number_value; break;
     case RK_GIVES_DELETED: pending->number = reply->deleted; break;
+    case RK_GIVES_COUNT: pending->number = (int64_t)reply->count; break;
+    case RK_GIVES_LIST: status = rk_listing_take(&pending->list, call, reply, err); break;
+    case RK_GIVES_LIMIT: pending->limit = rk_limit_result(reply); break;
     }
     return status;
 }
@@ -373,7 +377,7 @@ static void read_answer(struct rukun_pending *pending)
     enum rk_status status = rk_call_result(pending->call, &arena, &reply, &err);
     if (status == RK_OK) {
         status = take(pending, &arena, &reply, &err);
-        if (status != RK_OK && pending->call->has_effect) rk_error_set_unknown(&err);
+        if (status != RK_OK && pending->call->is_write) rk_error_set_unknown(&err);
     }
     if (pending->extend.lock != NULL)
         rk_extend_finish(&pending->extend, status, pending->call, &reply, &err);
@@ -497,6 +501,19 @@ rukun_text *rukun_pending_text(rukun_pending *pending)
     rukun_text *text = pending != NULL ? pending->text : NULL;
     if (pending != NULL) pending->text = NULL;
     return text;
+}
+
+rukun_list *rukun_pending_list(rukun_pending *pending)
+{
+    rukun_list *list = pending != NULL ? pending->list : NULL;
+    if (pending != NULL) pending->list = NULL;
+    return list;
+}
+
+const rukun_limit_result *rukun_pending_limit(const rukun_pending *pending)
+{
+    if (pending == NULL || pending->gives != RK_GIVES_LIMIT) return NULL;
+    return pending->status == RK_OK ? &pending->limit : NULL;
 }
 
 const char *rukun_pending_id(const rukun_pending *pending, size_t index)

@@ -4,6 +4,7 @@
 #define RUKUN_COMPLETIONS_H
 
 #include "calls.h"
+#include "jobs/jobs.h"
 #include "lock/extend.h"
 #include "locks.h"
 #include "near.h"
@@ -20,6 +21,9 @@ enum rk_gives {
     RK_GIVES_VERSION,
     RK_GIVES_NUMBER,
     RK_GIVES_DELETED,
+    RK_GIVES_COUNT,
+    RK_GIVES_LIST,
+    RK_GIVES_LIMIT,
 };
 
 struct rukun_pending {
@@ -47,7 +51,22 @@ struct rukun_pending {
     char *ids;
     size_t id_count;
     int64_t number;
+    rukun_list *list;
+    rukun_limit_result limit;
 };
+
+/* The arguments that all _start functions have. */
+struct rk_begin {
+    rukun_pending **out;
+    rukun_client *client;
+    rukun_completions *to;
+    void *context;
+};
+
+/* async.c: starts the call, unless `status` says that it could not be built. */
+rukun_status rk_pending_begin(const struct rk_begin *begin, enum rk_gives gives,
+                              uint32_t goes, enum rk_status status, struct rk_call *call,
+                              rukun_error *err);
 
 /* Something that is not started yet. */
 enum rk_status rk_pending_new(struct rukun_pending **out, struct rukun_client *client,

@@ -1,0 +1,285 @@
+-- Topic settings, subscriptions, schedules, rate limiters and quotas: the methods that `rukun`
+-- and `rukun.resty` share. They use only client:call.
+
+local json = require "rukun.json"
+local options_of = require "rukun.options"
+
+local milliseconds, check, set = options_of.milliseconds, options_of.check, options_of.set
+
+local PAGE = 1000
+
+local Client, Queue = {}, {}
+
+local function with(fields, more)
+    for name, value in pairs(more or {}) do fields[name] = value end
+    return fields
+end
+
+-- One field of a response; or nil, message, code, details.
+local function field(name, response, ...)
+    if not response then return nil, ... end
+    return response[name]
+end
+
+-- The items of all pages of a listing; or nil, message, code, details.
+local function list(client, operation, name, fields)
+    local items = json.array()
+    fields.limit = PAGE
+    repeat
+        local page, message, code, details = client:call(operation, fields)
+        if not page then return nil, message, code, details end
+        for _, item in ipairs(page[name]) do items[#items + 1] = item end
+        fields.after = page.after
+    until not page.after
+    return items
+end
+
+local function prefixed(prefix)
+    return { prefix = prefix ~= "" and prefix or nil }
+end
+
+-- topics ---------------------------------------------------------------------------------
+
+for _, verb in ipairs({ "info", "stats", "pause", "resume", "purge" }) do
+    Queue[verb] = function(self, fields)
+        return self.client:call("queue." .. verb, with({ topic = self.topic }, fields))
+    end
+end
+
+--- Changes the settings that are given, with the names and units of queue.configure. For a limit,
+--- 0 or math.huge means none. dead_topic = "" restores the topic's own dead-letter queue.
+function Queue:configure(settings)
+    local fields = with({ topic = self.topic }, settings)
+    for name, value in pairs(fields) do
+        if value == math.huge and tostring(name):find("_max$") then fields[name] = 0 end
+    end
+    self.visibility_expires = nil
+    return self.client:call("queue.configure", fields)
+end
+
+--- Requeues all dead letters that exist now: { ok = true, count = N }, or nil, message, code.
+--- fields: to (any topic), limit, ids. It stops early if the destination is full.
+function Queue:redrive(fields)
+    local request = with({ topic = self.topic }, fields)
+    local limit = request.limit or math.huge
+    if request.ids or type(limit) ~= "number" or limit <= PAGE then
+        return self.client:call("queue.redrive", request)
+    end
+    -- Counted first, because messages that fail again would keep the loop going forever. The dead
+    -- letters in a dead_topic count as ordinary messages.
+    local info, message, code, details = self:info({ topic = (self.topic:gsub("/dead$", "")) })
+    if not info and code ~= "forbidden" then return nil, message, code, details end
+    local dead = not info and math.huge or info.dead > 0 and info.dead or info.ready + info.delayed
+    local wanted, total = math.min(dead, limit), 0
+    repeat
+        request.limit = math.max(math.min(wanted - total, PAGE), 1)
+        local page
+        page, message, code, details = self.client:call("queue.redrive", request)
+        if not page then
+            if total > 0 and details then details.outcome = "unknown" end
+            return nil, message, code, details
+        end
+        total = total + page.count
+    until page.count == 0 or total >= wanted or (not info and page.count < request.limit)
+    return { ok = true, count = total }
+end
+
+--- From now on, copies each matching message of this topic to the topic `to`. filter: conditions
+--- on headers, such as { region = { "eu", "us" }, type = { prefix = "order." } }.
+--- Returns true, or nil, message, code.
+function Queue:subscribe(to, filter)
+    return field("ok", self.client:call("queue.subscribe",
+                                        { topic = self.topic, to = to, filter = filter }))
+end
+
+--- Whether the subscription existed; or nil, message, code.
+function Queue:unsubscribe(to)
+    return field("deleted", self.client:call("queue.unsubscribe", { topic = self.topic, to = to }))
+end
+
+--- The subscriptions of this topic, each with topic, to, filter and created_at.
+function Queue:subscriptions()
+    return list(self.client, "queue.subscriptions", "subscriptions", { topic = self.topic })
+end
+
+--- The subscriptions of all topics.
+function Client:subscriptions()
+    return list(self, "queue.subscriptions", "subscriptions", {})
+end
+
+--- The `limit` (100) largest tenants, each with tenant, ready, delayed, in_flight and bytes, and
+--- the number of all tenants; or nil, message, code.
+function Queue:tenants(limit)
+    local response, message, code, details =
+        self.client:call("queue.tenants", { topic = self.topic, limit = limit })
+    if not response then return nil, message, code, details end
+    return response.tenants, response.count
+end
+
+--- The destinations that messages wait to be moved to, each with to, count, bytes and oldest_ms.
+function Queue:outbox()
+    return list(self.client, "queue.outbox", "outboxes", { topic = self.topic })
+end
+
+--- The recent consumers, each with consumer, address, waiting and last_seen_at.
+function Queue:consumers()
+    return field("consumers", self.client:call("queue.consumers", { topic = self.topic }))
+end
+
+local peek_known = set("state", "dead", "limit", "after")
+
+--- One page of messages as queue.peek returns them, and the next page's `after` if there is one;
+--- or nil, message, code. options: state ("ready", "delayed" or "in_flight"), dead, limit, after.
+function Queue:peek(options)
+    local response, message, code, details =
+        self.client:call("queue.peek", with({ topic = self.topic }, check(options, peek_known)))
+    if not response then return nil, message, code, details end
+    return response.messages, response.after
+end
+
+--- The holders and waiters of a lock. A holder has owner, fence, session_name and granted_at.
+function Client:lock_info(name)
+    return self:call("lock.info", { resource = name })
+end
+
+-- schedules ------------------------------------------------------------------------------
+
+local Schedule = {}
+Schedule.__index = Schedule
+Schedule.__name = "rukun.Schedule"
+
+local BASE64 = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
+
+local function base64(bytes)
+    return (bytes:gsub("..?.?", function(group)
+        local a, b, c = group:byte(1, 3)
+        local number, text = a * 65536 + (b or 0) * 256 + (c or 0), ""
+        for place = 0, #group do
+            local digit = math.floor(number / 64 ^ (3 - place)) % 64 + 1
+            text = text .. BASE64:sub(digit, digit)
+        end
+        return text .. ("="):rep(3 - #group)
+    end))
+end
+
+local schedule_known = set("cron", "every", "timezone", "topic", "data", "raw", "headers",
+                           "priority", "group", "tenant", "ttl", "missed", "overlap")
+
+--- Creates or replaces the schedule. Returns true and the next firing time in seconds since 1970;
+--- or nil, message, code. options: cron or every (seconds), timezone, topic, missed ("once", "skip"
+--- or "all"), overlap ("allow" or "skip"); and for the message data, raw, headers, priority,
+--- group, tenant and ttl.
+function Schedule:set(options)
+    options = check(options, schedule_known)
+    local fields = with({ name = self.name }, options)
+    fields.every, fields.ttl, fields.raw = nil, nil, nil
+    fields.every_ms = milliseconds(options.every, "every")
+    fields.ttl_ms = milliseconds(options.ttl, "ttl")
+    if options.raw then
+        if type(options.data) ~= "string" then
+            error("raw data: expected string, got " .. type(options.data), 2)
+        end
+        fields.data, fields.data_base64 = nil, base64(options.data)
+    end
+    local response, message, code, details = self.client:call("schedule.set", fields)
+    if not response then return nil, message, code, details end
+    return true, response.next_at and response.next_at / 1000
+end
+
+-- pause and resume return true, run the message ID, and delete whether the schedule existed.
+for verb, result in pairs({ pause = "ok", resume = "ok", run = "id", delete = "deleted" }) do
+    Schedule[verb] = function(self)
+        local response, message, code, details =
+            self.client:call("schedule." .. verb, { name = self.name })
+        if not response then return nil, message, code, details end
+        if response[result] == nil then return true end
+        return response[result]
+    end
+end
+
+--- The schedule of that name. No I/O.
+function Client:schedule(name)
+    return setmetatable({ client = self, name = name }, Schedule)
+end
+
+--- The schedules whose names start with `prefix`, as schedule.list returns them.
+function Client:schedules(prefix)
+    return list(self, "schedule.list", "schedules", prefixed(prefix))
+end
+
+-- rate limiters and quotas ---------------------------------------------------------------
+
+local Limiter = {}
+Limiter.__index = Limiter
+Limiter.__name = "rukun.Limiter"
+
+local limiter_known, take_known = set("rate", "per", "burst"), set("cost", "wait")
+
+--- Takes options.cost (1) tokens. Returns whether that was allowed, and a table with remaining
+--- and retry_after (seconds); or nil, message, code. options.wait: seconds to wait for the tokens
+--- (default 0; math.huge: forever). It returns false as soon as the wait cannot succeed.
+function Limiter:take(options)
+    options = check(options, take_known)
+    local fields = with({ cost = options.cost }, self.fields)
+    local response, message, code, details =
+        self.send(self.client, self.name, fields, options_of.wait(options.wait or 0, "wait"))
+    if not response then return nil, message, code, details end
+    return response.allowed,
+           { remaining = response.remaining, retry_after = response.retry_after_ms / 1000 }
+end
+
+local quota_known = set("bytes_max", "objects_max")
+
+--- Limits what all topics, caches and locks under the prefix may hold: true, or nil, message,
+--- code. limits: bytes_max, objects_max.
+function Client:set_quota(prefix, limits)
+    return field("ok", self:call("quota.set", with({ prefix = prefix }, check(limits, quota_known))))
+end
+
+--- Whether the quota existed; or nil, message, code.
+function Client:delete_quota(prefix)
+    return field("deleted", self:call("quota.delete", { prefix = prefix }))
+end
+
+--- The quotas under a prefix, each with prefix, bytes, bytes_max, objects and objects_max.
+function Client:quotas(prefix)
+    return list(self, "quota.list", "quotas", prefixed(prefix))
+end
+
+local jobs = {}
+
+--- Adds the methods to a queue class, whose objects have `client` and `topic`.
+function jobs.extend_queue(class)
+    with(class, Queue)
+end
+
+--- Adds the methods to a client class. take(client, name, fields, wait_ms) returns the response of
+--- limit.take, and waits forever if wait_ms is false.
+function jobs.extend_client(class, take)
+    with(class, Client)
+
+    --- The rate limiter of that name. No I/O. options: rate (tokens), per (1 second), burst (rate).
+    function class:limiter(name, options)
+        options = check(options, limiter_known)
+        options_of.number(options.rate or 0, "rate")
+        local fields = { rate = options.rate, per_ms = milliseconds(options.per, "per"),
+                         burst = options_of.number(options.burst, "burst") }
+        return setmetatable({ client = self, name = name, fields = fields, send = take }, Limiter)
+    end
+end
+
+local follow_up_known = set("topic", "data", "id", "group", "tenant", "delay", "priority", "ttl",
+                            "raw", "headers", "unique", "unique_until", "deliver_at")
+
+--- The `publish` option of job:ack, with `convert` applied to each item. nil: there is none.
+function jobs.follow_ups(options, convert)
+    local items, given = {}, check(options, set("publish")).publish or {}
+    local count = options_of.length(given, "publish")
+    if count == 0 and next(given) ~= nil then
+        error("publish: expected a list of messages, such as { { topic = ..., data = ... } }", 3)
+    end
+    for i = 1, count do items[i] = convert(check(given[i], follow_up_known)) end
+    return items[1] and items
+end
+
+return jobs

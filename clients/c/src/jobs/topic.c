@@ -1,0 +1,177 @@
+/* topic.c - settings, subscriptions and inspection of topics. */
+#include "jobs/jobs.h"
+
+#include "options.h"
+
+#define SETTING(FIELD, member)                                                             \
+    {                                                                                      \
+        RK_FIELD_##FIELD, offsetof(rukun_topic_opts, member),                              \
+            offsetof(struct rk_request, member)                                            \
+    }
+
+static const struct setting {
+    enum rk_field field;
+    size_t from, to; /* offsets in the options and in the request */
+} settings[] = {
+    SETTING(VISIBILITY_MS, visibility_ms),
+    SETTING(DELIVERIES_MAX, deliveries_max),
+    SETTING(RETRY_MS, retry_ms),
+    SETTING(RETRY_MAX_MS, retry_max_ms),
+    SETTING(DEDUP_MS, dedup_ms),
+    SETTING(TTL_MS, ttl_ms),
+    SETTING(MESSAGES_MAX, messages_max),
+    SETTING(BYTES_MAX, bytes_max),
+    SETTING(KEEP_MS, keep_ms),
+    SETTING(IN_FLIGHT_MAX, in_flight_max),
+    SETTING(RATE_MAX, rate_max),
+    SETTING(TENANT_IN_FLIGHT_MAX, tenant_in_flight_max),
+    SETTING(TENANT_RATE_MAX, tenant_rate_max),
+};
+
+enum rk_status rk_configure_call(struct rk_call **out, rukun_client *client,
+                                 const char *topic, const rukun_topic_opts *opts,
+                                 rukun_error *err)
+{
+    rukun_topic_opts own;
+    rukun_topic_opts_init(&own);
+    enum rk_status status = RK_OPTIONS_TAKE(&own, opts, "opts", err);
+    if (status != RK_OK) return status;
+    struct rk_request request;
+    rk_request_about(&request, RK_OP_QUEUE_CONFIGURE, topic);
+    for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]); i++) {
+        const struct setting *setting = &settings[i];
+        uint64_t value = 0;
+        memcpy(&value, (const char *)&own + setting->from, sizeof(value));
+        if (value == RUKUN_UNCHANGED) continue;
+        memcpy((char *)&request + setting->to, &value, sizeof(value));
+        request.given[setting->field / 64] |= UINT64_C(1) << setting->field % 64;
+    }
+    RK_SET_TEXT(&request, DEAD_TOPIC, dead_topic, own.dead_topic);
+    return rk_request_call(out, client, &request, err);
+}
+
+enum rk_status rk_subscribe_call(struct rk_call **out, rukun_client *client,
+                                 const char *topic, const char *to, const char *filter,
+                                 rukun_error *err)
+{
+    struct rk_request request;
+    rk_request_about(&request, RK_OP_QUEUE_SUBSCRIBE, topic);
+    RK_SET_TEXT(&request, TO, to, to);
+    if (filter != NULL) {
+        struct rk_api_error problem;
+        request.filter = (struct rk_value){rk_slice_of_string(filter), RK_ENCODING_JSON};
+        RK_SET(&request, FILTER);
+        if (rk_value_check(request.filter, &problem) != RK_OK)
+            return rk_error_set(err, problem.status, "filter: %s", problem.text);
+    }
+    return rk_request_call(out, client, &request, err);
+}
+
+enum rk_status rk_unsubscribe_call(struct rk_call **out, rukun_client *client,
+                                   const char *topic, const char *to, rukun_error *err)
+{
+    struct rk_request request;
+    rk_request_about(&request, RK_OP_QUEUE_UNSUBSCRIBE, topic);
+    RK_SET_TEXT(&request, TO, to, to);
+    return rk_request_call(out, client, &request, err);
+}
+
+enum rk_status rk_tenants_call(struct rk_call **out, rukun_client *client,
+                               const char *topic, uint32_t limit, rukun_error *err)
+{
+    rukun_list_opts opts;
+    rukun_list_opts_init(&opts);
+    opts.limit = limit;
+    return rk_page_call(out, client, RK_OP_QUEUE_TENANTS, topic, &opts, err);
+}
+
+enum rk_status rk_peek_call(struct rk_call **out, rukun_client *client, const char *topic,
+                            const rukun_peek_opts *opts, rukun_error *err)
+{
+    static const uint8_t states[] = {RK_STATE_ANY, RK_STATE_READY, RK_STATE_DELAYED,
+                                     RK_STATE_IN_FLIGHT};
+    rukun_peek_opts own;
+    rukun_peek_opts_init(&own);
+    enum rk_status status = RK_OPTIONS_TAKE(&own, opts, "opts", err);
+    if (status != RK_OK) return status;
+    if ((unsigned)own.state > RUKUN_STATE_IN_FLIGHT)
+        return rk_error_set(err, RK_ERANGE, "state: %d is out of range (0 to 3)",
+                            (int)own.state);
+    struct rk_request request;
+    rk_request_about(&request, RK_OP_QUEUE_PEEK, topic);
+    RK_SET_TEXT(&request, AFTER, after, own.after);
+    request.limit = own.limit;
+    if (own.limit != 0) RK_SET(&request, LIMIT);
+    request.state = states[own.state];
+    if (own.state != RUKUN_STATE_ANY) RK_SET(&request, STATE);
+    request.dead = own.dead != 0;
+    if (request.dead) RK_SET(&request, DEAD);
+    return rk_request_call(out, client, &request, err);
+}
+
+rukun_status rukun_queue_configure(rukun_client *client, const char *topic,
+                                   const rukun_topic_opts *opts, rukun_error *err)
+{
+    struct rk_call *call = NULL;
+    enum rk_status status = rk_configure_call(&call, client, topic, opts, err);
+    return rk_wait_scalars(NULL, status, call, err);
+}
+
+rukun_status rukun_queue_subscribe(rukun_client *client, const char *topic, const char *to,
+                                   const char *filter, rukun_error *err)
+{
+    struct rk_call *call = NULL;
+    enum rk_status status = rk_subscribe_call(&call, client, topic, to, filter, err);
+    return rk_wait_scalars(NULL, status, call, err);
+}
+
+rukun_status rukun_queue_unsubscribe(rukun_client *client, const char *topic,
+                                     const char *to, int *deleted, rukun_error *err)
+{
+    struct rk_call *call = NULL;
+    enum rk_status status = rk_unsubscribe_call(&call, client, topic, to, err);
+    return rk_wait_deleted(deleted, status, call, err);
+}
+
+rukun_status rukun_queue_subscriptions(rukun_list **out, rukun_client *client,
+                                       const char *topic, const rukun_list_opts *opts,
+                                       rukun_error *err)
+{
+    struct rk_call *call = NULL;
+    enum rk_status status =
+        rk_page_call(&call, client, RK_OP_QUEUE_SUBSCRIPTIONS, topic, opts, err);
+    return rk_wait_list(out, status, call, err);
+}
+
+rukun_status rukun_queue_tenants(rukun_list **out, rukun_client *client, const char *topic,
+                                 uint32_t limit, rukun_error *err)
+{
+    struct rk_call *call = NULL;
+    enum rk_status status = rk_tenants_call(&call, client, topic, limit, err);
+    return rk_wait_list(out, status, call, err);
+}
+
+rukun_status rukun_queue_outbox(rukun_list **out, rukun_client *client, const char *topic,
+                                const rukun_list_opts *opts, rukun_error *err)
+{
+    struct rk_call *call = NULL;
+    enum rk_status status =
+        rk_page_call(&call, client, RK_OP_QUEUE_OUTBOX, topic, opts, err);
+    return rk_wait_list(out, status, call, err);
+}
+
+rukun_status rukun_queue_consumers(rukun_list **out, rukun_client *client,
+                                   const char *topic, rukun_error *err)
+{
+    struct rk_call *call = NULL;
+    enum rk_status status = rk_name_call(&call, client, RK_OP_QUEUE_CONSUMERS, topic, err);
+    return rk_wait_list(out, status, call, err);
+}
+
+rukun_status rukun_queue_peek(rukun_list **out, rukun_client *client, const char *topic,
+                              const rukun_peek_opts *opts, rukun_error *err)
+{
+    struct rk_call *call = NULL;
+    enum rk_status status = rk_peek_call(&call, client, topic, opts, err);
+    return rk_wait_list(out, status, call, err);
+}
