@@ -2,12 +2,14 @@
 pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
 pkg_check_modules(OPENSSL REQUIRED IMPORTED_TARGET openssl)
 
-# The commands are at the top level. They use the subdirectories, and never the reverse.
+# The commands are at the top level and in jobs. They use the other subdirectories, and never
+# the reverse.
 add_executable(rukun
     bench.c cache.c certs.c cluster.c complete.c diagnosis.c diagnosis_node.c diagnosis_tls.c
     doctor.c help.c lines.c lock.c main.c manual.c manual_markdown.c manual_roff.c mask.c once.c
     options.c output.c queue.c snapshot.c token.c top.c value.c view.c view_cluster.c
     view_failures.c view_generic.c worker.c
+    jobs/diagnosis_jobs.c jobs/limit.c jobs/peek.c jobs/schedule.c jobs/topic.c
     node/connection.c node/probe.c node/survey.c
     pki/certs_files.c pki/certs_make.c
     process/guard.c process/spawn.c process/tree.c

@@ -20,10 +20,12 @@ enum {
     EXIT_LOST = 76,        /* the lock was lost while the command ran */
 };
 
+enum { CLI_TOPICS_MAX = 64 }; /* of one consume */
+
 /* What stands on the command line after the command's words. */
 struct cli {
     rukun_client *client; /* opened by cli_client on first use */
-    uint64_t given;       /* a bit for each option that was; see CLI_HAS */
+    cli_option_set given; /* a bit for each option that was; see CLI_HAS */
     bool is_help;
     const char *endpoints;
     bool is_json; /* -o json */
@@ -65,6 +67,32 @@ struct cli {
     bool is_markdown;
     uint64_t callers;
     uint64_t lasting_ms;
+    const char *tenant;
+    struct cli_pairs headers;
+    struct cli_pairs follow_ups; /* topics and values */
+    const char *order;
+    const char *state;
+    const char *filter;
+    const char *cron; /* of a schedule */
+    const char *timezone;
+    const char *missed;
+    bool is_no_overlap;
+    uint64_t rate; /* of a rate limiter */
+    uint64_t per_ms;
+    uint64_t burst;
+    uint64_t cost;
+    uint64_t deliveries_max; /* settings of a topic or a quota */
+    uint64_t retry_ms;
+    uint64_t retry_max_ms;
+    uint64_t dedup_ms;
+    const char *dead_topic;
+    uint64_t messages_max;
+    uint64_t objects_max;
+    uint64_t bytes_max;
+    uint64_t in_flight_max;
+    uint64_t rate_max;
+    uint64_t tenant_in_flight_max;
+    uint64_t tenant_rate_max;
     char **arguments; /* positional ones */
     int argument_count;
     char **command; /* after "--"; NULL-terminated; NULL: none */
@@ -113,6 +141,9 @@ struct cli_field {
     bool is_true; /* or */
 };
 char *cli_object(const struct cli_field *fields, int count);
+/* cli_call with such an object. */
+int cli_call_with(struct cli *cli, const char *operation, const struct cli_field *fields,
+                  int count);
 /* The value to send, of --file, of argument `index`, or of standard input, is appended:
  * JSON, a text as JSON, or with --raw bytes. What begins as JSON and is none is refused.
  * All these give an exit code, after a word. */
@@ -132,9 +163,18 @@ bool cli_is_blank(struct rk_slice text);
  * long as what is returned, which json_decref ends. */
 struct json_t *cli_unquote(const void **data, size_t *size);
 void cli_publish_opts(rukun_publish_opts *opts, const struct cli *cli);
+/* Consumes from the topics in the arguments. It adds them, --order and --consumer to opts.
+ */
+rukun_status cli_consume(rukun_deliveries **out, const struct cli *cli,
+                         rukun_consume_opts opts, rukun_error *err);
 int cli_publish_lines(struct cli *cli);
 /* Prints a response in the operation's view (view.h), or unchanged with -o json. */
 void cli_print(const struct cli *cli, const char *operation, const char *json, size_t size);
+/* Prints the error, or else the response {"ok":true} in the operation's view. */
+int cli_report(const struct cli *cli, const char *operation, rukun_status status,
+               const rukun_error *err);
+/* Prints "rukun: <message>" and returns EXIT_USAGE. */
+int cli_misuse(const char *message);
 /* With -o json, prints the object on one line. Always releases it. */
 void cli_print_object(const struct cli *cli, struct json_t *object);
 void cli_print_base64(const unsigned char *data, size_t size);

@@ -41,6 +41,11 @@ static bool has_value(int id)
     return cli_options[id].value[0] != '\0';
 }
 
+static bool has_words(const struct cli_option_info *option)
+{
+    return option->kind == CLI_KIND_FORM || option->kind == CLI_KIND_WORD;
+}
+
 /* "bash|zsh|fish" with blanks between. */
 static void print_words(FILE *out, const char *words)
 {
@@ -48,7 +53,7 @@ static void print_words(FILE *out, const char *words)
         (void)fputc(*words == '|' ? ' ' : *words, out);
 }
 
-static void print_names(FILE *out, uint64_t options)
+static void print_names(FILE *out, cli_option_set options)
 {
     for (int id = 0; id < CLI_OPTIONS; id++)
         if (cli_has_option(options, id)) fprintf(out, "%s ", cli_options[id].name);
@@ -132,7 +137,7 @@ static void print_bash(FILE *out)
                 "compopt -o filenames 2>/dev/null; mapfile -t COMPREPLY < <(compgen -%c -- "
                 "\"$word\")",
                 is_file(id) ? 'f' : 'd');
-        } else if (option->kind == CLI_KIND_FORM) {
+        } else if (has_words(option)) {
             fprintf(out, "mapfile -t COMPREPLY < <(compgen -W '");
             print_words(out, option->value);
             fprintf(out, "' -- \"$word\")");
@@ -152,7 +157,7 @@ static void print_bash(FILE *out)
 /* --- zsh */
 
 static void print_zsh_options(FILE *out, const struct cli_command *command,
-                              uint64_t options)
+                              cli_option_set options)
 {
     for (int id = 0; id < CLI_OPTIONS; id++) {
         if (!cli_has_option(options, id)) continue;
@@ -166,7 +171,7 @@ static void print_zsh_options(FILE *out, const struct cli_command *command,
             fprintf(out, ":");
             if (is_file(id)) fprintf(out, "_files");
             if (is_folder(id)) fprintf(out, "_files -/");
-            if (option->kind == CLI_KIND_FORM) {
+            if (has_words(option)) {
                 fprintf(out, "(");
                 print_words(out, option->value);
                 fprintf(out, ")");
@@ -249,7 +254,7 @@ static void print_zsh(FILE *out)
 /* --- fish */
 
 static void print_fish_options(FILE *out, const struct cli_command *command,
-                               uint64_t options, const char *when)
+                               cli_option_set options, const char *when)
 {
     for (int id = 0; id < CLI_OPTIONS; id++) {
         if (!cli_has_option(options, id)) continue;
@@ -260,7 +265,7 @@ static void print_fish_options(FILE *out, const struct cli_command *command,
         if (has_value(id)) fprintf(out, " -x");
         if (is_file(id)) fprintf(out, " -a '(__fish_complete_path)'");
         if (is_folder(id)) fprintf(out, " -a '(__fish_complete_directories)'");
-        if (option->kind == CLI_KIND_FORM) {
+        if (has_words(option)) {
             fprintf(out, " -a '");
             print_words(out, option->value);
             fprintf(out, "'");

@@ -30,4 +30,6 @@ void diagnosis_check_node(struct diagnosis *diagnosis, const json_t *node);
 const char *diagnosis_advice(const struct probe *probe);
 /* diagnosis_tls.c: expiry of the certificates of the nodes, the CAs and this client. */
 void diagnosis_check_certificates(struct diagnosis *diagnosis);
+/* jobs/diagnosis_jobs.c: outboxes and quotas. It opens the client. */
+void diagnosis_check_jobs(struct diagnosis *diagnosis, struct cli *cli);
 #endif

@@ -46,6 +46,7 @@ int cli_doctor(struct cli *cli)
     rukun_error err;
     progress_begin("checking the nodes");
     bool is_done = diagnosis_init(&diagnosis, cli, &err);
+    if (is_done) diagnosis_check_jobs(&diagnosis, cli);
     progress_end();
     if (!is_done) return cli_fail(&err);
     int code = report(cli, &diagnosis) ? EXIT_DONE : EXIT_ERROR;

@@ -16,7 +16,8 @@ static void print_entry(FILE *out, const char *term, int width, char *text)
     table_wrap(out, text, width, width);
 }
 
-static void print_options(FILE *out, const struct cli_command *command, uint64_t options)
+static void print_options(FILE *out, const struct cli_command *command,
+                          cli_option_set options)
 {
     char name[MANUAL_NAME_SIZE], text[MANUAL_TEXT_SIZE];
     for (int id = 0; id < CLI_OPTIONS; id++) {
@@ -48,12 +49,16 @@ void cli_print_usage(FILE *out, const struct cli_command *command)
 static void print_command(FILE *out, const struct cli_command *command)
 {
     char text[MANUAL_TEXT_SIZE];
-    uint64_t own = command->options & ~CLI_COMMON;
+    cli_option_set own = command->options & ~CLI_COMMON;
     cli_print_usage(out, command);
     fprintf(out, "\n");
     manual_description(text, command);
     manual_strip_backticks(text);
     table_wrap(out, text, 0, 0);
+    const char *line = manual_examples(command);
+    if (line != NULL) fprintf(out, "\nexamples:\n");
+    for (; line != NULL && *line != '\0'; line = strchr(line, '\n') + 1)
+        fprintf(out, "  %.*s\n", (int)strcspn(line, "\n"), line);
     if (own != 0) fprintf(out, "\noptions:\n");
     print_options(out, command, own);
     if (command->verb[0] == '\0' && (command->options & CLI_COMMON) == 0) return;

@@ -81,33 +81,24 @@ static int lock_run(struct cli *cli)
     return code;
 }
 
-static int call_with(struct cli *cli, const char *operation, const struct cli_field *fields,
-                     int count)
-{
-    char *request = cli_object(fields, count);
-    int code = request != NULL ? cli_call(cli, operation, request) : EXIT_ERROR;
-    free(request);
-    return code;
-}
-
 static int lock_list(struct cli *cli)
 {
     struct cli_field fields[] = {{"prefix", cli->prefix, 0, false},
                                  {"limit", NULL, cli->limit, false},
                                  {"after", cli->after, 0, false}};
-    return call_with(cli, "lock.list", fields, 3);
+    return cli_call_with(cli, "lock.list", fields, 3);
 }
 
 static int lock_info(struct cli *cli)
 {
     struct cli_field fields[] = {{"resource", cli->arguments[0], 0, false}};
-    return call_with(cli, "lock.info", fields, 1);
+    return cli_call_with(cli, "lock.info", fields, 1);
 }
 
 static int lock_break(struct cli *cli)
 {
     struct cli_field fields[] = {{"resource", cli->arguments[0], 0, false}};
-    return call_with(cli, "lock.break", fields, 1);
+    return cli_call_with(cli, "lock.break", fields, 1);
 }
 
 static int lock_graph(struct cli *cli)

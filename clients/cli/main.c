@@ -54,7 +54,8 @@ const struct cli_command cli_other_commands[] = {
 const struct cli_command *cli_command_next(const struct cli_command *command)
 {
     static const struct cli_command *const tables[] = {
-        cli_lock_commands,    cli_queue_commands,    cli_cache_commands,
+        cli_lock_commands,    cli_queue_commands,    cli_schedule_commands,
+        cli_limit_commands,   cli_quota_commands,    cli_cache_commands,
         cli_cluster_commands, cli_snapshot_commands, cli_certs_commands,
         cli_token_commands,   cli_role_commands,     cli_other_commands,
     };
@@ -157,7 +158,7 @@ static int help(const struct cli *cli)
 /* Scripts may carry options that mean nothing here; somebody who types is told. */
 static void tell_idle_options(const struct cli *cli, const struct cli_command *command)
 {
-    uint64_t idle = cli->given & ~(command->options | CLI_COMMON);
+    cli_option_set idle = cli->given & ~(command->options | CLI_COMMON);
     for (int id = 0; id < CLI_OPTIONS && isatty(STDERR_FILENO); id++)
         if (cli_has_option(idle, id))
             fprintf(stderr, "rukun: warning: %s%s%s ignores %s\n", command->area,

@@ -29,7 +29,8 @@ const struct manual_entry manual_exit_codes[] = {
     {"2", "`migrate` was given invalid arguments."},
     {"64", "Invalid command line, setting or value."},
     {"69", "No node could be reached, or the cluster is unavailable."},
-    {"75", "The lock is held, no message was available, or `--wait` timed out."},
+    {"75", "The lock is held, no message was available, `limit take` was denied, or "
+           "`--wait` timed out."},
     {"76", "The lock was lost while the command ran."},
     {"126", "The command to run is not executable."},
     {"127", "The command to run was not found."},
@@ -64,6 +65,8 @@ const struct manual_entry manual_command_variables[] = {
     {"RUKUN_MESSAGE", "Message ID (`queue run`)."},
     {"RUKUN_DELIVERY", "Delivery ID (`queue run`)."},
     {"RUKUN_ATTEMPT", "Number of this delivery attempt, starting at 1 (`queue run`)."},
+    {"RUKUN_TOPIC", "Topic of the message (`queue run`)."},
+    {"RUKUN_TENANT", "Tenant of the message, or empty (`queue run`)."},
     {NULL, NULL},
 };
 
@@ -76,16 +79,35 @@ static const struct manual_entry details[] = {
     {"queue publish", "Prints the message ID."},
     {"queue consume",
      "Prints one line per message: the delivery ID, a tab and the data. Pass "
-     "the ID to `queue ack` or `queue nack`."},
+     "the ID to `queue ack` or `queue nack`. With several topics, the topic and a tab "
+     "precede the data."},
+    {"queue ack", "The message options apply to all messages of `--publish`."},
+    {"queue configure",
+     "Settings that are not given keep their values. `queue info` shows them."},
+    {"queue subscribe", "While TOPIC has subscriptions, it stores no new messages itself. "
+                        "Subscribing again replaces the filter."},
+    {"queue outbox",
+     "Copies for subscriptions, dead letters for a dead-letter topic and messages of "
+     "`queue ack --publish` wait here while their destination is full."},
+    {"queue redrive", "If TOPIC is the dead-letter topic of other topics, each message "
+                      "returns to the topic in which it failed."},
+    {"schedule set", "The cluster publishes VALUE to TOPIC once per firing time. Without "
+                     "VALUE or `--file`, the message is `null`."},
+    {"schedule list",
+     "NEXT and LAST are in this machine's time zone. `-o json` also has the messages."},
+    {"limit take",
+     "Exits with 0 if the tokens were taken, and with 75 if there are not enough."},
+    {"quota set", "The quota covers topics, caches and locks, and replaces the previous "
+                  "quota of PREFIX."},
     {"queue job",
      "ID is a message ID or a delivery ID. Finished jobs are available only if "
      "the topic has `keep_ms` set."},
     {"queue run",
      "The message is on the command's standard input. Exit code 0 acknowledges "
      "it. Any other code or a signal nacks it, and is recorded as the failure reason."},
-    {"queue peek",
-     "The table shortens long messages and omits headers. `-o json` has both. "
-     "The first line of each message's last failure follows the table."},
+    {"queue peek", "The table shortens long messages and omits headers. `-o json` has "
+                   "both. A msgpack message without a JSON form is shown in base64. "
+                   "The first line of each message's last failure follows the table."},
     {"queue pause", "Publishing still works."},
     {"cache get", "Exits with 1 if the key does not exist."},
     {"cache add", "NUMBER is a 64-bit integer and may be negative. Prints the new value."},
@@ -131,6 +153,32 @@ static const struct manual_entry details[] = {
     {NULL, NULL},
 };
 
+/* Shell lines, each ending with a newline. They work in the order of the commands. */
+static const struct manual_entry examples[] = {
+    {"queue publish",
+     "rukun queue publish mail '{\"to\":\"ada\"}' --tenant acme --header region=eu\n"},
+    {"queue consume", "rukun queue consume urgent mail --visibility 1s\n"},
+    {"queue ack", "id=$(rukun queue consume mail --wait 30s | cut -f1)\n"
+                  "rukun queue ack \"$id\" --publish 'sent={\"to\":\"ada\"}'\n"},
+    {"queue run", "rukun queue run sent mail --order round_robin --limit 1 -- sh -c 'echo "
+                  "$RUKUN_TOPIC'\n"},
+    {"queue peek", "rukun queue peek mail --state delayed\n"},
+    {"queue configure",
+     "rukun queue configure mail --rate-max 50 --tenant-in-flight-max 2 --dead-topic "
+     "failed\n"
+     "rukun queue configure mail --rate-max none --deliveries-max none --dead-topic ''\n"},
+    {"queue subscribe",
+     "rukun queue subscribe orders billing --header region=eu --header region=us\n"
+     "rukun queue subscribe orders audit --filter '{\"type\":{\"prefix\":\"refund.\"}}'\n"},
+    {"queue redrive", "rukun queue redrive mail --to retries --limit 100\n"},
+    {"schedule set", "rukun schedule set nightly reports daily --cron '30 2 * * *' "
+                     "--timezone Asia/Jakarta\n"
+                     "rukun schedule set sweep cleanup --every 5m --no-overlap\n"},
+    {"limit take", "rukun limit take sms --rate 100 --per 1m --quiet && echo allowed\n"},
+    {"quota set", "rukun quota set team-a/ --size-max 500MB --objects-max 100000\n"},
+    {NULL, NULL},
+};
+
 #define JSON_OF_COMMAND "nothing, because standard output belongs to the command"
 #define JSON_UNCHANGED  "the same text as without the option"
 
@@ -140,7 +188,7 @@ static const struct manual_entry json_outputs[] = {
     {"queue run", JSON_OF_COMMAND},
     {"queue publish", "`{\"id\":...}` for each message"},
     {"queue consume",
-     "each message as `queue.consume` returns it, with `priority`, `group` "
+     "each message as `queue.consume` returns it, with `priority`, `group`, `tenant` "
      "and `headers` if it has them, and raw bytes in `message_base64`"},
     {"queue ack",
      "`{\"id\":...,\"ack\":true}` for each ID, or `false` and the error `code`"},
@@ -198,7 +246,21 @@ static const struct {
      "Exit if no message arrives for this long. Default: keep waiting."},
     {"queue run", CLI_LIMIT, "Exit after this many messages. Default: no limit."},
     {"queue run", CLI_TEXT, "Pass a JSON string to the command without its quotes."},
-    {"queue redrive", CLI_TO, "Move them to this topic, which must have the same {tag}."},
+    {"queue redrive", CLI_TO,
+     "Move them to this topic. Default: the topic in which they failed."},
+    {"queue redrive", CLI_LIMIT, "Maximum number of messages. Default: all."},
+    {"queue configure", CLI_VISIBILITY,
+     "Time before an unacknowledged message is redelivered."},
+    {"queue configure", CLI_TTL, "Default time to live of messages. 0 keeps them forever."},
+    {"queue configure", CLI_KEEP, "How long finished jobs stay in the job history."},
+    {"queue subscribe", CLI_HEADER,
+     "Copy only messages with this header. Repeat a NAME to accept several values."},
+    {"queue subscriptions", CLI_LIMIT,
+     "Maximum number of results, up to 1000. Default: 1000."},
+    {"schedule set", CLI_EVERY, "Fire at this interval, instead of --cron."},
+    {"limit take", CLI_WAIT, "Wait up to this long for the tokens. Default: 0."},
+    {"limit take", CLI_QUIET,
+     "Print nothing, and report the result only as the exit code."},
     {"cache get", CLI_TEXT, "Print a JSON string without its quotes."},
     {"cache get", CLI_RAW, "Print the stored bytes without a trailing newline."},
     {"cache stats", CLI_CACHE, "Show this cache. Default: the totals of all caches."},
@@ -252,6 +314,11 @@ void manual_description(char out[MANUAL_TEXT_SIZE], const struct cli_command *co
     if (alias != NULL)
         (void)snprintf(out + size, MANUAL_TEXT_SIZE - size, " Alias: `%s %s`.",
                        command->area, alias);
+}
+
+const char *manual_examples(const struct cli_command *command)
+{
+    return find(examples, command);
 }
 
 const char *manual_json(const struct cli_command *command)

@@ -24,6 +24,8 @@ void manual_name(char out[MANUAL_NAME_SIZE], const struct cli_command *command);
 void manual_synopsis(char out[MANUAL_NAME_SIZE], const struct cli_command *command);
 /* The summary as a sentence, the details, and the alias. */
 void manual_description(char out[MANUAL_TEXT_SIZE], const struct cli_command *command);
+/* Shell lines, each ending with a newline; NULL: none. */
+const char *manual_examples(const struct cli_command *command);
 /* What -o json prints; NULL: the API response. */
 const char *manual_json(const struct cli_command *command);
 /* "--wait TIME" */

@@ -19,7 +19,8 @@ static void print_entries(FILE *out, const char *heading,
         print_row(out, entries->term, entries->text);
 }
 
-static void print_options(FILE *out, const struct cli_command *command, uint64_t options)
+static void print_options(FILE *out, const struct cli_command *command,
+                          cli_option_set options)
 {
     char name[MANUAL_NAME_SIZE], text[MANUAL_TEXT_SIZE];
     if (options != 0) fprintf(out, "\n| Option | Description |\n|---|---|\n");
@@ -57,6 +58,8 @@ static void print_command(FILE *out, const struct cli_command *command)
     fprintf(out, "\n```text\nrukun %s\n```\n", name);
     manual_description(text, command);
     print_paragraph(out, text);
+    if (manual_examples(command) != NULL)
+        fprintf(out, "\n```sh\n%s```\n", manual_examples(command));
     print_options(out, command, command->options & ~CLI_COMMON);
     if (manual_json(command) == NULL) return;
     (void)snprintf(text, sizeof(text), "JSON output: %s.", manual_json(command));

@@ -1,6 +1,8 @@
 /* The man page. */
 #include "manual.h"
 
+#include <string.h>
+
 #include "rukun.h"
 
 /* Escapes hyphens, backslashes and a first character that roff would take for a request. */
@@ -23,7 +25,8 @@ static void print_entries(FILE *out, const struct manual_entry *entries)
     }
 }
 
-static void print_options(FILE *out, const struct cli_command *command, uint64_t options)
+static void print_options(FILE *out, const struct cli_command *command,
+                          cli_option_set options)
 {
     char name[MANUAL_NAME_SIZE], text[MANUAL_TEXT_SIZE];
     for (int id = 0; id < CLI_OPTIONS; id++) {
@@ -44,6 +47,11 @@ static void print_command(FILE *out, const struct cli_command *command)
     print_line(out, ".B rukun ", name);
     manual_description(text, command);
     print_line(out, ".PP\n", text);
+    const char *line = manual_examples(command);
+    for (; line != NULL && *line != '\0'; line = strchr(line, '\n') + 1) {
+        (void)snprintf(text, sizeof(text), "%.*s", (int)strcspn(line, "\n"), line);
+        print_line(out, ".IP\n", text);
+    }
     print_options(out, command, command->options & ~CLI_COMMON);
 }
 

@@ -29,12 +29,51 @@ static int take_span(uint64_t *ms, const char *option, const char *value)
     return refuse(option, value, "a duration such as 250ms, 5s or 1h30m");
 }
 
-static int take_value(struct cli *cli, enum cli_option id, const char *word,
-                      const char *value)
+static int take_word(const char **out, const char *words, const char *option,
+                     const char *value)
+{
+    *out = value;
+    for (const char *at = words; *at != '\0'; at += *at == '|') {
+        size_t size = strcspn(at, "|");
+        if (strlen(value) == size && memcmp(at, value, size) == 0) return EXIT_DONE;
+        at += size;
+    }
+    return refuse(option, value, words);
+}
+
+/* Splits the value in place. */
+static int take_pair(struct cli_pairs *pairs, const struct cli_option_info *option,
+                     char *value)
+{
+    char *equals = strchr(value, '=');
+    if (equals == NULL || equals == value)
+        return refuse(option->name, value, option->value);
+    if (pairs->count == CLI_PAIRS_MAX) {
+        fprintf(stderr, "rukun: %s can be given at most %d times\n", option->name,
+                CLI_PAIRS_MAX);
+        return EXIT_USAGE;
+    }
+    *equals = '\0';
+    pairs->items[pairs->count++] = (rukun_header){value, equals + 1};
+    return EXIT_DONE;
+}
+
+static bool is_no_limit(const char *value)
+{
+    return strcmp(value, "none") == 0 || strcmp(value, "unlimited") == 0;
+}
+
+static int take_size_limit(uint64_t *bytes, const char *option, const char *value)
+{
+    if (rk_size_parse(bytes, is_no_limit(value) ? "0" : value) == RK_OK) return EXIT_DONE;
+    return refuse(option, value, "a size such as 500MB or 2GiB, or none");
+}
+
+static int take_value(struct cli *cli, enum cli_option id, const char *word, char *value)
 {
     const struct cli_option_info *option = &cli_options[id];
     void *field = (char *)cli + option->offset;
-    cli->given |= UINT64_C(1) << id;
+    cli->given |= (cli_option_set)1 << id;
     char *end = NULL;
     switch (option->kind) {
     case CLI_KIND_FLAG: *(bool *)field = true; return EXIT_DONE;
@@ -44,6 +83,13 @@ static int take_value(struct cli *cli, enum cli_option id, const char *word,
         *(bool *)field = strcmp(value, "json") == 0;
         if (*(bool *)field || strcmp(value, "table") == 0) return EXIT_DONE;
         return refuse(word, value, "json or table");
+    case CLI_KIND_WORD: return take_word(field, option->value, word, value);
+    case CLI_KIND_PAIRS: return take_pair(field, option, value);
+    case CLI_KIND_SIZE_LIMIT: return take_size_limit(field, word, value);
+    case CLI_KIND_COUNT_LIMIT:
+        if (!is_no_limit(value)) break;
+        *(uint64_t *)field = 0;
+        return EXIT_DONE;
     case CLI_KIND_NUMBER:
     case CLI_KIND_PRIORITY: break;
     }
@@ -115,16 +161,16 @@ static int take_flag(struct cli *cli, enum cli_option id, const char *word, cons
                                         "false", "no",  "off", "0"};
     enum { WORDS = sizeof(words) / sizeof(words[0]) };
     size_t at = 0;
-    if (is == NULL) return take_value(cli, id, word, "");
+    if (is == NULL) return take_value(cli, id, word, NULL);
     while (at < WORDS && strcmp(is, words[at]) != 0)
         at++;
     if (at == WORDS) return refuse(word, is, "true or false");
-    return at < WORDS / 2 ? take_value(cli, id, word, "") : EXIT_DONE;
+    return at < WORDS / 2 ? take_value(cli, id, word, NULL) : EXIT_DONE;
 }
 
 static int take_option(struct cli *cli, char **words, int count, int *at)
 {
-    const char *word = words[*at];
+    char *word = words[*at];
     size_t size = strcspn(word, "=");
     for (int id = 0; id < CLI_OPTIONS; id++) {
         const struct cli_option_info *option = &cli_options[id];

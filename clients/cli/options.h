@@ -8,6 +8,8 @@
 #include <stdint.h>
 #include <stdio.h>
 
+#include "rukun.h"
+
 enum cli_option {
 #define CLI_OPTION(id, name, alias, kind, field, value, doc) CLI_##id,
 #include "options.def"
@@ -15,7 +17,11 @@ enum cli_option {
     CLI_OPTIONS
 };
 
-#define CLI_BIT(option) (UINT64_C(1) << CLI_##option)
+/* A bit for each option. */
+__extension__ typedef unsigned __int128 cli_option_set;
+_Static_assert(CLI_OPTIONS <= 128, "cli_option_set has a bit for each option");
+
+#define CLI_BIT(option) ((cli_option_set)1 << CLI_##option)
 /* Those that every verb of an area has beside its own. */
 #define CLI_COMMON (CLI_BIT(ENDPOINTS) | CLI_BIT(OUTPUT) | CLI_BIT(HELP))
 
@@ -26,6 +32,17 @@ enum cli_kind {
     CLI_KIND_NUMBER,
     CLI_KIND_PRIORITY,
     CLI_KIND_FORM,
+    CLI_KIND_WORD,        /* one of the words in the option's value, such as "a|b" */
+    CLI_KIND_COUNT_LIMIT, /* a number, or "none" for 0 */
+    CLI_KIND_SIZE_LIMIT,  /* a size, or "none" for 0 */
+    CLI_KIND_PAIRS,       /* NAME=VALUE; may be repeated */
+};
+
+enum { CLI_PAIRS_MAX = 64 };
+
+struct cli_pairs {
+    rukun_header items[CLI_PAIRS_MAX + 1]; /* ends with a NULL name */
+    int count;
 };
 
 struct cli_option_info {
@@ -46,14 +63,14 @@ struct cli_command {
     const char *verb;      /* "": the area is the whole command */
     const char *arguments; /* as --help shows them */
     const char *summary;
-    uint64_t options; /* CLI_BIT of those that mean something to it */
+    cli_option_set options; /* CLI_BIT of those that mean something to it */
     int argument_min;
     int argument_max;
     bool needs_command;
     int (*run)(struct cli *cli);
 };
 
-static inline bool cli_has_option(uint64_t options, int id)
+static inline bool cli_has_option(cli_option_set options, int id)
 {
     return (options >> id & 1) != 0;
 }
@@ -61,6 +78,9 @@ static inline bool cli_has_option(uint64_t options, int id)
 /* Each table ends with a row of zeros. */
 extern const struct cli_command cli_lock_commands[];
 extern const struct cli_command cli_queue_commands[];
+extern const struct cli_command cli_schedule_commands[];
+extern const struct cli_command cli_limit_commands[];
+extern const struct cli_command cli_quota_commands[];
 extern const struct cli_command cli_cache_commands[];
 extern const struct cli_command cli_cluster_commands[];
 extern const struct cli_command cli_snapshot_commands[];

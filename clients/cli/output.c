@@ -103,6 +103,15 @@ char *cli_object(const struct cli_field *fields, int count)
     return text;
 }
 
+int cli_call_with(struct cli *cli, const char *operation, const struct cli_field *fields,
+                  int count)
+{
+    char *request = cli_object(fields, count);
+    int code = request != NULL ? cli_call(cli, operation, request) : EXIT_ERROR;
+    free(request);
+    return code;
+}
+
 void cli_print_base64(const unsigned char *data, size_t size)
 {
     enum { PIECE = 48 * 1024 }; /* of whole groups of three */
@@ -131,4 +140,19 @@ void cli_print(const struct cli *cli, const char *operation, const char *json, s
         printf("\n");
     }
     json_decref(response);
+}
+
+int cli_report(const struct cli *cli, const char *operation, rukun_status status,
+               const rukun_error *err)
+{
+    static const char ok[] = "{\"ok\":true}";
+    if (status != RUKUN_OK) return cli_fail(err);
+    cli_print(cli, operation, ok, sizeof(ok) - 1);
+    return EXIT_DONE;
+}
+
+int cli_misuse(const char *message)
+{
+    fprintf(stderr, "rukun: %s\n", message);
+    return EXIT_USAGE;
 }

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/jobs/jobs.h"
 #include "cli/terminal/progress.h"
 #include "cli/terminal/screen.h"
 
@@ -18,6 +19,8 @@ void cli_publish_opts(rukun_publish_opts *opts, const struct cli *cli)
     opts->delay_ms = cli->delay_ms;
     opts->ttl_ms = cli->ttl_ms;
     opts->priority = cli->priority;
+    opts->tenant = cli->tenant;
+    opts->headers = cli->headers.items;
 }
 
 static int queue_publish(struct cli *cli)
@@ -47,17 +50,19 @@ static int queue_publish(struct cli *cli)
     return code;
 }
 
-static rukun_status consume(const struct cli *cli, rukun_client *client,
-                            rukun_deliveries **out, uint32_t max, uint64_t wait_ms,
-                            rukun_error *err)
+rukun_status cli_consume(rukun_deliveries **out, const struct cli *cli,
+                         rukun_consume_opts opts, rukun_error *err)
 {
-    rukun_consume_opts opts;
-    rukun_consume_opts_init(&opts);
+    const char *topics[CLI_TOPICS_MAX + 1] = {NULL};
     opts.consumer = cli->consumer;
-    opts.max = max;
-    opts.wait_ms = wait_ms;
-    opts.visibility_ms = cli->visibility_ms;
-    return rukun_queue_consume(out, client, cli->arguments[0], &opts, err);
+    if (cli->argument_count == 1)
+        return rukun_queue_consume(out, cli->client, cli->arguments[0], &opts, err);
+    for (int i = 0; i < cli->argument_count; i++)
+        topics[i] = cli->arguments[i];
+    opts.topics = topics;
+    if (cli->order != NULL && strcmp(cli->order, "round_robin") == 0)
+        opts.order = RUKUN_ORDER_ROUND_ROBIN;
+    return rukun_queue_consume(out, cli->client, NULL, &opts, err);
 }
 
 /* The members of a delivery other than its data. */
@@ -71,6 +76,8 @@ static json_t *delivery_members(const rukun_deliveries *deliveries, size_t index
     const char *group = rukun_delivery_group(deliveries, index), *name;
     if (priority != 0) json_object_set_new(members, "priority", json_integer(priority));
     if (group != NULL) json_object_set_new(members, "group", json_string(group));
+    const char *tenant = rukun_delivery_tenant(deliveries, index);
+    if (tenant != NULL) json_object_set_new(members, "tenant", json_string(tenant));
     json_t *headers = json_object();
     for (size_t at = 0; (name = rukun_delivery_header_name(deliveries, index, at)) != NULL;
          at++)
@@ -82,12 +89,13 @@ static json_t *delivery_members(const rukun_deliveries *deliveries, size_t index
 }
 
 /* As queue.consume returns it. The data bypasses jansson, which would round its numbers. */
-static void print_json(const rukun_deliveries *deliveries, size_t index)
+static void print_json(const rukun_deliveries *deliveries, size_t index, const char *topic)
 {
     size_t size = 0;
     const void *data = rukun_delivery_data(deliveries, index, &size);
     bool is_json = rukun_delivery_encoding(deliveries, index) == RUKUN_JSON;
     json_t *members = delivery_members(deliveries, index);
+    if (topic != NULL) json_object_set_new(members, "topic", json_string(topic));
     printf("{");
     char *text = json_dumps(members, JSON_COMPACT | JSON_EMBED);
     if (text != NULL) {
@@ -114,29 +122,38 @@ static int queue_consume(struct cli *cli)
     rukun_error err;
     rukun_error_init(&err);
     rukun_deliveries *deliveries = NULL;
-    uint32_t max = 1;
-    if (cli->limit != 0) max = cli->limit < UINT32_MAX ? (uint32_t)cli->limit : UINT32_MAX;
+    rukun_consume_opts opts;
+    rukun_consume_opts_init(&opts);
+    opts.wait_ms = CLI_HAS(cli, WAIT) ? cli->wait_ms : 0;
+    opts.visibility_ms = cli->visibility_ms;
+    if (cli->limit != 0)
+        opts.max = cli->limit < UINT32_MAX ? (uint32_t)cli->limit : UINT32_MAX;
     progress_begin("waiting for a message");
-    rukun_status status =
-        consume(cli, client, &deliveries, max, CLI_HAS(cli, WAIT) ? cli->wait_ms : 0, &err);
+    rukun_status status = cli_consume(&deliveries, cli, opts, &err);
     progress_end();
     if (status != RUKUN_OK) return cli_fail(&err);
     size_t count = rukun_deliveries_count(deliveries);
     for (size_t i = 0; i < count; i++) {
         size_t size = 0;
         const void *data = rukun_delivery_data(deliveries, i, &size);
+        const char *topic =
+            cli->argument_count > 1 ? rukun_delivery_topic(deliveries, i) : NULL;
         if (cli->is_json) {
-            print_json(deliveries, i);
+            print_json(deliveries, i, topic);
         } else {
             printf("%s\t", rukun_delivery_id(deliveries, i));
+            if (topic != NULL) {
+                screen_write(topic, strlen(topic));
+                printf("\t");
+            }
             screen_write(data, size);
         }
         printf("\n");
     }
     rukun_deliveries_free(deliveries);
     if (count == 0 && isatty(STDERR_FILENO))
-        fprintf(stderr, "rukun: no messages are ready in topic \"%s\"\n",
-                cli->arguments[0]);
+        fprintf(stderr, "rukun: no messages are ready in topic \"%s\"%s\n",
+                cli->arguments[0], cli->argument_count > 1 ? " or the others" : "");
     return count > 0 ? EXIT_DONE : EXIT_BUSY;
 }
 
@@ -166,7 +183,7 @@ static int queue_settle(struct cli *cli, bool is_ack)
 
 static int queue_ack(struct cli *cli)
 {
-    return queue_settle(cli, true);
+    return CLI_HAS(cli, PUBLISH) ? cli_queue_ack_publish(cli) : queue_settle(cli, true);
 }
 
 static int queue_nack(struct cli *cli)
@@ -178,10 +195,7 @@ static int call_topic(struct cli *cli, const char *operation, struct cli_field e
 {
     struct cli_field fields[] = {
         {"topic", cli->argument_count > 0 ? cli->arguments[0] : NULL, 0, false}, extra};
-    char *request = cli_object(fields, extra.name != NULL ? 2 : 1);
-    int code = request != NULL ? cli_call(cli, operation, request) : EXIT_ERROR;
-    free(request);
-    return code;
+    return cli_call_with(cli, operation, fields, extra.name != NULL ? 2 : 1);
 }
 
 static int call_page(struct cli *cli, const char *operation, struct cli_field extra)
@@ -191,16 +205,7 @@ static int call_page(struct cli *cli, const char *operation, struct cli_field ex
         {"limit", NULL, cli->limit, false},
         {"after", cli->after, 0, false},
         extra};
-    char *request = cli_object(fields, 4);
-    int code = request != NULL ? cli_call(cli, operation, request) : EXIT_ERROR;
-    free(request);
-    return code;
-}
-
-static int queue_peek(struct cli *cli)
-{
-    struct cli_field dead = {"dead", NULL, 0, cli->is_dead};
-    return call_page(cli, "queue.peek", dead);
+    return cli_call_with(cli, operation, fields, 4);
 }
 
 static int queue_info(struct cli *cli)
@@ -220,6 +225,33 @@ static int queue_job(struct cli *cli)
     int code = request != NULL ? cli_call(cli, "queue.job", request) : EXIT_ERROR;
     free(request);
     return code;
+}
+
+static int queue_subscriptions(struct cli *cli)
+{
+    return call_page(cli, "queue.subscriptions", (struct cli_field){NULL, NULL, 0, false});
+}
+
+static int queue_outbox(struct cli *cli)
+{
+    return call_page(cli, "queue.outbox", (struct cli_field){NULL, NULL, 0, false});
+}
+
+static int queue_tenants(struct cli *cli)
+{
+    return call_topic(cli, "queue.tenants",
+                      (struct cli_field){"limit", NULL, cli->limit, false});
+}
+
+static int queue_consumers(struct cli *cli)
+{
+    return call_topic(cli, "queue.consumers", (struct cli_field){NULL, NULL, 0, false});
+}
+
+static int queue_unsubscribe(struct cli *cli)
+{
+    return call_topic(cli, "queue.unsubscribe",
+                      (struct cli_field){"to", cli->arguments[1], 0, false});
 }
 
 static int queue_list(struct cli *cli)
@@ -244,23 +276,53 @@ static int queue_purge(struct cli *cli)
     return call_topic(cli, "queue.purge", dead);
 }
 
-static int queue_drop(struct cli *cli)
+/* NULL: err says why. */
+static json_t *ask_topic(struct cli *cli, const char *operation, const char *name,
+                         rukun_error *err)
 {
-    return call_topic(cli, "queue.drop", (struct cli_field){NULL, NULL, 0, false});
+    struct cli_field topic = {"topic", name, 0, false};
+    char *request = cli_object(&topic, 1);
+    json_t *response = request != NULL ? cli_ask(cli, operation, request, err) : NULL;
+    free(request);
+    return response;
 }
 
-/* The number of dead letters, or -1. */
+/* The response is the same for an empty topic and a missing one, so this asks first. */
+static int queue_drop(struct cli *cli)
+{
+    int code = EXIT_DONE;
+    if (cli_client(cli, &code) == NULL) return code;
+    rukun_error err;
+    rukun_error_init(&err);
+    if (!cli->is_json) json_decref(ask_topic(cli, "queue.info", cli->arguments[0], &err));
+    if (err.code == RUKUN_ECONNECT || err.code == RUKUN_EUNAVAILABLE) return cli_fail(&err);
+    if (err.code != RUKUN_ENOENT)
+        return call_topic(cli, "queue.drop", (struct cli_field){NULL, NULL, 0, false});
+    /* The drop is still sent, because it also deletes the job history. */
+    json_t *response = ask_topic(cli, "queue.drop", cli->arguments[0], &err);
+    if (response == NULL) return cli_fail(&err);
+    json_int_t count = json_integer_value(json_object_get(response, "count"));
+    json_decref(response);
+    char text[64];
+    int size = snprintf(text, sizeof(text), "{\"deleted\":%s,\"count\":%lld}",
+                        count > 0 ? "true" : "false", (long long)count);
+    cli_print(cli, "queue.drop", text, (size_t)size);
+    return EXIT_DONE;
+}
+
+/* The most dead letters that the topic can have, or -1. Those in a dead_topic count as
+ * ordinary messages. */
 static json_int_t count_dead(struct cli *cli, rukun_error *err)
 {
     const char *name = cli->arguments[0], *suffix = strrchr(name, '/');
     bool is_dead = suffix != NULL && strcmp(suffix, "/dead") == 0;
     char *base = strndup(name, is_dead ? (size_t)(suffix - name) : strlen(name));
-    struct cli_field topic = {"topic", base, 0, false};
-    char *request = cli_object(&topic, 1);
-    json_t *info = request != NULL ? cli_ask(cli, "queue.info", request, err) : NULL;
+    json_t *info = ask_topic(cli, "queue.info", base, err);
     json_int_t dead = info != NULL ? json_integer_value(json_object_get(info, "dead")) : -1;
+    if (dead == 0)
+        dead = json_integer_value(json_object_get(info, "ready")) +
+               json_integer_value(json_object_get(info, "delayed"));
     json_decref(info);
-    free(request);
     free(base);
     return dead;
 }
@@ -291,6 +353,8 @@ static int queue_redrive(struct cli *cli)
     int code = EXIT_DONE;
     if (cli_client(cli, &code) == NULL) return code;
     json_int_t dead = count_dead(cli, &err), done = 0, moved;
+    if (cli->limit != 0 && cli->limit < (uint64_t)dead && cli->limit <= INT64_MAX)
+        dead = (json_int_t)cli->limit;
     progress_begin("requeuing dead letters");
     /* Also without any: the call says what is wrong with the topic. */
     do {
@@ -313,28 +377,48 @@ const struct cli_command cli_queue_commands[] = {
     {"queue", "publish", "TOPIC [VALUE]", "publish a message to a topic",
      CLI_BIT(FILE) | CLI_BIT(LINES) | CLI_BIT(TEXT) | CLI_BIT(RAW) | CLI_BIT(PRIORITY) |
          CLI_BIT(DELAY) | CLI_BIT(TTL) | CLI_BIT(GROUP) | CLI_BIT(PUBLISH_ID) |
-         CLI_BIT(QUIET),
+         CLI_BIT(TENANT) | CLI_BIT(HEADER) | CLI_BIT(QUIET),
      1, 2, false, queue_publish},
-    {"queue", "consume", "TOPIC", "receive messages without acknowledging them",
-     CLI_BIT(LIMIT) | CLI_BIT(WAIT) | CLI_BIT(VISIBILITY) | CLI_BIT(CONSUMER), 1, 1, false,
-     queue_consume},
-    {"queue", "ack", "ID ...", "acknowledge deliveries", 0, 1, 1000, false, queue_ack},
+    {"queue", "consume", "TOPIC ...", "receive messages without acknowledging them",
+     CLI_BIT(LIMIT) | CLI_BIT(WAIT) | CLI_BIT(VISIBILITY) | CLI_BIT(CONSUMER) |
+         CLI_BIT(ORDER),
+     1, CLI_TOPICS_MAX, false, queue_consume},
+    {"queue", "ack", "ID ...", "acknowledge deliveries",
+     CLI_BIT(PUBLISH) | CLI_BIT(TEXT) | CLI_BIT(PRIORITY) | CLI_BIT(DELAY) | CLI_BIT(TTL) |
+         CLI_BIT(GROUP) | CLI_BIT(TENANT) | CLI_BIT(HEADER),
+     1, 1000, false, queue_ack},
     {"queue", "nack", "ID ...", "requeue deliveries for another attempt", CLI_BIT(DELAY), 1,
      1000, false, queue_nack},
     {"queue", "job", "ID", "show the state and history of a message", 0, 1, 1, false,
      queue_job},
-    {"queue", "run", "TOPIC", "run a command for each message",
+    {"queue", "run", "TOPIC ...", "run a command for each message",
      CLI_BIT(LIMIT) | CLI_BIT(WAIT) | CLI_BIT(VISIBILITY) | CLI_BIT(CONSUMER) |
-         CLI_BIT(TEXT) | CLI_BIT(GRACE),
-     1, 1, true, cli_queue_run},
+         CLI_BIT(TEXT) | CLI_BIT(GRACE) | CLI_BIT(ORDER),
+     1, CLI_TOPICS_MAX, true, cli_queue_run},
     {"queue", "peek", "TOPIC", "show messages without consuming them",
-     CLI_BIT(DEAD) | CLI_BIT(LIMIT) | CLI_BIT(AFTER), 1, 1, false, queue_peek},
+     CLI_BIT(DEAD) | CLI_BIT(LIMIT) | CLI_BIT(AFTER) | CLI_BIT(STATE), 1, 1, false,
+     cli_queue_peek},
     {"queue", "info", "TOPIC", "show the message counts and settings of a topic", 0, 1, 1,
      false, queue_info},
     {"queue", "stats", "[TOPIC]", "show statistics of one topic or of all topics", 0, 0, 1,
      false, queue_stats},
     {"queue", "list", "", "list topics", CLI_BIT(PREFIX) | CLI_BIT(LIMIT) | CLI_BIT(AFTER),
      0, 0, false, queue_list},
+    {"queue", "tenants", "TOPIC", "show the largest tenants of a topic", CLI_BIT(LIMIT), 1,
+     1, false, queue_tenants},
+    {"queue", "consumers", "TOPIC", "show the recent consumers of a topic", 0, 1, 1, false,
+     queue_consumers},
+    {"queue", "configure", "TOPIC", "change the settings of a topic", CLI_TOPIC_SETTINGS, 1,
+     1, false, cli_queue_configure},
+    {"queue", "subscribe", "TOPIC TO", "copy the messages of a topic to another topic",
+     CLI_BIT(HEADER) | CLI_BIT(FILTER), 2, 2, false, cli_queue_subscribe},
+    {"queue", "unsubscribe", "TOPIC TO", "delete a subscription", 0, 2, 2, false,
+     queue_unsubscribe},
+    {"queue", "subscriptions", "[TOPIC]",
+     "list the subscriptions of one topic or of all topics",
+     CLI_BIT(LIMIT) | CLI_BIT(AFTER), 0, 1, false, queue_subscriptions},
+    {"queue", "outbox", "TOPIC", "show messages that wait to be moved to other topics",
+     CLI_BIT(LIMIT) | CLI_BIT(AFTER), 1, 1, false, queue_outbox},
     {"queue", "pause", "TOPIC", "pause the delivery of messages", 0, 1, 1, false,
      queue_pause},
     {"queue", "resume", "TOPIC", "resume the delivery of messages", 0, 1, 1, false,
@@ -343,7 +427,7 @@ const struct cli_command cli_queue_commands[] = {
      false, queue_purge},
     {"queue", "drop", "TOPIC", "delete a topic with its messages and settings", 0, 1, 1,
      false, queue_drop},
-    {"queue", "redrive", "TOPIC", "requeue the dead letters of a topic", CLI_BIT(TO), 1, 1,
-     false, queue_redrive},
+    {"queue", "redrive", "TOPIC", "requeue the dead letters of a topic",
+     CLI_BIT(TO) | CLI_BIT(LIMIT), 1, 1, false, queue_redrive},
     {NULL, NULL, NULL, NULL, 0, 0, 0, false, NULL},
 };

@@ -28,11 +28,11 @@ struct view_table {
 
 struct view {
     const char *operation;
-    /* A sentence. $ stands for the first argument, # for the field `count`, and the plural
-     * ending in (singular|plural) follows that number. */
+    /* A sentence. $ stands for the first argument, @ for the second, # for the field
+     * `count`, and the plural ending in (singular|plural) follows that number. */
     const char *sentence;
     const char *count;
-    const char *unless_released; /* the sentence if the field "released" is false */
+    const char *otherwise; /* the sentence if the field "released" or "deleted" is false */
     const struct view_field *fields;
     struct view_table tables[2];
 };
@@ -48,6 +48,7 @@ static const struct view views[] = {
                  FIELDS(AS("owner", "OWNER", TEXT), AS("mode", "MODE", TEXT),
                         AS("fence", "FENCE", COUNT), AS("count", "COUNT", COUNT),
                         AS("lease_left_ms", "EXPIRES IN", DURATION),
+                        AS("granted_at", "SINCE", NEAR), AS("session_name", "CLIENT", TEXT),
                         AS("session", "SESSION", TEXT))},
                 {"waiters", "Waiters:", "No waiters.",
                  FIELDS(AS("owner", "OWNER", TEXT), AS("mode", "MODE", TEXT),
@@ -57,7 +58,7 @@ static const struct view views[] = {
      .tables = {{"edges", NULL, "No client is waiting for a lock.",
                  FIELDS(AS("owner", "WAITER", TEXT), AS("resource", "LOCK", TEXT),
                         AS("by", "BLOCKED BY", TEXT))}}},
-    {"lock.break", .sentence = "Broke lock $.", .unless_released = "Lock $ was not held."},
+    {"lock.break", .sentence = "Broke lock $.", .otherwise = "Lock $ was not held."},
     {"queue.list",
      .tables = {{"topics", NULL, "No topics.",
                  FIELDS(AS("topic", "TOPIC", TEXT), AS("messages", "MESSAGES", COUNT))}}},
@@ -65,7 +66,9 @@ static const struct view views[] = {
      .tables = {{"messages", NULL, "No messages.",
                  FIELDS(AS("message_id", "MESSAGE ID", TEXT), AS("state", "STATE", TEXT),
                         AS("attempt", "ATTEMPT", COUNT), AS("priority", "PRIORITY", COUNT),
-                        AS("group", "GROUP", TEXT), AS("message", "MESSAGE", PREVIEW))}}},
+                        AS("group", "GROUP", TEXT), AS("tenant", "TENANT", TEXT),
+                        AS("published_at", "PUBLISHED", NEAR), AS("due_at", "DUE", NEAR),
+                        AS("message", "MESSAGE", PREVIEW))}}},
     {"queue.info",
      .fields =
          FIELDS(SAME("topic", TEXT), SAME("ready", COUNT), SAME("delayed", COUNT),
@@ -75,13 +78,19 @@ static const struct view views[] = {
                 AS("retry_max_ms", "retry_max", DURATION),
                 AS("dedup_ms", "dedup", DURATION), AS("ttl_ms", "ttl", DURATION_LIMIT),
                 SAME("messages_max", COUNT_LIMIT), AS("bytes_max", "size_max", BYTES_LIMIT),
-                AS("keep_ms", "keep", DURATION))},
+                AS("keep_ms", "keep", DURATION), SAME("dead_topic", TEXT),
+                SAME("in_flight_max", COUNT), SAME("rate_max", COUNT),
+                SAME("tenant_in_flight_max", COUNT), SAME("tenant_rate_max", COUNT),
+                SAME("tenants", COUNT), SAME("subscriptions", COUNT), SAME("outbox", COUNT),
+                AS("outbox_bytes", "outbox_size", BYTES))},
     {"queue.stats",
      .fields =
          FIELDS(SAME("topic", TEXT), SAME("ready", COUNT), SAME("delayed", COUNT),
                 SAME("in_flight", COUNT), SAME("dead", COUNT), AS("bytes", "size", BYTES),
                 SAME("published", COUNT), SAME("delivered", COUNT), SAME("acked", COUNT),
-                SAME("failed", COUNT), SAME("expired", COUNT), SAME("durability", LIST))},
+                SAME("failed", COUNT), SAME("expired", COUNT), SAME("unrouted", COUNT),
+                SAME("outbox", COUNT), AS("outbox_bytes", "outbox_size", BYTES),
+                SAME("durability", LIST))},
     {"queue.job",
      .fields =
          FIELDS(SAME("topic", TEXT), SAME("state", TEXT), SAME("attempts", COUNT),
@@ -95,9 +104,58 @@ static const struct view views[] = {
     {"queue.pause", .sentence = "Paused topic $."},
     {"queue.resume", .sentence = "Resumed topic $."},
     {"queue.purge", .sentence = "Deleted # message(|s) from topic $.", .count = "count"},
-    {"queue.drop", .sentence = "Deleted topic $ and # message(|s).", .count = "count"},
+    {"queue.drop", .sentence = "Deleted topic $ and # message(|s).", .count = "count",
+     .otherwise = "Topic $ does not exist."},
     {"queue.redrive", .sentence = "Requeued # dead letter(|s) of topic $.",
      .count = "count"},
+    {"queue.configure", .sentence = "Configured topic $."},
+    {"queue.subscribe", .sentence = "Subscribed topic @ to $."},
+    {"queue.unsubscribe", .sentence = "Unsubscribed topic @ from $.",
+     .otherwise = "Topic @ is not subscribed to $."},
+    {"queue.subscriptions",
+     .tables = {{"subscriptions", NULL, "No subscriptions.",
+                 FIELDS(AS("topic", "TOPIC", TEXT), AS("to", "TO", TEXT),
+                        AS("created_at", "CREATED", MINUTE),
+                        AS("filter", "FILTER", PREVIEW))}}},
+    {"queue.tenants", .fields = FIELDS(AS("count", "tenants", COUNT)),
+     .tables = {{"tenants", "Largest:", "No messages.",
+                 FIELDS(AS("tenant", "TENANT", TEXT), AS("ready", "READY", COUNT),
+                        AS("delayed", "DELAYED", COUNT),
+                        AS("in_flight", "IN FLIGHT", COUNT), AS("bytes", "SIZE", BYTES))}}},
+    {"queue.outbox",
+     .tables = {{"outboxes", NULL, "No messages are waiting.",
+                 FIELDS(AS("to", "TO", TEXT), AS("count", "MESSAGES", COUNT),
+                        AS("bytes", "SIZE", BYTES), AS("oldest_ms", "OLDEST", DURATION))}}},
+    {"queue.consumers",
+     .tables = {{"consumers", NULL, "No recent consumers.",
+                 FIELDS(AS("consumer", "CONSUMER", TEXT), AS("address", "ADDRESS", TEXT),
+                        AS("waiting", "WAITING", COUNT),
+                        AS("last_seen_at", "LAST SEEN", NEAR))}}},
+    {"schedule.set", .sentence = "Saved schedule $.",
+     .fields = FIELDS(SAME("next_at", TIME))},
+    {"schedule.list",
+     .tables = {{"schedules", NULL, "No schedules.",
+                 FIELDS(AS("name", "NAME", TEXT), AS("topic", "TOPIC", TEXT),
+                        AS("cron", "CRON", TEXT), AS("every_ms", "EVERY", DURATION),
+                        AS("timezone", "ZONE", TEXT), AS("paused", "PAUSED", TEXT),
+                        AS("next_at", "NEXT", NEAR), AS("last_at", "LAST", NEAR),
+                        AS("fired", "FIRED", COUNT))}}},
+    {"schedule.pause", .sentence = "Paused schedule $."},
+    {"schedule.resume", .sentence = "Resumed schedule $."},
+    {"schedule.run", .sentence = "Ran schedule $.", .fields = FIELDS(SAME("id", TEXT))},
+    {"schedule.delete", .sentence = "Deleted schedule $.",
+     .otherwise = "Schedule $ does not exist."},
+    {"limit.take", .fields = FIELDS(SAME("allowed", TEXT), SAME("remaining", COUNT),
+                                    AS("retry_after_ms", "retry_after", DURATION))},
+    {"quota.set", .sentence = "Saved the quota of prefix $."},
+    {"quota.list",
+     .tables = {{"quotas", NULL, "No quotas.",
+                 FIELDS(AS("prefix", "PREFIX", TEXT), AS("bytes", "SIZE", BYTES),
+                        AS("bytes_max", "SIZE MAX", BYTES_LIMIT),
+                        AS("objects", "OBJECTS", COUNT),
+                        AS("objects_max", "OBJECTS MAX", COUNT_LIMIT))}}},
+    {"quota.delete", .sentence = "Deleted the quota of prefix $.",
+     .otherwise = "Prefix $ has no quota."},
     {"cache.stats",
      .fields = FIELDS(SAME("entries", COUNT), AS("bytes", "size", BYTES),
                       AS("bytes_max", "size_max", BYTES_LIMIT), SAME("hits", COUNT),
@@ -139,11 +197,15 @@ static enum table_fit fit_of(enum cell_kind kind)
 
 void view_print_fields(const struct view_field *fields, const json_t *object)
 {
+    int width = LABEL_WIDTH;
+    for (const struct view_field *at = fields; at != NULL && at->key != NULL; at++)
+        if (json_object_get(object, at->key) != NULL && (int)strlen(at->label) > width)
+            width = (int)strlen(at->label);
     for (; fields != NULL && fields->key != NULL; fields++) {
         const json_t *value = json_object_get(object, fields->key);
         char *text = value != NULL ? cell_text(value, fields->kind) : NULL;
         if (text != NULL)
-            table_print_field(fields->label, LABEL_WIDTH, text, fit_of(fields->kind));
+            table_print_field(fields->label, width, text, fit_of(fields->kind));
         free(text);
     }
 }
@@ -196,16 +258,18 @@ void view_print_table(const struct view_field *fields, const json_t *objects)
     json_decref(rows);
 }
 
-static void print_sentence(const struct view *view, const char *name,
+static void print_sentence(const struct view *view, char *const *arguments,
                            const json_t *response)
 {
     const json_t *value =
         view->count != NULL ? json_object_get(response, view->count) : NULL;
     double count = cell_number(value);
-    bool is_unreleased = json_is_false(json_object_get(response, "released"));
-    const char *sentence = is_unreleased ? view->unless_released : view->sentence;
+    bool is_missing = json_is_false(json_object_get(response, "released")) ||
+                      json_is_false(json_object_get(response, "deleted"));
+    const char *sentence = is_missing ? view->otherwise : view->sentence;
     for (const char *at = sentence; at != NULL && *at != '\0'; at++) {
-        if (*at == '$') {
+        if (*at == '$' || *at == '@') {
+            const char *name = arguments[*at == '@'];
             screen_write(name, strlen(name));
         } else if (*at == '#') {
             printf("%.0f", count);
@@ -237,7 +301,7 @@ static void print_view(const struct cli *cli, const struct view *view,
                        const json_t *response)
 {
     const char *after = json_string_value(json_object_get(response, "after"));
-    if (view->sentence != NULL) print_sentence(view, cli->arguments[0], response);
+    if (view->sentence != NULL) print_sentence(view, cli->arguments, response);
     view_print_fields(view->fields, response);
     for (size_t i = 0; i < 2 && view->tables[i].key != NULL; i++) {
         const struct view_table *table = &view->tables[i];

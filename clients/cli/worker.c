@@ -15,26 +15,32 @@ enum {
     REASON_SIZE = 256,
 };
 
+struct topic {
+    uint64_t visibility_ms;
+    uint64_t asked_ms; /* when the topic was asked for it; 0: not yet */
+};
+
 struct worker {
     struct cli *cli;
     rukun_client *client;
     const char *delivery; /* that is worked on */
     rukun_keepalive *keepalive;
-    uint64_t visibility_ms;
-    uint64_t asked_ms; /* when the topic was asked for it; 0: not yet */
+    struct topic topics[CLI_TOPICS_MAX]; /* in the order of the arguments */
+    uint64_t requested_ms;               /* the visibility timeout of the last consume */
     bool is_lost;
 };
 
 /* The topic's own, unless --visibility says another: a job is kept by the same measure by
  * which it was handed out. */
-static void learn_visibility(struct worker *worker)
+static uint64_t learn_visibility(struct worker *worker, int index)
 {
+    struct topic *topic = &worker->topics[index];
     uint64_t now = spawn_now_ms();
-    if (worker->cli->visibility_ms != 0) worker->visibility_ms = worker->cli->visibility_ms;
-    if (worker->cli->visibility_ms != 0 ||
-        (worker->asked_ms != 0 && now - worker->asked_ms < SETTINGS_MS))
-        return;
-    struct cli_field field = {"topic", worker->cli->arguments[0], 0, false};
+    if (worker->cli->visibility_ms != 0) return worker->cli->visibility_ms;
+    if (topic->asked_ms != 0 && now - topic->asked_ms < SETTINGS_MS)
+        return topic->visibility_ms;
+    if (topic->visibility_ms == 0) topic->visibility_ms = VISIBILITY_MS;
+    struct cli_field field = {"topic", worker->cli->arguments[index], 0, false};
     char *request = cli_object(&field, 1);
     rukun_text *text = NULL;
     if (request != NULL &&
@@ -42,35 +48,38 @@ static void learn_visibility(struct worker *worker)
         json_t *info =
             json_loadb(rukun_text_data(text), rukun_text_size(text), JSON_ALLOW_NUL, NULL);
         json_int_t ms = json_integer_value(json_object_get(info, "visibility_ms"));
-        if (ms > 0) worker->visibility_ms = (uint64_t)ms;
-        worker->asked_ms = now;
+        if (ms > 0) topic->visibility_ms = (uint64_t)ms;
+        topic->asked_ms = now;
         json_decref(info);
     }
     rukun_text_free(text);
     free(request);
+    return topic->visibility_ms;
 }
 
 static rukun_status receive(struct worker *worker, rukun_deliveries **out, rukun_error *err)
 {
     const struct cli *cli = worker->cli;
-    learn_visibility(worker);
+    worker->requested_ms = learn_visibility(worker, 0);
     rukun_consume_opts opts;
     rukun_consume_opts_init(&opts);
-    opts.consumer = cli->consumer;
     opts.wait_ms = cli->wait_ms;
-    opts.visibility_ms = worker->visibility_ms;
+    opts.visibility_ms = worker->requested_ms;
     opts.keepalive = 1;
-    return rukun_queue_consume(out, worker->client, cli->arguments[0], &opts, err);
+    return cli_consume(out, cli, opts, err);
 }
 
-/* The topic's timeout may have changed while the worker waited for the delivery. */
-static void update_visibility(struct worker *worker)
+/* The consume asked for the first topic's timeout. The delivery may be from another topic,
+ * and a timeout may have changed while the worker waited. */
+static void update_visibility(struct worker *worker, const char *topic)
 {
-    uint64_t requested_ms = worker->visibility_ms;
-    learn_visibility(worker);
-    if (worker->visibility_ms == requested_ms) return;
+    int index = worker->cli->argument_count - 1;
+    while (index > 0 && strcmp(worker->cli->arguments[index], topic) != 0)
+        index--;
+    uint64_t visibility_ms = learn_visibility(worker, index);
+    if (visibility_ms == worker->requested_ms) return;
     rukun_status status =
-        rukun_queue_extend(worker->client, worker->delivery, worker->visibility_ms, NULL);
+        rukun_queue_extend(worker->client, worker->delivery, visibility_ms, NULL);
     (void)status; /* the keepalive retries, and reports a lost delivery */
 }
 
@@ -106,6 +115,9 @@ static void export_delivery(const rukun_deliveries *deliveries)
     setenv("RUKUN_DELIVERY", rukun_delivery_id(deliveries, 0), 1);
     setenv("RUKUN_MESSAGE", rukun_delivery_message_id(deliveries, 0), 1);
     setenv("RUKUN_ATTEMPT", attempt, 1);
+    const char *tenant = rukun_delivery_tenant(deliveries, 0);
+    setenv("RUKUN_TOPIC", rukun_delivery_topic(deliveries, 0), 1);
+    setenv("RUKUN_TENANT", tenant != NULL ? tenant : "", 1);
 }
 
 /* The command's exit code. Exit 0 acknowledges, anything else gives the message back: with
@@ -127,7 +139,7 @@ static int work(struct worker *worker, rukun_deliveries *deliveries, bool *is_st
     worker->delivery = rukun_delivery_id(deliveries, 0);
     worker->keepalive = rukun_delivery_keepalive(deliveries, 0);
     worker->is_lost = false;
-    update_visibility(worker);
+    update_visibility(worker, rukun_delivery_topic(deliveries, 0));
     export_delivery(deliveries);
     int result = spawn_run(&spawn, is_started);
     json_decref(text);
@@ -155,7 +167,7 @@ static int work(struct worker *worker, rukun_deliveries *deliveries, bool *is_st
 /* Until --limit messages are done, none came within --wait, or a signal came. */
 int cli_queue_run(struct cli *cli)
 {
-    struct worker worker = {.cli = cli, .visibility_ms = VISIBILITY_MS};
+    struct worker worker = {.cli = cli};
     int code = EXIT_DONE;
     spawn_catch();
     spawn_wait_begin();

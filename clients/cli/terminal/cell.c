@@ -107,7 +107,13 @@ static void format_time(char out[TEXT_SIZE], double ms, enum cell_kind kind)
     struct tm parts;
     if (localtime_r(&seconds, &parts) == NULL) return;
     (void)strftime(out, TEXT_SIZE, "%Y-%m-%dT%H:%M:%S%z", &parts);
-    if (kind == CELL_MINUTE) out[sizeof("2000-01-01T00:00") - 1] = '\0';
+    time_t now = time(NULL);
+    struct tm today;
+    if (kind == CELL_NEAR && localtime_r(&now, &today) != NULL &&
+        today.tm_year == parts.tm_year && today.tm_yday == parts.tm_yday)
+        (void)strftime(out, TEXT_SIZE, "%H:%M:%S", &parts);
+    else if (kind == CELL_MINUTE || kind == CELL_NEAR)
+        out[sizeof("2000-01-01T00:00") - 1] = '\0';
     if (kind == CELL_DATE) out[sizeof("2000-01-01") - 1] = '\0';
 }
 
@@ -124,7 +130,7 @@ static void format_number(char out[TEXT_SIZE], double number, enum cell_kind kin
         screen_bytes(out, number);
     else if (kind == CELL_DURATION || kind == CELL_DURATION_LIMIT)
         format_duration(out, number);
-    else if (number > 0 && (kind == CELL_TIME || kind == CELL_MINUTE || kind == CELL_DATE))
+    else if (number > 0 && kind >= CELL_TIME && kind <= CELL_DATE)
         format_time(out, number, kind);
 }
 

@@ -16,6 +16,7 @@ enum cell_kind {
     CELL_DURATION, /* milliseconds */
     CELL_DURATION_LIMIT,
     CELL_TIME, /* milliseconds since 1970, shown as local time */
+    CELL_NEAR, /* the time of day for today, and CELL_MINUTE for other days */
     CELL_MINUTE,
     CELL_DATE,
     CELL_LIST,    /* an array of strings, or a comma-separated string */

@@ -1,0 +1,136 @@
+/* peek.c - rukun queue peek.
+ *
+ * A msgpack message with nested binary data has no JSON form, so a page that contains one
+ * cannot be converted as a whole. That page is read again and converted line by line. */
+#include "cli/jobs/jobs.h"
+
+#include <jansson.h>
+#include <openssl/evp.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/terminal/progress.h"
+
+static void set_number(json_t *object, const char *key, uint64_t number)
+{
+    if (number != 0) json_object_set_new(object, key, json_integer((json_int_t)number));
+}
+
+/* The members of a line of queue.peek other than its data. */
+static json_t *members_of(const rukun_peeked *line)
+{
+    json_t *members =
+        json_pack("{s:s*, s:s*, s:s*, s:I, s:s*, s:s*}", "id", line->id, "message_id",
+                  line->message_id, "state", line->state, "attempt",
+                  (json_int_t)line->attempt, "group", line->group, "tenant", line->tenant);
+    set_number(members, "priority", (uint64_t)line->priority);
+    set_number(members, "published_at", line->published_at_ms);
+    set_number(members, "due_at", line->due_at_ms);
+    if (line->message.encoding == RUKUN_MSGPACK)
+        json_object_set_new(members, "encoding", json_string("msgpack"));
+    if (line->headers == NULL) return members;
+    json_t *headers = json_object();
+    for (const rukun_header *at = line->headers; at->name != NULL; at++)
+        json_object_set_new(headers, at->name, json_string(at->value));
+    json_object_set_new(members, "headers", headers);
+    return members;
+}
+
+/* Appends the members of an object, without braces, and releases it. */
+static void append_members(struct rk_buf *out, json_t *object)
+{
+    char *text = json_dumps(object, JSON_COMPACT | JSON_EMBED);
+    if (text != NULL)
+        rk_buf_append_string(out, text);
+    else
+        out->is_failed = true;
+    free(text);
+    json_decref(object);
+}
+
+/* The data bypasses jansson, which would round its numbers. */
+static void append_line(struct rk_buf *out, const rukun_peeked *line)
+{
+    const rukun_message *message = &line->message;
+    rk_buf_append_string(out, "{");
+    append_members(out, members_of(line));
+    if (message->encoding == RUKUN_JSON) {
+        rk_buf_append_string(out, ",\"message\":");
+        rk_buf_append(out, message->data, message->size);
+    } else {
+        rk_buf_append_string(out, ",\"message_base64\":\"");
+        if (rk_buf_reserve(out, message->size / 3 * 4 + 5) == RK_OK)
+            out->size += (size_t)EVP_EncodeBlock(out->data + out->size, message->data,
+                                                 (int)message->size);
+        rk_buf_append_string(out, "\"");
+    }
+    rk_buf_append_string(out, "}");
+}
+
+static int print_page(const struct cli *cli, const rukun_list *page)
+{
+    struct rk_buf text;
+    rk_buf_init(&text);
+    rk_buf_append_string(&text, "{\"messages\":[");
+    for (size_t i = 0; i < rukun_list_count(page); i++) {
+        if (i > 0) rk_buf_append_string(&text, ",");
+        append_line(&text, rukun_list_peeked(page, i));
+    }
+    rk_buf_append_string(&text, "]");
+    if (rukun_list_after(page) != NULL) {
+        rk_buf_append_string(&text, ",");
+        append_members(&text, json_pack("{s:s}", "after", rukun_list_after(page)));
+    }
+    rk_buf_append_string(&text, "}");
+    int code = text.is_failed ? EXIT_ERROR : EXIT_DONE;
+    if (code == EXIT_DONE)
+        cli_print(cli, "queue.peek", (const char *)text.data, text.size);
+    else
+        fprintf(stderr, "rukun: out of memory\n");
+    rk_buf_fini(&text);
+    return code;
+}
+
+static int peek_by_line(const struct cli *cli)
+{
+    static const char *const states[] = {"", "ready", "delayed", "in_flight"};
+    rukun_peek_opts opts;
+    rukun_peek_opts_init(&opts);
+    opts.limit = (uint32_t)cli->limit;
+    opts.after = cli->after;
+    opts.dead = cli->is_dead;
+    for (int i = 0; cli->state != NULL && i <= RUKUN_STATE_IN_FLIGHT; i++)
+        if (strcmp(cli->state, states[i]) == 0) opts.state = (rukun_message_state)i;
+    rukun_error err;
+    rukun_error_init(&err);
+    rukun_list *page = NULL;
+    if (rukun_queue_peek(&page, cli->client, cli->arguments[0], &opts, &err) != RUKUN_OK)
+        return cli_fail(&err);
+    int code = print_page(cli, page);
+    rukun_list_free(page);
+    return code;
+}
+
+int cli_queue_peek(struct cli *cli)
+{
+    struct cli_field fields[] = {{"topic", cli->arguments[0], 0, false},
+                                 {"limit", NULL, cli->limit, false},
+                                 {"after", cli->after, 0, false},
+                                 {"dead", NULL, 0, cli->is_dead},
+                                 {"state", cli->state, 0, false}};
+    int code = EXIT_DONE;
+    if (cli_client(cli, &code) == NULL) return code;
+    char *request = cli_object(fields, 5);
+    rukun_error err;
+    rukun_error_init(&err);
+    rukun_text *text = NULL;
+    progress_begin("queue.peek");
+    rukun_status status = rukun_call(&text, cli->client, "queue.peek", request, &err);
+    progress_end();
+    free(request);
+    if (status == RUKUN_ECONVERT) return peek_by_line(cli);
+    if (status != RUKUN_OK) return cli_fail(&err);
+    cli_print(cli, "queue.peek", rukun_text_data(text), rukun_text_size(text));
+    rukun_text_free(text);
+    return EXIT_DONE;
+}
