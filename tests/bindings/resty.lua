@@ -34,6 +34,10 @@ function pages.locks()
     assert(not pcall(client.lock, client, "r", { wiat = 5 }))
 end
 
+function pages.jobs()
+    require("job_features")(client, "resty-jobs/")
+end
+
 function pages.queues()
     local queue = client:queue("resty/mail")
     assert(queue:publish({ to = "ada", list = { 1, 2.5, resty.null } }, { headers = { a = "b" } }))

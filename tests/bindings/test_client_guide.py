@@ -52,4 +52,5 @@ def test_c(cluster, tmp_path, compiler):
         subprocess.run([*compiler.split(), "-Wall", "-Wextra", "-Werror", source, "-o",
                         tmp_path / "example", "-I", ROOT / "clients/c/include",
                         "-L", BUILD / "clients/c", "-lrukun"], check=True)
-        assert "fence" in run([tmp_path / "example"], cluster, environment)
+        printed = run([tmp_path / "example"], cluster, environment)
+        assert ("fence" if "fence" in program else "job of acme from billing") in printed

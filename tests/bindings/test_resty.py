@@ -53,6 +53,7 @@ class Nginx:
         self.folder = folder
         self.port = free_ports(1)[0]
         shutil.copy(HERE / "resty.lua", folder / "resty_pages.lua")
+        shutil.copy(HERE / "job_features.lua", folder)
         nodes = ",".join(node.http for node in cluster)
         guide = (ROOT / "docs/clients/openresty.md").read_text()
         module, example = re.findall(r"^```\w+\n(.*?)^```$", guide, re.DOTALL | re.MULTILINE)
@@ -103,7 +104,7 @@ def nginx(cluster, authority, tmp_path_factory):
     started.process.wait(20)
 
 
-@pytest.mark.parametrize("page", ["locks", "queues", "caches"])
+@pytest.mark.parametrize("page", ["locks", "queues", "caches", "jobs"])
 def test_page(nginx, page):
     try:
         assert nginx.get(page) == "done\n"

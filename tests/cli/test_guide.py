@@ -18,3 +18,13 @@ def test_the_examples_run():
         for block in blocks:
             printed = shell.say("bash", "-euo", "pipefail", "-c", block).splitlines()
             assert set(re.findall(r"# prints: (.*)", block)) <= set(printed), block
+
+
+def test_the_examples_in_the_help_run(shell):
+    reference = shell.say("rukun", "man", "--markdown")
+    blocks = re.findall(r"^```sh\n(.*?)^```", reference, re.MULTILINE | re.DOTALL)
+    assert len(blocks) > 10
+    with Cluster(size=1) as nodes:
+        own = Shell(nodes.wait_ready()["n1"].rpc)
+        for block in blocks:
+            own.say("bash", "-euo", "pipefail", "-c", block)

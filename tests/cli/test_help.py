@@ -156,7 +156,8 @@ def complete(*words, **options):
 
 
 def test_bash_completes(tmp_path):
-    assert complete("l") == ["lock"]
+    assert complete("l") == ["lock", "limit"]
+    assert complete("queue", "peek", "t", "--state", "") == ["ready", "delayed", "in_flight"]
     assert complete("queue", "p") == ["publish", "peek", "pause", "purge"]
     assert complete("completion", "") == ["bash", "zsh", "fish"]
     assert complete("queue", "publish", "t", "--f") == ["--file"]
