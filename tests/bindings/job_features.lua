@@ -41,6 +41,12 @@ function tests.tenants(client, name)
     same({ #tenants, tenants[1].tenant, count }, { 1, "big", 2 })
     local job = assert(queue:take({ consumer = "me" }))[1]
     same({ job.tenant, job.topic }, { "big", name "fair" })
+    -- Nodes report their consumers once per second.
+    local pause = client:limiter(name "pause", { rate = 20, burst = 1 })
+    for _ = 1, 600 do
+        if #assert(queue:consumers()) > 0 then break end
+        assert(pause:take(WAIT))
+    end
     same(assert(queue:consumers())[1].consumer, "me")
     same(next_job(queue).tenant, "small")
     local ready = assert(queue:peek({ state = "ready" }))

@@ -38,6 +38,11 @@ function pages.jobs()
     require("job_features")(client, "resty-jobs/")
 end
 
+function pages.limits()
+    local limiter = client:limiter("resty-route", { rate = 1000 })
+    for _ = 1, 40 do assert(limiter:take()) end
+end
+
 function pages.queues()
     local queue = client:queue("resty/mail")
     assert(queue:publish({ to = "ada", list = { 1, 2.5, resty.null } }, { headers = { a = "b" } }))

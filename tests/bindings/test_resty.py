@@ -121,6 +121,12 @@ def misdirected(cluster):
     return sum(float(line.split()[-1]) for line in lines if 'code="not_leader"' in line)
 
 
+def test_takes_go_to_the_leader(nginx, cluster):
+    before = misdirected(cluster)
+    assert nginx.get("limits") == "done\n"
+    assert misdirected(cluster) - before < 10
+
+
 def test_calls_go_to_the_leader(nginx, cluster):
     before = misdirected(cluster)
     for _ in range(40):

@@ -80,7 +80,7 @@ def test_tenants_consumers_and_peek(shell):
     assert receive(shell, f"{topic} --consumer me")["tenant"] == "big"
     tenants = rows(say(shell, f"queue tenants {topic} --limit 1"))
     assert tenants[0] == ["tenants", "2"] and tenants[-1][:4] == ["big", "1", "0", "1"]
-    assert rows(say(shell, f"queue consumers {topic}"))[1][0] == "me"
+    wait_until(lambda: "\nme " in say(shell, f"queue consumers {topic}"), what="the consumer")
     [line] = shell.call("queue.peek", topic=topic, state="delayed")["messages"]
     shell.environment["TZ"] = "Asia/Jakarta"
     due = shell.say("date", "-d", f"@{line['due_at'] // 1000}", "+%FT%H:%M")

@@ -245,8 +245,18 @@ static void test_tenants_and_peek(void)
     list = rukun_pending_list(AWAIT(queue_peek, "c/fair", NULL));
     CHECK(rukun_list_count(list) == 2);
     rukun_list_free(list);
+}
 
-    OK(rukun_queue_consumers(&list, client, "c/fair", &err));
+/* Nodes report their consumers once per second. */
+static void test_consumers(void)
+{
+    rukun_list *list = NULL;
+    for (int waited_ms = 0; rukun_list_count(list) == 0; waited_ms += 10) {
+        CHECK(waited_ms < PATIENCE_MS);
+        (void)poll(NULL, 0, 10);
+        rukun_list_free(list);
+        OK(rukun_queue_consumers(&list, client, "c/fair", &err));
+    }
     CHECK(is(rukun_list_consumer(list, 0)->name, "c-test"));
     rukun_list_free(list);
     list = rukun_pending_list(AWAIT(queue_consumers, "c/fair"));
@@ -422,6 +432,7 @@ int main(void)
     test_settings_and_redrive();
     test_several_topics_and_ack();
     test_quotas_and_holders();
+    test_consumers();
     rukun_completions_free(completions);
     rukun_client_free(client);
     return 0;

@@ -148,7 +148,8 @@ typedef struct rukun_consumer {
     uint64_t last_seen_at_ms;
 } rukun_consumer;
 
-/* The consumers that recently asked the topic for messages. */
+/* The consumers that recently asked the topic for messages. A new one appears within about
+ * a second. */
 RUKUN_API RUKUN_MUST_CHECK rukun_status rukun_queue_consumers(rukun_list **out,
                                                               rukun_client *client,
                                                               const char *topic,
