@@ -92,6 +92,15 @@ groups:
           description: >-
             Inspect them with "rukun queue peek TOPIC --dead", fix the consumer, then run "rukun
             queue redrive TOPIC".
+      - alert: RukunRelayBlocked
+        expr: sum by (job, namespace, service, reason) (rukun_relay_blocked_lanes) > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Rukun cannot move messages to a topic ({{ $labels.reason }})"
+          description: >-
+            Find the source in rukun_topic_outbox_messages and the destination with queue.outbox.
+            Then add consumers there, or raise its limit or quota.
       - alert: RukunLocksLost
         expr: sum by (job, namespace, service) (increase(rukun_lock_losses_total[10m])) > 0
         labels: {severity: ticket}

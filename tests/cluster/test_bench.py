@@ -26,6 +26,11 @@ def test_rivals_compare_what_is_installed() -> None:
     assert re.search(r"^\| Redis, .*\*\*[0-9.]+\*\*", text, re.MULTILINE), text
 
 
+def test_fanout_compares_with_publishing() -> None:
+    text = bench("fanout", "--rounds", "1", "--copies", "2000", "--pause", "0")
+    assert re.search(r"^messages per second( +[0-9.]+){3}$", text, re.MULTILINE), text
+
+
 def test_near_counts_hits_and_changes() -> None:
     text = bench("near", "--clients", "2", "--changes", "3")
     assert re.search(r"^\| Rukun, near cache, C \| [1-9]", text, re.MULTILINE), text

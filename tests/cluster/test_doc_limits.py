@@ -55,6 +55,10 @@ def from_constants():
         "All items of one write": [constant("server/host/host.h", "RK_HOST_REQUEST_MAX")],
         "HTTP body or RPC message": setting("max_body_bytes"),
         "HTTP request headers": setting("max_header_bytes"),
+        "Subscriptions to a topic": [constant("core/state/routes.h", "RK_TOPIC_SUBSCRIPTIONS_MAX")],
+        "Subscriptions and `dead_topic`": [constant("core/state/routes.h", "RK_ROUTES_MAX")],
+        "Size of a subscription's filter": table("RK_FILTER_MAX"),
+        "Headers in a filter": table("RK_HEADERS_MAX"),
         "Nesting of a value": request("RK_DEPTH_MAX"),
         "Integers in a value": [64],  # test_integers
         "Request deadline": request("RK_DEADLINE_MAX_MS"),

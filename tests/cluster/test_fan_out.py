@@ -4,7 +4,7 @@ import itertools
 import socket
 
 import pytest
-from rukun_cluster import MSGPACK, wait_until
+from rukun_cluster import JSON, MSGPACK, wait_until
 from test_backup import ok, prepare
 
 counter = itertools.count()
@@ -89,7 +89,7 @@ def test_filters(cluster, t):
              ({"region": {"prefix": "eu"}, "vip": {"exists": True}}, [1]), ({}, [0, 1, 2, 3])]
     for i, (condition, _) in enumerate(cases):
         fields = {"topic": t("source"), "to": t(i), "filter": condition}
-        assert node.post("/queue/subscribe", fields, *[MSGPACK][:i % 2]).status == 200
+        assert node.post("/queue/subscribe", fields, MSGPACK if i % 2 else JSON).status == 200
     ok(node, "/queue/publish", topic=t("source"),
        messages=[{"data": i, "headers": one} for i, one in enumerate(headers)])
     drained(node, t("source"))
@@ -174,6 +174,7 @@ def test_a_full_subscriber_delays_no_other(cluster, t):
     assert data(take(node, t("fast"), 10)) == list(range(10))
     wait_until(lambda: waiting(node, t("source")) == {t("slow"): 7}, what="a backlog")
     wait_until(lambda: total(cluster, "rukun_relay_blocked_lanes") == 1, what="a blocked lane")
+    wait_until(lambda: total(cluster, "rukun_topic_outbox_messages") == 7, what="the metric")
     assert data(take(node, t("slow"), 10)) == list(range(10))
     wait_until(lambda: total(cluster, "rukun_relay_lanes") == 0, what="no lanes")
 

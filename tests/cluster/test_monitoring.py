@@ -43,6 +43,16 @@ def test_a_paused_topic_silences_only_its_own_cluster(tmp_path, paused_in, count
     promtool("test", "rules", tmp_path / "test.yml")
 
 
+@pytest.mark.parametrize("values, count", [("1x7", 1), ("1 1 1 0 1 1 1 1", 0)])
+def test_only_a_lasting_block_of_the_relay_is_an_alert(tmp_path, values, count):
+    (tmp_path / "test.yml").write_text(json.dumps({"rule_files": [str(RULES)], "tests": [{
+        "interval": "1m",
+        "input_series": [{"series": 'rukun_relay_blocked_lanes{reason="full"}', "values": values}],
+        "promql_expr_test": [{"expr": 'count(ALERTS{alertstate="firing"}) or vector(0)',
+                              "eval_time": "7m", "exp_samples": [{"value": count}]}]}]}))
+    promtool("test", "rules", tmp_path / "test.yml")
+
+
 def test_names_of_metrics_are_as_promtool_wants_them(cluster):
     for path, fields in (("queue/publish", {"topic": 'a "b"', "data": 1}),
                          ("cache/put", {"key": "a", "value": 1}),

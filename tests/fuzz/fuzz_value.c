@@ -1,8 +1,9 @@
 /* Users' values. One that has a form in the other encoding comes back from it, and a second
- * round changes nothing any more. */
+ * round changes nothing any more. One that is a valid filter compiles to routes that the
+ * engines can read, and to the same ones from either encoding. */
 #include "fuzz.h"
 
-#include "api/api.h"
+#include "api/filter.h"
 
 static enum rk_encoding other_of(enum rk_encoding encoding)
 {
@@ -41,6 +42,34 @@ static void raw(struct rk_value a, struct rk_arena *arena)
     RK_ASSERT(json.bytes.size >= 2 && json.bytes.data[0] == '"');
 }
 
+static bool compile_filter(struct rk_buf *out, struct rk_value filter,
+                           struct rk_arena *arena)
+{
+    struct rk_route route = {.to = RK_SLICE_LITERAL("to")};
+    struct rk_routes routes = {.items = &route, .count = 1};
+    struct rk_api_error error = {0};
+    if (rk_filter_parse(&route, filter, arena, &error) != RK_OK) {
+        RK_ASSERT(error.text[0] != '\0');
+        return false;
+    }
+    rk_routes_encode(out, &routes);
+    RK_ASSERT(rk_routes_decode(&routes, rk_buf_slice(out), arena) == RK_OK);
+    RK_ASSERT(routes.items[0].condition_count == route.condition_count);
+    return true;
+}
+
+static void filter(struct rk_value value, struct rk_arena *arena)
+{
+    struct rk_buf first = {0}, second = {0};
+    struct rk_value other;
+    if (compile_filter(&first, value, arena) &&
+        rk_value_convert(&other, value, other_of(value.encoding), arena) == RK_OK &&
+        compile_filter(&second, other, arena))
+        RK_ASSERT(rk_slice_is_equal(rk_buf_slice(&first), rk_buf_slice(&second)));
+    rk_buf_fini(&first);
+    rk_buf_fini(&second);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     if (size < 2) return 0;
@@ -53,6 +82,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         raw(value, &arena);
     else
         round_trip(value, &arena);
+    filter(value, &arena);
     rk_arena_fini(&arena);
     return 0;
 }

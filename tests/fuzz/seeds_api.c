@@ -140,6 +140,9 @@ static void seed_values(void)
         0,    1,    0xd9, 1,    'c',  0xcf, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff};
     seed_value("json", 0, rk_slice_of_string(json));
     seed_value("msgpack", 1, rk_slice_of(msgpack, sizeof(msgpack)));
+    seed_value("filter", 0,
+               RK_SLICE_LITERAL("{\"a\":\"x\",\"b\":[\"y\"],\"c\":{\"one_of\":[\"z\"]},"
+                                "\"d\":{\"prefix\":\"p\"},\"e\":{\"exists\":false}}"));
     seed_value("binary", 1, RK_SLICE_LITERAL("\xc4\x03\x01\x02\x03"));
     seed_value("raw", 2, RK_SLICE_LITERAL("\x00\xff text"));
     seed_rpc("request", 7, "queue.publish", rk_slice_of(msgpack, sizeof(msgpack)));

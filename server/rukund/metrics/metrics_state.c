@@ -47,6 +47,7 @@ static const struct row topic_rows[] = {
     {"rukun_topic_in_flight_messages", TOPIC(in_flight), false},
     {"rukun_topic_delayed_messages", TOPIC(delayed), false},
     {"rukun_topic_dead_messages", TOPIC(dead), false},
+    {"rukun_topic_outbox_messages", TOPIC(outbox), false},
     {"rukun_topic_bytes", TOPIC(bytes), false},
     {"rukun_topic_published_total", TOPIC(published), true},
     {"rukun_topic_delivered_total", TOPIC(delivered), true},
