@@ -7,10 +7,11 @@
 #include "state/outbox.h"
 
 enum {
-    BYTES_MAX = 32 << 20, /* in flight, shared equally by the destination groups */
-    BATCH_BYTES = 4096,   /* counted for each batch in addition, to limit their number */
-    READS_MAX = 8,        /* started per tick, which keeps an event loop iteration short */
-    WAKES_MAX = 1024,     /* taken from a group per tick */
+    BYTES_MAX = 32 << 20,  /* in flight, shared equally by the destination groups */
+    BATCH_BYTES = 4096,    /* counted for each batch in addition, to limit their number */
+    READS_MAX = 8,         /* started per tick, which keeps an event loop iteration short */
+    WAKES_MAX = 1024,      /* taken from a group per tick */
+    RETRY_COUNT_MAX = 100, /* messages */
     BACKOFF_MIN_MS = 10,
     BACKOFF_MAX_MS = 1000,
     KEY_MAX = 2 * RK_NAME_MAX + 32,
@@ -66,7 +67,7 @@ static void make_ready(struct rk_relay_lane *lane)
     rk_list_push_back(&lane->destination->ready, &lane->ready_link);
 }
 
-/* The next attempt carries one message, so a blocked lane costs little. */
+/* The next attempt carries few messages, so a blocked lane costs little. */
 static void back_off(struct rk_relay_lane *lane, enum rk_lane_block block)
 {
     struct rk_relay *relay = lane->relay;
@@ -74,7 +75,7 @@ static void back_off(struct rk_relay_lane *lane, enum rk_lane_block block)
     set_block(lane, block);
     relay->retry_count++;
     lane->state = RK_LANE_BACKING_OFF;
-    lane->limit = 1;
+    if (lane->limit > RETRY_COUNT_MAX) lane->limit = RETRY_COUNT_MAX;
     lane->retry_ms = rk_broker_now(relay->broker) + lane->backoff_ms;
     lane->backoff_ms =
         lane->backoff_ms < BACKOFF_MAX_MS / 2 ? lane->backoff_ms * 2 : BACKOFF_MAX_MS;
@@ -92,6 +93,7 @@ static void on_delivered(void *context, const struct rk_reply *reply)
         count = lane->seq_count;
     } else if (reply->status != RK_OK || count == 0) {
         bool is_full = reply->status == RK_OK || reply->status == RK_EFULL;
+        if (reply->status == RK_OK) lane->limit = 1; /* each attempt takes a log entry */
         back_off(lane, is_full ? RK_BLOCK_FULL : RK_BLOCK_UNAVAILABLE);
         return;
     }

@@ -79,12 +79,28 @@ static bool may_be_in_log(struct rk_call *call)
     return rk_machine_index(group->machine) < call->log_index;
 }
 
+/* Outboxes that have filled the memory can only drain through their destinations. So the
+ * relay may go on while a destination has nothing to consume. */
+static bool feeds_empty_topic(const struct rk_call *call)
+{
+    struct rk_request request;
+    return call->op == RK_OP_DELIVER &&
+           rk_request_decode(&request, rk_buf_slice(&call->request),
+                             &call->group->loop->arena) == RK_OK &&
+           rk_machine_ready_count(call->group->machine, request.topic) == 0;
+}
+
 static bool is_too_much(const struct rk_call *call, char why[RK_HOST_WHY_SIZE])
 {
     const struct rk_group *group = call->group;
     const struct rk_shard_outside *outside = &group->shard->outside;
-    if (call->op != RK_OP_QUEUE_CONSUME)
-        return outside->is_full_for(outside->context, (enum rk_op)call->op, why);
+    if (call->op != RK_OP_QUEUE_CONSUME) {
+        if (!outside->is_full_for(outside->context, (enum rk_op)call->op, why))
+            return false;
+        /* Such a delivery is rejected as late as a change of settings. */
+        return !feeds_empty_topic(call) ||
+               outside->is_full_for(outside->context, RK_OP_QUEUE_CONFIGURE, why);
+    }
     /* Answers go by themselves, a backlog only by consumes. */
     if (rk_machine_remembered_bytes(group->machine) <=
         RK_HOST_ANSWERS_LITTLE / group->loop->group_count)
