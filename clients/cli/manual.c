@@ -148,6 +148,9 @@ static const struct manual_entry details[] = {
     {"migrate",
      "Runs `rukund migrate`. Copies a backup FILE to an empty Redis database or "
      "prefix, or from Redis to a new backup FILE while all nodes are stopped. "
+     "`--definitions FILE` also moves subscriptions, schedules, quotas, tokens and "
+     "roles. To Redis, it names a backup to write for the new nodes. From Redis, it "
+     "names a backup from `rukund recover`. "
      "`--groups N` sets the number of Raft groups in the new backup. `--dry-run` "
      "writes nothing."},
     {NULL, NULL},
@@ -221,7 +224,7 @@ static const struct manual_entry json_outputs[] = {
      "`p99_ms`"},
     {"migrate",
      "`dry_run`, the number of `topics`, `messages`, `caches`, `entries` and other "
-     "records, and `fence_floor` for a migration to Redis"},
+     "records, and `fence_floor` for a migration to Redis or with `--definitions`"},
     {"completion", JSON_UNCHANGED},
     {"man", JSON_UNCHANGED},
     {NULL, NULL},

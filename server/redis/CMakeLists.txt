@@ -44,7 +44,7 @@ rk_redis_embed(lua_redrive queue_redrive ${queue_parts} lua/queue_redrive.lua)
 rk_redis_embed(lua_watch watch lua/watch.lua)
 rk_redis_embed(lua_consume queue_consume ${queue_parts} lua/queue_consume.lua)
 rk_redis_embed(lua_settle queue_settle ${queue_parts} lua/queue_settle.lua)
-rk_redis_embed(lua_admin queue_admin ${queue_parts} lua/queue_admin.lua)
+rk_redis_embed(lua_admin queue_admin ${queue_parts} lua/queue_settings.lua lua/queue_admin.lua)
 rk_redis_embed(lua_read queue_read ${queue_parts} lua/queue_read.lua)
 rk_library(rk_store
     SOURCES
@@ -77,8 +77,9 @@ rk_library(rk_redis_caches
 
 # Data of the embedded engine come and go, without a cluster.
 rk_redis_embed(lua_import import lua/import.lua)
-rk_redis_embed(lua_queue_import queue_import ${queue_parts} lua/queue_import.lua)
+rk_redis_embed(lua_queue_import queue_import ${queue_parts} lua/queue_settings.lua
+    lua/queue_import.lua)
 rk_redis_embed(lua_cache_import cache_import lua/cache_import.lua)
 rk_library(rk_redis_migrate
-    SOURCES migrate/export.c migrate/export_scan.c migrate/export_topics.c migrate/import.c migrate/import_caches.c migrate/import_topics.c migrate/offline.c ${lua_import} ${lua_queue_import} ${lua_cache_import}
+    SOURCES migrate/export.c migrate/export_outboxes.c migrate/export_scan.c migrate/export_topics.c migrate/import.c migrate/import_caches.c migrate/import_outboxes.c migrate/import_topics.c migrate/offline.c ${lua_import} ${lua_queue_import} ${lua_cache_import}
     DEPENDS rk_store rk_redis_caches rk_redis rk_api rk_base)

@@ -64,6 +64,8 @@ def script(name, parts=PARTS, has_clock=True):
         clock = clock.replace("redis.call('TIME')", "{redis.call('GET', 'test:now') / 1000, 0}")
     if name in ("queue_publish.lua", "queue_deliver.lua"):
         parts = (*parts, "queue_fanout.lua", "queue_enter.lua")
+    if name in ("queue_admin.lua", "queue_import.lua"):
+        parts = (*parts, "queue_settings.lua")
     return clock + "\n".join((LUA / part).read_text() for part in (*parts, name))
 
 
@@ -78,7 +80,7 @@ class Topics:
         "deliver": ["deliver"],
         "relay": ["routes", "outbox", "outbox_read", "outbox_trim", "watch", "poll"],
         "read": ["info", "numbers", "peek", "job", "tenants"],
-        "import": ["topic", "message", "window", "fence"]}.items() for op in ops}
+        "import": ["topic", "message", "window", "fence", "entry"]}.items() for op in ops}
     INFO = ("ready delayed in_flight dead bytes published delivered acked failed expired "
             "paused visibility_ms deliveries_max retry_ms retry_max_ms dedup_ms ttl_ms "
             "messages_max bytes_max count since keep_ms outbox outbox_bytes unrouted "

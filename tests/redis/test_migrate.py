@@ -89,7 +89,7 @@ def content(node):
         lines = ok(node, "/queue/peek", topic=topic, limit=100)["messages"]
         out[topic] = info, stats, [
             {name: value for name, value in line.items()
-             if name not in ("id", "message_id", "state")} for line in lines]
+             if name not in ("id", "message_id", "state", "published_at", "due_at")} for line in lines]
     for key in KEYS:
         entry = ok(node, "/cache/get", k=key)
         out[f"entry {key}"] = entry["value"], entry["version"], entry.get("stale")
@@ -350,9 +350,10 @@ def test_a_cache_that_never_evicts_there_and_back(redis, tmp_path):
 def test_each_setting_there_and_back(redis, tmp_path):
     with Cluster(1, folder=tmp_path / "old") as old:
         node = old.wait_ready()["n1"]
-        wait_until(lambda: all(group["machine_version"] >= 4 for group in node.raft()["groups"]))
+        wait_until(lambda: all(group["machine_version"] >= 8 for group in node.raft()["groups"]))
         topic, cache = (settings(node, area, name)
                         for area, name in (("queue", "topic"), ("cache", "cache")))
+        del topic["dead_topic"]  # a definition: see test_migrate_jobs.py
         assert "keep_ms" in topic and "policy" in cache
         ok(node, "/queue/configure", topic="t", **topic)
         ok(node, "/cache/configure", cache="c", **cache)

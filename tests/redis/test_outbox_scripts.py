@@ -66,6 +66,18 @@ def test_copies_share_one_entry_until_the_last_is_trimmed(topics):
     assert topics.info("t")["outbox_bytes"] == 0
 
 
+def test_an_import_shares_entries_with_the_same_seq(topics):
+    topics.routes("t", "a", "b")
+    message = (BODY, 336, 1, 0, "", 0, 0, 0, "", 0, "", "")
+    for to in ("a", "b", "b"):
+        topics.run("entry", "t", to, HISTORY, 5, 0, topics.now, *message)
+    assert topics.info("t")["outbox"] == 2
+    topics.run("outbox_trim", "t", "a", 5)
+    assert topics.seqs("t", "b") == [5]
+    topics.run("outbox_trim", "t", "b", 5)
+    assert topics.redis("KEYS", "q:{t}:outbox*") == []
+
+
 def test_only_the_first_entry_is_announced(topics, server):
     listener = Connection(server.port)
     listener("SUBSCRIBE", "q:wake")

@@ -29,18 +29,13 @@ local EDGE_MAX = 64    -- how far from a list's ends an entry is looked for
 local STALE_MIN = 256  -- stale entries in lists that are not worth shedding
 local REPLIES_MAX = 4096
 
-local NUMBERS = {
+local FIELDS = {
     'number', 'last', 'order', 'count', 'bytes', 'delayed', 'poppable', 'stale', 'published',
     'delivered', 'acked', 'failed', 'expired', 'paused', 'visibility_ms', 'deliveries_max',
     'retry_ms', 'retry_max_ms', 'dedup_ms', 'ttl_ms', 'messages_max', 'bytes_max', 'keep_ms',
-    'jobs', 'jobs_bytes',
+    'jobs', 'jobs_bytes', 'topic', 'levels', 'history', 'extended',
 }
-local COUNT = #NUMBERS
-local FIELDS = {unpack(NUMBERS)}
-FIELDS[COUNT + 1] = 'topic'
-FIELDS[COUNT + 2] = 'levels'
-FIELDS[COUNT + 3] = 'history'
-FIELDS[COUNT + 4] = 'extended'
+local COUNT = #FIELDS - 4 -- those that are numbers
 
 -- The first write, which changes nothing. For want of memory, disk or replicas Redis refuses
 -- the first write of a script alone, so that the call is refused as a whole or not at all. A
@@ -94,16 +89,17 @@ end
 local function topic_open(base, is_dead)
     if opened[base] then return opened[base] end
     local prefix = tonumber(ARGV[3])
-    local topic = {
-        base = base, is_dead = is_dead, changed = {},
-        flight = base:sub(1, prefix + 2) .. 'inflight:' .. base:sub(prefix + 3),
-    }
     local values = call('HMGET', base .. ':info', unpack(FIELDS))
-    topic.is_absent = not values[3]
-    for i = 1, COUNT do topic[NUMBERS[i]] = tonumber(values[i]) or 0 end
-    topic.name = values[COUNT + 1] or ''
-    topic.levels = values[COUNT + 2] or '0'
-    topic.history = values[COUNT + 3] or ''
+    local topic = {
+        base = base, is_dead = is_dead, changed = {}, is_absent = not values[3],
+        flight = base:sub(1, prefix + 2) .. 'inflight:' .. base:sub(prefix + 3),
+        name = values[COUNT + 1] or '', levels = values[COUNT + 2] or '0',
+        history = values[COUNT + 3] or '',
+    }
+    for i = 1, COUNT do
+        local value = values[i]
+        topic[FIELDS[i]] = value and value ~= '0' and value + 0 or 0
+    end
     if values[COUNT + 4] then extension_load(topic) end
     opened[base] = topic
     return topic
@@ -134,7 +130,7 @@ local function topic_create(topic, name, number)
     topic.is_absent = false
     topic.name = name
     call('HSET', topic.base .. ':info', 'topic', name)
-    for i = 1, COUNT do set(topic, NUMBERS[i], 0) end
+    for i = 1, COUNT do set(topic, FIELDS[i], 0) end
     set(topic, 'number', number)
     set_usual(topic)
 end

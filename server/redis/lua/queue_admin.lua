@@ -4,6 +4,7 @@
 local function arg(i) return ARGV[ARGS + i] end
 
 local PURGED_JOBS_MAX = 1000 -- that end at once
+local JOBS_DROP_BATCH = 1000 -- keys in one UNLINK
 
 local function unknown() return refuse(-4, 'topic', 'there is no such topic') end
 
@@ -21,18 +22,6 @@ local function ensure(topic)
     set(topic, 'number', tonumber(arg(2)))
     needs_listing = false
     return nil
-end
-
-local function settings_apply(topic, settings)
-    local limits = {}
-    for field, value in pairs(settings) do
-        if not field:find('in_flight_max$') and not field:find('rate_max$') then
-            set(topic, field, value)
-        elseif value ~= (topic[field] or 0) then
-            limits[field] = value
-        end
-    end
-    if next(limits) then fairness().configure(topic, limits) end
 end
 
 function admin.configure(topic)
@@ -91,6 +80,23 @@ function admin.purge(topic)
     if topic.is_absent then return answer_of(0) end
     if arg(4) == '1' and not topic.is_dead then topic = topic_dead(topic) end
     return answer_of(empty(topic))
+end
+
+-- The topic is dropped, and all its jobs with it.
+local function jobs_drop(home)
+    if home.jobs == 0 then return end
+    for _, list in ipairs({home.base .. ':jobs', home.base .. ':ended'}) do
+        for first = 0, call('ZCARD', list) - 1, JOBS_DROP_BATCH do
+            local keys = call('ZRANGE', list, first, first + JOBS_DROP_BATCH - 1)
+            for i, line in ipairs(keys) do
+                keys[i] = job_key(home, line:match(' (%S+) ') or line)
+            end
+            call('UNLINK', unpack(keys))
+        end
+        call('UNLINK', list)
+    end
+    set(home, 'jobs', 0)
+    set(home, 'jobs_bytes', 0)
 end
 
 -- What numbers its messages stays, so that no late ack meets a new message.

@@ -14,6 +14,26 @@ local function due_in(topic, rate_wait_ms)
     return least and math.max(least - now, 0) or -1
 end
 
+-- A delivery begins; the message's own counters are up to date.
+local function job_taken(topic, m, consumer)
+    local key, home = job_of(topic, m), job_home(topic, m)
+    if not key and (topic.keep_ms == 0 or topic.is_dead) then return end
+    local fields = {'attempts', text(m.attempt), 'taken', now_text, 'consumer', consumer}
+    if not key then
+        key = job_key(home, m.id)
+        if home.jobs == 0 then set(home, 'jobs', 1) end
+        call('ZADD', home.base .. ':jobs', now_text, m.id)
+        for _, value in ipairs({'topic', topic.name, 'published', text(published_ms(home, m))}) do
+            fields[#fields + 1] = value
+        end
+    end
+    if topic.keep_ms ~= 0 then
+        fields[#fields + 1] = 'keep_ms'
+        fields[#fields + 1] = text(topic.keep_ms)
+    end
+    call('HSET', key, unpack(fields))
+end
+
 local function hand_out(topic, m, visibility_ms)
     if m.scope == '1' then unique_release(topic, m) end
     since_stop(topic, m)

@@ -1,10 +1,14 @@
--- What another engine held, before any node serves: topic, message, window, fence. Each may
--- come twice. ARGV after the common ones, of topic: 1 name, 2 number, 3 history, then names
--- and values of settings and counters; of message: 1 id, 2 body, 3 number, 4 state, 5 when
--- it is due, 6 priority, 7 expiry, 8 attempt, 9 deliveries, 10 failures, 11 whether it was
--- settled, 12 cost, 13 size, 14 group, 15 scope of the unique key, 16 unique key, 17 home; of
--- window: 1 ending of the key, 2 message id, 3 until when; of fence: 1 ending of the key,
--- 2 fence, 3 how long it is kept.
+-- What another engine held, before any node serves. Each call may come twice. ARGV after the
+-- common ones:
+-- topic: name, number, history, then names and values of settings and counters.
+-- message: 1 id, 2 body, 3 number, 4 state, 5 when it is due, 6 priority, 7 expiry, 8 attempt,
+--   9 deliveries, 10 failures, 11 whether it was settled, 12 cost, 13 size, 14 group, 15 scope of
+--   the unique key, 16 unique key, 17 home, 18 tenant, 19 source of a dead letter.
+-- window: ending of the key, message id, until when.
+-- fence: ending of the key, fencing token or watermark, how long it is kept.
+-- routes: the four values of outbox.set_routes, seq, unrouted.
+-- entry: destination, stream, seq, whether it is a dead letter, time of the append, then the
+--   message as for message_in.
 local function arg(i) return ARGV[ARGS + i] end
 
 local import = {}
@@ -15,7 +19,9 @@ function import.topic(topic)
     set(topic, 'number', number)
     set(topic, 'history', arg(3))
     set(topic, 'came_ms', now)
-    for i = ARGS + 4, #ARGV, 2 do set(topic, ARGV[i], tonumber(ARGV[i + 1])) end
+    local fields = {}
+    for i = ARGS + 4, #ARGV, 2 do fields[ARGV[i]] = tonumber(ARGV[i + 1]) end
+    settings_apply(topic, fields)
 end
 
 function import.message(topic)
@@ -29,6 +35,7 @@ function import.message(topic)
         cost = arg(12) + 0, size = arg(13) + 0, group = arg(14), scope = arg(15),
         unique = arg(16), home = arg(17) == '1' and topic.base or '',
     }
+    if (arg(18) or '') .. (arg(19) or '') ~= '' then m.tenant, m.source = arg(18), arg(19) end
     if m.state == 'D' then
         timer_set(topic, m, arg(5) + 0)
     elseif m.expires_at ~= 0 then
@@ -50,6 +57,23 @@ end
 function import.fence(topic)
     call('SET', topic.base .. arg(1), format('%s until=%.0f', arg(2), now + arg(3)), 'PX',
         keep_ms(arg(3)))
+end
+
+function import.routes(topic)
+    outboxes().set_routes(topic, unpack(ARGV, ARGS + 1, ARGS + 4))
+    set(topic, 'seq', arg(5) + 0)
+    set(topic, 'unrouted', arg(6) + 0)
+end
+
+function import.entry(topic)
+    local outbox, input = outboxes(), message_in(ARGS + 5)
+    if call('ZSCORE', outbox.key(topic, arg(1)), arg(3)) then return end
+    extend(topic)
+    input.is_dead = arg(4) == '1'
+    local refs = call('HGET', topic.base .. ':outbox:refs', arg(3))
+    outbox.add(topic, arg(3) + 0, outbox.encode(input, arg(2)), input.cost, {arg(1)}, arg(5),
+        refs and refs:match('^%d+'))
+    outbox.flush(topic)
 end
 
 begin(true)

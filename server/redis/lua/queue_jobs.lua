@@ -8,12 +8,8 @@
 -- else one more than have ended, and `jobs_bytes` the sum of those. Nodes of 0.1.0 know no jobs;
 -- what they end, and what a purge of very many leaves, is found by such a look.
 local JOB_BYTES = 384                   -- counted beside its texts
-local JOB_TEXTS = {'topic', 'consumer', 'tries', 'reason', 'progress', 'result'}
 local JOB_TRIES_MAX = 8                 -- the oldest go
 local JOBS_ENDED_MAX = 64 * 2 ^ 20      -- bytes of those of a topic that ended; the oldest go
-local JOBS_DROP_BATCH = 1000            -- keys in one UNLINK
-local JOBS_LOOK_MS = 3600000            -- between two looks at one,
-local JOBS_LOOKS_MAX = 256              -- of which a call does so many
 
 local function strip(base)
     while base:sub(-5) == ':dead' do base = base:sub(1, -6) end
@@ -40,26 +36,6 @@ end
 local function published_ms(home, m)
     if m.number >= CLOCK_MIN then return math.min(m.number + EPOCH_MS, now) end
     return tonumber(call('HGET', home.base .. ':info', 'came_ms') or 0)
-end
-
--- A delivery begins; the message's own counters are up to date.
-local function job_taken(topic, m, consumer)
-    local key, home = job_of(topic, m), job_home(topic, m)
-    if not key and (topic.keep_ms == 0 or topic.is_dead) then return end
-    local fields = {'attempts', text(m.attempt), 'taken', now_text, 'consumer', consumer}
-    if not key then
-        key = job_key(home, m.id)
-        if home.jobs == 0 then set(home, 'jobs', 1) end
-        call('ZADD', home.base .. ':jobs', now_text, m.id)
-        for _, value in ipairs({'topic', topic.name, 'published', text(published_ms(home, m))}) do
-            fields[#fields + 1] = value
-        end
-    end
-    if topic.keep_ms ~= 0 then
-        fields[#fields + 1] = 'keep_ms'
-        fields[#fields + 1] = text(topic.keep_ms)
-    end
-    call('HSET', key, unpack(fields))
 end
 
 -- It ended without an ack: how is failed or timed_out.
@@ -91,7 +67,7 @@ local function job_end(home, id, how, at)
         return
     end
     local bytes = JOB_BYTES
-    for _, field in ipairs(JOB_TEXTS) do
+    for _, field in ipairs({'topic', 'consumer', 'tries', 'reason', 'progress', 'result'}) do
         bytes = bytes + math.ceil(call('HSTRLEN', key, field) / 16) * 16
     end
     call('HSET', key, 'state', how, 'ended', text(at))
@@ -111,73 +87,8 @@ local function job_end(home, id, how, at)
     end
 end
 
--- The message is acknowledged. result: encoding and value, or ''.
-local function job_done(topic, m, result)
-    local key, home = job_of(topic, m)
-    if not key then return end
-    if result ~= '' then call('HSET', key, 'result', result) end
-    job_end(home, m.id, 'done', now)
-end
-
--- The job goes without a trace, as if it had ended and newer ones had displaced it.
-local function job_discard(topic, m)
-    local key, home = job_of(topic, m)
-    if not key then return end
-    call('ZREM', home.base .. ':jobs', m.id)
-    call('UNLINK', key)
-end
-
--- The topic is dropped, and all its jobs with it.
-local function jobs_drop(home)
-    if home.jobs == 0 then return end
-    for _, list in ipairs({home.base .. ':jobs', home.base .. ':ended'}) do
-        for first = 0, call('ZCARD', list) - 1, JOBS_DROP_BATCH do
-            local keys = call('ZRANGE', list, first, first + JOBS_DROP_BATCH - 1)
-            for i, line in ipairs(keys) do
-                keys[i] = job_key(home, line:match(' (%S+) ') or line)
-            end
-            call('UNLINK', unpack(keys))
-        end
-        call('UNLINK', list)
-    end
-    set(home, 'jobs', 0)
-    set(home, 'jobs_bytes', 0)
-end
-
 -- The message goes; without an ack before, it was removed.
 local function job_gone(topic, m, at)
     local key, home = job_of(topic, m)
     if key then job_end(home, m.id, 'removed', at) end
-end
-
--- Where a message of that topic may stand: there, in the topic to which it was redriven, or among
--- the dead letters of either.
-local function is_somewhere(home, id)
-    for _, base in ipairs({home.base, call('HGET', home.base .. ':moved', id) or nil}) do
-        if call('HEXISTS', base .. ':state', id) == 1 then return true end
-        if call('HEXISTS', base .. ':dead:state', id) == 1 then return true end
-    end
-    return false
-end
-
--- Ends jobs whose messages went without a word: those at which nobody looked for long, or, if
--- there are more jobs than `count` messages, the next ones.
-local function jobs_look(home, count)
-    if home.jobs == 0 then return end
-    local jobs, before = home.base .. ':jobs', now - JOBS_LOOK_MS
-    local live = call('ZCARD', jobs)
-    if live > count + call('HLEN', home.base .. ':moved') then before = now end
-    local ids = call('ZRANGEBYSCORE', jobs, '-inf', text(before), 'LIMIT', 0, JOBS_LOOKS_MAX)
-    if #ids > 0 then begin() end
-    for _, id in ipairs(ids) do
-        if is_somewhere(home, id) then
-            call('ZADD', jobs, now_text, id)
-        else
-            job_end(home, id, 'removed', now)
-        end
-    end
-    if live == 0 and home.keep_ms == 0 and call('EXISTS', home.base .. ':ended') == 0 then
-        begin()
-        set(home, 'jobs', 0)
-    end
 end

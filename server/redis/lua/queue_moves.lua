@@ -107,7 +107,7 @@ end
 -- its life; the dead letters' own begins at `at`.
 local function bury(topic, m, at)
     if topic.is_extended and topic.dead_topic ~= '' then
-        outboxes().send_dead_letter(topic, m)
+        outboxes().send_dead_letter(topic, m, at)
         return remove(topic, m, at)
     end
     local dead = topic_dead(topic)

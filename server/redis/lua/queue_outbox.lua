@@ -28,6 +28,18 @@ function outboxes()
         return topic.outbox ~= 0 or (topic.dead_topic ~= '' and call('HLEN', topic.flight) > 0)
     end
 
+    function outbox.set_routes(topic, version, encoded, dead_topic, subscriptions)
+        extend(topic)
+        set(topic, 'routes_version', version + 0)
+        set(topic, 'dead_topic', dead_topic)
+        set(topic, 'subscriptions', subscriptions + 0)
+        if dead_topic == '' and subscriptions == '0' then
+            call('UNLINK', topic.base .. ':routes')
+        else
+            call('SET', topic.base .. ':routes', encoded)
+        end
+    end
+
     -- A dead-letter queue that a script created has no history of its own.
     local function stream_of(topic)
         local history = topic.history
@@ -44,14 +56,16 @@ function outboxes()
             input.group .. input.tenant .. input.publish_id .. input.unique .. input.body
     end
 
-    -- Nothing is written before outbox.flush.
-    function outbox.add(topic, seq, entry, cost, destinations)
+    -- Nothing is written before outbox.flush. at: the time of the append, if not now. others: the
+    -- number of outboxes that have the entry already, in an import.
+    function outbox.add(topic, seq, entry, cost, destinations, at, others)
         local batch = topic.batch or {entries = {}, refs = {}, lanes = {}}
-        local at, member = #batch.entries, text(seq)
+        local size, member = #batch.entries, text(seq)
         topic.batch = batch
-        batch.entries[at + 1], batch.entries[at + 2] = member, entry
-        batch.refs[at + 1] = member
-        batch.refs[at + 2] = format('%d %d %d %s', #destinations, cost, #entry, now_text)
+        batch.entries[size + 1], batch.entries[size + 2] = member, entry
+        batch.refs[size + 1] = member
+        batch.refs[size + 2] =
+            format('%d %d %d %s', #destinations + (others or 0), cost, #entry, at or now_text)
         for _, to in ipairs(destinations) do
             local lane = batch.lanes[to] or {bytes = 0, size = 0}
             batch.lanes[to] = lane
@@ -62,10 +76,10 @@ function outboxes()
         add(topic, 'outbox_bytes', #destinations * cost)
     end
 
-    function outbox.append(topic, input, destinations)
+    function outbox.append(topic, input, destinations, at)
         set(topic, 'seq', math.max(topic.seq + 1, now * 1000))
         outbox.add(topic, topic.seq, outbox.encode(input, stream_of(topic)), input.cost,
-            destinations)
+            destinations, at and text(at))
     end
 
     -- Announces the outboxes that were empty: NUL, the topic, then NUL and a destination each.
@@ -89,20 +103,20 @@ function outboxes()
     end
 
     -- Appends a copy of a stored message, without its TTL, delay and unique key.
-    function outbox.send(topic, m, body, to, is_dead)
+    function outbox.send(topic, m, body, to, is_dead, at)
         local input = {
             body = body, priority = m.priority, group = m.group, tenant = m.tenant or '',
             delay_ms = 0, deliver_at = 0, ttl_ms = 0, publish_id = '', scope = '0', unique = '',
             is_dead = is_dead,
         }
         input.cost = cost_of(input, body)
-        outbox.append(topic, input, {to})
+        outbox.append(topic, input, {to}, at)
     end
 
-    function outbox.send_dead_letter(topic, m)
+    function outbox.send_dead_letter(topic, m, at)
         local body = call('HGET', topic.base .. ':msg', m.id)
         body = with_headers(body, {{'rukun-source', topic.name}, {'rukun-source-id', m.id}})
-        outbox.send(topic, m, body, topic.dead_topic, true)
+        outbox.send(topic, m, body, topic.dead_topic, true, at)
         outbox.flush(topic)
     end
 

@@ -9,6 +9,8 @@ local function arg(i) return ARGV[ARGS + i] end
 
 local LOOKS = 16                -- for the oldest, in each place
 local PEEK_EXAMINED_MAX = 8192  -- messages for one page with a state filter
+local JOBS_LOOK_MS = 3600000    -- between two checks of a job
+local JOBS_LOOKS_MAX = 256      -- checks in one call
 
 -- Since when there is a message that could have been handed out, in ms; 0: there is none. What
 -- came back, then the first of each place that is as it was published.
@@ -40,6 +42,38 @@ local function waits_since(topic)
     return least
 end
 
+-- Where a message of that topic may stand: there, in the topic to which it was redriven, or among
+-- the dead letters of either.
+local function is_somewhere(home, id)
+    for _, base in ipairs({home.base, call('HGET', home.base .. ':moved', id) or nil}) do
+        if call('HEXISTS', base .. ':state', id) == 1 then return true end
+        if call('HEXISTS', base .. ':dead:state', id) == 1 then return true end
+    end
+    return false
+end
+
+-- Ends jobs whose messages went without a word: those at which nobody looked for long, or, if
+-- there are more jobs than `count` messages, the next ones.
+local function jobs_look(home, count)
+    if home.jobs == 0 then return end
+    local jobs, before = home.base .. ':jobs', now - JOBS_LOOK_MS
+    local live = call('ZCARD', jobs)
+    if live > count + call('HLEN', home.base .. ':moved') then before = now end
+    local ids = call('ZRANGEBYSCORE', jobs, '-inf', text(before), 'LIMIT', 0, JOBS_LOOKS_MAX)
+    if #ids > 0 then begin() end
+    for _, id in ipairs(ids) do
+        if is_somewhere(home, id) then
+            call('ZADD', jobs, now_text, id)
+        else
+            job_end(home, id, 'removed', now)
+        end
+    end
+    if live == 0 and home.keep_ms == 0 and call('EXISTS', home.base .. ':ended') == 0 then
+        begin()
+        set(home, 'jobs', 0)
+    end
+end
+
 local function info(topic)
     local in_flight = call('HLEN', topic.flight)
     local dead = topic
@@ -65,6 +99,10 @@ end
 -- The ids of a page, and the last id that was examined if more follow.
 local function page_ids(topic, from, limit, state)
     local ids, order = {}, topic.base .. ':order'
+    local in_flight = call('HLEN', topic.flight)
+    local counts = {D = topic.delayed, F = in_flight, R = topic.count - topic.delayed - in_flight}
+    local all = counts[state]
+    limit = math.min(limit, all or limit)
     local first = call('ZCOUNT', order, '-inf', from)
     local last, last_id = first + (state == '' and limit or PEEK_EXAMINED_MAX), nil
     while first < math.min(last, topic.count) and #ids < limit do
@@ -77,7 +115,7 @@ local function page_ids(topic, from, limit, state)
             first, last_id = first + 1, id
         end
     end
-    return ids, first < topic.count and last_id
+    return ids, first < topic.count and #ids ~= all and last_id
 end
 
 -- The answer goes on with the id after which the next page begins or '', and the messages.

@@ -18,10 +18,10 @@ local function refs_read(topic, seqs)
 end
 
 -- Name, number or '', history, version, the encoded routes, dead_topic, subscription count.
--- KEYS 4, 5: see is_as_told.
+-- KEYS 4, 5: see is_as_told. The response says whether a topic has changed.
 function relay.routes(topic)
     local is_empty = arg(6) == '' and arg(7) == '0'
-    if topic.is_extended and topic.routes_version > arg(4) + 0 then return answer_of() end
+    if topic.is_extended and topic.routes_version >= arg(4) + 0 then return answer_of() end
     if topic.is_absent and is_empty then
         begin()
         extend(topic)
@@ -37,16 +37,8 @@ function relay.routes(topic)
     if topic.number == 0 then set(topic, 'number', tonumber(arg(2))) end
     if topic.history == '' then set(topic, 'history', arg(3)) end
     needs_listing = false
-    extend(topic)
-    set(topic, 'routes_version', arg(4) + 0)
-    set(topic, 'dead_topic', arg(6))
-    set(topic, 'subscriptions', arg(7) + 0)
-    if is_empty then
-        call('UNLINK', topic.base .. ':routes')
-    else
-        call('SET', topic.base .. ':routes', arg(5))
-    end
-    return answer_of()
+    outbox.set_routes(topic, unpack(ARGV, ARGS + 4, ARGS + 7))
+    return answer_of(1)
 end
 
 -- Destination, seq, limit, bytes, whether the node will send WAIT. The response has the seq and

@@ -12,6 +12,22 @@ local IDS = ARGS + 6 + follow_ups * (MESSAGE_ARGS + 1) -- where the first id is
 local settle = {}
 local displaced = {} -- ids of jobs whose results are not stored; see find_displaced
 
+-- The message is acknowledged. result: encoding and value, or ''.
+local function job_done(topic, m, result)
+    local key, home = job_of(topic, m)
+    if not key then return end
+    if result ~= '' then call('HSET', key, 'result', result) end
+    job_end(home, m.id, 'done', now)
+end
+
+-- The job goes without a trace, as if it had ended and newer ones had displaced it.
+local function job_discard(topic, m)
+    local key, home = job_of(topic, m)
+    if not key then return end
+    call('ZREM', home.base .. ':jobs', m.id)
+    call('UNLINK', key)
+end
+
 function settle.ack(topic, m)
     add(topic, 'acked', 1)
     if displaced[m.id] then job_discard(topic, m) else job_done(topic, m, arg(5)) end

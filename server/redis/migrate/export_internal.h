@@ -22,7 +22,8 @@ struct rk_export {
     uint64_t clock_us;
     struct rk_map by_key;
     struct rk_export_topic *topics, **last;
-    struct rk_export_topic *topic; /* whose messages are read */
+    struct rk_export_topic *topic;   /* whose messages are read */
+    struct rk_content_routes routes; /* of that topic */
     uint64_t cursor;
     uint32_t node; /* being scanned */
     struct rk_buf text, key;
@@ -47,6 +48,8 @@ uint64_t rk_export_number(const struct redisReply *reply); /* 0: it is none */
 /* export_topics.c: all topics and their messages. */
 enum rk_status rk_export_topics(struct rk_export *export);
 void rk_export_topics_free(struct rk_export *export);
-/* export_scan.c: windows, fences, caches. */
+/* export_outboxes.c: the routes and outbox entries of export->topic. */
+enum rk_status rk_export_outboxes(struct rk_export *export);
+/* export_scan.c: windows, fences, watermarks, caches. */
 enum rk_status rk_export_scan(struct rk_export *export);
 #endif

@@ -1,5 +1,8 @@
 /* What is found by its key only: windows and fences of topics, caches and their fences. */
 #include "redis/migrate/export_internal.h"
+#include "api/encoding/found.h"
+#include "api/outbox.h"
+#include "base/slot.h"
 #include "redis/keys/names.h"
 
 #include <inttypes.h>
@@ -51,6 +54,21 @@ static void on_topic_fence(void *context, const struct redisReply *reply)
         .fence = {.highest = rk_export_number(reply), .is_named = found->flag},
     };
     rk_export_give(found->export, &content, RK_SLICE_EMPTY);
+}
+
+/* The key is the stream, a colon and the source. */
+static void on_watermark(void *context, const struct redisReply *reply)
+{
+    struct found *found = context;
+    struct rk_content content = {.kind = RK_CONTENT_WATERMARK,
+                                 .name = rk_buf_slice(&found->name),
+                                 .watermark.seq = rk_export_number(reply)};
+    if (reply->type != REDIS_REPLY_STRING) return;
+    content.watermark.expires_at = found->export->clock_us / 1000 + RK_WATERMARK_MS;
+    if (rk_place_read(rk_buf_slice(&found->key), &content.watermark.stream, &content.key))
+        rk_export_give(found->export, &content, RK_SLICE_EMPTY);
+    else
+        found->export->stats.broken++;
 }
 
 /* Redis keeps a fence with a name for each key, the embedded engine for the cache: the
@@ -213,11 +231,42 @@ static size_t base_size(struct rk_slice key, size_t prefix_size)
     return size;
 }
 
+/* The key names the topic, which need not exist. */
+static void of_watermark(struct page *page, struct rk_slice key, size_t base_size,
+                         struct rk_slice rest)
+{
+    struct found *found = found_new(page, RK_CONTENT_WATERMARK);
+    if (found == NULL) return;
+    size_t start = page->export->prefix_size + strlen("q:{");
+    struct rk_slice base = rk_slice_of(key.data + start, base_size - start);
+    size_t close = find(base, '}'), end = find(base, ':');
+    if (close >= end) {
+        page->export->stats.broken++;
+        return;
+    }
+    /* A name with a tag follows the tag. */
+    struct rk_slice name = end > close + 1
+                               ? rk_slice_of(base.data + close + 1, end - close - 1)
+                               : rk_slice_of(base.data, close);
+    if (rk_redis_name_unescape(&found->name, name) != RK_OK) {
+        page->export->stats.broken++;
+        return;
+    }
+    for (; end < base.size; end += RK_TOPIC_DEAD_SUFFIX.size)
+        rk_buf_append_slice(&found->name, RK_TOPIC_DEAD_SUFFIX);
+    rk_buf_append_slice(&found->key, rest);
+    ask(found, "GET", key, on_watermark);
+}
+
 static void of_topic(struct page *page, struct rk_slice key)
 {
     struct rk_export *export = page->export;
     size_t size = base_size(key, export->prefix_size);
     struct rk_slice rest = rk_slice_of(key.data + size, key.size - size);
+    if (begins(&rest, ":mark:")) {
+        of_watermark(page, key, size, rest);
+        return;
+    }
     bool is_id = begins(&rest, ":id:");
     bool is_window = !is_id && begins(&rest, ":window:");
     bool is_fence = !is_id && !is_window && begins(&rest, ":fence");

@@ -96,6 +96,10 @@ static void on_info(void *context, const struct redisReply *info)
                   .messages_max = number_of(info, "messages_max"),
                   .bytes_max = number_of(info, "bytes_max"),
                   .keep_ms = number_of(info, "keep_ms"),
+                  .in_flight_max = number_of(info, "in_flight_max"),
+                  .rate_max = number_of(info, "rate_max"),
+                  .tenant_in_flight_max = number_of(info, "tenant_in_flight_max"),
+                  .tenant_rate_max = number_of(info, "tenant_rate_max"),
                   .published = number_of(info, "published"),
                   .delivered = delivered > export->cursor ? delivered - export->cursor : 0,
                   .acked = number_of(info, "acked"),
@@ -104,6 +108,10 @@ static void on_info(void *context, const struct redisReply *info)
                   .last = number_of(info, "last"),
                   .is_paused = number_of(info, "paused") != 0},
     };
+    export->routes =
+        (struct rk_content_routes){.version = number_of(info, "routes_version"),
+                                   .seq = number_of(info, "seq"),
+                                   .unrouted = number_of(info, "unrouted")};
     if (rk_export_field(info, "order") == NULL) return; /* it was listed, and never made */
     rk_export_give(export, &content, RK_SLICE_EMPTY);
 }
@@ -129,6 +137,18 @@ static enum rk_status topic_read(struct rk_export *export)
 }
 
 /* --- messages ------------------------------------------------------------------------- */
+
+/* After the home, a message can have a NUL, its tenant, a NUL and its dead letter source.
+ */
+static void tenant_parse(const char *at, const char *end, struct rk_content_message *out)
+{
+    const char *tenant = memchr(at, '\0', (size_t)(end - at));
+    if (tenant++ == NULL) return;
+    const char *source = memchr(tenant, '\0', (size_t)(end - tenant));
+    if (source == NULL) return;
+    out->tenant = rk_slice_of(tenant, (size_t)(source - tenant));
+    out->dead_source = rk_slice_of(source + 1, (size_t)(end - source - 1));
+}
 
 /* What message_save of queue.lua writes: four letters, twelve numbers, then group, unique
  * key and home with the sizes that the last two numbers say. */
@@ -161,6 +181,7 @@ static bool state_parse(struct rk_slice text, struct rk_content_message *out, ch
     out->unique_scope = (uint8_t)numbers[9];
     out->group = rk_slice_of(at, numbers[10]);
     out->unique_key = rk_slice_of(at + numbers[10], numbers[11]);
+    tenant_parse(at + numbers[10] + numbers[11], end, out);
     return true;
 }
 
@@ -318,6 +339,7 @@ enum rk_status rk_export_topics(struct rk_export *export)
     for (; status == RK_OK && export->topic != NULL; export->topic = export->topic->next) {
         status = topic_read(export);
         if (status == RK_OK) status = messages_read(export, lines);
+        if (status == RK_OK) status = rk_export_outboxes(export);
     }
     for (uint32_t i = 0; i < PAGE; i++) {
         rk_buf_fini(&lines[i].id);

@@ -17,6 +17,8 @@ extern const char rk_lua_queue_import[];
 extern const uint32_t rk_lua_queue_import_size;
 extern const char rk_lua_cache_import[];
 extern const uint32_t rk_lua_cache_import_size;
+extern const char rk_lua_watch[];
+extern const uint32_t rk_lua_watch_size;
 
 static const char *const kinds[] = {
     [RK_CONTENT_TOPIC] = "topics",
@@ -188,6 +190,7 @@ static enum rk_status scripts_init(struct rk_import *import)
     script(&import->meta, "import", rk_lua_import, rk_lua_import_size);
     script(&import->list, "topics", rk_lua_store_topics, rk_lua_store_topics_size);
     script(&import->queue, "queue_import", import->queue_text, size);
+    script(&import->watch, "watch", rk_lua_watch, rk_lua_watch_size);
     script(&import->cache, "cache_import", rk_lua_cache_import, rk_lua_cache_import_size);
     return RK_OK;
 }
@@ -206,6 +209,7 @@ enum rk_status rk_import_begin(struct rk_import **out, struct rk_offline *offlin
     rk_map_init(&import->caches);
     rk_buf_init(&import->keys);
     rk_buf_init(&import->text);
+    rk_arena_init(&import->arena);
     if (scripts_init(import) != RK_OK) return rk_import_memory(import);
     enum rk_status status = clock_read(import);
     if (status == RK_OK) status = meta_run(import, "look");
@@ -266,6 +270,7 @@ void rk_import_free(struct rk_import *import)
     names_free(&import->caches);
     rk_buf_fini(&import->keys);
     rk_buf_fini(&import->text);
+    rk_arena_fini(&import->arena);
     rk_free(import->queue_text);
     rk_free(import);
 }
@@ -307,6 +312,9 @@ enum rk_status rk_import_take(void *context, const struct rk_content *content)
     case RK_CONTENT_MESSAGE: return rk_import_message(import, content);
     case RK_CONTENT_WINDOW: return rk_import_window(import, content);
     case RK_CONTENT_TOPIC_FENCE: return rk_import_topic_fence(import, content);
+    case RK_CONTENT_ROUTES: return rk_import_routes(import, content);
+    case RK_CONTENT_OUTBOX: return rk_import_outbox(import, content);
+    case RK_CONTENT_WATERMARK: return rk_import_watermark(import, content);
     case RK_CONTENT_CACHE: return rk_import_cache(import, content);
     case RK_CONTENT_ENTRY: return rk_import_entry(import, content);
     default: return rk_import_cache_fence(import, content);

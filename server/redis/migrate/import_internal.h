@@ -3,12 +3,13 @@
 #define RK_REDIS_IMPORT_INTERNAL_H
 
 #include "base/alloc.h"
+#include "base/arena.h"
 #include "base/assert.h"
 #include "base/map.h"
 #include "redis/migrate/import.h"
 #include "redis/queues/store.h"
 
-enum { RK_IMPORT_ARGS_MAX = 48, RK_IMPORT_NUMBER_SIZE = 24 };
+enum { RK_IMPORT_ARGS_MAX = 56, RK_IMPORT_NUMBER_SIZE = 24 };
 
 struct rk_import_name {
     struct rk_map_node node;
@@ -27,9 +28,10 @@ struct rk_import {
     char whose[128];      /* what import.lua said */
     struct rk_map topics; /* rk_import_name, as caches */
     struct rk_map caches; /* counted, though several groups hold them */
-    struct rk_redis_script meta, list, queue, cache;
+    struct rk_redis_script meta, list, queue, cache, watch;
     char *queue_text; /* owned */
     struct rk_buf keys, text;
+    struct rk_arena arena; /* of the content being written */
     struct rk_import_stats stats;
 };
 
@@ -51,6 +53,12 @@ void rk_import_on_number(void *context, const struct redisReply *reply);
 enum rk_status rk_import_name_enter(struct rk_import *import, struct rk_map *map,
                                     struct rk_slice name, uint64_t number);
 
+/* Starts the arguments of queue_import.lua, and runs it on the topic. */
+void rk_import_topic_args(struct rk_import *import, struct rk_import_args *args,
+                          const char *what, struct rk_slice name);
+enum rk_status rk_import_topic_run(struct rk_import *import,
+                                   const struct rk_import_args *args, struct rk_slice name);
+
 /* import_topics.c: one thing of that kind, counted already. */
 enum rk_status rk_import_topic(struct rk_import *import, const struct rk_content *content);
 enum rk_status rk_import_message(struct rk_import *import,
@@ -58,6 +66,11 @@ enum rk_status rk_import_message(struct rk_import *import,
 enum rk_status rk_import_window(struct rk_import *import, const struct rk_content *content);
 enum rk_status rk_import_topic_fence(struct rk_import *import,
                                      const struct rk_content *content);
+/* import_outboxes.c: likewise. */
+enum rk_status rk_import_routes(struct rk_import *import, const struct rk_content *content);
+enum rk_status rk_import_outbox(struct rk_import *import, const struct rk_content *content);
+enum rk_status rk_import_watermark(struct rk_import *import,
+                                   const struct rk_content *content);
 /* import_caches.c: likewise. */
 enum rk_status rk_import_cache(struct rk_import *import, const struct rk_content *content);
 enum rk_status rk_import_entry(struct rk_import *import, const struct rk_content *content);

@@ -70,8 +70,8 @@ static enum rk_status topic_number(struct rk_import *import, struct rk_slice nam
 }
 
 /* The arguments that all scripts of topics take. */
-static void args_begin(struct rk_import *import, struct rk_import_args *args,
-                       const char *what, struct rk_slice name)
+void rk_import_topic_args(struct rk_import *import, struct rk_import_args *args,
+                          const char *what, struct rk_slice name)
 {
     args->count = 0;
     rk_import_add_text(args, what);
@@ -83,8 +83,8 @@ static void args_begin(struct rk_import *import, struct rk_import_args *args,
         rk_import_add_text(args, "0");
 }
 
-static enum rk_status topic_run(struct rk_import *import, const struct rk_import_args *args,
-                                struct rk_slice name)
+enum rk_status rk_import_topic_run(struct rk_import *import,
+                                   const struct rk_import_args *args, struct rk_slice name)
 {
     rk_buf_reset(&import->keys);
     rk_topic_key(&import->keys, import->prefix, "q:", name);
@@ -123,6 +123,10 @@ enum rk_status rk_import_topic(struct rk_import *import, const struct rk_content
         {"messages_max", topic->messages_max},
         {"bytes_max", topic->bytes_max},
         {"keep_ms", topic->keep_ms},
+        {"in_flight_max", topic->in_flight_max},
+        {"rate_max", topic->rate_max},
+        {"tenant_in_flight_max", topic->tenant_in_flight_max},
+        {"tenant_rate_max", topic->tenant_rate_max},
         {"published", topic->published},
         {"delivered", topic->delivered},
         {"acked", topic->acked},
@@ -142,7 +146,7 @@ enum rk_status rk_import_topic(struct rk_import *import, const struct rk_content
     if (status == RK_OK)
         status = rk_import_name_enter(import, &import->topics, content->name, number);
     if (status != RK_OK || import->is_dry) return status;
-    args_begin(import, &args, "topic", content->name);
+    rk_import_topic_args(import, &args, "topic", content->name);
     rk_import_add(&args, content->name);
     rk_import_add_number(&args, number);
     rk_import_add_number(&args, import->history);
@@ -150,7 +154,7 @@ enum rk_status rk_import_topic(struct rk_import *import, const struct rk_content
         rk_import_add_text(&args, fields[i].name);
         rk_import_add_number(&args, fields[i].value);
     }
-    return topic_run(import, &args, content->name);
+    return rk_import_topic_run(import, &args, content->name);
 }
 
 /* The text of a message id; 0: its topic is not there. */
@@ -184,7 +188,8 @@ enum rk_status rk_import_message(struct rk_import *import, const struct rk_conte
     char id[RK_DELIVERY_ID_SIZE];
     struct rk_import_args args;
     size_t id_size = id_print(import, id, content->name, message->number);
-    size_t size = content->value.size + message->headers.size + message->group.size;
+    size_t size = content->value.size + message->headers.size + message->group.size +
+                  message->tenant.size + message->dead_source.size;
     if (id_size == 0) return homeless(import, content->name);
     import->stats.delayed += message->is_delayed;
     import->stats.dead += is_dead(content->name);
@@ -193,7 +198,7 @@ enum rk_status rk_import_message(struct rk_import *import, const struct rk_conte
     rk_buf_u8(&import->text, content->encoding);
     rk_buf_blob(&import->text, content->value);
     rk_buf_append(&import->text, message->headers.data, message->headers.size);
-    args_begin(import, &args, "message", content->name);
+    rk_import_topic_args(import, &args, "message", content->name);
     rk_import_add(&args, rk_slice_of(id, id_size));
     rk_import_add(&args, rk_buf_slice(&import->text));
     rk_import_add_number(&args, message->number);
@@ -215,7 +220,9 @@ enum rk_status rk_import_message(struct rk_import *import, const struct rk_conte
                                topic_find(import, rk_topic_base(content->name)) == NULL
                            ? "1"
                            : "0");
-    return topic_run(import, &args, content->name);
+    rk_import_add(&args, message->tenant);
+    rk_import_add(&args, message->dead_source);
+    return rk_import_topic_run(import, &args, content->name);
 }
 
 enum rk_status rk_import_window(struct rk_import *import, const struct rk_content *content)
@@ -229,11 +236,11 @@ enum rk_status rk_import_window(struct rk_import *import, const struct rk_conten
     rk_buf_reset(&import->text);
     rk_buf_append_string(&import->text, window->is_unique ? ":window:" : ":id:");
     rk_buf_append(&import->text, content->key.data, content->key.size);
-    args_begin(import, &args, "window", content->name);
+    rk_import_topic_args(import, &args, "window", content->name);
     rk_import_add(&args, rk_buf_slice(&import->text));
     rk_import_add(&args, rk_slice_of(id, id_size));
     rk_import_add_number(&args, window->expires_at);
-    return topic_run(import, &args, content->name);
+    return rk_import_topic_run(import, &args, content->name);
 }
 
 enum rk_status rk_import_topic_fence(struct rk_import *import,
@@ -245,9 +252,9 @@ enum rk_status rk_import_topic_fence(struct rk_import *import,
     rk_buf_append_string(&import->text, content->fence.is_named ? ":fence:" : ":fence");
     if (content->fence.is_named)
         rk_buf_append(&import->text, content->key.data, content->key.size);
-    args_begin(import, &args, "fence", content->name);
+    rk_import_topic_args(import, &args, "fence", content->name);
     rk_import_add(&args, rk_buf_slice(&import->text));
     rk_import_add_number(&args, content->fence.highest);
     rk_import_add_number(&args, FENCE_IDLE_MS);
-    return topic_run(import, &args, content->name);
+    return rk_import_topic_run(import, &args, content->name);
 }

@@ -39,7 +39,7 @@ static void routes_stored(struct rk_ask *call, const struct redisReply *reply)
         if (needs_listing) rk_topic_list_first(call);
         return;
     }
-    rk_topic_changed(call->store, call->topic);
+    if (rk_answer_number(reply, 3) != 0) rk_topic_changed(call->store, call->topic);
     rk_ask_answer(call, &(struct rk_reply){.ok = true});
 }
 

@@ -15,20 +15,32 @@
 #include <unistd.h>
 
 static const char usage_text[] =
-    "usage: rukund migrate FILE --to REDIS-URL [--dry-run] [-o json]\n"
-    "       rukund migrate REDIS-URL --to FILE [--groups N] [--dry-run] [-o json]\n"
+    "usage: rukund migrate FILE --to REDIS-URL [OPTIONS]\n"
+    "       rukund migrate REDIS-URL --to FILE [OPTIONS]\n"
+    "options: [--definitions FILE] [--groups N] [--dry-run] [-o json]\n"
     "\n"
     "Copies data between a backup (see rukun snapshot save) and Redis.\n"
     "To Redis: the target prefix or database must be empty.\n"
-    "From Redis: stop all nodes first. FILE must not exist.\n";
+    "From Redis: stop all nodes first. FILE must not exist.\n"
+    "\n"
+    "Subscriptions, dead_topic settings, schedules, quotas, tokens and roles are not\n"
+    "in Redis. They move only with --definitions.\n"
+    "To Redis, it names a backup to write, which the new nodes restore.\n"
+    "From Redis, it names a backup that rukund recover made from an old node.\n";
 
 struct move {
     const char *from, *to;
-    uint64_t groups; /* of the file to write */
+    const char *definitions; /* a backup with group 0, or NULL */
+    uint64_t groups;         /* of the file to write */
     bool is_dry;
     bool is_json;
     struct rk_offline offline;
     struct rk_import *import;
+    struct rk_migrate_file *file;
+    struct rk_migrate_source source;
+    struct rk_storage_error *error;
+    bool has_written;
+    uint64_t routes_left;        /* topics whose routes were left out */
     uint64_t fence;              /* the last one given */
     struct rk_restore_group old; /* counts of all groups, before they were retired */
 };
@@ -56,7 +68,71 @@ static void print_json(const struct move *move, const uint64_t taken[RK_CONTENT_
     (void)printf("}\n");
 }
 
+/* Below 2^63, as histories of clusters; never 0. */
+static uint64_t history_new(void)
+{
+    struct rk_random random;
+    struct timespec now;
+    (void)clock_gettime(CLOCK_REALTIME, &now);
+    rk_random_init(&random, (uint64_t)now.tv_nsec ^ (uint64_t)getpid() << 32);
+    rk_random_init(&random, rk_random_next(&random) ^ (uint64_t)now.tv_sec);
+    return rk_random_next(&random) >> 1 | 1;
+}
+
+static void print_count(uint64_t count, const char *what)
+{
+    if (count != 0) (void)printf("  %" PRIu64 " %s\n", count, what);
+}
+
+/* Routes without their definitions would copy messages where no subscription shows it. */
+static struct rk_content without_undefined_routes(struct move *move,
+                                                  const struct rk_content *content)
+{
+    struct rk_content kept = *content;
+    enum { EMPTY_ROUTES_SIZE = 2 };
+    if (content->kind != RK_CONTENT_ROUTES || move->definitions != NULL) return kept;
+    move->routes_left += content->value.size > EMPTY_ROUTES_SIZE;
+    kept.value = RK_SLICE_EMPTY;
+    kept.routes.version = 0;
+    return kept;
+}
+
+static void print_undefined(const struct move *move)
+{
+    if (move->definitions != NULL) return;
+    print_count(move->routes_left, "routes of topics with subscriptions or a dead_topic");
+    (void)printf("  subscriptions, schedules, quotas, tokens and roles, if there are any "
+                 "(use --definitions)\n");
+}
+
+/* Writes the file with this machine as its group 0. */
+static enum rk_status write_with(struct move *move, const char *path,
+                                 struct rk_machine *definitions)
+{
+    move->source.id = history_new();
+    move->source.is_dry = move->is_dry;
+    move->source.definitions = definitions;
+    enum rk_status status =
+        rk_migrate_file_write(move->file, path, &move->source, move->error);
+    move->has_written = status == RK_OK && !move->is_dry;
+    return status;
+}
+
+static enum rk_status check_is_new(const char *path, struct rk_storage_error *error)
+{
+    if (path == NULL || access(path, F_OK) != 0) return RK_OK;
+    return rk_storage_fail(error, RK_EEXIST, "%s already exists; choose another file name",
+                           path);
+}
+
 /* --- from a backup to Redis ----------------------------------------------------------- */
+
+static enum rk_status content_import(void *context, const struct rk_content *content)
+{
+    struct move *move = context;
+    const struct rk_content kept = without_undefined_routes(move, content);
+    return rk_import_take(move->import, &kept);
+}
 
 static enum rk_status group_move(void *context, struct rk_machine *machine,
                                  const struct rk_restore_group *found)
@@ -67,15 +143,10 @@ static enum rk_status group_move(void *context, struct rk_machine *machine,
         move->old.kinds[i].name = found->kinds[i].name;
         move->old.kinds[i].count += found->kinds[i].count;
     }
-    if (found->group != 0)
-        return rk_machine_contents(machine, rk_import_take, move->import);
+    if (found->group != 0) return rk_machine_contents(machine, content_import, move);
     move->fence = rk_machine_fence(machine);
-    return RK_OK;
-}
-
-static void print_count(uint64_t count, const char *what)
-{
-    if (count != 0) (void)printf("  %" PRIu64 " %s\n", count, what);
+    move->source = (struct rk_migrate_source){.history = found->history, .clock_us = 1};
+    return move->definitions != NULL ? write_with(move, move->definitions, machine) : RK_OK;
 }
 
 /* Records that belong to the clients of the old history. */
@@ -118,21 +189,14 @@ static void print_moved(const struct move *move)
     for (int i = 0; i < RK_IMPORT_LEFTS; i++)
         print_count(stats->left[i], rk_import_why((enum rk_import_left)i));
     print_ended(move);
+    print_undefined(move);
+    if (move->definitions != NULL && !move->is_dry)
+        (void)printf("on each new node, run: rukun snapshot restore %s --data DIR\n",
+                     move->definitions);
     (void)printf("start the nodes with --min-fencing-token %" PRIu64
                  " so that fencing tokens keep increasing\n",
                  move->fence);
     if (!move->is_dry) (void)printf("done\n");
-}
-
-/* Below 2^63, as histories of clusters; never 0. */
-static uint64_t history_new(void)
-{
-    struct rk_random random;
-    struct timespec now;
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    rk_random_init(&random, (uint64_t)now.tv_nsec ^ (uint64_t)getpid() << 32);
-    rk_random_init(&random, rk_random_next(&random) ^ (uint64_t)now.tv_sec);
-    return rk_random_next(&random) >> 1 | 1;
 }
 
 static int complain(enum rk_status status, const char *text)
@@ -155,6 +219,7 @@ static enum rk_status to_redis(struct move *move, struct rk_storage_error *error
     struct rk_offline *offline = &move->offline;
     /* The file first: what is damaged is to be known before anything is written. */
     enum rk_status status = rk_restore_verify(rk_fs_posix(), move->from, NULL, error);
+    if (status == RK_OK) status = check_is_new(move->definitions, error);
     if (status != RK_OK) return status;
     status = rk_offline_open(offline, move->to, "rukun-migrate");
     if (status == RK_OK)
@@ -165,6 +230,7 @@ static enum rk_status to_redis(struct move *move, struct rk_storage_error *error
     if (offline->status != RK_OK)
         (void)rk_storage_fail(error, offline->status, "%s", offline->error.text);
     if (status == RK_OK) print_moved(move);
+    if (status != RK_OK && move->has_written) (void)unlink(move->definitions);
     return status;
 }
 
@@ -174,52 +240,82 @@ static void print_written(const struct move *move, const struct rk_migrate_file 
                           const struct rk_export_stats *stats)
 {
     if (move->is_json) {
-        print_json(move, file->taken, 0);
+        print_json(move, file->taken, move->fence);
         return;
     }
     (void)printf(move->is_dry ? "would be migrated:\n" : "migrated:\n");
     for (int i = 0; i < RK_CONTENT_KINDS; i++)
         (void)printf("  %" PRIu64 " %s\n", file->taken[i],
                      rk_import_kind((enum rk_content_kind)i));
-    (void)printf("  %" PRIu64
-                 " session and lock records (they expire when the backup is restored)\n",
-                 file->record_count);
+    if (move->definitions == NULL)
+        (void)printf(
+            "  %" PRIu64
+            " session and lock records (they expire when the backup is restored)\n",
+            file->record_count);
     (void)printf("not migrated:\n");
     print_count(stats->answers, "idempotency records");
     print_count(stats->jobs, "job histories (keep_ms)");
     print_count(stats->broken, "keys that were not written by Rukun or are malformed");
+    print_undefined(move);
+    if (move->definitions != NULL) {
+        print_count(file->record_count, "session and lock records");
+        (void)printf("start the nodes with --min-fencing-token %" PRIu64
+                     " so that fencing tokens keep increasing\n",
+                     move->fence);
+    }
     if (!move->is_dry)
         (void)printf("wrote %s; restore it with: rukun snapshot restore FILE --data DIR\n",
                      move->to);
 }
 
+static enum rk_status content_export(void *context, const struct rk_content *content,
+                                     struct rk_slice id)
+{
+    struct move *move = context;
+    const struct rk_content kept = without_undefined_routes(move, content);
+    return rk_migrate_file_take(move->file, &kept, id);
+}
+
+static enum rk_status record_export(void *context, uint64_t id, struct rk_slice record)
+{
+    struct move *move = context;
+    return rk_migrate_file_record(move->file, id, record);
+}
+
+static enum rk_status definitions_take(void *context, struct rk_machine *machine,
+                                       const struct rk_restore_group *found)
+{
+    struct move *move = context;
+    if (found->group != 0) return RK_OK;
+    enum rk_status status = write_with(move, move->to, machine);
+    move->fence = rk_migrate_file_fence(move->file);
+    return status;
+}
+
 static enum rk_status to_file(struct move *move, struct rk_storage_error *error)
 {
     struct rk_offline *offline = &move->offline;
-    struct rk_migrate_file *file = NULL;
     struct rk_export *export = NULL;
-    struct rk_export_io io = {NULL, rk_migrate_file_take, rk_migrate_file_record};
-    if (access(move->to, F_OK) == 0)
-        return rk_storage_fail(error, RK_EEXIST,
-                               "%s already exists; choose another file name", move->to);
-    enum rk_status status = rk_migrate_file_new(&file, (uint32_t)move->groups);
-    if (status != RK_OK) return rk_storage_fail(error, status, "out of memory");
-    io.context = file;
+    const struct rk_export_io io = {move, content_export, record_export};
+    enum rk_status status = check_is_new(move->to, error);
+    if (status == RK_OK && move->definitions != NULL)
+        status = rk_restore_verify(rk_fs_posix(), move->definitions, NULL, error);
+    if (status != RK_OK) return status;
     status = rk_offline_open(offline, move->from, "rukun-migrate");
     if (status == RK_OK) status = rk_export_begin(&export, offline, &io);
     if (status == RK_OK) status = rk_export_run(export);
     if (offline->status != RK_OK)
         (void)rk_storage_fail(error, offline->status, "%s", offline->error.text);
     if (status == RK_OK) {
-        const struct rk_migrate_source source = {.history = rk_export_history(export),
-                                                 .clock_us = rk_export_clock_us(export),
-                                                 .id = history_new(),
-                                                 .is_dry = move->is_dry};
-        status = rk_migrate_file_write(file, move->to, &source, error);
+        move->source = (struct rk_migrate_source){.history = rk_export_history(export),
+                                                  .clock_us = rk_export_clock_us(export)};
+        status = move->definitions != NULL
+                     ? rk_restore_load(rk_fs_posix(), move->definitions, definitions_take,
+                                       move, error)
+                     : write_with(move, move->to, NULL);
     }
-    if (status == RK_OK) print_written(move, file, rk_export_stats(export));
+    if (status == RK_OK) print_written(move, move->file, rk_export_stats(export));
     rk_export_free(export);
-    rk_migrate_file_free(file);
     return status;
 }
 
@@ -250,6 +346,8 @@ static bool parse(struct move *move, int argc, char *const *argv)
             move->to = argv[++i];
         else if (strncmp(argv[i], "--to=", 5) == 0)
             move->to = argv[i] + 5;
+        else if (strcmp(argv[i], "--definitions") == 0 && i + 1 < argc)
+            move->definitions = argv[++i];
         else if (strcmp(argv[i], "--groups") == 0 && i + 1 < argc)
             move->groups = number_of(argv[++i]);
         else if (strcmp(argv[i], "--dry-run") == 0)
@@ -266,8 +364,8 @@ static bool parse(struct move *move, int argc, char *const *argv)
 
 int rk_migrate_main(int argc, char *const *argv)
 {
-    struct move move = {.groups = RK_MIGRATE_GROUPS};
     struct rk_storage_error error = {""};
+    struct move move = {.groups = RK_MIGRATE_GROUPS, .error = &error};
     if (!parse(&move, argc, argv)) {
         (void)fputs(usage_text, stderr);
         return 2;
@@ -277,8 +375,10 @@ int rk_migrate_main(int argc, char *const *argv)
                       RK_HOST_GROUPS_MAX);
         return 2;
     }
-    enum rk_status status =
-        is_url(move.to) ? to_redis(&move, &error) : to_file(&move, &error);
+    enum rk_status status = rk_migrate_file_new(&move.file, (uint32_t)move.groups);
+    if (status != RK_OK) return complain(status, "out of memory");
+    status = is_url(move.to) ? to_redis(&move, &error) : to_file(&move, &error);
+    rk_migrate_file_free(move.file);
     rk_import_free(move.import);
     rk_offline_close(&move.offline);
     return status == RK_OK ? 0 : complain(status, error.message);

@@ -185,6 +185,7 @@ static enum rk_status locks_load(struct rk_migrate_file *file,
 struct output {
     struct rk_migrate_file *file;
     uint64_t index; /* of the data groups */
+    struct rk_machine *definitions;
 };
 
 static enum rk_status group_give(void *context, struct rk_machine **out, uint64_t *index,
@@ -194,15 +195,24 @@ static enum rk_status group_give(void *context, struct rk_machine **out, uint64_
     (void)error;
     *out = output->file->machines[group];
     *index = group == 0 ? 1 : output->index;
+    if (group == 0 && output->definitions != NULL) {
+        *out = output->definitions;
+        *index = rk_machine_index(*out);
+    }
     if (group != 0) rk_machine_fill_begin(*out, *index, rk_clock_read_ms(CLOCK_REALTIME));
     return RK_OK;
+}
+
+uint64_t rk_migrate_file_fence(const struct rk_migrate_file *file)
+{
+    return rk_machine_fence(file->machines[0]);
 }
 
 enum rk_status rk_migrate_file_write(struct rk_migrate_file *file, const char *path,
                                      const struct rk_migrate_source *source,
                                      struct rk_storage_error *error)
 {
-    struct output output = {file, source->clock_us};
+    struct output output = {file, source->clock_us, source->definitions};
     const struct rk_backup_header header = {
         .id = source->id,
         .history = source->history,

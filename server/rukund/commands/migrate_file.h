@@ -28,6 +28,7 @@ struct rk_migrate_source {
     uint64_t clock_us; /* indexes begin here: versions are not above it */
     uint64_t id;       /* of the file; random */
     bool is_dry;
+    struct rk_machine *definitions; /* group 0, in place of the lock records; or NULL */
 };
 
 RK_MUST_CHECK enum rk_status rk_migrate_file_new(struct rk_migrate_file **out,
@@ -37,6 +38,8 @@ void rk_migrate_file_free(struct rk_migrate_file *file); /* NULL is fine */
 enum rk_status rk_migrate_file_take(void *context, const struct rk_content *content,
                                     struct rk_slice id);
 enum rk_status rk_migrate_file_record(void *context, uint64_t id, struct rk_slice record);
+/* The last fencing token of the lock records, after rk_migrate_file_write. */
+uint64_t rk_migrate_file_fence(const struct rk_migrate_file *file);
 /* path.part, synced, verified as a restore does, renamed. Nothing is left of it after an
  * error. RK_ECORRUPT: records of locks do not load. */
 RK_MUST_CHECK enum rk_status rk_migrate_file_write(struct rk_migrate_file *file,
