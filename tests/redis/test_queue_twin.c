@@ -3,6 +3,8 @@
  */
 #include "../unit/state/data_bench.h"
 
+#include "api/outbox.h"
+#include "api/table.h"
 #include "base/random.h"
 
 #include <setjmp.h>
@@ -20,7 +22,15 @@ static const char *const topics[] = {"a",      "b:{x}",      "c{x}",      "x",
                                      "a/dead", "b:{x}/dead", "c{x}/dead", "none"};
 static const char *const names[] = {"k1", "k2", "k3"};
 
+/* What a run uses beside plain queues. Some features cannot be compared together:
+ * - A dead letter's size includes its ID, so DEAD_TOPICS runs without bytes_max.
+ * - The machine keeps the turn of a tenant without messages until its bucket is full, so
+ *   TENANT_RATES runs with tenants that always have a message. */
+enum { TENANTS = 1, TENANT_RATES = 2, RELAY = 4, DEAD_TOPICS = 8 };
+
 struct dice {
+    unsigned features;
+    uint64_t routes_version;
     struct bench *bench;
     struct rk_random random;
     char ids[IDS_MAX][RK_DELIVERY_ID_SIZE]; /* of messages and deliveries, oldest go */
@@ -89,8 +99,9 @@ static void any_message(struct dice *dice, struct rk_message_in *in,
         in->unique_key = any_name(dice);
         in->unique_scope = (uint8_t)(1 + pick(dice, 3));
     }
-    if (!once_in(dice, 4)) return;
-    *header = (struct rk_header){any_name(dice), text_slice("some text")};
+    if ((dice->features & TENANTS) != 0 && !once_in(dice, 4)) in->tenant = any_name(dice);
+    if (!once_in(dice, (dice->features & RELAY) != 0 ? 2 : 4)) return;
+    *header = (struct rk_header){any_name(dice), any_name(dice)};
     in->headers = (struct rk_headers){header, 1};
 }
 
@@ -142,6 +153,8 @@ static void do_settle(struct dice *dice)
         RK_OP_QUEUE_EXTEND, RK_OP_QUEUE_RETURN, RK_OP_QUEUE_DELETE, RK_OP_QUEUE_PROGRESS};
     if (dice->id_count == 0) return;
     struct rk_slice ids[BATCH];
+    struct rk_message_in follow_ups[2];
+    struct rk_header headers[2];
     struct rk_request request;
     rk_request_init(&request, ops[pick(dice, 8)]);
     /* The lines of one call are of one topic: those of several are several calls on Redis.
@@ -176,6 +189,16 @@ static void do_settle(struct dice *dice)
         request.value = (struct rk_value){text_slice("[1,2]"), RK_ENCODING_JSON};
         RK_SET(&request, VALUE);
     }
+    if (request.op == RK_OP_QUEUE_ACK && !request.is_bulk &&
+        (dice->features & RELAY) != 0) {
+        request.messages = follow_ups;
+        request.message_count = (uint32_t)pick(dice, 3);
+        for (uint32_t i = 0; i < request.message_count; i++) {
+            any_message(dice, &follow_ups[i], &headers[i]);
+            follow_ups[i].topic = any_topic(dice);
+            RK_SET(&request, PUBLISH);
+        }
+    }
     if (request.op == RK_OP_QUEUE_EXTEND) {
         request.visibility_ms = 100 + pick(dice, 900);
         RK_SET(&request, VISIBILITY_MS);
@@ -195,14 +218,20 @@ static void do_configure(struct dice *dice)
 {
     struct rk_request request = request_of(dice, RK_OP_QUEUE_CONFIGURE);
     MAYBE(visibility_ms, VISIBILITY_MS, 100 + pick(dice, 2000));
-    MAYBE(deliveries_max, DELIVERIES_MAX, 1 + pick(dice, 4));
+    MAYBE(deliveries_max, DELIVERIES_MAX, pick(dice, 5));
     MAYBE(retry_ms, RETRY_MS, pick(dice, 300));
     MAYBE(retry_max_ms, RETRY_MAX_MS, pick(dice, 1500));
     MAYBE(dedup_ms, DEDUP_MS, pick(dice, 2) * pick(dice, 3000));
     MAYBE(ttl_ms, TTL_MS, pick(dice, 2) * (1 + pick(dice, 4000)));
     MAYBE(messages_max, MESSAGES_MAX, pick(dice, 2) * (20 + pick(dice, 30)));
-    MAYBE(bytes_max, BYTES_MAX, pick(dice, 2) * (8000 + pick(dice, 9000)));
+    if ((dice->features & DEAD_TOPICS) == 0)
+        MAYBE(bytes_max, BYTES_MAX, pick(dice, 2) * (8000 + pick(dice, 9000)));
     MAYBE(keep_ms, KEEP_MS, pick(dice, 3) * (1 + pick(dice, 2000)));
+    if ((dice->features & TENANTS) != 0) {
+        MAYBE(in_flight_max, IN_FLIGHT_MAX, pick(dice, 2) * pick(dice, 8));
+        MAYBE(rate_max, RATE_MAX, pick(dice, 2) * pick(dice, 8));
+        MAYBE(tenant_in_flight_max, TENANT_IN_FLIGHT_MAX, pick(dice, 3));
+    }
     call(dice, &request);
 }
 
@@ -213,6 +242,7 @@ static void do_rule(struct dice *dice)
                                      RK_OP_QUEUE_REDRIVE, RK_OP_QUEUE_REDRIVE};
     struct rk_request request = request_of(dice, ops[pick(dice, 6)]);
     struct rk_slice some;
+    if (request.op == RK_OP_QUEUE_PURGE && (dice->features & TENANT_RATES) != 0) return;
     if (request.op == RK_OP_QUEUE_PURGE) MAYBE(dead, DEAD, true);
     if (request.op == RK_OP_QUEUE_REDRIVE) {
         MAYBE(limit, LIMIT, 1 + pick(dice, 5));
@@ -224,6 +254,7 @@ static void do_rule(struct dice *dice)
         /* Only topics of the same tag, which slots that meet by chance do not tell. */
         bool is_tagged = request.topic.data[0] == 'b' || request.topic.data[0] == 'c';
         if (is_tagged) MAYBE(to, TO, text_slice(topics[1 + pick(dice, 3)]));
+        if ((dice->features & RELAY) != 0) MAYBE(to, TO, any_topic(dice));
     }
     call(dice, &request);
 }
@@ -242,9 +273,13 @@ static void do_job(struct dice *dice)
 
 static void do_read(struct dice *dice)
 {
-    static const enum rk_op ops[] = {RK_OP_QUEUE_INFO, RK_OP_QUEUE_STATS, RK_OP_QUEUE_PEEK,
-                                     RK_OP_QUEUE_PEEK, RK_OP_QUEUE_LIST};
-    struct rk_request request = request_of(dice, ops[pick(dice, 5)]);
+    static const enum rk_op ops[] = {
+        RK_OP_QUEUE_INFO, RK_OP_QUEUE_STATS,   RK_OP_QUEUE_PEEK,  RK_OP_QUEUE_PEEK,
+        RK_OP_QUEUE_LIST, RK_OP_QUEUE_TENANTS, RK_OP_QUEUE_OUTBOX};
+    struct rk_request request = request_of(dice, ops[pick(dice, 7)]);
+    if (request.op == RK_OP_QUEUE_OUTBOX) MAYBE(after, AFTER, any_topic(dice));
+    if (request.op == RK_OP_QUEUE_OUTBOX || request.op == RK_OP_QUEUE_TENANTS)
+        MAYBE(limit, LIMIT, 1 + pick(dice, 3));
     if (request.op == RK_OP_QUEUE_STATS && once_in(dice, 2)) request.topic = RK_SLICE_EMPTY;
     if (request.op == RK_OP_QUEUE_LIST) {
         request.topic = RK_SLICE_EMPTY;
@@ -254,11 +289,111 @@ static void do_read(struct dice *dice)
     }
     if (request.op == RK_OP_QUEUE_PEEK) {
         MAYBE(dead, DEAD, true);
+        MAYBE(state, STATE, (uint8_t)(1 + pick(dice, 3)));
         MAYBE(limit, LIMIT, 1 + pick(dice, 4));
         if (dice->id_count != 0 && once_in(dice, 2))
             request.after = text_slice(dice->ids[pick(dice, dice->id_count) % IDS_MAX]);
     }
     (void)bench_query(dice->bench, &request);
+}
+
+/* Any routes, also with cycles or an outdated version: the engines do not check them. */
+static void do_routes(struct dice *dice)
+{
+    struct rk_slice values[] = {text_slice("k"), any_name(dice)};
+    struct rk_condition condition = {any_name(dice), (uint8_t)pick(dice, 4), {values, 2}};
+    struct rk_route items[] = {{text_slice(topics[pick(dice, 2)]), NULL, 0},
+                               {text_slice(topics[2 + pick(dice, 2)]), NULL, 0}};
+    struct rk_routes routes = {.items = items,
+                               .count = (uint32_t)(pick(dice, 2) * pick(dice, 3))};
+    struct rk_request request = request_of(dice, RK_OP_ROUTES);
+    struct rk_buf bytes;
+    if (condition.kind >= RK_CONDITION_EXISTS) condition.values.count = 0;
+    if (once_in(dice, 2)) items[0] = (struct rk_route){items[0].to, &condition, 1};
+    if ((dice->features & DEAD_TOPICS) != 0 && !once_in(dice, 4))
+        routes.dead_topic = text_slice(topics[pick(dice, 4)]);
+    rk_buf_init(&bytes);
+    rk_routes_encode(&bytes, &routes);
+    dice->routes_version++;
+    request.number =
+        STEPS + (once_in(dice, 5) ? -dice->routes_version : dice->routes_version);
+    request.value = (struct rk_value){rk_buf_slice(&bytes), RK_ENCODING_RAW};
+    RK_SET(&request, NUMBER);
+    RK_SET(&request, VALUE);
+    call(dice, &request);
+    rk_buf_fini(&bytes);
+}
+
+/* Delivers the head of an outbox. Without a trim, a later call repeats the delivery. */
+static void relay_outbox(struct dice *dice, struct rk_outbox_line line,
+                         struct rk_arena *arena)
+{
+    struct rk_message_in messages[BATCH];
+    struct rk_request request, deliver;
+    struct rk_reader reader;
+    rk_request_init(&request, RK_OP_OUTBOX_READ);
+    request.topic = rk_arena_copy(arena, line.topic);
+    request.to = rk_arena_copy(arena, line.to);
+    request.limit = 1 + pick(dice, BATCH);
+    RK_SET(&request, TOPIC);
+    RK_SET(&request, TO);
+    RK_SET(&request, LIMIT);
+    const struct rk_reply *reply = bench_query(dice->bench, &request);
+    rk_reader_init(&reader, rk_arena_copy(arena, reply->value.bytes));
+    rk_request_init(&deliver, RK_OP_DELIVER);
+    deliver.topic = request.to;
+    deliver.messages = messages;
+    deliver.message_count = (uint32_t)reply->count;
+    RK_SET(&deliver, TOPIC);
+    RK_SET(&deliver, MESSAGES);
+    for (uint32_t i = 0; i < deliver.message_count; i++)
+        assert_int_equal(rk_message_decode(&messages[i], &reader, arena), RK_OK);
+    uint64_t count = bench_call(dice->bench, &deliver)->count;
+    if (count == 0) return;
+    request.number = messages[count - 1].origin.seq;
+    RK_SET(&request, NUMBER);
+    (void)bench_query(dice->bench, &request);
+    request.op = RK_OP_OUTBOX_TRIM;
+    RK_UNSET(&request, LIMIT);
+    if (!once_in(dice, 4)) call(dice, &request);
+}
+
+static void do_relay(struct dice *dice)
+{
+    struct rk_request request;
+    struct rk_arena arena;
+    rk_request_init(&request, RK_OP_OUTBOX_LIST);
+    request.group_id = 1;
+    RK_SET(&request, GROUP_ID);
+    const struct rk_reply *reply = bench_query(dice->bench, &request);
+    if (reply->outbox_count == 0) return;
+    rk_arena_init(&arena);
+    relay_outbox(dice, reply->outboxes[pick(dice, reply->outbox_count)], &arena);
+    rk_arena_fini(&arena);
+}
+
+/* Gives each tenant a message that stays, and whose ID the run does not learn. */
+static void limit_tenants(struct dice *dice, struct rk_slice topic)
+{
+    struct rk_message_in messages[4] = {0};
+    struct rk_request request;
+    for (int i = 0; i < 4; i++)
+        messages[i] = (struct rk_message_in){.data = {text_slice("0"), RK_ENCODING_JSON},
+                                             .tenant = text_slice(i < 3 ? names[i] : ""),
+                                             .delay_ms = RK_DAY_MS};
+    rk_request_init(&request, RK_OP_QUEUE_CONFIGURE);
+    request.topic = topic;
+    request.tenant_rate_max = 1 + pick(dice, 3);
+    RK_SET(&request, TOPIC);
+    RK_SET(&request, TENANT_RATE_MAX);
+    (void)bench_call(dice->bench, &request);
+    RK_UNSET(&request, TENANT_RATE_MAX);
+    request.op = RK_OP_QUEUE_PUBLISH;
+    request.is_bulk = true;
+    request.messages = messages;
+    request.message_count = 4;
+    RK_SET(&request, MESSAGES);
+    (void)bench_call(dice->bench, &request);
 }
 
 static void run(uint64_t seed)
@@ -268,9 +403,22 @@ static void run(uint64_t seed)
     dice->bench = bench_new();
     bench_raise(dice->bench, RK_MACHINE_VERSION);
     rk_random_init(&dice->random, seed);
+    const unsigned features[] = {0,
+                                 TENANTS | RELAY | DEAD_TOPICS,
+                                 TENANTS | RELAY,
+                                 TENANTS | TENANT_RATES,
+                                 TENANTS,
+                                 RELAY | DEAD_TOPICS};
+    dice->features = features[seed % 6];
+    for (int i = 0; i < 4 && (dice->features & TENANT_RATES) != 0; i++)
+        limit_tenants(dice, text_slice(topics[i]));
     for (int step = 0; step < STEPS; step++) {
-        uint64_t what = pick(dice, 100);
-        if (what < 25) {
+        uint64_t what = pick(dice, (dice->features & RELAY) != 0 ? 112 : 100);
+        if (what >= 102) {
+            do_relay(dice);
+        } else if (what >= 100) {
+            do_routes(dice);
+        } else if (what < 25) {
             do_publish(dice);
         } else if (what < 45) {
             do_consume(dice);

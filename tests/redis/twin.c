@@ -1,7 +1,7 @@
 /* The redis engine as the twin of the state machine in the tests of queues: each call is
  * made on both, and their answers must be the same bytes, ids aside, of which each has its
  * own. Redis is a real one; only the time is the test's. */
-#include "../unit/state/data_bench.h"
+#include "twin.h"
 
 #include "base/alloc.h"
 #include "base/assert.h"
@@ -201,6 +201,7 @@ static void twin_open(struct bench *bench)
     if (twin == NULL) twin_start();
     struct rk_slice flush[] = {RK_SLICE_LITERAL("FLUSHALL")};
     command(flush, 1);
+    twin_outbox_reset();
     twin->number_count = 0;
     twin->history = 0;
     set_time(bench);
@@ -268,7 +269,7 @@ static struct rk_slice id_across(const struct bench *bench, struct rk_slice text
 }
 
 /* What was published has a number on either side. */
-static void learn(struct rk_slice machine, struct rk_slice store)
+void twin_learn(struct rk_slice machine, struct rk_slice store)
 {
     struct rk_delivery_id ids[2];
     RK_ASSERT(rk_delivery_id_parse(&ids[0], machine) == RK_OK);
@@ -276,9 +277,9 @@ static void learn(struct rk_slice machine, struct rk_slice store)
     RK_ASSERT(ids[0].slot == ids[1].slot);
     twin->history = ids[1].history;
     for (uint32_t i = 0; i < twin->number_count; i++) {
-        if (twin->numbers[i][0] != ids[0].message) continue;
-        RK_ASSERT(twin->numbers[i][1] == ids[1].message);
-        return;
+        bool is_known = twin->numbers[i][0] == ids[0].message;
+        RK_ASSERT(is_known == (twin->numbers[i][1] == ids[1].message));
+        if (is_known) return;
     }
     RK_ASSERT(twin->number_count < IDS_MAX);
     twin->numbers[twin->number_count][0] = ids[0].message;
@@ -465,6 +466,7 @@ static void twin_call(struct bench *bench, const struct rk_request *request, uin
     struct rk_request across = *request;
     rk_arena_reset(&twin->arena);
     request_across(bench, &across);
+    twin_outbox_request(&across);
     if (request->ids.count != 0 && across.ids.count == 0) return;
     across.client = RK_SLICE_LITERAL("c");
     across.seq = seq;
@@ -476,7 +478,8 @@ static void twin_call(struct bench *bench, const struct rk_request *request, uin
     if (request->op == RK_OP_QUEUE_LIST) ask_store(&across);
     if (request->op == RK_OP_QUEUE_STATS) ask_store_of_all(&across);
     for (uint32_t i = 0; i < reply->ids.count && i < twin->reply.ids.count; i++)
-        learn(reply->ids.items[i], twin->reply.ids.items[i]);
+        twin_learn(reply->ids.items[i], twin->reply.ids.items[i]);
+    twin_outbox_reply(reply, &twin->reply, &twin->arena);
     reply_across(bench, &twin->reply);
     struct rk_reply expected = expected_of(reply);
     forgive_rush(&expected, &twin->reply);

@@ -1,0 +1,18 @@
+/* twin.h - what twin.c and twin_outbox.c share. */
+#ifndef RK_TESTS_TWIN_H
+#define RK_TESTS_TWIN_H
+
+#include "../unit/state/data_bench.h"
+
+/* Records that the two IDs name the same message, and fails if one of them named another.
+ */
+void twin_learn(struct rk_slice machine, struct rk_slice store);
+
+void twin_outbox_reset(void);
+/* Replaces the machine's seq in a request with that of the store. */
+void twin_outbox_request(struct rk_request *request);
+/* Rewrites what has to differ in a response of the store: IDs of relayed messages, seqs,
+ * streams, and the sizes of dead letters. */
+void twin_outbox_reply(const struct rk_reply *expected, struct rk_reply *reply,
+                       struct rk_arena *arena);
+#endif

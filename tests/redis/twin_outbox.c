@@ -1,0 +1,110 @@
+/* Translates between the outboxes of the two engines. Each has its own seqs, streams and
+ * message IDs. */
+#include "twin.h"
+
+#include "api/outbox.h"
+#include "base/assert.h"
+#include "base/hash.h"
+
+enum {
+    SEQS_MAX = 1 << 16,
+    ID_GROWTH_MAX = 32, /* bytes that the store's longer ID adds to a dead letter's cost */
+};
+
+struct seq_pair {
+    uint64_t lane, machine, store;
+};
+
+static struct {
+    struct seq_pair seqs[SEQS_MAX];
+    uint32_t count;
+    uint64_t lane; /* of the current request */
+    bool has_delivered, has_dead_topic;
+} known;
+
+void twin_outbox_reset(void)
+{
+    known.count = 0;
+    known.has_delivered = known.has_dead_topic = false;
+}
+
+void twin_outbox_request(struct rk_request *request)
+{
+    known.has_delivered |= request->op == RK_OP_DELIVER;
+    known.has_dead_topic |= request->op == RK_OP_ROUTES && request->value.bytes.size != 0 &&
+                            request->value.bytes.data[0] != 0;
+    if (request->op != RK_OP_OUTBOX_READ && request->op != RK_OP_OUTBOX_TRIM) return;
+    known.lane = rk_hash_seeded(request->to, rk_hash(request->topic));
+    for (uint32_t i = 0; i < known.count; i++) {
+        if (known.seqs[i].lane != known.lane || known.seqs[i].machine != request->number)
+            continue;
+        request->number = known.seqs[i].store;
+        return;
+    }
+}
+
+static void entry_across(const struct rk_message_in *expected, struct rk_message_in *entry)
+{
+    RK_ASSERT(known.count < SEQS_MAX);
+    known.seqs[known.count++] =
+        (struct seq_pair){known.lane, expected->origin.seq, entry->origin.seq};
+    entry->origin.seq = expected->origin.seq;
+    entry->origin.stream = expected->origin.stream;
+    uint32_t count = entry->headers.count;
+    if (!entry->origin.is_dead_letter || count != expected->headers.count) return;
+    twin_learn(expected->headers.items[count - 1].value,
+               entry->headers.items[count - 1].value);
+    entry->headers.items[count - 1].value = expected->headers.items[count - 1].value;
+}
+
+static void entries_across(const struct rk_reply *expected, struct rk_reply *reply,
+                           struct rk_arena *arena)
+{
+    struct rk_reader machine, store;
+    struct rk_buf out;
+    uint64_t last = 0;
+    if (reply->count != expected->count) return;
+    rk_reader_init(&machine, expected->value.bytes);
+    rk_reader_init(&store, reply->value.bytes);
+    rk_buf_init(&out);
+    for (uint64_t i = 0; i < reply->count; i++) {
+        struct rk_message_in entries[2];
+        RK_ASSERT(rk_message_decode(&entries[0], &machine, arena) == RK_OK);
+        RK_ASSERT(rk_message_decode(&entries[1], &store, arena) == RK_OK);
+        RK_ASSERT(entries[1].origin.seq > last && entries[1].origin.stream != 0);
+        last = entries[1].origin.seq;
+        entry_across(&entries[0], &entries[1]);
+        rk_message_encode(&out, &entries[1]);
+    }
+    RK_ASSERT(rk_reader_left(&store) == 0);
+    reply->value.bytes = rk_arena_copy(arena, rk_buf_slice(&out));
+    rk_buf_fini(&out);
+}
+
+static void forgive_bytes(uint64_t expected, uint64_t *bytes, uint64_t count)
+{
+    if (known.has_dead_topic && *bytes >= expected &&
+        *bytes <= expected + count * ID_GROWTH_MAX)
+        *bytes = expected;
+}
+
+void twin_outbox_reply(const struct rk_reply *expected, struct rk_reply *reply,
+                       struct rk_arena *arena)
+{
+    if (reply->op == RK_OP_OUTBOX_READ) entries_across(expected, reply, arena);
+    if (known.has_delivered && reply->message_count == expected->message_count) {
+        for (uint32_t i = 0; i < reply->message_count; i++)
+            twin_learn(expected->messages[i].message_id, reply->messages[i].message_id);
+        if (reply->op == RK_OP_QUEUE_PEEK && reply->after.size != 0 &&
+            expected->after.size != 0)
+            twin_learn(expected->after, reply->after);
+    }
+    for (uint32_t i = 0; i < reply->outbox_count && i < expected->outbox_count; i++)
+        forgive_bytes(expected->outboxes[i].bytes, &reply->outboxes[i].bytes,
+                      reply->outboxes[i].count);
+    if (reply->topic_stats == NULL || expected->topic_stats == NULL) return;
+    struct rk_topic_stats *stats = rk_arena_calloc(arena, 1, sizeof(*stats));
+    *stats = *reply->topic_stats;
+    forgive_bytes(expected->topic_stats->outbox_bytes, &stats->outbox_bytes, stats->outbox);
+    reply->topic_stats = stats;
+}
