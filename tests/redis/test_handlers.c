@@ -26,7 +26,8 @@ static bool is_implemented(const struct rk_op_info *info)
     switch (info->redis) {
     case RK_ON_REDIS_NONE: return !has_handler;
     case RK_ON_REDIS_SAME:
-    case RK_ON_REDIS_LOCKS: /* Only the control group runs beside Redis. */
+    case RK_ON_REDIS_LOCKS: /* Only the control group has state beside Redis. */
+        if (info->embedded == RK_EMBEDDED_NODE) return !has_handler;
         return !has_handler &&
                (info->group == RK_GROUP_ZERO || info->group == RK_GROUP_NONE);
     case RK_ON_REDIS_TOPIC_SCRIPT:

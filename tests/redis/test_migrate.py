@@ -89,7 +89,8 @@ def content(node):
         lines = ok(node, "/queue/peek", topic=topic, limit=100)["messages"]
         out[topic] = info, stats, [
             {name: value for name, value in line.items()
-             if name not in ("id", "message_id", "state", "published_at", "due_at")} for line in lines]
+             if name not in ("id", "message_id", "state", "published_at", "due_at")}
+            for line in lines]
     for key in KEYS:
         entry = ok(node, "/cache/get", k=key)
         out[f"entry {key}"] = entry["value"], entry["version"], entry.get("stale")

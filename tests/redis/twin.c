@@ -187,6 +187,12 @@ static uint32_t on_group_of(void *context, uint32_t slot)
     return 1;
 }
 
+static bool on_has_relay(void *context)
+{
+    const struct bench *bench = context;
+    return rk_machine_version(bench->machine) >= 8;
+}
+
 static void set_time(const struct bench *bench)
 {
     char text[24];
@@ -212,11 +218,13 @@ static void twin_open(struct bench *bench)
         .prefix = "",
         .seed = 7,
         .clock = clock_lua,
-        .io = {.reply = on_reply,
+        .io = {.context = bench,
+               .reply = on_reply,
                .log = on_redis_log,
                .cluster = on_cluster,
                .leads = on_leads,
-               .group_of = on_group_of},
+               .group_of = on_group_of,
+               .has_relay = on_has_relay},
     };
     RK_ASSERT(rk_store_new(&twin->store, &options) == RK_OK);
 }

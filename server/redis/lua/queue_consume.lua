@@ -93,14 +93,15 @@ local function main()
     forget()
     local topic = topic_begin()
     local out = {}
+    local has_some = topic.paused == 0 and topic.poppable > 0
+    answer = has_some and topic.is_extended and topic.dead_topic ~= '' and
+        outboxes().unwatched(topic)
+    if answer then
+        forget(true)
+        return answer
+    end
     topic.wakes = false -- what became ready is taken here, or told by `left`
-    if not topic.is_absent and topic.paused == 0 and topic.poppable > 0 then
-        answer = topic.is_extended and topic.dead_topic ~= '' and outboxes().unwatched(topic)
-        if answer then
-            topic.wakes = true
-            forget(true)
-            return answer
-        end
+    if has_some then
         begin()
         consume(topic, out)
     end

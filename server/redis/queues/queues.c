@@ -234,6 +234,11 @@ static void redrive(struct rk_ask *call)
         rk_ask_fail(call, RK_ERANGE, "to", "dead letters cannot go to dead letters");
         return;
     }
+    if (!is_near(request) && !call->store->io.has_relay(call->store->io.context)) {
+        rk_ask_fail(call, RK_ERANGE, "to",
+                    "dead letters go to topics of the same {tag} only");
+        return;
+    }
     rk_args_begin(&args, call, "redrive", 5 + request->ids.count);
     rk_args_made(&args, call, to);
     rk_args_text(&args, flags);

@@ -46,6 +46,8 @@ struct rk_store_io {
      * first entry, when a trim leaves entries, and about once per second while it has any.
      * The names are lent. May be NULL. */
     void (*outbox)(void *context, struct rk_slice topic, struct rk_slice to);
+    /* Whether all nodes can use outboxes. May be NULL if there are no redrives. */
+    bool (*has_relay)(void *context);
 };
 
 struct rk_store_options {
