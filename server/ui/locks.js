@@ -31,7 +31,7 @@ async function lockView({ parts: [resource] }) {
   return [el("h1", null, link("Locks", "locks"), " / ", name(resource)),
     el("div", { class: "bar" }, button("Break lock …", () => breakLock(resource, info.holders), { class: "danger", disabled: !info.holders.length })),
     el("h2", null, "Holders"),
-    table([{ text: "Owner" }, { text: "Process and host" }, { text: "Held since" }, { text: "Mode", wide: 1 }, { text: "Fencing token", n: 1, wide: 1 }, { text: "Lease left", n: 1 }, { text: "Session", wide: 1 }],
+    table([{ text: "Owner" }, { text: "Process and host" }, { text: "Held since" }, { text: "Mode", wide: 1 }, { text: "Fencing token", n: 1, wide: 1 }, { text: "Lease remaining", n: 1, wide: 1 }, { text: "Session", wide: 1 }],
       info.holders.map(holder => [name(holder.owner), holder.session_name ? name(holder.session_name) : "–", holder.granted_at ? moment(holder.granted_at) : "–", holder.mode, String(holder.fence), span(holder.lease_left_ms), holder.session ? el("a", { href: "#/sessions?search=" + encodeURIComponent(holder.session) }, visible(holder.session)) : ""]), { label: "Holders", empty: "This lock is not held." }),
     el("h2", null, "Waiters, in grant order"),
     table([{ text: "Owner" }, { text: "Mode" }, { text: "Time waiting", n: 1 }, { text: "Priority", n: 1, wide: 1 }],

@@ -183,7 +183,7 @@ async function oldestReady(topic) {
 function topicFacts(topic, info, stats, { series, consumers, oldestMs }) {
   const rate = (text, key) => series && [text, perSecond(series.rate(key))], limits = flowSettings.filter(([key]) => info[key]);
   return [facts([["Ready", count(info.ready)], ["In flight", count(info.in_flight)], ["Delayed", count(info.delayed)], !isDeadName(topic) && ["Dead letters", worry(info.dead)],
-    oldestMs !== undefined && ["Oldest ready message", span(oldestMs)], consumers && ["Consumers", worry(consumers.length, !consumers.length && info.ready > 0)],
+    oldestMs !== undefined && ["Oldest ready", span(oldestMs)], consumers && ["Consumers", worry(consumers.length, !consumers.length && info.ready > 0)],
     info.outbox > 0 && ["In the relay", count(info.outbox)], stats?.unrouted > 0 && ["Matched no subscription", count(stats.unrouted)],
     rate("Publish rate", "published"), rate("Ack rate", "acked"), rate("Failure rate", "failed"), ["Size", bytes(info.bytes)]]),
   el("p", { class: "muted" }, info.isAbsent && "This topic has no messages or settings. ",

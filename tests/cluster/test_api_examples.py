@@ -92,12 +92,25 @@ def run_locks(runner):
     runner.run("audit", "list")
 
 
+def run_observations(runner):
+    """Consumers are listed, and statistics sampled, a little after the fact."""
+    runner.api.do("queue.consume", topic="mail", consumer="mailer")
+    for operation, key in (("queue.consumers", "consumers"), ("queue.history", "samples"),
+                           ("cache.history", "samples")):
+        request, documented = runner.examples[operation]
+        real = wait_until(lambda: (found := runner.api.do(operation, **request))[key] and found)
+        assert real.keys() == documented.keys()
+        assert real[key][0].keys() == documented[key][0].keys()
+        runner.done.add(operation)
+
+
 def test_every_example_returns_the_documented_response(api):
     runner = Runner(api)
     runner.run("session", "open keepalive list close")
     run_locks(runner)
     runner.run("queue", QUEUES)
     runner.run("cache", CACHES)
+    run_observations(runner)
     runner.run("token", "create list rotate revoke")
     runner.run("role", "set list delete")
     runner.run("cluster", "info transfer add promote replace remove")

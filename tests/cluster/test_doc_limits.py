@@ -47,6 +47,7 @@ def from_constants():
     machine, tokens = constants("core/state/machine.h"), constants("core/state/tokens.h")
     shard, pressure = constants("server/host/shard/shard.h"), "server/host/node/pressure.c"
     client = constants("clients/c/src/internal.h")
+    history = "server/rukund/runtime/history.h"
     return {
         "Name of a lock": request("RK_NAME_MAX"),
         "`publish_id`": request("RK_NAME_MAX"),
@@ -74,6 +75,12 @@ def from_constants():
         "Nack": table("RK_REASON_MAX"),
         "Job progress": table("RK_PROGRESS_MAX"),
         "Size of a consumed batch": queues("RK_CONSUME_BYTES_MAX", "RK_CONSUME_COST_MAX"),
+        "Consumers in": request("RK_BATCH_MAX"),
+        "Consumers that": [constant("server/rukund/runtime/consumers.h", "RK_CONSUMERS_SIZE_MAX"),
+                           constant("server/rukund/runtime/consumers.c", "ROW_SIZE")],
+        "`queue.history`": [
+            evaluate(history, "RK_HISTORY_STEP_MS * RK_HISTORY_SAMPLES_MAX"),
+            *constants(history)("RK_HISTORY_TOPICS", "RK_HISTORY_CACHES")],
         "Topics with": [constant("server/redis/queues/queues_internal.h", "RK_STORE_TOPICS_MAX")],
         "Size of a cache": caches("RK_CACHE_BYTES_MAX", "RK_CACHE_BYTES_MIN"),
         "Size of one entry": [1, *caches("RK_CACHE_ITEM_DIVISOR")],

@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 
-from rukun_cluster import ROOT
+from rukun_cluster import ROOT, wait_until
 
 RULES = ROOT / "docs" / "monitoring" / "alerts.yml"
 PROMTOOL = shutil.which("promtool")
@@ -72,6 +72,10 @@ def test_the_dashboard_asks_for_what_there_is(cluster, tmp_path):
     file = tmp_path / "rules.yml"
     file.write_text(json.dumps({"groups": [{"name": "panels", "rules": rules}]}))
     promtool("check", "rules", file)
+    # A node has the metrics of quotas only while there is a quota.
+    quota = {"prefix": "dashboard/", "bytes_max": 1}
+    wait_until(lambda: cluster["n1"].post("/quota/set", quota).status == 200
+               and cluster["n1"].metric("rukun_quota_limit_bytes"), what="the quota")
     text = cluster["n1"].get("/metrics").body.decode()
     known = set(re.findall(r"^# TYPE (\S+)", text, re.MULTILINE))
     for name in re.findall(r"rukun_[a-z_]+", " ".join(queries) + RULES.read_text()):

@@ -359,6 +359,12 @@ def change_members(api):
         api.do("cluster.info")
 
 
+def list_consumers(api):
+    topic = next(api.names)
+    api.do("queue.consume", topic=topic)
+    wait_until(lambda: api.do("queue.consumers", topic=topic)["consumers"], what="the consumer")
+
+
 def search_many_topics(api):
     with api.node.connect(token=TOKEN) as rpc:
         for _ in range(5):
@@ -397,7 +403,7 @@ def use_tls(api, folder):
 
 def test_each_described_response_occurs_and_matches(api, tmp_path):
     for use in (call_every_form, use_locks, use_queues, use_caches, use_tokens, use_raw_routes,
-                use_other_routes, search_many_topics, change_members):
+                use_other_routes, search_many_topics, list_consumers, change_members):
         use(api)
     if ENGINE == "embedded":
         lose_the_quorum(api)
