@@ -74,8 +74,9 @@ def test_the_dashboard_asks_for_what_there_is(cluster, tmp_path):
     promtool("check", "rules", file)
     # A node has the metrics of quotas only while there is a quota.
     quota = {"prefix": "dashboard/", "bytes_max": 1}
-    wait_until(lambda: cluster["n1"].post("/quota/set", quota).status == 200
-               and cluster["n1"].metric("rukun_quota_limit_bytes"), what="the quota")
+    wait_until(lambda: cluster["n1"].post("/quota/set", quota).status == 200, what="the quota")
+    wait_until(lambda: cluster["n1"].post("/quota/list", {})["quotas"]
+               and b"\nrukun_quota_bytes{" in cluster["n1"].get("/metrics").body, what="its usage")
     text = cluster["n1"].get("/metrics").body.decode()
     known = set(re.findall(r"^# TYPE (\S+)", text, re.MULTILINE))
     for name in re.findall(r"rukun_[a-z_]+", " ".join(queries) + RULES.read_text()):

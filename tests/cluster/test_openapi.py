@@ -363,6 +363,8 @@ def list_consumers(api):
     topic = next(api.names)
     api.do("queue.consume", topic=topic)
     wait_until(lambda: api.do("queue.consumers", topic=topic)["consumers"], what="the consumer")
+    for operation in "queue.history", "cache.history":
+        wait_until(lambda: api.do(operation)["samples"], what="a sample")
 
 
 def search_many_topics(api):
