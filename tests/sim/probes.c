@@ -107,6 +107,10 @@ static bool bridge_pick(struct sim *sim, uint32_t group, struct sim_node **leade
         else
             *far = node;
     }
+    /* A joint configuration also needs a majority of the outgoing voters, who may be gone.
+     */
+    const struct sim_conf *conf = sim_conf_last(sim, group);
+    if (conf != NULL && conf->outgoing != 0) return false;
     return *leader != NULL && *far != NULL && up >= 3 && 2 * (up - 1) > voters;
 }
 
