@@ -445,6 +445,7 @@ static void next(struct sim *sim, struct sim_node *node, void *context, uint64_t
             next_after(client, 50000);
         return;
     }
+    if (schedules_next(client)) return;
     uint64_t pick = sim_below(sim, 101);
     if (pick == 100) {
         transfer(client);
@@ -478,6 +479,7 @@ void sim_clients_start(struct sim *sim)
     queues_init(sim);
     caches_init(sim);
     fan_out_init(sim);
+    schedules_init(sim);
     for (uint32_t i = 0; i < callers(sim); i++) {
         struct sim_client *client = &sim->clients[i];
         client->sim = sim;
@@ -506,6 +508,7 @@ void sim_clients_free(struct sim *sim)
     queues_free(sim);
     caches_free(sim);
     free(sim->fan_out);
+    free(sim->schedules);
     free(sim->clients);
 }
 
@@ -535,9 +538,12 @@ void sim_clients_left(struct sim *sim)
 {
     locks_left(sim);
     fan_out_left(sim);
+    schedules_left(sim);
 }
 
 void sim_clients_state(struct sim_node *node)
 {
-    if (node->sim->clients != NULL) locks_state(node);
+    if (node->sim->clients == NULL) return;
+    locks_state(node);
+    schedules_state(node);
 }

@@ -122,6 +122,11 @@ bool fan_out_is_done(const struct sim *sim);
 void fan_out_end(struct sim *sim);
 void fan_out_left(struct sim *sim);
 
+void schedules_init(struct sim *sim);
+bool schedules_next(struct sim_client *client);
+void schedules_state(struct sim_node *node);
+void schedules_left(struct sim *sim);
+
 void caches_init(struct sim *sim);
 void caches_free(struct sim *sim);
 void caches_next(struct sim_client *client);

@@ -294,6 +294,7 @@ struct sim {
     struct sim_locks *locks;
     struct sim_queues *queues;
     struct sim_caches *caches;
+    struct sim_schedules *schedules;
     struct sim_fan_out *fan_out; /* NULL: the seed has none */
     struct sim_soak *soak;       /* NULL: none */
     struct sim_counts counts;

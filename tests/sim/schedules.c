@@ -1,0 +1,195 @@
+/* Schedules: clients set them again and again, and pause and resume one of them. Nobody
+ * consumes, so at the end their topic holds every message that was ever published. */
+#include "client.h"
+
+#include "base/slot.h"
+#include "state/machine.h"
+
+#include <inttypes.h>
+
+#define TOPIC RK_SLICE_LITERAL("scheduled")
+
+enum { PAUSES_MAX = 256, TOGGLED = 2, COUNT = 3, LATE_MAX_MS = 5000 };
+
+/* With these periods, no clock jump of a run exceeds the limit of catch-up. */
+static const struct {
+    const char *name, *cron;
+    uint64_t period_ms;
+} definitions[COUNT] = {
+    {"a", NULL, 1100},
+    {"b", "* * * * * *", 1000},
+    {"c", NULL, 900},
+};
+
+struct period { /* in group time: after `from`, up to `to` */
+    uint64_t from, to;
+};
+
+struct sim_schedules {
+    bool is_on, is_supported;
+    uint64_t seen_at; /* the group time of the last state that was seen */
+    struct period created[COUNT];
+    bool is_paused;
+    struct period pauses[PAUSES_MAX];
+    uint32_t pause_count;
+};
+
+void schedules_init(struct sim *sim)
+{
+    sim->schedules = sim_alloc(1, sizeof(*sim->schedules));
+    sim->schedules->is_on = sim->config.days == 0 && sim_chance(sim, 40);
+}
+
+static void answered(struct sim_client *client, struct sim_op *op, enum op_outcome outcome,
+                     const struct rk_reply *reply)
+{
+    if (outcome == OP_ANSWERED && reply->status != RK_OK &&
+        (op->request.op == RK_OP_SCHEDULE_SET || reply->status != RK_ENOENT))
+        sim_fail(client->sim, "a schedule request failed: %s", reply->text);
+}
+
+bool schedules_next(struct sim_client *client)
+{
+    struct sim *sim = client->sim;
+    if (!sim->schedules->is_on || !sim->schedules->is_supported || !sim_chance(sim, 4))
+        return false;
+    uint64_t pick = sim_below(sim, COUNT + 2);
+    struct sim_op *op = op_new(client,
+                               pick < COUNT    ? RK_OP_SCHEDULE_SET
+                               : pick == COUNT ? RK_OP_SCHEDULE_PAUSE
+                                               : RK_OP_SCHEDULE_RESUME,
+                               answered);
+    op->request.name = rk_slice_of_string(definitions[pick < COUNT ? pick : TOGGLED].name);
+    if (pick < COUNT) {
+        if (definitions[pick].cron != NULL)
+            op->request.cron = rk_slice_of_string(definitions[pick].cron);
+        else
+            op->request.every_ms = definitions[pick].period_ms;
+        op->request.topic = TOPIC;
+        op->request.missed = RK_MISSED_ALL;
+        op->message.data =
+            (struct rk_value){op_text(op, "%u", client->at), RK_ENCODING_JSON};
+        op->request.messages = &op->message;
+        op->request.message_count = 1;
+    }
+    op_send(op);
+    return true;
+}
+
+static struct rk_reply query(struct sim_node *node, uint32_t group,
+                             struct rk_request *request, struct rk_arena *arena)
+{
+    uint64_t now_ms;
+    struct rk_reply reply;
+    struct rk_machine *machine = rk_host_figures(node->host, group, &now_ms);
+    if (rk_request_check(request, NULL) != RK_OK ||
+        rk_machine_query(machine, request, now_ms, arena, &reply) != RK_OK)
+        sim_fail(node->sim, "%s cannot be read", rk_op_info(request->op)->name);
+    return reply;
+}
+
+static struct rk_reply list(struct sim_node *node, struct rk_arena *arena)
+{
+    struct rk_request request;
+    rk_request_init(&request, RK_OP_SCHEDULE_LIST);
+    return query(node, 0, &request, arena);
+}
+
+static uint32_t index_of(struct rk_slice name)
+{
+    return (uint32_t)(name.data[0] - 'a');
+}
+
+static void note_pause(struct sim_schedules *schedules, bool is_paused, uint64_t now)
+{
+    if (is_paused && !schedules->is_paused) {
+        if (schedules->pause_count == PAUSES_MAX) return;
+        schedules->pauses[schedules->pause_count++].from = now;
+    }
+    if (is_paused) schedules->pauses[schedules->pause_count - 1].to = now;
+    schedules->is_paused = is_paused;
+}
+
+void schedules_state(struct sim_node *node)
+{
+    struct sim_schedules *schedules = node->sim->schedules;
+    const struct rk_machine *machine = rk_host_machine(node->host, 0);
+    uint64_t now = rk_machine_time(machine);
+    if (!schedules->is_on) return;
+    struct rk_arena arena;
+    rk_arena_init(&arena);
+    struct rk_reply reply = list(node, &arena);
+    for (uint32_t i = 0; i < reply.schedule_count; i++) {
+        uint32_t at = index_of(reply.schedules[i].name);
+        if (schedules->created[at].to == 0)
+            schedules->created[at] = (struct period){schedules->seen_at, now};
+        if (at == TOGGLED) note_pause(schedules, reply.schedules[i].paused, now);
+    }
+    rk_arena_fini(&arena);
+    schedules->is_supported = rk_machine_version(machine) >= 8;
+    schedules->seen_at = now;
+}
+
+/* `last` is the previous firing of the same schedule in the topic, or 0. */
+static void check_firing(struct sim *sim, uint32_t at, uint64_t last, uint64_t time)
+{
+    const struct sim_schedules *schedules = sim->schedules;
+    const char *name = definitions[at].name;
+    uint64_t period_ms = definitions[at].period_ms;
+    if (time <= last || time <= schedules->created[at].from)
+        sim_broken(sim, SIM_RULE_FIRINGS,
+                   "schedule %s fired for %" PRIu64 " after %" PRIu64, name, time, last);
+    if (last != 0 && (time - last) % period_ms != 0)
+        sim_broken(sim, SIM_RULE_FIRINGS, "schedule %s drifted at %" PRIu64, name, time);
+    if (at != TOGGLED && time > (last != 0 ? last : schedules->created[at].to) + period_ms)
+        sim_broken(sim, SIM_RULE_FIRINGS, "schedule %s skipped a firing before %" PRIu64,
+                   name, time);
+    for (uint32_t i = 0; at == TOGGLED && i < schedules->pause_count; i++)
+        if (time > schedules->pauses[i].from && time <= schedules->pauses[i].to)
+            sim_broken(sim, SIM_RULE_FIRINGS, "schedule %s fired for paused time %" PRIu64,
+                       name, time);
+}
+
+static void check_topic(struct sim_node *node, uint64_t last[COUNT], struct rk_arena *arena)
+{
+    uint32_t group = rk_host_group_of(node->host, rk_slot_of_topic(TOPIC));
+    struct rk_reply page = {0};
+    do {
+        struct rk_request request;
+        rk_request_init(&request, RK_OP_QUEUE_PEEK);
+        request.topic = TOPIC;
+        request.after = page.after;
+        page = query(node, group, &request, arena);
+        for (uint32_t i = 0; i < page.message_count; i++) {
+            const struct rk_header *headers = page.messages[i].headers.items;
+            uint32_t at = index_of(headers[0].value);
+            uint64_t time = 0;
+            for (size_t digit = 0; digit < headers[1].value.size; digit++)
+                time = time * 10 + (uint64_t)(headers[1].value.data[digit] - '0');
+            check_firing(node->sim, at, last[at], time);
+            last[at] = time;
+            node->sim->counts.firings++;
+        }
+    } while (page.after.size != 0);
+}
+
+void schedules_left(struct sim *sim)
+{
+    struct sim_node *node = sim->nodes;
+    uint64_t last[COUNT] = {0};
+    if (!sim->schedules->is_on) return;
+    while (!sim_members_has(sim, node))
+        node++;
+    struct rk_arena arena;
+    rk_arena_init(&arena);
+    check_topic(node, last, &arena);
+    struct rk_reply reply = list(node, &arena);
+    for (uint32_t i = 0; i < reply.schedule_count; i++) {
+        const struct rk_schedule_line *line = &reply.schedules[i];
+        uint32_t at = index_of(line->name);
+        if (!line->paused && last[at] + LATE_MAX_MS < rk_host_group_time(node->host, 0))
+            sim_broken(sim, SIM_RULE_FIRINGS, "schedule %s has stopped firing",
+                       definitions[at].name);
+    }
+    rk_arena_fini(&arena);
+}
