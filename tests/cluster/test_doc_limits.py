@@ -43,6 +43,8 @@ def setting(name):
 def from_constants():
     request, table = constants("core/api/request.h"), constants("core/api/table.h")
     queues = constants("core/state/queues/queues.h")
+    schedules = constants("core/state/schedules.h")
+    firings = constants("server/broker/schedules/firings.h")
     caches = constants("core/state/caches/caches.h")
     machine, tokens = constants("core/state/machine.h"), constants("core/state/tokens.h")
     shard, pressure = constants("server/host/shard/shard.h"), "server/host/node/pressure.c"
@@ -82,6 +84,11 @@ def from_constants():
             evaluate(history, "RK_HISTORY_STEP_MS * RK_HISTORY_SAMPLES_MAX"),
             *constants(history)("RK_HISTORY_TOPICS", "RK_HISTORY_CACHES")],
         "Topics with": [constant("server/redis/queues/queues_internal.h", "RK_STORE_TOPICS_MAX")],
+        "Schedules": schedules("RK_SCHEDULES_MAX"),
+        "Size of all schedules": schedules("RK_SCHEDULES_BYTES_MAX"),
+        "Message of a schedule": schedules("RK_SCHEDULE_MESSAGE_MAX"),
+        "Headers of a schedule": firings("RK_SCHEDULE_HEADERS_MAX"),
+        "Firings that": firings("RK_CATCH_UP_MAX"),
         "Size of a cache": caches("RK_CACHE_BYTES_MAX", "RK_CACHE_BYTES_MIN"),
         "Size of one entry": [1, *caches("RK_CACHE_ITEM_DIVISOR")],
         "Keys being": [constant("server/host/shard/shard_internal.h", "RK_HOST_FILLS_MAX")],
@@ -148,6 +155,7 @@ def from_fields(document):
         "Deduplication": field("queue.configure", "dedup_ms"),
         "Message TTL": shared("queue.configure", "ttl_ms", "keep_ms"),
         "Message priority": field("queue.publish", "priority", *both),
+        "Interval of a schedule": field("schedule.set", "every_ms", *both),
         "Entry TTL": field("cache.put", "ttl_ms"),
         "Rules per role": field("role.set", "rules", "maxItems"),
     }

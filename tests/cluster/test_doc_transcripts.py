@@ -13,7 +13,7 @@ import pytest
 from rukun_cluster import ROOT
 
 PAGES = ["concepts/locks", "concepts/queues", "concepts/caches", "concepts/fairness",
-         "concepts/fan-out", "clients/http"]
+         "concepts/fan-out", "concepts/schedules", "clients/http"]
 GENERATED = re.compile(r'"(?:id|message_id|session|fill_token|fence|version)":"?([\w-]+)'
                        r"|Rukun-Position: (\S+)")
 

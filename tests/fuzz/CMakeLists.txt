@@ -45,6 +45,8 @@ rk_fuzz(machine DEPENDS rk_state)
 rk_fuzz(restore DEPENDS rk_state)
 rk_fuzz(door DEPENDS rk_host_cluster rk_rukund)
 rk_fuzz(pem DEPENDS rk_pem)
+rk_fuzz(cron DEPENDS rk_cron)
+rk_fuzz(zone DEPENDS rk_cron)
 rk_fuzz(host SOURCES fuzz_host_cluster.c DEPENDS rk_host_cluster)
 
 # Writes tests/fuzz/corpus anew: fuzz_seeds tests/fuzz/corpus.

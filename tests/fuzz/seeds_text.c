@@ -135,5 +135,8 @@ void seeds_of_texts(void)
                RK_SLICE_LITERAL("http = 0.0.0.0:7400\ninsecure = on\n"
                                 "advertise-http = host.example:7400\n"
                                 "cluster = c\nmax-body-bytes = 1000000\n"));
+    seed_write("cron", "fixed", RK_SLICE_LITERAL("15,45 2-8/3 1,L,LW jan-jun MON#2,5L"));
+    seed_write("cron", "seconds", RK_SLICE_LITERAL("*/7 * * */2 * 1-5"));
+    seed_write("cron", "shortcut", RK_SLICE_LITERAL("@weekly"));
     seed_write("config", "one", RK_SLICE_LITERAL("name = n1\n"));
 }

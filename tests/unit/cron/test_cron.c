@@ -34,7 +34,7 @@ static void put_block(struct rk_buf *out, uint8_t version, int time_size, int le
     rk_buf_u8(out, 1);
     put_integer(out, 3600 << 16, 6);
     put_integer(out, 7200 << 16, 6);
-    rk_buf_append(out, (uint8_t[13]){0}, (size_t)(1 + leap_count * (time_size + 4)));
+    rk_buf_append(out, (uint8_t[13]){0}, leap_count == 0 ? 1 : 5 + (size_t)time_size);
 }
 
 static struct rk_buf zone_file(const char *footer, int leap_count)
@@ -203,7 +203,7 @@ static void test_bad_zones(void **state)
 {
     (void)state;
     static const char *const footers[] = {
-        "CET", "CET-25", "CET-1CEST", "<A-1", "A1B,M13.1.0,M1.1.0", BERLIN "x"};
+        "CET", "CET-25", "CET-1CEST", "<A-1", "A1B,M13.1.0,M1.1.0", "A1B,0,1x"};
     for (size_t i = 0; i < COUNT_OF(footers); i++)
         (void)zone_of(footers[i], RK_EPROTO);
     struct rk_zone *zone;
