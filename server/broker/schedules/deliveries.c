@@ -158,7 +158,7 @@ static void on_delivered(void *context, const struct rk_reply *reply)
     struct delivery *delivery = context;
     struct rk_scheduler *scheduler = delivery->scheduler;
     uint64_t left = reply->status == RK_OK ? reply->count : 0, retry_at = 0;
-    if (RK_MUTANT(schedule_assumes_delivery) && reply->outcome == RK_OUTCOME_UNKNOWN)
+    if (RK_MUTANT(schedule_assumes_delivery) && reply->status != RK_OK)
         left = delivery->message_count;
     if (left > 0) rk_backoff_clear(&scheduler->backoff, delivery->topic);
     if (left < delivery->message_count)
