@@ -112,6 +112,8 @@ def test_every_example_returns_the_documented_response(api):
     runner.run("schedule", "set list pause resume run delete")
     runner.run("cache", CACHES)
     run_observations(runner)
+    runner.run("limit", "take")
+    runner.run("quota", "set list delete")
     runner.run("token", "create list rotate revoke")
     runner.run("role", "set list delete")
     runner.run("cluster", "info transfer add promote replace remove")

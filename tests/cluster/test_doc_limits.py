@@ -74,6 +74,7 @@ def from_constants():
         "Messages or bytes in a topic": [],
         "Headers of a message": table("RK_HEADERS_MAX") + request("RK_NAME_MAX")
         + table("RK_HEADER_VALUE_MAX"),
+        "`topics` of": table("RK_CONSUME_TOPICS_MAX"),
         "Nack": table("RK_REASON_MAX"),
         "Job progress": table("RK_PROGRESS_MAX"),
         "Size of a consumed batch": queues("RK_CONSUME_BYTES_MAX", "RK_CONSUME_COST_MAX"),
@@ -92,6 +93,9 @@ def from_constants():
         "Size of a cache": caches("RK_CACHE_BYTES_MAX", "RK_CACHE_BYTES_MIN"),
         "Size of one entry": [1, *caches("RK_CACHE_ITEM_DIVISOR")],
         "Keys being": [constant("server/host/shard/shard_internal.h", "RK_HOST_FILLS_MAX")],
+        "Memory for rate": [1, constant("server/host/shard/limiters.h", "RK_LIMITERS_DIVISOR")],
+        "Quotas": [constant("core/state/quotas.h", "RK_QUOTAS_MAX")],
+        "Bytes or objects under": [],
         "Nodes": [constant("core/state/members.h", "RK_MEMBERS_NODES_MAX")],
         "Data groups": setting("groups"),
         "Memory use for publishes": [constant(pressure, "HIGH_PERCENT")],
@@ -157,6 +161,8 @@ def from_fields(document):
         "Message priority": field("queue.publish", "priority", *both),
         "Interval of a schedule": field("schedule.set", "every_ms", *both),
         "Entry TTL": field("cache.put", "ttl_ms"),
+        "`rate`, `burst`": shared("limit.take", "rate", "burst", "cost"),
+        "`per_ms`": field("limit.take", "per_ms"),
         "Rules per role": field("role.set", "rules", "maxItems"),
     }
 

@@ -13,7 +13,8 @@ import pytest
 from rukun_cluster import ROOT
 
 PAGES = ["concepts/locks", "concepts/queues", "concepts/caches", "concepts/fairness",
-         "concepts/fan-out", "concepts/schedules", "clients/http"]
+         "concepts/fan-out", "concepts/schedules", "clients/http",
+         "concepts/rate-limiter", "concepts/quotas", "concepts/several-topics"]
 GENERATED = re.compile(r'"(?:id|message_id|session|fill_token|fence|version)":"?([\w-]+)'
                        r"|Rukun-Position: (\S+)")
 
@@ -51,4 +52,4 @@ def test_transcripts(fresh, page):
                                 env=os.environ | {"H": f"http://{node.http}"},
                                 stdout=subprocess.PIPE).stdout
         compare(documented, actual, values)
-    assert values, "the page has no transcript"
+    assert list(steps(page)), "the page has no transcript"

@@ -91,3 +91,15 @@ def test_a_team_sees_its_quota_and_cannot_change_it(cluster):
     wait_until(lambda: any(note["operation"] == "quota.set" and note["name"] == "h/"
                            for note in admin(cluster, "audit.list")["notes"]),
                what="the audit entry")
+
+
+def test_a_token_sees_only_its_own_quotas_and_limiters(cluster):
+    team = caller(cluster, "limited", "quota.list q/", "limit.take q/", "queue.* q/")
+    for prefix in ("q/", "r/"):
+        admin(cluster, "quota.set", prefix=prefix, objects_max=1)
+    assert [team("queue.publish", topic="q/t", data=1).status for _ in "12"] == [200, 507]
+    assert [(line["prefix"], line["objects"]) for line in team("quota.list")["quotas"]] == [
+        ("q/", 1)]
+    assert team("quota.delete", prefix="q/").status == 403
+    assert team("limit.take", name="q/api", rate=1)["allowed"]
+    assert lacks(team("limit.take", name="r/api", rate=1), "limit.take r/api")

@@ -148,20 +148,21 @@ def test_an_error_in_a_later_topic_loses_no_messages(rpc):
 @pytest.mark.parametrize("other", ["n1", "n2"])
 def test_waiters_for_one_and_for_several_topics_take_turns(cluster, rpc, other):
     topics = new_topics(2)
+    counts = [0, 0]
 
-    def work(node, **fields):
-        count = 0
+    def work(index, node, **fields):
         with node.connect() as connection:
             while connection.call("queue.consume", wait_ms=20000, **fields)["message"] == "job":
-                count += 1
-        return count
+                counts[index] += 1
 
     with concurrent.futures.ThreadPoolExecutor() as pool:
-        workers = [pool.submit(work, cluster["n1"], topics=topics),
-                   pool.submit(work, cluster[other], topic=topics[1])]
-        for _ in range(40):
+        workers = [pool.submit(work, 0, cluster["n1"], topics=topics),
+                   pool.submit(work, 1, cluster[other], topic=topics[1])]
+        # The pause lets both wait again. With Redis, two nodes race for each message.
+        while min(counts) < 10 and sum(counts) < 200:
             publish(rpc, topics[1], 1, "job")
-            time.sleep(0.005)
+            time.sleep(0.01)
         publish(rpc, topics[1], 2, "stop")
-        counts = [worker.result() for worker in workers]
-    assert sum(counts) == 40 and min(counts) >= 2, counts
+        for worker in workers:
+            worker.result()
+    assert min(counts) >= 10, counts

@@ -395,20 +395,14 @@ static bool has_owner(const struct rk_reply *info, struct rk_slice owner)
     return false;
 }
 
+/* The engine grants no set of locks of which the owner already holds only some. */
 static void discount_lock(struct write *write, const struct rk_reply *info)
 {
-    const struct rk_request *request = write->request;
-    if (request->resource_count != 1) {
-        /* Anything else could hide new locks behind one that the owner has. */
-        if (has_owner(info, request->owner) && request->client.size != 0 &&
-            rk_machine_remembers(rk_broker_definitions(write->module->broker),
-                                 request->client, request->seq))
-            set_cost(write, (struct rk_amount){0});
-    } else if (has_owner(info, request->owner)) {
+    if (has_owner(info, write->request->owner))
         set_cost(write, (struct rk_amount){0});
-    } else if (info->holder_count + info->waiter_count > 0) {
+    else if (write->request->resource_count == 1 &&
+             info->holder_count + info->waiter_count > 0)
         set_cost(write, (struct rk_amount){write->charges[0].cost.bytes, 0});
-    }
 }
 
 static void discount_entry(struct write *write, const struct rk_reply *entry)

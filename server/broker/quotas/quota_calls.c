@@ -5,7 +5,7 @@
 #include "api/kept.h"
 #include "base/alloc.h"
 
-enum { APPLY_WAIT_MS = 1000 };
+enum { APPLY_WAIT_MS = 1000, FIRST_RESULT_WAIT_MS = 5000 };
 
 struct api_call {
     struct rk_list link;
@@ -74,6 +74,8 @@ void rk_quotas_api_start(struct rk_quotas_module *module, uint64_t number,
 static bool add_usage(struct api_call *call, struct rk_quota_line *line)
 {
     const struct rk_quotas_module *module = call->module;
+    bool is_patient =
+        rk_broker_now(module->broker) - call->responded_ms < FIRST_RESULT_WAIT_MS;
     int32_t rule = rk_quota_rules_match(&module->rules, RK_SLICE_EMPTY, line->prefix);
     bool is_complete = true;
     if (rule == RK_QUOTA_NONE || module->states[rule]->prefix.size != line->prefix.size)
@@ -83,7 +85,7 @@ static bool add_usage(struct api_call *call, struct rk_quota_line *line)
         struct rk_gauge *gauge = &quota->gauges[area];
         if (rk_gauge_is_slow(gauge) && gauge->epoch != 0)
             (void)rk_gauge_refresh(gauge);
-        else if (rk_gauge_await(gauge, call->epoch))
+        else if (rk_gauge_await(gauge, call->epoch) || (gauge->epoch == 0 && is_patient))
             is_complete = false;
     }
     line->bytes = rk_quota_usage(quota).bytes;

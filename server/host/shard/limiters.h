@@ -14,7 +14,8 @@
 #include "base/map.h"
 
 enum {
-    RK_LIMITERS_BYTES_DEFAULT = 128 << 20,
+    RK_LIMITERS_DIVISOR = 8,               /* of the node's memory limit */
+    RK_LIMITERS_BYTES_DEFAULT = 128 << 20, /* if that is unknown */
     RK_LIMITERS_LATE_MS = 1000,      /* how far the time of a take may be behind a sweep */
     RK_LIMITERS_RECEIPT_MS = 60000,  /* how long a granted request ID is remembered */
     RK_LIMITERS_RECEIPTS_MAX = 4096, /* per client */

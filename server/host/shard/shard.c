@@ -15,7 +15,7 @@ enum rk_status rk_shard_new(struct rk_shard **out, struct rk_loop *loop,
     shard->uncommitted_bytes = options->uncommitted_bytes;
     rk_shard_calls_init(shard);
     rk_limiters_init(&shard->limiters, options->memory_bytes != 0
-                                           ? options->memory_bytes / 8
+                                           ? options->memory_bytes / RK_LIMITERS_DIVISOR
                                            : RK_LIMITERS_BYTES_DEFAULT);
     if (options->has_store && rk_keeper_new(shard, options->store_hold_ms) != RK_OK) {
         rk_shard_free(shard);

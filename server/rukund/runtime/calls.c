@@ -323,7 +323,8 @@ static void abort_call(struct rk_calls *calls, struct rk_call *call, const char 
     rk_reply_problem(&reply, (enum rk_op)call->op,
                      info->is_write ? RK_EUNKNOWN : RK_EUNAVAILABLE, NULL, "node %s %s",
                      calls->services->config->name, why);
-    reply.outcome = info->is_write ? RK_OUTCOME_UNKNOWN : RK_OUTCOME_NOT_DONE;
+    bool may_be_done = info->is_write || info->op == RK_OP_LIMIT_TAKE;
+    reply.outcome = may_be_done ? RK_OUTCOME_UNKNOWN : RK_OUTCOME_NOT_DONE;
     rk_calls_finish(calls, call, &reply);
 }
 
