@@ -305,7 +305,6 @@ static void mark_admitted(struct write *write, const struct rk_request *request)
     if (request->wait_ms > 0) settle_later(write);
 }
 
-/* The response ends the write through rk_quotas_write_ended. */
 static void pass_held(struct write *write)
 {
     struct rk_broker *broker = write->module->broker;
