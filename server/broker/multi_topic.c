@@ -461,7 +461,7 @@ static void dropped(void *state, uint64_t number)
 static void report(void *state, rk_broker_emit emit, void *context)
 {
     const struct topics *topics = state;
-    emit(context, &(struct rk_broker_sample){.name = "rukun_multi_topic_consumes",
+    emit(context, &(struct rk_broker_sample){.name = "rukun_multi_topic_consumes_in_flight",
                                              .value = topics->consumes.count});
     emit(context, &(struct rk_broker_sample){.name = "rukun_multi_topic_consumes_total",
                                              .value = topics->started});

@@ -69,7 +69,7 @@ def test_a_long_poll_wakes_for_any_topic(cluster, rpc):
     for node, topic in zip(cluster, reversed(topics)):
         with node.connect() as waiter:
             number = waiter.send("queue.consume", topics=topics, wait_ms=20000, max=10)
-            wait_until(lambda at=node: at.metric("rukun_multi_topic_consumes") == 1)
+            wait_until(lambda at=node: at.metric("rukun_multi_topic_consumes_in_flight") == 1)
             rpc.call("queue.publish", topic=topic, data=1, delay_ms=30 if node.name == "n2" else 0)
             assert [one["topic"] for one in waiter.wait(number)["messages"]] == [topic]
 
@@ -116,7 +116,7 @@ def test_a_client_that_disconnects_leaves_nothing_in_flight(cluster, rpc):
         with cluster["n2"].connect() as leaver:
             leaver.send("queue.consume", topics=topics, max=64, visibility_ms=600000)
             wait_until(lambda: in_flight(rpc, topics[1:2]) == 1, pause=0)
-        wait_until(lambda: cluster["n2"].metric("rukun_multi_topic_consumes") == 0)
+        wait_until(lambda: cluster["n2"].metric("rukun_multi_topic_consumes_in_flight") == 0)
         # All are in flight if the response was faster than the disconnect.
         wait_until(lambda: in_flight(rpc, topics) in (0, 64), what="the return of the messages")
         return in_flight(rpc, topics) == 0
