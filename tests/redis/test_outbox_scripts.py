@@ -32,7 +32,7 @@ class Outboxes(Topics):
 
     def deliver(self, topic, *seqs, is_dead=0):
         origins = [("source", HISTORY, seq, is_dead) for seq in seqs]
-        return self.publish(topic, *[BODY] * len(seqs), origins=origins)[0]
+        return self.publish(topic, *[BODY] * len(seqs), origins=origins, cost=1 << 20)[0]
 
 
 @pytest.fixture(scope="module")

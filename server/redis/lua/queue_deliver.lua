@@ -3,6 +3,7 @@
 -- that were stored or dropped.
 local EACH = MESSAGE_ARGS + 4
 local WATERMARK_MS = 7 * 86400000
+local SMALL_BYTES = 2 ^ 20
 
 local marks = {} -- key -> the highest seq
 
@@ -33,10 +34,10 @@ local function inputs_read(topic)
 end
 
 -- Whether a full Redis has to reject the batch. Its memory may be held by outboxes, which only
--- consumers can free. So a topic with nothing to deliver still gets one batch, and dead letters,
--- which only change their place, always move.
+-- consumers can free. So a topic that holds little still gets a batch, and dead letters, which
+-- only change their place, always move.
 local function grows(topic, inputs)
-    if (topic.routed and topic.outbox or topic.poppable) == 0 then return false end
+    if (topic.routed and topic.outbox_bytes or topic.bytes) < SMALL_BYTES then return false end
     for _, input in ipairs(inputs) do
         if input.seq > mark_of(input.mark) and not input.is_dead then return true end
     end
