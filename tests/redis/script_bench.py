@@ -126,7 +126,7 @@ class Topics:
         return self.numbers.setdefault(topic, len(self.numbers) + 1)
 
     def publish(self, topic, *bodies, client="", seq=0, first=0, fence="", fence_name=None,
-                number=None, keys=(), origins=None, **each):
+                number=None, keys=(), origins=None, extra=(), **each):
         fields = {"cost": 336, "size": 1, "priority": 0, "group": "", "delay_ms": 0,
                   "deliver_at": 0, "ttl_ms": 0, "publish_id": "", "scope": 0, "unique": ""}
         fields.update(self.LATER_FIELDS, **each)
@@ -136,7 +136,7 @@ class Topics:
         digits = b"maeae"
         args = [topic, self.number(topic) if number is None else number, HISTORY, digits,
                 crc32c(head), fence, "0" if fence_name is None else "1", fence_name or "",
-                86400000, 0, HISTORY & 15, 4]
+                86400000, 0, HISTORY & 15, 4, *extra]
         for i, body in enumerate(bodies):
             args += [body, *fields.values(), *(origins[i] if origins else ())]
         return self.run("deliver" if origins else "publish", topic, *args, client=client, seq=seq,

@@ -310,7 +310,7 @@ def test_there_and_back_again(redis, saved, tmp_path):
 
 
 def settings(node, area, name):
-    """A value for each setting that a topic or cache has today, as the node's own table lists them."""
+    """A value for each setting of a topic or cache, as the node's own table lists them."""
     schemas = node.get("/openapi.json")["components"]["schemas"]
     fields, known = schemas[f"{area}.configure"]["properties"], schemas["queue.pause"]["properties"]
     chosen = {"policy": "lru", "bytes_max": 90 << 20, "retry_max_ms": HOUR, "keep_ms": HOUR}

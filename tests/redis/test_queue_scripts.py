@@ -425,3 +425,15 @@ def test_a_purge_of_very_many_ends_their_jobs_in_steps(topics):
         looks += 1
     assert looks == 2 and job(topics, "t", ids[-1])["ended"] == topics.now
     assert topics.redis("ZCARD", "q:{t}:ended") == count
+
+
+def test_more_tenants_than_one_command_takes_get_their_turns(topics):
+    args = []
+    for i in range(1000):
+        args += ["x", 336, 1, 0, "", 0, 0, 0, "", 0, "", f"tenant-{i % 900}"]
+    ids = topics.publish("t", extra=args)
+    assert topics.run("tenants", "t", 1) == [900, [b"tenant-0", 2, 0, 0, 672]]
+    assert [line[0] for line in topics.consume("t", 1000)] == ids
+    assert topics.redis("EXISTS", "q:{t}:tenants:next") == 0
+    topics.settle("ack", "t", *[(id, 1) for id in ids])
+    assert topics.redis("KEYS", "q:*") == [b"q:{t}:info"]

@@ -23,6 +23,19 @@ function fairness()
 
     local function key(topic, part) return topic.base .. ':tenants' .. part end
 
+    -- Collects the arguments of HSET or ZADD, so that many tenants cost few commands.
+    local function batch_flush(batch)
+        if #batch > 2 then call(unpack(batch)) end
+    end
+
+    local function batch_add(batch, first, second)
+        local size = #batch
+        batch[size + 1], batch[size + 2] = first, second
+        if size < 1000 then return batch end
+        batch_flush(batch)
+        return {batch[1], batch[2]}
+    end
+
     -- --- token buckets; rate is never 0
 
     local function used_now(used, at, rate)
@@ -107,8 +120,10 @@ function fairness()
 
     -- Updates the places of the tenants that have changed.
     local function place_all(topic)
+        if not topic.unplaced then return end
         local has_limits = topic.tenant_in_flight_max + topic.tenant_rate_max ~= 0
-        for tenant in pairs(topic.unplaced or {}) do
+        local servable = {'ZADD', key(topic, ':next')}
+        for tenant in pairs(topic.unplaced) do
             local priority, name = first_of(topic, tenant), tenant.name
             local due = priority and free_at(topic, tenant)
             local is_held = priority and (due or is_at_in_flight_max(topic, tenant))
@@ -117,10 +132,15 @@ function fairness()
             if due then call('ZADD', key(topic, ':due'), text(due), name) end
             if priority then
                 local turn = tenant.turns:match(' ' .. priority .. ':(%d+)') or tenant.created
-                call('ZADD', key(topic, is_held and ':held' or ':next'),
-                    text((9 - priority) * 2 ^ 49 + turn), name)
+                local score = text((9 - priority) * 2 ^ 49 + turn)
+                if is_held then
+                    call('ZADD', key(topic, ':held'), score, name)
+                else
+                    servable = batch_add(servable, score, name)
+                end
             end
         end
+        batch_flush(servable)
         topic.unplaced = nil
     end
 
@@ -152,6 +172,7 @@ function fairness()
         if not unsaved then return end
         place_all(topic)
         topic.unsaved = nil
+        local records, sizes = {'HSET', key(topic, '')}, {'ZADD', key(topic, ':size')}
         for tenant in pairs(unsaved) do
             local name = tenant.name
             if tenant.count == 0 then
@@ -159,10 +180,10 @@ function fairness()
                 call('ZREM', key(topic, ':size'), name)
                 has_left = true
             else
-                call('HSET', key(topic, ''), name, format('%.0f %.0f %.0f %.0f %s%s', tenant.count,
+                records = batch_add(records, name, format('%.0f %.0f %.0f %.0f %s%s', tenant.count,
                     tenant.delayed, tenant.in_flight, tenant.bytes, tenant.created, tenant.turns))
                 if tenant.count ~= tenant.saved_count then
-                    call('ZADD', key(topic, ':size'), text(-tenant.count), name)
+                    sizes = batch_add(sizes, text(-tenant.count), name)
                 end
             end
             tenant.saved_count = tenant.count
@@ -172,6 +193,8 @@ function fairness()
                     keep_ms(2000))
             end
         end
+        batch_flush(records)
+        batch_flush(sizes)
         local limits = topic.in_flight_max + topic.rate_max + topic.tenant_in_flight_max +
             topic.tenant_rate_max
         if limits == 0 and (has_left or topic.may_end) and tenants.named_count(topic) == 0 then
@@ -301,7 +324,8 @@ function fairness()
         end
         local before = topic.tenant_in_flight_max .. ' ' .. topic.tenant_rate_max
         for field, value in pairs(limits) do set(topic, field, value) end
-        if before ~= topic.tenant_in_flight_max .. ' ' .. topic.tenant_rate_max then
+        if before ~= topic.tenant_in_flight_max .. ' ' .. topic.tenant_rate_max and
+            call('EXISTS', key(topic, ':held')) == 1 then
             call('ZUNIONSTORE', key(topic, ':next'), 2, key(topic, ':next'), key(topic, ':held'))
             call('UNLINK', key(topic, ':held'), key(topic, ':due'))
         end
