@@ -7,7 +7,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/jobs/jobs.h"
 #include "cli/terminal/progress.h"
 #include "cli/terminal/screen.h"
 

@@ -139,13 +139,14 @@ def findings(shell, part):
     return [finding for finding in report["findings"] if part in finding["what"]]
 
 
-def test_doctor_reports_a_full_quota(shell):
+@pytest.mark.parametrize("value", ["1", "x" * 400], ids=["objects", "bytes"])
+def test_doctor_reports_a_full_quota(shell, value):
     prefix = f"{shell.name()}/"
-    say(shell, f"quota set {prefix} --objects-max 3 --size-max 1MiB")
+    say(shell, f"quota set {prefix} --objects-max 3 --size-max 1500")
     assert rows(say(shell, f"quota list --prefix {prefix}"))[1][3:] == ["0", "3"]
     assert findings(shell, prefix) == []
     try:
-        wait_until(lambda: run(shell, f"queue publish {prefix}t 1").returncode != 0,
+        wait_until(lambda: run(shell, f"queue publish {prefix}t {value}").returncode != 0,
                    what="a rejected publish")
         wait_until(lambda: findings(shell, f"{prefix} is full"), what="a finding")
         assert run(shell, "doctor").returncode == 1
@@ -190,9 +191,9 @@ def test_peek_shows_a_message_that_has_no_json_form(shell, cluster):
 
 def test_drop_says_if_the_topic_does_not_exist(shell):
     topic = shell.name()
+    assert say(shell, f"queue drop {topic}") == f"Topic {topic} does not exist."
     say(shell, f"queue configure {topic} --ttl 1h")
     assert say(shell, f"queue drop {topic}") == f"Deleted topic {topic} and 0 messages."
-    assert say(shell, f"queue drop {topic}") == f"Topic {topic} does not exist."
 
 
 @pytest.mark.parametrize("line, said", [

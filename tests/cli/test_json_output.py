@@ -100,7 +100,7 @@ def test_every_verb_prints_json(own_shell, redis_url, tmp_path):
         if keys == "files":
             assert all((tmp_path / path).exists() for path in printed["files"]), printed
             assert printed["files"] or line == "certs renew"
-        if line.startswith("queue consume"):
+        if line.startswith("queue consume "):
             known["ID"] = printed["id"]
         if line.startswith("token create root"):
             own_shell.environment["RUKUN_TOKEN"] = printed["token"]

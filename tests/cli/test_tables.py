@@ -26,13 +26,16 @@ STEPS = [
     (f"lock break {LOCK}", "^Broke lock"),
     ("lock run l -- echo ran", "^ran"), ("lock once l --every 1h -- echo ran", "^ran"),
     (f"queue publish {TOPIC} hello", ""), ("queue list", rf"^TOPIC +MESSAGES\n{TOPIC} +4\n"),
-    (f"queue peek {TOPIC}", r'GROUP +MESSAGE\n.*"price":1\.10.*…\n.*base64:/w==\n'),
+    (f"queue peek {TOPIC}", r'PUBLISHED +MESSAGE\n.*"price":1\.10.*…\n.*base64:/w==\n'),
     (f"queue peek {TOPIC} --dead", "^No messages"), (f"queue consume {TOPIC}", "\t1\n"),
     ("queue nack ID --delay 0", ""), (f"queue consume {TOPIC}", "\t1\n"), ("queue ack ID", ""),
     ("queue job ID", "published_at .*Attempts:\nCONSUMER"),
     (f"queue info {TOPIC}", r"size +\d\.\d KiB\n.*visibility +1m30s\n.*ttl +none\n.*keep +1d\n"),
     ("queue stats", r"size +\d\.\d KiB\n"), ("top --once --every 0", f"MEM LIMIT.*{TOPIC}"),
     (f"queue run {TOPIC} --limit 1 -- true", ""),
+    (f"queue configure {TOPIC} --tenant-in-flight-max 2", "^Configured topic"),
+    (f"queue tenants {TOPIC}", "^tenants +1\n.*TENANT +READY +DELAYED +IN FLIGHT +SIZE"),
+    (f"queue consumers {TOPIC}", "^(CONSUMER +ADDRESS +WAITING +LAST SEEN|No recent consumers)"),
     (f"queue pause {TOPIC}", "^Paused"), (f"queue resume {TOPIC}", "^Resumed"),
     (f"queue redrive {TOPIC}", "^Requeued 0 dead letters"),
     (f"queue purge {TOPIC}", "^Deleted 2 messages"), (f"queue drop {TOPIC}", "^Deleted topic"),
@@ -45,6 +48,18 @@ STEPS = [
     ("token rotate billing-service", ""), ("token list", "EXPIRES.*connections=20"),
     ("token revoke billing-service", "^Revoked"), ("role delete billing-team", "^Deleted role"),
     ("audit --prefix queue.", f"^TIME +TOKEN +OPERATION +TARGET +CLIENT\n.*{TOPIC}"),
+    ("queue subscriptions", "^No subscriptions"),
+    (f"queue subscribe orders {TOPIC} --header region=eu", "^Subscribed"),
+    ("queue subscriptions", rf'^TOPIC +TO +CREATED +FILTER\norders +{TOPIC} .*"region":"eu"'),
+    ("queue outbox orders", "^No messages are waiting"),
+    (f"queue unsubscribe orders {TOPIC}", "^Unsubscribed"), ("schedule list", "^No schedules"),
+    ("schedule set nightly reports --cron CRON --timezone Asia/Jakarta", "^Saved schedule"),
+    ("schedule set sweep cleanup --every 36h", "next_at"), ("schedule pause sweep", "^Paused"),
+    ("schedule list", "^NAME +TOPIC +CRON +EVERY +ZONE +PAUSED +NEXT.*1d12h +UTC +true"),
+    ("schedule resume sweep", "^Resumed"), ("schedule run sweep", "^Ran schedule"),
+    ("schedule delete sweep", "^Deleted"), ("limit take l --rate 9", "^allowed +true"),
+    ("quota list", "^No quotas"), ("quota set billing/ --size-max 2GiB", "^Saved the quota"),
+    ("quota list", "^PREFIX +SIZE +SIZE MAX.*2.0 GiB.*none"), ("quota delete billing/", "^Deleted"),
     ("doctor", "^warning: the cluster is a single node"),
     ("bench --duration 10ms --concurrency 2", "OPERATION +CALLERS"),
     ("call cluster.info {}", "memory_bound"),
@@ -90,7 +105,7 @@ def test_the_steps_have_every_command():
 
 def test_every_command_fits_100_columns(own_shell, tmp_path):
     rules = [f"{area}.* billing/{name}/" for area in ("lock", "queue") for name in "abcdef"]
-    known = {"PEER": [f"127.0.0.1:{free_ports(1)[0]}"], "RULES": rules}
+    known = {"PEER": [f"127.0.0.1:{free_ports(1)[0]}"], "RULES": rules, "CRON": ["30 2 * * *"]}
     wrong = []
     for line, pattern in STEPS:
         if line == "FURNISH":
@@ -105,7 +120,7 @@ def test_every_command_fits_100_columns(own_shell, tmp_path):
         lines = [] if line.startswith("snapshot restore") else done.stdout.splitlines()
         if max(map(len, lines), default=0) > WIDTH or not re.search(pattern, done.stdout, re.S):
             wrong.append((line, done.stdout))
-        if line.startswith("queue consume"):
+        if line.startswith("queue consume "):
             known["ID"] = done.stdout.split()[:1]
         if line.startswith("token create root"):
             own_shell.environment["RUKUN_TOKEN"] = done.stdout.strip()

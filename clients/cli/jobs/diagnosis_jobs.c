@@ -73,15 +73,17 @@ static void check_outboxes(struct diagnosis *diagnosis, const struct cli *cli)
     }
 }
 
-static void check_usage(struct diagnosis *diagnosis, const char *prefix, uint64_t used,
-                        uint64_t max, const char *unit)
+/* Writes that would exceed a quota are rejected, so its usage may never reach the limit. It
+ * counts as full if another object of the average size does not fit. */
+static void check_usage(struct diagnosis *diagnosis, const rukun_quota *quota,
+                        uint64_t used, uint64_t max, const char *unit)
 {
-    if (max == 0 || used * 100 < max * QUOTA_HIGH_PERCENT) return;
-    bool is_full = used >= max;
+    bool is_full = used + (quota->objects > 0 ? used / quota->objects : 0) > max;
+    if (max == 0 || (!is_full && used * 100 < max * QUOTA_HIGH_PERCENT)) return;
     diagnosis_add(diagnosis, is_full ? FINDING_WRONG : FINDING_NOTE, NULL,
                   "A full quota rejects writes that add data under the prefix. Consume or "
                   "delete data there, or raise the limit with rukun quota set.",
-                  "the quota of prefix %s is %s: %llu of %llu %s are used", prefix,
+                  "the quota of prefix %s is %s: %llu of %llu %s are used", quota->prefix,
                   is_full ? "full" : "nearly full", (unsigned long long)used,
                   (unsigned long long)max, unit);
 }
@@ -97,9 +99,8 @@ static void check_quotas(struct diagnosis *diagnosis, rukun_client *client)
         previous = page;
         const rukun_quota *quota;
         for (size_t i = 0; (quota = rukun_list_quota(page, i)) != NULL; i++) {
-            check_usage(diagnosis, quota->prefix, quota->bytes, quota->bytes_max, "bytes");
-            check_usage(diagnosis, quota->prefix, quota->objects, quota->objects_max,
-                        "objects");
+            check_usage(diagnosis, quota, quota->bytes, quota->bytes_max, "bytes");
+            check_usage(diagnosis, quota, quota->objects, quota->objects_max, "objects");
         }
         opts.after = rukun_list_after(page);
         if (opts.after == NULL) break;

@@ -2,7 +2,7 @@
  *
  * A msgpack message with nested binary data has no JSON form, so a page that contains one
  * cannot be converted as a whole. That page is read again and converted line by line. */
-#include "cli/jobs/jobs.h"
+#include "cli/cli.h"
 
 #include <jansson.h>
 #include <openssl/evp.h>

@@ -1,5 +1,5 @@
 /* topic.c - rukun queue configure, queue subscribe, and queue ack --publish. */
-#include "cli/jobs/jobs.h"
+#include "cli/cli.h"
 
 #include <jansson.h>
 #include <stdlib.h>
