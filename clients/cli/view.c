@@ -6,7 +6,7 @@
 #include "cli/terminal/screen.h"
 #include "cli/terminal/table.h"
 
-enum { LABEL_WIDTH = 16 };
+enum { LABEL_WIDTH = 16, TABLES_MAX = 3 };
 
 #define FIELDS(...) ((const struct view_field[]){__VA_ARGS__, {NULL, NULL, CELL_TEXT}})
 /* A value that is shown unchanged keeps the API's name, so that it can be looked up. */
@@ -34,7 +34,7 @@ struct view {
     const char *count;
     const char *otherwise; /* the sentence if the field "released" or "deleted" is false */
     const struct view_field *fields;
-    struct view_table tables[2];
+    struct view_table tables[TABLES_MAX];
 };
 
 static const struct view views[] = {
@@ -48,8 +48,10 @@ static const struct view views[] = {
                  FIELDS(AS("owner", "OWNER", TEXT), AS("mode", "MODE", TEXT),
                         AS("fence", "FENCE", COUNT), AS("count", "COUNT", COUNT),
                         AS("lease_left_ms", "EXPIRES IN", DURATION),
-                        AS("granted_at", "SINCE", NEAR), AS("session_name", "CLIENT", TEXT),
                         AS("session", "SESSION", TEXT))},
+                {"holders", "Held by:", NULL,
+                 FIELDS(AS("owner", "OWNER", TEXT), AS("granted_at", "SINCE", NEAR),
+                        AS("session_name", "CLIENT", TEXT))},
                 {"waiters", "Waiters:", "No waiters.",
                  FIELDS(AS("owner", "OWNER", TEXT), AS("mode", "MODE", TEXT),
                         AS("waited_ms", "WAITING FOR", DURATION),
@@ -303,7 +305,7 @@ static void print_view(const struct cli *cli, const struct view *view,
     const char *after = json_string_value(json_object_get(response, "after"));
     if (view->sentence != NULL) print_sentence(view, cli->arguments, response);
     view_print_fields(view->fields, response);
-    for (size_t i = 0; i < 2 && view->tables[i].key != NULL; i++) {
+    for (size_t i = 0; i < TABLES_MAX && view->tables[i].key != NULL; i++) {
         const struct view_table *table = &view->tables[i];
         const json_t *rows = json_object_get(response, table->key);
         if (json_array_size(rows) > 0) {

@@ -173,7 +173,8 @@ def test_doctor_reports_a_stuck_outbox(shell):
 def test_lock_info_names_the_process_and_host(shell):
     name = shell.name()
     printed = say(shell, f"lock run {name} -- rukun lock info {name}")
-    assert "SINCE" in printed and re.search(rf" rukun\.\d+@{socket.gethostname()} ", printed)
+    assert "SINCE" in printed and re.search(rf" rukun\.\d+@{socket.gethostname()}\n", printed)
+    assert max(map(len, printed.splitlines())) <= 100
 
 
 def test_peek_shows_a_message_that_has_no_json_form(shell, cluster):
