@@ -149,7 +149,9 @@ static void toggle(struct sim_client *client)
                             ? RK_SLICE_LITERAL("f")
                             : op_text(op, "g%u", (unsigned)sim_below(sim, 20));
     op->request.to = RK_SLICE_LITERAL("fx");
+    op->request.deadline_ms = sim_between(sim, 1, 50);
     op_send(op);
+    op->give_up_us = 0; /* a retry would complete the install */
 }
 
 /* --- publishing ---------------------------------------------------------------------- */
