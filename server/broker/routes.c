@@ -98,8 +98,11 @@ static bool is_subscription(enum rk_op op)
 static void on_configured(void *context, const struct rk_reply *reply)
 {
     struct rk_reply seen = *reply;
-    if (seen.status != RK_OK) seen.outcome = RK_OUTCOME_UNKNOWN;
-    if (seen.status == RK_EUNAVAILABLE) seen.status = RK_EUNKNOWN;
+    if (reply->status != RK_OK) {
+        seen.outcome = RK_OUTCOME_UNKNOWN;
+        /* Codes such as `full` and `unavailable` promise that nothing changed. */
+        if (rk_status_info(reply->status)->is_retryable) seen.status = RK_EUNKNOWN;
+    }
     finish(context, &seen);
 }
 
