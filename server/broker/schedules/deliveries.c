@@ -125,6 +125,7 @@ static struct delivery *delivery_new(struct rk_scheduler *scheduler,
     delivery->due_count = count;
     rk_list_push_back(&scheduler->deliveries, &delivery->link);
     scheduler->delivery_count++;
+    scheduler->delivery_messages += message_count;
     scheduler->delivery_bytes += delivery->bytes;
     return delivery;
 }
@@ -132,6 +133,7 @@ static struct delivery *delivery_new(struct rk_scheduler *scheduler,
 static void delivery_free(struct delivery *delivery)
 {
     delivery->scheduler->delivery_count--;
+    delivery->scheduler->delivery_messages -= delivery->message_count;
     delivery->scheduler->delivery_bytes -= delivery->bytes;
     rk_list_remove(&delivery->link);
     rk_free(delivery);

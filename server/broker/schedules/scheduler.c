@@ -10,8 +10,10 @@ enum {
     TICK_SCHEDULES_MAX = 1000,
     TICK_STEPS_MAX = 4000,
     TICK_BYTES_MAX = 2 << 20,
-    /* Of the deliveries in flight. */
-    FLIGHT_COUNT_MAX = 4096,
+    /* Of the deliveries in flight. With more, a slow engine would miss the deadlines of all
+     * of them, and of their retries. */
+    FLIGHT_COUNT_MAX = 512,
+    FLIGHT_MESSAGES_MAX = 2000,
     FLIGHT_BYTES_MAX = 16 << 20,
     ZONE_RETRY_MS = 2000,
     ZONE_ERROR_EVERY_MS = 60000,
@@ -148,6 +150,7 @@ static bool may_fire(const struct rk_scheduler *scheduler, const struct rk_machi
 {
     return rk_schedules_next_due(machine) <= scheduler->confirmed_at &&
            scheduler->delivery_count < FLIGHT_COUNT_MAX &&
+           scheduler->delivery_messages < FLIGHT_MESSAGES_MAX &&
            scheduler->delivery_bytes < FLIGHT_BYTES_MAX;
 }
 

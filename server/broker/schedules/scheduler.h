@@ -42,7 +42,7 @@ struct rk_scheduler {
     uint64_t ask_after;
 
     struct rk_list deliveries; /* in flight */
-    uint64_t delivery_count, delivery_bytes;
+    uint64_t delivery_count, delivery_messages, delivery_bytes;
     struct rk_list records; /* in flight, and the open one */
     struct rk_record *open_record;
 
