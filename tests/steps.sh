@@ -208,6 +208,7 @@ step_engines() {
 # All kinds, although one fails: a Sentinel group fails over meanwhile, slots of a Cluster move.
 step_allengines() {
     local kind failed=()
+    local engine_suites=("${engine_suites[@]}" tests/cluster/test_fan_out{,_faults}.py)
     for kind in redis redis-everysec redis-tls redis-sentinel redis-cluster; do
         run_engine "$kind" || failed+=("$kind")
     done
