@@ -109,6 +109,7 @@ def test_every_example_returns_the_documented_response(api):
     runner.run("session", "open keepalive list close")
     run_locks(runner)
     runner.run("queue", QUEUES)
+    runner.run("queue", "subscribe subscriptions outbox unsubscribe")
     runner.run("schedule", "set list pause resume run delete")
     runner.run("cache", CACHES)
     run_observations(runner)
