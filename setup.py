@@ -26,6 +26,7 @@ else:
 ROOT = pathlib.Path(__file__).resolve().parent
 LAYER = "bindings/python"
 ADAPTERS = {"kombu_rukun": f"{LAYER}/kombu-rukun", "django_rukun": f"{LAYER}/django-rukun"}
+SCRIPTS = [f"rukun-{name} = rukun.{name}.__main__:main" for name in ("outbox", "worker")]
 HEADERS = """
 Building rukun from source needs a C compiler, pkg-config and the headers of libevent,
 jansson, msgpack-c, OpenSSL and xxhash. On Debian and Ubuntu, install them with:
@@ -95,7 +96,7 @@ setup(
     package_dir={"": LAYER, **{name: f"{folder}/{name}" for name, folder in ADAPTERS.items()}},
     packages=[name for folder in (LAYER, *ADAPTERS.values()) for name in find_packages(folder)],
     py_modules=list(adapter_modules()),
-    entry_points=adapter_entry_points(),
+    entry_points=adapter_entry_points() | {"console_scripts": SCRIPTS},
     package_data={"": ["py.typed"], "rukun": ["_rukun.pyi"]},
     ext_modules=[Extension("rukun._rukun", sources=[])],
     cmdclass={"build_ext": BuildByCMake, "build_py": BuildWithAdapters},

@@ -90,7 +90,11 @@ rk_copied(rukun_python python/rukun ${python_folder}/rukun
     aio/lock.py aio/queue.py cache.py client.py election.py errors.py greenlets.py lock.py
     failures.py paging.py runner.py termination.py
     losses.py near.py process.py queue.py serializers.py testing.py
-    aio/memoize.py batches.py memoize.py memoize_keys.py values.py py.typed)
+    aio/memoize.py batches.py memoize.py memoize_keys.py values.py py.typed
+    aio/limiter.py aio/schedule.py commands.py filters.py limiter.py messages.py queues.py
+    records.py schedule.py worker/__init__.py worker/__main__.py worker/loop.py
+    outbox/__init__.py outbox/__main__.py outbox/checks.py outbox/drivers.py outbox/relay.py
+    outbox/publisher.py outbox/table.py)
 
 # A wheel that brings librukun along; libevent, jansson and msgpack-c are the system's.
 set(wheel_folder ${CMAKE_CURRENT_BINARY_DIR}/wheel)

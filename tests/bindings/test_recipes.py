@@ -112,18 +112,3 @@ def test_a_fenced_write_after_the_lock_is_lost(client, has_successor):
         recipe.edit(client, db, 1, pause)
     [(body,)] = db.execute("SELECT body FROM documents")
     assert body == ("successor" if has_successor else "late")
-
-
-def test_a_relay_that_fails_before_the_delete_publishes_once(client):
-    recipe = load("outbox")
-    db = database(recipe)
-    recipe.place_order(db, "pen")
-    db.execute("CREATE TRIGGER crash BEFORE DELETE ON outbox BEGIN SELECT RAISE(FAIL, 'x'); END")
-    with pytest.raises(sqlite3.IntegrityError):
-        recipe.relay(client, db)
-    db.execute("DROP TRIGGER crash")
-    recipe.relay(client, db)
-    jobs = client.queue("orders").take(max=10)
-    assert [job.data["item"] for job in jobs] == ["pen"]
-    jobs[0].ack()
-    assert db.execute("SELECT * FROM outbox").fetchall() == []

@@ -51,15 +51,16 @@ def worker(node, script):
             process.kill()
 
 
-@pytest.mark.parametrize("script", [
-    "run('work')",
-    "asyncio.run(run_async('idle', 'work'))",
-    "other = threading.Thread(target=run, args=['work']); other.start(); run('idle'); other.join()",
+@pytest.mark.parametrize(("polls", "script"), [
+    (2, "run('work')"),
+    (16, "asyncio.run(run_async('idle', 'work'))"),
+    (3, "other = threading.Thread(target=run, args=['work']); other.start(); run('idle'); "
+        "other.join()"),
 ], ids=["threads", "asyncio", "second thread"])
-def test_the_running_handler_finishes(node, script):
+def test_the_running_handler_finishes(node, polls, script):
     with worker(node, script + RESTORED) as process:
         assert process.stdout.readline() == "began\n"
-        node.wait_asked("queue.consume", 8 if script == "run('work')" else 16)
+        node.wait_asked("queue.consume", polls)
         process.terminate()
         node.wait_asked("cancel")  # of a consume request that was waiting
         assert not node.asked("queue.ack")
@@ -89,19 +90,21 @@ OWN_HANDLER = "signal.signal(signal.SIGTERM, lambda *_: say('own')); "
 
 
 @pytest.mark.parametrize("script", [
-    OWN_HANDLER + "run('work')", OWN_HANDLER + "asyncio.run(run_async('work'))",
-    "import faulthandler; faulthandler.register(signal.SIGTERM, all_threads=False); run('work')",
+    OWN_HANDLER + "run('work', concurrency=1)", OWN_HANDLER + "asyncio.run(run_async('work'))",
+    "import faulthandler; faulthandler.register(signal.SIGTERM, all_threads=False); "
+    "run('work', concurrency=1)",
 ], ids=["threads", "asyncio", "installed in C"])
 def test_the_handler_of_the_application_stays(node, script):
+    polls = 8 if "async" in script else 1
     with worker(node, script) as process:
         assert process.stdout.readline() == "began\n"
         # faulthandler prints nothing if the signal reaches a thread that is still starting.
-        node.wait_asked("queue.consume", 8)
+        node.wait_asked("queue.consume", polls)
         process.terminate()
         assert process.stdout.readline().startswith(("own", "Stack"))
         process.stdin.write("\n")
         process.stdin.flush()
-        node.wait_asked("queue.consume", 9)  # the worker asks for another job
+        node.wait_asked("queue.consume", polls + 1)  # the worker asks for another job
 
 
 def test_a_child_of_a_handler_still_dies_of_sigterm(node):

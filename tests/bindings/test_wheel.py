@@ -48,6 +48,17 @@ def test_installed_package_is_whole(python, tmp_path):
     assert layer <= set(names)
 
 
+@pytest.mark.parametrize("command", ["rukun-outbox", "rukun-worker"])
+def test_commands_are_installed(python, tmp_path, command):
+    assert f"usage: {command}" in run(f"{os.path.dirname(python)}/{command}", "-h", cwd=tmp_path)
+
+
+@pytest.mark.usefixtures("python")
+def test_the_django_migration_is_included():
+    (wheel,) = (BUILD / "bindings/wheel").glob("rukun-*.whl")
+    assert "django_rukun/outbox/migrations/0001_initial.py" in zipfile.ZipFile(wheel).namelist()
+
+
 def test_takes_a_lock(python, cluster, tmp_path):
     script = """if True:
         import sys, rukun

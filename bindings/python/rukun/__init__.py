@@ -28,12 +28,16 @@ from .errors import (
     Forbidden, Forked, Full, Gone, InputOutputError, Invalid, LimitReached, LockHeld,
     LockLost, LockTimeout, MethodNotAllowed, NotConvertible, NotFound, NotLeader,
     NotOwner, OutOfBounds, OutOfMemory, OutcomeUnknown, Paused, ProtocolError,
-    SessionExpired, StaleDelivery, StaleFence, TooLarge, Unauthorized, Unavailable,
+    RateLimited, SessionExpired, StaleDelivery, StaleFence, TooLarge, Unauthorized, Unavailable,
     Unsupported, UnsupportedMedia, VersionMismatch, VoidToken,
 )
+from .limiter import Decision, Limiter
 from .lock import Lock
+from .messages import Message, carry
 from .near import Near, NearCache
-from .queue import Job, Queue, carry
+from .queue import Job, Queue
+from .queues import Queues
+from .schedule import Schedule
 from .serializers import Serializer, TypedSerializer
 
 __version__: str = _rukun.version()
@@ -47,4 +51,5 @@ __all__ = [
     "ProtocolError", "Queue", "Serializer", "SessionExpired", "StaleDelivery",
     "StaleFence", "TooLarge", "TypedSerializer", "Unauthorized", "Unavailable",
     "Unsupported", "UnsupportedMedia", "VersionMismatch", "VoidToken", "carry", "deadline",
+    "Decision", "Limiter", "Message", "Queues", "RateLimited", "Schedule",
 ]

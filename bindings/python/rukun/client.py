@@ -11,13 +11,16 @@ import weakref
 from collections.abc import Callable, Generator, Iterable
 from typing import Any
 
-from . import _rukun, errors, grants, greenlets, losses, process, values
+from . import _rukun, errors, grants, greenlets, losses, paging, process, records, schedule, values
 from .cache import Cache
 from .connecting import Connector
 from .election import Election
+from .limiter import Limiter
 from .lock import Lock
 from .near import Near, NearCache
 from .queue import Queue
+from .queues import Order, Queues
+from .schedule import Schedule
 from .serializers import Codec, Serializer
 from .values import Duration
 
@@ -211,6 +214,10 @@ class Client:
             wait, lease, min_hold, max_hold, lock_delay, owner=owner, priority=priority,
             on_lost=on_lost), resources, on_lost)
 
+    def holders(self, name: str) -> list[records.Holder]:
+        """Returns the holders of a lock, with the name of each one's client and its grant time."""
+        return self.call("lock.info", resource=name)["holders"]
+
     def election(self, name: str) -> Election:
         """An election of one leader. No I/O."""
         return Election(self, name)
@@ -218,6 +225,45 @@ class Client:
     def queue(self, topic: str) -> Queue:
         """The queue of a topic. No I/O."""
         return Queue(self, topic)
+
+    def queues(self, *topics: str, order: Order = "strict", consumer: str | None = None) -> Queues:
+        """Up to 64 topics to consume from with one long poll. No I/O.
+
+        order: "strict" uses a topic only if those before it have no ready message. With
+            "round_robin", the topics take turns.
+        consumer: the name that `Queue.consumers` shows. Default: the client's name."""
+        return Queues(self, topics, order, consumer)
+
+    def subscriptions(self) -> list[records.Subscription]:
+        """Returns the subscriptions of all topics."""
+        return paging.run(paging.listing("queue.subscriptions", "subscriptions"), self.call)
+
+    def schedule(self, name: str) -> Schedule:
+        """The schedule of that name, which `Schedule.set` creates. No I/O."""
+        return Schedule(self, name)
+
+    def schedules(self, prefix: str = "") -> list[records.Schedule]:
+        return paging.run(schedule.listing(self._codec, prefix), self.call)
+
+    def limiter(self, name: str, rate: int, *, per: Duration = 1,
+                burst: int | None = None) -> Limiter:
+        """A rate limiter that allows `rate` units every `per` seconds, and up to `burst` at once
+        (default: `rate`). All its users should pass the same settings. No I/O."""
+        return Limiter(self, name, rate, per, burst)
+
+    def set_quota(self, prefix: str, *, bytes_max: int | None = None,
+                  objects_max: int | None = None) -> None:
+        """Limits what all topics, caches and locks whose names start with `prefix` hold."""
+        self.call("quota.set", prefix=prefix,
+                  **values.options(bytes_max=bytes_max, objects_max=objects_max))
+
+    def delete_quota(self, prefix: str) -> bool:
+        """Returns whether the quota existed."""
+        return self.call("quota.delete", prefix=prefix)["deleted"]
+
+    def quotas(self, prefix: str = "") -> list[records.Quota]:
+        """Returns the quotas and their current usage."""
+        return paging.run(paging.listing("quota.list", "quotas", prefix=prefix or None), self.call)
 
     def cache(self, name: str = "", *, near: bool | Near = False) -> Cache:
         """The cache of that name; "" is the default one. No I/O.

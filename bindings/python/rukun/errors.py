@@ -136,6 +136,12 @@ class Busy(Error):
     code = "busy"
 
 
+class RateLimited(Busy):
+    """`Limiter.acquire` cannot succeed within its wait. See `retry_after`."""
+
+    retryable = True
+
+
 class Unavailable(Error):
     """No majority of the nodes can be reached."""
 

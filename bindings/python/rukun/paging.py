@@ -1,4 +1,4 @@
-"""Queue operations that can take several requests.
+"""Operations that can take several requests.
 
 Each is a generator that yields requests and receives their responses, so the blocking client and
 the asyncio client share it."""
@@ -24,7 +24,9 @@ def redrive(topic: str, to: str | None, limit: int | None) -> Steps[int]:
     if limit is not None and not (isinstance(limit, int) and limit > _PAGE_MAX):
         return int((yield "queue.redrive", fields | {"limit": limit})["count"])
     try:
-        dead = (yield "queue.info", {"topic": topic.removesuffix("/dead")})["dead"]
+        info = yield "queue.info", {"topic": topic.removesuffix("/dead")}
+        # A `dead_topic` holds the dead letters of other topics as its own messages.
+        dead = info["dead"] or info.get("ready", 0) + info.get("delayed", 0)
     except errors.Forbidden:
         dead = None  # the first page that is not full is then the last
     wanted = min(math.inf if dead is None else dead, limit or math.inf)
@@ -42,7 +44,7 @@ def redrive(topic: str, to: str | None, limit: int | None) -> Steps[int]:
             return total
 
 
-def peek(topic: str, dead: bool, limit: int) -> Steps[list[dict[str, Any]]]:
+def peek(topic: str, dead: bool, limit: int, state: str | None) -> Steps[list[dict[str, Any]]]:
     """A page holds at most 1,000 messages, and fewer if they are large."""
     found: dict[str, dict[str, Any]] = {}
     after = None
@@ -50,7 +52,7 @@ def peek(topic: str, dead: bool, limit: int) -> Steps[list[dict[str, Any]]]:
         size = min(limit, _PAGE_MAX) if isinstance(limit, int) else limit
         try:
             page = yield "queue.peek", values.options(topic=topic, dead=dead, limit=size,
-                                                      after=after)
+                                                      after=after, state=state)
         except errors.Gone:
             if after is None:
                 raise
@@ -60,6 +62,18 @@ def peek(topic: str, dead: bool, limit: int) -> Steps[list[dict[str, Any]]]:
         after = page.get("after")
         if not after or limit is None or len(found) >= limit:
             return list(found.values())[:limit]
+
+
+def listing(operation: str, key: str, **fields: Any) -> Steps[list[Any]]:
+    """Collects the list `key` of all pages."""
+    lines: list[Any] = []
+    after = None
+    while True:
+        page = yield operation, values.options(**fields, limit=_PAGE_MAX, after=after)
+        lines += page[key]
+        after = page.get("after")
+        if not after:
+            return lines
 
 
 def run(steps: Steps[T], call: Callable[..., dict[str, Any]]) -> T:

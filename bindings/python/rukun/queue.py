@@ -9,9 +9,11 @@ import threading
 import time
 import types
 from collections.abc import Callable, Generator, Iterable, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Literal
 
-from . import _rukun, errors, failures, paging, process, values
+from . import _rukun, errors, failures, filters, paging, process, records, values
+from .messages import Message, ack_arguments, publish_options
+from .messages import carry as carry  # noqa: F401 (rukun.queue.carry is a released name)
 from .runner import Runner
 from .values import Duration
 
@@ -20,25 +22,12 @@ if TYPE_CHECKING:
 
 log = logging.getLogger("rukun")
 
+State = Literal["ready", "delayed", "in_flight"]
+
 #: Where the topic's own visibility timeout cannot be read.
 _VISIBILITY_DEFAULT = 30.0
 _VISIBILITY_CACHE_SECONDS = 10.0
 _UNSETTLED = "the consumer's loop continued or ended without settling the job"
-
-_carriers: list[Callable[[dict[str, str]], Any]] = []
-
-
-def carry(inject: Callable[[dict[str, str]], Any]) -> None:
-    """From now on inject(headers) is called for each publish of this process, and what it adds
-    travels with the message. With OpenTelemetry a trace goes on where the message is handled:
-
-        rukun.carry(opentelemetry.propagate.inject)
-
-        for job in queue.consume():
-            with job, tracer.start_as_current_span(
-                    "handle", context=opentelemetry.propagate.extract(job.headers)):
-                handle(job.data)"""
-    _carriers.append(inject)
 
 
 def _headers(deliveries: Any, index: int) -> dict[str, str]:
@@ -63,10 +52,12 @@ class Job:
 
     def __init__(self, client: Client, id: str, message_id: str, attempt: int, data: bytes,
                  encoding: int, received: float, headers: dict[str, str] | None = None,
-                 keepalive: Any = None):
+                 keepalive: Any = None, topic: str = "", tenant: str | None = None):
         self._client = client
         self._keepalive = keepalive  # librukun extends the job while this is referenced
         self.headers = headers or {}
+        self.topic = topic
+        self.tenant = tenant
         self.id = id
         self.message_id = message_id
         self.attempt = attempt
@@ -85,12 +76,17 @@ class Job:
             self._data = self._client._codec.decode(self.raw, self.encoding)
         return self._data
 
-    def ack(self, result: Any = None) -> None:
+    def ack(self, result: Any = None, *,
+            publish: Message | Iterable[Message] | None = None) -> None:
         """The message is done. StaleDelivery: it was delivered again since, and is not.
 
         result: what `Queue.job` tells afterwards, where the topic is configured with keep_ms;
-            what has a JSON form."""
-        if result is None:
+            what has a JSON form.
+        publish: follow-up messages, which are published if and only if the ack is accepted."""
+        if publish is not None:
+            _rukun.queue_ack_publish(self._client._handle(), self.id,
+                                     *ack_arguments(self._client._codec, result, publish))
+        elif result is None:
             _rukun.queue_ack(self._client._handle(), self.id)
         else:
             self._client.call("queue.ack", id=self.id, value=self._client._codec.to_json(result))
@@ -208,118 +204,16 @@ class Job:
         return f"<rukun.Job {self.id} attempt {self.attempt}>"
 
 
-class Queue:
-    """The queue of one topic; made by `Client.queue`."""
+class Consumer:
+    """What `Queue` and `Queues` have in common."""
 
-    def __init__(self, client: Client, topic: str):
-        self._client = client
-        self._topic = topic
-        self._known_visibility = _VISIBILITY_DEFAULT
-        self._visibility_expires = 0.0
+    _client: Client
+    _label: str  # for logs
+    #: The topic argument and the options that select the topics in a consume.
+    _selection: tuple[str | None, dict[str, Any]]
 
-    @property
-    def topic(self) -> str:
-        return self._topic
-
-    def publish(self, data: Any, *, id: str | None = None, group: str | None = None,
-                delay: Duration = 0, priority: int = 0, ttl: Duration | None = None,
-                headers: Mapping[str, str] | None = None, unique: str | None = None,
-                unique_until: str = "acked",
-                deliver_at: datetime.datetime | float | None = None,
-                fence: int | None = None, fence_name: str | None = None) -> str:
-        """Puts a message into the topic, durably; returns its id.
-
-        data: bytes, or what has a JSON form.
-        id: of this publish; another one of the same id within the topic's window adds
-            nothing and returns the first one's message id.
-        group: messages of one group are delivered one after the other, in order.
-        delay, ttl: seconds. priority: 0 to 9, 9 first.
-        headers: names and texts that travel with it.
-        unique: a key of which the topic has one message at a time; another publish adds
-            nothing and returns the first one's message id. unique_until: "acked", "queued"
-            (until it is handed out) or "window" (the topic's dedup window).
-        deliver_at: not before this time: a datetime with its zone, or seconds since 1970.
-        fence: of the lock that this writer holds; StaleFence if the topic, or fence_name,
-            has seen a higher one.
-
-        OutcomeUnknown: perhaps published; the same call with the same `id` is harmless."""
-        return _rukun.queue_publish(self._client._handle(), self._topic,
-                                    self._client._codec.encode(data),
-                                    self._publish_options(
-                                        id, group, delay, priority, ttl, headers, unique,
-                                        unique_until, deliver_at, fence, fence_name))
-
-    def publish_many(self, data: Iterable[Any], *, id: str | None = None,
-                     ids: Iterable[str] | None = None, group: str | None = None,
-                     delay: Duration = 0, priority: int = 0, ttl: Duration | None = None,
-                     headers: Mapping[str, str] | None = None,
-                     deliver_at: datetime.datetime | float | None = None,
-                     fence: int | None = None, fence_name: str | None = None) -> list[str]:
-        """Puts messages into the topic, in this order, all or none; 1 to 1000; returns the
-        message ids.
-
-        id: of this call; the same call again adds nothing and returns the same ids.
-        ids: instead, a publish id for each message, as of `publish`."""
-        if isinstance(ids, str) or (id is not None and ids is not None):
-            raise TypeError("publish_many: pass either id (one str for the batch) or ids "
-                            "(a list with one str per message)")
-        messages = [self._client._codec.encode(item) for item in values.several(data, "data")]
-        options = self._publish_options(id, group, delay, priority, ttl, headers,
-                                        deliver_at=deliver_at, fence=fence,
-                                        fence_name=fence_name)
-        if ids is None:
-            return _rukun.queue_publish_many(self._client._handle(), self._topic, messages,
-                                             options)
-        lines = self._lines(messages, list(ids), options)
-        return self._client.call("queue.publish", topic=self._topic, messages=lines)["ids"]
-
-    @staticmethod
-    def _lines(messages: list[tuple[bytes, int]], ids: list[str],
-               options: dict[str, Any]) -> list[dict[str, Any]]:
-        if len(ids) != len(messages):
-            raise ValueError(f"ids: got {len(ids)} for {len(messages)} messages; pass one per message")
-        if "fence" in options:
-            raise TypeError("publish_many: fence cannot be combined with ids; use id")
-        if "deliver_at_ms" in options:
-            options = dict(options, deliver_at=options["deliver_at_ms"])
-            del options["deliver_at_ms"]
-        lines = []
-        for (data, encoding), publish_id in zip(messages, ids):
-            if encoding != _rukun.JSON:
-                raise TypeError("publish_many: ids requires JSON data; use publish() for "
-                                "bytes with an id")
-            lines.append({"data": values.decode(data, encoding), "publish_id": publish_id,
-                          **options})
-        return lines
-
-    @staticmethod
-    def _publish_options(id: str | None = None, group: str | None = None, delay: Duration = 0,
-                         priority: int = 0, ttl: Duration | None = None,
-                         headers: Mapping[str, str] | None = None, unique: str | None = None,
-                         unique_until: str = "acked",
-                         deliver_at: datetime.datetime | float | None = None,
-                         fence: int | None = None,
-                         fence_name: str | None = None) -> dict[str, Any]:
-        carried: dict[str, str] = {}
-        for inject in _carriers:
-            inject(carried)
-        if carried:
-            headers = carried | dict(headers or {})
-        if unique_until not in ("acked", "queued", "window"):
-            raise ValueError(f"unique_until: expected acked, queued or window, got {unique_until!r}")
-        if isinstance(deliver_at, datetime.datetime):
-            if deliver_at.tzinfo is None:
-                raise ValueError("deliver_at: the datetime has no time zone; set tzinfo")
-            deliver_at = min(deliver_at.timestamp(), values.MOMENT_MAX)
-        return values.options(
-            headers=None if headers is None else dict(headers), unique=unique,
-            unique_scope=None if unique is None else unique_until,
-            deliver_at_ms=None if deliver_at is None
-            else values.moment(deliver_at, "deliver_at"),
-            fence=values.number(fence, "fence"), fence_name=fence_name,
-            publish_id=id, group=group, priority=priority or None,
-            delay_ms=values.milliseconds(delay, "delay") or None,
-            ttl_ms=None if ttl is None else values.milliseconds(ttl, "ttl"))
+    def _visibility(self) -> float:
+        raise NotImplementedError
 
     def take(self, *, visibility: Duration | None = None, max: int = 1,
              wait: Duration | None = 0, keepalive: bool = False) -> list[Job]:
@@ -330,9 +224,10 @@ class Queue:
             garbage collected. This does not need the GIL. See `Job.check`."""
         if keepalive and visibility is None:
             visibility = self._visibility()
+        topic, selection = self._selection
         return self._jobs(_rukun.queue_consume(
-            self._client._handle(), self._topic,
-            self._take_options(visibility, max, wait, keepalive)))
+            self._client._handle(), topic,
+            self._take_options(visibility, max, wait, keepalive) | selection))
 
     @staticmethod
     def _take_options(visibility: Duration | None, max: int,
@@ -349,7 +244,8 @@ class Queue:
                     _rukun.delivery_attempt(deliveries, i),
                     _rukun.delivery_data(deliveries, i),
                     _rukun.delivery_encoding(deliveries, i), received,
-                    _headers(deliveries, i), _rukun.delivery_keepalive(deliveries, i))
+                    _headers(deliveries, i), _rukun.delivery_keepalive(deliveries, i),
+                    _rukun.delivery_topic(deliveries, i), _rukun.delivery_tenant(deliveries, i))
                 for i in range(_rukun.deliveries_count(deliveries))]
 
     def consume(self, *, visibility: Duration | None = None, max: int = 1,
@@ -400,19 +296,6 @@ class Queue:
             return False
         return True
 
-    def _visibility(self) -> float:
-        """The topic's visibility timeout, cached for a few seconds."""
-        if time.monotonic() >= self._visibility_expires:
-            try:
-                self._note_visibility(self.info())
-            except errors.NotFound:
-                self._note_visibility({})
-        return self._known_visibility
-
-    def _note_visibility(self, info: Mapping[str, Any]) -> None:
-        self._known_visibility = info.get("visibility_ms", 0) / 1000 or _VISIBILITY_DEFAULT
-        self._visibility_expires = time.monotonic() + _VISIBILITY_CACHE_SECONDS
-
     def run(self, handle: Callable[[Job], Any], *, concurrency: int = 8,
             visibility: Duration | None = None, stop: threading.Event | None = None) -> None:
         """Calls handle(job) for each message, in `concurrency` threads, until `stop` is set,
@@ -426,6 +309,109 @@ class Queue:
         seconds = None if visibility is None else values.seconds(visibility, "visibility")
         Runner(self, handle, concurrency, seconds, stop).run()
 
+
+class Queue(Consumer):
+    """The queue of one topic; made by `Client.queue`."""
+
+    def __init__(self, client: Client, topic: str):
+        self._client = client
+        self._topic = self._label = topic
+        self._selection = topic, {}
+        self._known_visibility = _VISIBILITY_DEFAULT
+        self._visibility_expires = 0.0
+
+    @property
+    def topic(self) -> str:
+        return self._topic
+
+    def publish(self, data: Any, *, id: str | None = None, group: str | None = None,
+                delay: Duration = 0, priority: int = 0, ttl: Duration | None = None,
+                headers: Mapping[str, str] | None = None, unique: str | None = None,
+                unique_until: str = "acked",
+                deliver_at: datetime.datetime | float | None = None,
+                fence: int | None = None, fence_name: str | None = None,
+                tenant: str | None = None) -> str:
+        """Puts a message into the topic, durably; returns its id.
+
+        data: bytes, or what has a JSON form.
+        id: of this publish; another one of the same id within the topic's window adds
+            nothing and returns the first one's message id.
+        group: messages of one group are delivered one after the other, in order.
+        delay, ttl: seconds. priority: 0 to 9, 9 first.
+        headers: names and texts that travel with it.
+        unique: a key of which the topic has one message at a time; another publish adds
+            nothing and returns the first one's message id. unique_until: "acked", "queued"
+            (until it is handed out) or "window" (the topic's dedup window).
+        deliver_at: not before this time: a datetime with its zone, or seconds since 1970.
+        fence: of the lock that this writer holds; StaleFence if the topic, or fence_name,
+            has seen a higher one.
+        tenant: within a priority, the tenants of a topic take turns.
+
+        OutcomeUnknown: perhaps published; the same call with the same `id` is harmless."""
+        return _rukun.queue_publish(self._client._handle(), self._topic,
+                                    self._client._codec.encode(data),
+                                    publish_options(
+                                        id, group, delay, priority, ttl, headers, unique,
+                                        unique_until, deliver_at, fence, fence_name, tenant))
+
+    def publish_many(self, data: Iterable[Any], *, id: str | None = None,
+                     ids: Iterable[str] | None = None, group: str | None = None,
+                     delay: Duration = 0, priority: int = 0, ttl: Duration | None = None,
+                     headers: Mapping[str, str] | None = None,
+                     deliver_at: datetime.datetime | float | None = None,
+                     fence: int | None = None, fence_name: str | None = None,
+                     tenant: str | None = None) -> list[str]:
+        """Puts messages into the topic, in this order, all or none; 1 to 1000; returns the
+        message ids.
+
+        id: of this call; the same call again adds nothing and returns the same ids.
+        ids: instead, a publish id for each message, as of `publish`."""
+        if isinstance(ids, str) or (id is not None and ids is not None):
+            raise TypeError("publish_many: pass either id (one str for the batch) or ids "
+                            "(a list with one str per message)")
+        messages = [self._client._codec.encode(item) for item in values.several(data, "data")]
+        options = publish_options(id, group, delay, priority, ttl, headers, deliver_at=deliver_at,
+                                  fence=fence, fence_name=fence_name, tenant=tenant)
+        if ids is None:
+            return _rukun.queue_publish_many(self._client._handle(), self._topic, messages,
+                                             options)
+        lines = self._lines(messages, list(ids), options)
+        return self._client.call("queue.publish", topic=self._topic, messages=lines)["ids"]
+
+    @staticmethod
+    def _lines(messages: list[tuple[bytes, int]], ids: list[str],
+               options: dict[str, Any]) -> list[dict[str, Any]]:
+        if len(ids) != len(messages):
+            raise ValueError(f"ids: got {len(ids)} for {len(messages)} messages; pass one per message")
+        if "fence" in options:
+            raise TypeError("publish_many: fence cannot be combined with ids; use id")
+        if "deliver_at_ms" in options:
+            options = dict(options, deliver_at=options["deliver_at_ms"])
+            del options["deliver_at_ms"]
+        lines = []
+        for (data, encoding), publish_id in zip(messages, ids):
+            if encoding != _rukun.JSON:
+                raise TypeError("publish_many: ids requires JSON data; use publish() for "
+                                "bytes with an id")
+            lines.append({"data": values.decode(data, encoding), "publish_id": publish_id,
+                          **options})
+        return lines
+
+    _publish_options = staticmethod(publish_options)  # used by kombu-rukun
+
+    def _visibility(self) -> float:
+        """The topic's visibility timeout, cached for a few seconds."""
+        if time.monotonic() >= self._visibility_expires:
+            try:
+                self._note_visibility(self.info())
+            except errors.NotFound:
+                self._note_visibility({})
+        return self._known_visibility
+
+    def _note_visibility(self, info: Mapping[str, Any]) -> None:
+        self._known_visibility = info.get("visibility_ms", 0) / 1000 or _VISIBILITY_DEFAULT
+        self._visibility_expires = time.monotonic() + _VISIBILITY_CACHE_SECONDS
+
     def info(self) -> dict[str, Any]:
         """State and settings of the topic."""
         return self._client.call("queue.info", topic=self._topic)
@@ -434,9 +420,17 @@ class Queue:
         """Counters of the topic."""
         return self._client.call("queue.stats", topic=self._topic)
 
-    def configure(self, **settings: Any) -> None:
-        """Settings as in the API reference: visibility_ms, deliveries_max ..."""
-        self._client.call("queue.configure", topic=self._topic, **settings)
+    def configure(self, *, dead_topic: str | None = None, in_flight_max: int | None = None,
+                  rate_max: int | None = None, tenant_in_flight_max: int | None = None,
+                  tenant_rate_max: int | None = None, **settings: Any) -> None:
+        """Settings as in the API reference: visibility_ms, deliveries_max ...
+
+        dead_topic: where dead letters go. "" restores <topic>/dead.
+        in_flight_max, rate_max: limit the unacked jobs, and the deliveries per second, across
+            all consumers. The tenant_ settings do so for each tenant. 0 removes a limit."""
+        self._client.call("queue.configure", topic=self._topic, **settings, **values.options(
+            dead_topic=dead_topic, in_flight_max=in_flight_max, rate_max=rate_max,
+            tenant_in_flight_max=tenant_in_flight_max, tenant_rate_max=tenant_rate_max))
         self._visibility_expires = 0.0
 
     def pause(self) -> None:
@@ -450,10 +444,13 @@ class Queue:
         """Removes all messages, or all dead letters; how many."""
         return self._client.call("queue.purge", topic=self._topic, dead=dead)["count"]
 
-    def peek(self, *, dead: bool = False, limit: int = 100) -> list[dict[str, Any]]:
-        """Messages, or dead letters, as they stand there, without handing them out."""
+    def peek(self, *, dead: bool = False, limit: int = 100,
+             state: State | None = None) -> list[dict[str, Any]]:
+        """Messages, or dead letters, as they stand there, without handing them out.
+
+        state: returns only the messages in this state."""
         return [self._decoded(line, "message") for line in paging.run(
-            paging.peek(self._topic, dead, limit), self._client.call)]
+            paging.peek(self._topic, dead, limit, state), self._client.call)]
 
     def _decoded(self, record: dict[str, Any], *fields: str) -> dict[str, Any]:
         """Applies the serializer to these fields. A value that it rejects stays JSON, so that
@@ -472,8 +469,39 @@ class Queue:
 
     def redrive(self, *, to: str | None = None, limit: int | None = None) -> int:
         """Requeues all dead letters that exist now, or the oldest `limit`, and returns their
-        number. It stops early if the destination is full."""
+        number. It stops early if the destination is full.
+
+        to: any topic. By default, each dead letter returns to the topic that it came from."""
         return paging.run(paging.redrive(self._topic, to, limit), self._client.call)
+
+    def subscribe(self, to: str, *, filter: filters.Filter | None = None) -> None:
+        """Copies each message that is published to this topic to the topic `to`, if its headers
+        match the filter. Subscribing again replaces the filter. While this topic has
+        subscriptions, it keeps no new messages itself."""
+        self._client.call("queue.subscribe", topic=self._topic, to=to,
+                          **values.options(filter=filters.to_json(filter)))
+
+    def unsubscribe(self, to: str) -> bool:
+        """Returns whether the subscription existed."""
+        return self._client.call("queue.unsubscribe", topic=self._topic, to=to)["deleted"]
+
+    def subscriptions(self) -> list[records.Subscription]:
+        return paging.run(paging.listing("queue.subscriptions", "subscriptions",
+                                         topic=self._topic), self._client.call)
+
+    def tenants(self, *, limit: int = 100) -> list[records.Tenant]:
+        """Returns the tenants with the most messages, up to 1,000."""
+        return self._client.call("queue.tenants", topic=self._topic, limit=limit)["tenants"]
+
+    def outbox(self) -> list[records.Outbox]:
+        """Returns, for each destination, how many copies, follow-ups and dead letters of this
+        topic the cluster has yet to move there."""
+        return paging.run(paging.listing("queue.outbox", "outboxes", topic=self._topic),
+                          self._client.call)
+
+    def consumers(self) -> list[records.Consumer]:
+        """Returns the consumers that are waiting, or have polled recently."""
+        return self._client.call("queue.consumers", topic=self._topic)["consumers"]
 
     def __repr__(self) -> str:
         return f"<rukun.Queue {self._topic!r}>"

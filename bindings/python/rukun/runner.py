@@ -1,22 +1,26 @@
-"""The worker threads behind `Queue.run`."""
+"""The threads behind `Queue.run` and `rukun.worker`: one long poll feeds a pool of handlers."""
 
 from __future__ import annotations
 
 import inspect
 import logging
+import math
+import queue
 import threading
+import time
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 from . import _rukun, errors, termination, values
 
 if TYPE_CHECKING:
-    from .queue import Job, Queue
+    from .queue import Consumer, Job
 
 log = logging.getLogger("rukun")
 
 POLL_SECONDS = 20.0
 RETRY_SECONDS_MAX = 5.0
+_BATCH_MAX = 1000
 
 
 def check_handler(handle: object, concurrency: int) -> None:
@@ -27,29 +31,51 @@ def check_handler(handle: object, concurrency: int) -> None:
 
 
 class Runner:
-    """The threads of one `Queue.run`."""
+    """The threads of one `run`.
 
-    def __init__(self, queue: Queue, handle: Callable[[Job], Any], concurrency: int,
-                 visibility: float | None, stop: threading.Event | None):
+    grace: the seconds for which running handlers can continue after a stop.
+    fatal: errors that end the run if no poll has succeeded yet. Others are retried."""
+
+    def __init__(self, source: Consumer, handle: Callable[[Job], Any], concurrency: int,
+                 visibility: float | None, stop: threading.Event | None, *,
+                 grace: float = math.inf, fatal: tuple[type[errors.Error], ...] = ()):
         check_handler(handle, concurrency)
         if inspect.iscoroutinefunction(handle):
             raise TypeError("handle: an async function requires a rukun.aio queue")
-        self._queue = queue
+        self._source = source
         self._handle = handle
+        self._concurrency = concurrency
         self._visibility = visibility
         if visibility is None:
-            queue._visibility()  # an error, such as a missing permission, reaches the caller
+            source._visibility()  # an error, such as a missing permission, reaches the caller
         self._stop = stop or threading.Event()
+        self._grace = grace
+        self._fatal = fatal
+        self._failure: Exception | None = None
         self._is_ending = threading.Event()
         self._is_terminated = False
-        self._cancels = [_rukun.cancel() for _ in range(concurrency)]
-        self._taking = 0  # threads that wait for a job
-        self._left: list[Job] = []  # came as the end had begun
-        self._lock = threading.Lock()
+        self._cancel = _rukun.cancel()
+        self._jobs: queue.SimpleQueue[Job | None] = queue.SimpleQueue()
+        self._threads: list[threading.Thread] = []
+        self._running: set[Job] = set()
+        self._changed = threading.Condition()  # guards _running
 
     def run(self) -> None:
         with termination.on_sigterm(self._terminate):
-            self._run_threads()
+            poller = threading.Thread(target=self._poll, daemon=True, name="rukun-poll")
+            try:
+                poller.start()
+                while poller.is_alive() and not self._is_terminated and not self._stop.wait(0.2):
+                    pass
+            finally:
+                self._finish(poller)
+        if self._failure is not None:
+            raise self._failure
+
+    def unfinished(self) -> list[Job]:
+        """After `run`: the jobs whose handlers are still running."""
+        with self._changed:
+            return list(self._running)
 
     def _terminate(self) -> None:
         self._is_terminated = True  # setting an event takes a lock, which a signal handler must not
@@ -58,79 +84,97 @@ class Runner:
     def _is_stopping(self) -> bool:
         return self._is_terminated or self._is_ending.is_set()
 
-    def _run_threads(self) -> None:
-        threads = [threading.Thread(target=self._work, args=(cancel,), daemon=True,
-                                    name=f"rukun-{self._queue.topic}-{i}")
-                   for i, cancel in enumerate(self._cancels)]
-        try:
-            for thread in threads:
-                thread.start()
-            while not self._stop.wait(0.2) and not self._is_terminated:
-                if not any(thread.is_alive() for thread in threads):
-                    break
-        finally:
-            if self._is_terminated:
-                self._stop.set()
-            with self._lock:
-                self._is_ending.set()
-            for cancel in self._cancels:
-                cancel.set()
-            for thread in threads:
-                if thread.is_alive():
-                    thread.join()
+    def _finish(self, poller: threading.Thread) -> None:
+        until = time.monotonic() + self._grace
+        if self._is_terminated:
+            self._stop.set()
+        self._is_ending.set()
+        with self._changed:
+            self._changed.notify()
+        self._cancel.set()
+        log.info("rukun: %s: stopping, with %d jobs running", self._source._label,
+                 len(self._running))
+        if poller.is_alive():
+            poller.join()
+        for thread in self._threads:
+            left = max(until - time.monotonic(), 0)
+            thread.join(None if left > threading.TIMEOUT_MAX else left)
 
-    def _work(self, cancel: Any) -> None:
+    def _poll(self) -> None:
+        try:
+            while free := self._wait_for_slots():
+                for job in self._take(free):
+                    if self._is_stopping:
+                        job._give_back()
+                    else:
+                        self._start(job)
+        except (errors.Cancelled, errors.Closed):
+            pass
+        except Exception as error:
+            self._failure = error
+        finally:
+            for _ in self._threads:
+                self._jobs.put(None)
+
+    def _wait_for_slots(self) -> int:
+        """Returns the number of free slots, or 0 at the end."""
+        with self._changed:
+            self._changed.wait_for(
+                lambda: self._is_stopping or len(self._running) < self._concurrency)
+            return 0 if self._is_stopping else self._concurrency - len(self._running)
+
+    def _take(self, count: int) -> list[Job]:
         pause = 0.1
-        while self._begin_take():
-            jobs: list[Job] = []
-            _rukun.cancel_use(cancel)
+        while not self._is_stopping:
+            _rukun.cancel_use(self._cancel)
             try:
-                jobs = self._queue.take(visibility=self._visibility, wait=POLL_SECONDS,
-                                        keepalive=True)
-                pause = 0.1
-            except (errors.Cancelled, errors.Closed):
-                return
+                jobs = self._source.take(visibility=self._visibility, max=min(count, _BATCH_MAX),
+                                         wait=0 if self._fatal else POLL_SECONDS, keepalive=True)
+                self._fatal = ()
+                return jobs
             except errors.Error as error:
-                log.warning("rukun: %s: cannot consume: %s", self._queue.topic, error)
+                if isinstance(error, (errors.Cancelled, errors.Closed, *self._fatal)):
+                    raise
+                log.warning("rukun: %s: cannot consume: %s", self._source._label, error)
                 self._is_ending.wait(pause)
                 pause = min(pause * 2, RETRY_SECONDS_MAX)
-                continue
             finally:
-                _rukun.cancel_use(None)  # what follows is to be finished
-                jobs = self._end_take(jobs)
-            for job in jobs:
-                self._process(job)
-
-    def _begin_take(self) -> bool:
-        with self._lock:
-            if self._is_stopping:
-                return False
-            self._taking += 1
-            return True
-
-    def _end_take(self, jobs: list[Job]) -> list[Job]:
-        """Those that are to be handled. At the end nothing new is begun, and the last thread
-        to come back gives all of it back: earlier it would only go to the next of them."""
-        left: list[Job] = []
-        with self._lock:
-            self._taking -= 1
-            if not self._is_stopping:
-                return jobs
-            self._left += jobs
-            if self._taking == 0:
-                left, self._left = self._left, []
-        for job in left:
-            job._give_back()
+                _rukun.cancel_use(None)  # requeueing must not be cancelled
         return []
+
+    def _start(self, job: Job) -> None:
+        if len(self._running) >= len(self._threads):
+            thread = threading.Thread(target=self._work, daemon=True,
+                                      name=f"rukun-{self._source._label}-{len(self._threads)}")
+            thread.start()
+            self._threads.append(thread)
+        with self._changed:
+            self._running.add(job)
+        self._jobs.put(job)
+
+    def _work(self) -> None:
+        for job in iter(self._jobs.get, None):
+            assert job is not None
+            try:
+                self._process(job)
+            except KeyboardInterrupt:
+                if job._is_inherited:
+                    raise
+                self._stop.set()
+            if job._is_inherited:
+                return  # the handler has forked, and this is the child
+            with self._changed:
+                self._running.remove(job)
+                self._changed.notify()
 
     def _process(self, job: Job) -> None:
         try:
             with job:
                 self._call_handler(job)
         except errors.Error as error:
-            log.warning("rukun: %s: %r: %s", self._queue.topic, job, error)
+            log.warning("rukun: %s: %r: %s", job.topic, job, error)
         except Exception:
-            log.exception("rukun: %s: %r failed and was nacked", self._queue.topic, job)
+            log.exception("rukun: %s: %r failed and was nacked", job.topic, job)
 
     def _call_handler(self, job: Job) -> None:
         try:

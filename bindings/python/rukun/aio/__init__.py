@@ -19,14 +19,20 @@ from typing import Any
 
 from .. import client as _client
 from .. import near as _near
+from .. import paging, records, values
+from .. import schedule as _schedule
+from ..queues import Order
+from ..values import Duration
 from .cache import Cache, NearCache
 from .calls import Calls, in_thread
 from .election import Election, Leadership
+from .limiter import Limiter
 from .lock import Lock
-from .queue import Job, Queue
+from .queue import Job, Queue, Queues
+from .schedule import Schedule
 
-__all__ = ["Cache", "Client", "Election", "Job", "Leadership", "Lock", "NearCache", "Queue",
-           "connect"]
+__all__ = ["Cache", "Client", "Election", "Job", "Leadership", "Limiter", "Lock", "NearCache",
+           "Queue", "Queues", "Schedule", "connect"]
 
 
 async def connect(endpoints: str | Iterable[str] | None = None, *, waits: int | None = None,
@@ -69,11 +75,43 @@ class Client:
               cancel_on_lost: bool = False, **options: Any) -> Lock:
         return Lock(self._inner.locks(*names, **options), self._calls, on_lost, cancel_on_lost)
 
+    async def holders(self, name: str) -> list[records.Holder]:
+        return list((await self.call("lock.info", resource=name))["holders"])
+
     def election(self, name: str) -> Election:
         return Election(self._inner.election(name), self._calls)
 
     def queue(self, topic: str) -> Queue:
         return Queue(self._inner.queue(topic), self._calls)
+
+    def queues(self, *topics: str, order: Order = "strict", consumer: str | None = None) -> Queues:
+        return Queues(self._inner.queues(*topics, order=order, consumer=consumer), self._calls)
+
+    async def subscriptions(self) -> list[records.Subscription]:
+        return await paging.run_async(paging.listing("queue.subscriptions", "subscriptions"),
+                                      self.call)
+
+    def schedule(self, name: str) -> Schedule:
+        return Schedule(name, self._calls)
+
+    async def schedules(self, prefix: str = "") -> list[records.Schedule]:
+        return await paging.run_async(_schedule.listing(self._inner._codec, prefix), self.call)
+
+    def limiter(self, name: str, rate: int, *, per: Duration = 1,
+                burst: int | None = None) -> Limiter:
+        return Limiter(self._inner.limiter(name, rate, per=per, burst=burst), self._calls)
+
+    async def set_quota(self, prefix: str, *, bytes_max: int | None = None,
+                        objects_max: int | None = None) -> None:
+        await self.call("quota.set", prefix=prefix,
+                        **values.options(bytes_max=bytes_max, objects_max=objects_max))
+
+    async def delete_quota(self, prefix: str) -> bool:
+        return bool((await self.call("quota.delete", prefix=prefix))["deleted"])
+
+    async def quotas(self, prefix: str = "") -> list[records.Quota]:
+        return await paging.run_async(
+            paging.listing("quota.list", "quotas", prefix=prefix or None), self.call)
 
     def cache(self, name: str = "", *, near: bool | _near.Near = False) -> Cache:
         """See `rukun.Client.cache`. A near cache hit does not yield to the event loop."""

@@ -8,14 +8,17 @@ import types
 from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable
 from typing import Any
 
-from .. import _rukun, errors, failures, paging, runner, termination, values
+from .. import _rukun, errors, failures, filters, paging, records, runner, termination, values
 from .. import queue as _queue
+from .. import queues as _queues
+from ..messages import Message, ack_arguments, publish_options
 from ..values import Duration
 from .calls import Calls, awaited, until_over
 
 #: Tasks that are cancelled together hear of it within this time. What is given back before
 #: would go to one that is cancelled as well, and cost the message a delivery each time.
 _TOGETHER_SECONDS = 0.01
+_SIGNAL_SECONDS = 0.5
 #: As in rukun_queue_return: the deadline of queue.return, and the errors that make it a nack.
 _RETURN_MS = 2000
 _RETURN_UNSUPPORTED = (errors.NotFound, errors.Invalid, errors.MethodNotAllowed,
@@ -37,6 +40,8 @@ class Job:
     def __init__(self, inner: _queue.Job, calls: Calls):
         self._inner = inner
         self._calls = calls
+        self.topic = inner.topic
+        self.tenant = inner.tenant
         self.id = inner.id
         self.message_id = inner.message_id
         self.attempt = inner.attempt
@@ -61,13 +66,16 @@ class Job:
     def is_settled(self) -> bool:
         return self._inner.is_settled
 
-    async def ack(self, result: Any = None) -> None:
-        if result is not None:
-            await self._calls.call("queue.ack", id=self.id,
-                                   value=self._calls.client._codec.to_json(result))
-            self._inner.is_settled = True
-            return
-        await self._calls.run(_rukun.queue_ack_start, await self._handle(), self.id)
+    async def ack(self, result: Any = None, *,
+                  publish: Message | Iterable[Message] | None = None) -> None:
+        codec = self._calls.client._codec
+        if publish is not None:
+            await self._calls.run(_rukun.queue_ack_publish_start, await self._handle(), self.id,
+                                  *ack_arguments(codec, result, publish))
+        elif result is not None:
+            await self._calls.call("queue.ack", id=self.id, value=codec.to_json(result))
+        else:
+            await self._calls.run(_rukun.queue_ack_start, await self._handle(), self.id)
         self._inner.is_settled = True
 
     async def progress(self, value: Any) -> None:
@@ -176,49 +184,23 @@ async def _together() -> None:
     await until_over(asyncio.ensure_future(asyncio.sleep(_TOGETHER_SECONDS)))
 
 
-class Queue:
-    """See `rukun.Queue`."""
+class Consumer:
+    """What `Queue` and `Queues` have in common."""
 
-    def __init__(self, inner: _queue.Queue, calls: Calls):
-        self._inner = inner
-        self._calls = calls
+    _inner: _queue.Consumer
+    _calls: Calls
 
-    @property
-    def topic(self) -> str:
-        return self._inner.topic
-
-    def __repr__(self) -> str:
-        return repr(self._inner).replace("rukun.", "rukun.aio.", 1)
-
-    async def publish(self, data: Any, **options: Any) -> str:
-        ids: list[str] = await self._calls.run(
-            _rukun.queue_publish_start, await self._handle(), self.topic,
-            self._calls.client._codec.encode(data), self._inner._publish_options(**options))
-        return ids[0]
-
-    async def publish_many(self, data: Iterable[Any], *, id: str | None = None,
-                           ids: Iterable[str] | None = None, **options: Any) -> list[str]:
-        if isinstance(ids, str) or (id is not None and ids is not None):
-            raise TypeError("publish_many: pass either id (one str for the batch) or ids "
-                            "(a list with one str per message)")
-        messages = [self._calls.client._codec.encode(item) for item in values.several(data, "data")]
-        fields = self._inner._publish_options(id=id, **options)
-        published: list[str]
-        if ids is None:
-            published = await self._calls.run(_rukun.queue_publish_many_start, await self._handle(),
-                                              self.topic, messages, fields)
-        else:
-            lines = self._inner._lines(messages, list(ids), fields)
-            published = (await self._call("queue.publish", messages=lines))["ids"]
-        return published
+    async def _visibility(self) -> float:
+        raise NotImplementedError
 
     async def take(self, *, visibility: Duration | None = None, max: int = 1,
                    wait: Duration | None = 0, keepalive: bool = False) -> list[Job]:
         if keepalive and visibility is None:
             visibility = await self._visibility()
-        deliveries = await self._calls.wait(
-            _rukun.queue_consume_start, await self._handle(), self.topic,
-            self._inner._take_options(visibility, max, wait, keepalive), undo=self._refuse)
+        topic, selection = self._inner._selection
+        options = self._inner._take_options(visibility, max, wait, keepalive) | selection
+        deliveries = await self._calls.wait(_rukun.queue_consume_start, await self._handle(),
+                                            topic, options, undo=self._refuse)
         return self._jobs(deliveries)
 
     def _jobs(self, deliveries: Any) -> list[Job]:
@@ -278,14 +260,6 @@ class Queue:
             return False
         return True
 
-    async def _visibility(self) -> float:
-        if time.monotonic() >= self._inner._visibility_expires:
-            try:
-                self._inner._note_visibility(await self.info())
-            except errors.NotFound:
-                self._inner._note_visibility({})
-        return self._inner._known_visibility
-
     async def run(self, handle: Callable[[Job], Awaitable[Any]], *, concurrency: int = 8,
                   visibility: Duration | None = None, stop: asyncio.Event | None = None) -> None:
         """Awaits handle(job) for each message, `concurrency` at a time.
@@ -301,6 +275,70 @@ class Queue:
     async def _handle(self) -> Any:
         return await self._calls.handle()
 
+    def __repr__(self) -> str:
+        return repr(self._inner).replace("rukun.", "rukun.aio.", 1)
+
+
+class Queues(Consumer):
+    """See `rukun.Queues`."""
+
+    _inner: _queues.Queues
+
+    def __init__(self, inner: _queues.Queues, calls: Calls):
+        self._inner = inner
+        self._calls = calls
+
+    @property
+    def topics(self) -> list[str]:
+        return self._inner.topics
+
+    async def _visibility(self) -> float:
+        return min([await Queue(queue, self._calls)._visibility() for queue in self._inner._queues])
+
+
+class Queue(Consumer):
+    """See `rukun.Queue`."""
+
+    _inner: _queue.Queue
+
+    def __init__(self, inner: _queue.Queue, calls: Calls):
+        self._inner = inner
+        self._calls = calls
+
+    @property
+    def topic(self) -> str:
+        return self._inner.topic
+
+    async def publish(self, data: Any, **options: Any) -> str:
+        ids: list[str] = await self._calls.run(
+            _rukun.queue_publish_start, await self._handle(), self.topic,
+            self._calls.client._codec.encode(data), publish_options(**options))
+        return ids[0]
+
+    async def publish_many(self, data: Iterable[Any], *, id: str | None = None,
+                           ids: Iterable[str] | None = None, **options: Any) -> list[str]:
+        if isinstance(ids, str) or (id is not None and ids is not None):
+            raise TypeError("publish_many: pass either id (one str for the batch) or ids "
+                            "(a list with one str per message)")
+        messages = [self._calls.client._codec.encode(item) for item in values.several(data, "data")]
+        fields = publish_options(id=id, **options)
+        published: list[str]
+        if ids is None:
+            published = await self._calls.run(_rukun.queue_publish_many_start, await self._handle(),
+                                              self.topic, messages, fields)
+        else:
+            lines = self._inner._lines(messages, list(ids), fields)
+            published = (await self._call("queue.publish", messages=lines))["ids"]
+        return published
+
+    async def _visibility(self) -> float:
+        if time.monotonic() >= self._inner._visibility_expires:
+            try:
+                self._inner._note_visibility(await self.info())
+            except errors.NotFound:
+                self._inner._note_visibility({})
+        return self._inner._known_visibility
+
     async def _call(self, operation: str, **fields: Any) -> dict[str, Any]:
         return await self._calls.call(operation, topic=self.topic, **fields)
 
@@ -310,8 +348,12 @@ class Queue:
     async def stats(self) -> dict[str, Any]:
         return await self._call("queue.stats")
 
-    async def configure(self, **settings: Any) -> None:
-        await self._call("queue.configure", **settings)
+    async def configure(self, *, dead_topic: str | None = None, in_flight_max: int | None = None,
+                        rate_max: int | None = None, tenant_in_flight_max: int | None = None,
+                        tenant_rate_max: int | None = None, **settings: Any) -> None:
+        await self._call("queue.configure", **settings, **values.options(
+            dead_topic=dead_topic, in_flight_max=in_flight_max, rate_max=rate_max,
+            tenant_in_flight_max=tenant_in_flight_max, tenant_rate_max=tenant_rate_max))
         self._inner._visibility_expires = 0.0
 
     async def pause(self) -> None:
@@ -323,9 +365,10 @@ class Queue:
     async def purge(self, *, dead: bool = False) -> int:
         return int((await self._call("queue.purge", dead=dead))["count"])
 
-    async def peek(self, *, dead: bool = False, limit: int = 100) -> list[dict[str, Any]]:
+    async def peek(self, *, dead: bool = False, limit: int = 100,
+                   state: _queue.State | None = None) -> list[dict[str, Any]]:
         return [self._inner._decoded(line, "message")
-                for line in await paging.run_async(paging.peek(self.topic, dead, limit),
+                for line in await paging.run_async(paging.peek(self.topic, dead, limit, state),
                                                    self._calls.call)]
 
     async def job(self, id: str) -> dict[str, Any]:
@@ -335,11 +378,30 @@ class Queue:
     async def redrive(self, *, to: str | None = None, limit: int | None = None) -> int:
         return await paging.run_async(paging.redrive(self.topic, to, limit), self._calls.call)
 
+    async def subscribe(self, to: str, *, filter: filters.Filter | None = None) -> None:
+        await self._call("queue.subscribe", to=to, **values.options(filter=filters.to_json(filter)))
+
+    async def unsubscribe(self, to: str) -> bool:
+        return bool((await self._call("queue.unsubscribe", to=to))["deleted"])
+
+    async def subscriptions(self) -> list[records.Subscription]:
+        return await paging.run_async(paging.listing("queue.subscriptions", "subscriptions"),
+                                      self._call)
+
+    async def tenants(self, *, limit: int = 100) -> list[records.Tenant]:
+        return list((await self._call("queue.tenants", limit=limit))["tenants"])
+
+    async def outbox(self) -> list[records.Outbox]:
+        return await paging.run_async(paging.listing("queue.outbox", "outboxes"), self._call)
+
+    async def consumers(self) -> list[records.Consumer]:
+        return list((await self._call("queue.consumers"))["consumers"])
+
 
 class _Runner:
     """The tasks of one `Queue.run`."""
 
-    def __init__(self, queue: Queue, handle: Callable[[Job], Awaitable[Any]],
+    def __init__(self, queue: Consumer, handle: Callable[[Job], Awaitable[Any]],
                  visibility: float | None, stop: asyncio.Event):
         self._queue = queue
         self._handle = handle
@@ -370,7 +432,13 @@ class _Runner:
             self._loop.call_soon_threadsafe(self._stop.set)
 
     async def _watch_stop(self) -> None:
-        await self._stop.wait()
+        # A signal that arrives just before the loop sleeps is handled only when it wakes up.
+        stopped = asyncio.ensure_future(self._stop.wait())
+        try:
+            while not stopped.done():
+                await asyncio.wait([stopped], timeout=_SIGNAL_SECONDS)
+        finally:
+            stopped.cancel()
         self._is_stopping = True
         for worker in filter(None, self._idle):
             worker.cancel()
@@ -404,7 +472,8 @@ class _Runner:
             except errors.Closed:
                 raise
             except errors.Error as error:
-                _queue.log.warning("rukun: %s: cannot consume: %s", self._queue.topic, error)
+                _queue.log.warning("rukun: %s: cannot consume: %s", self._queue._inner._label,
+                                   error)
                 await asyncio.sleep(pause)
                 pause = min(pause * 2, runner.RETRY_SECONDS_MAX)
 
@@ -413,10 +482,9 @@ class _Runner:
             async with job:
                 await self._call_handler(job)
         except errors.Error as error:
-            _queue.log.warning("rukun: %s: %r: %s", self._queue.topic, job._inner, error)
+            _queue.log.warning("rukun: %s: %r: %s", job.topic, job._inner, error)
         except Exception:
-            _queue.log.exception("rukun: %s: %r failed and was nacked", self._queue.topic,
-                                 job._inner)
+            _queue.log.exception("rukun: %s: %r failed and was nacked", job.topic, job._inner)
 
     async def _call_handler(self, job: Job) -> None:
         """A cancellation that is not meant for `run`, such as that of a task which the handler

@@ -1,0 +1,1 @@
+"""Management commands, which Django finds when "django_rukun.outbox" is in INSTALLED_APPS."""

@@ -1,0 +1,34 @@
+"""The distributed rate limiter."""
+
+from __future__ import annotations
+
+import asyncio
+
+from .. import limiter as _limiter
+from ..values import Duration
+from .calls import Calls
+
+
+class Limiter:
+    """See `rukun.Limiter`."""
+
+    def __init__(self, inner: _limiter.Limiter, calls: Calls):
+        self._inner = inner
+        self._calls = calls
+
+    @property
+    def name(self) -> str:
+        return self._inner.name
+
+    async def take(self, cost: int = 1) -> _limiter.Decision:
+        return self._inner._decision(
+            await self._calls.call("limit.take", cost=cost, **self._inner._fields))
+
+    async def acquire(self, cost: int = 1, *, wait: Duration | None = None) -> _limiter.Decision:
+        until = self._inner._until(wait)
+        while not (decision := await self.take(cost)):
+            await asyncio.sleep(self._inner._pause(decision, until))
+        return decision
+
+    def __repr__(self) -> str:
+        return f"<rukun.aio.Limiter {self.name!r}>"

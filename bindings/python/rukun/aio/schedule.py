@@ -1,0 +1,48 @@
+"""Schedules: messages that the cluster publishes periodically."""
+
+from __future__ import annotations
+
+import datetime
+from typing import Any
+
+from .. import paging, records
+from .. import schedule as _schedule
+from .calls import Calls
+
+
+class Schedule:
+    """See `rukun.Schedule`."""
+
+    def __init__(self, name: str, calls: Calls):
+        self._name = name
+        self._calls = calls
+
+    @property
+    def name(self) -> str:
+        return self._name
+
+    async def set(self, topic: str, data: Any = None, **options: Any) -> datetime.datetime | None:
+        fields = _schedule.set_fields(self._calls.client._codec, topic, data, **options)
+        return _schedule.next_time(await self._call("schedule.set", **fields))
+
+    async def info(self) -> records.Schedule:
+        return await paging.run_async(_schedule.info(self._calls.client._codec, self._name),
+                                      self._calls.call)
+
+    async def pause(self) -> None:
+        await self._call("schedule.pause")
+
+    async def resume(self) -> None:
+        await self._call("schedule.resume")
+
+    async def run(self) -> None:
+        await self._call("schedule.run")
+
+    async def delete(self) -> bool:
+        return bool((await self._call("schedule.delete"))["deleted"])
+
+    async def _call(self, operation: str, **fields: Any) -> dict[str, Any]:
+        return await self._calls.call(operation, name=self._name, **fields)
+
+    def __repr__(self) -> str:
+        return f"<rukun.aio.Schedule {self._name!r}>"

@@ -1,0 +1,89 @@
+"""The options of an outgoing message, and the follow-up messages of an ack."""
+
+from __future__ import annotations
+
+import datetime
+from collections.abc import Callable, Iterable, Mapping
+from typing import Any
+
+from . import _rukun, values
+from .serializers import Codec
+from .values import Duration
+
+_carriers: list[Callable[[dict[str, str]], Any]] = []
+
+
+def carry(inject: Callable[[dict[str, str]], Any]) -> None:
+    """From now on inject(headers) is called for each publish of this process, and what it adds
+    travels with the message. With OpenTelemetry a trace goes on where the message is handled:
+
+        rukun.carry(opentelemetry.propagate.inject)
+
+        for job in queue.consume():
+            with job, tracer.start_as_current_span(
+                    "handle", context=opentelemetry.propagate.extract(job.headers)):
+                handle(job.data)"""
+    _carriers.append(inject)
+
+
+def publish_options(id: str | None = None, group: str | None = None, delay: Duration = 0,
+                    priority: int = 0, ttl: Duration | None = None,
+                    headers: Mapping[str, str] | None = None, unique: str | None = None,
+                    unique_until: str = "acked",
+                    deliver_at: datetime.datetime | float | None = None,
+                    fence: int | None = None, fence_name: str | None = None,
+                    tenant: str | None = None) -> dict[str, Any]:
+    """Converts the options of `Queue.publish` to those of librukun."""
+    carried: dict[str, str] = {}
+    for inject in _carriers:
+        inject(carried)
+    if carried:
+        headers = carried | dict(headers or {})
+    if unique_until not in ("acked", "queued", "window"):
+        raise ValueError(f"unique_until: expected acked, queued or window, got {unique_until!r}")
+    if isinstance(deliver_at, datetime.datetime):
+        if deliver_at.tzinfo is None:
+            raise ValueError("deliver_at: the datetime has no time zone; set tzinfo")
+        deliver_at = min(deliver_at.timestamp(), values.MOMENT_MAX)
+    return values.options(
+        headers=None if headers is None else dict(headers), unique=unique,
+        unique_scope=None if unique is None else unique_until,
+        deliver_at_ms=None if deliver_at is None
+        else values.moment(deliver_at, "deliver_at"),
+        fence=values.number(fence, "fence"), fence_name=fence_name,
+        publish_id=id, group=group, tenant=tenant, priority=priority or None,
+        delay_ms=values.milliseconds(delay, "delay") or None,
+        ttl_ms=None if ttl is None else values.milliseconds(ttl, "ttl"))
+
+
+class Message:
+    """A follow-up message for `Job.ack`, with the options of `Queue.publish` except the fence:
+
+        job.ack(publish=[rukun.Message("mail", {"order": 42}, delay=60)])"""
+
+    def __init__(self, topic: str, data: Any, *, id: str | None = None, group: str | None = None,
+                 delay: Duration = 0, priority: int = 0, ttl: Duration | None = None,
+                 headers: Mapping[str, str] | None = None, unique: str | None = None,
+                 unique_until: str = "acked", deliver_at: datetime.datetime | float | None = None,
+                 tenant: str | None = None):
+        self.topic = topic
+        self.data = data
+        self._options = publish_options(id, group, delay, priority, ttl, headers, unique,
+                                        unique_until, deliver_at, tenant=tenant)
+
+    def __repr__(self) -> str:
+        return f"<rukun.Message to {self.topic!r}>"
+
+
+def ack_arguments(codec: Codec, result: Any,
+                  publish: Message | Iterable[Message]) -> tuple[Any, list[Any]]:
+    """Returns the result and the follow-ups in the form that librukun takes."""
+    follow_ups = []
+    for message in publish if isinstance(publish, Iterable) else [publish]:
+        if not isinstance(message, Message):
+            raise TypeError("publish: expected rukun.Message(topic, data) or a list of them, got "
+                            f"{type(message).__name__}")
+        follow_ups.append((message.topic, codec.encode(message.data), message._options))
+    if result is None:
+        return None, follow_ups
+    return (values.to_json(codec.to_json(result)).encode(), _rukun.JSON), follow_ups

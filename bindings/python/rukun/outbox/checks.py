@@ -1,0 +1,90 @@
+"""Applies the limits of queue.publish to a message, without a connection to the cluster."""
+
+from __future__ import annotations
+
+import json
+from typing import Any
+
+from .. import _rukun, errors
+
+_NAME_BYTES = 512
+_HEADERS_MAX = 64
+_HEADER_BYTES = 4096
+_DEPTH_MAX = 64
+_DAY_MS = 86_400_000
+#: The name of each option in the table, its name for the caller, and its maximum.
+_NAMES = {"publish_id": "id", "group": "group", "unique": "unique", "tenant": "tenant",
+          "fence_name": "fence_name"}
+_NUMBERS = {"priority": ("priority", 9), "delay_ms": ("delay in ms", 30 * _DAY_MS),
+            "ttl_ms": ("ttl in ms", 365 * _DAY_MS), "fence": ("fence", 2**53 - 1)}
+
+
+def check_options(topic: str, options: dict[str, Any]) -> None:
+    _check_text(topic, "topic", 1, _NAME_BYTES)
+    for key in options.keys() & _NAMES.keys():
+        _check_text(options[key], _NAMES[key], 1, _NAME_BYTES)
+    for key in options.keys() & _NUMBERS.keys():
+        number, (name, most) = options[key], _NUMBERS[key]
+        if isinstance(number, bool) or not isinstance(number, int):
+            raise TypeError(f"{name}: expected int, got {type(number).__name__}")
+        if not 0 <= number <= most:
+            raise _out_of_bounds(name, f"{number} is out of range (0 to {most})")
+    if 10**8 <= options.get("deliver_at_ms", 0) < 10**11:
+        raise _out_of_bounds("deliver_at", f"{options['deliver_at_ms'] // 1000} is before 1974; "
+                                           "pass a Unix time, or use delay for a duration")
+    headers = options.get("headers", {})
+    if len(headers) > _HEADERS_MAX:
+        raise _out_of_bounds("headers", f"{len(headers)} given, but the limit is {_HEADERS_MAX}")
+    for name, value in headers.items():
+        _check_text(name, "header name", 1, _NAME_BYTES)
+        _check_text(value, f"header {name!r}", 0, _HEADER_BYTES)
+
+
+def check_data(data: bytes, encoding: int, size_max: int) -> None:
+    size = len(data) if encoding == _rukun.RAW else _packed_size(json.loads(data), 0)
+    if size > size_max:
+        raise errors.make(_rukun.ESIZE, f"data: {size} bytes exceeds the limit of {size_max} "
+                                        "(max_value_bytes); send a smaller value", "data")
+
+
+def _out_of_bounds(name: str, problem: str) -> errors.Error:
+    return errors.make(_rukun.ERANGE, f"{name}: {problem}", name.split()[0])
+
+
+def _check_text(text: Any, name: str, least: int, most: int) -> None:
+    if not isinstance(text, str):
+        raise TypeError(f"{name}: expected str, got {type(text).__name__}")
+    if "\0" in text:
+        raise ValueError(f"{name}: must not contain a NUL character")
+    size = len(text.encode())
+    if not least <= size <= most:
+        raise _out_of_bounds(name, f"{size} bytes given, but the allowed range is {least} to "
+                                   f"{most}")
+
+
+def _invalid(problem: str) -> errors.Error:
+    return errors.make(_rukun.EINVAL, f"data: {problem}", "data")
+
+
+def _packed_size(value: Any, depth: int) -> int:
+    """Validates a JSON value. Returns its size in msgpack, which is the size that nodes limit."""
+    if isinstance(value, str):
+        size = len(value.encode())
+        return size + (1 if size < 32 else 2 if size < 2**8 else 3 if size < 2**16 else 5)
+    if value is None or isinstance(value, bool):
+        return 1
+    if isinstance(value, float):
+        return 9
+    if isinstance(value, int):
+        if not -2**63 <= value < 2**64:
+            raise _invalid(f"{value} does not fit in 64 bits; send it as a string")
+        bits = (value if value >= 0 else ~value << 1).bit_length()
+        return 1 if -32 <= value < 128 else 1 + next(n for n in (1, 2, 4, 8) if bits <= 8 * n)
+    if depth == _DEPTH_MAX:
+        raise _invalid(f"nested deeper than the limit of {_DEPTH_MAX} levels")
+    size = 1 if len(value) < 16 else 3 if len(value) < 2**16 else 5
+    if isinstance(value, dict):
+        if any("\0" in key for key in value):
+            raise _invalid("a dictionary key contains a NUL character")
+        value = [*value, *value.values()]
+    return size + sum(_packed_size(item, depth + 1) for item in value)

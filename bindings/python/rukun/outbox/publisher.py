@@ -1,0 +1,152 @@
+"""Sends the rows of each topic in order, with one request per topic in flight."""
+
+from __future__ import annotations
+
+import collections
+import json
+import logging
+import selectors
+import time
+from typing import Any
+
+from .. import _rukun, errors, values
+from ..client import deadline
+from .table import Row
+
+log = logging.getLogger("rukun")
+
+BATCH_ROWS = 256
+#: The client retries a publish to a full topic for this long. A smaller batch may fit sooner.
+_DEADLINE_SECONDS = 3.0
+_BACKOFF_SECONDS_MAX = 5.0
+#: The fault is in the row, and not in its topic or the cluster.
+_ROW_ERRORS = (errors.Invalid, errors.OutOfBounds, errors.TooLarge, errors.StaleFence,
+               errors.NotConvertible, errors.Unsupported, TypeError, ValueError, OverflowError)
+
+
+class Lane:
+    """The progress of one topic. After a failure, batches start again at one row and double.
+    That isolates an invalid row, and fills a topic that has no space for a whole batch."""
+
+    def __init__(self, topic: str):
+        self.topic = topic
+        self.rows: collections.deque[Row] = collections.deque()
+        self.batch: list[Row] = []  # in flight
+        self.batch_rows = BATCH_ROWS
+        self.error: Exception | None = None
+        self.backoff = 0.0
+        self.resume_at = 0.0
+
+    def start(self, handle: Any, completions: Any) -> int:
+        """Moves the first rows to `batch` and sends them. Returns the number of the call."""
+        messages: list[dict[str, Any]] = []
+        while self.rows and len(messages) < self.batch_rows and \
+                (message := _batch_message(self.rows[0])) is not None:
+            messages.append(message)
+            self.batch.append(self.rows.popleft())
+        with deadline(_DEADLINE_SECONDS):
+            if len(messages) > 1:
+                request = values.to_json({"topic": self.topic, "messages": messages})
+                return int(_rukun.call_start(handle, "queue.publish", request, completions))
+            [row] = self.batch = self.batch or [self.rows.popleft()]
+            return int(_rukun.queue_publish_start(handle, self.topic, (row.data, row.encoding),
+                                                  json.loads(row.options), completions))
+
+    def succeed(self) -> None:
+        self.batch_rows = min(self.batch_rows * 2, BATCH_ROWS)
+        self.error, self.backoff = None, 0.0
+
+    def fail(self, error: Exception) -> None:
+        if not isinstance(self.error, type(error)):
+            log.warning("rukun: outbox: cannot publish to %s, retrying: %s", self.topic, error)
+        self.rows.clear()
+        self.batch_rows = 1
+        self.error = error
+        self.backoff = longer(self.backoff)
+        self.resume_at = time.monotonic() + self.backoff
+
+
+def longer(backoff: float) -> float:
+    return min(backoff * 2 or 0.1, _BACKOFF_SECONDS_MAX)
+
+
+def _batch_message(row: Row) -> dict[str, Any] | None:
+    """Returns the row as an item of `messages`, or None if it needs a request of its own."""
+    if row.encoding != _rukun.JSON:
+        return None
+    try:
+        message = {**json.loads(row.options), "data": json.loads(row.data)}
+    except (TypeError, ValueError):
+        return None
+    if "deliver_at_ms" in message:
+        message["deliver_at"] = message.pop("deliver_at_ms")
+    if "unique" in message:
+        message["unique"] = {"key": message["unique"],
+                             "scope": message.pop("unique_scope", "acked")}
+    return None if message.keys() & {"fence", "fence_name"} else message
+
+
+class Publisher:
+    """Collects the outcomes in `published` and `rejected`, until the relay records them."""
+
+    def __init__(self) -> None:
+        self.published: list[Row] = []
+        self.rejected: list[tuple[str, Row, Exception]] = []
+        self._handle: Any = None
+        self._started: dict[int, Lane] = {}
+        self._completions = _rukun.completions_new()
+        self._selector = selectors.DefaultSelector()
+        self._selector.register(_rukun.completions_fd(self._completions), selectors.EVENT_READ)
+
+    @property
+    def is_idle(self) -> bool:
+        return not self._started
+
+    def publish(self, handle: Any, lanes: list[Lane], seconds: float) -> None:
+        """Sends the lanes' rows for at most that long. Slow requests stay in flight, and it does
+        not wait for lanes that have failed before. A full topic thus delays no other."""
+        self._handle = handle
+        until = time.monotonic() + seconds
+        for lane in lanes:
+            self._start(lane)
+        while any(lane.batch and lane.error is None for lane in lanes) and \
+                (left := until - time.monotonic()) > 0:
+            self.collect(left)
+        for lane in lanes:
+            lane.rows.clear()
+
+    def collect(self, seconds: float) -> None:
+        """Waits for at most that long until a request ends."""
+        self._selector.select(seconds)
+        for number, outcome in _rukun.completions_take(self._completions):
+            self._finish(self._started.pop(number), outcome)
+
+    def close(self) -> None:
+        for number in self._started:
+            _rukun.pending_cancel(number)
+        self._selector.close()
+
+    def _start(self, lane: Lane) -> None:
+        try:
+            self._started[lane.start(self._handle, self._completions)] = lane
+        except (errors.Error, *_ROW_ERRORS) as error:
+            self._finish(lane, error)
+
+    def _finish(self, lane: Lane, outcome: Any) -> None:
+        if isinstance(outcome, errors.Closed):
+            raise outcome
+        batch, lane.batch = lane.batch, []
+        if not isinstance(outcome, Exception):
+            self.published += batch
+            lane.succeed()
+        elif len(batch) > 1:
+            lane.batch_rows = 1
+            lane.rows.clear()
+        elif isinstance(outcome, _ROW_ERRORS):
+            self.rejected.append((lane.topic, batch[0], outcome))
+            lane.rows.clear()  # the next query skips the rest of its group
+            lane.error = None
+        else:
+            lane.fail(outcome)
+        if lane.rows:
+            self._start(lane)

@@ -1,0 +1,238 @@
+"""A worker for several topics, with handlers that are registered by decorator.
+
+    app = rukun.worker.Worker()
+
+    @app.handler("mail", retries=5)
+    def send(job):
+        smtp.send(job.data)
+
+Run it with `python -m rukun.worker MODULE:app`."""
+
+from __future__ import annotations
+
+import asyncio
+import dataclasses
+import datetime
+import functools
+import inspect
+import logging
+import math
+import os
+import socket
+import threading
+from collections.abc import Callable, Iterable
+from typing import Any, TypeVar
+
+from .. import aio, errors, runner, schedule, termination, values
+from ..aio.calls import awaited
+from ..client import Client, deadline
+from ..messages import Message
+from ..queue import Job
+from ..queues import Order
+from ..values import Duration
+from .loop import Loop
+
+__all__ = ["Worker"]
+
+F = TypeVar("F", bound=Callable[..., Any])
+
+log = logging.getLogger("rukun")
+
+#: At startup, these mean that the worker is misconfigured. It retries all other errors.
+_FATAL = (errors.Invalid, errors.OutOfBounds, errors.TooLarge, errors.Unauthorized,
+          errors.Forbidden, errors.NotFound, errors.Unsupported, errors.LimitReached, errors.Closed)
+_BACKOFF_MAX_MS = 300_000
+_REQUEUE_SECONDS = 2.0
+
+
+@dataclasses.dataclass
+class _Handler:
+    function: Callable[[Any], Any]
+    is_async: bool
+    settings: dict[str, Any]  # of queue.configure
+    schedule: dict[str, Any] | None  # the fields of schedule.set
+
+
+class Worker:
+    """The handlers of an application.
+
+    client: a client with your own options, preferably with connect=False so that the worker can
+        start during an outage. Default: one that reads the environment.
+    concurrency: how many jobs run at once, over all topics.
+    order: see `rukun.Client.queues`. "strict" follows the order of registration.
+    visibility: how long it takes until the jobs of a dead worker are redelivered. It does not
+        limit the run time of a handler.
+    shutdown_timeout: how long running jobs can continue after a stop. None: no limit.
+
+    `client` and `aio` are the worker's blocking and asyncio clients, for use in handlers."""
+
+    def __init__(self, client: Client | None = None, *, concurrency: int = 8,
+                 order: Order = "round_robin", visibility: Duration = 30,
+                 shutdown_timeout: Duration | None = 25):
+        if client is not None and not isinstance(client, Client):
+            raise TypeError(f"client: expected a blocking rukun.Client, got {client!r}")
+        self.client = client or Client(connect=False)
+        self.aio = aio.Client(self.client)
+        self.concurrency = concurrency
+        self.order = order
+        self.visibility = visibility
+        self.shutdown_timeout = shutdown_timeout
+        self._handlers: dict[str, _Handler] = {}
+        self._has_unfinished_jobs = False
+
+    def handler(self, topic: str, *, retries: int | None = None, backoff: Duration | None = None,
+                backoff_max: Duration | None = None, dead_topic: str | None = None,
+                cron: str | None = None, every: Duration | None = None,
+                timezone: str | datetime.tzinfo | None = None,
+                missed: schedule.Missed | None = None,
+                overlap: schedule.Overlap | None = None) -> Callable[[F], F]:
+        """Registers a function or an async function, which receives each job of the topic.
+
+        A return acks the job, and an exception nacks it. A returned `rukun.Message`, or a list of
+        them, is published atomically with the ack.
+
+        These become settings of the topic when the worker starts:
+        retries: deliveries after the first one, before the job is dead-lettered.
+        backoff, backoff_max: the delay before the first retry, and the limit as it doubles.
+        dead_topic: where dead letters go.
+
+        cron or every declares a schedule with the topic's name. See `rukun.Schedule.set`."""
+        if not isinstance(topic, str):
+            raise TypeError('topic: expected str; write @app.handler("topic")')
+        settings = _retry_settings(retries, backoff, backoff_max)
+        settings |= values.options(dead_topic=dead_topic)
+        timing = values.options(cron=cron, every=every, timezone=timezone, missed=missed,
+                                overlap=overlap)
+        fields = schedule.set_fields(self.client._codec, topic, **timing) if timing else None
+
+        def register(function: F) -> F:
+            runner.check_handler(function, 1)
+            if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
+                raise TypeError(f"the handler of {topic!r} is a generator; return a list instead")
+            if topic in self._handlers:
+                raise ValueError(f"topic {topic!r} already has a handler")
+            is_async = any(map(inspect.iscoroutinefunction,
+                               (inspect.unwrap(function), function, type(function).__call__)))
+            self._handlers[topic] = _Handler(function, is_async, settings, fields)
+            return function
+        return register
+
+    def run(self, *, topics: Iterable[str] | None = None, retries: int | None = None,
+            backoff: Duration | None = None, stop: threading.Event | None = None) -> bool:
+        """Handles jobs until `stop` is set, SIGTERM or Ctrl-C. Returns False if some were still
+        running at the shutdown timeout. They are requeued, and the process should then exit.
+
+        topics: serves only these. Default: all that have a handler.
+        retries, backoff: for the handlers that do not set their own."""
+        names = list(self._handlers) if topics is None else values.texts(topics, "topics")
+        if not self._handlers:
+            raise ValueError('the worker has no handlers; add one with @app.handler("topic")')
+        for name in set(names) - self._handlers.keys():
+            raise ValueError(f"topic {name!r} has no handler; choose from {list(self._handlers)}")
+        consumer, event = f"{socket.gethostname()}:{os.getpid()}", stop or threading.Event()
+        source = self.client.queues(*names, order=self.order, consumer=consumer)
+        grace = math.inf if self.shutdown_timeout is None else \
+            values.seconds(self.shutdown_timeout, "shutdown_timeout")
+        defaults = _retry_settings(retries, backoff, None)
+        threads = runner.Runner(source, self._handle, self.concurrency,
+                                values.seconds(self.visibility, "visibility"), event, grace=grace,
+                                fatal=_FATAL)
+        terminated: list[bool] = []
+        self._loop, self._has_unfinished_jobs = Loop(), False
+        try:
+            with termination.on_sigterm(functools.partial(terminated.append, True)):
+                if self._prepare(names, defaults, lambda pause: event.wait(pause) or terminated):
+                    log.info("rukun: worker %s serves %s with concurrency %d", consumer,
+                             ", ".join(names), self.concurrency)
+                    threads.run()
+        finally:
+            unfinished = [job for job in threads.unfinished() if not job.is_settled]
+            self._has_unfinished_jobs = bool(unfinished)
+            _requeue(unfinished)
+            self._loop.close()
+        return not unfinished
+
+    def _prepare(self, topics: list[str], defaults: dict[str, Any],
+                 is_stopped_after: Callable[[float], object]) -> bool:
+        """Applies the settings and schedules. Returns False if the worker was stopped first."""
+        pause = 0.0
+        while not is_stopped_after(pause):
+            try:
+                self.client._handle()
+                for topic in topics:
+                    self._declare(topic, defaults)
+                return True
+            except _FATAL:
+                raise
+            except errors.Error as error:
+                log.warning("rukun: the worker cannot start yet: %s", error)
+                pause = 1.0
+        return False
+
+    def _declare(self, topic: str, defaults: dict[str, Any]) -> None:
+        handler = self._handlers[topic]
+        settings = defaults | handler.settings
+        try:
+            if settings:
+                self.client.queue(topic).configure(**settings)
+            if handler.schedule is not None:
+                self.client.call("schedule.set", name=topic, **handler.schedule)
+        except _FATAL as error:
+            error.args = (f"cannot set up the handler of {topic!r}: {error}",)
+            raise
+
+    def _handle(self, job: Job) -> None:
+        handler = self._handlers[job.topic]
+        if handler.is_async:
+            result = self._loop.run(self._call_async(handler, job))
+        else:
+            result = handler.function(job)
+        if inspect.iscoroutine(result):
+            result.close()
+            raise TypeError("the handler returned a coroutine; define it with 'async def'")
+        items = result if isinstance(result, (list, tuple)) else [result]
+        if any(isinstance(item, Message) for item in items):
+            if job.is_settled:
+                log.warning("rukun: %s: %r is already settled, so the messages that its handler "
+                            "returned are not published", job.topic, job)
+            else:
+                job.ack(publish=items)
+
+    async def _call_async(self, handler: _Handler, job: Job) -> Any:
+        try:
+            return await awaited(handler.function(aio.Job(job, self.aio._calls)))
+        except asyncio.CancelledError:
+            if not self._has_unfinished_jobs:
+                raise
+            return None  # the shutdown has requeued the job
+
+    def __repr__(self) -> str:
+        return f"<rukun.worker.Worker {list(self._handlers)}>"
+
+
+def _retry_settings(retries: int | None, backoff: Duration | None,
+                    backoff_max: Duration | None) -> dict[str, Any]:
+    settings = {}
+    if (count := values.number(retries, "retries", 0)) is not None:
+        settings["deliveries_max"] = count + 1
+    if backoff is not None:
+        settings["retry_ms"] = values.milliseconds(backoff, "backoff")
+        settings["retry_max_ms"] = max(settings["retry_ms"], _BACKOFF_MAX_MS)
+    if backoff_max is not None:
+        settings["retry_max_ms"] = values.milliseconds(backoff_max, "backoff_max")
+    return settings
+
+
+def _requeue(jobs: list[Job]) -> None:
+    """During an outage, the jobs are redelivered after their visibility timeout instead."""
+    is_reachable = True
+    for job in jobs:
+        log.warning("rukun: %s: %r did not finish before the shutdown", job.topic, job)
+        job.is_settled = True  # a handler that ends later must not ack or nack
+        job.stop_keepalive()
+        try:
+            if is_reachable:
+                with deadline(_REQUEUE_SECONDS):
+                    job.release()
+        except errors.Error as error:
+            is_reachable = isinstance(error, (errors.StaleDelivery, errors.Gone))

@@ -1,0 +1,47 @@
+"""The event loop in which a worker runs its async handlers."""
+
+from __future__ import annotations
+
+import asyncio
+import concurrent.futures
+import threading
+from collections.abc import Awaitable
+from typing import Any
+
+#: How long cancelled handlers get for their cleanup.
+_CLOSE_SECONDS = 2.0
+
+
+class Loop:
+    """Runs in a thread of its own, so that blocking handlers do not stall it."""
+
+    def __init__(self) -> None:
+        self._started: concurrent.futures.Future[asyncio.AbstractEventLoop] = \
+            concurrent.futures.Future()
+        self._thread = threading.Thread(target=lambda: asyncio.run(self._main()), daemon=True,
+                                        name="rukun-loop")
+        self._thread.start()
+        self._loop = self._started.result()
+
+    async def _main(self) -> None:
+        self._closing = asyncio.Event()
+        self._started.set_result(asyncio.get_running_loop())
+        await self._closing.wait()
+
+    def run(self, awaitable: Awaitable[Any]) -> Any:
+        """Blocks the calling thread until the awaitable is done, and returns its result."""
+        async def guarded() -> tuple[Any, BaseException | None]:
+            try:
+                return await awaitable, None
+            except BaseException as error:  # SystemExit would end the loop
+                return None, error
+
+        result, error = asyncio.run_coroutine_threadsafe(guarded(), self._loop).result()
+        if error is not None:
+            raise error
+        return result
+
+    def close(self) -> None:
+        """Cancels the remaining tasks."""
+        self._loop.call_soon_threadsafe(self._closing.set)
+        self._thread.join(_CLOSE_SECONDS)
