@@ -1,6 +1,6 @@
 # The generative test of the state machine: docs/internals/testing.md.
 add_executable(generative main.c history.c mix.c requests.c snapshots.c deadlocks.c caches.c allocations.c
-    broker.c queues.c)
+    broker.c queues.c quotas.c)
 target_link_libraries(generative PRIVATE rk_flags rk_state)
 target_include_directories(generative PRIVATE ${PROJECT_SOURCE_DIR}/server)
 foreach(function rk_malloc rk_calloc rk_realloc rk_realloc_array rk_memdup)

@@ -99,6 +99,13 @@ void check_deliveries(struct delivery_watch *watch, const struct rk_reply *reply
 /* Fails if the derived state of tenants or outboxes is wrong, or would stay forever. */
 void check_queues(const struct rk_machine *machine);
 
+/* --- quotas.c */
+
+/* Makes the machine count its usage under the prefixes that requests name. */
+void usage_count(struct rk_machine *machine);
+/* Fails if two machines with the same state report different usage. */
+void check_usage(struct rk_machine *machine, struct rk_machine *restored);
+
 /* --- allocations.c */
 
 /* Until the next call, fails when the memory in use rises by more than `limit` bytes above

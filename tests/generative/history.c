@@ -205,6 +205,7 @@ static void check_state(struct history *history)
         fail("the restored machine has another state");
     check_queues(history->primary);
     check_queues(history->replica);
+    check_usage(history->primary, history->replica);
     if (chance(random, 10))
         replace_replica(history, state_copy(history->replica));
     else if (chance(random, 90))
@@ -347,6 +348,7 @@ static uint64_t read_from(struct history *history, struct rk_machine *machine,
     struct rk_buf packed;
     rk_arena_init(&arena);
     rk_buf_init(&packed);
+    usage_count(machine);
     enum rk_status status =
         rk_machine_query(machine, request, history->now, &arena, &reply);
     forget_deadlines(&reply);
