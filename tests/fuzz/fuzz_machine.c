@@ -167,7 +167,21 @@ static bool step_raw(struct world *world, struct rk_reader *in)
 static bool is_for_log(const struct rk_op_info *info)
 {
     if (info->op >= RK_OP_CLUSTER_INFO && info->op <= RK_OP_CLUSTER_TRANSFER) return false;
+    if (info->embedded != RK_EMBEDDED_MACHINE) return false;
     return info->is_write && info->group != RK_GROUP_NONE && info->op != RK_OP_MEMBERS;
+}
+
+/* Nodes log a request only after the group has the machine version for it. */
+static void raise_for(struct world *world, const struct rk_request *request)
+{
+    const struct rk_request raise = {.op = RK_OP_MACHINE_VERSION,
+                                     .number = rk_request_version(request)};
+    if (raise.number <= rk_machine_version(world->machine)) return;
+    struct rk_buf bytes;
+    rk_buf_init(&bytes);
+    rk_request_encode(&bytes, &raise);
+    RK_ASSERT(apply_request(world, (struct rk_command){0}, rk_buf_slice(&bytes)));
+    rk_buf_fini(&bytes);
 }
 
 /* A client's request: one that the table lets through never stops a node. */
@@ -191,8 +205,10 @@ static bool step_call(struct world *world, struct rk_reader *in)
             .home = who >> 6,
         };
         rk_request_encode(&bytes, &request);
-        if (is_for_log(info))
+        if (is_for_log(info)) {
+            raise_for(world, &request);
             RK_ASSERT(apply_request(world, command, rk_buf_slice(&bytes)));
+        }
     }
     rk_buf_fini(&body);
     rk_buf_fini(&bytes);
