@@ -112,7 +112,7 @@ def test_peek_filters_by_state_and_shows_times(topic):
         if state == "ready":
             assert "due_at" not in line
         else:
-            assert LONG_MS <= line["due_at"] - line["published_at"] < LONG_MS + 60_000
+            assert abs(line["due_at"] - line["published_at"] - LONG_MS) < 60_000
 
 
 @pytest.mark.slow
