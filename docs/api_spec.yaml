@@ -489,6 +489,7 @@ paths:
                     fence: 228114529517569
                     lease_left_ms: 58200
                     count: 1
+                    granted_at: 1767225600000
                 waiters:
                   -
                     owner: "worker-2"
@@ -698,11 +699,121 @@ paths:
                 "$ref": "#/components/schemas/lock.top.reply"
         default:
           "$ref": "#/components/responses/Problem"
+  /queue/history:
+    post:
+      operationId: "queue.history"
+      summary: "Show the last hour of queue statistics"
+      description: "Returns the data behind the web UI's charts. Every 5 s, each node samples the totals and the first 40 topics of `queue.top` into its own memory. There are no samples for other topics, or from before the node started.\n\nPermission: `queue.history`. Built-in roles: `admin`, `app`, `observer`."
+      tags:
+        - "queue"
+      parameters:
+        -
+          "$ref": "#/components/parameters/Idempotency-Key"
+        -
+          "$ref": "#/components/parameters/Rukun-Deadline-Ms"
+        -
+          "$ref": "#/components/parameters/Rukun-Position"
+        -
+          "$ref": "#/components/parameters/Rukun-Forward"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              "$ref": "#/components/schemas/queue.history"
+            example: {}
+          application/vnd.msgpack:
+            schema:
+              "$ref": "#/components/schemas/queue.history"
+      responses:
+        "200":
+          description: "Success."
+          headers:
+            Rukun-Position:
+              description: "Read position of this response."
+              schema:
+                type: "string"
+          content:
+            application/json:
+              schema:
+                "$ref": "#/components/schemas/queue.history.reply"
+              example:
+                now: 1767225602000
+                step_ms: 5000
+                samples:
+                  -
+                    at: 1767225600000
+                    ready: 1
+                    in_flight: 0
+                    delayed: 0
+                    dead: 0
+                    outbox: 0
+                    published: 1
+                    acked: 0
+                    failed: 0
+            application/vnd.msgpack:
+              schema:
+                "$ref": "#/components/schemas/queue.history.reply"
+        default:
+          "$ref": "#/components/responses/Problem"
+  /cache/history:
+    post:
+      operationId: "cache.history"
+      summary: "Show the last hour of cache statistics"
+      description: "Like `queue.history`, with fields of `cache.stats`, for the totals and the first 10 caches of `cache.top`.\n\nPermission: `cache.history`. Built-in roles: `admin`, `app`, `observer`."
+      tags:
+        - "cache"
+      parameters:
+        -
+          "$ref": "#/components/parameters/Idempotency-Key"
+        -
+          "$ref": "#/components/parameters/Rukun-Deadline-Ms"
+        -
+          "$ref": "#/components/parameters/Rukun-Position"
+        -
+          "$ref": "#/components/parameters/Rukun-Forward"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              "$ref": "#/components/schemas/cache.history"
+            example: {}
+          application/vnd.msgpack:
+            schema:
+              "$ref": "#/components/schemas/cache.history"
+      responses:
+        "200":
+          description: "Success."
+          headers:
+            Rukun-Position:
+              description: "Read position of this response."
+              schema:
+                type: "string"
+          content:
+            application/json:
+              schema:
+                "$ref": "#/components/schemas/cache.history.reply"
+              example:
+                now: 1767225602000
+                step_ms: 5000
+                samples:
+                  -
+                    at: 1767225600000
+                    entries: 1
+                    bytes: 352
+                    hits: 4
+                    misses: 1
+            application/vnd.msgpack:
+              schema:
+                "$ref": "#/components/schemas/cache.history.reply"
+        default:
+          "$ref": "#/components/responses/Problem"
   /queue/publish:
     post:
       operationId: "queue.publish"
       summary: "Publish messages"
-      description: "Adds one message or a batch to a topic, and creates the topic if necessary. Fails with `busy` if the topic has reached its `messages_max` or `bytes_max`.\n\nPermission: `queue.publish`. Built-in roles: `admin`, `app`."
+      description: "Adds one message or a batch to a topic, and creates the topic if necessary. Fails with `busy` if the topic has reached its `messages_max` or `bytes_max`. If the topic has subscriptions, the messages go to the subscribers instead.\n\nPermission: `queue.publish`. Built-in roles: `admin`, `app`."
       tags:
         - "queue"
       parameters:
@@ -854,7 +965,7 @@ paths:
     post:
       operationId: "queue.nack"
       summary: "Report failed deliveries"
-      description: "Marks deliveries as failed. Each message is redelivered after a delay. A message that has reached the topic's `deliveries_max` moves to the dead-letter queue `<topic>/dead`.\n\nPermission: `queue.nack`. Built-in roles: `admin`, `app`."
+      description: "Marks deliveries as failed. Each message is redelivered after a delay. A message that has reached the topic's `deliveries_max` moves to its dead-letter queue: `<topic>/dead`, or the topic's `dead_topic`.\n\nPermission: `queue.nack`. Built-in roles: `admin`, `app`."
       tags:
         - "queue"
       parameters:
@@ -1718,6 +1829,502 @@ paths:
                 "$ref": "#/components/schemas/queue.progress.reply"
         default:
           "$ref": "#/components/responses/Problem"
+  /queue/subscribe:
+    post:
+      operationId: "queue.subscribe"
+      summary: "Copy a topic's messages to another topic"
+      description: "From now on, each message that is published to `topic` and matches `filter` is copied to `to`. While a topic has subscriptions, it stores no new messages itself. Subscribing again replaces the filter. A cycle of subscriptions and `dead_topic` settings is rejected.\n\nPermission: `queue.subscribe`. Built-in roles: `admin`, `app`. Recorded in the audit log."
+      tags:
+        - "queue"
+      parameters:
+        -
+          "$ref": "#/components/parameters/Idempotency-Key"
+        -
+          "$ref": "#/components/parameters/Rukun-Deadline-Ms"
+        -
+          "$ref": "#/components/parameters/Rukun-Position"
+        -
+          "$ref": "#/components/parameters/Rukun-Forward"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              "$ref": "#/components/schemas/queue.subscribe"
+            example:
+              topic: "orders"
+              to: "billing"
+              filter:
+                region: "eu"
+          application/vnd.msgpack:
+            schema:
+              "$ref": "#/components/schemas/queue.subscribe"
+      responses:
+        "200":
+          description: "Success."
+          headers:
+            Rukun-Position:
+              description: "Read position of this response."
+              schema:
+                type: "string"
+          content:
+            application/json:
+              schema:
+                "$ref": "#/components/schemas/queue.subscribe.reply"
+              example:
+                ok: true
+            application/vnd.msgpack:
+              schema:
+                "$ref": "#/components/schemas/queue.subscribe.reply"
+        default:
+          "$ref": "#/components/responses/Problem"
+  /queue/unsubscribe:
+    post:
+      operationId: "queue.unsubscribe"
+      summary: "Remove a subscription"
+      description: "Stops copying new messages. Copies of earlier messages are still delivered. After its last subscription is removed, the topic stores its messages again.\n\nPermission: `queue.unsubscribe`. Built-in roles: `admin`, `app`. Recorded in the audit log."
+      tags:
+        - "queue"
+      parameters:
+        -
+          "$ref": "#/components/parameters/Idempotency-Key"
+        -
+          "$ref": "#/components/parameters/Rukun-Deadline-Ms"
+        -
+          "$ref": "#/components/parameters/Rukun-Position"
+        -
+          "$ref": "#/components/parameters/Rukun-Forward"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              "$ref": "#/components/schemas/queue.unsubscribe"
+            example:
+              topic: "orders"
+              to: "billing"
+          application/vnd.msgpack:
+            schema:
+              "$ref": "#/components/schemas/queue.unsubscribe"
+      responses:
+        "200":
+          description: "Success."
+          headers:
+            Rukun-Position:
+              description: "Read position of this response."
+              schema:
+                type: "string"
+          content:
+            application/json:
+              schema:
+                "$ref": "#/components/schemas/queue.unsubscribe.reply"
+              example:
+                ok: true
+                deleted: true
+            application/vnd.msgpack:
+              schema:
+                "$ref": "#/components/schemas/queue.unsubscribe.reply"
+        default:
+          "$ref": "#/components/responses/Problem"
+  /queue/subscriptions:
+    post:
+      operationId: "queue.subscriptions"
+      summary: "List subscriptions"
+      description: "Lists subscriptions, ordered by source topic and destination.\n\nPermission: `queue.subscriptions`. Built-in roles: `admin`, `app`, `observer`."
+      tags:
+        - "queue"
+      parameters:
+        -
+          "$ref": "#/components/parameters/Idempotency-Key"
+        -
+          "$ref": "#/components/parameters/Rukun-Deadline-Ms"
+        -
+          "$ref": "#/components/parameters/Rukun-Position"
+        -
+          "$ref": "#/components/parameters/Rukun-Forward"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              "$ref": "#/components/schemas/queue.subscriptions"
+            example:
+              topic: "orders"
+          application/vnd.msgpack:
+            schema:
+              "$ref": "#/components/schemas/queue.subscriptions"
+      responses:
+        "200":
+          description: "Success."
+          headers:
+            Rukun-Position:
+              description: "Read position of this response."
+              schema:
+                type: "string"
+          content:
+            application/json:
+              schema:
+                "$ref": "#/components/schemas/queue.subscriptions.reply"
+              example:
+                subscriptions:
+                  -
+                    topic: "orders"
+                    to: "billing"
+                    filter:
+                      region: "eu"
+                    created_at: 1767225600000
+            application/vnd.msgpack:
+              schema:
+                "$ref": "#/components/schemas/queue.subscriptions.reply"
+        default:
+          "$ref": "#/components/responses/Problem"
+  /queue/tenants:
+    post:
+      operationId: "queue.tenants"
+      summary: "List the tenants of a topic"
+      description: "Lists the tenants that have messages in a topic, the largest first. Fails with `not_found` if the topic does not exist.\n\nPermission: `queue.tenants`. Built-in roles: `admin`, `app`, `observer`."
+      tags:
+        - "queue"
+      parameters:
+        -
+          "$ref": "#/components/parameters/Idempotency-Key"
+        -
+          "$ref": "#/components/parameters/Rukun-Deadline-Ms"
+        -
+          "$ref": "#/components/parameters/Rukun-Position"
+        -
+          "$ref": "#/components/parameters/Rukun-Forward"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              "$ref": "#/components/schemas/queue.tenants"
+            example:
+              topic: "mail"
+          application/vnd.msgpack:
+            schema:
+              "$ref": "#/components/schemas/queue.tenants"
+      responses:
+        "200":
+          description: "Success."
+          headers:
+            Rukun-Position:
+              description: "Read position of this response."
+              schema:
+                type: "string"
+          content:
+            application/json:
+              schema:
+                "$ref": "#/components/schemas/queue.tenants.reply"
+              example:
+                tenants:
+                  -
+                    tenant: ""
+                    ready: 1
+                    delayed: 0
+                    in_flight: 0
+                    bytes: 352
+                count: 1
+            application/vnd.msgpack:
+              schema:
+                "$ref": "#/components/schemas/queue.tenants.reply"
+        default:
+          "$ref": "#/components/responses/Problem"
+  /queue/consumers:
+    post:
+      operationId: "queue.consumers"
+      summary: "List the consumers of a topic"
+      description: "Lists up to 1000 consumers that are long polling on the topic or sent a `queue.consume` in the last minute, through any node. The topic need not exist. The list is kept in memory and lags by about a second, also after a leader change.\n\nPermission: `queue.consumers`. Built-in roles: `admin`, `app`, `observer`."
+      tags:
+        - "queue"
+      parameters:
+        -
+          "$ref": "#/components/parameters/Idempotency-Key"
+        -
+          "$ref": "#/components/parameters/Rukun-Deadline-Ms"
+        -
+          "$ref": "#/components/parameters/Rukun-Position"
+        -
+          "$ref": "#/components/parameters/Rukun-Forward"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              "$ref": "#/components/schemas/queue.consumers"
+            example:
+              topic: "mail"
+          application/vnd.msgpack:
+            schema:
+              "$ref": "#/components/schemas/queue.consumers"
+      responses:
+        "200":
+          description: "Success."
+          headers:
+            Rukun-Position:
+              description: "Read position of this response."
+              schema:
+                type: "string"
+          content:
+            application/json:
+              schema:
+                "$ref": "#/components/schemas/queue.consumers.reply"
+              example:
+                consumers:
+                  -
+                    consumer: "mailer.4127"
+                    address: "10.0.3.7"
+                    waiting: 1
+                    last_seen_at: 1767225600000
+            application/vnd.msgpack:
+              schema:
+                "$ref": "#/components/schemas/queue.consumers.reply"
+        default:
+          "$ref": "#/components/responses/Problem"
+  /queue/outbox:
+    post:
+      operationId: "queue.outbox"
+      summary: "Show messages on their way to other topics"
+      description: "Lists the destinations for which a topic has copies, follow-up messages or dead letters waiting. A count that does not fall means that the destination is full or unavailable.\n\nPermission: `queue.outbox`. Built-in roles: `admin`, `app`, `observer`."
+      tags:
+        - "queue"
+      parameters:
+        -
+          "$ref": "#/components/parameters/Idempotency-Key"
+        -
+          "$ref": "#/components/parameters/Rukun-Deadline-Ms"
+        -
+          "$ref": "#/components/parameters/Rukun-Position"
+        -
+          "$ref": "#/components/parameters/Rukun-Forward"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              "$ref": "#/components/schemas/queue.outbox"
+            example:
+              topic: "orders"
+          application/vnd.msgpack:
+            schema:
+              "$ref": "#/components/schemas/queue.outbox"
+      responses:
+        "200":
+          description: "Success."
+          headers:
+            Rukun-Position:
+              description: "Read position of this response."
+              schema:
+                type: "string"
+          content:
+            application/json:
+              schema:
+                "$ref": "#/components/schemas/queue.outbox.reply"
+              example:
+                outboxes: []
+            application/vnd.msgpack:
+              schema:
+                "$ref": "#/components/schemas/queue.outbox.reply"
+        default:
+          "$ref": "#/components/responses/Problem"
+  /limit/take:
+    post:
+      operationId: "limit.take"
+      summary: "Take tokens from a rate limiter"
+      description: "Takes `cost` tokens from the named limiter if it has that many. A limiter holds up to `burst` tokens and regains `rate` tokens every `per_ms`. A denial is a normal response and takes nothing. Limiters are kept in the leader's memory, so each leader change allows up to one extra burst.\n\nPermission: `limit.take`. Built-in roles: `admin`, `app`."
+      tags:
+        - "limit"
+      parameters:
+        -
+          "$ref": "#/components/parameters/Idempotency-Key"
+        -
+          "$ref": "#/components/parameters/Rukun-Deadline-Ms"
+        -
+          "$ref": "#/components/parameters/Rukun-Position"
+        -
+          "$ref": "#/components/parameters/Rukun-Forward"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              "$ref": "#/components/schemas/limit.take"
+            example:
+              name: "api/user-42"
+              rate: 100
+              per_ms: 60000
+          application/vnd.msgpack:
+            schema:
+              "$ref": "#/components/schemas/limit.take"
+      responses:
+        "200":
+          description: "Success."
+          headers:
+            Rukun-Position:
+              description: "Read position of this response."
+              schema:
+                type: "string"
+          content:
+            application/json:
+              schema:
+                "$ref": "#/components/schemas/limit.take.reply"
+              example:
+                allowed: true
+                remaining: 99
+                retry_after_ms: 0
+            application/vnd.msgpack:
+              schema:
+                "$ref": "#/components/schemas/limit.take.reply"
+        default:
+          "$ref": "#/components/responses/Problem"
+  /quota/set:
+    post:
+      operationId: "quota.set"
+      summary: "Create or change a quota"
+      description: "Limits what all topics, caches and locks under a name prefix hold together. A write that would exceed the quota fails with `full`. Data that exists already is kept. The request replaces both limits. A quota without limits only measures usage.\n\nPermission: `quota.set`. Built-in roles: `admin`. Recorded in the audit log."
+      tags:
+        - "quota"
+      parameters:
+        -
+          "$ref": "#/components/parameters/Idempotency-Key"
+        -
+          "$ref": "#/components/parameters/Rukun-Deadline-Ms"
+        -
+          "$ref": "#/components/parameters/Rukun-Position"
+        -
+          "$ref": "#/components/parameters/Rukun-Forward"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              "$ref": "#/components/schemas/quota.set"
+            example:
+              prefix: "billing/"
+              bytes_max: 104857600
+              objects_max: 100000
+          application/vnd.msgpack:
+            schema:
+              "$ref": "#/components/schemas/quota.set"
+      responses:
+        "200":
+          description: "Success."
+          headers:
+            Rukun-Position:
+              description: "Read position of this response."
+              schema:
+                type: "string"
+          content:
+            application/json:
+              schema:
+                "$ref": "#/components/schemas/quota.set.reply"
+              example:
+                ok: true
+            application/vnd.msgpack:
+              schema:
+                "$ref": "#/components/schemas/quota.set.reply"
+        default:
+          "$ref": "#/components/responses/Problem"
+  /quota/list:
+    post:
+      operationId: "quota.list"
+      summary: "List quotas"
+      description: "Lists quotas with their usage, in order of prefix.\n\nPermission: `quota.list`. Built-in roles: `admin`, `app`, `observer`."
+      tags:
+        - "quota"
+      parameters:
+        -
+          "$ref": "#/components/parameters/Idempotency-Key"
+        -
+          "$ref": "#/components/parameters/Rukun-Deadline-Ms"
+        -
+          "$ref": "#/components/parameters/Rukun-Position"
+        -
+          "$ref": "#/components/parameters/Rukun-Forward"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              "$ref": "#/components/schemas/quota.list"
+            example:
+              prefix: "billing/"
+          application/vnd.msgpack:
+            schema:
+              "$ref": "#/components/schemas/quota.list"
+      responses:
+        "200":
+          description: "Success."
+          headers:
+            Rukun-Position:
+              description: "Read position of this response."
+              schema:
+                type: "string"
+          content:
+            application/json:
+              schema:
+                "$ref": "#/components/schemas/quota.list.reply"
+              example:
+                quotas:
+                  -
+                    prefix: "billing/"
+                    bytes_max: 104857600
+                    objects_max: 100000
+                    bytes: 0
+                    objects: 0
+            application/vnd.msgpack:
+              schema:
+                "$ref": "#/components/schemas/quota.list.reply"
+        default:
+          "$ref": "#/components/responses/Problem"
+  /quota/delete:
+    post:
+      operationId: "quota.delete"
+      summary: "Delete a quota"
+      description: "Removes a quota. The data under its prefix is kept.\n\nPermission: `quota.delete`. Built-in roles: `admin`. Recorded in the audit log."
+      tags:
+        - "quota"
+      parameters:
+        -
+          "$ref": "#/components/parameters/Idempotency-Key"
+        -
+          "$ref": "#/components/parameters/Rukun-Deadline-Ms"
+        -
+          "$ref": "#/components/parameters/Rukun-Position"
+        -
+          "$ref": "#/components/parameters/Rukun-Forward"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              "$ref": "#/components/schemas/quota.delete"
+            example:
+              prefix: "billing/"
+          application/vnd.msgpack:
+            schema:
+              "$ref": "#/components/schemas/quota.delete"
+      responses:
+        "200":
+          description: "Success."
+          headers:
+            Rukun-Position:
+              description: "Read position of this response."
+              schema:
+                type: "string"
+          content:
+            application/json:
+              schema:
+                "$ref": "#/components/schemas/quota.delete.reply"
+              example:
+                ok: true
+                deleted: true
+            application/vnd.msgpack:
+              schema:
+                "$ref": "#/components/schemas/quota.delete.reply"
+        default:
+          "$ref": "#/components/responses/Problem"
   /cache/get:
     post:
       operationId: "cache.get"
@@ -2216,6 +2823,302 @@ paths:
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/cache.top.reply"
+        default:
+          "$ref": "#/components/responses/Problem"
+  /schedule/set:
+    post:
+      operationId: "schedule.set"
+      summary: "Create or replace a schedule"
+      description: "Publishes one message to a topic at each firing time. The message has the headers `rukun-schedule` and `rukun-scheduled-at` (Unix milliseconds). Setting a schedule again with the same timing keeps its next firing time, and never resumes it. The caller also needs `queue.publish` for the topic.\n\nPermission: `schedule.set`. Built-in roles: `admin`, `app`. Recorded in the audit log."
+      tags:
+        - "schedule"
+      parameters:
+        -
+          "$ref": "#/components/parameters/Idempotency-Key"
+        -
+          "$ref": "#/components/parameters/Rukun-Deadline-Ms"
+        -
+          "$ref": "#/components/parameters/Rukun-Position"
+        -
+          "$ref": "#/components/parameters/Rukun-Forward"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              "$ref": "#/components/schemas/schedule.set"
+            example:
+              name: "nightly-report"
+              cron: "30 2 * * *"
+              timezone: "Europe/Berlin"
+              topic: "reports"
+              data:
+                kind: "sales"
+          application/vnd.msgpack:
+            schema:
+              "$ref": "#/components/schemas/schedule.set"
+      responses:
+        "200":
+          description: "Success."
+          headers:
+            Rukun-Position:
+              description: "Read position of this response."
+              schema:
+                type: "string"
+          content:
+            application/json:
+              schema:
+                "$ref": "#/components/schemas/schedule.set.reply"
+              example:
+                ok: true
+                next_at: 1798335000000
+            application/vnd.msgpack:
+              schema:
+                "$ref": "#/components/schemas/schedule.set.reply"
+        default:
+          "$ref": "#/components/responses/Problem"
+  /schedule/list:
+    post:
+      operationId: "schedule.list"
+      summary: "List schedules"
+      description: "Lists schedules, sorted by name. A page ends early after 1 MiB of message data.\n\nPermission: `schedule.list`. Built-in roles: `admin`, `app`, `observer`."
+      tags:
+        - "schedule"
+      parameters:
+        -
+          "$ref": "#/components/parameters/Idempotency-Key"
+        -
+          "$ref": "#/components/parameters/Rukun-Deadline-Ms"
+        -
+          "$ref": "#/components/parameters/Rukun-Position"
+        -
+          "$ref": "#/components/parameters/Rukun-Forward"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              "$ref": "#/components/schemas/schedule.list"
+            example:
+              prefix: "nightly"
+          application/vnd.msgpack:
+            schema:
+              "$ref": "#/components/schemas/schedule.list"
+      responses:
+        "200":
+          description: "Success."
+          headers:
+            Rukun-Position:
+              description: "Read position of this response."
+              schema:
+                type: "string"
+          content:
+            application/json:
+              schema:
+                "$ref": "#/components/schemas/schedule.list.reply"
+              example:
+                schedules:
+                  -
+                    name: "nightly-report"
+                    cron: "30 2 * * *"
+                    timezone: "Europe/Berlin"
+                    topic: "reports"
+                    data:
+                      kind: "sales"
+                    missed: "once"
+                    overlap: "allow"
+                    paused: false
+                    next_at: 1798335000000
+                    fired: 0
+            application/vnd.msgpack:
+              schema:
+                "$ref": "#/components/schemas/schedule.list.reply"
+        default:
+          "$ref": "#/components/responses/Problem"
+  /schedule/pause:
+    post:
+      operationId: "schedule.pause"
+      summary: "Pause a schedule"
+      description: "Stops a schedule from firing until it is resumed. A firing that is already in flight can still arrive. Fails with `not_found` if the schedule does not exist.\n\nPermission: `schedule.pause`. Built-in roles: `admin`, `app`. Recorded in the audit log."
+      tags:
+        - "schedule"
+      parameters:
+        -
+          "$ref": "#/components/parameters/Idempotency-Key"
+        -
+          "$ref": "#/components/parameters/Rukun-Deadline-Ms"
+        -
+          "$ref": "#/components/parameters/Rukun-Position"
+        -
+          "$ref": "#/components/parameters/Rukun-Forward"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              "$ref": "#/components/schemas/schedule.pause"
+            example:
+              name: "nightly-report"
+          application/vnd.msgpack:
+            schema:
+              "$ref": "#/components/schemas/schedule.pause"
+      responses:
+        "200":
+          description: "Success."
+          headers:
+            Rukun-Position:
+              description: "Read position of this response."
+              schema:
+                type: "string"
+          content:
+            application/json:
+              schema:
+                "$ref": "#/components/schemas/schedule.pause.reply"
+              example:
+                ok: true
+            application/vnd.msgpack:
+              schema:
+                "$ref": "#/components/schemas/schedule.pause.reply"
+        default:
+          "$ref": "#/components/responses/Problem"
+  /schedule/resume:
+    post:
+      operationId: "schedule.resume"
+      summary: "Resume a schedule"
+      description: "Continues with the next firing time in the future. Times that passed during the pause never fire. Fails with `not_found` if the schedule does not exist.\n\nPermission: `schedule.resume`. Built-in roles: `admin`, `app`. Recorded in the audit log."
+      tags:
+        - "schedule"
+      parameters:
+        -
+          "$ref": "#/components/parameters/Idempotency-Key"
+        -
+          "$ref": "#/components/parameters/Rukun-Deadline-Ms"
+        -
+          "$ref": "#/components/parameters/Rukun-Position"
+        -
+          "$ref": "#/components/parameters/Rukun-Forward"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              "$ref": "#/components/schemas/schedule.resume"
+            example:
+              name: "nightly-report"
+          application/vnd.msgpack:
+            schema:
+              "$ref": "#/components/schemas/schedule.resume"
+      responses:
+        "200":
+          description: "Success."
+          headers:
+            Rukun-Position:
+              description: "Read position of this response."
+              schema:
+                type: "string"
+          content:
+            application/json:
+              schema:
+                "$ref": "#/components/schemas/schedule.resume.reply"
+              example:
+                ok: true
+            application/vnd.msgpack:
+              schema:
+                "$ref": "#/components/schemas/schedule.resume.reply"
+        default:
+          "$ref": "#/components/responses/Problem"
+  /schedule/run:
+    post:
+      operationId: "schedule.run"
+      summary: "Run a schedule now"
+      description: "Publishes the schedule's message once, even if the schedule is paused. Its firing times do not change. The caller also needs `queue.publish` for the schedule's topic.\n\nPermission: `schedule.run`. Built-in roles: `admin`, `app`. Recorded in the audit log."
+      tags:
+        - "schedule"
+      parameters:
+        -
+          "$ref": "#/components/parameters/Idempotency-Key"
+        -
+          "$ref": "#/components/parameters/Rukun-Deadline-Ms"
+        -
+          "$ref": "#/components/parameters/Rukun-Position"
+        -
+          "$ref": "#/components/parameters/Rukun-Forward"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              "$ref": "#/components/schemas/schedule.run"
+            example:
+              name: "nightly-report"
+          application/vnd.msgpack:
+            schema:
+              "$ref": "#/components/schemas/schedule.run"
+      responses:
+        "200":
+          description: "Success."
+          headers:
+            Rukun-Position:
+              description: "Read position of this response."
+              schema:
+                type: "string"
+          content:
+            application/json:
+              schema:
+                "$ref": "#/components/schemas/schedule.run.reply"
+              example:
+                ok: true
+                id: "mag7rrqpt4kjmdof34ahahox4oi"
+            application/vnd.msgpack:
+              schema:
+                "$ref": "#/components/schemas/schedule.run.reply"
+        default:
+          "$ref": "#/components/responses/Problem"
+  /schedule/delete:
+    post:
+      operationId: "schedule.delete"
+      summary: "Delete a schedule"
+      description: "Deletes a schedule. The messages that it has published stay in their topic.\n\nPermission: `schedule.delete`. Built-in roles: `admin`, `app`. Recorded in the audit log."
+      tags:
+        - "schedule"
+      parameters:
+        -
+          "$ref": "#/components/parameters/Idempotency-Key"
+        -
+          "$ref": "#/components/parameters/Rukun-Deadline-Ms"
+        -
+          "$ref": "#/components/parameters/Rukun-Position"
+        -
+          "$ref": "#/components/parameters/Rukun-Forward"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              "$ref": "#/components/schemas/schedule.delete"
+            example:
+              name: "nightly-report"
+          application/vnd.msgpack:
+            schema:
+              "$ref": "#/components/schemas/schedule.delete"
+      responses:
+        "200":
+          description: "Success."
+          headers:
+            Rukun-Position:
+              description: "Read position of this response."
+              schema:
+                type: "string"
+          content:
+            application/json:
+              schema:
+                "$ref": "#/components/schemas/schedule.delete.reply"
+              example:
+                ok: true
+                deleted: true
+            application/vnd.msgpack:
+              schema:
+                "$ref": "#/components/schemas/schedule.delete.reply"
         default:
           "$ref": "#/components/responses/Problem"
   /cluster/info:
@@ -5356,6 +6259,13 @@ components:
                 type: "integer"
                 format: "int64"
                 description: "Hold count. It is above 1 after reentrant acquires."
+              granted_at:
+                type: "integer"
+                format: "int64"
+                description: "Time of the grant in Unix milliseconds."
+              session_name:
+                type: "string"
+                description: "Name of the holder's session, in which the SDKs and the CLI put the process and host. Shown only to callers with `session.list`, or `lock.break` for all names."
             required:
               - "owner"
               - "mode"
@@ -5676,6 +6586,84 @@ components:
           description: "The locks."
       required:
         - "locks"
+    queue.history:
+      type: "object"
+      properties:
+        topic:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Name of the topic. Default: all topics."
+        client:
+          type: "string"
+          minLength: 1
+          maxLength: 64
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+        seq:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 9007199254740991
+          description: "Sequence number of the request. The client counts from 1."
+        first_unanswered:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 9007199254740991
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
+        deadline_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 600000
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
+        position:
+          type: "string"
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
+        forward:
+          type: "boolean"
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
+          default: true
+      additionalProperties: false
+    cache.history:
+      type: "object"
+      properties:
+        cache:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Name of the cache. Default: all caches."
+        client:
+          type: "string"
+          minLength: 1
+          maxLength: 64
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+        seq:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 9007199254740991
+          description: "Sequence number of the request. The client counts from 1."
+        first_unanswered:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 9007199254740991
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
+        deadline_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 600000
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
+        position:
+          type: "string"
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
+        forward:
+          type: "boolean"
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
+          default: true
+      additionalProperties: false
     queue.publish:
       type: "object"
       properties:
@@ -5775,6 +6763,11 @@ components:
                   minLength: 0
                   maxLength: 4096
                 description: "String headers that are delivered with the message. A name has up to 512 bytes and a value up to 4096."
+              tenant:
+                type: "string"
+                minLength: 1
+                maxLength: 512
+                description: "Within a priority, the tenants of a topic take turns. Messages without a tenant count as one tenant."
             additionalProperties: false
             allOf:
               -
@@ -5788,7 +6781,7 @@ components:
                   -
                     required:
                       - "data_json"
-          description: "A batch, which is stored completely or not at all. Each item has `data` and may have `publish_id`, `unique`, `delay_ms`, `deliver_at`, `priority`, `group`, `ttl_ms` and `headers`. These fields are then not allowed at the top level."
+          description: "A batch, which is stored completely or not at all. Each item has `data` and may have `publish_id`, `unique`, `delay_ms`, `deliver_at`, `priority`, `group`, `tenant`, `ttl_ms` and `headers`. These fields are then not allowed at the top level."
         publish_id:
           type: "string"
           minLength: 1
@@ -5855,6 +6848,11 @@ components:
             minLength: 0
             maxLength: 4096
           description: "String headers that are delivered with the message. A name has up to 512 bytes and a value up to 4096."
+        tenant:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Within a priority, the tenants of a topic take turns. Messages without a tenant count as one tenant."
         fence:
           type: "integer"
           format: "int64"
@@ -5939,6 +6937,22 @@ components:
           minLength: 1
           maxLength: 512
           description: "Name of the topic. Use `<topic>/dead` to consume its dead-letter queue."
+        topics:
+          type: "array"
+          minItems: 1
+          maxItems: 64
+          items:
+            type: "string"
+            minLength: 1
+            maxLength: 512
+          description: "Several topics to consume from in one request, instead of `topic`."
+        order:
+          type: "string"
+          enum:
+            - "strict"
+            - "round_robin"
+          description: "How `topics` are served. `strict`: a topic is used only if those before it have no ready message. `round_robin`: the topics take turns."
+          default: "strict"
         consumer:
           type: "string"
           minLength: 1
@@ -5995,10 +7009,17 @@ components:
           description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
-      required:
-        - "topic"
-      deprecated: true
       description: "Deprecated: use `queue.consume.request`. This schema is inaccurate and is kept only for compatibility. No route uses it."
+      allOf:
+        -
+          oneOf:
+            -
+              required:
+                - "topic"
+            -
+              required:
+                - "topics"
+      deprecated: true
     queue.consume.reply:
       type: "object"
       properties:
@@ -6030,6 +7051,12 @@ components:
           additionalProperties:
             type: "string"
           description: "Message headers, if there are any."
+        tenant:
+          type: "string"
+          description: "Tenant, if the message has one."
+        topic:
+          type: "string"
+          description: "Topic of the message. Present if the request had `topics`."
         messages:
           type: "array"
           items:
@@ -6063,6 +7090,12 @@ components:
                 additionalProperties:
                   type: "string"
                 description: "Message headers, if there are any."
+              tenant:
+                type: "string"
+                description: "Tenant, if the message has one."
+              topic:
+                type: "string"
+                description: "Topic of the message. Present if the request had `topics`."
             required:
               - "id"
               - "message_id"
@@ -6113,6 +7146,114 @@ components:
         value_json:
           type: "string"
           description: "JSON text in place of `value`. msgpack only."
+        publish:
+          type: "array"
+          minItems: 1
+          maxItems: 1000
+          items:
+            type: "object"
+            properties:
+              topic:
+                type: "string"
+                minLength: 1
+                maxLength: 512
+                description: "Destination of the follow-up message."
+              data:
+                description: "Message body: any JSON or msgpack value. At most 3145728 bytes, or the node's --max-value-bytes (1 MiB by default) if that is less."
+              data_base64:
+                type: "string"
+                contentEncoding: "base64"
+                description: "Raw bytes in place of `data`. JSON only."
+              data_json:
+                type: "string"
+                description: "JSON text in place of `data`. msgpack only."
+              publish_id:
+                type: "string"
+                minLength: 1
+                maxLength: 512
+                description: "Deduplication ID. Publishing it again within the topic's `dedup_ms` stores nothing and returns the ID of the first message."
+              unique:
+                type: "object"
+                properties:
+                  key:
+                    type: "string"
+                    minLength: 1
+                    maxLength: 512
+                    description: "Uniqueness key within the topic."
+                  scope:
+                    type: "string"
+                    enum:
+                      - "queued"
+                      - "acked"
+                      - "window"
+                    description: "How long the key is reserved. `queued`: until the first delivery. `acked`: until the message is acknowledged, removed or dead-lettered. `window`: for the topic's `dedup_ms`."
+                    default: "queued"
+                additionalProperties: false
+                required:
+                  - "key"
+                description: "Allows only one message with a given key at a time. A duplicate is not stored, and the response has the ID of the existing message."
+              delay_ms:
+                type: "integer"
+                format: "int64"
+                minimum: 0
+                maximum: 2592000000
+                description: "Milliseconds before the message can be delivered. Ignored if `deliver_at` is set. Default: 0."
+              deliver_at:
+                type: "integer"
+                format: "int64"
+                minimum: 0
+                maximum: 9007199254740991
+                description: "Earliest delivery time, in Unix milliseconds. 0 means unset. A value that looks like seconds or microseconds is rejected. Default: 0."
+              priority:
+                type: "integer"
+                format: "int64"
+                minimum: 0
+                maximum: 9
+                description: "Messages with a higher priority are delivered first. Default: 0."
+              group:
+                type: "string"
+                minLength: 1
+                maxLength: 512
+                description: "Ordering group. At most one message of a group is in flight at a time."
+              ttl_ms:
+                type: "integer"
+                format: "int64"
+                minimum: 0
+                maximum: 31536000000
+                description: "The message expires this many milliseconds after it is published. 0 selects the default. Default: the topic's `ttl_ms`."
+              headers:
+                type: "object"
+                maxProperties: 64
+                propertyNames:
+                  type: "string"
+                  minLength: 1
+                  maxLength: 512
+                additionalProperties:
+                  type: "string"
+                  minLength: 0
+                  maxLength: 4096
+                description: "String headers that are delivered with the message. A name has up to 512 bytes and a value up to 4096."
+              tenant:
+                type: "string"
+                minLength: 1
+                maxLength: 512
+                description: "Within a priority, the tenants of a topic take turns. Messages without a tenant count as one tenant."
+            additionalProperties: false
+            required:
+              - "topic"
+            allOf:
+              -
+                oneOf:
+                  -
+                    required:
+                      - "data"
+                  -
+                    required:
+                      - "data_base64"
+                  -
+                    required:
+                      - "data_json"
+          description: "Follow-up messages, which are published if and only if the ack is accepted. Each item has `topic`, `data` and the options of `queue.publish`. Requires `id`."
         client:
           type: "string"
           minLength: 1
@@ -6414,6 +7555,13 @@ components:
           minLength: 1
           maxLength: 512
           description: "Cursor: the `after` value of the previous response."
+        state:
+          type: "string"
+          enum:
+            - "ready"
+            - "delayed"
+            - "in_flight"
+          description: "Return only messages in this state."
         client:
           type: "string"
           minLength: 1
@@ -6486,6 +7634,17 @@ components:
                 additionalProperties:
                   type: "string"
                 description: "Message headers, if there are any."
+              tenant:
+                type: "string"
+                description: "Tenant, if the message has one."
+              published_at:
+                type: "integer"
+                format: "int64"
+                description: "Publish time in Unix milliseconds."
+              due_at:
+                type: "integer"
+                format: "int64"
+                description: "When the delay or the visibility timeout of the message expires, in Unix milliseconds. Absent for a ready message."
             required:
               - "message_id"
               - "state"
@@ -6585,7 +7744,7 @@ components:
         deliveries_max:
           type: "integer"
           format: "int64"
-          description: "Number of deliveries after which a failed message is dead-lettered. 0 for a dead-letter queue, which has no limit."
+          description: "Number of deliveries after which a failed message is dead-lettered. 0 means no limit."
         retry_ms:
           type: "integer"
           format: "int64"
@@ -6610,6 +7769,41 @@ components:
           type: "integer"
           format: "int64"
           description: "Maximum size in bytes. 0 means no limit."
+        outbox:
+          type: "integer"
+          format: "int64"
+          description: "Number of messages on their way to other topics. Absent if 0."
+        outbox_bytes:
+          type: "integer"
+          format: "int64"
+          description: "Size of those messages in bytes. Absent if 0."
+        subscriptions:
+          type: "integer"
+          format: "int64"
+          description: "Number of subscriptions. Absent if 0."
+        tenants:
+          type: "integer"
+          format: "int64"
+          description: "Number of named tenants that have messages. Absent if 0."
+        in_flight_max:
+          type: "integer"
+          format: "int64"
+          description: "Maximum number of messages in flight. Absent if there is no limit."
+        rate_max:
+          type: "integer"
+          format: "int64"
+          description: "Maximum deliveries per second. Absent if there is no limit."
+        tenant_in_flight_max:
+          type: "integer"
+          format: "int64"
+          description: "Like `in_flight_max`, for each tenant."
+        tenant_rate_max:
+          type: "integer"
+          format: "int64"
+          description: "Like `rate_max`, for each tenant."
+        dead_topic:
+          type: "string"
+          description: "Topic that receives the dead letters. Absent if it is `<topic>/dead`."
         keep_ms:
           type: "integer"
           format: "int64"
@@ -6879,6 +8073,18 @@ components:
           type: "integer"
           format: "int64"
           description: "Total number of messages removed because their TTL expired."
+        outbox:
+          type: "integer"
+          format: "int64"
+          description: "Number of messages on their way to other topics. Absent if 0."
+        outbox_bytes:
+          type: "integer"
+          format: "int64"
+          description: "Size of those messages in bytes. Absent if 0."
+        unrouted:
+          type: "integer"
+          format: "int64"
+          description: "Total number of messages that matched no subscription. Absent if 0."
         durability:
           type: "string"
           description: "Where a write is stored when it is acknowledged, for example `fsync on a majority`."
@@ -6910,9 +8116,9 @@ components:
         deliveries_max:
           type: "integer"
           format: "int64"
-          minimum: 1
+          minimum: 0
           maximum: 1000000
-          description: "A message that fails after this many deliveries moves to the dead-letter queue. Ignored for a dead-letter queue. Default: 16 for a new topic."
+          description: "A message that fails after this many deliveries moves to the dead-letter queue. 0 means no limit. Ignored for `<topic>/dead`. Default: 16 for a new topic."
         retry_ms:
           type: "integer"
           format: "int64"
@@ -6955,6 +8161,35 @@ components:
           minimum: 0
           maximum: 31536000000
           description: "Milliseconds for which `queue.job` can report a finished job. 0 turns job history off. Each data group keeps up to 64 MiB and drops the oldest jobs first. Default: 0 for a new topic."
+        dead_topic:
+          type: "string"
+          minLength: 0
+          maxLength: 512
+          description: "Topic that receives the dead letters. An empty string restores the default. A cycle of dead-letter topics and subscriptions is rejected. Default: `<topic>/dead` for a new topic."
+        in_flight_max:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 1000000
+          description: "Maximum number of messages in flight, across all consumers. 0 means no limit. Default: 0 for a new topic."
+        rate_max:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 1000000
+          description: "Maximum deliveries per second, across all consumers. 0 means no limit. Default: 0 for a new topic."
+        tenant_in_flight_max:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 1000000
+          description: "Like `in_flight_max`, for each tenant. Default: 0 for a new topic."
+        tenant_rate_max:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 1000000
+          description: "Like `rate_max`, for each tenant. Default: 0 for a new topic."
         client:
           type: "string"
           minLength: 1
@@ -7159,12 +8394,12 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Topic whose dead-letter queue is the source."
+          description: "The source is this topic's dead-letter queue `<topic>/dead`, and the dead letters that it has received as the `dead_topic` of other topics."
         to:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Destination topic. Its name must contain the same `{tag}` as the source. Default: the original topic."
+          description: "Destination topic. Default: the original topic."
         limit:
           type: "integer"
           format: "int64"
@@ -7380,6 +8615,14 @@ components:
               paused:
                 type: "boolean"
                 description: "Whether delivery is paused."
+              outbox:
+                type: "integer"
+                format: "int64"
+                description: "Number of messages on their way to other topics. Absent if 0."
+              outbox_bytes:
+                type: "integer"
+                format: "int64"
+                description: "Size of those messages in bytes. Absent if 0."
             required:
               - "topic"
               - "ready"
@@ -7506,6 +8749,14 @@ components:
               paused:
                 type: "boolean"
                 description: "Whether delivery is paused."
+              outbox:
+                type: "integer"
+                format: "int64"
+                description: "Number of messages on their way to other topics. Absent if 0."
+              outbox_bytes:
+                type: "integer"
+                format: "int64"
+                description: "Size of those messages in bytes. Absent if 0."
             required:
               - "topic"
               - "ready"
@@ -7767,6 +9018,754 @@ components:
           description: "One result per ID, in request order. Present if the request had `ids`."
       required:
         - "ok"
+    queue.subscribe:
+      type: "object"
+      properties:
+        topic:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Source topic."
+        to:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Destination topic. The token needs permission to publish there."
+        filter:
+          description: "Object that maps header names to conditions, all of which must hold. A condition is a string, a list of strings, or an object with one of `equals`, `one_of`, `prefix` and `exists`. Default: all messages."
+        filter_base64:
+          type: "string"
+          contentEncoding: "base64"
+          description: "Raw bytes in place of `filter`. JSON only."
+        filter_json:
+          type: "string"
+          description: "JSON text in place of `filter`. msgpack only."
+        client:
+          type: "string"
+          minLength: 1
+          maxLength: 64
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+        seq:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 9007199254740991
+          description: "Sequence number of the request. The client counts from 1."
+        first_unanswered:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 9007199254740991
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
+        deadline_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 600000
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
+        position:
+          type: "string"
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
+        forward:
+          type: "boolean"
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
+          default: true
+      additionalProperties: false
+      required:
+        - "topic"
+        - "to"
+    queue.subscribe.reply:
+      type: "object"
+      properties:
+        ok:
+          type: "boolean"
+          description: "True."
+      required:
+        - "ok"
+    queue.unsubscribe:
+      type: "object"
+      properties:
+        topic:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Source topic."
+        to:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Destination topic."
+        client:
+          type: "string"
+          minLength: 1
+          maxLength: 64
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+        seq:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 9007199254740991
+          description: "Sequence number of the request. The client counts from 1."
+        first_unanswered:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 9007199254740991
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
+        deadline_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 600000
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
+        position:
+          type: "string"
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
+        forward:
+          type: "boolean"
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
+          default: true
+      additionalProperties: false
+      required:
+        - "topic"
+        - "to"
+    queue.unsubscribe.reply:
+      type: "object"
+      properties:
+        ok:
+          type: "boolean"
+          description: "True."
+        deleted:
+          type: "boolean"
+          description: "True if the subscription existed."
+      required:
+        - "ok"
+        - "deleted"
+    queue.subscriptions:
+      type: "object"
+      properties:
+        topic:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "List only the subscriptions to this topic. Required if the token's permission is limited to a prefix. Default: all topics."
+        limit:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 1000
+          description: "Maximum number of subscriptions to return."
+          default: 1000
+        after:
+          type: "string"
+          minLength: 1
+          maxLength: 1032
+          description: "The `after` of the previous response."
+        client:
+          type: "string"
+          minLength: 1
+          maxLength: 64
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+        seq:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 9007199254740991
+          description: "Sequence number of the request. The client counts from 1."
+        first_unanswered:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 9007199254740991
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
+        deadline_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 600000
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
+        position:
+          type: "string"
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
+        forward:
+          type: "boolean"
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
+          default: true
+      additionalProperties: false
+    queue.subscriptions.reply:
+      type: "object"
+      properties:
+        subscriptions:
+          type: "array"
+          items:
+            type: "object"
+            properties:
+              topic:
+                type: "string"
+                description: "Source topic."
+              to:
+                type: "string"
+                description: "Destination topic."
+              filter:
+                description: "The filter. Absent if all messages are copied."
+              filter_base64:
+                type: "string"
+                contentEncoding: "base64"
+                description: "Raw bytes in place of `filter`. JSON only."
+              created_at:
+                type: "integer"
+                format: "int64"
+                description: "Time of the first `queue.subscribe`, in Unix milliseconds."
+            required:
+              - "topic"
+              - "to"
+              - "created_at"
+          description: "The subscriptions."
+        after:
+          type: "string"
+          description: "Cursor for the next page. Absent on the last page."
+      required:
+        - "subscriptions"
+    queue.tenants:
+      type: "object"
+      properties:
+        topic:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Name of the topic."
+        limit:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 1000
+          description: "Maximum number of tenants to return."
+          default: 100
+        client:
+          type: "string"
+          minLength: 1
+          maxLength: 64
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+        seq:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 9007199254740991
+          description: "Sequence number of the request. The client counts from 1."
+        first_unanswered:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 9007199254740991
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
+        deadline_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 600000
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
+        position:
+          type: "string"
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
+        forward:
+          type: "boolean"
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
+          default: true
+      additionalProperties: false
+      required:
+        - "topic"
+    queue.tenants.reply:
+      type: "object"
+      properties:
+        tenants:
+          type: "array"
+          items:
+            type: "object"
+            properties:
+              tenant:
+                type: "string"
+                description: "Name of the tenant. It is empty for the messages without a tenant."
+              ready:
+                type: "integer"
+                format: "int64"
+                description: "Number of messages waiting for a consumer."
+              delayed:
+                type: "integer"
+                format: "int64"
+                description: "Number of messages that are scheduled or waiting for a retry."
+              in_flight:
+                type: "integer"
+                format: "int64"
+                description: "Number of messages delivered but not yet acknowledged."
+              bytes:
+                type: "integer"
+                format: "int64"
+                description: "Size of the messages in bytes, including per-message overhead."
+            required:
+              - "tenant"
+              - "ready"
+              - "delayed"
+              - "in_flight"
+              - "bytes"
+          description: "The tenants."
+        count:
+          type: "integer"
+          format: "int64"
+          description: "Number of tenants, including those beyond `limit`."
+      required:
+        - "tenants"
+        - "count"
+    queue.consumers:
+      type: "object"
+      properties:
+        topic:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Name of the topic."
+        client:
+          type: "string"
+          minLength: 1
+          maxLength: 64
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+        seq:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 9007199254740991
+          description: "Sequence number of the request. The client counts from 1."
+        first_unanswered:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 9007199254740991
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
+        deadline_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 600000
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
+        position:
+          type: "string"
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
+        forward:
+          type: "boolean"
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
+          default: true
+      additionalProperties: false
+      required:
+        - "topic"
+    queue.consumers.reply:
+      type: "object"
+      properties:
+        consumers:
+          type: "array"
+          items:
+            type: "object"
+            properties:
+              consumer:
+                type: "string"
+                description: "The `consumer` of its requests, or else the name of its client."
+              address:
+                type: "string"
+                description: "IP address from which it connects."
+              waiting:
+                type: "integer"
+                format: "int64"
+                description: "Number of its long polls in progress."
+              last_seen_at:
+                type: "integer"
+                format: "int64"
+                description: "When it last had a request in flight, in Unix milliseconds."
+            required:
+              - "consumer"
+              - "waiting"
+              - "last_seen_at"
+          description: "The consumers, ordered by name. Requests with the same name and address count as one consumer."
+      required:
+        - "consumers"
+    queue.outbox:
+      type: "object"
+      properties:
+        topic:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Source topic."
+        limit:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 1000
+          description: "Maximum number of destinations to return."
+          default: 100
+        after:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "The `after` of the previous response."
+        client:
+          type: "string"
+          minLength: 1
+          maxLength: 64
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+        seq:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 9007199254740991
+          description: "Sequence number of the request. The client counts from 1."
+        first_unanswered:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 9007199254740991
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
+        deadline_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 600000
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
+        position:
+          type: "string"
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
+        forward:
+          type: "boolean"
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
+          default: true
+      additionalProperties: false
+      required:
+        - "topic"
+    queue.outbox.reply:
+      type: "object"
+      properties:
+        outboxes:
+          type: "array"
+          items:
+            type: "object"
+            properties:
+              topic:
+                type: "string"
+                description: "Source topic."
+              to:
+                type: "string"
+                description: "Destination topic."
+              count:
+                type: "integer"
+                format: "int64"
+                description: "Number of messages. While a backup runs, it includes those that were delivered since the backup began."
+              bytes:
+                type: "integer"
+                format: "int64"
+                description: "Size of the messages in bytes, including per-message overhead."
+              oldest_ms:
+                type: "integer"
+                format: "int64"
+                description: "Age of the oldest message in milliseconds."
+            required:
+              - "topic"
+              - "to"
+              - "count"
+              - "bytes"
+              - "oldest_ms"
+          description: "One item for each destination with waiting messages."
+        after:
+          type: "string"
+          description: "Cursor for the next page. Absent on the last page."
+      required:
+        - "outboxes"
+    limit.take:
+      type: "object"
+      properties:
+        name:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Name of the limiter. It is created on first use."
+        rate:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 1000000000
+          description: "Number of tokens that the limiter regains in each period."
+        per_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 2592000000
+          description: "Length of the period in milliseconds."
+          default: 1000
+        burst:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 1000000000
+          description: "Number of tokens in a full limiter. Default: `rate`."
+        cost:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 1000000000
+          description: "Number of tokens to take, at most `burst`. 0 takes nothing and reports whether one token is available."
+          default: 1
+        client:
+          type: "string"
+          minLength: 1
+          maxLength: 64
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+        seq:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 9007199254740991
+          description: "Sequence number of the request. The client counts from 1."
+        first_unanswered:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 9007199254740991
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
+        deadline_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 600000
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
+        position:
+          type: "string"
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
+        forward:
+          type: "boolean"
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
+          default: true
+      additionalProperties: false
+      required:
+        - "name"
+        - "rate"
+    limit.take.reply:
+      type: "object"
+      properties:
+        allowed:
+          type: "boolean"
+          description: "True if the tokens were taken."
+        remaining:
+          type: "integer"
+          format: "int64"
+          description: "Number of whole tokens left."
+        retry_after_ms:
+          type: "integer"
+          format: "int64"
+          description: "Milliseconds until the limiter has enough tokens for this request. 0 if it was allowed."
+      required:
+        - "allowed"
+        - "remaining"
+        - "retry_after_ms"
+    quota.set:
+      type: "object"
+      properties:
+        prefix:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Prefix of the names. The name of a cache entry is `CACHE/KEY`, or only the key in the default cache."
+        bytes_max:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 9007199254740991
+          description: "Maximum size in bytes, including overhead. 0 means no limit. Default: 0."
+        objects_max:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 9007199254740991
+          description: "Maximum number of messages, job records, cache entries and locks. 0 means no limit. Default: 0."
+        client:
+          type: "string"
+          minLength: 1
+          maxLength: 64
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+        seq:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 9007199254740991
+          description: "Sequence number of the request. The client counts from 1."
+        first_unanswered:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 9007199254740991
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
+        deadline_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 600000
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
+        position:
+          type: "string"
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
+        forward:
+          type: "boolean"
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
+          default: true
+      additionalProperties: false
+      required:
+        - "prefix"
+    quota.set.reply:
+      type: "object"
+      properties:
+        ok:
+          type: "boolean"
+          description: "Always true."
+      required:
+        - "ok"
+    quota.list:
+      type: "object"
+      properties:
+        prefix:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Return only quotas whose prefix starts with this text."
+        limit:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 1000
+          description: "Maximum number of quotas to return."
+          default: 100
+        after:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Cursor: the `after` of the previous response."
+        client:
+          type: "string"
+          minLength: 1
+          maxLength: 64
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+        seq:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 9007199254740991
+          description: "Sequence number of the request. The client counts from 1."
+        first_unanswered:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 9007199254740991
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
+        deadline_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 600000
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
+        position:
+          type: "string"
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
+        forward:
+          type: "boolean"
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
+          default: true
+      additionalProperties: false
+    quota.list.reply:
+      type: "object"
+      properties:
+        quotas:
+          type: "array"
+          items:
+            type: "object"
+            properties:
+              prefix:
+                type: "string"
+                description: "Prefix of the quota."
+              bytes_max:
+                type: "integer"
+                format: "int64"
+                description: "Maximum size in bytes. 0 means no limit."
+              objects_max:
+                type: "integer"
+                format: "int64"
+                description: "Maximum number of objects. 0 means no limit."
+              bytes:
+                type: "integer"
+                format: "int64"
+                description: "Bytes in use, including those under nested quotas."
+              objects:
+                type: "integer"
+                format: "int64"
+                description: "Number of objects, including those under nested quotas."
+            required:
+              - "prefix"
+              - "bytes_max"
+              - "objects_max"
+              - "bytes"
+              - "objects"
+          description: "The quotas."
+        after:
+          type: "string"
+          description: "Cursor for the next page. Absent on the last page."
+      required:
+        - "quotas"
+    quota.delete:
+      type: "object"
+      properties:
+        prefix:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Prefix of the quota."
+        client:
+          type: "string"
+          minLength: 1
+          maxLength: 64
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+        seq:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 9007199254740991
+          description: "Sequence number of the request. The client counts from 1."
+        first_unanswered:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 9007199254740991
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
+        deadline_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 600000
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
+        position:
+          type: "string"
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
+        forward:
+          type: "boolean"
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
+          default: true
+      additionalProperties: false
+      required:
+        - "prefix"
+    quota.delete.reply:
+      type: "object"
+      properties:
+        ok:
+          type: "boolean"
+          description: "Always true."
+        deleted:
+          type: "boolean"
+          description: "False if the quota did not exist."
+      required:
+        - "ok"
+        - "deleted"
     cache.get:
       type: "object"
       properties:
@@ -8672,6 +10671,496 @@ components:
           description: "The caches."
       required:
         - "caches"
+    schedule.set:
+      type: "object"
+      properties:
+        name:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Name of the schedule."
+        cron:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Cron expression: five fields, six with the second first, or a shortcut such as `@daily`. An expression that never fires is rejected."
+        every_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 100
+          maximum: 31536000000
+          description: "Interval between firings, in milliseconds. The first firing is one interval after the request."
+        timezone:
+          type: "string"
+          minLength: 1
+          maxLength: 64
+          description: "IANA time zone of `cron`, such as `Europe/Berlin`. Default: `UTC`."
+        topic:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Topic that receives the messages."
+        data:
+          description: "Message body. With the headers it can have up to 256 KiB. Default: `null`."
+        data_base64:
+          type: "string"
+          contentEncoding: "base64"
+          description: "Raw bytes in place of `data`. JSON only."
+        data_json:
+          type: "string"
+          description: "JSON text in place of `data`. msgpack only."
+        headers:
+          type: "object"
+          maxProperties: 64
+          propertyNames:
+            type: "string"
+            minLength: 1
+            maxLength: 512
+          additionalProperties:
+            type: "string"
+            minLength: 0
+            maxLength: 4096
+          description: "Up to 62 message headers, as an object of strings."
+        priority:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 9
+          description: "Priority of the messages. Higher priorities are delivered first."
+        group:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Ordering group of the messages."
+        tenant:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Tenant of the messages."
+        ttl_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 31536000000
+          description: "Time to live of each message, in milliseconds. Default: the topic's TTL."
+        missed:
+          type: "string"
+          enum:
+            - "once"
+            - "skip"
+            - "all"
+          description: "What to publish once the schedule is more than 5 s behind. `once`: the latest due firing. `skip`: that firing only if it is at most 5 s late. `all`: the latest 1000."
+          default: "once"
+        overlap:
+          type: "string"
+          enum:
+            - "allow"
+            - "skip"
+          description: "`skip` drops a firing while the schedule's previous message is waiting or in flight. `allow` always publishes."
+          default: "allow"
+        client:
+          type: "string"
+          minLength: 1
+          maxLength: 64
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+        seq:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 9007199254740991
+          description: "Sequence number of the request. The client counts from 1."
+        first_unanswered:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 9007199254740991
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
+        deadline_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 600000
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
+        position:
+          type: "string"
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
+        forward:
+          type: "boolean"
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
+          default: true
+      additionalProperties: false
+      required:
+        - "name"
+        - "topic"
+      description: "Pass exactly one of `cron` and `every_ms`."
+      allOf:
+        -
+          oneOf:
+            -
+              required:
+                - "cron"
+            -
+              required:
+                - "every_ms"
+    schedule.set.reply:
+      type: "object"
+      properties:
+        ok:
+          type: "boolean"
+          description: "Always true."
+        next_at:
+          type: "integer"
+          format: "int64"
+          description: "Next firing time in Unix milliseconds. Absent if the schedule is paused."
+      required:
+        - "ok"
+    schedule.list:
+      type: "object"
+      properties:
+        prefix:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Return only schedules whose name starts with this prefix."
+        limit:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 1000
+          description: "Maximum number of schedules to return."
+          default: 100
+        after:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Cursor: the `after` value of the previous response."
+        client:
+          type: "string"
+          minLength: 1
+          maxLength: 64
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+        seq:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 9007199254740991
+          description: "Sequence number of the request. The client counts from 1."
+        first_unanswered:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 9007199254740991
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
+        deadline_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 600000
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
+        position:
+          type: "string"
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
+        forward:
+          type: "boolean"
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
+          default: true
+      additionalProperties: false
+    schedule.list.reply:
+      type: "object"
+      properties:
+        schedules:
+          type: "array"
+          items:
+            type: "object"
+            properties:
+              name:
+                type: "string"
+                description: "Name of the schedule."
+              cron:
+                type: "string"
+                description: "Cron expression, if the schedule has one."
+              every_ms:
+                type: "integer"
+                format: "int64"
+                description: "Interval in milliseconds, if the schedule has one."
+              timezone:
+                type: "string"
+                description: "Time zone of the cron expression."
+              topic:
+                type: "string"
+                description: "Topic that receives the messages."
+              data:
+                description: "Message body."
+              data_base64:
+                type: "string"
+                contentEncoding: "base64"
+                description: "Raw bytes in place of `data`. JSON only."
+              headers:
+                type: "object"
+                additionalProperties:
+                  type: "string"
+                description: "Message headers, without the two that the scheduler adds."
+              priority:
+                type: "integer"
+                format: "int64"
+                description: "Priority of the messages. Absent if 0."
+              group:
+                type: "string"
+                description: "Ordering group of the messages, if any."
+              tenant:
+                type: "string"
+                description: "Tenant of the messages, if any."
+              ttl_ms:
+                type: "integer"
+                format: "int64"
+                description: "Time to live of each message in milliseconds, if set."
+              missed:
+                type: "string"
+                description: "`once`, `skip` or `all`."
+              overlap:
+                type: "string"
+                description: "`allow` or `skip`."
+              paused:
+                type: "boolean"
+                description: "Whether the schedule is paused."
+              next_at:
+                type: "integer"
+                format: "int64"
+                description: "Next firing time in Unix milliseconds. It is in the past while a firing is delayed. Absent if the schedule is paused."
+              last_at:
+                type: "integer"
+                format: "int64"
+                description: "Scheduled time of the latest firing in Unix milliseconds, if any."
+              fired:
+                type: "integer"
+                format: "int64"
+                description: "Number of firings, including those dropped by `overlap`. Missed firings and `schedule.run` do not count."
+            required:
+              - "name"
+              - "timezone"
+              - "topic"
+              - "missed"
+              - "overlap"
+              - "paused"
+              - "fired"
+            allOf:
+              -
+                oneOf:
+                  -
+                    required:
+                      - "data"
+                  -
+                    required:
+                      - "data_base64"
+          description: "The schedules."
+        after:
+          type: "string"
+          description: "Cursor for the next page: pass it as `after`. Absent on the last page."
+      required:
+        - "schedules"
+    schedule.pause:
+      type: "object"
+      properties:
+        name:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Name of the schedule."
+        client:
+          type: "string"
+          minLength: 1
+          maxLength: 64
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+        seq:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 9007199254740991
+          description: "Sequence number of the request. The client counts from 1."
+        first_unanswered:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 9007199254740991
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
+        deadline_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 600000
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
+        position:
+          type: "string"
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
+        forward:
+          type: "boolean"
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
+          default: true
+      additionalProperties: false
+      required:
+        - "name"
+    schedule.pause.reply:
+      type: "object"
+      properties:
+        ok:
+          type: "boolean"
+          description: "Always true."
+      required:
+        - "ok"
+    schedule.resume:
+      type: "object"
+      properties:
+        name:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Name of the schedule."
+        client:
+          type: "string"
+          minLength: 1
+          maxLength: 64
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+        seq:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 9007199254740991
+          description: "Sequence number of the request. The client counts from 1."
+        first_unanswered:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 9007199254740991
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
+        deadline_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 600000
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
+        position:
+          type: "string"
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
+        forward:
+          type: "boolean"
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
+          default: true
+      additionalProperties: false
+      required:
+        - "name"
+    schedule.resume.reply:
+      type: "object"
+      properties:
+        ok:
+          type: "boolean"
+          description: "Always true."
+      required:
+        - "ok"
+    schedule.run:
+      type: "object"
+      properties:
+        name:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Name of the schedule."
+        client:
+          type: "string"
+          minLength: 1
+          maxLength: 64
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+        seq:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 9007199254740991
+          description: "Sequence number of the request. The client counts from 1."
+        first_unanswered:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 9007199254740991
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
+        deadline_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 600000
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
+        position:
+          type: "string"
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
+        forward:
+          type: "boolean"
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
+          default: true
+      additionalProperties: false
+      required:
+        - "name"
+    schedule.run.reply:
+      type: "object"
+      properties:
+        ok:
+          type: "boolean"
+          description: "Always true."
+        id:
+          type: "string"
+          description: "Message ID. If `overlap` dropped the message, the ID of the unfinished one."
+      required:
+        - "ok"
+    schedule.delete:
+      type: "object"
+      properties:
+        name:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Name of the schedule."
+        client:
+          type: "string"
+          minLength: 1
+          maxLength: 64
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+        seq:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 9007199254740991
+          description: "Sequence number of the request. The client counts from 1."
+        first_unanswered:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 9007199254740991
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
+        deadline_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 600000
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
+        position:
+          type: "string"
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
+        forward:
+          type: "boolean"
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
+          default: true
+      additionalProperties: false
+      required:
+        - "name"
+    schedule.delete.reply:
+      type: "object"
+      properties:
+        ok:
+          type: "boolean"
+          description: "Always true."
+        deleted:
+          type: "boolean"
+          description: "Whether the schedule existed."
+      required:
+        - "ok"
+        - "deleted"
     cluster.info:
       type: "object"
       properties:
@@ -10012,6 +12501,124 @@ components:
         - ""
       deprecated: true
       description: "Deprecated: use `cache.find.response`. This schema is inaccurate and is kept only for compatibility. No route uses it."
+    QueueSample:
+      type: "object"
+      properties:
+        at:
+          type: "integer"
+          format: "int64"
+          description: "Time of the sample in Unix milliseconds, by the node's clock."
+        ready:
+          type: "integer"
+          format: "int64"
+          description: "Number of messages waiting for a consumer."
+        in_flight:
+          type: "integer"
+          format: "int64"
+          description: "Number of messages delivered but not yet acknowledged."
+        delayed:
+          type: "integer"
+          format: "int64"
+          description: "Number of messages that are scheduled or waiting for a retry."
+        dead:
+          type: "integer"
+          format: "int64"
+          description: "Number of messages in the dead-letter queue."
+        outbox:
+          type: "integer"
+          format: "int64"
+          description: "Number of messages on their way to other topics."
+        published:
+          type: "integer"
+          format: "int64"
+          description: "Total number of messages published."
+        acked:
+          type: "integer"
+          format: "int64"
+          description: "Total number of messages acknowledged."
+        failed:
+          type: "integer"
+          format: "int64"
+          description: "Total number of deliveries that were nacked or timed out."
+      required:
+        - "at"
+        - "ready"
+        - "in_flight"
+        - "delayed"
+        - "dead"
+        - "outbox"
+        - "published"
+        - "acked"
+        - "failed"
+    queue.history.reply:
+      type: "object"
+      properties:
+        now:
+          type: "integer"
+          format: "int64"
+          description: "The node's clock in Unix milliseconds."
+        step_ms:
+          type: "integer"
+          format: "int64"
+          description: "Milliseconds between samples."
+        samples:
+          type: "array"
+          items:
+            "$ref": "#/components/schemas/QueueSample"
+          description: "The samples of the last hour, the oldest first."
+      required:
+        - "now"
+        - "step_ms"
+        - "samples"
+    CacheSample:
+      type: "object"
+      properties:
+        at:
+          type: "integer"
+          format: "int64"
+          description: "Time of the sample in Unix milliseconds, by the node's clock."
+        entries:
+          type: "integer"
+          format: "int64"
+          description: "Number of entries."
+        bytes:
+          type: "integer"
+          format: "int64"
+          description: "Size in bytes, including overhead."
+        hits:
+          type: "integer"
+          format: "int64"
+          description: "Number of reads that found an entry."
+        misses:
+          type: "integer"
+          format: "int64"
+          description: "Number of reads that found no entry."
+      required:
+        - "at"
+        - "entries"
+        - "bytes"
+        - "hits"
+        - "misses"
+    cache.history.reply:
+      type: "object"
+      properties:
+        now:
+          type: "integer"
+          format: "int64"
+          description: "The node's clock in Unix milliseconds."
+        step_ms:
+          type: "integer"
+          format: "int64"
+          description: "Milliseconds between samples."
+        samples:
+          type: "array"
+          items:
+            "$ref": "#/components/schemas/CacheSample"
+          description: "The samples of the last hour, the oldest first."
+      required:
+        - "now"
+        - "step_ms"
+        - "samples"
     ClusterNode:
       type: "object"
       properties:
@@ -10638,6 +13245,22 @@ components:
           minLength: 1
           maxLength: 512
           description: "Name of the topic. Use `<topic>/dead` to consume its dead-letter queue."
+        topics:
+          type: "array"
+          minItems: 1
+          maxItems: 64
+          items:
+            type: "string"
+            minLength: 1
+            maxLength: 512
+          description: "Several topics to consume from in one request, instead of `topic`."
+        order:
+          type: "string"
+          enum:
+            - "strict"
+            - "round_robin"
+          description: "How `topics` are served. `strict`: a topic is used only if those before it have no ready message. `round_robin`: the topics take turns."
+          default: "strict"
         consumer:
           type: "string"
           minLength: 1
@@ -10692,8 +13315,16 @@ components:
           description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
-      required:
-        - "topic"
+      description: "Pass exactly one of `topic` and `topics`."
+      allOf:
+        -
+          oneOf:
+            -
+              required:
+                - "topic"
+            -
+              required:
+                - "topics"
     cache.get.request:
       type: "object"
       properties:
@@ -10816,6 +13447,12 @@ components:
           additionalProperties:
             type: "string"
           description: "Message headers, if there are any."
+        tenant:
+          type: "string"
+          description: "Tenant, if the message has one."
+        topic:
+          type: "string"
+          description: "Topic of the message. Present if the request had `topics`."
         messages:
           type: "array"
           items:
@@ -10849,6 +13486,12 @@ components:
                 additionalProperties:
                   type: "string"
                 description: "Message headers, if there are any."
+              tenant:
+                type: "string"
+                description: "Tenant, if the message has one."
+              topic:
+                type: "string"
+                description: "Topic of the message. Present if the request had `topics`."
             required:
               - "id"
               - "message_id"
@@ -10902,6 +13545,17 @@ components:
                 additionalProperties:
                   type: "string"
                 description: "Message headers, if there are any."
+              tenant:
+                type: "string"
+                description: "Tenant, if the message has one."
+              published_at:
+                type: "integer"
+                format: "int64"
+                description: "Publish time in Unix milliseconds."
+              due_at:
+                type: "integer"
+                format: "int64"
+                description: "When the delay or the visibility timeout of the message expires, in Unix milliseconds. Absent for a ready message."
             required:
               - "message_id"
               - "state"
