@@ -1106,6 +1106,7 @@ paths:
                       to: "ada@example.com"
                     state: "ready"
                     attempt: 0
+                    published_at: 1797784937282
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/queue.peek.response"
@@ -4116,6 +4117,14 @@ paths:
             minLength: 1
             maxLength: 512
         -
+          name: "Rukun-Tenant"
+          in: "header"
+          description: "Within a priority, the tenants of a topic take turns. Messages without a tenant count as one tenant."
+          schema:
+            type: "string"
+            minLength: 1
+            maxLength: 512
+        -
           name: "Rukun-Headers"
           in: "header"
           description: "Message headers, encoded like a query string. A header can also be sent as `Rukun-Header-<name>`."
@@ -4221,6 +4230,14 @@ paths:
           name: "Rukun-Group"
           in: "header"
           description: "Ordering group. At most one message of a group is in flight at a time."
+          schema:
+            type: "string"
+            minLength: 1
+            maxLength: 512
+        -
+          name: "Rukun-Tenant"
+          in: "header"
+          description: "Within a priority, the tenants of a topic take turns. Messages without a tenant count as one tenant."
           schema:
             type: "string"
             minLength: 1
@@ -12286,7 +12303,7 @@ components:
           format: "int64"
           minimum: 1
           maximum: 200
-          description: "Stop after finding this many keys. The Redis engine finishes its current SCAN page, so it can return more."
+          description: "Stop after finding this many keys. The scan finishes its current hash bucket, or its SCAN page with the Redis engine, so it can return more."
           default: 25
         after:
           type: "string"
@@ -12362,6 +12379,14 @@ components:
           type: "integer"
           format: "int64"
           description: "Total number of deliveries that were nacked or timed out."
+        outbox:
+          type: "integer"
+          format: "int64"
+          description: "Number of messages on their way to other topics, if any."
+        outbox_bytes:
+          type: "integer"
+          format: "int64"
+          description: "Size of those messages in bytes."
         paused:
           type: "boolean"
           description: "Whether delivery is paused."

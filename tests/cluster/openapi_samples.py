@@ -4,6 +4,7 @@ from openapi import properties
 from rukun_cluster import free_ports
 
 LONG_MS = 600000
+YEARLY = "0 0 1 1 *"
 
 
 def forms(schema):
@@ -41,6 +42,8 @@ class Sample:
             known["if_version"] = do("cache.put", cache=name, key="k", value=1)["version"]
         if self.operation in ("token.rotate", "token.revoke"):
             do("token.create", name=name, role="app")
+        if self.area == "schedule" and self.operation != "schedule.set":
+            do("schedule.set", name=name, topic=name, cron=YEARLY)
         if self.operation == "role.delete":
             do("role.set", name=name, rules=["lock.info"])
 
@@ -50,7 +53,12 @@ class Sample:
             "resources": [{"resource": self.name}], "unique": {"key": "u"}, "role": "app",
             "messages": [{"data": 1, "unique": {"key": "u"}}], "headers": {"a": "b"},
             "rules": ["lock.info"], "limits": "calls=100", "hash": "ab" * 32, "wait_ms": 1,
+            "topics": [self.name], "publish": [{"topic": f"{self.name}-next", "data": 1}],
+            "filter": {"a": "b"}, "dead_topic": f"{self.name}-failed", "cron": YEARLY,
+            "timezone": "UTC",
         } | self.known
+        if self.operation.endswith("subscribe"):
+            values["to"] = f"{self.name}-copy"
         if field in values:
             return values[field]
         if field.endswith("_base64"):

@@ -43,13 +43,10 @@ def setting(name):
 def from_constants():
     request, table = constants("core/api/request.h"), constants("core/api/table.h")
     queues = constants("core/state/queues/queues.h")
-    schedules = constants("core/state/schedules.h")
-    firings = constants("server/broker/schedules/firings.h")
     caches = constants("core/state/caches/caches.h")
     machine, tokens = constants("core/state/machine.h"), constants("core/state/tokens.h")
     shard, pressure = constants("server/host/shard/shard.h"), "server/host/node/pressure.c"
     client = constants("clients/c/src/internal.h")
-    history = "server/rukund/runtime/history.h"
     return {
         "Name of a lock": request("RK_NAME_MAX"),
         "`publish_id`": request("RK_NAME_MAX"),
@@ -58,10 +55,6 @@ def from_constants():
         "All items of one write": [constant("server/host/host.h", "RK_HOST_REQUEST_MAX")],
         "HTTP body or RPC message": setting("max_body_bytes"),
         "HTTP request headers": setting("max_header_bytes"),
-        "Subscriptions to a topic": [constant("core/state/routes.h", "RK_TOPIC_SUBSCRIPTIONS_MAX")],
-        "Subscriptions and `dead_topic`": [constant("core/state/routes.h", "RK_ROUTES_MAX")],
-        "Size of a subscription's filter": table("RK_FILTER_MAX"),
-        "Headers in a filter": table("RK_HEADERS_MAX"),
         "Nesting of a value": request("RK_DEPTH_MAX"),
         "Integers in a value": [64],  # test_integers
         "Request deadline": request("RK_DEADLINE_MAX_MS"),
@@ -78,24 +71,10 @@ def from_constants():
         "Nack": table("RK_REASON_MAX"),
         "Job progress": table("RK_PROGRESS_MAX"),
         "Size of a consumed batch": queues("RK_CONSUME_BYTES_MAX", "RK_CONSUME_COST_MAX"),
-        "Consumers in": request("RK_BATCH_MAX"),
-        "Consumers that": [constant("server/rukund/runtime/consumers.h", "RK_CONSUMERS_SIZE_MAX"),
-                           constant("server/rukund/runtime/consumers.c", "ROW_SIZE")],
-        "`queue.history`": [
-            evaluate(history, "RK_HISTORY_STEP_MS * RK_HISTORY_SAMPLES_MAX"),
-            *constants(history)("RK_HISTORY_TOPICS", "RK_HISTORY_CACHES")],
         "Topics with": [constant("server/redis/queues/queues_internal.h", "RK_STORE_TOPICS_MAX")],
-        "Schedules": schedules("RK_SCHEDULES_MAX"),
-        "Size of all schedules": schedules("RK_SCHEDULES_BYTES_MAX"),
-        "Message of a schedule": schedules("RK_SCHEDULE_MESSAGE_MAX"),
-        "Headers of a schedule": firings("RK_SCHEDULE_HEADERS_MAX"),
-        "Firings that": firings("RK_CATCH_UP_MAX"),
         "Size of a cache": caches("RK_CACHE_BYTES_MAX", "RK_CACHE_BYTES_MIN"),
         "Size of one entry": [1, *caches("RK_CACHE_ITEM_DIVISOR")],
         "Keys being": [constant("server/host/shard/shard_internal.h", "RK_HOST_FILLS_MAX")],
-        "Memory for rate": [1, constant("server/host/shard/limiters.h", "RK_LIMITERS_DIVISOR")],
-        "Quotas": [constant("core/state/quotas.h", "RK_QUOTAS_MAX")],
-        "Bytes or objects under": [],
         "Nodes": [constant("core/state/members.h", "RK_MEMBERS_NODES_MAX")],
         "Data groups": setting("groups"),
         "Memory use for publishes": [constant(pressure, "HIGH_PERCENT")],
@@ -133,6 +112,37 @@ def from_constants():
     }
 
 
+def from_job_constants():
+    request, table = constants("core/api/request.h"), constants("core/api/table.h")
+    schedules = constants("core/state/schedules.h")
+    firings = constants("server/broker/schedules/firings.h")
+    history = "server/rukund/runtime/history.h"
+    return {
+        "`in_flight_max`": table("RK_FLOW_MAX"),
+        "Batch for a topic": constants("core/api/outbox.h")(
+            "RK_FANOUT_COPIES_MAX", "RK_FANOUT_SIZE_MAX"),
+        "Messages that one": [constant("core/state/queues/queues_read.c", "PEEK_LOOKS_MAX")],
+        "Subscriptions to a topic": [constant("core/state/routes.h", "RK_TOPIC_SUBSCRIPTIONS_MAX")],
+        "Subscriptions and `dead_topic`": [constant("core/state/routes.h", "RK_ROUTES_MAX")],
+        "Size of a subscription's filter": table("RK_FILTER_MAX"),
+        "Headers in a filter": table("RK_HEADERS_MAX"),
+        "Consumers in": request("RK_BATCH_MAX"),
+        "Consumers that": [constant("server/rukund/runtime/consumers.h", "RK_CONSUMERS_SIZE_MAX"),
+                           constant("server/rukund/runtime/consumers.c", "ROW_SIZE")],
+        "`queue.history`": [
+            evaluate(history, "RK_HISTORY_STEP_MS * RK_HISTORY_SAMPLES_MAX"),
+            *constants(history)("RK_HISTORY_TOPICS", "RK_HISTORY_CACHES")],
+        "Schedules": schedules("RK_SCHEDULES_MAX"),
+        "Size of all schedules": schedules("RK_SCHEDULES_BYTES_MAX"),
+        "Message of a schedule": schedules("RK_SCHEDULE_MESSAGE_MAX"),
+        "Headers of a schedule": firings("RK_SCHEDULE_HEADERS_MAX"),
+        "Firings that": firings("RK_CATCH_UP_MAX"),
+        "Memory for rate": [1, constant("server/host/shard/limiters.h", "RK_LIMITERS_DIVISOR")],
+        "Quotas": [constant("core/state/quotas.h", "RK_QUOTAS_MAX")],
+        "Bytes or objects under": [],
+    }
+
+
 def from_fields(document):
     def field(operation, name, *keywords):
         body = document["paths"]["/" + operation.replace(".", "/")]["post"]["requestBody"]
@@ -152,7 +162,7 @@ def from_fields(document):
         "`lock_delay_ms`": field("lock.acquire", "lock_delay_ms"),
         "Semaphore": field("lock.acquire", "limit"),
         "Deliveries": [constant("core/state/queues/queues.h", "RK_TOPIC_DELIVERIES_MAX"),
-                       *field("queue.configure", "deliveries_max")],
+                       *field("queue.configure", "deliveries_max", "maximum", "minimum")],
         "Visibility": field("queue.consume", "visibility_ms", *both),
         "`delay_ms`": field("queue.publish", "delay_ms"),
         "Retry backoff": shared("queue.configure", "retry_ms", "retry_max_ms"),
@@ -182,7 +192,8 @@ def node(fresh):
 
 def test_values_match_the_source(node):
     rows = documented()
-    for start, numbers in (from_constants() | from_fields(node.get("/openapi.json").data)).items():
+    fields = from_fields(node.get("/openapi.json").data)
+    for start, numbers in (from_constants() | from_job_constants() | fields).items():
         (name,) = [name for name in rows if name.startswith(start)]
         assert rows.pop(name) == numbers, name
     assert not rows, "these rows are not compared with the source"

@@ -19,7 +19,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 MEMBERSHIP = {f"cluster.{verb}" for verb in ("add", "promote", "remove", "replace", "transfer")}
 # Their values come from earlier responses or have a syntax: not any text of the length is valid.
 OPAQUE = {"id", "ids", "session", "after", "below", "fill_token", "position", "limits", "rules",
-          "role", "to"}
+          "role", "to", "cron", "timezone"}
 
 
 @pytest.fixture(scope="module")
@@ -143,11 +143,14 @@ def test_default_page_sizes(api):
         api.do("cache.put", cache=name, key="k", value=1)
         api.do("cache.put", key=name, value=1)
     for operation in ("lock.list", "queue.list", "queue.table", "queue.top", "queue.find",
-                      "cache.top", "cache.list", *["cache.find"] * (ENGINE == "embedded")):
+                      "cache.top", "cache.list"):
         limit = api.bodies[operation]["properties"]["limit"]["default"]
         # The Redis engine counts topics and caches in the background.
         wait_until(lambda: limit in [len(value) for value in api.do(operation).values()
                                      if isinstance(value, list)], what=f"{operation}: {limit}")
+    if ENGINE == "embedded":  # The scan finishes its current hash bucket.
+        limit = api.bodies["cache.find"]["properties"]["limit"]["default"]
+        assert limit <= len(api.do("cache.find")["keys"]) < limit + 16
 
 
 # Limits
@@ -197,6 +200,8 @@ def test_the_stated_limits_are_the_real_ones(api):
             for value, is_in in limits(field, request.get(name, sample.value(name, field))):
                 if name == "wait_ms" or is_in and name in OPAQUE:  # Waits are tested below.
                     continue
+                if name == "cost":  # A cost above the burst is rejected.
+                    request = request | {"burst": schema["properties"]["burst"]["maximum"]}
                 if operation == "token.create":
                     request = request | {"name": next(api.names)}
                 answer = api.call(operation, request | {name: value})
@@ -238,7 +243,7 @@ def call_every_form(api):
 
 
 def use_locks(api):
-    session = api.do("session.open", ttl_ms=LONG_MS)["session"]
+    session = api.do("session.open", ttl_ms=LONG_MS, name="worker")["session"]
     api.do("session.open", ttl_ms=LONG_MS)
     one, other = next(api.names), next(api.names)
     for _ in range(2):
@@ -286,6 +291,37 @@ def use_queues(api):
     assert api.call("queue.consume", {"topic": topic}).status == 406
 
 
+def use_jobs(api):
+    source, work, failed = (next(api.names) for _ in range(3))
+    limits = dict.fromkeys(("in_flight_max", "rate_max", "tenant_in_flight_max",
+                            "tenant_rate_max"), 100)
+    api.do("queue.configure", topic=work, dead_topic=failed, messages_max=2, **limits)
+    api.do("queue.subscribe", topic=source, to=work, filter={"a": "b"})
+    api.do("queue.subscribe", topic=source, to=failed, filter={"a": "c"})
+    api.do("queue.subscriptions", topic=source, limit=1)
+    api.do("queue.configure", topic=failed, messages_max=1)
+    api.do("queue.publish", topic=source, messages=[
+        {"data": 1, "tenant": "t", "headers": {"a": value}} for value in "bbbccd"])
+    api.do("queue.consume", topics=[work], wait_ms=10000)
+    api.do("queue.consume", topics=[work], wait_ms=10000, max=1)
+    for topic in source, work:
+        for verb in "info", "stats", "tenants", "peek":
+            api.do(f"queue.{verb}", topic=topic)
+    api.do("queue.outbox", topic=source, limit=1)
+    api.do("queue.table", prefix=source)
+    api.do("queue.find", prefix=source)
+    api.do("queue.top", limit=1000)
+
+    for name, when in (source, {"every_ms": 100}), (work, {"cron": "0 0 1 1 *"}):
+        api.do("schedule.set", name=name, topic=next(api.names), priority=1, group="g", tenant="t",
+               ttl_ms=LONG_MS, headers={"a": "b"}, data_base64="/w==", **when)
+    wait_until(lambda: api.do("schedule.list", prefix=source)["schedules"][0]["fired"])
+    api.do("schedule.delete", name=source)
+    for prefix in "unused/a", "unused/b":
+        api.do("quota.set", prefix=prefix, objects_max=1)
+    api.do("quota.list")
+
+
 def use_caches(api):
     cache = next(api.names)
     api.do("cache.put", cache=cache, key="raw", value_base64="/w==", soft_ttl_ms=1)
@@ -322,7 +358,8 @@ def use_raw_routes(api):
     for publish, consume in (("raw.publish", "raw.consume"),
                              ("raw.publish.put", "raw.consume.get")):
         api.request(consume, topic=topic)
-        api.request(publish, b"\xff", headers, topic=topic)
+        api.request(publish, b"\xff", headers | {"Rukun-Tenant": "t"}, topic=topic)
+        assert api.do("queue.peek", topic=topic)["messages"][0]["tenant"] == "t"
         taken = api.request(consume, topic=topic, wait_ms=1, visibility_ms=LONG_MS, consumer="c")
         assert api.request("raw.ack", topic=topic, id=taken.headers["Rukun-Id"])["ack"]
     api.do("cache.put", key=topic, value=[1])
@@ -404,14 +441,17 @@ def use_tls(api, folder):
 
 
 def test_each_described_response_occurs_and_matches(api, tmp_path):
-    for use in (call_every_form, use_locks, use_queues, use_caches, use_tokens, use_raw_routes,
-                use_other_routes, search_many_topics, list_consumers, change_members):
+    for use in (call_every_form, use_locks, use_queues, use_jobs, use_caches, use_tokens,
+                use_raw_routes, use_other_routes, search_many_topics, list_consumers,
+                change_members):
         use(api)
     if ENGINE == "embedded":
         lose_the_quorum(api)
         use_tls(api, tmp_path)
-        # These need a failure of a single group, a node that is catching up, or Redis.
+        # These need a failure of a single group, a node that is catching up, or Redis. A filter
+        # has the schema of any value, but is never binary.
         assert api.unseen() <= {"cache.delete:results:code", "node.health:reason",
-                                "node.health:redis_full"}
+                                "node.health:redis_full",
+                                "queue.subscriptions:subscriptions:filter_base64"}
     else:
         assert {one for one in api.unseen() if one.endswith(" 200")} == {"node.snapshot 200"}

@@ -68,6 +68,7 @@ static const struct parameter publish_parameters[] = {
     FIELD("Rukun-Ttl-Ms", "header", MESSAGE_TTL_MS),
     FIELD("Rukun-Publish-Id", "header", PUBLISH_ID),
     FIELD("Rukun-Group", "header", MESSAGE_GROUP),
+    FIELD("Rukun-Tenant", "header", TENANT),
     PLAIN("Rukun-Headers", "header", "string",
           "Message headers, encoded like a query string. A header can also be sent as "
           "`Rukun-Header-<name>`."),

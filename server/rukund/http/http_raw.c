@@ -108,6 +108,7 @@ static void publish(struct http_raw *raw)
     (void)rk_http_raw_number(raw, &message->ttl_ms, NULL, "Rukun-Ttl-Ms");
     (void)rk_http_raw_text(raw, &message->publish_id, NULL, "Rukun-Publish-Id");
     (void)rk_http_raw_text(raw, &message->group, NULL, "Rukun-Group");
+    (void)rk_http_raw_text(raw, &message->tenant, NULL, "Rukun-Tenant");
     if (!raw->is_refused && !rk_http_message_headers(raw, &message->headers)) return;
     request->messages = message;
     request->message_count = 1;
