@@ -23,7 +23,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent))
 sys.dont_write_bytecode = True
 
-from kit import Cluster, ask, call, lack  # noqa: E402
+from kit import Cluster, ask, call, lack, wait_until  # noqa: E402
 from open_data import Redis, metric_names, pattern  # noqa: E402
 
 HOUR, DAY, YEAR = 3600 * 1000, 86400 * 1000, 365 * 86400 * 1000
@@ -240,6 +240,40 @@ class Store:
         later(at + "a request once more", "queue.publish", {"id": first}, None, HOUR // 6,
               **request)
 
+    def jobs(self, at):
+        store, later = self, self.later
+        source, copy, fair = at + "events", at + "events copy", at + "fair"
+        route = {"topic": source, "to": copy, "filter": {"type": {"prefix": "order."}}}
+        store("queue.configure", topic=copy, messages_max=1)
+        store("queue.subscribe", **route)
+        store("queue.publish", topic=source, messages=[
+            {"data": n, "tenant": "t", "headers": {"type": "order.paid"}} for n in range(2)])
+        wait_until(lambda: store("queue.info", topic=source).get("outbox") == 1)
+        later(at + "a subscription", "queue.subscriptions", {"subscriptions": [route]},
+              topic=source)
+        later(at + "an outbox", "queue.outbox", {"outboxes": [{"to": copy, "count": 1}]},
+              topic=source)
+        later(at + "the first copy", "queue.consume", {"message": 0, "tenant": "t"}, topic=copy)
+        later(at + "more room", "queue.configure", {"ok": True}, topic=copy, messages_max=0)
+        later(at + "the second copy", "queue.consume", {"message": 1}, topic=copy, wait_ms=20000)
+
+        settings = {"in_flight_max": 9, "rate_max": 900, "tenant_in_flight_max": 2,
+                    "tenant_rate_max": 800, "dead_topic": at + "failed", "deliveries_max": 0}
+        store("queue.configure", topic=fair, **settings)
+        store("queue.publish", topic=fair, messages=[
+            {"data": name, "tenant": name[0]} for name in ("a1", "a2", "a3", "b1")])
+        later(at + "limits on delivery", "queue.info", settings, topic=fair)
+        later(at + "tenants take turns", "queue.consume", {"messages": [
+            {"message": name} for name in ("a1", "b1", "a2")]}, topic=fair, max=9)
+
+        schedule = {"name": at + "yearly", "cron": "30 2 1 6 *", "timezone": "Europe/Berlin",
+                    "topic": at + "reports", "data": [1], "headers": {"a": "b"}, "missed": "skip"}
+        store("schedule.set", **schedule)
+        later(at + "a schedule", "schedule.list", {"schedules": [schedule]}, prefix=at)
+        quota = {"prefix": at + "team/", "bytes_max": 1000000, "objects_max": 1000}
+        store("quota.set", **quota)
+        later(at + "a quota", "quota.list", {"quotas": [quota]}, prefix=at)
+
     # --- caches
 
     def caches(self, at):
@@ -319,6 +353,7 @@ class Store:
             self.deliveries(at)
             self.one_of_a_kind(at)
             self.topics(at)
+            self.jobs(at)
             self.caches(at)
             for n in range(600 if at == "early/" else 0):
                 self("cache.put", key=f"filler/{n}", value=n)
