@@ -438,9 +438,9 @@ def with_redis(rukund, out):
         store = Store(cluster, is_redis=True)
         store.all()
         prove(store, store.kept)
-        # Those of locks are shown by whoever leads them.
+        # Those of locks and quotas are shown by whoever leads them.
         store.metrics = [name for name in metric_names(cluster)
-                         if not name.startswith("rukun_lock")]
+                         if not name.startswith(("rukun_lock", "rukun_quota"))]
         store.ended_ms = int(time.time() * 1000)
         assert cluster.stop() == [0, 0, 0]
         (out / "redis.txt").write_text(dump(redis))
