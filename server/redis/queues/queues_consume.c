@@ -117,6 +117,8 @@ void rk_topic_looked(struct rk_ask *call)
 
 void rk_queues_woken(struct rk_ask *call)
 {
+    /* An empty response is a success only for a consumer that is waiting. */
+    RK_ASSERT(rk_list_is_linked(&call->parked));
     if (call->wait_ms > call->deadline_ms) {
         rk_ask_fail(call, RK_EUNAVAILABLE, NULL,
                     "the deadline passed before the request was executed; retry, or raise "

@@ -329,6 +329,7 @@ void rk_ask_command(struct rk_ask *call, const struct rk_slice *args, uint32_t a
 void rk_ask_begin(struct rk_ask *call)
 {
     struct rk_store *store = call->store;
+    rk_heap_remove(&store->timers, &call->timer); /* an earlier wait is over */
     if (store->refusal[0] != '\0') {
         rk_ask_fail(call, RK_EUNAVAILABLE, NULL, "%s", store->refusal);
     } else if (store->history == 0) {
