@@ -1,10 +1,12 @@
 """Publishes that take several round trips to Redis, because they create their topic."""
 import pathlib
+import socket
 import sys
 import threading
 
+import msgpack
 import pytest
-from redis_server import Redis, Tap
+from redis_server import Redis, Tap, wait_until
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
 
@@ -23,12 +25,59 @@ def node(tap):
         yield cluster.wait_ready()["n1"]
 
 
+def pipeline(node, publishes):
+    """Sends all on one connection without waiting, and returns the error or None of each."""
+    host, port = node.rpc.rsplit(":", 1)
+    with socket.create_connection((host, int(port)), timeout=30) as link:
+        link.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        responses = msgpack.Unpacker(link.makefile("rb", buffering=0), read_size=4096)
+        link.sendall(msgpack.packb([0, 0, "hello", [{"protocol": 1}]]))
+        assert next(responses)[2] is None
+        for number, fields in enumerate(publishes):
+            link.sendall(msgpack.packb([0, number + 1, "queue.publish", [fields]]))
+        return [next(responses)[2] for _ in publishes]
+
+
+def publish_pipelined(node, topic, count):
+    publishes = [{"topic": topic, "data": number, "group": "g"} for number in range(count)]
+    assert pipeline(node, publishes) == [None] * count
+
+
+def stored(node, topic):
+    page = node.post("/queue/peek", {"topic": topic, "limit": 1000})
+    return [line["message"] for line in page["messages"]] if page.status == 200 else []
+
+
 def test_a_publish_that_redis_does_not_respond_to_is_not_acknowledged(node, tap):
+    """Redis stalls after the ownership check. The deadlines differ, so that the node's timers
+    expire in various orders."""
+    publishes = [{"topic": f"slow{number}", "data": 1, "deadline_ms": 500 + 7 * number}
+                 for number in range(50)]
     is_over = threading.Event()
     tap.before = lambda data: b"\r\nadd\r\n" in data and b"slow" in data and is_over.wait(30)
     try:
-        response = node.post("/queue/publish", {"topic": "slow", "data": 1},
-                             headers={"Rukun-Deadline-Ms": "500"})
+        errors = pipeline(node, publishes)
     finally:
         is_over.set()
-    assert response.status in (503, 504), response
+    assert {error and error["code"] for error in errors} <= {"unavailable", "unknown_outcome"}
+
+
+def test_pipelined_publishes_that_create_a_topic_keep_their_order(node):
+    for topic in ("first", "second", "third"):
+        publish_pipelined(node, topic, 500)
+        assert stored(node, topic) == list(range(500))
+
+
+def test_pipelined_publishes_keep_their_order_after_redis_lost_the_topic(node, tap):
+    publish_pipelined(node, "lost", 1)
+    tap.redis("FLUSHALL")
+    publish_pipelined(node, "lost", 500)
+    assert stored(node, "lost") == list(range(500))
+
+
+def test_pipelined_publishes_to_a_new_subscription_keep_their_order(node):
+    publish_pipelined(node, "source", 1)
+    assert node.post("/queue/subscribe", {"topic": "source", "to": "copy"}).status == 200
+    publish_pipelined(node, "source", 500)
+    wait_until(lambda: len(stored(node, "copy")) == 500, what="all copies")
+    assert stored(node, "copy") == list(range(500))

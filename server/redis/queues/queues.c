@@ -415,5 +415,5 @@ void rk_queues_start(struct rk_ask *call)
 bool rk_queues_dropped(struct rk_ask *call)
 {
     /* What was sent may be done: a consume gives back what it got then. */
-    return call->redis_id == 0 && call->open_parts == 0;
+    return call->redis_id == 0 && call->open_parts == 0 && call->step != RK_PUBLISH_HELD;
 }

@@ -44,10 +44,12 @@ struct rk_store_topic {
     uint16_t slot;
     struct rk_list parked; /* struct rk_ask, first come first */
     uint32_t parked_count;
-    struct rk_slice name;   /* they stand in `bytes` */
-    struct rk_slice key;    /* of its ready list: begins all its other keys */
-    struct rk_slice none;   /* key that never exists: see lua/queue.lua */
-    struct rk_slice flight; /* key of its deliveries */
+    struct rk_list publishes; /* struct rk_ask, in order of arrival */
+    uint64_t prepared_ms;     /* until then, publishes are expected to take one script */
+    struct rk_slice name;     /* they stand in `bytes` */
+    struct rk_slice key;      /* of its ready list: begins all its other keys */
+    struct rk_slice none;     /* key that never exists: see lua/queue.lua */
+    struct rk_slice flight;   /* key of its deliveries */
     uint8_t bytes[];
 };
 
@@ -153,6 +155,8 @@ void rk_args_made(struct rk_args *args, const struct rk_ask *call,
 /* --- queues_publish.c */
 
 void rk_publish_start(struct rk_ask *call); /* queue.publish, internal.deliver */
+/* The call lets go of its topic: a publish that it held back can start. */
+void rk_publish_left(struct rk_ask *call);
 void rk_args_message(struct rk_args *args, const struct rk_message_in *in);
 
 /* --- queues_outbox.c */

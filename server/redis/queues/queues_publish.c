@@ -4,10 +4,79 @@
 #include "base/crc32c.h"
 
 enum { HEAD_ARGS = 12, ORIGIN_ARGS = 4, FENCE_IDLE_MS = 86400000 };
+enum { PREPARED_MS = 10000 }; /* less than a topic stays on the watch list */
+
+/* --- the order of publishes ---
+ *
+ * A publish takes several round trips if it has to create its topic, add it to the watch
+ * list or load the script. Later publishes must not overtake it. They are therefore held
+ * until one publish to the topic has run, and are pipelined from then on. */
+
+static bool is_first(const struct rk_ask *call)
+{
+    return call->topic->publishes.next == &call->in_line;
+}
+
+static bool may_send(const struct rk_ask *call)
+{
+    if (is_first(call)) return true;
+    const struct rk_ask *before = RK_CONTAINER(call->in_line.prev, struct rk_ask, in_line);
+    return before->step == RK_PUBLISH_SENT && rk_store_now() < call->topic->prepared_ms;
+}
+
+static void hold(struct rk_ask *call)
+{
+    call->step = RK_PUBLISH_HELD;
+    rk_ask_wake_at(call, call->deadline_ms);
+}
+
+/* The store's timer starts it, so that a long line needs no recursion. */
+static void release(const struct rk_store_topic *topic, struct rk_list *link)
+{
+    if (link == &topic->publishes) return;
+    struct rk_ask *call = RK_CONTAINER(link, struct rk_ask, in_line);
+    if (call->step == RK_PUBLISH_HELD && may_send(call)) rk_ask_wake_at(call, 0);
+}
+
+void rk_publish_left(struct rk_ask *call)
+{
+    if (!rk_list_is_linked(&call->in_line)) return;
+    struct rk_list *next = call->in_line.next;
+    rk_list_remove(&call->in_line);
+    release(call->topic, next);
+}
+
+/* False: the call is held. One past its deadline goes on, and fails without being sent. */
+static bool turn_take(struct rk_ask *call)
+{
+    if (!rk_list_is_linked(&call->in_line))
+        rk_list_push_back(&call->topic->publishes, &call->in_line);
+    if (!may_send(call) && rk_store_now() < call->deadline_ms) {
+        hold(call);
+        return false;
+    }
+    call->step = RK_PUBLISH_SENT;
+    release(call->topic, call->in_line.next);
+    return true;
+}
+
+/* False: the script did nothing, and an earlier publish is preparing the topic. */
+static bool turn_keep(struct rk_ask *call, const struct redisReply *reply)
+{
+    bool is_prepared = reply->type != REDIS_REPLY_ARRAY || rk_answer_number(reply, 0) == 0;
+    call->topic->prepared_ms = is_prepared ? rk_store_now() + PREPARED_MS : 0;
+    if (is_prepared) return true;
+    call->step = RK_PUBLISH_PREPARING;
+    if (!is_first(call)) hold(call);
+    return is_first(call);
+}
+
+/* --- the scripts --- */
 
 static void published(struct rk_ask *call, const struct redisReply *reply)
 {
     bool needs_listing;
+    if (!turn_keep(call, reply)) return;
     if (!rk_script_ok(call, reply, &needs_listing)) {
         if (needs_listing) rk_topic_list_first(call);
         return;
@@ -115,6 +184,7 @@ void rk_publish_start(struct rk_ask *call)
         return;
     }
     bool is_deliver = request->op == RK_OP_DELIVER;
+    if (!is_deliver && !turn_take(call)) return;
     uint32_t each = RK_MESSAGE_ARGS + (is_deliver ? ORIGIN_ARGS : 0);
     rk_args_begin(&args, call, rk_op_info(request->op)->verb,
                   HEAD_ARGS + request->message_count * each);

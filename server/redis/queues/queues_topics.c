@@ -61,6 +61,7 @@ static struct rk_store_topic *topic_new(struct rk_store *store, struct rk_slice 
     topic->is_dead = rk_topic_base(name).size != name.size;
     topic->slot = (uint16_t)rk_slot_of_topic(name);
     rk_list_init(&topic->parked);
+    rk_list_init(&topic->publishes);
     rk_list_init(&topic->changed);
     topic->node.key = topic->key;
     if (rk_map_insert(&store->queues->topics, &topic->node) == RK_OK) return topic;
@@ -91,6 +92,7 @@ static void topic_release(struct rk_ask *call)
 {
     struct rk_store_topic *topic = call->topic;
     struct rk_queue_store *queues = call->store->queues;
+    rk_publish_left(call);
     call->topic = NULL;
     if (topic == NULL || --topic->holds != 0) return;
     if (queues->topics.count > RK_STORE_TOPICS_KNOWN) topic_free(queues, topic);

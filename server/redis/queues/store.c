@@ -266,9 +266,12 @@ static void woken(struct rk_ask *call)
         const char *why = rk_redis_reason(call->store->redis);
         rk_ask_fail(call, RK_EUNAVAILABLE, NULL, "Redis is unavailable%s%s",
                     why[0] != '\0' ? ": " : "", why);
-        return;
+    } else if (call->step == RK_PUBLISH_HELD) {
+        call->step = RK_PUBLISH_PREPARING;
+        rk_ask_begin(call);
+    } else {
+        rk_queues_woken(call);
     }
-    rk_queues_woken(call);
 }
 
 static void on_tick(evutil_socket_t fd, short what, void *context)

@@ -95,6 +95,7 @@ static struct rk_ask *ask_new(struct rk_store *store, const struct rk_request *r
     rk_list_push_back(&store->asks, &call->all);
     rk_list_init(&call->link);
     rk_list_init(&call->parked);
+    rk_list_init(&call->in_line);
     store->open++;
     if (request_copy(call, request) == RK_OK) return call;
     rk_ask_free(call);

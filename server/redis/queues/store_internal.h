@@ -37,6 +37,13 @@ enum rk_store_script_id {
     RK_SCRIPT_COUNT
 };
 
+/* How far a queue.publish is: see queues_publish.c. */
+enum rk_publish_step {
+    RK_PUBLISH_PREPARING,
+    RK_PUBLISH_HELD, /* behind an earlier one */
+    RK_PUBLISH_SENT,
+};
+
 struct rk_ask;
 
 /* An answer of Redis to a call's script or command. reply is lent. */
@@ -90,7 +97,9 @@ struct rk_ask {
     struct rk_list parked;        /* in topic->parked */
     bool is_looking;              /* its script is one of topic->looks */
     bool was_parked;
-    uint64_t token; /* of its topic on the watch list */
+    uint64_t token;         /* of its topic on the watch list */
+    struct rk_list in_line; /* in topic->publishes */
+    enum rk_publish_step step;
 };
 
 struct rk_lane {
