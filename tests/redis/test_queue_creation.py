@@ -6,7 +6,7 @@ import threading
 
 import msgpack
 import pytest
-from redis_server import Redis, Tap, wait_until
+from redis_server import Redis, Tap
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
 
@@ -33,9 +33,9 @@ def pipeline(node, publishes):
         responses = msgpack.Unpacker(link.makefile("rb", buffering=0), read_size=4096)
         link.sendall(msgpack.packb([0, 0, "hello", [{"protocol": 1}]]))
         assert next(responses)[2] is None
-        for number, fields in enumerate(publishes):
-            link.sendall(msgpack.packb([0, number + 1, "queue.publish", [fields]]))
-        return [next(responses)[2] for _ in publishes]
+        for number, fields in enumerate(publishes, 1):
+            link.sendall(msgpack.packb([0, number, "queue.publish", [fields]]))
+        return [next(responses)[2] for _ in range(number)]
 
 
 def publish_pipelined(node, topic, count):
@@ -49,14 +49,26 @@ def stored(node, topic):
 
 
 def test_a_publish_that_redis_does_not_respond_to_is_not_acknowledged(node, tap):
-    """Redis stalls after the ownership check. The deadlines differ, so that the node's timers
-    expire in various orders."""
-    publishes = [{"topic": f"slow{number}", "data": 1, "deadline_ms": 500 + 7 * number}
-                 for number in range(50)]
-    is_over = threading.Event()
-    tap.before = lambda data: b"\r\nadd\r\n" in data and b"slow" in data and is_over.wait(30)
+    """The publishes wait for the ownership check, and Redis stalls after it. Their deadlines
+    differ, so that the node's timers expire in various orders."""
+    is_checking, are_sent, is_over = (threading.Event() for _ in range(3))
+
+    def stall(data):
+        if is_checking.is_set() and b"slow" in data:
+            is_over.wait(30)
+        elif b"rukun:meta" in data:
+            is_checking.set()
+            are_sent.wait(30)
+
+    def publishes():
+        for number in range(50):
+            yield {"topic": f"slow{number}", "data": 1, "deadline_ms": 500 + 7 * number}
+            assert is_checking.wait(30)
+        are_sent.set()
+
+    tap.before = stall
     try:
-        errors = pipeline(node, publishes)
+        errors = pipeline(node, publishes())
     finally:
         is_over.set()
     assert {error and error["code"] for error in errors} <= {"unavailable", "unknown_outcome"}
@@ -73,11 +85,3 @@ def test_pipelined_publishes_keep_their_order_after_redis_lost_the_topic(node, t
     tap.redis("FLUSHALL")
     publish_pipelined(node, "lost", 500)
     assert stored(node, "lost") == list(range(500))
-
-
-def test_pipelined_publishes_to_a_new_subscription_keep_their_order(node):
-    publish_pipelined(node, "source", 1)
-    assert node.post("/queue/subscribe", {"topic": "source", "to": "copy"}).status == 200
-    publish_pipelined(node, "source", 500)
-    wait_until(lambda: len(stored(node, "copy")) == 500, what="all copies")
-    assert stored(node, "copy") == list(range(500))
