@@ -98,3 +98,12 @@ bool rk_route_matches(const struct rk_route *route, struct rk_headers headers)
         if (!meets(&route->conditions[i], headers)) return false;
     return true;
 }
+
+void rk_outbox_age(struct rk_message_in *message, uint64_t now)
+{
+    uint64_t appended_ms = message->origin.seq / 1000;
+    if (message->ttl_ms == 0 || now <= appended_ms) return;
+    uint64_t waited_ms = now - appended_ms;
+    message->ttl_ms =
+        waited_ms < message->ttl_ms ? message->ttl_ms - waited_ms : RK_OUTBOX_TTL_EXPIRED;
+}

@@ -21,7 +21,8 @@
  * outbox_trim {topic, to, number}: removes the entries with a seq up to `number`.
  * deliver {topic, messages}: publishes messages that have an origin, in order. It drops
  *   those at or below the watermark of their source and stream, and stops at the first
- *   that exceeds a limit of the topic. `count` is how many were stored or dropped.
+ *   that exceeds a limit of a topic that is not empty. `count` is how many were stored,
+ *   dropped or expired.
  *
  * All of them can be repeated, so they need no idempotency record. A watermark outlives
  * its topic, and expires RK_WATERMARK_MS after its last use. */
@@ -41,6 +42,13 @@ enum {
     RK_FANOUT_COPIES_MAX = 20000,
     RK_FANOUT_SIZE_MAX = 64 << 20,
 };
+
+/* The ttl_ms of a message whose TTL has passed in the outbox. deliver only counts it. */
+#define RK_OUTBOX_TTL_EXPIRED (UINT64_C(1) << 50)
+
+/* outbox_read deducts the time since the append from each TTL. The source does this with
+ * its own time, because the destination's can be ahead. */
+void rk_outbox_age(struct rk_message_in *message, uint64_t now);
 
 /* The values are stored. */
 enum rk_condition_kind {

@@ -180,6 +180,34 @@ def test_a_full_subscriber_delays_no_other(cluster, t):
     wait_until(lambda: total(cluster, "rukun_relay_lanes") == 0, what="no lanes")
 
 
+def test_a_message_above_a_limit_does_not_block_its_outbox(cluster, t):
+    node = cluster["n1"]
+    ok(node, "/queue/configure", topic=t("small"), bytes_max=1000)
+    ok(node, "/queue/configure", topic=t("second"), messages_max=1)
+    for source, to in [("first", "second"), ("second", "small"), ("second", "other")]:
+        ok(node, "/queue/subscribe", topic=t(source), to=t(to))
+    values = ["a" * 2000, "b" * 2000, "c"]
+    publish(node, t("second"), values[:1])
+    publish(node, t("first"), values[1:])
+    wait_until(lambda: ok(node, "/queue/info", topic=t("small"))["ready"] == 1 and
+               waiting(node, t("first")) == {t("second"): 1} and
+               waiting(node, t("second")) == {t("small"): 1}, what="one message at each level")
+    assert node.post("/queue/publish", {"topic": t("second"), "data": 1}).status == 429
+    assert data(take(node, t("small"), 3)) == values
+
+
+def test_a_ttl_runs_while_the_message_waits_in_an_outbox(cluster, t):
+    node = cluster["n1"]
+    ok(node, "/queue/configure", topic=t("slow"), messages_max=1)
+    ok(node, "/queue/subscribe", topic=t("source"), to=t("slow"))
+    publish(node, t("source"), ["first"])
+    publish(node, t("source"), ["stale"], ttl_ms=50)
+    publish(node, t("source"), ["fresh"], ttl_ms=3_600_000)
+    wait_until(lambda: waiting(node, t("source")) == {t("slow"): 1}, what="the expiry")
+    assert ok(node, "/queue/stats", topic=t("slow"))["expired"] == 1
+    assert data(take(node, t("slow"), 2)) == ["first", "fresh"]
+
+
 def bury(node, topic, value):
     publish(node, topic, [value])
     delivery = ok(node, "/queue/consume", topic=topic, wait_ms=10000)
@@ -209,6 +237,15 @@ def test_resetting_dead_topic(cluster, t, path, fields):
     bury(node, t("work"), "job")
     assert data(take(node, t("work/dead"), 1)) == ["job"]
     ok(node, "/queue/subscribe", topic=t("failed"), to=t("work"))  # no longer a cycle
+
+
+def test_naming_the_built_in_dead_letter_queue_restores_the_default(cluster, t):
+    node = cluster["n1"]
+    for name in ("failed", "work/dead"):
+        ok(node, "/queue/configure", topic=t("work"), dead_topic=t(name))
+    message_id = bury(node, t("work"), "job")
+    assert [ok(node, "/queue/redrive", topic=t("work"))["count"] for _ in "12"] == [1, 0]
+    assert take(node, t("work"), 1)[0]["message_id"] == message_id
 
 
 def test_a_retry_does_not_undo_a_later_dead_topic(cluster, t):

@@ -148,7 +148,7 @@ static enum rk_status outbox_entry_give(const struct rk_outbox_entry *entry,
     struct rk_arena arena;
     rk_buf_init(&message);
     rk_arena_init(&arena);
-    enum rk_status status = rk_outbox_entry_encode(&message, entry, &arena);
+    enum rk_status status = rk_outbox_entry_encode(&message, entry, 0, &arena);
     const struct rk_content content = {
         .kind = RK_CONTENT_OUTBOX,
         .name = entry->outbox->source->name_node.name,

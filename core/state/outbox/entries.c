@@ -176,7 +176,7 @@ static enum rk_status rest_decode(struct rk_message_in *out, struct rk_slice res
 }
 
 enum rk_status rk_outbox_entry_encode(struct rk_buf *out,
-                                      const struct rk_outbox_entry *entry,
+                                      const struct rk_outbox_entry *entry, uint64_t now,
                                       struct rk_arena *arena)
 {
     struct rk_message_in message;
@@ -187,6 +187,7 @@ enum rk_status rk_outbox_entry_encode(struct rk_buf *out,
                                         .stream = entry->stream,
                                         .seq = entry->seq,
                                         .is_dead_letter = entry->body.is_dead_letter};
+    rk_outbox_age(&message, now);
     rk_message_encode(out, &message);
     return rk_buf_check(out);
 }

@@ -125,10 +125,11 @@ RK_MUST_CHECK enum rk_status rk_outbox_fill(struct rk_machine *machine,
                                             const struct rk_origin *origin,
                                             uint64_t appended_ms);
 struct rk_outbox *rk_outbox_find(const struct rk_source *source, struct rk_slice to);
-/* Appends the entry in the form of rk_message_encode. */
+/* Appends the entry in the form of rk_message_encode. Its TTL is what remains at `now`, or
+ * the original one if `now` is 0. */
 RK_MUST_CHECK enum rk_status rk_outbox_entry_encode(struct rk_buf *out,
                                                     const struct rk_outbox_entry *entry,
-                                                    struct rk_arena *arena);
+                                                    uint64_t now, struct rk_arena *arena);
 enum rk_status rk_outbox_trim(struct rk_machine *machine, struct rk_apply *apply);
 
 /* --- reads.c */

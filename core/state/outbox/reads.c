@@ -122,8 +122,8 @@ static const struct rk_list *read_start(const struct rk_machine *machine,
 
 static enum rk_status read_entries(struct rk_buf *out, const struct rk_outbox *outbox,
                                    const struct rk_list *link,
-                                   const struct rk_request *request, struct rk_arena *arena,
-                                   uint64_t *count)
+                                   const struct rk_request *request, uint64_t now,
+                                   struct rk_arena *arena, uint64_t *count)
 {
     uint64_t limit = request->limit != 0 ? request->limit : RK_BATCH_MAX;
     for (; link != &outbox->entries; link = link->next) {
@@ -131,7 +131,7 @@ static enum rk_status read_entries(struct rk_buf *out, const struct rk_outbox *o
             RK_CONTAINER_CONST(link, struct rk_outbox_entry, link);
         size_t size = out->size;
         if (*count != 0 && size + entry->body.data.size > RK_OUTBOX_READ_MAX) break;
-        enum rk_status status = rk_outbox_entry_encode(out, entry, arena);
+        enum rk_status status = rk_outbox_entry_encode(out, entry, now, arena);
         if (status != RK_OK) return status;
         if (*count != 0 && out->size > RK_OUTBOX_READ_MAX) {
             out->size = size;
@@ -146,7 +146,6 @@ static enum rk_status outbox_read(struct rk_machine *machine,
                                   const struct rk_request *request, uint64_t now,
                                   struct rk_arena *arena, struct rk_reply *reply)
 {
-    (void)now;
     struct rk_outbox *outbox =
         rk_outbox_find(rk_source_find(machine, request->topic), request->to);
     reply->value.encoding = RK_ENCODING_RAW;
@@ -155,7 +154,7 @@ static enum rk_status outbox_read(struct rk_machine *machine,
     rk_buf_init(&messages);
     enum rk_status status =
         read_entries(&messages, outbox, read_start(machine, outbox, request->number),
-                     request, arena, &reply->count);
+                     request, now, arena, &reply->count);
     if (status == RK_OK) reply->value.bytes = rk_arena_copy(arena, rk_buf_slice(&messages));
     if (reply->value.bytes.size != messages.size) status = RK_ENOMEM;
     rk_buf_fini(&messages);

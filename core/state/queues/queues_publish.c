@@ -135,6 +135,8 @@ static bool has_room(const struct rk_machine *machine, const struct target *targ
     for (const struct rk_message_in *in = messages; in < messages + count; in++) {
         if (repeated(machine, target, in, machine->time_ms) != 0) continue;
         uint64_t copies = target->is_fanout ? rk_fanout_count(target->source, in) : 1;
+        /* Otherwise a limit below the number of subscribers would reject every publish. */
+        if (copies > 1 && count == 1 && held.count == 0) copies = 1;
         added.count += copies;
         added.bytes += copies * rk_publish_cost(in);
     }
@@ -227,8 +229,17 @@ static enum rk_status accept_one(struct rk_machine *machine, struct rk_apply *ap
             ? rk_object_touch(machine, &target->topic->object)
             : rk_topic_enter(machine, apply->request->topic, 0, &target->topic);
     if (status != RK_OK) return status;
-    if (!has_room(machine, target, in, 1, NULL)) return RK_EBUSY;
+    bool has_expired = in->ttl_ms == RK_OUTBOX_TTL_EXPIRED;
+    /* A message that exceeds the limits by itself must not block its outbox forever. */
+    if (!has_expired && load_of(target).count != 0 &&
+        !has_room(machine, target, in, 1, NULL))
+        return RK_EBUSY;
     if (watermark != NULL) watermark->seq = in->origin.seq;
+    if (has_expired) {
+        target->topic->published++;
+        target->topic->expired++;
+        return RK_OK;
+    }
     uint64_t number;
     return publish_one(machine, apply, target, in, &number);
 }

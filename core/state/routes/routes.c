@@ -88,6 +88,15 @@ static enum rk_status unsubscribe(struct rk_machine *machine, struct rk_apply *a
     return status == RK_OK ? raise_version(machine, source, apply->now) : status;
 }
 
+/* The topic's own <topic>/dead is the default, and needs no route. */
+static struct rk_slice dead_topic_of(const struct rk_request *request)
+{
+    struct rk_slice name = request->dead_topic;
+    bool is_default = name.size == request->topic.size + RK_TOPIC_DEAD_SUFFIX.size &&
+                      rk_slice_is_equal(rk_topic_base(name), request->topic);
+    return is_default ? RK_SLICE_EMPTY : name;
+}
+
 /* `deleted` reports that a dead_topic was reset. */
 static enum rk_status change(struct rk_machine *machine, struct rk_apply *apply)
 {
@@ -98,16 +107,15 @@ static enum rk_status change(struct rk_machine *machine, struct rk_apply *apply)
     apply->is_forgotten = false;
     struct rk_slice old =
         source == NULL ? RK_SLICE_EMPTY : rk_buf_slice(&source->dead_topic);
-    if (rk_slice_is_equal(old, request->dead_topic)) return RK_OK;
+    struct rk_slice dead_topic = dead_topic_of(request);
+    if (rk_slice_is_equal(old, dead_topic)) return RK_OK;
     enum rk_status status = RK_OK;
-    if (request->dead_topic.size != 0)
-        status =
-            check_edge(machine, apply, request->dead_topic, "dead_topic", old.size == 0);
+    if (dead_topic.size != 0)
+        status = check_edge(machine, apply, dead_topic, "dead_topic", old.size == 0);
     if (status != RK_OK || apply->reply->status != RK_OK) return status;
-    apply->reply->deleted = request->dead_topic.size == 0;
+    apply->reply->deleted = dead_topic.size == 0;
     status = begin_change(&source, machine, apply);
-    return status == RK_OK ? rk_route_source_set_dead(machine, source, request->dead_topic)
-                           : status;
+    return status == RK_OK ? rk_route_source_set_dead(machine, source, dead_topic) : status;
 }
 
 static enum rk_status forget(struct rk_machine *machine, struct rk_apply *apply)

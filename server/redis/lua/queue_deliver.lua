@@ -3,6 +3,7 @@
 -- that were stored or dropped.
 local EACH = MESSAGE_ARGS + 4
 local WATERMARK_MS = 7 * 86400000
+local TTL_EXPIRED = 2 ^ 50 -- RK_OUTBOX_TTL_EXPIRED
 local SMALL_BYTES = 2 ^ 20
 
 local marks = {} -- key -> the highest seq
@@ -44,15 +45,27 @@ local function grows(topic, inputs)
     return false
 end
 
+-- A message that exceeds the limits by itself must not block its outbox forever.
+local function is_full(topic, input)
+    if topic.messages_max == 0 and topic.bytes_max == 0 then return false end
+    return topic.count + (topic.routed and topic.outbox or 0) ~= 0 and
+        no_room(topic, {input}, topic.routed) ~= nil
+end
+
 local function deliver(topic, inputs)
     local count = 0
     prepare(topic)
     for _, input in ipairs(inputs) do
         if input.seq > mark_of(input.mark) then
             if topic.routed and not topic.routed.admits(input) then break end
-            local has_limit = topic.messages_max ~= 0 or topic.bytes_max ~= 0
-            if has_limit and no_room(topic, {input}, topic.routed) then break end
-            publish_one(topic, input)
+            if input.ttl_ms == TTL_EXPIRED then
+                add(topic, 'published', 1)
+                add(topic, 'expired', 1)
+            elseif is_full(topic, input) then
+                break
+            else
+                publish_one(topic, input)
+            end
             marks[input.mark] = input.seq
         end
         count = count + 1

@@ -161,6 +161,8 @@ local function no_room(topic, inputs, with_outbox)
     for _, input in ipairs(inputs) do
         if not repeated(topic, input) then
             local copies = topic.routed and #topic.routed.destinations(input) or 1
+            -- Otherwise a limit below the number of subscribers would reject every publish.
+            if copies > 1 and #inputs == 1 and topic.count + topic.outbox == 0 then copies = 1 end
             count, bytes = count + copies, bytes + copies * input.cost
         end
     end

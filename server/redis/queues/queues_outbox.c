@@ -116,6 +116,7 @@ static enum rk_status entries_encode(struct rk_buf *out, uint64_t *count,
         if (status != RK_OK) return status;
         message.origin.source = call->topic->name;
         message.origin.seq = rk_answer_number(reply, at);
+        rk_outbox_age(&message, rk_answer_number(reply, 1) / 1000);
         rk_message_encode(out, &message);
         if (before != 0 && out->size > RK_OUTBOX_READ_MAX) {
             out->size = before;

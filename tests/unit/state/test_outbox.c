@@ -185,6 +185,19 @@ static void test_repeated_deliveries_are_dropped(void **state)
     assert_int_equal(q_info(bench, "all")->ready, 4);
 }
 
+static void test_a_copy_keeps_the_rest_of_its_ttl(void **state)
+{
+    struct bench *bench = *state;
+    subscribe(bench);
+    (void)q_json(bench, RK_OP_QUEUE_PUBLISH, "{'topic':'t','data':1,'ttl_ms':9000}");
+    bench_pass(bench, 5000);
+    relay(bench, "t", "all", 1);
+    bench_pass(bench, 3000);
+    assert_int_equal(q_info(bench, "all")->ready, 1);
+    bench_pass(bench, 2000);
+    assert_int_equal(q_info(bench, "all")->ready, 0);
+}
+
 static void test_routes_and_entries_keep_their_topic(void **state)
 {
     struct bench *bench = *state;
@@ -420,6 +433,7 @@ int main(void)
         NEWEST_TEST(test_fanout_copies_to_matching_subscriptions),
         NEWEST_TEST(test_unrouted_messages_are_counted),
         NEWEST_TEST(test_repeated_deliveries_are_dropped),
+        NEWEST_TEST(test_a_copy_keeps_the_rest_of_its_ttl),
         NEWEST_TEST(test_routes_and_entries_keep_their_topic),
         NEWEST_TEST(test_seq_keeps_rising_after_a_drop),
         NEWEST_TEST(test_only_an_accepted_ack_publishes),
