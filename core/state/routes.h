@@ -17,7 +17,8 @@ enum {
  */
 struct rk_routes_view {
     struct rk_slice topic;
-    uint64_t version; /* at least the time of the last change in ms, times 1000 */
+    uint64_t version;           /* at least the time of the last change in ms, times 1000 */
+    struct rk_slice dead_topic; /* empty: the topic's own dead-letter queue */
     bool is_empty;
 };
 

@@ -103,3 +103,25 @@ def test_a_token_sees_only_its_own_quotas_and_limiters(cluster):
     assert team("quota.delete", prefix="q/").status == 403
     assert team("limit.take", name="q/api", rate=1)["allowed"]
     assert lacks(team("limit.take", name="r/api", rate=1), "limit.take r/api")
+
+
+def test_a_redrive_returns_no_dead_letter_to_a_foreign_topic(cluster):
+    team = caller(cluster, "redriver", "queue.* s/")
+
+    def fail_in(topic, total):
+        admin(cluster, "queue.configure", topic=topic, dead_topic="s/failed")
+        admin(cluster, "queue.publish", topic=topic, data=1)
+        admin(cluster, "queue.nack", id=admin(cluster, "queue.consume", topic=topic)["id"],
+              dead=True)
+        wait_until(lambda: team("queue.info", topic="s/failed").data.get("ready") == total,
+                   what="the dead letter")
+
+    fail_in("s/work", 1)
+    assert team("queue.redrive", topic="s/failed")["count"] == 1
+    fail_in("foreign", 1)
+    letter = team("queue.peek", topic="s/failed")["messages"][0]["message_id"]
+    for response in (team("queue.redrive", topic="s/failed"),
+                     team("queue.redrive", topic="s/failed", ids=[letter]),
+                     team("queue.redrive", topic="s/failed/dead")):
+        assert lacks(response, "queue.redrive") and "foreign" not in response["detail"]
+    assert team("queue.redrive", topic="s/failed", to="s/repair")["count"] == 1

@@ -9,6 +9,7 @@ static bool view(struct rk_routes_view *out, const struct rk_route_source *sourc
 {
     if (source == NULL) return false;
     *out = (struct rk_routes_view){source->order.name, source->version,
+                                   rk_buf_slice(&source->dead_topic),
                                    rk_route_source_is_empty(source)};
     return true;
 }

@@ -2,6 +2,8 @@
 #include "rukund/auth/access_internal.h"
 
 #include "base/alloc.h"
+#include "base/slot.h"
+#include "state/routes.h"
 
 #include <openssl/crypto.h>
 #include <stdio.h>
@@ -76,6 +78,28 @@ static bool allows_destinations(const struct rk_access *access, const struct rk_
            refuse_memory(reply, request->op);
 }
 
+/* Without `to`, a redrive writes to every topic whose dead_topic is the request's topic. */
+static bool allows_sources(const struct rk_access *access, const struct rk_who *who,
+                           const struct rk_request *request, struct rk_reply *reply)
+{
+    if (request->op != RK_OP_QUEUE_REDRIVE || request->to.size > 0) return true;
+    const struct rk_machine *machine = rk_access_machine(access);
+    struct rk_slice base = rk_topic_base(request->topic);
+    struct rk_routes_view source = {.topic = RK_SLICE_EMPTY};
+    while (machine != NULL && rk_machine_routes_next(machine, source.topic, &source)) {
+        if (!rk_slice_is_equal(rk_topic_base(source.dead_topic), base) ||
+            rk_rights_cover_topic(&who->rights, request->op, source.topic))
+            continue;
+        rk_reply_problem(reply, request->op, RK_EDENIED, "topic",
+                         "token %s has the role %s, which lacks the rule \"queue.redrive\" "
+                         "for a topic that sends its dead letters here; set \"to\" or use "
+                         "another token",
+                         who->name, who->role);
+        return false;
+    }
+    return true;
+}
+
 bool rk_access_allows(const struct rk_access *access, struct rk_call *call,
                       struct rk_request *request, struct rk_reply *reply)
 {
@@ -94,7 +118,8 @@ bool rk_access_allows(const struct rk_access *access, struct rk_call *call,
         say_missing(reply, op, who, op, RK_SLICE_EMPTY);
         return false;
     }
-    return (has_all || allows_names(access, call, request, reply)) &&
+    return (has_all || (allows_names(access, call, request, reply) &&
+                        allows_sources(access, who, request, reply))) &&
            allows_destinations(access, who, request, reply);
 }
 
