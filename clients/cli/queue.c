@@ -318,9 +318,9 @@ static json_int_t count_dead(struct cli *cli, rukun_error *err)
     char *base = strndup(name, is_dead ? (size_t)(suffix - name) : strlen(name));
     json_t *info = ask_topic(cli, "queue.info", base, err);
     json_int_t dead = info != NULL ? json_integer_value(json_object_get(info, "dead")) : -1;
-    if (dead == 0)
-        dead = json_integer_value(json_object_get(info, "ready")) +
-               json_integer_value(json_object_get(info, "delayed"));
+    if (dead >= 0)
+        dead += json_integer_value(json_object_get(info, "ready")) +
+                json_integer_value(json_object_get(info, "delayed"));
     json_decref(info);
     free(base);
     return dead;
@@ -342,8 +342,8 @@ static json_int_t redrive_page(struct cli *cli, json_int_t limit, rukun_error *e
 }
 
 /* Moves at most the number of dead letters that exist at the start, or messages that fail
- * again at once would keep it going forever. If the role does not allow counting them, the
- * first page that is not full is the last. */
+ * again at once would keep it going forever. The first page that is not full is the last.
+ */
 static int queue_redrive(struct cli *cli)
 {
     enum { PAGE = 1000 };
@@ -351,18 +351,18 @@ static int queue_redrive(struct cli *cli)
     rukun_error_init(&err);
     int code = EXIT_DONE;
     if (cli_client(cli, &code) == NULL) return code;
-    json_int_t dead = count_dead(cli, &err), done = 0, moved;
+    json_int_t dead = count_dead(cli, &err), done = 0, asked, moved;
     if (cli->limit != 0 && cli->limit < (uint64_t)dead && cli->limit <= INT64_MAX)
         dead = (json_int_t)cli->limit;
     progress_begin("requeuing dead letters");
     /* Also without any: the call says what is wrong with the topic. */
     do {
-        moved =
-            redrive_page(cli, dead > done && dead - done < PAGE ? dead - done : PAGE, &err);
+        asked = dead < 0 || dead - done > PAGE ? PAGE : dead > done ? dead - done : 1;
+        moved = redrive_page(cli, asked, &err);
         if (moved < 0) break;
         done += moved;
         progress_at((uint64_t)done, (uint64_t)(dead > done ? dead : done), "messages");
-    } while (dead >= 0 ? moved > 0 && done < dead : moved == PAGE);
+    } while (moved == asked && (dead < 0 || done < dead));
     progress_end();
     if (moved < 0) return cli_fail(&err);
     char text[64];

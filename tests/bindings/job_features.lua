@@ -115,7 +115,7 @@ function tests.limiter(client, name)
 end
 
 function tests.quotas(client, name)
-    assert(client:set_quota(name "q/", { objects_max = 5 }))
+    assert(client:set_quota(name "q/", { objects_max = 5, bytes_max = math.huge }))
     same(assert(client:quotas(name ""))[1].objects_max, 5)
     same({ client:delete_quota(name "q/"), #assert(client:quotas(name "")) }, { true, 0 })
 end

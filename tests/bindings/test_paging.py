@@ -55,6 +55,21 @@ def test_redrive_ends_although_messages_keep_failing(node, redrive, topic):
 
 
 @EVERY_CLIENT
+def test_redrive_takes_own_and_foreign_dead_letters(node, redrive):
+    """Of the 5,000 ready messages, 1,200 are the dead letters of other topics."""
+    left = [1203]
+
+    def move(fields):
+        count = min(left[0], fields["limit"])
+        left[0] -= count
+        return {"ok": True, "count": count}
+    node.answers["queue.info"] = {"topic": "failed", "dead": 3, "ready": 5000}
+    node.answers["queue.redrive"] = move
+    assert redrive(node.address, "failed") == 1203
+    assert len(node.asked("queue.redrive")) == 2
+
+
+@EVERY_CLIENT
 def test_redrive_does_not_need_permission_to_count(node, redrive):
     pages = [500, 1000, 1000]
     node.answers["queue.info"] = reject(Problem("forbidden", 403))

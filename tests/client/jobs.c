@@ -185,6 +185,8 @@ static void test_settings_and_redrive(void)
     OK(rukun_queue_configure(client, "c/work", &opts, &err));
     CHECK(info_has("c/work", "\"deliveries_max\":0") &&
           info_has("c/work", "\"rate_max\":700"));
+    publish("c/failed", "0", NULL, NULL);
+    reject("c/failed", "0");
     for (int i = 0; i < 2; i++) {
         publish("c/work", "1", NULL, NULL);
         reject("c/work", "1");
@@ -192,7 +194,7 @@ static void test_settings_and_redrive(void)
     await_info("c/failed", "\"ready\":2");
     uint64_t moved = 0;
     OK(rukun_queue_redrive(client, "c/failed", NULL, &moved, &err));
-    CHECK(moved == 2);
+    CHECK(moved == 3); /* its own dead letter, and those of c/work */
 
     rukun_topic_opts_init(&opts);
     opts.rate_max = 0;

@@ -15,6 +15,14 @@ local function with(fields, more)
     return fields
 end
 
+-- Like `with`, but a limit of math.huge becomes 0, which means no limit.
+local function with_limits(fields, more)
+    for name, value in pairs(with(fields, more)) do
+        if value == math.huge and tostring(name):find("_max$") then fields[name] = 0 end
+    end
+    return fields
+end
+
 -- One field of a response; or nil, message, code, details.
 local function field(name, response, ...)
     if not response then return nil, ... end
@@ -49,12 +57,8 @@ end
 --- Changes the settings that are given, with the names and units of queue.configure. For a limit,
 --- 0 or math.huge means none. dead_topic = "" restores the topic's own dead-letter queue.
 function Queue:configure(settings)
-    local fields = with({ topic = self.topic }, settings)
-    for name, value in pairs(fields) do
-        if value == math.huge and tostring(name):find("_max$") then fields[name] = 0 end
-    end
     self.visibility_expires = nil
-    return self.client:call("queue.configure", fields)
+    return self.client:call("queue.configure", with_limits({ topic = self.topic }, settings))
 end
 
 --- Requeues all dead letters that exist now: { ok = true, count = N }, or nil, message, code.
@@ -69,7 +73,7 @@ function Queue:redrive(fields)
     -- letters in a dead_topic count as ordinary messages.
     local info, message, code, details = self:info({ topic = (self.topic:gsub("/dead$", "")) })
     if not info and code ~= "forbidden" then return nil, message, code, details end
-    local dead = not info and math.huge or info.dead > 0 and info.dead or info.ready + info.delayed
+    local dead = info and info.dead + (info.ready or 0) + (info.delayed or 0) or math.huge
     local wanted, total = math.min(dead, limit), 0
     repeat
         request.limit = math.max(math.min(wanted - total, PAGE), 1)
@@ -80,7 +84,7 @@ function Queue:redrive(fields)
             return nil, message, code, details
         end
         total = total + page.count
-    until page.count == 0 or total >= wanted or (not info and page.count < request.limit)
+    until page.count < request.limit or total >= wanted
     return { ok = true, count = total }
 end
 
@@ -231,9 +235,10 @@ end
 local quota_known = set("bytes_max", "objects_max")
 
 --- Limits what all topics, caches and locks under the prefix may hold: true, or nil, message,
---- code. limits: bytes_max, objects_max.
+--- code. limits: bytes_max, objects_max. 0 or math.huge means none.
 function Client:set_quota(prefix, limits)
-    return field("ok", self:call("quota.set", with({ prefix = prefix }, check(limits, quota_known))))
+    local fields = with_limits({ prefix = prefix }, check(limits, quota_known))
+    return field("ok", self:call("quota.set", fields))
 end
 
 --- Whether the quota existed; or nil, message, code.

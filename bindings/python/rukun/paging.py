@@ -26,10 +26,10 @@ def redrive(topic: str, to: str | None, limit: int | None) -> Steps[int]:
     try:
         info = yield "queue.info", {"topic": topic.removesuffix("/dead")}
         # A `dead_topic` holds the dead letters of other topics as its own messages.
-        dead = info["dead"] or info.get("ready", 0) + info.get("delayed", 0)
+        dead = info["dead"] + info.get("ready", 0) + info.get("delayed", 0)
     except errors.Forbidden:
-        dead = None  # the first page that is not full is then the last
-    wanted = min(math.inf if dead is None else dead, limit or math.inf)
+        dead = math.inf
+    wanted = min(dead, limit or math.inf)
     total = 0
     while True:  # at least once, so that the node validates `to`
         size = int(min(wanted - total, _PAGE_MAX)) or 1
@@ -40,7 +40,7 @@ def redrive(topic: str, to: str | None, limit: int | None) -> Steps[int]:
                 error.outcome = "unknown"
             raise
         total += count
-        if count == 0 or total >= wanted or (dead is None and count < size):
+        if count < size or total >= wanted:
             return total
 
 

@@ -45,8 +45,7 @@ static enum rk_status count_dead(uint64_t *out, rukun_client *client, const char
     *out = UNCOUNTED;
     if (status == RK_OK) {
         const struct rk_topic_stats *stats = reply.topic_stats;
-        if (stats != NULL)
-            *out = stats->dead > 0 ? stats->dead : stats->ready + stats->delayed;
+        if (stats != NULL) *out = stats->dead + stats->ready + stats->delayed;
         rk_call_free(call);
     }
     rk_arena_fini(&arena);
@@ -54,7 +53,7 @@ static enum rk_status count_dead(uint64_t *out, rukun_client *client, const char
 }
 
 /* Without the count from the start, messages that fail again at once would keep this loop
- * going forever. If there is no count, the first page that is not full is the last. */
+ * going forever. The first page that is not full is the last. */
 static rukun_status move_pages(uint64_t *moved, rukun_client *client, const char *topic,
                                rukun_redrive_opts opts, uint64_t dead, rukun_error *err)
 {
@@ -67,8 +66,7 @@ static rukun_status move_pages(uint64_t *moved, rukun_client *client, const char
         rukun_status status = rk_wait_scalars(&page, built, call, err);
         if (status != RUKUN_OK) return status;
         *moved += page.count;
-    } while (page.count > 0 && *moved < wanted &&
-             (dead != UNCOUNTED || page.count == opts.limit));
+    } while (page.count == opts.limit && *moved < wanted);
     return RUKUN_OK;
 }
 
