@@ -29,13 +29,23 @@ static int take_span(uint64_t *ms, const char *option, const char *value)
     return refuse(option, value, "a duration such as 250ms, 5s or 1h30m");
 }
 
-static int take_word(const char **out, const char *words, const char *option,
-                     const char *value)
+static bool is_word(const char *value, const char *word, size_t size)
+{
+    for (size_t i = 0; i < size; i++)
+        if (word[i] != (value[i] == '-' ? '_' : value[i])) return false;
+    return value[size] == '\0';
+}
+
+/* Accepts "in-flight" for "in_flight", and corrects it in place. */
+static int take_word(const char **out, const char *words, const char *option, char *value)
 {
     *out = value;
     for (const char *at = words; *at != '\0'; at += *at == '|') {
         size_t size = strcspn(at, "|");
-        if (strlen(value) == size && memcmp(at, value, size) == 0) return EXIT_DONE;
+        if (is_word(value, at, size)) {
+            memcpy(value, at, size);
+            return EXIT_DONE;
+        }
         at += size;
     }
     return refuse(option, value, words);

@@ -197,6 +197,13 @@ def test_drop_says_if_the_topic_does_not_exist(shell):
     assert say(shell, f"queue drop {topic}") == f"Deleted topic {topic} and 0 messages."
 
 
+def test_a_word_can_be_typed_with_a_hyphen(shell):
+    topic = shell.name()
+    say(shell, f"queue publish {topic} taken")
+    assert "taken" in say(shell, f"queue consume {topic} {shell.name()} --order round-robin")
+    assert "taken" in say(shell, f"queue peek {topic} --state in-flight")
+
+
 @pytest.mark.parametrize("line, said", [
     ("queue configure t", "no setting was given"),
     ("queue configure t --size-max 5M", "a size such as 500MB"),
@@ -208,6 +215,7 @@ def test_drop_says_if_the_topic_does_not_exist(shell):
     ("queue ack a b --publish t=1", "exactly one delivery ID"),
     ("schedule set s t", "either --cron"),
     ("schedule set s t --every 1h --overlap skip", "use --no-overlap"),
+    ("schedule set s t --every 0", "longer than 0"),
     ("limit take l", "needs --rate"),
     ("quota set p/", "needs --size-max"),
 ])

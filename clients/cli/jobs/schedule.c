@@ -47,6 +47,8 @@ static int schedule_set(struct cli *cli)
     if (CLI_HAS(cli, CRON) == CLI_HAS(cli, EVERY))
         return cli_misuse("give either --cron, such as --cron '0 3 * * *', or --every, "
                           "such as --every 5m");
+    if (CLI_HAS(cli, EVERY) && cli->every_ms == 0)
+        return cli_misuse("--every must be longer than 0, such as --every 5m");
     /* --overlap is an alias of --keep, so it would be ignored without a word. */
     if (CLI_HAS(cli, KEEP))
         return cli_misuse("schedule set has no --overlap or --keep; use --no-overlap");
