@@ -87,7 +87,9 @@ async function topicsView({ query }) {
   listState("topics", topicList, query);
   const found = await orElse(findAllowed(topicList), () => listTopics(topicList));
   /* A search does not report the age of messages, but the ranking of the largest topics does. */
-  const largest = found.isPlain ? null : await optional(call("/queue/top", { limit: 200 })), ages = new Map(largest?.topics.map(one => [one.topic, one.oldest_ms]));
+  const largest = found.isPlain ? null : await optional(call("/queue/top", { limit: 200 }));
+  const ages = new Map(largest ? largest.topics.map(one => [one.topic, one.oldest_ms])
+    : await Promise.all(found.topics.filter(one => one.ready > 0).map(async ({ topic }) => [topic, await oldestReady(topic)])));
   const rows = found.topics.map(stats => {
     const { topic } = stats, series = sample("list:" + topic, stats);
     return [[link(name(topic), "topics", topic), stats.paused && el("span", { class: "tag" }, "paused")], count(stats.ready), count(stats.in_flight), count(stats.delayed),

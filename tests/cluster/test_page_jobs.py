@@ -231,6 +231,13 @@ def test_a_narrow_token_gets_working_pages(node, open_page, rule):
     assert page.run("alarms") == []
 
 
+def test_a_team_sees_the_age_of_messages_in_the_list_of_topics(node, open_page):
+    ok(node, "queue.publish", topic="aged/mail", data=1)
+    ok(node, "role.set", name="aged", rules=["queue.* aged/"])
+    page = open_page("topics", ok(node, "token.create", name="aged", role="aged")["token"])
+    page.wait("/\\d m?s$/.test(document.querySelector('tbody tr').cells[5]?.textContent)")
+
+
 def test_a_cluster_in_mid_upgrade_gets_no_new_requests(node, open_page):
     ok(node, "queue.publish", topic="old", data=1, delay_ms=600000)
     page = open_page("topics/old", script="""window.paths = []; respond = async (path, send) => {
