@@ -32,7 +32,8 @@ async function lockView({ parts: [resource] }) {
     el("div", { class: "bar" }, button("Break lock …", () => breakLock(resource, info.holders), { class: "danger", disabled: !info.holders.length })),
     el("h2", null, "Holders"),
     table([{ text: "Owner" }, { text: "Process and host" }, { text: "Held since" }, { text: "Mode", wide: 1 }, { text: "Fencing token", n: 1, wide: 1 }, { text: "Lease remaining", n: 1, wide: 1 }, { text: "Session", wide: 1 }],
-      info.holders.map(holder => [name(holder.owner), holder.session_name ? name(holder.session_name) : "–", holder.granted_at ? moment(holder.granted_at) : "–", holder.mode, String(holder.fence), span(holder.lease_left_ms), holder.session ? el("a", { href: "#/sessions?search=" + encodeURIComponent(holder.session) }, visible(holder.session)) : ""]), { label: "Holders", empty: "This lock is not held." }),
+      info.holders.map(holder => [name(holder.owner), holder.session_name ? name(holder.session_name) : el("span", { class: "muted" }, "unknown"), holder.granted_at ? moment(holder.granted_at) : "–", holder.mode, String(holder.fence), span(holder.lease_left_ms), holder.session ? el("a", { href: "#/sessions?search=" + encodeURIComponent(holder.session) }, visible(holder.session)) : ""]), { label: "Holders", empty: "This lock is not held." }),
+    el("p", { class: "muted" }, info.holders.some(holder => !holder.session_name) && "The process and host are unknown if the lock was acquired without a session, or if your token lacks the session.list permission."),
     el("h2", null, "Waiters, in grant order"),
     table([{ text: "Owner" }, { text: "Mode" }, { text: "Time waiting", n: 1 }, { text: "Priority", n: 1, wide: 1 }],
       info.waiters.map(waiter => [name(waiter.owner), waiter.mode, span(waiter.waited_ms), waiter.priority ?? ""]), { label: "Waiters", empty: "No waiters." })];

@@ -217,5 +217,5 @@ def test_holders(client, name):
     lock = client.lock(name)
     lock.acquire()
     [holder] = client.holders(name)
-    assert holder["session_name"] == "tester"
+    assert holder["session_name"].startswith("tester (")
     assert abs(holder["granted_at"] / 1000 - time.time()) < 600

@@ -95,11 +95,20 @@ def test_a_session_name_that_was_cut_stays_valid_text(cluster):
     assert ok(node, "lock.info", resource="long")["holders"][0]["session_name"] == "x" + "é" * 239
 
 
-def test_a_lock_of_the_sdk_names_its_process_and_host(cluster):
+def test_a_session_without_a_name_shows_the_address_of_its_client(cluster):
     node = cluster["n1"]
-    with rukun.Client(node.rpc, token=ADMIN) as client, client.lock("sdk"):
+    session = ok(node, "session.open")["session"]
+    ok(node, "lock.acquire", resource="curl", owner="o", session=session)
+    assert ok(node, "lock.info", resource="curl")["holders"][0]["session_name"] == "127.0.0.1"
+
+
+@pytest.mark.parametrize("given", [None, "importer"])
+def test_a_lock_of_the_sdk_names_its_process_and_host(cluster, given):
+    node = cluster["n1"]
+    with rukun.Client(node.rpc, token=ADMIN, name=given) as client, client.lock("sdk"):
         name = ok(node, "lock.info", resource="sdk")["holders"][0]["session_name"]
     assert str(os.getpid()) in name and socket.gethostname() in name
+    assert name.startswith(given or "")
 
 
 def test_every_node_keeps_the_history_of_the_cluster(cluster):

@@ -157,6 +157,24 @@ static enum rk_status endpoints_take(struct rukun_client *client, const char *te
     return RK_OK;
 }
 
+/* The session name is PROGRAM.PID@HOST, in parentheses after `name` if there is one. */
+static void names_set(struct rukun_client *client, const char *name)
+{
+    char process[sizeof(client->name)], host[65] = "";
+    (void)snprintf(process, sizeof(process), "%s.%ld", rk_program_name(), (long)getpid());
+    (void)snprintf(client->name, sizeof(client->name), "%s", name != NULL ? name : process);
+    if (gethostname(host, sizeof(host) - 1) != 0 ||
+        !rk_slice_is_utf8(rk_slice_of_string(host)))
+        host[0] = '\0';
+    const char *at = host[0] != '\0' ? "@" : "";
+    if (name != NULL && rk_slice_is_utf8(rk_slice_of_string(process)))
+        (void)snprintf(client->session_name, sizeof(client->session_name), "%s (%s%s%s)",
+                       client->name, process, at, host);
+    else
+        (void)snprintf(client->session_name, sizeof(client->session_name), "%s%s%s",
+                       client->name, at, host);
+}
+
 static enum rk_status options_take(struct rukun_client *client, const rukun_options *opts,
                                    rukun_error *err)
 {
@@ -187,16 +205,7 @@ static enum rk_status options_take(struct rukun_client *client, const rukun_opti
                             sizeof(client->token) - 1);
     (void)snprintf(client->token, sizeof(client->token), "%.*s", (int)token.size,
                    (const char *)token.data);
-    if (opts->name != NULL)
-        (void)snprintf(client->name, sizeof(client->name), "%s", opts->name);
-    else
-        (void)snprintf(client->name, sizeof(client->name), "%s.%ld", rk_program_name(),
-                       (long)getpid());
-    char host[65] = "";
-    bool has_host = opts->name == NULL && gethostname(host, sizeof(host) - 1) == 0 &&
-                    rk_slice_is_utf8(rk_slice_of_string(host));
-    (void)snprintf(client->session_name, sizeof(client->session_name), "%s%s%s",
-                   client->name, has_host ? "@" : "", has_host ? host : "");
+    names_set(client, opts->name);
     const char *endpoints = opts->endpoints;
     if (endpoints == NULL) endpoints = getenv("RUKUN_ENDPOINTS");
     if (endpoints == NULL || *endpoints == '\0') endpoints = rk_endpoints_here();

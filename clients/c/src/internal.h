@@ -249,7 +249,7 @@ struct rukun_client {
     atomic_int references;
     uint64_t process; /* rukun_process_id() */
     char name[128];
-    char session_name[200]; /* the default name also has the host */
+    char session_name[328]; /* also has the process and the host */
     char token[256];
     char id[40]; /* of requests: random */
     uint64_t session_ttl_ms;

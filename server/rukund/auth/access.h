@@ -136,7 +136,7 @@ void rk_access_mask(const struct rk_access *access, void *text, size_t size);
 
 /* Puts the names by which the caller comes back to what is his out of the reach of others.
  * False: there is no memory for it. */
-bool rk_access_own(const struct rk_access *access, const struct rk_login *login,
+bool rk_access_own(const struct rk_access *access, const struct rk_call *call,
                    struct rk_request *request, struct rk_reply *reply);
 /* Of the id of a client alone. */
 bool rk_access_own_client(const struct rk_access *access, const struct rk_login *login,

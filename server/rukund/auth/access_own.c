@@ -58,9 +58,13 @@ bool rk_access_own_client(const struct rk_access *access, const struct rk_login 
     return is_shared || make_private(access, login->who, client);
 }
 
-/* What is in the name of a session goes into its id, and is told to nobody. */
-static bool hide_session(const struct rk_access *access, struct rk_request *request)
+/* A session's ID is derived from its name, so the name gets a secret nonce. A session
+ * without a name is named after the client's address. */
+static bool hide_session(const struct rk_access *access, const struct rk_call *call,
+                         struct rk_request *request)
 {
+    if (request->name.size == 0 && call->address != NULL)
+        request->name = rk_slice_of_string(call->address);
     uint8_t nonce[NONCE_BYTES];
     size_t most = RK_NAME_MAX - 2 * NONCE_BYTES, size = request->name.size;
     if (size > most) size = most;
@@ -95,9 +99,10 @@ static void own_limiter(const struct rk_who *who, struct rk_request *request)
     RK_SET(request, NUMBER);
 }
 
-bool rk_access_own(const struct rk_access *access, const struct rk_login *login,
+bool rk_access_own(const struct rk_access *access, const struct rk_call *call,
                    struct rk_request *request, struct rk_reply *reply)
 {
+    const struct rk_login *login = call->login;
     if (request->op == RK_OP_LOCK_ACQUIRE) scope_owner(access, login->who, request);
     if (request->op == RK_OP_LIMIT_TAKE) own_limiter(login->who, request);
     /* Else a token for data could use up an administrator's id in advance, and the
@@ -107,7 +112,7 @@ bool rk_access_own(const struct rk_access *access, const struct rk_login *login,
              ? make_private(access, login->who, &request->client)
              : rk_access_own_client(access, login, &request->client)) &&
         rk_access_own_client(access, login, &request->target_client) &&
-        (request->op != RK_OP_SESSION_OPEN || hide_session(access, request)))
+        (request->op != RK_OP_SESSION_OPEN || hide_session(access, call, request)))
         return true;
     rk_reply_problem(reply, request->op, RK_ENOMEM, NULL,
                      "out of memory while reading the request; retry later");

@@ -140,8 +140,7 @@ static bool refuse_right(struct rk_calls *calls, struct rk_call *call,
     bool is_allowed = rk_access_allows(services->access, call, request, &reply);
     if (is_allowed && rk_access_is_of_secrets(request->op))
         is_allowed = rk_access_prepare(services->access, call, request, &reply);
-    if (is_allowed)
-        is_allowed = rk_access_own(services->access, call->login, request, &reply);
+    if (is_allowed) is_allowed = rk_access_own(services->access, call, request, &reply);
     if (is_allowed) is_allowed = rk_access_admit(services->access, call, &reply);
     if (!is_allowed)
         rk_calls_finish(calls, call, &reply);
