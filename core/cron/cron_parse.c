@@ -112,6 +112,8 @@ static bool parse_range(struct parser *parser, struct rk_slice text)
         if (has_last && !parse_value(&last, parser, rest)) return false;
         if (!has_last && !has_step) last = first;
     }
+    if (last < first && parser->field == WEEKDAY && last == 0)
+        return fail(parser, "Sunday is 7 at the end of a range; write %d-7", first);
     if (last < first)
         return fail(parser, "a range cannot wrap around; write %d-%d,%d-%d", first,
                     field->max, field->min, last);
@@ -141,6 +143,9 @@ static bool parse_weekday(struct parser *parser, struct rk_slice text)
 static bool parse_term(struct parser *parser, struct rk_slice text)
 {
     parser->term = text;
+    if (is_word(text, "?", 1))
+        return fail(parser, "use *; if the line is from Quartz or AWS, also remove the "
+                            "year and write weekdays as names");
     if (parser->field == WEEKDAY) return parse_weekday(parser, text);
     if (parser->field == DAY && is_word(text, "L", 1))
         parser->cron->has_last_day = true;
@@ -218,6 +223,9 @@ enum rk_status rk_cron_parse(struct rk_cron *out, struct rk_slice text,
     if (count > 0 && words[0].data[0] == '@')
         return reject(error, "unknown shortcut; use @yearly, @annually, @monthly, @weekly, "
                              "@daily, @midnight or @hourly, or every_ms for an interval");
+    if (count > 0 && memchr(words[0].data, '=', words[0].size) != NULL)
+        return reject(
+            error, "a prefix such as CRON_TZ= is not supported; pass the zone in timezone");
     if (count != FIELD_COUNT - 1 && count != FIELD_COUNT) {
         (void)snprintf(error, RK_CRON_ERROR_SIZE,
                        "expected 5 fields (minute hour day-of-month month day-of-week), or "

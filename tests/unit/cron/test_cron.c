@@ -116,6 +116,8 @@ static const struct {
     {"*/30 2 * * *", BERLIN, {"2027-03-27 12:00", "2027-03-29 00:00"}},
     {"30 * * * *", BERLIN, {"2027-10-31", "2027-10-31 00:30", "2027-10-31 01:30"}},
     {"0 30 2 * * *", BERLIN, {"2027-10-31", "2027-10-31 00:30", "2027-10-31 01:30"}},
+    {"0 */3 * * *", LORD_HOWE, {"2027-04-03 13:00", "2027-04-03 16:30"}},
+    {"0 */4 * * SUN", HAVANA, {"2027-03-13 12:00", "2027-03-14 08:00"}},
     {"* 2 * 3 0L", BERLIN, {"2027-01-01", "1970-01-01"}},
 };
 
@@ -156,6 +158,11 @@ static void test_errors(void **state)
         {"0 0 1 june *", "invalid month \"june\": use 1-12 or JAN-DEC"},
         {"0 0 * * 4294967297", "invalid day-of-week \"4294967297\""},
         {"0 22-2 * * *", "write 22-23,0-2"},
+        {"0 9 * * MON-SUN", "write 1-7"},
+        {"0 9 * * FRI-MON", "write 5-7,0-1"},
+        {"0 0 12 * * ?", "invalid day-of-week \"?\": use *"},
+        {"CRON_TZ=Europe/Berlin 0 2 * * *", "pass the zone in timezone"},
+        {"TZ=UTC @daily", "pass the zone in timezone"},
         {"*/0 * * * *", "the step"},
         {"0 0 * * 1#6", "must be 1-5"},
         {"0 0 30 2 *", "never fires"},
