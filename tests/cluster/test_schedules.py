@@ -146,6 +146,25 @@ def test_a_full_topic_delays_only_its_own_schedules(cluster):
     assert_each_once(times_of(drain(node, full)), first, 100)
 
 
+def test_a_message_that_never_fits_does_not_block_smaller_ones(cluster):
+    topic, node = unique("narrow"), cluster["n1"]
+    ok(node, "/queue/configure", topic=topic, bytes_max=100000)
+    sizes = {f"{topic}-{size}": size for size in (200000, 150000, 1)}
+    *large, small = sizes
+    for name, size in sizes.items():
+        first = ok(node, "/schedule/set", name=name, topic=topic, data="x" * size, every_ms=100,
+                   missed="all")["next_at"]
+    wait_fired(node, small, 3)
+    assert [line(node, name)["fired"] for name in large] == [0, 0]
+    assert f'topic "{topic}" is full' in node.post("/schedule/run", {"name": large[0]})["detail"]
+    ok(node, "/schedule/delete", name=small)
+    assert_each_once(times_of(drain(node, topic)), first, 100)
+    ok(node, "/queue/configure", topic=topic, bytes_max=0)
+    for name in large:
+        wait_fired(node, name, 1)
+        ok(node, "/schedule/delete", name=name)
+
+
 @pytest.mark.parametrize("fields, field, text", [
     ({"cron": "0 24 * * *"}, "cron", 'invalid hour "24": use 0-23'),
     ({"cron": "0 0 31 4 *"}, "cron", "never fires"),

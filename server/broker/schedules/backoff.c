@@ -7,7 +7,7 @@ enum { DELAY_MIN_MS = 125, DELAY_MAX_MS = 2000, FORGET_MS = 10000 };
 struct entry {
     struct rk_map_node node;
     struct rk_list link;
-    uint64_t until, delay_ms;
+    uint64_t until, delay_ms, size;
     uint8_t topic[];
 };
 
@@ -66,6 +66,18 @@ uint64_t rk_backoff_extend(struct rk_backoff *backoff, struct rk_slice topic, ui
     rk_list_remove(&entry->link);
     rk_list_push_back(&backoff->all, &entry->link);
     return entry->until;
+}
+
+uint64_t rk_backoff_size(const struct rk_backoff *backoff, struct rk_slice topic)
+{
+    const struct entry *entry = find(backoff, topic);
+    return entry != NULL ? entry->size : 0;
+}
+
+void rk_backoff_set_size(struct rk_backoff *backoff, struct rk_slice topic, uint64_t size)
+{
+    struct entry *entry = find(backoff, topic);
+    if (entry != NULL) entry->size = size;
 }
 
 void rk_backoff_clear(struct rk_backoff *backoff, struct rk_slice topic)

@@ -116,7 +116,7 @@ static struct delivery *delivery_new(struct rk_scheduler *scheduler,
         delivery->due[i] = due[i];
         delivery->due[i].schedule = NULL;
         delivery->due[i].times = memcpy(times, due[i].times, due[i].count * sizeof(*times));
-        delivery->bytes += due[i].count * rk_firing_size(due[i].schedule);
+        delivery->bytes += due[i].count * due[i].size;
         times += due[i].count;
     }
     delivery->topic = rk_slice_of(memcpy(times, topic.data, topic.size), topic.size);
@@ -160,6 +160,7 @@ static void on_delivered(void *context, const struct rk_reply *reply)
     struct delivery *delivery = context;
     struct rk_scheduler *scheduler = delivery->scheduler;
     uint64_t left = reply->status == RK_OK ? reply->count : 0, retry_at = 0;
+    uint64_t rejected_size = 0; /* of the first message that did not fit */
     if (RK_MUTANT(schedule_assumes_delivery) && reply->status != RK_OK)
         left = delivery->message_count;
     if (left > 0) rk_backoff_clear(&scheduler->backoff, delivery->topic);
@@ -169,11 +170,14 @@ static void on_delivered(void *context, const struct rk_reply *reply)
         const struct rk_due *due = &delivery->due[i];
         uint32_t delivered = left < due->count ? (uint32_t)left : due->count;
         left -= delivered;
+        if (reply->status == RK_OK && delivered < due->count && rejected_size == 0)
+            rejected_size = due->size;
         if (delivered > 0)
             rk_scheduler_record(scheduler, due, delivered);
         else
-            release(scheduler, due->id, retry_at);
+            release(scheduler, due->id, due->size < rejected_size ? 0 : retry_at);
     }
+    rk_backoff_set_size(&scheduler->backoff, delivery->topic, rejected_size);
     delivery_free(delivery);
 }
 
@@ -226,7 +230,7 @@ void rk_scheduler_deliver(struct rk_scheduler *scheduler, const struct rk_due *d
 {
     struct rk_slice topic = due->schedule->topic;
     uint64_t now = rk_broker_time(scheduler->broker);
-    uint64_t retry_at = rk_backoff_until(&scheduler->backoff, topic);
+    uint64_t retry_at = due->is_smaller ? 0 : rk_backoff_until(&scheduler->backoff, topic);
     if (retry_at <= now) {
         struct rk_reply error;
         /* After a failure, one batch finds out whether the topic has space again. */

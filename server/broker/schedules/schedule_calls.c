@@ -3,6 +3,7 @@
 #include "base/alloc.h"
 #include "broker/module.h"
 #include "broker/schedules/firings.h"
+#include "state/error_texts.h"
 
 enum { PLAN_DEADLINE_MS = 1000 };
 
@@ -22,6 +23,7 @@ struct call {
     struct rk_request request;
     uint64_t started_ms;
     struct rk_reply reply; /* of set and resume, while the first firing time is logged */
+    struct rk_error_context publish; /* of run */
 };
 
 static void call_free(struct call *call)
@@ -149,6 +151,15 @@ static void on_stored(void *context, const struct rk_reply *reply)
     if (!send_plan(call, &timing)) finish(call, &call->reply);
 }
 
+/* Otherwise an error about the topic would quote the name of the schedule. */
+static void on_published(void *context, const struct rk_reply *reply)
+{
+    struct call *call = context;
+    struct rk_reply response = *reply;
+    rk_error_reword(&response, &call->publish);
+    finish(call, &response);
+}
+
 /* The publish has the client's request ID, so the engine recognizes a retry. */
 static bool send_run(struct call *call, const struct rk_schedule_line *line)
 {
@@ -176,7 +187,8 @@ static bool send_run(struct call *call, const struct rk_schedule_line *line)
     request.message_count = 1;
     RK_SET(&request, TOPIC);
     RK_SET(&request, MESSAGES);
-    return send_step(call, &request, finish);
+    rk_error_context_init(&call->publish, &request);
+    return send_step(call, &request, on_published);
 }
 
 static void on_found(void *context, const struct rk_reply *reply)

@@ -44,7 +44,9 @@ static uint64_t plan(struct rk_scheduler *scheduler, struct round *round,
 {
     uint64_t now = rk_broker_time(scheduler->broker);
     uint64_t retry_at = rk_backoff_until(&scheduler->backoff, schedule->topic);
-    if (retry_at > now) return retry_at;
+    uint64_t size = rk_firing_size(schedule);
+    bool is_smaller = size < rk_backoff_size(&scheduler->backoff, schedule->topic);
+    if (retry_at > now && !is_smaller) return retry_at;
     char error[RK_ZONES_ERROR_SIZE];
     struct rk_timetable timetable;
     if (rk_timetable_init(&timetable, &schedule->timing, &scheduler->zones,
@@ -53,17 +55,19 @@ static uint64_t plan(struct rk_scheduler *scheduler, struct round *round,
         return now + ZONE_RETRY_MS;
     }
     struct rk_firings firings;
-    uint64_t max = RK_DELIVERY_BYTES_MAX / rk_firing_size(schedule);
+    uint64_t max = RK_DELIVERY_BYTES_MAX / size;
     if (max > RK_SCHEDULE_FIRINGS_MAX) max = RK_SCHEDULE_FIRINGS_MAX;
     rk_firings_due(&firings, &timetable, schedule, scheduler->confirmed_at, (uint32_t)max);
     round->steps += timetable.steps;
-    round->bytes += firings.count * rk_firing_size(schedule);
+    round->bytes += firings.count * size;
     struct rk_due due = {.schedule = schedule,
                          .id = schedule->timing.id,
                          .revision = schedule->timing.revision,
                          .next_at = firings.next_at,
+                         .size = size,
                          .count = firings.count,
-                         .has_missed = firings.has_missed};
+                         .has_missed = firings.has_missed,
+                         .is_smaller = is_smaller};
     if (due.count == 0) {
         rk_scheduler_record(scheduler, &due, 0);
         return 0;
@@ -75,11 +79,15 @@ static uint64_t plan(struct rk_scheduler *scheduler, struct round *round,
     return 0;
 }
 
+/* A topic accepts messages until one does not fit. The oldest firings go first. Those that
+ * skip the backoff go by size, so that one attempt finds all that fit. */
 static int compare_due(const void *a, const void *b)
 {
     const struct rk_due *x = a, *y = b;
     int order = rk_slice_compare(x->schedule->topic, y->schedule->topic);
     if (order != 0) return order;
+    if (x->is_smaller != y->is_smaller) return x->is_smaller ? 1 : -1;
+    if (x->is_smaller && x->size != y->size) return x->size < y->size ? -1 : 1;
     if (x->times[0] != y->times[0]) return x->times[0] < y->times[0] ? -1 : 1;
     return (x->id > y->id) - (x->id < y->id);
 }
@@ -90,8 +98,9 @@ static uint32_t batch_length(const struct rk_due *due, uint32_t count)
     uint64_t messages = 0, bytes = 0;
     for (uint32_t i = 0; i < count; i++) {
         messages += due[i].count;
-        bytes += due[i].count * rk_firing_size(due[i].schedule);
+        bytes += due[i].count * due[i].size;
         if (messages > RK_BATCH_MAX || bytes > RK_DELIVERY_BYTES_MAX ||
+            due[i].is_smaller != due->is_smaller ||
             !rk_slice_is_equal(due[i].schedule->topic, due->schedule->topic))
             return i;
     }

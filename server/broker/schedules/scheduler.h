@@ -22,9 +22,11 @@ enum {
 struct rk_due {
     const struct rk_schedule *schedule; /* valid during the tick that took it */
     uint64_t id, revision, next_at;
+    uint64_t size; /* rk_firing_size */
     uint64_t *times;
     uint32_t count;
     bool has_missed;
+    bool is_smaller; /* than the message that its topic rejected, so it skips the backoff */
 };
 
 struct rk_record;
@@ -58,7 +60,7 @@ static inline uint64_t rk_firing_size(const struct rk_schedule *schedule)
 
 /* Each function takes over the duty to release the schedules that it is given. */
 
-/* Delivers the firings of schedules that have the same topic, in one request. */
+/* Delivers the firings of schedules with the same topic and is_smaller, in one request. */
 void rk_scheduler_deliver(struct rk_scheduler *scheduler, const struct rk_due *due,
                           uint32_t count);
 /* Adds the schedule's first `delivered` firings to the next log entry. */
