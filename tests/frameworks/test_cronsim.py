@@ -1,5 +1,6 @@
 """The firing times of core/cron agree with those of cronsim, an independent implementation."""
 
+import collections
 import datetime as dt
 import importlib
 import itertools
@@ -31,10 +32,17 @@ ZONES = {
     "Africa/Casablanca": [2027, 2041],
     "Antarctica/Troll": [2027, 2041],  # by two hours
 }
-# For wildcard expressions, cronsim can return a midnight that does not exist, and loses times next
-# to a change that is not between full hours. In these zones, a scan of the clock decides.
-SCANNED = {"America/Sao_Paulo", "America/Havana", "America/Santiago", "America/Nuuk",
-           "Australia/Lord_Howe", "Pacific/Chatham", "Pacific/Apia"}
+# cronsim has two errors with wildcard expressions, which docs/concepts/schedules.md describes.
+# test_firing_times_agree proves each one that it excuses, and excuses none in other zones.
+SKIPPED_MIDNIGHT, LOST_TIME = "returns a midnight that does not exist", "loses a time"
+ERRORS = {
+    "America/Sao_Paulo": {SKIPPED_MIDNIGHT, LOST_TIME},
+    "America/Havana": {SKIPPED_MIDNIGHT, LOST_TIME},
+    "America/Santiago": {SKIPPED_MIDNIGHT, LOST_TIME},
+    "Pacific/Apia": {SKIPPED_MIDNIGHT},
+    "Australia/Lord_Howe": {LOST_TIME},
+    "Pacific/Chatham": {LOST_TIME},
+}
 EXPRESSIONS = 800  # per zone
 FIRINGS = 6
 MONTHS = "jan feb mar apr may jun jul aug sep oct nov dec".split()
@@ -60,14 +68,20 @@ def our_times(zone_file, cases):
             for line in done.stdout.splitlines()]
 
 
-def their_times(cronsim, zone, start, expression):
+def their_dates(cronsim, zone, start, expression):
     try:
-        times = cronsim.CronSim(expression, dt.datetime.fromtimestamp(start, zone))
+        dates = cronsim.CronSim(expression, dt.datetime.fromtimestamp(start, zone))
     except cronsim.CronSimError:
-        return None
-    # From inside a repeated hour, cronsim can return a time before its start.
-    later = (stamp for time in times if (stamp := int(time.timestamp())) > start)
-    return list(itertools.islice(later, FIRINGS)) or None
+        return []
+    # Started in the second pass of a repeated hour, cronsim returns fixed times of the first pass.
+    # Those are in the past, so they have fired already.
+    past_is_possible = dt.datetime.fromtimestamp(start, zone).fold == 1
+    later = itertools.dropwhile(lambda date: past_is_possible and date.timestamp() <= start, dates)
+    return list(itertools.islice(later, FIRINGS))
+
+
+def their_times(cronsim, zone, start, expression):
+    return [int(date.timestamp()) for date in their_dates(cronsim, zone, start, expression)] or None
 
 
 def changes(zone, year):
@@ -128,6 +142,25 @@ def scanned_times(cronsim, zone, start, expression, until):
     return found[:FIRINGS]
 
 
+def prove_error(cronsim, zone, start, expression, ours):
+    """Returns the error of cronsim at the first difference, or fails if it cannot show one."""
+    case = (start, expression, ours)
+    fields = expression.split()
+    assert len(fields) == 6 or "*" in (fields[0][0], fields[1][0]), case
+    # cron(8): jobs with wildcards follow the new time immediately after a clock change.
+    assert ours == scanned_times(cronsim, zone, start, expression, ours[-1]), case
+    pairs = zip(ours, their_dates(cronsim, zone, start, expression))
+    time, date = next(pair for pair in pairs if pair[0] != pair[1].timestamp())
+    # cronsim contradicts itself: asked one second before the disputed time, it agrees with us.
+    disputed = min(time, int(date.timestamp()))
+    assert their_times(cronsim, zone, disputed - 1, expression)[0] == time, case
+    if disputed == time:
+        return LOST_TIME
+    shown = dt.datetime.fromtimestamp(disputed, zone)
+    assert date.hour == 0 and shown.replace(tzinfo=None) != date.replace(tzinfo=None), case
+    return SKIPPED_MIDNIGHT
+
+
 @pytest.mark.parametrize("name", ZONES)
 def test_firing_times_agree(cronsim, name, tmp_path):
     rng, zone = random.Random(name), zoneinfo.ZoneInfo(name)
@@ -137,16 +170,27 @@ def test_firing_times_agree(cronsim, name, tmp_path):
     assert len(ours) == EXPRESSIONS and sum(map(bool, ours)) > 0.9 * EXPRESSIONS
     differing = [(case, times) for case, times in zip(cases, ours)
                  if (times or None) != their_times(cronsim, zone, *case)]
-    print(f"{name}: {len(differing)} of {EXPRESSIONS} differ")
-    assert len(differing) <= (EXPRESSIONS // 10 if name in SCANNED else 0), differing
-    for (start, expression), times in differing:
-        fields = expression.split()
-        assert len(fields) == 6 or "*" in (fields[0][0], fields[1][0]), (start, expression)
-        assert times == scanned_times(cronsim, zone, start, expression, times[-1])
+    errors = collections.Counter(prove_error(cronsim, zone, *case, times)
+                                 for case, times in differing)
+    print(f"{name}: {len(differing)} of {EXPRESSIONS} differ {dict(errors)}")
+    assert set(errors) <= ERRORS.get(name, set()), differing
 
     zic = shutil.which("zic", path="/usr/sbin:/usr/bin")
     subprocess.run([zic, "-b", "slim", "-d", tmp_path, ZONEINFO / "tzdata.zi"], check=True)
     assert our_times(tmp_path / name, cases) == ours
+
+
+@pytest.mark.parametrize("name, start, expression, ours, theirs", [
+    ("Australia/Lord_Howe", "2027-04-04 00:00", "0 */3 * * *", "04-04 03:00", "04-04 06:00"),
+    ("America/Santiago", "2027-09-04 12:00", "0 */4 * * SUN", "09-05 04:00", "09-05 01:00"),
+])
+def test_the_documented_errors_of_cronsim(cronsim, name, start, expression, ours, theirs):
+    zone = zoneinfo.ZoneInfo(name)
+    case = (int(dt.datetime.fromisoformat(start).replace(tzinfo=zone).timestamp()), expression)
+    results = our_times(ZONEINFO / name, [case])[0], their_times(cronsim, zone, *case)
+    assert [f"{dt.datetime.fromtimestamp(times[0], zone):%m-%d %H:%M}"
+            for times in results] == [ours, theirs]
+    assert prove_error(cronsim, zone, *case, results[0]) in ERRORS[name]
 
 
 def test_every_installed_zone_has_the_offsets_that_python_reads(cronsim):
