@@ -20,4 +20,7 @@ uint64_t rk_machine_routes_version(const struct rk_machine *machine, struct rk_s
  * False: there is none. */
 bool rk_machine_source_next(const struct rk_machine *machine, struct rk_slice after,
                             struct rk_slice *topic, bool *has_routes);
+/* Whether the topic has no ready message, including those that a pause, a delivery limit or
+ * an ordering group holds back. */
+bool rk_machine_topic_is_drained(const struct rk_machine *machine, struct rk_slice topic);
 #endif

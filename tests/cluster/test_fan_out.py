@@ -239,6 +239,16 @@ def test_resetting_dead_topic(cluster, t, path, fields):
     ok(node, "/queue/subscribe", topic=t("failed"), to=t("work"))  # no longer a cycle
 
 
+def test_a_redrive_into_a_limited_topic_with_subscriptions(cluster, t):
+    node = cluster["n1"]
+    for value in range(3):
+        bury(node, t("work"), value)
+    ok(node, "/queue/configure", topic=t("work"), messages_max=2)
+    ok(node, "/queue/subscribe", topic=t("work"), to=t("copy"))
+    assert ok(node, "/queue/redrive", topic=t("work"))["count"] == 3
+    assert data(take(node, t("copy"), 3)) == [0, 1, 2]
+
+
 def test_naming_the_built_in_dead_letter_queue_restores_the_default(cluster, t):
     node = cluster["n1"]
     for name in ("failed", "work/dead"):
@@ -301,7 +311,12 @@ def test_outboxes_that_filled_the_memory_can_be_consumed(fresh):
         assert status in (200, 507) and count < 2000
         count, rejected = (count + 1, 0) if status == 200 else (count, rejected + 1)
         time.sleep(0.1 if rejected else 0)
+    ok(node, "/queue/pause", topic="copy")
+    retries = node.metric("rukun_relay_retries_total")
     ok(node, "/queue/configure", topic="copy", messages_max=0)
+    wait_until(lambda: node.metric("rukun_relay_retries_total") > retries + 2, what="retries")
+    assert ok(node, "/queue/info", topic="copy")["ready"] == 1
+    ok(node, "/queue/resume", topic="copy")
     assert len(take(node, "copy", count)) == count
 
 

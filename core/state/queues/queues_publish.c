@@ -218,6 +218,18 @@ static bool is_same_stream(const struct rk_origin *a, const struct rk_origin *b)
     return a->stream == b->stream && rk_slice_is_equal(a->source, b->source);
 }
 
+/* Two kinds of messages would block their outbox forever, so they pass: one that exceeds
+ * the limits by itself, and one that a topic with subscriptions has sent to itself, because
+ * it is part of that topic's load. */
+static bool must_wait(const struct rk_machine *machine, const struct target *target,
+                      const struct rk_message_in *in)
+{
+    if (target->is_fanout &&
+        rk_slice_is_equal(in->origin.source, rk_topic_name(target->topic)))
+        return false;
+    return load_of(target).count != 0 && !has_room(machine, target, in, 1, NULL);
+}
+
 /* RK_EBUSY: the topic is full. A repeated delivery does not create the topic again. */
 static enum rk_status accept_one(struct rk_machine *machine, struct rk_apply *apply,
                                  struct target *target, const struct rk_message_in *in,
@@ -230,10 +242,7 @@ static enum rk_status accept_one(struct rk_machine *machine, struct rk_apply *ap
             : rk_topic_enter(machine, apply->request->topic, 0, &target->topic);
     if (status != RK_OK) return status;
     bool has_expired = in->ttl_ms == RK_OUTBOX_TTL_EXPIRED;
-    /* A message that exceeds the limits by itself must not block its outbox forever. */
-    if (!has_expired && load_of(target).count != 0 &&
-        !has_room(machine, target, in, 1, NULL))
-        return RK_EBUSY;
+    if (!has_expired && must_wait(machine, target, in)) return RK_EBUSY;
     if (watermark != NULL) watermark->seq = in->origin.seq;
     if (has_expired) {
         target->topic->published++;

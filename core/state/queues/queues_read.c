@@ -3,6 +3,7 @@
 #include "state/figures.h"
 #include "state/outbox/outboxes.h"
 #include "state/queues/flow.h"
+#include "state/outbox.h"
 
 enum { PEEK_LOOKS_MAX = 65536 }; /* messages examined for one page with a state filter */
 
@@ -243,6 +244,12 @@ uint64_t rk_machine_ready_count(const struct rk_machine *machine, struct rk_slic
 {
     const struct rk_topic *found = rk_topic_find(machine, topic);
     return found != NULL ? rk_topic_deliverable(found, machine->time_ms) : 0;
+}
+
+bool rk_machine_topic_is_drained(const struct rk_machine *machine, struct rk_slice topic)
+{
+    const struct rk_topic *found = rk_topic_find(machine, topic);
+    return found == NULL || found->state_counts[RK_MESSAGE_READY] == 0;
 }
 
 uint64_t rk_machine_delivery_size(const struct rk_machine *machine, struct rk_slice entry,

@@ -1,6 +1,7 @@
 #include "host/shard/keeper.h"
 
 #include "base/mutant.h"
+#include "state/outbox.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -87,7 +88,7 @@ static bool feeds_empty_topic(const struct rk_call *call)
     return call->op == RK_OP_DELIVER &&
            rk_request_decode(&request, rk_buf_slice(&call->request),
                              &call->group->loop->arena) == RK_OK &&
-           rk_machine_ready_count(call->group->machine, request.topic) == 0;
+           rk_machine_topic_is_drained(call->group->machine, request.topic);
 }
 
 static bool is_too_much(const struct rk_call *call, char why[RK_HOST_WHY_SIZE])

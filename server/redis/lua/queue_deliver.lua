@@ -22,6 +22,7 @@ local function inputs_read(topic)
         local input, origin = message_in(at), at + MESSAGE_ARGS
         input.mark = KEYS[1] .. ':mark:' .. ARGV[origin + 2] .. ':' .. ARGV[origin + 1]
         input.seq = ARGV[origin + 3] + 0
+        input.is_own = ARGV[origin + 1] == arg(1)
         if ARGV[origin + 4] == '1' then
             input.is_dead, input.publish_id, input.scope = true, '', '0'
             if not topic.routed then
@@ -45,8 +46,9 @@ local function grows(topic, inputs)
     return false
 end
 
--- A message that exceeds the limits by itself must not block its outbox forever.
-local function is_full(topic, input)
+-- core/state/queues/queues_publish.c has the same function, with the reasons.
+local function must_wait(topic, input)
+    if topic.routed and input.is_own then return false end
     if topic.messages_max == 0 and topic.bytes_max == 0 then return false end
     return topic.count + (topic.routed and topic.outbox or 0) ~= 0 and
         no_room(topic, {input}, topic.routed) ~= nil
@@ -61,7 +63,7 @@ local function deliver(topic, inputs)
             if input.ttl_ms == TTL_EXPIRED then
                 add(topic, 'published', 1)
                 add(topic, 'expired', 1)
-            elseif is_full(topic, input) then
+            elseif must_wait(topic, input) then
                 break
             else
                 publish_one(topic, input)
