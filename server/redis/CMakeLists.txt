@@ -34,11 +34,14 @@ rk_redis_embed(lua_clock clock lua/clock.lua)
 rk_redis_embed(lua_meta store_meta lua/meta.lua)
 rk_redis_embed(lua_topics store_topics lua/topics.lua)
 rk_redis_embed(lua_figures figures lua/figures.lua)
-set(queue_parts lua/queue.lua lua/queue_ready.lua lua/queue_jobs.lua lua/queue_outbox.lua
+set(rule_parts lua/queue_ready.lua lua/queue_jobs.lua lua/queue_outbox.lua
     lua/queue_tenants.lua lua/queue_moves.lua lua/queue_answers.lua)
-set(enter_parts ${queue_parts} lua/queue_fanout.lua lua/queue_enter.lua)
-rk_redis_embed(lua_publish queue_publish ${enter_parts} lua/queue_publish.lua)
-rk_redis_embed(lua_deliver queue_deliver ${enter_parts} lua/queue_deliver.lua)
+set(queue_parts lua/queue.lua ${rule_parts})
+set(enter_parts ${rule_parts} lua/queue_fanout.lua lua/queue_enter.lua)
+rk_redis_embed(lua_publish queue_publish lua/queue.lua lua/queue_ids.lua ${enter_parts}
+    lua/queue_publish.lua)
+rk_redis_embed(lua_deliver queue_deliver lua/queue.lua lua/queue_ids.lua lua/queue_append.lua
+    ${enter_parts} lua/queue_deliver.lua)
 rk_redis_embed(lua_relay queue_relay ${queue_parts} lua/queue_relay.lua)
 rk_redis_embed(lua_redrive queue_redrive ${queue_parts} lua/queue_redrive.lua)
 rk_redis_embed(lua_watch watch lua/watch.lua)

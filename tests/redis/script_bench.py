@@ -63,7 +63,9 @@ def script(name, parts=PARTS, has_clock=True):
     if has_clock:
         clock = clock.replace("redis.call('TIME')", "{redis.call('GET', 'test:now') / 1000, 0}")
     if name in ("queue_publish.lua", "queue_deliver.lua"):
-        parts = (*parts, "queue_fanout.lua", "queue_enter.lua")
+        fast_path = ["queue_append.lua"] if name == "queue_deliver.lua" else []
+        parts = (parts[0], "queue_ids.lua", *fast_path, *parts[1:], "queue_fanout.lua",
+                 "queue_enter.lua")
     if name in ("queue_admin.lua", "queue_import.lua"):
         parts = (*parts, "queue_settings.lua")
     return clock + "\n".join((LUA / part).read_text() for part in (*parts, name))

@@ -1,8 +1,10 @@
 """The scripts of outboxes: their keys, the watch list and a full Redis. test_queue_twin.c compares
 their responses with those of the embedded engine."""
+import re
+
 import pytest
 from redis_server import Redis
-from script_bench import HISTORY, LUA, Connection, RedisError, Topics
+from script_bench import HISTORY, LUA, START_MS, Connection, RedisError, Topics
 
 BODY = b"\x01\x011"  # JSON, one byte
 UNWATCHED = 3
@@ -174,3 +176,46 @@ def test_a_full_redis_lets_the_relay_feed_consumers(topics):
     assert topics.deliver("a", 3, is_dead=1) == 1
     assert topics.run("outbox_trim", "t", "a", topics.seqs("t", "a", confirm=1)[0]) == [0]
     assert topics.info("a")["published"] == 3
+
+
+def contents(redis):
+    readers = {b"hash": lambda key: dict(zip(*[iter(redis("HGETALL", key))] * 2)),
+               b"list": lambda key: redis("LRANGE", key, 0, -1),
+               b"zset": lambda key: redis("ZRANGE", key, 0, -1, "WITHSCORES"),
+               b"string": lambda key: (redis("GET", key), redis("PTTL", key) > 0)}
+    return {key: readers[redis("TYPE", key)](key) for key in redis("KEYS", "q:*")}
+
+
+@pytest.mark.parametrize("settings, fields", [
+    ({}, {}), ({}, {"priority": 1}), ({}, {"group": "g"}), ({}, {"delay_ms": 5}),
+    ({}, {"deliver_at": 2 ** 42}), ({}, {"ttl_ms": 5}), ({}, {"publish_id": "p"}),
+    ({}, {"scope": 1, "unique": "u"}), ({}, {"tenant": "a"}), ({"ttl_ms": 5}, {}),
+    ({"messages_max": 2}, {}), ({"bytes_max": 700}, {}), ({"rate_max": 2}, {})])
+def test_the_fast_path_of_deliver_stores_what_the_general_path_does(topics, settings, fields):
+    def deliver_all():
+        topics.redis("FLUSHALL")
+        topics.at(START_MS)
+        if settings:
+            topics.configure("t", **settings)
+        steps = []
+        for seqs in ([1, 2, 2], [2, 3], [4], [4]):
+            origins = [(source, HISTORY, 2 ** 52 + seq, 0) for seq in seqs for source in "ab"]
+            steps.append(topics.publish("t", *[BODY] * len(origins), origins=origins, **fields))
+            steps.append(contents(topics.redis))
+            topics.take("t", visibility=15)
+            topics.at(topics.now + 10)
+        return steps
+
+    with_fast_path = deliver_all()
+    head, tail = topics.texts["queue_deliver.lua"].split("\ndo\n")
+    topics.texts["queue_deliver.lua"] = head + "\nif false then\n" + tail
+    assert with_fast_path == deliver_all()
+
+
+def test_a_plain_batch_costs_one_command_per_source_and_few_others(topics):
+    origins = [(f"source{i % 100}", HISTORY, i + 1, 0) for i in range(1000)]
+    topics.redis("CONFIG", "RESETSTAT")
+    assert topics.publish("t", *[BODY] * 1000, origins=origins) == [1000]
+    calls = re.findall(rb":calls=(\d+)", topics.redis("INFO", "commandstats"))
+    assert sum(map(int, calls)) < 120
+    assert topics.info("t")["ready"] == 1000

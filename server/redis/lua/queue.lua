@@ -49,7 +49,11 @@ local function begin(grows)
     if grows then call('RPUSHX', KEYS[3], '') else call('UNLINK', KEYS[3]) end
 end
 
-local function text(number) return format('%.0f', number) end
+-- %d is several times faster, but has only 32 bits on some platforms.
+local function text(number)
+    return format(number * number < 2 ^ 60 and '%d' or '%.0f', number)
+end
+
 local now_text = text(now)
 
 local needs_listing = false
@@ -85,23 +89,27 @@ local function extend(topic)
     set(topic, 'extended', 1)
 end
 
--- Only read: it may be absent.
-local function topic_open(base, is_dead)
-    if opened[base] then return opened[base] end
+-- The topic without its extension. Only read: it may be absent.
+local function topic_read(base, is_dead)
     local prefix = tonumber(ARGV[3])
     local values = call('HMGET', base .. ':info', unpack(FIELDS))
     local topic = {
         base = base, is_dead = is_dead, changed = {}, is_absent = not values[3],
         flight = base:sub(1, prefix + 2) .. 'inflight:' .. base:sub(prefix + 3),
         name = values[COUNT + 1] or '', levels = values[COUNT + 2] or '0',
-        history = values[COUNT + 3] or '',
+        history = values[COUNT + 3] or '', has_extension = values[COUNT + 4],
     }
     for i = 1, COUNT do
         local value = values[i]
         topic[FIELDS[i]] = value and value ~= '0' and value + 0 or 0
     end
-    if values[COUNT + 4] then extension_load(topic) end
     opened[base] = topic
+    return topic
+end
+
+local function topic_open(base, is_dead)
+    local topic = opened[base] or topic_read(base, is_dead)
+    if topic.has_extension and not topic.is_extended then extension_load(topic) end
     return topic
 end
 
@@ -129,7 +137,7 @@ end
 local function topic_create(topic, name, number)
     topic.is_absent = false
     topic.name = name
-    call('HSET', topic.base .. ':info', 'topic', name)
+    set(topic, 'topic', name)
     for i = 1, COUNT do set(topic, FIELDS[i], 0) end
     set(topic, 'number', number)
     set_usual(topic)
@@ -145,13 +153,14 @@ end
 
 local function topic_save(topic)
     if topic.unsaved then topic.tenants.save(topic) end
-    local values = {}
+    local values, size = {}, 0
     for field in pairs(topic.changed) do
         local value = topic[field]
-        values[#values + 1] = field
-        values[#values + 1] = type(value) == 'number' and text(value) or value
+        values[size + 1] = field
+        values[size + 2] = value == 0 and '0' or type(value) == 'number' and text(value) or value
+        size = size + 2
     end
-    if #values > 0 then call('HSET', topic.base .. ':info', unpack(values)) end
+    if size > 0 then call('HSET', topic.base .. ':info', unpack(values)) end
     topic.changed = {}
     if topic.wakes and topic.paused == 0 and is_awaited(topic) then
         call('PUBLISH', ARGV[4], topic.base)
@@ -196,13 +205,15 @@ local function message_load(topic, id)
     return m
 end
 
+local function message_state(m)
+    return format('%s%s%s%s %.0f %s %d %s %s %s %s %d %d %s %d %d ', m.state, m.place, m.settled,
+            m.ghost, m.number, text(m.order), m.priority, text(m.expires_at), text(m.attempt),
+            text(m.deliveries), text(m.failures), m.cost, m.size, m.scope, #m.group, #m.unique) ..
+        m.group .. m.unique .. m.home .. (m.tenant and '\0' .. m.tenant .. '\0' .. m.source or '')
+end
+
 local function message_save(topic, m)
-    call('HSET', topic.base .. ':state', m.id,
-        format('%s%s%s%s %.0f %.0f %d %.0f %.0f %.0f %.0f %.0f %.0f %s %d %d ', m.state,
-            m.place, m.settled, m.ghost, m.number, m.order, m.priority, m.expires_at,
-            m.attempt, m.deliveries, m.failures, m.cost, m.size, m.scope, #m.group,
-            #m.unique) .. m.group .. m.unique .. m.home ..
-        (m.tenant and '\0' .. m.tenant .. '\0' .. m.source or ''))
+    call('HSET', topic.base .. ':state', m.id, message_state(m))
 end
 
 local MESSAGE_ARGS = 12

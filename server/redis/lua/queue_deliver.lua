@@ -1,26 +1,15 @@
 -- internal.deliver. The arguments are those of queue_enter.lua. Four more follow each message:
 -- source, stream, seq, and whether it is a dead letter. The response has the number of messages
--- that were stored or dropped.
-local EACH = MESSAGE_ARGS + 4
-local WATERMARK_MS = 7 * 86400000
+-- that were stored or dropped. queue_append.lua has the watermarks and a fast path.
 local TTL_EXPIRED = 2 ^ 50 -- RK_OUTBOX_TTL_EXPIRED
-local SMALL_BYTES = 2 ^ 20
 
-local marks = {} -- key -> the highest seq
-
-local function mark_of(key)
-    if not marks[key] then
-        local seq, expires_at = (call('GET', key) or ''):match('^(%d+) until=(%d+)$')
-        marks[key] = seq and now < expires_at + 0 and seq + 0 or 0
-    end
-    return marks[key]
-end
+local mark_keys, marks = marks_load()
 
 local function inputs_read(topic)
     local inputs = {}
     for at = ARGS + BEFORE, #ARGV - 1, EACH do
         local input, origin = message_in(at), at + MESSAGE_ARGS
-        input.mark = KEYS[1] .. ':mark:' .. ARGV[origin + 2] .. ':' .. ARGV[origin + 1]
+        input.mark = mark_keys[#inputs + 1]
         input.seq = ARGV[origin + 3] + 0
         input.is_own = ARGV[origin + 1] == arg(1)
         if ARGV[origin + 4] == '1' then
@@ -41,7 +30,7 @@ end
 local function grows(topic, inputs)
     if (topic.routed and topic.outbox_bytes or topic.bytes) < SMALL_BYTES then return false end
     for _, input in ipairs(inputs) do
-        if input.seq > mark_of(input.mark) and not input.is_dead then return true end
+        if input.seq > marks[input.mark] and not input.is_dead then return true end
     end
     return false
 end
@@ -58,7 +47,7 @@ local function deliver(topic, inputs)
     local count = 0
     prepare(topic)
     for _, input in ipairs(inputs) do
-        if input.seq > mark_of(input.mark) then
+        if input.seq > marks[input.mark] then
             if topic.routed and not topic.routed.admits(input) then break end
             if input.ttl_ms == TTL_EXPIRED then
                 add(topic, 'published', 1)
@@ -73,11 +62,7 @@ local function deliver(topic, inputs)
         count = count + 1
     end
     if topic.routed then outboxes().flush(topic) end
-    -- Also after a repeat: WAIT confirms the first attempt only if this one writes, too.
-    for key, seq in pairs(marks) do
-        local value = format('%.0f until=%.0f', seq, now + WATERMARK_MS)
-        if seq ~= 0 then call('SET', key, value, 'PX', keep_ms(WATERMARK_MS)) end
-    end
+    marks_save(marks)
     return answer_of(count)
 end
 

@@ -5,64 +5,7 @@
 -- beginning that do not fill a digit, 12 how many they are, then for each message:
 -- body, cost, size, priority, group, delay_ms, deliver_at, ttl_ms, publish id, scope of the
 -- unique key, unique key, tenant.
-local BEFORE = 12
 local SCOPE_WINDOW = '3'
-
-local function arg(i) return ARGV[ARGS + i] end
-
--- CRC-32C, half a byte at a time; the state is not inverted.
-local CRC = {
-    [0] = 0x00000000, 0x105ec76f, 0x20bd8ede, 0x30e349b1, 0x417b1dbc, 0x5125dad3, 0x61c69362,
-    0x7198540d, 0x82f63b78, 0x92a8fc17, 0xa24bb5a6, 0xb21572c9, 0xc38d26c4, 0xd3d3e1ab,
-    0xe330a81a, 0xf36e6f75,
-}
-local bxor, band, bnot, rshift = bit.bxor, bit.band, bit.bnot, bit.rshift
-local DIGITS = 'abcdefghijklmnopqrstuvwxyz234567'
-
--- The text of a message's id: see core/api/delivery_id.h. Its number is the topic's, times
--- 2^40, plus the message's own, as a varint, which the two parts never leave as one number.
-local id_head, id_crc, id_bits, id_bit_count = arg(4), bit.bnot(arg(5)), arg(11) + 0, arg(12) + 0
-
-local function id_text(topic, number)
-    local bytes, count = {}, 5
-    local low, high = number, topic.number * 32 + math.floor(number / 2 ^ 35)
-    for i = 1, 5 do
-        bytes[i] = 128 + low % 128
-        low = math.floor(low / 128)
-    end
-    while high >= 128 do
-        count = count + 1
-        bytes[count] = 128 + high % 128
-        high = math.floor(high / 128)
-    end
-    count = count + 1
-    bytes[count] = high
-    local crc = id_crc
-    for i = 1, count do
-        crc = bxor(crc, bytes[i])
-        crc = bxor(CRC[band(crc, 15)], rshift(crc, 4))
-        crc = bxor(CRC[band(crc, 15)], rshift(crc, 4))
-    end
-    crc = bnot(crc)
-    for i = 1, 3 do bytes[count + i] = band(rshift(crc, 8 * (i - 1)), 255) end
-
-    local out, size, bits, bit_count = {id_head}, 1, id_bits, id_bit_count
-    for i = 1, count + 3 do
-        bits, bit_count = bits * 256 + bytes[i], bit_count + 8
-        repeat
-            bit_count = bit_count - 5
-            local digit = rshift(bits, bit_count)
-            size = size + 1
-            out[size] = DIGITS:sub(digit + 1, digit + 1)
-            bits = bits - digit * 2 ^ bit_count
-        until bit_count < 5
-    end
-    if bit_count > 0 then
-        local digit = bits * 2 ^ (5 - bit_count)
-        out[size + 1] = DIGITS:sub(digit + 1, digit + 1)
-    end
-    return table.concat(out)
-end
 
 -- The id that stands for a window under that key, while it does.
 local function window_find(key)
@@ -96,14 +39,6 @@ local function repeated(topic, input)
         id = held_by(topic, input.unique) or window_find(window_key(topic, input))
     end
     return id
-end
-
--- The number of a message: the milliseconds since 2020, or one more than the last one where that
--- is higher. So a replica that was behind when it became the master gives no number again that
--- stands in ids already.
-local function number_next(topic)
-    set(topic, 'last', math.max(topic.last + 1, now - EPOCH_MS))
-    return topic.last
 end
 
 local function enter(topic, input)
