@@ -437,3 +437,26 @@ def test_more_tenants_than_one_command_takes_get_their_turns(topics):
     assert topics.redis("EXISTS", "q:{t}:tenants:next") == 0
     topics.settle("ack", "t", *[(id, 1) for id in ids])
     assert topics.redis("KEYS", "q:*") == [b"q:{t}:info"]
+
+
+@pytest.mark.parametrize("limit", [0, pytest.param(2, marks=pytest.mark.slow)])
+def test_a_changed_limit_releases_held_tenants_in_steps(topics, limit):
+    count = 2500
+    topics.configure("t", tenant_in_flight_max=1)
+    ids = []
+    for first in range(0, 2 * count, 1000):
+        args = []
+        for i in range(first, first + 1000):
+            args += ["x", 336, 1, 0, "", 0, 0, 0, "", 0, "", f"tenant-{i % count}"]
+        ids += topics.publish("t", extra=args)
+
+    def take_all():
+        return [line[0] for _ in range(3) for line in topics.consume("t", 1000)]
+
+    assert take_all() == ids[:count]
+    topics.configure("t", tenant_in_flight_max=limit)
+    assert 0 < topics.redis("ZCARD", "q:{t}:tenants:held") < count
+    # The last tenant changes while it waits for its step.
+    topics.settle("ack", "t", (ids[count - 1], 1))
+    assert take_all() == ids[count:]
+    assert topics.redis("EXISTS", "q:{t}:tenants:held", "q:{t}:tenants:next") == 0

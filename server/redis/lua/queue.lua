@@ -75,7 +75,7 @@ local function extension_load(topic)
     local names = {
         'dead_topic', 'subscriptions', 'routes_version', 'unrouted', 'outbox', 'outbox_bytes',
         'seq', 'watched', 'watched_at', 'retired', 'fair', 'turn', 'rate_used', 'rate_at',
-        'in_flight_max', 'rate_max', 'tenant_in_flight_max', 'tenant_rate_max',
+        'in_flight_max', 'rate_max', 'tenant_in_flight_max', 'tenant_rate_max', 'recheck',
     }
     local values = call('HMGET', topic.base .. ':info', unpack(names))
     for i = 2, #names do topic[names[i]] = tonumber(values[i]) or 0 end

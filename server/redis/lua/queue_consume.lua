@@ -108,6 +108,7 @@ local function main()
     if arg(5) ~= '' and #out == 0 then
         begin()
         call('SET', topic.base .. ':awaited', '1', 'PX', arg(5))
+        topic.awaited = true
     end
     local left, rate_wait_ms = topic.paused == 0 and topic.poppable or 0, nil
     if left > 0 and topic.tenants then

@@ -121,13 +121,13 @@ function fairness()
     -- Updates the places of the tenants that have changed.
     local function place_all(topic)
         if not topic.unplaced then return end
-        local has_limits = topic.tenant_in_flight_max + topic.tenant_rate_max ~= 0
+        local may_be_held = topic.tenant_in_flight_max + topic.tenant_rate_max + topic.recheck ~= 0
         local servable = {'ZADD', key(topic, ':next')}
         for tenant in pairs(topic.unplaced) do
             local priority, name = first_of(topic, tenant), tenant.name
             local due = priority and free_at(topic, tenant)
             local is_held = priority and (due or is_at_in_flight_max(topic, tenant))
-            if has_limits and not is_held then call('ZREM', key(topic, ':held'), name) end
+            if may_be_held and not is_held then call('ZREM', key(topic, ':held'), name) end
             if is_held or not priority then call('ZREM', key(topic, ':next'), name) end
             if due then call('ZADD', key(topic, ':due'), text(due), name) end
             if priority then
@@ -275,7 +275,21 @@ function fairness()
             not is_at_in_flight_max(topic, load(topic, m.tenant or ''))
     end
 
+    -- After a limit has changed, held tenants are released in steps, in the order of their turns.
+    -- topic.recheck is one more than the score at which the next step starts, or 0.
+    local function recheck_step(topic)
+        local held, servable = key(topic, ':held'), {'ZADD', key(topic, ':next')}
+        local from = text(topic.recheck - 1)
+        local found = call('ZRANGEBYSCORE', held, from, '+inf', 'WITHSCORES', 'LIMIT', 0, STEPS_MAX)
+        for i = 1, #found, 2 do servable = batch_add(servable, found[i + 1], found[i]) end
+        batch_flush(servable)
+        if #found > 0 then call('ZREMRANGEBYSCORE', held, from, found[#found]) end
+        set(topic, 'recheck', #found == 2 * STEPS_MAX and found[#found] + 2 or 0)
+        topic.wakes = topic.wakes or topic.recheck ~= 0
+    end
+
     function tenants.release_due(topic)
+        if topic.recheck ~= 0 then recheck_step(topic) end
         local due = key(topic, ':due')
         local names = call('ZRANGEBYSCORE', due, '-inf', now_text, 'LIMIT', 0, STEPS_MAX)
         if #names > 0 then call('ZREM', due, unpack(names)) end
@@ -324,10 +338,10 @@ function fairness()
         end
         local before = topic.tenant_in_flight_max .. ' ' .. topic.tenant_rate_max
         for field, value in pairs(limits) do set(topic, field, value) end
-        if before ~= topic.tenant_in_flight_max .. ' ' .. topic.tenant_rate_max and
-            call('EXISTS', key(topic, ':held')) == 1 then
-            call('ZUNIONSTORE', key(topic, ':next'), 2, key(topic, ':next'), key(topic, ':held'))
-            call('UNLINK', key(topic, ':held'), key(topic, ':due'))
+        if before ~= topic.tenant_in_flight_max .. ' ' .. topic.tenant_rate_max then
+            call('UNLINK', key(topic, ':due'))
+            topic.recheck = 1
+            recheck_step(topic)
         end
         topic.unsaved, topic.may_end = topic.unsaved or {}, true
         topic.wakes = topic.wakes or topic.poppable > 0
