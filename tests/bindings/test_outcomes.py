@@ -104,3 +104,21 @@ def test_a_return_that_falls_back_to_a_nack(client, node):
     node.answers["queue.nack"] = in_turn(node, Problem("gone"))
     job = rukun.Job(client, "d1", "m1", 1, b"1", 1, 0.0)
     assert error_of(job.release) == ("gone", "unknown")
+
+
+@pytest.mark.slow
+def test_a_write_that_stays_busy(client, node):
+    def reject(fields):
+        raise Problem("busy", 429)
+
+    node.answers["queue.publish"] = reject
+    with rukun.deadline(3):
+        assert error_of(client.queue("t").publish, 1) == ("busy", "not_done")
+    assert len(node.asked("queue.publish")) > 1
+
+
+@pytest.mark.slow
+def test_a_busy_write_whose_first_attempt_was_lost(client, node):
+    node.answers["queue.publish"] = in_turn(node, "drop", *[Problem("busy", 429)] * 1000)
+    with rukun.deadline(1):
+        assert error_of(client.queue("t").publish, 1)[1] == "unknown"

@@ -411,6 +411,8 @@ void rk_route_problem(struct rk_call *call, struct rk_slice body);
 /* True if the response denies a limit.take that can wait. The call is queued again then. */
 bool rk_route_denial(struct rk_call *call, struct rk_slice body);
 void rk_route_retry(struct rk_call *call, bool is_at_once);
+/* Whether this write had no effect so far, and was last rejected as busy. */
+bool rk_route_is_held_back(const struct rk_call *call);
 /* The token is refused: what waits for a node waits for nothing. */
 void rk_route_end_all(struct rukun_client *client, const char *why);
 

@@ -119,7 +119,7 @@ static void expire(struct rukun_client *client, uint64_t now)
         if (call->deadline_ms > now) return;
         char text[256];
         uint64_t span = now - call->started_ms;
-        if (call->was_sent && call->is_write) {
+        if (call->was_sent && call->is_write && !rk_route_is_held_back(call)) {
             (void)snprintf(text, sizeof(text), "no response within %llu ms%s%.200s",
                            (unsigned long long)span, call->last_text[0] != '\0' ? ": " : "",
                            call->last_text);

@@ -51,6 +51,33 @@ static bool renumber(struct rk_call *call)
     return true;
 }
 
+bool rk_route_is_held_back(const struct rk_call *call)
+{
+    return call->is_write && !call->is_resumable && call->last_status == RK_EBUSY &&
+           call->unsure_count == 0;
+}
+
+/* An attempt that is in flight at the deadline would make the outcome unknown. The last
+ * attempt is therefore sent early enough for its response to arrive. */
+static void retry_busy(struct rk_call *call, struct rk_slice body, uint64_t now)
+{
+    if (!rk_route_is_held_back(call)) {
+        rk_route_retry(call, false);
+        return;
+    }
+    uint64_t margin = (call->deadline_ms - call->started_ms) / 4;
+    if (margin > RK_RETRY_MAX_MS) margin = RK_RETRY_MAX_MS;
+    margin += 2 * (now - call->sent_ms);
+    if (now + margin >= call->deadline_ms) {
+        rk_io_answer(call, true, body);
+        return;
+    }
+    uint64_t last_ms = call->deadline_ms - margin;
+    uint64_t due_ms = now + backoff(call);
+    call->retry_ms = due_ms < last_ms ? due_ms : last_ms;
+    rk_io_queue(call);
+}
+
 void rk_route_problem(struct rk_call *call, struct rk_slice body)
 {
     struct rukun_client *client = call->client;
@@ -89,7 +116,7 @@ void rk_route_problem(struct rk_call *call, struct rk_slice body)
         break;
     case RK_EBUSY:
         note_refusal(call, &reply);
-        rk_route_retry(call, false);
+        retry_busy(call, body, now);
         break;
     case RK_ECANCELLED:
         if (renumber(call)) {
