@@ -18,6 +18,7 @@ import rukun
 from commands import Command
 from postgres import Postgres
 from rukun.outbox import Outbox, checks
+from rukun.outbox.publisher import Publisher
 from rukun_cluster import Cluster, wait_until
 
 outbox = Outbox()
@@ -268,6 +269,42 @@ def test_a_full_topic_does_not_block_others(db, client, topic, caplog):
         full.configure(messages_max=0)
         wait_until(lambda: db.count() == 0, 60)
     assert stored(client, topic) == list(range(300))
+
+
+def test_an_outcome_is_credited_to_its_own_request(db, client, topic, monkeypatch):
+    """librukun reuses the numbers of calls. Here they end together, so their numbers are free."""
+    collect = Publisher.collect
+    monkeypatch.setattr(Publisher, "collect",
+                        lambda self, seconds: (time.sleep(seconds / 10), collect(self, seconds)))
+    topics = [f"{topic}-{n}" for n in range(8)]
+    for name in topics:
+        db.add(name, b"1", b"2", b"3", b"4")  # bytes take one request each
+    assert outbox.relay(db.url, client, once=True) == 32
+    assert [client.queue(name).info()["ready"] for name in topics] == [4] * 8
+
+
+@only_postgresql
+def test_several_processes_create_the_table(db):
+    def create(name):
+        with contextlib.closing(db.connect()) as connection, connection:
+            barrier.wait(60)
+            Outbox(name).create_table(connection)
+
+    barrier = threading.Barrier(4)
+    with concurrent.futures.ThreadPoolExecutor(4) as pool:
+        for name in "a", "public.b", "C-c":
+            list(pool.map(create, [name] * 4))
+    assert db.sql("SELECT count(*) FROM pg_indexes WHERE tablename IN ('a', 'b', 'C-c')") == [(9,)]
+
+
+@only_postgresql
+def test_creating_an_existing_table_does_not_wait_for_writers(db, topic):
+    with contextlib.closing(db.connect()) as writer:
+        outbox.enqueue(writer, topic, 1)
+        db.sql("SET lock_timeout = '5s'")
+        outbox.create_table(db.connection)
+        writer.commit()
+    assert db.count() == 1
 
 
 @only_postgresql

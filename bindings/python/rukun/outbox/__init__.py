@@ -50,9 +50,7 @@ class Outbox:
 
     def create_table(self, connection: Any) -> None:
         """Creates the table and its indexes, unless they exist."""
-        driver = drivers.adapt(connection)
-        for statement in self.schema(driver.dialect):
-            driver.execute(statement)
+        self._table.create(drivers.adapt(connection))
 
     def enqueue(self, connection: Any, topic: str, data: Any, **options: Any) -> str:
         """Inserts a message in the connection's current transaction, and returns its publish ID.

@@ -118,8 +118,11 @@ class Publisher:
     def collect(self, seconds: float) -> None:
         """Waits for at most that long until a request ends."""
         self._selector.select(seconds)
-        for number, outcome in _rukun.completions_take(self._completions):
-            self._finish(self._started.pop(number), outcome)
+        # A lane's next request can reuse any of these numbers, so remove all of them first.
+        finished = [(self._started.pop(number), outcome)
+                    for number, outcome in _rukun.completions_take(self._completions)]
+        for lane, outcome in finished:
+            self._finish(lane, outcome)
 
     def close(self) -> None:
         for number in self._started:

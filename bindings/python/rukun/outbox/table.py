@@ -52,6 +52,20 @@ class Table:
                 f'{index}_topic" ON {indexed} (topic, id)',
                 f'{index}_failed" ON {indexed} (topic, ordering_group) WHERE retry_at > 0']
 
+    def create(self, db: Driver) -> None:
+        statements = self.schema(db.dialect)
+        if db.dialect == "postgresql":
+            # Concurrent CREATE ... IF NOT EXISTS statements fail, so they need a lock. A single
+            # block holds it in autocommit mode too. CREATE INDEX locks out writers even if the
+            # index exists, so it is skipped then.
+            indexes = " OR ".join(f"to_regclass('{self._schema}\"{self._bare}{suffix}\"') IS NULL"
+                                  for suffix in ("_topic", "_failed"))
+            statements = [f"DO $$ BEGIN IF {indexes} THEN "
+                          f"PERFORM pg_advisory_xact_lock(0, hashtext('{self._bare}')); "
+                          f"{'; '.join(statements)}; END IF; END $$"]
+        for statement in statements:
+            db.execute(statement)
+
     def topics(self, db: Driver, after: str, count: int) -> list[str]:
         """Returns the next topics that have rows. It takes one index lookup per topic, whereas
         DISTINCT would read the whole backlog."""
