@@ -3,6 +3,7 @@
 import asyncio
 import concurrent.futures
 import contextlib
+import functools
 import os
 import re
 import signal
@@ -147,6 +148,45 @@ def test_retries_and_dead_letters(client, topic):
     assert attempts == [1, 2, 3] and dead.headers["rukun-reason"].startswith("KeyError")
     assert other.stats()["delivered"] == 3 and other.outbox() == []
     assert counts(client.queue(f"{topic}-never")) == (0, 0)
+
+
+def test_decorated_async_handlers(client, topic):
+    app = Worker(client)
+
+    async def handle(job):
+        await job.ack(publish=rukun.Message(f"{topic}-done", job.data))
+
+    app.handler(f"{topic}-0")(functools.wraps(handle)(lambda job: handle(job)))
+    app.handler(f"{topic}-1")(functools.wraps(handle)(lambda job: asyncio.run(handle(job))))
+    for n in range(2):
+        client.queue(f"{topic}-{n}").publish(n)
+    with running(app):
+        wait_until(lambda: counts(client.queue(f"{topic}-done")) == (2, 0))
+
+
+def test_a_returned_generator_fails_the_job(client, topic):
+    app = Worker(client)
+    app.handler(topic, retries=0)(lambda job: (rukun.Message("next", n) for n in range(2)))
+    client.queue(topic).publish(1)
+    with running(app):
+        [dead] = wait_until(lambda: client.queue(topic).peek(dead=True))
+    assert "return a list" in dead["headers"]["rukun-reason"]
+
+
+def test_a_handler_that_raises_keyboard_interrupt(client, topic):
+    queue, stop, calls = client.queue(topic), threading.Event(), []
+
+    def interrupt(job):
+        calls.append(job.attempt)
+        raise KeyboardInterrupt
+
+    queue.publish(1)
+    queue.run(interrupt, concurrency=3, stop=stop)  # loses one slot at a time, as in 0.1.0
+    assert len(calls) == 3 and not stop.is_set()
+    app = Worker(client)
+    app.handler(topic)(interrupt)
+    assert app.run(stop=stop) and stop.is_set()
+    assert counts(queue) == (1, 0)
 
 
 def test_a_declared_schedule(client, topic):

@@ -107,6 +107,40 @@ def test_the_handler_of_the_application_stays(node, script):
         node.wait_asked("queue.consume", polls + 1)  # the worker asks for another job
 
 
+def test_a_run_that_is_still_starting_stops_too(node):
+    script = """
+async def main():
+    async with await rukun.aio.connect(sys.argv[1]) as client:
+        first = asyncio.ensure_future(client.queue("a").run(handle_async, visibility=30))
+        starting = client.queue("b")
+
+        async def look_up_visibility():
+            del starting._visibility
+            os.kill(os.getpid(), signal.SIGTERM)
+            await first
+
+        starting._visibility = look_up_visibility
+        await asyncio.sleep(0)
+        await starting.run(handle_async)
+asyncio.run(main())
+"""
+    with worker(node, script + RESTORED) as process:
+        assert process.communicate(timeout=20)[0] == "True\n"
+
+
+def test_a_signal_that_does_not_wake_the_event_loop(node):
+    script = """
+def signal_own_thread():
+    sys.stdin.readline()
+    signal.pthread_kill(threading.get_ident(), signal.SIGTERM)
+threading.Thread(target=signal_own_thread).start()
+asyncio.run(run_async("idle"))
+"""
+    with worker(node, script + RESTORED) as process:
+        node.wait_asked("queue.consume", 8)
+        assert process.communicate("\n", timeout=15)[0] == "True\n"
+
+
 def test_a_child_of_a_handler_still_dies_of_sigterm(node):
     script = """
 stop = threading.Event()

@@ -68,3 +68,8 @@ def test_the_examples_in_the_recipe(run):
     script = "\n".join(examples("docs/recipes/outbox.md")) + \
         "\nprint(db.execute('SELECT topic, ordering_group FROM rukun_outbox').fetchall())"
     assert run("-c", script).splitlines()[-1] == "[('orders', 'customer/7')]"
+
+
+@pytest.mark.parametrize("dialect", ["postgresql"])
+def test_a_worker_replaces_a_broken_django_connection(run, url):
+    run(HERE / "outbox_project/django_worker.py", url, uuid.uuid4().hex)

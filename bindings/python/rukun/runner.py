@@ -46,8 +46,6 @@ class Runner:
         self._handle = handle
         self._concurrency = concurrency
         self._visibility = visibility
-        if visibility is None:
-            source._visibility()  # an error, such as a missing permission, reaches the caller
         self._stop = stop or threading.Event()
         self._grace = grace
         self._fatal = fatal
@@ -58,10 +56,13 @@ class Runner:
         self._jobs: queue.SimpleQueue[Job | None] = queue.SimpleQueue()
         self._threads: list[threading.Thread] = []
         self._running: set[Job] = set()
-        self._changed = threading.Condition()  # guards _running
+        self._changed = threading.Condition()  # guards _running and _concurrency
 
     def run(self) -> None:
         with termination.on_sigterm(self._terminate):
+            if self._visibility is None:
+                # An error, such as a missing permission, reaches the caller.
+                self._source._visibility()
             poller = threading.Thread(target=self._poll, daemon=True, name="rukun-poll")
             try:
                 poller.start()
@@ -82,7 +83,7 @@ class Runner:
 
     @property
     def _is_stopping(self) -> bool:
-        return self._is_terminated or self._is_ending.is_set()
+        return self._is_terminated or self._is_ending.is_set() or self._concurrency == 0
 
     def _finish(self, poller: threading.Thread) -> None:
         until = time.monotonic() + self._grace
@@ -155,16 +156,20 @@ class Runner:
     def _work(self) -> None:
         for job in iter(self._jobs.get, None):
             assert job is not None
+            is_interrupted = False
             try:
                 self._process(job)
             except KeyboardInterrupt:
                 if job._is_inherited:
                     raise
-                self._stop.set()
+                log.exception("rukun: %s: %r was interrupted and requeued", job.topic, job)
+                is_interrupted = True
             if job._is_inherited:
                 return  # the handler has forked, and this is the child
             with self._changed:
                 self._running.remove(job)
+                if is_interrupted:  # as in 0.1.0, the other handlers continue
+                    self._concurrency -= 1
                 self._changed.notify()
 
     def _process(self, job: Job) -> None:

@@ -268,8 +268,6 @@ class Consumer:
         returns. If its task is cancelled, they are cancelled too and their jobs are requeued."""
         runner.check_handler(handle, concurrency)
         seconds = None if visibility is None else values.seconds(visibility, "visibility")
-        if seconds is None:
-            await self._visibility()  # an error, such as a missing permission, reaches the caller
         await _Runner(self, handle, seconds, stop or asyncio.Event()).run(concurrency)
 
     async def _handle(self) -> Any:
@@ -414,6 +412,10 @@ class _Runner:
 
     async def run(self, concurrency: int) -> None:
         with termination.on_sigterm(self._terminate):
+            # SIGTERM is watched first, or only the other runs would see one that arrives now.
+            if self._visibility is None:
+                # An error, such as a missing permission, reaches the caller.
+                await self._queue._visibility()
             workers = [asyncio.ensure_future(self._work()) for _ in range(concurrency)]
             tasks = [asyncio.ensure_future(self._watch_stop()), *workers]
             try:
@@ -465,7 +467,7 @@ class _Runner:
 
     async def _take(self) -> list[Job]:
         pause = 0.1
-        while True:
+        while not self._is_stopping:
             try:
                 return await self._queue.take(visibility=self._visibility,
                                               wait=runner.POLL_SECONDS, keepalive=True)
@@ -476,6 +478,7 @@ class _Runner:
                                    error)
                 await asyncio.sleep(pause)
                 pause = min(pause * 2, runner.RETRY_SECONDS_MAX)
+        return []
 
     async def _process(self, job: Job) -> None:
         try:

@@ -11,6 +11,7 @@ Run it with `python -m rukun.worker MODULE:app`."""
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import dataclasses
 import datetime
 import functools
@@ -19,12 +20,12 @@ import logging
 import math
 import os
 import socket
+import sys
 import threading
-from collections.abc import Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable, Iterator
 from typing import Any, TypeVar
 
 from .. import aio, errors, runner, schedule, termination, values
-from ..aio.calls import awaited
 from ..client import Client, deadline
 from ..messages import Message
 from ..queue import Job
@@ -134,7 +135,7 @@ class Worker:
         grace = math.inf if self.shutdown_timeout is None else \
             values.seconds(self.shutdown_timeout, "shutdown_timeout")
         defaults = _retry_settings(retries, backoff, None)
-        threads = runner.Runner(source, self._handle, self.concurrency,
+        threads = runner.Runner(source, functools.partial(self._handle, event), self.concurrency,
                                 values.seconds(self.visibility, "visibility"), event, grace=grace,
                                 fatal=_FATAL)
         terminated: list[bool] = []
@@ -181,15 +182,17 @@ class Worker:
             error.args = (f"cannot set up the handler of {topic!r}: {error}",)
             raise
 
-    def _handle(self, job: Job) -> None:
-        handler = self._handlers[job.topic]
-        if handler.is_async:
-            result = self._loop.run(self._call_async(handler, job))
-        else:
-            result = handler.function(job)
+    def _handle(self, stop: threading.Event, job: Job) -> None:
+        try:
+            result = self._call(self._handlers[job.topic], job)
+        except KeyboardInterrupt:
+            stop.set()
+            raise
         if inspect.iscoroutine(result):
             result.close()
             raise TypeError("the handler returned a coroutine; define it with 'async def'")
+        if inspect.isgenerator(result) or inspect.isasyncgen(result):
+            raise TypeError("the handler returned a generator; return a list instead")
         items = result if isinstance(result, (list, tuple)) else [result]
         if any(isinstance(item, Message) for item in items):
             if job.is_settled:
@@ -198,9 +201,18 @@ class Worker:
             else:
                 job.ack(publish=items)
 
-    async def _call_async(self, handler: _Handler, job: Job) -> Any:
+    def _call(self, handler: _Handler, job: Job) -> Any:
+        """A blocking decorator around an async function also runs in the job's thread, because
+        it may start an event loop of its own."""
+        with _django_connections():
+            if not handler.is_async:
+                return handler.function(job)
+            result = handler.function(aio.Job(job, self.aio._calls))
+        return self._loop.run(self._await(result)) if inspect.isawaitable(result) else result
+
+    async def _await(self, result: Awaitable[Any]) -> Any:
         try:
-            return await awaited(handler.function(aio.Job(job, self.aio._calls)))
+            return await result
         except asyncio.CancelledError:
             if not self._has_unfinished_jobs:
                 raise
@@ -208,6 +220,24 @@ class Worker:
 
     def __repr__(self) -> str:
         return f"<rukun.worker.Worker {list(self._handlers)}>"
+
+
+@contextlib.contextmanager
+def _django_connections() -> Iterator[None]:
+    """Treats this thread's database connections as Django does around a request. A broken
+    connection would otherwise fail every later job of the thread."""
+    def clean_up() -> None:
+        db = sys.modules.get("django.db")
+        if hasattr(db, "close_old_connections") and sys.modules["django.conf"].settings.configured:
+            assert db is not None
+            db.reset_queries()
+            db.close_old_connections()
+
+    clean_up()
+    try:
+        yield
+    finally:
+        clean_up()
 
 
 def _retry_settings(retries: int | None, backoff: Duration | None,
