@@ -146,9 +146,11 @@ def test_a_full_topic_delays_only_its_own_schedules(cluster):
     assert_each_once(times_of(drain(node, full)), first, 100)
 
 
-def test_a_message_that_never_fits_does_not_block_smaller_ones(cluster):
+def test_a_message_that_does_not_fit_does_not_block_smaller_ones(cluster):
     topic, node = unique("narrow"), cluster["n1"]
     ok(node, "/queue/configure", topic=topic, bytes_max=100000)
+    # An empty topic would accept a message of any size.
+    ok(node, "/queue/publish", topic=topic, data=0, delay_ms=3600000)
     sizes = {f"{topic}-{size}": size for size in (200000, 150000, 1)}
     *large, small = sizes
     for name, size in sizes.items():
