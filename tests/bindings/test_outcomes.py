@@ -114,7 +114,8 @@ def test_a_write_that_stays_busy(client, node):
     node.answers["queue.publish"] = reject
     with rukun.deadline(3):
         assert error_of(client.queue("t").publish, 1) == ("busy", "not_done")
-    assert len(node.asked("queue.publish")) > 1
+    numbers = [fields["seq"] for fields in node.asked("queue.publish")]
+    assert len(set(numbers)) == len(numbers) > 1  # a repeated number gets the same response
 
 
 @pytest.mark.slow

@@ -254,6 +254,17 @@ def test_many_topics_and_large_rows(db, client, topic):
     assert [text[0] for text in stored(client, topic)] == list("012345")
 
 
+def test_a_publish_waits_for_space_in_a_full_topic(client, topic):
+    full = client.queue(topic)
+    full.configure(messages_max=1)
+    full.publish("first")
+    purge = threading.Timer(0.3, full.purge)
+    purge.start()
+    full.publish("second")
+    purge.join()
+    assert stored(client, topic) == ["second"]
+
+
 @pytest.mark.slow
 def test_a_full_topic_does_not_block_others(db, client, topic, caplog):
     full = client.queue(topic)

@@ -34,13 +34,12 @@ static void note_refusal(struct rk_call *call, const struct rk_reply *reply)
                    reply->text[0] != '\0' ? reply->text : rk_status_text(reply->status));
 }
 
-/* The node ended this wait since a connection fell, not because anyone asked for it: it
- * is certain that nothing was granted, so the same call goes out under a new number. */
+/* Makes the next attempt a new request, so that the cluster does not repeat its response.
+ * The earlier attempts must have had no effect. Returns false if the caller has given up.
+ */
 static bool renumber(struct rk_call *call)
 {
     struct rukun_client *client = call->client;
-    bool can_wait = call->op == RK_OP_LOCK_ACQUIRE || call->op == RK_OP_QUEUE_CONSUME;
-    if (!can_wait || call->attempts < 2) return false;
     pthread_mutex_lock(&client->lock);
     if (call->is_abandoned) {
         pthread_mutex_unlock(&client->lock);
@@ -49,6 +48,13 @@ static bool renumber(struct rk_call *call)
     rk_call_number(call);
     pthread_mutex_unlock(&client->lock);
     return true;
+}
+
+/* Whether a node cancelled this wait because a connection closed. It granted nothing. */
+static bool is_broken_wait(const struct rk_call *call)
+{
+    bool can_wait = call->op == RK_OP_LOCK_ACQUIRE || call->op == RK_OP_QUEUE_CONSUME;
+    return can_wait && call->attempts >= 2;
 }
 
 bool rk_route_is_held_back(const struct rk_call *call)
@@ -68,7 +74,7 @@ static void retry_busy(struct rk_call *call, struct rk_slice body, uint64_t now)
     uint64_t margin = (call->deadline_ms - call->started_ms) / 4;
     if (margin > RK_RETRY_MAX_MS) margin = RK_RETRY_MAX_MS;
     margin += 2 * (now - call->sent_ms);
-    if (now + margin >= call->deadline_ms) {
+    if (now + margin >= call->deadline_ms || !renumber(call)) {
         rk_io_answer(call, true, body);
         return;
     }
@@ -119,7 +125,7 @@ void rk_route_problem(struct rk_call *call, struct rk_slice body)
         retry_busy(call, body, now);
         break;
     case RK_ECANCELLED:
-        if (renumber(call)) {
+        if (is_broken_wait(call) && renumber(call)) {
             rk_route_retry(call, false);
             break;
         }
