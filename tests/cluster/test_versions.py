@@ -16,7 +16,7 @@ CASES = {
     "command-version": "group {group}: cannot apply entry {index}: "
                        "command version 9 is too new; this binary supports up to 2",
     "request-version": "group {group}: cannot apply entry {index}: "
-                       "request version 9 is too new; this binary supports up to 2",
+                       "request version 9 is too new; this binary supports up to 3",
     "operation": "group {group}: cannot apply entry {index}: "
                  "operation 127 is unknown to this binary",
     "machine-version": "group {group}: cannot apply entry {index}: "

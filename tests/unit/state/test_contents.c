@@ -223,7 +223,8 @@ static void check_setting(enum rk_op op, const struct rk_field_rule *rule)
     const char *name = op == RK_OP_QUEUE_CONFIGURE ? "topic" : "cache";
     struct rk_content usual, set, moved;
     char text[128];
-    if (strcmp(field->name, name) == 0) return;
+    /* dead_topic is a route, which the broker sets and the outbox tests move. */
+    if (strcmp(field->name, name) == 0 || rule->field == RK_FIELD_DEAD_TOPIC) return;
     struct bench *bench = bench_new();
     struct mover mover = {.to = machine_new()};
     memset(&usual, 0, sizeof(usual));

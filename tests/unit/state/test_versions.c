@@ -118,9 +118,9 @@ static void test_what_is_not_known_is_named(void **state)
     good.data[1] = 126;
     explain_command(rk_buf_slice(&good), why);
     assert_string_equal(why, "operation 126 is unknown to this binary");
-    good.data[0] = 3;
+    good.data[0] = 4;
     explain_command(rk_buf_slice(&good), why);
-    assert_string_equal(why, "request version 3 is too new; this binary supports up to 2");
+    assert_string_equal(why, "request version 4 is too new; this binary supports up to 3");
     struct rk_request members = ask(RK_OP_MEMBERS);
     members.value = (struct rk_value){text("\x09table"), RK_ENCODING_RAW};
     RK_SET(&members, VALUE);
