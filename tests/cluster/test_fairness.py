@@ -101,6 +101,14 @@ def test_waiting_consumers_get_messages_at_the_rate(topic, setting, tenants):
         assert max(counts.values()) <= rate * (time.monotonic() - began + 1) + 1
 
 
+def test_a_tenant_that_returns_starts_last(topic):
+    topic.call("configure", tenant_rate_max=3)
+    topic.publish("abbcc")
+    topic.call("ack", id=topic.consume(2)[0]["id"])
+    topic.publish("a")
+    assert tenants_of(topic.consume(9)) == "cbac"
+
+
 def test_peek_filters_by_state_and_shows_times(topic):
     topic.publish("ab")
     topic.publish("c", delay_ms=LONG_MS)

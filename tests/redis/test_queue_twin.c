@@ -22,10 +22,8 @@ static const char *const topics[] = {"a",      "b:{x}",      "c{x}",      "x",
                                      "a/dead", "b:{x}/dead", "c{x}/dead", "none"};
 static const char *const names[] = {"k1", "k2", "k3"};
 
-/* What a run uses beside plain queues. Some features cannot be compared together:
- * - A dead letter's size includes its ID, so DEAD_TOPICS runs without bytes_max.
- * - The machine keeps the turn of a tenant without messages until its bucket is full, so
- *   TENANT_RATES runs with tenants that always have a message. */
+/* What a run uses beside plain queues. A dead letter's size includes its ID, so DEAD_TOPICS
+ * runs without bytes_max. */
 enum { TENANTS = 1, TENANT_RATES = 2, RELAY = 4, DEAD_TOPICS = 8 };
 
 struct dice {
@@ -242,7 +240,6 @@ static void do_rule(struct dice *dice)
                                      RK_OP_QUEUE_REDRIVE, RK_OP_QUEUE_REDRIVE};
     struct rk_request request = request_of(dice, ops[pick(dice, 6)]);
     struct rk_slice some;
-    if (request.op == RK_OP_QUEUE_PURGE && (dice->features & TENANT_RATES) != 0) return;
     if (request.op == RK_OP_QUEUE_PURGE) MAYBE(dead, DEAD, true);
     if (request.op == RK_OP_QUEUE_REDRIVE) {
         MAYBE(limit, LIMIT, 1 + pick(dice, 5));
@@ -372,27 +369,14 @@ static void do_relay(struct dice *dice)
     rk_arena_fini(&arena);
 }
 
-/* Gives each tenant a message that stays, and whose ID the run does not learn. */
 static void limit_tenants(struct dice *dice, struct rk_slice topic)
 {
-    struct rk_message_in messages[4] = {0};
     struct rk_request request;
-    for (int i = 0; i < 4; i++)
-        messages[i] = (struct rk_message_in){.data = {text_slice("0"), RK_ENCODING_JSON},
-                                             .tenant = text_slice(i < 3 ? names[i] : ""),
-                                             .delay_ms = RK_DAY_MS};
     rk_request_init(&request, RK_OP_QUEUE_CONFIGURE);
     request.topic = topic;
     request.tenant_rate_max = 1 + pick(dice, 3);
     RK_SET(&request, TOPIC);
     RK_SET(&request, TENANT_RATE_MAX);
-    (void)bench_call(dice->bench, &request);
-    RK_UNSET(&request, TENANT_RATE_MAX);
-    request.op = RK_OP_QUEUE_PUBLISH;
-    request.is_bulk = true;
-    request.messages = messages;
-    request.message_count = 4;
-    RK_SET(&request, MESSAGES);
     (void)bench_call(dice->bench, &request);
 }
 

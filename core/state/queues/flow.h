@@ -52,7 +52,7 @@ struct rk_flow {
 struct rk_tenant {
     struct rk_object object; /* first; its timer follows the bucket */
     struct rk_flow *flow;
-    uint64_t turns[RK_PRIORITY_COUNT]; /* when it was last served, or else created */
+    uint64_t turns[RK_PRIORITY_COUNT]; /* when it was last served, or else started */
     struct rk_bucket bucket;
     bool is_throttled; /* the bucket was empty, and the timer has not expired since */
 

@@ -71,16 +71,24 @@ static void tenant_free(struct rk_object *object)
     rk_free(tenant);
 }
 
-static enum rk_status tenant_create(struct rk_tenant **out, struct rk_machine *machine,
-                                    struct rk_flow *flow, struct rk_slice name)
+/* Puts a tenant without messages last at every priority. */
+static enum rk_status tenant_start(struct rk_machine *machine, struct rk_tenant *tenant)
 {
+    struct rk_flow *flow = tenant->flow;
     enum rk_status status = rk_object_touch(machine, &flow->object);
-    if (status == RK_OK) status = tenant_enter(out, machine, flow, name, 0);
+    if (status == RK_OK) status = rk_object_touch(machine, &tenant->object);
     if (status != RK_OK) return status;
     flow->turn++;
     for (int i = 0; i < RK_PRIORITY_COUNT; i++)
-        (*out)->turns[i] = flow->turn;
+        tenant->turns[i] = flow->turn;
     return RK_OK;
+}
+
+static enum rk_status tenant_create(struct rk_tenant **out, struct rk_machine *machine,
+                                    struct rk_flow *flow, struct rk_slice name)
+{
+    enum rk_status status = tenant_enter(out, machine, flow, name, 0);
+    return status == RK_OK ? tenant_start(machine, *out) : status;
 }
 
 static enum rk_status tenant_remove(struct rk_machine *machine, struct rk_tenant *tenant)
@@ -177,6 +185,10 @@ enum rk_status rk_tenant_join(struct rk_tenant **out, struct rk_machine *machine
         if (machine->is_restoring) return RK_EPROTO;
         enum rk_status status = rk_flow_ensure(machine, topic);
         if (status == RK_OK) status = tenant_create(out, machine, topic->flow, name);
+        if (status != RK_OK) return status;
+    } else if (!machine->is_restoring && rk_tenant_message_count(*out) == 0) {
+        /* It was kept for its bucket or is left from a purge, and returns as a new one. */
+        enum rk_status status = tenant_start(machine, *out);
         if (status != RK_OK) return status;
     }
     topic->flow->active_count += name.size != 0 && rk_tenant_message_count(*out) == 0;
