@@ -4,5 +4,5 @@ rk_library(rk_broker
         backup.c relay.c relay_trim.c repair.c routes.c
         schedules/backoff.c schedules/deliveries.c schedules/firings.c schedules/schedule_calls.c
         schedules/scheduler.c schedules/zones.c
-        multi_topic.c quotas/admission.c quotas/quota_calls.c quotas/quotas.c
+        multi_topic.c quotas/admission.c quotas/costs.c quotas/quota_calls.c quotas/quotas.c
     DEPENDS rk_base rk_api rk_cron rk_state rk_host)

@@ -215,3 +215,46 @@ def test_a_full_quota_does_not_block_moves_within_it(rpc):
     rpc.call("queue.publish", topic=prefix + "t", messages=[{"data": 1}] * 3)
     for name in "ab" * 3:
         assert rpc.call("queue.consume", topic=prefix + name, wait_ms=15000)["message"] == 1
+
+
+def test_full_quotas_that_feed_each_other_drain(rpc):
+    first, second = new_quota(rpc, objects_max=3), new_quota(rpc, objects_max=3)
+    for source, to in ((first, second), (second, first)):
+        rpc.call("queue.configure", topic=to + "in", bytes_max=1)  # until both are full
+        rpc.call("queue.subscribe", topic=source + "out", to=to + "in")
+    for prefix in (first, second):
+        rpc.call("queue.publish", topic=prefix + "out", messages=[{"data": n} for n in range(3)])
+    for prefix in (first, second):
+        rpc.call("queue.configure", topic=prefix + "in", bytes_max=0)
+    received = {first + "in": [], second + "in": []}
+    for _ in range(6):
+        message = rpc.call("queue.consume", topics=list(received), wait_ms=15000)
+        assert message["message"] is not None, "the relay is stuck"
+        received[message["topic"]].append(message["message"])
+        rpc.call("queue.ack", id=message["id"])
+    assert list(received.values()) == [[0, 1, 2]] * 2
+
+
+def test_a_drained_topic_gets_one_message_beyond_its_quota(cluster, rpc):
+    source, to = new_quota(rpc, objects_max=10), new_quota(rpc, objects_max=4)
+    rpc.call("queue.publish", topic=to + "other", messages=[{"data": 0}] * 4)
+    rpc.call("queue.subscribe", topic=source + "t", to=to + "t")
+    rpc.call("queue.publish", topic=source + "t", messages=[{"data": 0}] * 3)
+    label = f'rukun_quota_rejected_total{{prefix="{to}"}} '
+    wait_until(lambda: any(line.startswith(label) and line != label + "0" for node in cluster
+                           for line in node.get("/metrics").body.decode().splitlines()))
+    assert rpc.call("queue.info", topic=to + "t")["ready"] == 1
+
+
+def test_jobs_that_multiply_stop_at_twice_the_quota(rpc):
+    prefix = new_quota(rpc, objects_max=4)
+    topic = prefix + "crawl"
+    follow_up = {"topic": topic, "data": 1}
+    rpc.call("queue.publish", topic=topic, messages=[{"data": 1}] * 4)
+    *early, last = rpc.call("queue.consume", topic=topic, max=4)["messages"]
+    for count, message in enumerate(early, 5):
+        rpc.call("queue.ack", id=message["id"], publish=[follow_up] * 2)
+        wait_until(lambda: "outbox" not in rpc.call("queue.info", topic=topic))
+        wait_for_objects(rpc, prefix, count)
+    assert "7 of 4 objects" in rejection(rpc, "queue.ack", id=last["id"], publish=[follow_up] * 2)
+    assert rpc.call("queue.ack", id=last["id"], publish=[follow_up])["ack"] is True

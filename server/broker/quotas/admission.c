@@ -1,170 +1,20 @@
 /* Admits, delays or rejects the writes that add data under a quota. Delayed writes keep
- * their order. Before a write is rejected, a lookup checks whether it adds anything: it may
- * be a retry, replace a cache entry, or concern a lock that exists. */
-#include "broker/quotas/quotas.h"
+ * their order. The writes that a full quota needs in order to drain may use a reserve above
+ * its limits. */
+#include "broker/quotas/write.h"
 
 #include "base/alloc.h"
-#include "base/slot.h"
 
 #include <inttypes.h>
 
 enum {
-    /* Estimates of what the engines count in addition to names and values. */
-    ITEM_BYTES = 320,
-    LOCK_BYTES = 768,
-    COUNTER_BYTES = 24,
     /* A write whose response may never come is assumed to be applied after this time. */
     SETTLE_MS = 100,
-    STEPS_MAX = 256, /* writes of one quota that a tick decides or looks up */
     RETRY_AFTER_MS = 1000,
+    RESERVE_FACTOR = 2, /* the limits including the reserve, as a multiple */
 };
 
 enum verdict { ADMIT, HOLD, REJECT };
-enum lookup { LOOKUP_NONE, LOOKUP_RUNNING, LOOKUP_DONE };
-
-struct charge {
-    struct rk_quota_state *quota;
-    struct rk_amount cost;
-};
-
-struct write {
-    struct rk_map_node node;
-    struct rk_list link; /* in the first quota's `held`, or in module->settling */
-    struct rk_quotas_module *module;
-    uint64_t number;
-    enum rk_quota_area area;
-    uint64_t epoch;  /* of the module, when the write arrived */
-    uint64_t due_ms; /* its deadline while it is held; then when it counts as settled */
-    bool is_held, is_admitted;
-    struct charge *charges;
-    uint32_t charge_count, charge_capacity;
-
-    /* Only of a write that was held. */
-    struct rk_request *request;
-    struct rk_buf bytes;
-    struct rk_arena arena;
-    enum lookup lookup;
-    uint64_t lookup_id;
-};
-
-static uint64_t padded(uint64_t size)
-{
-    return (size + 15) / 16 * 16;
-}
-
-static struct rk_amount cost_of_message(const struct rk_message_in *message)
-{
-    uint64_t size = message->data.bytes.size + message->group.size + message->tenant.size;
-    for (uint32_t i = 0; i < message->headers.count; i++)
-        size +=
-            message->headers.items[i].name.size + message->headers.items[i].value.size + 4;
-    return (struct rk_amount){ITEM_BYTES + padded(size), 1};
-}
-
-static struct rk_amount cost_of_messages(const struct rk_request *request)
-{
-    struct rk_amount sum = {0};
-    for (uint32_t i = 0; i < request->message_count; i++)
-        rk_amount_add(&sum, cost_of_message(&request->messages[i]));
-    return sum;
-}
-
-static bool add_charge(struct write *write, struct rk_quota_state *quota,
-                       struct rk_amount cost)
-{
-    for (uint32_t i = 0; i < write->charge_count; i++) {
-        if (write->charges[i].quota != quota) continue;
-        rk_amount_add(&write->charges[i].cost, cost);
-        return true;
-    }
-    if (write->charge_count == write->charge_capacity) {
-        uint32_t capacity = 2 * write->charge_capacity + 2;
-        struct charge *charges =
-            rk_realloc_array(write->charges, capacity, sizeof(*charges));
-        if (charges == NULL) return false;
-        write->charges = charges;
-        write->charge_capacity = capacity;
-    }
-    write->charges[write->charge_count++] = (struct charge){quota, cost};
-    quota->references++;
-    return true;
-}
-
-/* Charges a rule and its parents. A move from `source` is free within one quota: otherwise
- * a quota that outboxes have filled could never drain. False: no memory. */
-static bool charge_rules(struct write *write, int32_t rule, struct rk_slice source,
-                         struct rk_amount cost)
-{
-    const struct rk_quotas_module *module = write->module;
-    for (; rule != RK_QUOTA_NONE; rule = module->rules.items[rule].parent) {
-        struct rk_quota_state *quota = module->states[rule];
-        if (rk_slice_has_prefix(rk_topic_base(source), quota->prefix)) break;
-        if (!rk_amount_is_zero(quota->max) && !add_charge(write, quota, cost)) return false;
-    }
-    return true;
-}
-
-static int32_t match(const struct write *write, struct rk_slice cache, struct rk_slice name)
-{
-    return rk_quota_rules_match(&write->module->rules, cache, name);
-}
-
-static bool charge_topic(struct write *write, const struct rk_request *request)
-{
-    bool is_redrive = request->op == RK_OP_QUEUE_REDRIVE;
-    struct rk_slice topic = rk_topic_base(is_redrive ? request->to : request->topic);
-    int32_t rule = match(write, RK_SLICE_EMPTY, topic);
-    write->area = RK_QUOTA_TOPICS;
-    if (rule == RK_QUOTA_NONE) return true;
-    if (is_redrive)
-        return charge_rules(write, rule, request->topic, (struct rk_amount){ITEM_BYTES, 1});
-    return request->message_count == 0 ||
-           charge_rules(write, rule, request->messages[0].origin.source,
-                        cost_of_messages(request));
-}
-
-static uint64_t value_size_of(const struct rk_request *request)
-{
-    return padded(request->op == RK_OP_CACHE_ADD ? COUNTER_BYTES
-                                                 : request->value.bytes.size);
-}
-
-static bool charge_entry(struct write *write, const struct rk_request *request)
-{
-    struct rk_amount cost = {
-        ITEM_BYTES + padded(request->key.size) + value_size_of(request), 1};
-    write->area = RK_QUOTA_CACHES;
-    return charge_rules(write, match(write, request->cache, request->key), RK_SLICE_EMPTY,
-                        cost);
-}
-
-static bool charge_locks(struct write *write, const struct rk_request *request)
-{
-    write->area = RK_QUOTA_LOCKS;
-    for (uint32_t i = 0; i < request->resource_count; i++) {
-        struct rk_slice name = request->resources[i].resource;
-        struct rk_amount cost = {LOCK_BYTES + name.size + request->owner.size, 1};
-        if (!charge_rules(write, match(write, RK_SLICE_EMPTY, name), RK_SLICE_EMPTY, cost))
-            return false;
-    }
-    return true;
-}
-
-typedef bool charger(struct write *write, const struct rk_request *request);
-
-static charger *charger_of(enum rk_op op)
-{
-    switch (op) {
-    case RK_OP_QUEUE_PUBLISH:
-    case RK_OP_QUEUE_REDRIVE:
-    case RK_OP_DELIVER: return charge_topic;
-    case RK_OP_CACHE_PUT:
-    case RK_OP_CACHE_ADD: return charge_entry;
-    case RK_OP_LOCK_ACQUIRE: return charge_locks;
-    default: return NULL;
-    }
-}
-
 static bool exceeds_one(uint64_t used, uint64_t cost, uint64_t max)
 {
     return max != 0 && cost != 0 && used + cost > max;
@@ -180,6 +30,13 @@ static struct rk_amount share_of(struct rk_amount max, uint64_t parts)
 {
     return (struct rk_amount){(max.bytes + parts - 1) / parts,
                               (max.objects + parts - 1) / parts};
+}
+
+static struct rk_amount limit_for(const struct write *write,
+                                  const struct rk_quota_state *quota)
+{
+    uint64_t factor = write->uses_reserve ? RESERVE_FACTOR : 1;
+    return (struct rk_amount){factor * quota->max.bytes, factor * quota->max.objects};
 }
 
 static struct rk_amount unmeasured_of(const struct rk_quota_state *quota)
@@ -205,7 +62,8 @@ static enum verdict judge_charge(const struct write *write, const struct charge 
     struct rk_quota_state *quota = charge->quota;
     struct rk_amount used = rk_quota_usage(quota), unmeasured = unmeasured_of(quota);
     if (rk_amount_is_zero(quota->max) || rk_amount_is_zero(charge->cost)) return ADMIT;
-    bool is_full = exceeds(used, charge->cost, quota->max);
+    struct rk_amount limit = limit_for(write, quota);
+    bool is_full = exceeds(used, charge->cost, limit);
     bool must_wait = quota->gauges[write->area].epoch == 0;
     for (int area = 0; area < RK_QUOTA_AREAS; area++) {
         struct rk_gauge *gauge = &quota->gauges[area];
@@ -219,7 +77,7 @@ static enum verdict judge_charge(const struct write *write, const struct charge 
     if (is_full) return REJECT;
     if (rk_amount_is_zero(unmeasured)) return ADMIT;
     rk_amount_add(&used, unmeasured);
-    bool fits = !exceeds(used, charge->cost, quota->max) &&
+    bool fits = !exceeds(used, charge->cost, limit) &&
                 !exceeds(unmeasured, charge->cost, share_of(quota->max, RK_QUOTA_SLICES));
     /* Measuring at half of the slice keeps a steady producer from waiting. */
     if (!fits ||
@@ -335,7 +193,7 @@ static void reject(struct write *write, const struct charge *charge)
 {
     struct rk_quota_state *quota = charge->quota;
     struct rk_amount used = rk_quota_usage(quota), cost = charge->cost, max = quota->max;
-    bool is_bytes = exceeds_one(used.bytes, cost.bytes, max.bytes);
+    bool is_bytes = exceeds_one(used.bytes, cost.bytes, limit_for(write, quota).bytes);
     const char *unit = is_bytes ? "bytes" : "objects";
     struct rk_reply reply;
     rk_broker_error(&reply, write->request->op, RK_EFULL, NULL,
@@ -362,12 +220,6 @@ static void time_out(struct write *write)
     rk_broker_respond(write->module->broker, write->number, &reply);
 }
 
-static void set_cost(struct write *write, struct rk_amount cost)
-{
-    for (uint32_t i = 0; i < write->charge_count; i++)
-        write->charges[i].cost = cost;
-}
-
 /* Cuts a delivery to the messages that fit. False: not even the first one does. */
 static bool shorten(struct write *write, const struct rk_quota_state *quota)
 {
@@ -375,100 +227,23 @@ static bool shorten(struct write *write, const struct rk_quota_state *quota)
     struct rk_amount used = rk_quota_usage(quota);
     uint32_t count = 0;
     for (; count < request->message_count; count++) {
-        struct rk_amount cost = cost_of_message(&request->messages[count]);
+        struct rk_amount cost = rk_quota_message_cost(&request->messages[count]);
         if (exceeds(used, cost, quota->max)) break;
         rk_amount_add(&used, cost);
     }
     if (count == 0) return false;
-    request->message_count = count;
-    set_cost(write, cost_of_messages(request));
+    rk_write_cut(write, count);
     return true;
 }
 
-static bool has_owner(const struct rk_reply *info, struct rk_slice owner)
+/* Quotas that are full of outbox entries for each other would wait forever, although their
+ * consumers are idle. One message at a time gets them moving. False: it does not apply. */
+static bool break_deadlock(struct write *write)
 {
-    for (uint32_t i = 0; i < info->holder_count; i++)
-        if (rk_slice_is_equal(info->holders[i].owner, owner)) return true;
-    for (uint32_t i = 0; i < info->waiter_count; i++)
-        if (rk_slice_is_equal(info->waiters[i].owner, owner)) return true;
-    return false;
-}
-
-/* The engine grants no set of locks of which the owner already holds only some. */
-static void discount_lock(struct write *write, const struct rk_reply *info)
-{
-    if (has_owner(info, write->request->owner))
-        set_cost(write, (struct rk_amount){0});
-    else if (write->request->resource_count == 1 &&
-             info->holder_count + info->waiter_count > 0)
-        set_cost(write, (struct rk_amount){write->charges[0].cost.bytes, 0});
-}
-
-static void discount_entry(struct write *write, const struct rk_reply *entry)
-{
-    uint64_t before = padded(entry->value.bytes.size),
-             after = value_size_of(write->request);
-    bool grows = write->request->op == RK_OP_CACHE_PUT && after > before;
-    set_cost(write, (struct rk_amount){grows ? after - before : 0, 0});
-}
-
-static void on_looked_up(void *context, const struct rk_reply *reply)
-{
-    struct write *write = context;
-    write->lookup_id = 0;
-    write->lookup = LOOKUP_DONE;
-    if (reply->status != RK_OK) return;
-    if (write->area == RK_QUOTA_LOCKS)
-        discount_lock(write, reply);
-    else if (reply->found && write->area == RK_QUOTA_CACHES)
-        discount_entry(write, reply);
-    else if (reply->found)
-        set_cost(write, (struct rk_amount){0});
-}
-
-/* False: nothing could lower the cost of this write. */
-static bool lookup_init(struct rk_request *out, const struct write *write)
-{
-    struct rk_request *request = write->request;
-    if (write->area == RK_QUOTA_LOCKS) {
-        rk_request_init(out, RK_OP_LOCK_INFO);
-        out->resource = request->resources[0].resource;
-        RK_SET(out, RESOURCE);
-    } else if (write->area == RK_QUOTA_CACHES) {
-        rk_request_init(out, RK_OP_CACHE_GET);
-        out->keys = (struct rk_strings){&request->key, 1};
-        out->cache = request->cache;
-        out->consistency = RK_CONSISTENCY_LINEARIZABLE;
-        RK_SET(out, KEYS);
-        RK_SET(out, CONSISTENCY);
-        if (out->cache.size != 0) RK_SET(out, CACHE);
-    } else {
-        rk_request_init(out, RK_OP_TOPIC_WATCH);
-        out->topic = request->topic;
-        out->target_client = request->client;
-        out->target_seq = request->seq;
-        RK_SET(out, TOPIC);
-        RK_SET(out, TARGET_CLIENT);
-        RK_SET(out, TARGET_SEQ);
-        return request->client.size != 0 && request->seq != 0;
-    }
+    if (!write->may_be_deadlocked || write->uses_reserve) return false;
+    write->uses_reserve = true;
+    rk_write_cut(write, 1);
     return true;
-}
-
-/* The writes behind the first one will probably need a lookup too. */
-static void look_up_held(struct rk_quota_state *quota)
-{
-    uint32_t steps = 0;
-    rk_list_each (link, &quota->held) {
-        struct write *write = RK_CONTAINER(link, struct write, link);
-        struct rk_request request;
-        if (steps++ == STEPS_MAX) return;
-        if (write->lookup != LOOKUP_NONE) continue;
-        if (lookup_init(&request, write))
-            write->lookup_id =
-                rk_broker_send(write->module->broker, &request, on_looked_up, write);
-        write->lookup = write->lookup_id != 0 ? LOOKUP_RUNNING : LOOKUP_DONE;
-    }
 }
 
 /* False: the write has to wait on. */
@@ -488,16 +263,17 @@ static bool decide(struct rk_quota_state *quota, struct write *write)
                          rk_broker_has_store(write->module->broker) &&
                          worst->quota->gauges[RK_QUOTA_CACHES].rest_ms != 0;
     if (write->lookup == LOOKUP_NONE && (verdict == REJECT || may_skip_scan))
-        look_up_held(quota);
+        rk_quota_look_up_held(quota);
     if (verdict == HOLD || write->lookup != LOOKUP_DONE) return false;
-    if (write->request->op != RK_OP_DELIVER || !shorten(write, worst->quota))
+    if (write->request->op != RK_OP_DELIVER ||
+        !(shorten(write, worst->quota) || break_deadlock(write)))
         reject(write, worst);
     return true;
 }
 
 void rk_quota_decide_held(struct rk_quota_state *quota)
 {
-    for (uint32_t i = 0; i < STEPS_MAX && !rk_list_is_empty(&quota->held); i++)
+    for (uint32_t i = 0; i < RK_QUOTA_STEPS_MAX && !rk_list_is_empty(&quota->held); i++)
         if (!decide(quota, RK_CONTAINER(quota->held.next, struct write, link))) return;
 }
 
@@ -548,7 +324,7 @@ bool rk_quotas_admit(struct rk_quotas_module *module, uint64_t number,
                      const struct rk_request *request)
 {
     const struct charge *worst;
-    charger *charge = charger_of(request->op);
+    rk_write_charger *charge = rk_write_charger_of(request);
     if (charge == NULL) return false;
     if (!rk_quotas_sync(module)) return reject_for_memory(module, number, request->op);
     if (module->rules.count == 0) return false;

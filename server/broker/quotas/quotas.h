@@ -5,8 +5,9 @@
  * one request, beyond its last measurement. Further writes wait for the next measurement.
  * A quota that no request concerns is not measured.
  *
- * quotas.c has the table and the measurements, admission.c decides about writes,
- * and quota_calls.c serves quota.list, quota.set and quota.delete. */
+ * quotas.c has the table and the measurements, costs.c estimates what a write adds,
+ * admission.c decides about writes, and quota_calls.c serves quota.list, quota.set and
+ * quota.delete. */
 #ifndef RK_BROKER_QUOTAS_H
 #define RK_BROKER_QUOTAS_H
 
