@@ -208,7 +208,8 @@ step_engines() {
 # All kinds, although one fails: a Sentinel group fails over meanwhile, slots of a Cluster move.
 step_allengines() {
     local kind failed=()
-    local engine_suites=("${engine_suites[@]}" tests/cluster/test_fan_out{,_faults}.py)
+    local engine_suites=("${engine_suites[@]}" tests/cluster/test_fan_out{,_faults}.py
+        tests/cluster/test_{fairness,limits_faults}.py)
     for kind in redis redis-everysec redis-tls redis-sentinel redis-cluster; do
         run_engine "$kind" || failed+=("$kind")
     done

@@ -1,6 +1,8 @@
-"""Rate limiters, quotas and consuming from several topics under kills, pauses and partitions,
-and after a restore. Partitions go through proxies on loopback, so they work with Redis too."""
+"""Limits on delivery, rate limiters, quotas and consuming from several topics under kills, pauses
+and partitions, and after a restore. Partitions go through proxies on loopback, so they work with
+Redis too."""
 
+import collections
 import concurrent.futures
 import contextlib
 import http.client
@@ -20,6 +22,13 @@ RATE, BURST = 5, 100
 OBJECTS_MAX, BATCH = 160, 4
 TOPICS = [f"team/{number}" for number in range(3)]
 LIMITERS = [f"limiter-{number}" for number in range(4)]
+# Each of these settings has a topic of the same name.
+DELIVERY_LIMITS = {"in_flight_max": 5, "tenant_in_flight_max": 2, "rate_max": 10,
+                   "tenant_rate_max": 4}
+TENANTS = "abc"
+
+# The engine delivered between `asked` and `received`, and took the ack after `acked`.
+Delivery = collections.namedtuple("Delivery", "tenant asked received acked")
 
 
 class PeerProxies:
@@ -62,6 +71,13 @@ class PeerProxies:
                     return
                 else:
                     (far if source is near else near).sendall(data)
+
+    def isolate(self, run):
+        """A fault: cuts off the leader of a random group."""
+        self.isolated = run.leader(run.rng.randrange(3)).name
+        run.sleep(3)
+        self.isolated = None
+        run.cluster.wait_ready()
 
     def close(self):
         for listener in self.listeners:
@@ -138,20 +154,14 @@ def test_no_limit_is_exceeded_beyond_its_allowance(fresh):
         ok(cluster.wait_ready()["n1"], "/quota/set", prefix="team/", objects_max=OBJECTS_MAX)
         wait_until(lambda: all(ok(node, "/quota/list")["quotas"] for node in cluster))
 
-        def isolate(run):
-            proxies.isolated = run.rng.choice(cluster.nodes).name
-            run.sleep(3)
-            proxies.isolated = None
-            cluster.wait_ready()
-
         load, first_terms, started = Load(cluster), terms(cluster), time.monotonic()
         with concurrent.futures.ThreadPoolExecutor(8) as pool:
             writers = [pool.submit(work, node) for node in cluster
                        for work in (load.take, load.publish)]
             consumer = pool.submit(load.consume)
             try:
-                faults.Run(cluster).repeat(25, faults.kill_leader, faults.pause_one, isolate,
-                                           faults.hand_over)
+                faults.Run(cluster).repeat(25, faults.kill_leader, faults.pause_one,
+                                           proxies.isolate, faults.hand_over)
                 load.is_over.set()
                 for writer in writers:
                     writer.result()
@@ -170,6 +180,77 @@ def test_no_limit_is_exceeded_beyond_its_allowance(fresh):
         group = int(positions[0].split(":")[1].split("=")[0])
         leaders = 1 + last_terms[group] - first_terms[group]
         assert BURST < 5 * len(positions) <= BURST * leaders + RATE * seconds
+
+
+def work(cluster, topic, number, is_over):
+    """Consumes and acks until the end. Each retry goes to the next node, with the same ID."""
+    nodes, deliveries = itertools.cycle(cluster.nodes[number:] + cluster.nodes[:number]), []
+
+    def call(path, seq, **fields):
+        fields.update(client=f"{topic}-{number}", seq=seq)
+        return wait_until(lambda: attempt(next(nodes), path, fields), 60, path)
+
+    for seq in itertools.count(1, 2):
+        if is_over.is_set():
+            break
+        asked = time.monotonic()
+        messages = call("/queue/consume", seq, topic=topic, max=4, wait_ms=300,
+                        visibility_ms=600_000)["messages"]
+        received = time.monotonic()
+        if messages:
+            time.sleep(0.1)
+            acked = time.monotonic()
+            results = call("/queue/ack", seq + 1, ids=[one["id"] for one in messages])["results"]
+            # A paused node that resumes returns the messages of an attempt that we abandoned,
+            # although the retry may have received them.
+            deliveries += [Delivery(one["tenant"], asked, received, acked)
+                           for one, result in zip(messages, results) if result.get("ack")]
+    return deliveries
+
+
+def most_in_flight(deliveries):
+    return max(sum(other.received <= one.received < other.acked for other in deliveries)
+               for one in deliveries)
+
+
+def largest_burst(deliveries, rate):
+    """The most by which the deliveries within any interval exceed the rate."""
+    deliveries = sorted(deliveries, key=lambda one: one.received)
+    return max(count - rate * (last.received - first.asked) for first in deliveries
+               for count, last in enumerate(
+                   (one for one in deliveries if one.asked >= first.asked), 1))
+
+
+@pytest.mark.slow
+def test_no_limit_on_delivery_is_exceeded(fresh):
+    cluster, is_over = fresh(start=False), threading.Event()
+    with contextlib.closing(PeerProxies(cluster)) as proxies:
+        cluster.start()
+        node = cluster.wait_ready()["n1"]
+        for topic, limit in DELIVERY_LIMITS.items():
+            ok(node, "/queue/configure", topic=topic, **{topic: limit})
+            for tenant in TENANTS * 3:
+                ok(node, "/queue/publish", topic=topic,
+                   messages=[{"data": 1, "tenant": tenant}] * 1000)
+        with concurrent.futures.ThreadPoolExecutor(3 * len(DELIVERY_LIMITS)) as pool:
+            workers = {topic: [pool.submit(work, cluster, topic, number, is_over)
+                               for number in range(3)] for topic in DELIVERY_LIMITS}
+            try:
+                faults.Run(cluster).repeat(25, faults.kill_leader, faults.pause_leader,
+                                           proxies.isolate, faults.kill_all, faults.hand_over)
+            finally:
+                is_over.set()
+
+    assert proxies.dropped > 0
+    for topic, limit in DELIVERY_LIMITS.items():
+        deliveries = [one for worker in workers[topic] for one in worker.result()]
+        for tenants in TENANTS if topic.startswith("tenant") else [TENANTS]:
+            counted = [one for one in deliveries if one.tenant in tenants]
+            assert len(counted) > 5 * limit, (topic, tenants)
+            if topic.endswith("in_flight_max"):
+                assert most_in_flight(counted) == limit, (topic, tenants)
+            else:  # one more for the difference between the clocks
+                assert largest_burst(counted, limit) <= limit + 1, (topic, tenants)
 
 
 @pytest.mark.embedded("a backup of the Redis engine has no queues")

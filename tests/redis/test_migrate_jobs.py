@@ -30,7 +30,9 @@ def fill(node):
     ok(node, "/queue/publish", topic=SOURCE, messages=[
         {"data": i, "headers": {"kind": "ab"}, "tenant": "t", "priority": 2, "ttl_ms": HOUR}
         for i in range(WAITING + 1)])
-    ok(node, "/quota/set", prefix="team/", bytes_max=1 << 30)
+    ok(node, "/quota/set", prefix="team/", bytes_max=1 << 30, objects_max=3)
+    ok(node, "/queue/publish", topic="team/t", messages=[{"data": 1}] * 2)
+    ok(node, "/cache/put", key="team/k", value=1)
     ok(node, "/schedule/set", name="nightly", cron="0 3 29 2 *", topic="work", data=1)
     wait_until(lambda: info(node, SOURCE)["outbox"] == 2 * WAITING)
     wait_until(lambda: "outbox" not in info(node, "work"))
@@ -45,12 +47,17 @@ def shown(node):
         "outboxes": [(line["to"], line["count"], line["bytes"]) for line in outboxes],
         "tenants": ok(node, "/queue/tenants", topic="fair")["tenants"],
         "subscriptions": ok(node, "/queue/subscriptions")["subscriptions"],
-        "quotas": [(line["prefix"], line["bytes_max"]) for line in quotas],
+        "quotas": [(line["prefix"], line["bytes_max"], line["objects_max"], line["objects"])
+                   for line in quotas],
         "schedules": ok(node, "/schedule/list")["schedules"],
     }
 
 
 def check_it_works(node):
+    under_quota = {"topic": "team/t", "data": 1}
+    assert "3 of 3 objects" in node.post("/queue/publish", under_quota)["detail"]
+    ok(node, "/cache/delete", key="team/k")
+    wait_until(lambda: node.post("/queue/publish", under_quota).status == 200)
     taken = ok(node, "/queue/consume", topic="fair", max=3)["messages"]
     assert [line["tenant"] for line in taken] == ["big", "small", "big"]
     assert ok(node, "/queue/redrive", topic="letters")["count"] == 1
