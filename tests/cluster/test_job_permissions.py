@@ -128,12 +128,12 @@ def test_a_redrive_returns_no_dead_letter_to_a_foreign_topic(cluster):
 
 
 def test_an_ack_that_waits_for_a_quota_keeps_its_permissions(cluster):
-    team = caller(cluster, "crawler", "queue.* q/")
-    follow_ups = [{"topic": "q/next", "data": 2}] * 2
-    admin(cluster, "queue.publish", topic="foreign", data=1)
-    foreign = admin(cluster, "queue.consume", topic="foreign")["id"]
-    admin(cluster, "quota.set", prefix="q/", objects_max=1)
+    team = caller(cluster, "crawler", "queue.* crawl/")
+    follow_ups = [{"topic": "crawl/next", "data": 2}] * 2
+    admin(cluster, "queue.publish", topic="private", data=1)
+    foreign = admin(cluster, "queue.consume", topic="private")["id"]
+    admin(cluster, "quota.set", prefix="crawl/", objects_max=1)
     assert team("queue.ack", id=foreign, publish=follow_ups).status == 403
-    team("queue.publish", topic="q/work", data=1)
-    own = team("queue.consume", topic="q/work")["id"]
+    team("queue.publish", topic="crawl/work", data=1)
+    own = team("queue.consume", topic="crawl/work")["id"]
     assert team("queue.ack", id=own, publish=follow_ups).status == 507

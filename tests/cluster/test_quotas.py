@@ -218,14 +218,17 @@ def test_a_full_quota_does_not_block_moves_within_it(rpc):
 
 
 def test_full_quotas_that_feed_each_other_drain(rpc):
-    first, second = new_quota(rpc, objects_max=3), new_quota(rpc, objects_max=3)
+    first, second = new_quota(rpc), new_quota(rpc)
     for source, to in ((first, second), (second, first)):
-        rpc.call("queue.configure", topic=to + "in", bytes_max=1)  # until both are full
+        rpc.call("queue.configure", topic=to + "in", messages_max=1)
+        rpc.call("queue.publish", topic=to + "in", data="blocks the relay until both are full")
         rpc.call("queue.subscribe", topic=source + "out", to=to + "in")
     for prefix in (first, second):
         rpc.call("queue.publish", topic=prefix + "out", messages=[{"data": n} for n in range(3)])
+        rpc.call("quota.set", prefix=prefix, objects_max=3)
     for prefix in (first, second):
-        rpc.call("queue.configure", topic=prefix + "in", bytes_max=0)
+        rpc.call("queue.purge", topic=prefix + "in")
+        rpc.call("queue.configure", topic=prefix + "in", messages_max=0)
     received = {first + "in": [], second + "in": []}
     for _ in range(6):
         message = rpc.call("queue.consume", topics=list(received), wait_ms=15000)
