@@ -148,6 +148,7 @@ static const struct manual_entry details[] = {
     {"migrate",
      "Runs `rukund migrate`. Copies a backup FILE to an empty Redis database or "
      "prefix, or from Redis to a new backup FILE while all nodes are stopped. "
+     "URL is a Redis URL. "
      "`--definitions FILE` also moves subscriptions, schedules, quotas, tokens and "
      "roles. To Redis, it names a backup to write for the new nodes. From Redis, it "
      "names a backup from `rukund recover`. "
