@@ -1516,7 +1516,7 @@ paths:
     post:
       operationId: "queue.redrive"
       summary: "Requeue dead-lettered messages"
-      description: "Moves messages from a dead-letter queue back to a topic, oldest first, and gives them a new set of `deliveries_max` attempts. It skips in-flight messages and stops when the destination is full.\n\nPermission: `queue.redrive`. Built-in roles: `admin`, `app`."
+      description: "Moves messages from a dead-letter queue back to a topic, oldest first, and gives them a new set of `deliveries_max` attempts. It skips in-flight messages. If the destination is full, a move within a topic or `{tag}` stops, and other messages wait in the relay.\n\nPermission: `queue.redrive`. Built-in roles: `admin`, `app`."
       tags:
         - "queue"
       parameters:
@@ -5531,7 +5531,7 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "A label that is stored with the session. No operation returns it."
+          description: "A label that identifies the client, such as its process and host. `lock.info` returns it as `session_name`. Default: the client's IP address."
         client:
           type: "string"
           minLength: 1

@@ -34,6 +34,10 @@ def test_the_page_lists_what_nodes_expose(cluster):
     node = cluster["n1"]
     assert node.post("/queue/publish", {"topic": "t", "data": 1}).status == 200
     assert node.post("/cache/put", {"cache": "c", "k": "k", "v": 1}).status == 200
+    assert node.post("/quota/set", {"prefix": "metered/", "objects_max": 1}).status == 200
+    assert node.post("/queue/subscribe", {"topic": "source", "to": "t"}).status == 200
+    assert node.post("/queue/configure", {"topic": "t", "messages_max": 1}).status == 200
+    assert node.post("/queue/publish", {"topic": "source", "data": 1}).status == 200
     expected = {name for name, (kind, _, _) in ROWS.items() if ENGINE != "embedded" or not (
         name.startswith(("rukun_redis_", "rukun_lru_")) or
         name.startswith("rukun_store_") and kind == "gauge")}

@@ -177,6 +177,11 @@ def test_what_is_noted(cluster):
         "cluster.replace": {"name": "none"},
         "token.create": {"name": "noted", "role": "app"},
         "role.set": {"name": "noted", "rules": ["lock.*"]},
+        "queue.subscribe": {"topic": "noted", "to": "noted-copy"},
+        "queue.unsubscribe": {"topic": "noted", "to": "noted-copy"},
+        "schedule.set": {"name": "noted", "topic": "noted", "cron": "0 0 1 1 *"},
+        "quota.set": {"prefix": "noted/", "objects_max": 1},
+        "quota.delete": {"prefix": "noted/"},
     }
     node, headers = cluster["n3"], bearer(cluster.root)
     for operation in sorted(noted):
