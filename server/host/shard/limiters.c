@@ -111,8 +111,8 @@ static void client_free(struct rk_limiters *limiters, struct client *client)
 {
     receipts_trim(limiters, client, 0, 0);
     count_receipt_bytes(limiters, client->owner, -client_size(client));
-    owner_release(limiters, client->owner);
     rk_list_remove(&client->owner_link);
+    owner_release(limiters, client->owner);
     rk_list_remove(&client->use_link);
     rk_map_remove(&limiters->clients, &client->node);
     rk_free(client);
