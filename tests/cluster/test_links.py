@@ -159,9 +159,10 @@ def test_a_leader_alone(net, ways):
         before = terms(victim)
         with healed(cluster):
             for _ in range(flaps):
-                mine = terms(victim)
                 for node in all_but(cluster, victim):
                     cluster.cut(victim, node)
+                time.sleep(0.1 * SLOW)  # A leadership transfer may have begun before the cut.
+                mine = terms(victim)
                 time.sleep(pause * SLOW)
                 assert terms(victim) == mine, "it counts on alone"
                 cluster.flush()

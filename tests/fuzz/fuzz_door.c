@@ -121,7 +121,6 @@ static void settle(void)
         doubt->is_answered = true;
     }
     (void)rk_access_run(worker.services.access);
-    (void)rk_broker_run(worker.services.broker);
 }
 
 static void turn(void)
