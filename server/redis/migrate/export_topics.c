@@ -143,7 +143,8 @@ static enum rk_status topic_read(struct rk_export *export)
 static void tenant_parse(const char *at, const char *end, struct rk_content_message *out)
 {
     const char *tenant = memchr(at, '\0', (size_t)(end - at));
-    if (tenant++ == NULL) return;
+    if (tenant == NULL) return;
+    tenant++;
     const char *source = memchr(tenant, '\0', (size_t)(end - tenant));
     if (source == NULL) return;
     out->tenant = rk_slice_of(tenant, (size_t)(source - tenant));
