@@ -100,11 +100,13 @@ static uint32_t index_of(struct rk_slice name)
     return (uint32_t)(name.data[0] - 'a');
 }
 
-static void note_pause(struct sim_schedules *schedules, bool is_paused, uint64_t now)
+/* A pause takes effect when it is applied, which is later than its entry's time `now`. */
+static void note_pause(struct sim_schedules *schedules, bool is_paused, uint64_t now,
+                       uint64_t applied_at)
 {
     if (is_paused && !schedules->is_paused) {
         if (schedules->pause_count == PAUSES_MAX) return;
-        schedules->pauses[schedules->pause_count++].from = now;
+        schedules->pauses[schedules->pause_count++].from = applied_at;
     }
     if (is_paused) schedules->pauses[schedules->pause_count - 1].to = now;
     schedules->is_paused = is_paused;
@@ -123,7 +125,9 @@ void schedules_state(struct sim_node *node)
         uint32_t at = index_of(reply.schedules[i].name);
         if (schedules->created[at].to == 0)
             schedules->created[at] = (struct period){schedules->seen_at, now};
-        if (at == TOGGLED) note_pause(schedules, reply.schedules[i].paused, now);
+        if (at == TOGGLED)
+            note_pause(schedules, reply.schedules[i].paused, now,
+                       rk_host_group_time(node->host, 0));
     }
     rk_arena_fini(&arena);
     schedules->is_supported = rk_machine_version(machine) >= 8;
