@@ -7,12 +7,13 @@
 #define RK_STATE_MACHINE_H
 
 #include "api/api.h"
+#include "api/delivery_id.h"
 #include "base/arena.h"
 #include "state/command.h"
 
 enum {
     RK_MACHINE_VERSION_FIRST = 1, /* with which every history begins, for ever */
-    RK_MACHINE_VERSION = 9,       /* the newest behaviour that this build knows */
+    RK_MACHINE_VERSION = 10,      /* the newest behaviour that this build knows */
     RK_CLIENT_NAME_MAX = 64,      /* bytes of a client id */
     RK_MACHINE_WHY_SIZE = 128,    /* room for a line of rk_machine_explain_* */
     /* Remembered clients and answers, machine version 1. */
@@ -79,7 +80,8 @@ void rk_machine_free(struct rk_machine *machine); /* NULL is fine */
 /* Applies the next entry. Empty data (a leader's no-op) only moves the index.
  * RK_OK: done, also when the answer is an error. RK_EUNSUPPORTED: an operation or version
  * this build does not know; RK_EPROTO: undecodable; RK_ENOMEM: the node must stop, since
- * its state no longer follows the log. output may be NULL (replay).
+ * its state no longer follows the log. RK_PAGE_MISSING: see backlog.h. output may be NULL
+ * (replay).
  *
  * Behaviour is that of version 1 until an RK_OP_MACHINE_VERSION raises it: handlers switch
  * on rk_machine_version alone, so an old log replays to the old state for ever. */
@@ -111,7 +113,8 @@ enum rk_floor_risk {
 enum rk_floor_risk rk_machine_floor_risk(const struct rk_machine *machine, uint64_t fence,
                                          struct rk_slice request, uint64_t now,
                                          struct rk_arena *arena);
-/* Logical bytes of all live objects, a versioned function of their records. */
+/* Logical bytes of all live objects, a versioned function of their records. Cold messages
+ * count with their index only. */
 uint64_t rk_machine_bytes(const struct rk_machine *machine);
 uint64_t rk_machine_remembered_bytes(const struct rk_machine *machine); /* of answers */
 uint64_t rk_machine_object_count(const struct rk_machine *machine);
@@ -168,7 +171,7 @@ bool rk_machine_may_fill(const struct rk_machine *machine, struct rk_slice cache
 /* The topic that a message is in, lent until the next apply. RK_ENOENT: it is gone.
  * RK_EBUSY: its number is above all that were given here so far. */
 RK_MUST_CHECK enum rk_status rk_machine_message_topic(const struct rk_machine *machine,
-                                                      uint64_t number,
+                                                      const struct rk_delivery_id *id,
                                                       struct rk_slice *topic);
 /* How many messages of topic could be handed out now. */
 uint64_t rk_machine_ready_count(const struct rk_machine *machine, struct rk_slice topic);

@@ -272,9 +272,10 @@ uint64_t rk_machine_delivery_size(const struct rk_machine *machine, struct rk_sl
     return count > 1 && count * each > first->data_size ? count * each : first->data_size;
 }
 
-enum rk_status rk_machine_message_topic(const struct rk_machine *machine, uint64_t number,
-                                        struct rk_slice *topic)
+enum rk_status rk_machine_message_topic(const struct rk_machine *machine,
+                                        const struct rk_delivery_id *id, struct rk_slice *topic)
 {
+    uint64_t number = id->message;
     const struct rk_object *object = rk_object_find(machine, RK_OBJECT_MESSAGE, number);
     if (object == NULL) return number > machine->object_id ? RK_EBUSY : RK_ENOENT;
     *topic = rk_topic_name(RK_CONTAINER_CONST(object, struct rk_message, object)->topic);

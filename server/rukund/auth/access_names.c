@@ -103,7 +103,7 @@ static enum rk_status topic_of(const struct rk_host *host, struct rk_slice text,
         rk_host_machine(host, rk_host_group_of(host, id.slot));
     if (machine == NULL) return RK_EBUSY;
     if (rk_machine_history(machine) != id.history) return RK_ENOENT;
-    return rk_machine_message_topic(machine, id.message, topic);
+    return rk_machine_message_topic(machine, &id, topic);
 }
 
 void rk_access_refuse_id(struct rk_reply *reply, enum rk_op op, const struct rk_who *who)
