@@ -21,7 +21,7 @@ enum {
     RK_HOST_FRAME_ROOM = 8,        /* before a frame, for the head that a stream needs */
     RK_HOST_REQUEST_MAX = 4 << 20, /* bytes of one write, as it stands in the log */
     RK_HOST_PROTOCOL = 2,          /* version of peer frames */
-    RK_HOST_LANES = 3              /* of work */
+    RK_HOST_LANES = 5              /* of work */
 };
 
 struct rk_host;
@@ -107,6 +107,12 @@ struct rk_host_options {
     uint64_t segment_bytes;     /* of the log's files, see rk_wal_options; 0: default */
     uint64_t verify_ms;         /* all snapshots are read back within so long; 0: never */
     uint64_t uncommitted_bytes; /* of one group's proposals at most; 0: default */
+    uint64_t hot_bytes; /* spillable bytes per node above which leaders spill; 0: default */
+    uint64_t spill_bytes;      /* logical bytes per backlog segment; 0: default */
+    uint64_t page_cache_bytes; /* memory for pages of backlog segments; 0: default */
+    /* Disk space that sparse segments may waste before compaction, and dead segments before
+     * a snapshot; 0: default. */
+    uint64_t backlog_slack_bytes;
     uint64_t bounds[RK_ROOM_COUNT]; /* in bytes, for who is refused; 0: not known */
     uint32_t machine_version; /* newest that this node takes part in; 0: all it knows */
     bool has_slices;          /* see rk_host_slice */
@@ -303,6 +309,18 @@ struct rk_host_node_status {
     const char *role;
 };
 
+/* This node's copies of backlog segments, over all groups. */
+struct rk_host_backlog {
+    uint64_t file_count, file_bytes; /* on disk, including dead segments */
+    uint64_t dead_bytes;             /* of files that no machine refers to any more */
+    uint64_t unwritten_bytes;        /* of segments in memory that wait for the disk */
+    uint64_t cache_bytes;            /* of pages in memory */
+    uint64_t corrupt_count; /* segments that are missing or corrupt and need repair */
+    uint64_t awaited_count, awaited_bytes; /* still to be fetched for a catch-up */
+    bool is_failing;                       /* the last segment write failed */
+    const char *problem; /* why, or else the newest error of a corrupt segment; "": none */
+};
+
 struct rk_host_status {
     const char *name;
     uint64_t number;
@@ -322,6 +340,7 @@ struct rk_host_status {
     uint64_t members_version; /* of the member table */
     bool is_reconciled;       /* all groups have the membership that the table wishes */
     struct rk_host_placement placement;
+    struct rk_host_backlog backlog;
 };
 void rk_host_status(struct rk_host *host, struct rk_host_status *out);
 /* Raised when the nodes to be connected with, or their addresses, change; see

@@ -285,7 +285,8 @@ static enum rk_status open_host(struct rk_worker *worker)
 static enum rk_status open_loop(struct rk_worker *worker)
 {
     static const int signals[2] = {SIGTERM, SIGINT};
-    static const char *const names[RK_HOST_LANES] = {"snapshot", "transfer", "background"};
+    static const char *const names[RK_HOST_LANES] = {"snapshot", "transfer", "background",
+                                                     "backlog-read", "backlog-write"};
     worker->reactor.base = event_base_new();
     if (worker->reactor.base == NULL) return RK_ENOMEM;
     rk_streams_init(&worker->streams, worker->reactor.base);

@@ -20,8 +20,11 @@ enum {
     RK_HOST_CARRY_MAX = 16 * RK_HOST_APPLY_SIZE, /* copied in one flush; likewise */
 };
 
+struct rk_backlog;
+
 struct rk_loop {
     struct rk_host_io io;
+    struct rk_backlog *backlog; /* see backlog/backlog.h */
     char name[RK_HOST_NAME_MAX + 1];
     uint64_t number;      /* of this node; 0 before the birth of its cluster */
     uint32_t group_count; /* data groups */

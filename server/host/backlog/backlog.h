@@ -1,0 +1,129 @@
+/* backlog.h - this node's copies of backlog segments: files, unwritten images and a page
+ * cache.
+ *
+ * One store serves all groups and is reached as loop->backlog. It depends only on the loop.
+ * Every function runs on the event loop and does no I/O unless it says so. File work runs
+ * on two background lanes, one for page reads and one for everything else. */
+#ifndef RK_HOST_BACKLOG_BACKLOG_H
+#define RK_HOST_BACKLOG_BACKLOG_H
+
+#include "host/loop/loop.h"
+#include "state/backlog.h"
+#include "storage/backlog_file.h"
+
+/* Creates DATA/backlog if needed and lists it. Blocks. */
+enum rk_status rk_backlog_new(struct rk_backlog **out, struct rk_loop *loop,
+                              const struct rk_host_options *options,
+                              struct rk_storage_error *error);
+void rk_backlog_free(struct rk_backlog *backlog); /* may be NULL */
+const char *rk_backlog_dir(const struct rk_backlog *backlog);
+void rk_backlog_status(const struct rk_backlog *backlog, struct rk_host_backlog *out);
+
+/* --- machines ------------------------------------------------------------------------ */
+
+/* Makes this the group's machine and sets its store. Call it when the group opens and after
+ * every swap, before the machine applies an entry. Segments of the previous machine stay on
+ * disk until a snapshot at or after the new machine's index is durable. Ends
+ * rk_backlog_expect. O(segments). RK_ENOMEM, but never for the expected machine. */
+RK_MUST_CHECK enum rk_status rk_backlog_attach(struct rk_backlog *backlog, uint32_t group,
+                                               struct rk_machine *machine);
+
+/* Increases whenever a call of the group that returned RK_PAGE_MISSING is worth repeating.
+ * loop->has_more is then set. While a page is missing it also increases about once per
+ * second. */
+uint64_t rk_backlog_arrivals(const struct rk_backlog *backlog, uint32_t group);
+
+/* Call these around every attempt of a query that may need pages. `query` is not 0 and is
+ * the same for all its attempts. One waiting query at a time keeps all its pages in the
+ * cache, so it completes however small the cache is. An abandoned query loses them after a
+ * second. */
+void rk_backlog_query_begin(struct rk_backlog *backlog, uint64_t query);
+void rk_backlog_query_end(struct rk_backlog *backlog, bool is_page_missing);
+
+/* Backpressure: too many bytes wait for the disk, so do not apply or propose a spill now.
+ * loop->has_more is set when this ends. Never true while writes fail, because consumes and
+ * acks must continue then. */
+bool rk_backlog_is_behind(const struct rk_backlog *backlog);
+/* The last segment write failed. The node then reports RK_LEVEL_HIGH for its disk. */
+bool rk_backlog_is_failing(const struct rk_backlog *backlog);
+
+/* --- snapshots ----------------------------------------------------------------------- */
+
+/* A snapshot of the group's machine begins at this index. */
+void rk_backlog_snapshot_begin(struct rk_backlog *backlog, uint32_t group, uint64_t index);
+/* Whether no segment of that snapshot still waits for its first write. */
+bool rk_backlog_is_durable(const struct rk_backlog *backlog, uint32_t group,
+                           uint64_t index);
+/* The WAL durably names the snapshot at this index. Older ones need no segments any more.
+ */
+void rk_backlog_marked(struct rk_backlog *backlog, uint32_t group, uint64_t index);
+/* A group whose snapshot would free much disk space. False: there is none. */
+bool rk_backlog_wants_snapshot(struct rk_backlog *backlog, uint32_t *group);
+
+enum {
+    RK_PIN_BACKUP,
+    RK_PIN_PEER, /* the first of those for transfers to peers */
+    RK_PIN_COUNT = RK_PIN_PEER + 2 * RK_HOST_PEERS_MAX,
+};
+/* Keeps the files of the snapshot at `index`, which must be the newest marked one or be
+ * pinned already. Replaces the holder's previous pin in the group. Index 0 releases it. */
+void rk_backlog_pin(struct rk_backlog *backlog, uint32_t group, uint32_t holder,
+                    uint64_t index);
+
+/* --- catch-up and repair ------------------------------------------------------------- */
+
+/* The segments of a received machine are kept from now on, and those that this node lacks
+ * are wanted. Replaces the group's previous expectation. NULL ends it. The files then stay
+ * for some minutes, so that another attempt need not fetch them again. RK_ENOMEM. */
+RK_MUST_CHECK enum rk_status rk_backlog_expect(struct rk_backlog *backlog, uint32_t group,
+                                               const struct rk_machine *machine);
+/* The number of expected segments that are not yet durable here. O(1). */
+uint64_t rk_backlog_awaited(const struct rk_backlog *backlog, uint32_t group);
+
+struct rk_backlog_want {
+    struct rk_segment_id id;
+    bool is_live;     /* the group's machine refers to it */
+    bool is_expected; /* see rk_backlog_expect */
+    bool is_blocking; /* an entry or a query has asked for one of its pages */
+};
+/* The first missing or corrupt segment of the group with a number above `after`. A segment
+ * that only a snapshot still refers to is neither live nor expected. O(1) if there is none.
+ */
+bool rk_backlog_next_wanted(const struct rk_backlog *backlog, uint32_t group,
+                            uint64_t after, struct rk_backlog_want *out);
+bool rk_backlog_is_wanted(const struct rk_backlog *backlog, const struct rk_segment_id *id);
+/* Whether this node has a copy that is not known to be corrupt. */
+bool rk_backlog_has(const struct rk_backlog *backlog, const struct rk_segment_id *id);
+/* Stores a fetched segment. `image` is a blob of id->size bytes, which the store holds.
+ * Fetch no more while rk_backlog_is_behind or rk_backlog_is_failing, except for blocking
+ * segments. RK_ENOENT: it is not wanted. RK_ECORRUPT: the digest differs. */
+RK_MUST_CHECK enum rk_status rk_backlog_put(struct rk_backlog *backlog,
+                                            const struct rk_segment_id *id,
+                                            const uint8_t *image);
+/* Reports that reading the file failed elsewhere. The store verifies it next. */
+void rk_backlog_suspect(struct rk_backlog *backlog, const struct rk_segment_id *id);
+
+/* `image` is a verified blob of id->size bytes, lent for the call, or NULL after an error.
+ */
+typedef void (*rk_backlog_read_done)(void *context, const struct rk_segment_id *id,
+                                     enum rk_status status, const uint8_t *image);
+/* Reads a whole segment. After RK_OK, `done` is called exactly once, never from within this
+ * call, unless the store is freed first. A corrupt file becomes wanted. RK_ENOENT: see
+ * rk_backlog_has. RK_EBUSY: 32 reads are waiting. */
+RK_MUST_CHECK enum rk_status rk_backlog_read(struct rk_backlog *backlog,
+                                             const struct rk_segment_id *id,
+                                             rk_backlog_read_done done, void *context);
+
+/* --- background jobs, which files/work.c runs ---------------------------------------- */
+
+struct rk_backlog_job;
+enum rk_backlog_lane { RK_BACKLOG_LANE_PAGES, RK_BACKLOG_LANE_FILES, RK_BACKLOG_LANES };
+
+/* Timers and statistics. Once per event loop iteration. */
+void rk_backlog_tick(struct rk_backlog *backlog);
+/* The next job of an idle lane, or NULL. */
+struct rk_backlog_job *rk_backlog_job_next(struct rk_backlog *backlog,
+                                           enum rk_backlog_lane lane);
+void rk_backlog_job_run(struct rk_backlog_job *job); /* on any thread; blocks */
+void rk_backlog_job_done(struct rk_backlog *backlog, struct rk_backlog_job *job);
+#endif
