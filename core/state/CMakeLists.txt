@@ -1,9 +1,12 @@
 # The headers here are the interface. A directory may use only those listed before it.
+pkg_check_modules(LIBCRYPTO REQUIRED IMPORTED_TARGET libcrypto)
+
 rk_library(rk_state
     SOURCES
         error_texts.c
         kernel/apply.c kernel/changes.c kernel/command.c kernel/names.c kernel/object.c
         kernel/meter.c kernel/shared_values.c kernel/snapshot.c kernel/timers.c
+        kernel/digest.c kernel/spans.c
         members/members.c
         auth/audit.c auth/tokens.c auth/tokens_record.c
         idempotency/dedup.c idempotency/dedup_body.c idempotency/dedup_record.c
@@ -14,6 +17,8 @@ rk_library(rk_state
         routes/backup_holds.c routes/queries.c routes/routes.c routes/table.c
         schedules/schedules.c schedules/schedules_table.c
         outbox/entries.c outbox/reads.c outbox/sources.c outbox/watermarks.c
+        queues/cold_find.c queues/cold_runs.c queues/cold_segments.c queues/cold_slots.c
+        queues/cold_spill.c queues/cold_thaw.c queues/queues_order.c
         queues/flow.c queues/flow_read.c queues/flow_tenants.c
         queues/queues_ready.c queues/queues_redrive.c queues/queues_routes.c
         queues/jobs.c queues/jobs_topics.c queues/queues.c queues/queues_admin.c
@@ -29,3 +34,4 @@ rk_library(rk_state
         machine/contents.c machine/contents_fill.c machine/explain.c machine/machine.c
         machine/memories.c machine/retire.c
     DEPENDS rk_base rk_api)
+target_link_libraries(rk_state PRIVATE PkgConfig::LIBCRYPTO)

@@ -15,9 +15,9 @@ FILES = {"dirent.h", "fcntl.h", "linux/falloc.h", "linux/fs.h", "sys/file.h", "s
 
 # The interface of the state machine, and the subdirectories that each subdirectory uses.
 STATE = {f"core/state/{name}" for name in (
-    "command.h", "contents.h", "definitions.h", "error_texts.def", "error_texts.h", "figures.h",
-    "machine.h", "members.h", "outbox.h", "quotas.h", "routes.h", "schedules.h", "search.h",
-    "tokens.h")}
+    "backlog.h", "command.h", "contents.h", "definitions.h", "error_texts.def", "error_texts.h",
+    "figures.h", "machine.h", "members.h", "outbox.h", "quotas.h", "routes.h", "schedules.h",
+    "search.h", "tokens.h")}
 STATE_USES = {
     "kernel": "", "members": "kernel", "auth": "kernel", "idempotency": "kernel",
     "fences": "kernel", "outbox": "kernel", "queues": "kernel fences outbox",
@@ -68,6 +68,8 @@ LAYERS = {
     **{f"core/state/{name}": ({"core/base", "core/api"} | STATE
                               | {f"core/state/{used}" for used in (name, *uses.split())}, PURE)
        for name, uses in STATE_USES.items()},
+    "core/state/kernel": ({"core/base", "core/api", "core/state/kernel"} | STATE,
+                          PURE | {"openssl/sha.h"}),
     # Of raft only the types that are stored: what is called goes through the host.
     "core/storage": ({"core/base", "core/raft", "core/storage"}, PURE | FILES),
     "server/host": (CORE | HOST, PURE),

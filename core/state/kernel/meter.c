@@ -2,17 +2,28 @@
 
 #include "base/alloc.h"
 
-static void charge(struct rk_machine *machine, struct rk_object *object)
+static struct rk_account usage_of(const struct rk_machine *machine,
+                                  const struct rk_object *object)
 {
-    object->account = machine->meter.assign(machine, object);
-    machine->meter.accounts[object->account].bytes += object->bytes;
-    machine->meter.accounts[object->account].objects++;
+    const struct rk_object_class *class = machine->classes[object->kind];
+    return class->usage != NULL ? class->usage(object)
+                                : (struct rk_account){object->bytes, 1};
 }
 
-static void refund(struct rk_meter *meter, const struct rk_object *object)
+static void charge(struct rk_machine *machine, struct rk_object *object)
 {
-    meter->accounts[object->account].bytes -= object->bytes;
-    meter->accounts[object->account].objects--;
+    const struct rk_account usage = usage_of(machine, object);
+    object->account = machine->meter.assign(machine, object);
+    machine->meter.accounts[object->account].bytes += usage.bytes;
+    machine->meter.accounts[object->account].objects += usage.objects;
+}
+
+void rk_meter_subtract(struct rk_machine *machine, const struct rk_object *object,
+                       struct rk_account amount)
+{
+    if (!rk_meter_has(&machine->meter, object)) return;
+    machine->meter.accounts[object->account].bytes -= amount.bytes;
+    machine->meter.accounts[object->account].objects -= amount.objects;
 }
 
 enum rk_status rk_meter_reset(struct rk_machine *machine, uint32_t count,
@@ -33,7 +44,7 @@ bool rk_meter_advance(struct rk_machine *machine, uint32_t steps)
     for (; steps > 0 && meter->cursor->next != &machine->objects; steps--) {
         meter->cursor = meter->cursor->next;
         struct rk_object *object = RK_CONTAINER(meter->cursor, struct rk_object, link);
-        meter->last_id = object->id;
+        meter->last_place = object->place;
         charge(machine, object);
     }
     return meter->cursor->next == &machine->objects;
@@ -42,12 +53,12 @@ bool rk_meter_advance(struct rk_machine *machine, uint32_t steps)
 void rk_meter_reassign(struct rk_machine *machine, struct rk_object *object)
 {
     if (!rk_meter_has(&machine->meter, object)) return;
-    refund(&machine->meter, object);
+    rk_meter_subtract(machine, object, usage_of(machine, object));
     charge(machine, object);
 }
 
 void rk_meter_leave(struct rk_machine *machine, struct rk_object *object)
 {
-    refund(&machine->meter, object);
+    rk_meter_subtract(machine, object, usage_of(machine, object));
     if (machine->meter.cursor == &object->link) machine->meter.cursor = object->link.prev;
 }

@@ -19,9 +19,12 @@ void rk_meter_reassign(struct rk_machine *machine, struct rk_object *object);
 static inline bool rk_meter_has(const struct rk_meter *meter,
                                 const struct rk_object *object)
 {
-    return meter->accounts != NULL && object->id <= meter->last_id;
+    return meter->accounts != NULL && object->place <= meter->last_place;
 }
 
+/* Call it when the `usage` of an object's class has decreased by `amount`. */
+void rk_meter_subtract(struct rk_machine *machine, const struct rk_object *object,
+                       struct rk_account amount);
 /* For the kernel, before it unlinks an object that the meter has. */
 void rk_meter_leave(struct rk_machine *machine, struct rk_object *object);
 #endif

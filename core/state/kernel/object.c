@@ -56,6 +56,12 @@ enum rk_status rk_object_enter(struct rk_machine *machine, struct rk_object *obj
                                uint8_t kind, uint64_t id)
 {
     RK_ASSERT((id != 0) == machine->is_restoring);
+    return rk_object_insert(machine, object, kind, id);
+}
+
+enum rk_status rk_object_insert(struct rk_machine *machine, struct rk_object *object,
+                                uint8_t kind, uint64_t id)
+{
     if (reserve_buckets(machine) != RK_OK) return RK_ENOMEM;
     if (rk_heap_reserve(&machine->timers, machine->object_count + 1) != RK_OK)
         return RK_ENOMEM;
@@ -63,6 +69,7 @@ enum rk_status rk_object_enter(struct rk_machine *machine, struct rk_object *obj
     if (id == 0) id = ++machine->object_id;
     if (machine->object_count >= machine->id_used) split_bucket(machine);
     object->id = id;
+    object->place = ++machine->place;
     object->kind = kind;
     size_t bucket = bucket_of(machine, id);
     object->id_next = *bucket_at(machine, bucket);
@@ -101,14 +108,25 @@ void rk_object_leave(struct rk_machine *machine, struct rk_object *object)
     machine->object_count--;
 }
 
-struct rk_object *rk_object_find(const struct rk_machine *machine, uint8_t kind,
-                                 uint64_t id)
+static struct rk_object *find(const struct rk_machine *machine, uint64_t id)
 {
     if (machine->id_used == 0) return NULL;
     struct rk_object *object = *bucket_at(machine, bucket_of(machine, id));
     while (object != NULL && object->id != id)
         object = object->id_next;
+    return object;
+}
+
+struct rk_object *rk_object_find(const struct rk_machine *machine, uint8_t kind,
+                                 uint64_t id)
+{
+    struct rk_object *object = find(machine, id);
     return object != NULL && object->kind == kind ? object : NULL;
+}
+
+bool rk_object_has(const struct rk_machine *machine, uint64_t id)
+{
+    return find(machine, id) != NULL;
 }
 
 void rk_object_count(struct rk_machine *machine, struct rk_object *object, uint32_t bytes)

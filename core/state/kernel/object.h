@@ -45,8 +45,13 @@ enum rk_object_kind {
     RK_OBJECT_SCHEDULE = 46,
     RK_OBJECT_QUOTA = 48,
     RK_OBJECT_DEFINITION = 49, /* since version 9 */
+    RK_OBJECT_SEGMENT = 50,    /* 50 and 51 exist since version 10 */
+    RK_OBJECT_RUN = 51,        /* the index of some cold messages */
     RK_OBJECT_KIND_MAX = 64
 };
+
+/* Segments and runs are numbered from here, so that spilling changes no message's ID. */
+#define RK_COLD_ID_BASE (UINT64_C(1) << 62)
 
 /* Shared by topics and caches. */
 enum {
@@ -72,6 +77,7 @@ struct rk_object {
     struct rk_list link;       /* creation order */
     struct rk_object *id_next; /* chain of the machine's id table */
     uint64_t id;               /* never used again in this group */
+    uint64_t place;            /* increases along the list; not replicated */
     uint64_t generation;       /* raised whenever the timer is set or cleared */
     struct rk_timer timer;
     uint32_t bytes;    /* logical bytes now counted for it */
@@ -82,6 +88,11 @@ struct rk_object {
 };
 
 struct rk_apply; /* one entry being applied */
+
+/* See meter.h. */
+struct rk_account {
+    uint64_t bytes, objects;
+};
 
 /* How the kernel calls the subsystem that owns a kind of object. The hooks from `due` on
  * are optional. The struct rk_object is the first member of every object. */
@@ -118,6 +129,8 @@ struct rk_object_class {
     uint64_t (*ttl_ms)(const struct rk_object *object);
     /* For objects that are blobs: the bytes that a stored response may share. */
     struct rk_slice (*payload)(const struct rk_object *object);
+    /* What it counts for in the meter, if not one object with its logical bytes. */
+    struct rk_account (*usage)(const struct rk_object *object);
 };
 
 /* One entry being applied, and its answer. */
@@ -137,6 +150,17 @@ struct rk_apply {
     struct rk_object *wait; /* with is_pending: what waits (RK_OBJECT_WAIT) */
     bool is_forgotten;      /* set by a handler: the answer is not to be remembered (empty
                                consume) */
+    uint64_t thawed_bytes;  /* logical, of the cold messages that it moved into memory */
+    uint32_t cold_steps;    /* timers of cold messages that it handled */
+    /* A handler that returned RK_PAGE_MISSING is called again with is_resumed. The result
+     * must not depend on where it stopped, so it keeps its loop state here. */
+    bool is_resumed;
+    struct {
+        uint32_t at;
+        uint64_t bytes, cost, order, end_order;
+        struct rk_message *last;
+        struct rk_result *results;
+    } progress;
 };
 
 /* Enters a new object (memory is the caller's, zeroed): gives it its id unless restoring
@@ -144,6 +168,13 @@ struct rk_apply {
 RK_MUST_CHECK enum rk_status rk_object_enter(struct rk_machine *machine,
                                              struct rk_object *object, uint8_t kind,
                                              uint64_t id);
+/* The same with an ID that no object has now: that of a thawed message, a segment or a run.
+ */
+RK_MUST_CHECK enum rk_status rk_object_insert(struct rk_machine *machine,
+                                              struct rk_object *object, uint8_t kind,
+                                              uint64_t id);
+/* Whether an object of any kind has the ID. */
+bool rk_object_has(const struct rk_machine *machine, uint64_t id);
 /* Must be called before the first change of an object in an apply, and before removal. */
 RK_MUST_CHECK enum rk_status rk_object_touch(struct rk_machine *machine,
                                              struct rk_object *object);
@@ -212,8 +243,8 @@ struct rk_snapshot_run {
     bool is_meta_out;           /* the machine's own record was given */
     uint32_t number;            /* of this snapshot */
     struct rk_list *cursor;     /* next object to encode; the list's head at the end */
-    uint64_t end_id;            /* objects above it are newer than the snapshot */
-    struct rk_heap side;        /* records encoded early, before a change, by id */
+    uint64_t end_place;         /* objects above it are newer than the snapshot */
+    struct rk_heap side;        /* records encoded early, before a change, by place */
     size_t side_size;           /* bytes of these */
     uint64_t out_size;          /* bytes of the records that were given */
     uint64_t all_size;          /* of the machine as of begin */
@@ -243,17 +274,13 @@ struct rk_gone {
     uint64_t unrouted;
 };
 
-/* See meter.h. */
-struct rk_account {
-    uint64_t bytes, objects;
-};
 typedef uint16_t (*rk_meter_assign)(const struct rk_machine *machine,
                                     const struct rk_object *object);
 struct rk_meter {
     struct rk_account *accounts; /* owned; NULL: the meter is off */
     rk_meter_assign assign;
     struct rk_list *cursor; /* the last assigned object, or the head of the list */
-    uint64_t last_id;       /* objects up to this ID are assigned */
+    uint64_t last_place;    /* objects up to this place are assigned */
 };
 
 struct rk_machine {
@@ -262,12 +289,15 @@ struct rk_machine {
     uint32_t version_max; /* the newest one known here */
     uint32_t step_max;    /* see rk_machine_options */
     uint64_t index;
-    uint64_t time_ms; /* last stamp */
+    uint64_t suspended; /* see rk_machine_suspended */
+    uint64_t time_ms;   /* last stamp */
     uint64_t history;
     uint64_t fence;       /* group 0: the last one given */
     uint64_t fence_floor; /* the highest one forgotten, see fences.h */
     struct rk_gone gone;
-    uint64_t object_id; /* the last one given */
+    uint64_t object_id;   /* the last one given */
+    uint64_t cold_number; /* likewise, above RK_COLD_ID_BASE */
+    uint64_t place;       /* likewise */
     uint64_t bytes;
     uint64_t object_count;
     struct rk_buf members;
@@ -294,6 +324,7 @@ struct rk_machine {
     bool is_holding;         /* grants are held back, see rk_machine_hold_grants */
     uint64_t restored_bytes; /* what the restored machine's own record promises */
     uint64_t restored_count;
+    uint64_t restored_id;          /* the highest one so far, below RK_COLD_ID_BASE */
     struct rk_map restored_values; /* see shared_values.h; empty unless is_restoring */
     /* The state of the subsystems, opaque to the kernel. */
     struct rk_fences *fences;

@@ -29,7 +29,7 @@ struct rk_held_parts {
 /* A record encoded before its turn. */
 struct saved {
     struct rk_heap_node node;
-    uint64_t id;
+    uint64_t place;
     struct rk_held_parts held;
     size_t size;
     uint8_t data[];
@@ -50,8 +50,8 @@ static void saved_drop(struct rk_snapshot_run *run, struct saved *saved)
 
 static bool saved_before(const struct rk_heap_node *a, const struct rk_heap_node *b)
 {
-    return RK_CONTAINER_CONST(a, struct saved, node)->id <
-           RK_CONTAINER_CONST(b, struct saved, node)->id;
+    return RK_CONTAINER_CONST(a, struct saved, node)->place <
+           RK_CONTAINER_CONST(b, struct saved, node)->place;
 }
 
 void rk_snapshot_init(struct rk_machine *machine)
@@ -61,24 +61,29 @@ void rk_snapshot_init(struct rk_machine *machine)
 }
 
 /* Behind the floor of fences, if there is any; since machine version 2. */
-static void gone_encode(const struct rk_gone *gone, struct rk_buf *out)
+static void gone_encode(const struct rk_machine *machine, struct rk_buf *out)
 {
+    const struct rk_gone *gone = &machine->gone;
     const uint64_t counts[] = {gone->published,     gone->delivered,  gone->acked,
                                gone->failed,        gone->expired,    gone->cache_evicted,
                                gone->cache_expired, gone->cache_floor};
     for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++)
         rk_buf_varint(out, counts[i]);
-    if (gone->unrouted != 0) rk_buf_varint(out, gone->unrouted); /* since version 8 */
+    /* Since versions 8 and 10. */
+    if (gone->unrouted != 0 || machine->cold_number != 0)
+        rk_buf_varint(out, gone->unrouted);
+    if (machine->cold_number != 0) rk_buf_varint(out, machine->cold_number);
 }
 
-static bool gone_is_set(const struct rk_gone *gone)
+static bool gone_is_set(const struct rk_machine *machine)
 {
     static const struct rk_gone none;
-    return memcmp(gone, &none, sizeof(none)) != 0;
+    return memcmp(&machine->gone, &none, sizeof(none)) != 0 || machine->cold_number != 0;
 }
 
-static void gone_decode(struct rk_gone *gone, struct rk_reader *in)
+static void gone_decode(struct rk_machine *machine, struct rk_reader *in)
 {
+    struct rk_gone *gone = &machine->gone;
     uint64_t *const counts[] = {
         &gone->published, &gone->delivered,     &gone->acked,         &gone->failed,
         &gone->expired,   &gone->cache_evicted, &gone->cache_expired, &gone->cache_floor};
@@ -86,8 +91,12 @@ static void gone_decode(struct rk_gone *gone, struct rk_reader *in)
         *counts[i] = rk_read_varint(in);
     bool has_unrouted = rk_reader_left(in) != 0;
     if (has_unrouted) gone->unrouted = rk_read_varint(in);
+    bool has_cold = rk_reader_left(in) != 0;
+    if (has_cold) machine->cold_number = rk_read_varint(in);
     /* A record has one form. */
-    if (!gone_is_set(gone) || has_unrouted != (gone->unrouted != 0)) in->is_failed = true;
+    if (!gone_is_set(machine) || has_unrouted != (gone->unrouted != 0 || has_cold) ||
+        has_cold != (machine->cold_number != 0) || machine->cold_number >= RK_COLD_ID_BASE)
+        in->is_failed = true;
 }
 
 void rk_record_meta(const struct rk_machine *machine, struct rk_buf *out)
@@ -103,9 +112,9 @@ void rk_record_meta(const struct rk_machine *machine, struct rk_buf *out)
     rk_buf_varint(out, machine->bytes);
     rk_buf_varint(out, machine->object_count);
     rk_buf_blob(out, rk_buf_slice(&machine->members));
-    bool has_gone = gone_is_set(&machine->gone);
+    bool has_gone = gone_is_set(machine);
     if (machine->fence_floor != 0 || has_gone) rk_buf_varint(out, machine->fence_floor);
-    if (has_gone) gone_encode(&machine->gone, out);
+    if (has_gone) gone_encode(machine, out);
 }
 
 void rk_record_object(const struct rk_machine *machine, const struct rk_object *object,
@@ -152,7 +161,7 @@ static struct rk_object *object_at(struct rk_list *link)
 enum rk_status rk_machine_snapshot_begin(struct rk_machine *machine)
 {
     struct rk_snapshot_run *run = &machine->snapshot;
-    if (run->is_running) return RK_EBUSY;
+    if (run->is_running || machine->suspended != 0) return RK_EBUSY;
     rk_buf_reset(&run->meta);
     rk_record_meta(machine, &run->meta);
     if (rk_buf_check(&run->meta) != RK_OK) return RK_ENOMEM;
@@ -161,7 +170,7 @@ enum rk_status rk_machine_snapshot_begin(struct rk_machine *machine)
     run->is_meta_out = false;
     run->number++;
     run->cursor = machine->objects.next;
-    run->end_id = machine->object_id;
+    run->end_place = machine->place;
     run->out_size = 0;
     run->all_size = machine->bytes;
     return RK_OK;
@@ -207,9 +216,9 @@ void rk_snapshot_skip(struct rk_machine *machine, struct rk_object *object)
 static bool is_ahead(const struct rk_machine *machine, const struct rk_object *object)
 {
     const struct rk_snapshot_run *run = &machine->snapshot;
-    if (object->id > run->end_id || object->saved_in == run->number) return false;
+    if (object->place > run->end_place || object->saved_in == run->number) return false;
     if (run->cursor == &machine->objects) return false;
-    return object->id >= object_at(run->cursor)->id;
+    return object->place >= object_at(run->cursor)->place;
 }
 
 void rk_snapshot_save(struct rk_machine *machine, struct rk_object *object)
@@ -225,7 +234,7 @@ void rk_snapshot_save(struct rk_machine *machine, struct rk_object *object)
     struct saved *saved = NULL;
     if (rk_buf_check(record) == RK_OK) saved = rk_malloc(sizeof(*saved) + record->size);
     if (saved != NULL) {
-        *saved = (struct saved){.id = object->id, .held = held, .size = record->size};
+        *saved = (struct saved){.place = object->place, .held = held, .size = record->size};
         memcpy(saved->data, record->data, record->size);
     }
     if (saved == NULL || rk_heap_push(&run->side, &saved->node) != RK_OK) {
@@ -244,7 +253,7 @@ static struct rk_object *next_object(struct rk_machine *machine)
     struct rk_snapshot_run *run = &machine->snapshot;
     while (run->cursor != &machine->objects) {
         struct rk_object *object = object_at(run->cursor);
-        if (object->id > run->end_id) {
+        if (object->place > run->end_place) {
             run->cursor = &machine->objects;
             break;
         }
@@ -279,7 +288,7 @@ static bool put_record(struct rk_machine *machine, struct rk_buf *out,
     struct rk_object *object = next_object(machine);
     struct rk_heap_node *top = rk_heap_top(&run->side);
     struct saved *saved = top != NULL ? RK_CONTAINER(top, struct saved, node) : NULL;
-    if (saved != NULL && (object == NULL || saved->id < object->id)) {
+    if (saved != NULL && (object == NULL || saved->place < object->place)) {
         saved_put(saved, out);
         saved_drop(run, saved);
         return true;
@@ -333,7 +342,7 @@ static enum rk_status restore_meta(struct rk_machine *machine, struct rk_reader 
     bool has_floor = rk_reader_left(reader) != 0; /* since machine version 2 */
     machine->fence_floor = has_floor ? rk_read_varint(reader) : 0;
     bool has_gone = rk_reader_left(reader) != 0;
-    if (has_gone) gone_decode(&machine->gone, reader);
+    if (has_gone) gone_decode(machine, reader);
     if (rk_reader_check(reader, true) != RK_OK || version == 0 ||
         has_floor != (machine->fence_floor != 0 || has_gone) || behaviour == 0 ||
         group != machine->group)
@@ -345,9 +354,20 @@ static enum rk_status restore_meta(struct rk_machine *machine, struct rk_reader 
     return rk_buf_check(&machine->members);
 }
 
-static uint64_t last_id(const struct rk_machine *machine)
+/* IDs increase from record to record, except for what is cold or was thawed. */
+static bool take_id(struct rk_machine *machine, uint8_t kind, uint64_t id)
 {
-    return rk_list_is_empty(&machine->objects) ? 0 : object_at(machine->objects.prev)->id;
+    if (kind == RK_OBJECT_SEGMENT || kind == RK_OBJECT_RUN)
+        return id > RK_COLD_ID_BASE && id - RK_COLD_ID_BASE <= machine->cold_number &&
+               !rk_object_has(machine, id);
+    if (id > machine->object_id || (id >= RK_COLD_ID_BASE && machine->cold_number != 0))
+        return false;
+    if (id > machine->restored_id) {
+        machine->restored_id = id;
+        return true;
+    }
+    return id != 0 && machine->cold_number != 0 && !rk_object_has(machine, id) &&
+           (kind == RK_OBJECT_MESSAGE || kind == RK_OBJECT_DEDUP);
 }
 
 enum rk_status rk_machine_restore(struct rk_machine *machine, struct rk_slice record)
@@ -366,7 +386,7 @@ enum rk_status rk_machine_restore(struct rk_machine *machine, struct rk_slice re
         return RK_EPROTO;
     if (kind >= RK_OBJECT_KIND_MAX || machine->classes[kind] == NULL)
         return RK_EUNSUPPORTED;
-    if (id <= last_id(machine) || id > machine->object_id) return RK_EPROTO;
+    if (!take_id(machine, kind, id)) return RK_EPROTO;
 
     struct rk_object *object = NULL;
     enum rk_status status = machine->classes[kind]->restore(machine, &reader, id, &object);
@@ -418,6 +438,7 @@ enum rk_status rk_machine_restore_finish(struct rk_machine *machine, uint64_t in
 
 enum rk_status rk_machine_hash(struct rk_machine *machine, uint64_t *out)
 {
+    if (machine->suspended != 0) return RK_EBUSY;
     struct rk_buf record;
     rk_buf_init(&record);
     rk_record_meta(machine, &record);

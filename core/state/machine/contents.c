@@ -3,6 +3,7 @@
 #include "base/alloc.h"
 #include "state/caches/caches.h"
 #include "state/outbox/outboxes.h"
+#include "state/queues/cold.h"
 #include "state/queues/flow.h"
 
 enum {
@@ -94,11 +95,16 @@ static enum rk_status messages_give(const struct rk_machine *machine,
                                     void *context)
 {
     enum rk_status status = RK_OK;
-    rk_list_each (link, &topic->messages) {
-        if (status != RK_OK) break;
-        status = message_give(machine, RK_CONTAINER(link, struct rk_message, topic_link),
-                              take, context);
+    struct rk_walk walk = {.topic = topic, .order = topic->purged_order};
+    struct rk_arena arena;
+    rk_arena_init(&arena);
+    while (status == RK_OK && rk_ref_exists(rk_walk_next(&walk))) {
+        const struct rk_message *message;
+        rk_arena_reset(&arena);
+        status = rk_ref_view(&message, machine, walk.at, &arena);
+        if (status == RK_OK) status = message_give(machine, message, take, context);
     }
+    rk_arena_fini(&arena);
     return status;
 }
 
@@ -112,10 +118,9 @@ static enum rk_status window_give(const struct rk_machine *machine,
         rk_object_find(machine, RK_OBJECT_TOPIC, rk_take_u64(dedup->key));
     if (object == NULL) return RK_OK;
     const struct rk_topic *topic = (const void *)object;
-    const struct rk_object *held =
-        rk_object_find(machine, RK_OBJECT_MESSAGE, dedup->message);
-    const struct rk_topic *home =
-        held != NULL ? ((const struct rk_message *)(const void *)held)->topic : topic;
+    const struct rk_delivery_id id = {.slot = topic->slot, .message = dedup->message};
+    const struct rk_ref held = rk_message_find(machine, &id);
+    const struct rk_topic *home = rk_ref_exists(held) ? rk_ref_topic(held) : topic;
     const struct rk_content content = {
         .kind = RK_CONTENT_WINDOW,
         .name = rk_topic_name(topic),

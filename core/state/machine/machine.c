@@ -18,6 +18,7 @@
 #include "state/machine/memories.h"
 #include "state/members/handlers.h"
 #include "state/outbox/outboxes.h"
+#include "state/queues/cold.h"
 #include "state/queues/flow.h"
 #include "state/queues/jobs.h"
 #include "state/quotas/quotas_internal.h"
@@ -74,11 +75,22 @@ static const struct rk_object_class *const class_tables[] = {
     rk_schedule_classes, rk_route_table_classes,  rk_backup_hold_classes,
     rk_source_classes,   rk_outbox_entry_classes, rk_watermark_classes,
     rk_flow_classes,     rk_quota_classes,        rk_definition_classes,
+    rk_segment_classes,  rk_run_classes,
+};
+
+/* The entry that is being applied. It outlives the call if the entry is suspended. */
+struct entry {
+    struct rk_apply apply;
+    struct rk_command command;
+    struct rk_request request;
+    struct rk_reply reply;
+    struct rk_client *client; /* NULL: the response is not recorded */
 };
 
 /* The machine and the state of its subsystems share one allocation. */
 struct storage {
     struct rk_machine machine; /* first */
+    struct entry entry;
     struct rk_tokens tokens;
     struct rk_fences fences;
     struct rk_schedules schedules;
@@ -90,6 +102,11 @@ struct storage {
     struct rk_route_table route_table;
     struct rk_locks locks;
 };
+
+static struct entry *entry_of(struct rk_machine *machine)
+{
+    return &RK_CONTAINER(machine, struct storage, machine)->entry;
+}
 
 static void add_handlers(struct rk_machine *machine, const struct rk_op_handler *handlers)
 {
@@ -161,6 +178,7 @@ void rk_machine_free(struct rk_machine *machine)
 {
     if (machine == NULL) return;
     rk_machine_snapshot_end(machine);
+    rk_blob_drop(entry_of(machine)->apply.shared_value);
     rk_changes_free(machine);
     rk_list_each_safe (link, &machine->objects) {
         struct rk_object *object = RK_CONTAINER(link, struct rk_object, link);
@@ -191,78 +209,124 @@ void rk_machine_free(struct rk_machine *machine)
 }
 
 /* The request itself, or what dedup has to say instead. */
-static enum rk_status carry_out(struct rk_machine *machine, struct rk_apply *apply,
-                                rk_apply_handler handler)
+static enum rk_status carry_out(struct rk_machine *machine, struct entry *entry)
 {
-    const struct rk_command *command = apply->command;
-    if (command->client.size == 0) return handler(machine, apply);
-    if (command->seq == 0)
-        return rk_refuse(apply->reply, RK_EINVAL, "seq", "requests are counted from 1");
-    struct rk_client *client = NULL;
-    bool is_done = false;
-    enum rk_status status = rk_dedup_begin(machine, apply, &client, &is_done);
-    if (status != RK_OK || is_done) return status;
-    /* The broker's internal operations can be repeated. */
-    const struct rk_op_info *info = rk_op_info(apply->request->op);
-    apply->is_forgotten = info->is_internal && info->version >= 8;
-    status = handler(machine, apply);
-    return status == RK_OK ? rk_dedup_end(machine, apply, client) : status;
+    struct rk_apply *apply = &entry->apply;
+    const struct rk_command *command = &entry->command;
+    enum rk_status status;
+    if (command->client.size != 0 && !apply->is_resumed) {
+        if (command->seq == 0)
+            return rk_refuse(apply->reply, RK_EINVAL, "seq", "requests are counted from 1");
+        bool is_done = false;
+        status = rk_dedup_begin(machine, apply, &entry->client, &is_done);
+        if (status != RK_OK || is_done) return status;
+        /* The broker's internal operations can be repeated. */
+        const struct rk_op_info *info = rk_op_info(entry->request.op);
+        apply->is_forgotten = info->is_internal && info->version >= 8;
+    }
+    status = machine->handlers[entry->request.op]->apply(machine, apply);
+    if (status != RK_OK || entry->client == NULL) return status;
+    return rk_dedup_end(machine, apply, entry->client);
 }
 
-static enum rk_status apply_command(struct rk_machine *machine, struct rk_apply *apply,
-                                    const struct rk_command *command)
+/* Runs the entry until it is complete or needs a page. */
+static enum rk_status entry_run(struct rk_machine *machine, struct entry *entry,
+                                const struct rk_machine_output *output)
 {
-    struct rk_request request;
-    enum rk_status status = rk_request_decode(&request, command->request, &machine->arena);
-    if (status != RK_OK) return status;
-    if (request.op >= RK_OP_MAX) return RK_EUNSUPPORTED;
-    const struct rk_op_handler *handler = machine->handlers[request.op];
-    if (handler == NULL || handler->apply == NULL) return RK_EUNSUPPORTED;
+    struct rk_apply *apply = &entry->apply;
+    uint64_t before = machine->index;
+    apply->output = output;
+    machine->index = apply->index; /* handlers take versions from it */
+    machine->suspended = 0;
+    enum rk_status status = carry_out(machine, entry);
+    if (status == RK_PAGE_MISSING) {
+        machine->index = before;
+        machine->suspended = apply->index;
+        apply->is_resumed = true;
+        return status;
+    }
+    if (status == RK_OK && !apply->is_pending && entry->command.client.size != 0 &&
+        output != NULL && output->reply != NULL)
+        output->reply(output->context, entry->command.client, entry->command.seq,
+                      &entry->reply);
+    rk_blob_drop(apply->shared_value);
+    apply->shared_value = NULL;
+    return status;
+}
 
-    struct rk_reply reply;
-    memset(&reply, 0, sizeof(reply));
-    reply.op = request.op;
-    reply.is_bulk = request.is_bulk;
-    apply->request = &request;
-    apply->reply = &reply;
-    status = carry_out(machine, apply, handler->apply);
-    if (status != RK_OK || apply->is_pending || command->client.size == 0) return status;
-    const struct rk_machine_output *output = apply->output;
-    if (output != NULL && output->reply != NULL)
-        output->reply(output->context, command->client, command->seq, &reply);
-    return RK_OK;
+static bool may_suspend(const struct rk_machine *machine, enum rk_op op)
+{
+    if (machine->queues->cold.segment_count == 0) return false;
+    return op == RK_OP_QUEUE_CONSUME || op == RK_OP_QUEUE_ACK || op == RK_OP_QUEUE_NACK ||
+           op == RK_OP_QUEUE_EXTEND || op == RK_OP_QUEUE_PROGRESS ||
+           op == RK_OP_QUEUE_RETURN || op == RK_OP_QUEUE_REDRIVE || op == RK_OP_COMPACT;
+}
+
+/* An entry that may be suspended is decoded from a copy, which outlives the call. */
+static enum rk_status entry_decode(struct rk_machine *machine, struct entry *entry,
+                                   struct rk_slice data)
+{
+    struct rk_command *command = &entry->command;
+    enum rk_status status = rk_command_decode(command, data);
+    if (status != RK_OK) return status;
+    rk_arena_reset(&machine->arena);
+    if (may_suspend(machine, rk_request_op(command->request))) {
+        data = rk_arena_copy(&machine->arena, data);
+        status = data.size != 0 ? rk_command_decode(command, data) : RK_ENOMEM;
+    }
+    if (status == RK_OK)
+        status = rk_request_decode(&entry->request, command->request, &machine->arena);
+    if (status != RK_OK) return status;
+    if (entry->request.op >= RK_OP_MAX) return RK_EUNSUPPORTED;
+    const struct rk_op_handler *handler = machine->handlers[entry->request.op];
+    return handler != NULL && handler->apply != NULL ? RK_OK : RK_EUNSUPPORTED;
 }
 
 enum rk_status rk_machine_apply(struct rk_machine *machine, uint64_t index,
                                 struct rk_slice data,
                                 const struct rk_machine_output *output)
 {
-    RK_ASSERT(!machine->is_restoring);
+    struct entry *entry = entry_of(machine);
+    RK_ASSERT(!machine->is_restoring && machine->suspended == 0);
     RK_ASSERT(index > machine->index || RK_MUTANT(applied_twice));
-    if (data.size != 0) {
-        struct rk_command command;
-        enum rk_status status = rk_command_decode(&command, data);
-        if (status != RK_OK) return status;
-        /* Else it would be answered from what is remembered, and change nothing. */
-        if (RK_MUTANT(applied_twice) && index == machine->index)
-            command.client = RK_SLICE_EMPTY;
-        if (command.stamp_ms > machine->time_ms) machine->time_ms = command.stamp_ms;
-        rk_arena_reset(&machine->arena);
-        struct rk_apply apply = {.index = index,
-                                 .now = machine->time_ms,
-                                 .command = &command,
-                                 .output = output,
-                                 .arena = &machine->arena};
-        machine->index = index; /* handlers take versions from it */
-        machine->work = 0;
-        rk_topics_count_down(machine, RK_UNCOUNTED_MAX);
-        rk_caches_count_down(machine, RK_UNCOUNTED_MAX);
-        status = apply_command(machine, &apply, &command);
-        rk_blob_drop(apply.shared_value);
-        if (status != RK_OK) return status;
+    if (data.size == 0) {
+        machine->index = index;
+        return RK_OK;
     }
-    machine->index = index;
-    return RK_OK;
+    enum rk_status status = entry_decode(machine, entry, data);
+    if (status != RK_OK) return status;
+    /* Else it would be answered from what is remembered, and change nothing. */
+    if (RK_MUTANT(applied_twice) && index == machine->index)
+        entry->command.client = RK_SLICE_EMPTY;
+    if (entry->command.stamp_ms > machine->time_ms)
+        machine->time_ms = entry->command.stamp_ms;
+    memset(&entry->reply, 0, sizeof(entry->reply));
+    entry->reply.op = entry->request.op;
+    entry->reply.is_bulk = entry->request.is_bulk;
+    entry->client = NULL;
+    entry->apply = (struct rk_apply){.index = index,
+                                     .now = machine->time_ms,
+                                     .command = &entry->command,
+                                     .request = &entry->request,
+                                     .arena = &machine->arena,
+                                     .reply = &entry->reply};
+    machine->work = 0;
+    rk_topics_count_down(machine, RK_UNCOUNTED_MAX);
+    rk_caches_count_down(machine, RK_UNCOUNTED_MAX);
+    return entry_run(machine, entry, output);
+}
+
+uint64_t rk_machine_suspended(const struct rk_machine *machine)
+{
+    return machine->suspended;
+}
+
+enum rk_status rk_machine_resume(struct rk_machine *machine,
+                                 const struct rk_machine_output *output)
+{
+    RK_ASSERT(machine->suspended != 0);
+    machine->work = 0;
+    return entry_run(machine, entry_of(machine), output);
 }
 
 enum rk_status rk_machine_query(struct rk_machine *machine,
@@ -275,6 +339,10 @@ enum rk_status rk_machine_query(struct rk_machine *machine,
     if (request->op >= RK_OP_MAX) return RK_EUNSUPPORTED;
     const struct rk_op_handler *handler = machine->handlers[request->op];
     if (handler == NULL || handler->query == NULL) return RK_EUNSUPPORTED;
+    if (machine->suspended != 0 &&
+        rk_slice_has_prefix(rk_slice_of_string(rk_op_info(request->op)->name),
+                            RK_SLICE_LITERAL("queue.")))
+        return RK_PAGE_MISSING;
     return handler->query(machine, request, now, arena, reply);
 }
 

@@ -2,6 +2,7 @@
 #include "state/queues/flow.h"
 
 #include "base/assert.h"
+#include "state/queues/cold.h"
 
 enum {
     TOKEN = 1000,     /* a bucket counts thousandths, so it gains `rate` of them per ms */
@@ -112,7 +113,7 @@ void rk_tenant_schedule(struct rk_tenant *tenant)
 {
     struct rk_flow *flow = tenant->flow;
     uint64_t offered = offer_of(tenant);
-    uint8_t priority = offered != 0 ? rk_ready_first(tenant->ready)->priority : 0;
+    uint8_t priority = offered != 0 ? rk_ref_priority(rk_ready_first(tenant->ready)) : 0;
     if (offered == 0 || priority != tenant->priority) rk_tenant_unschedule(tenant);
     tenant->priority = priority;
     if (offered != 0 && tenant->offered == 0) schedule_insert(flow, tenant);
@@ -120,7 +121,7 @@ void rk_tenant_schedule(struct rk_tenant *tenant)
     tenant->offered = offered;
 }
 
-struct rk_message *rk_flow_next(const struct rk_flow *flow)
+struct rk_ref rk_flow_next(const struct rk_flow *flow)
 {
     struct rk_heap_node *top = rk_heap_top(&flow->returned);
     const struct rk_tenant *next =
@@ -131,7 +132,7 @@ struct rk_message *rk_flow_next(const struct rk_flow *flow)
         if (next == NULL || is_before(tenant_at(link), next)) next = tenant_at(link);
         break;
     }
-    return next != NULL ? rk_ready_first(next->ready) : NULL;
+    return next != NULL ? rk_ready_first(next->ready) : (struct rk_ref){0};
 }
 
 void rk_flow_purge(struct rk_flow *flow)

@@ -86,8 +86,8 @@ RK_MUST_CHECK enum rk_status rk_flow_configure(struct rk_machine *machine,
                                                const struct rk_flow_limits *limits);
 /* A number of messages that can be delivered at `now`. It is 0 only if none can. */
 uint64_t rk_flow_allowance(const struct rk_flow *flow, uint64_t now);
-/* The first message of the tenant that is next, or NULL. Ignores the topic's limits. */
-struct rk_message *rk_flow_next(const struct rk_flow *flow);
+/* The first message of the tenant that is next, or none. Ignores the topic's limits. */
+struct rk_ref rk_flow_next(const struct rk_flow *flow);
 /* Ends the turn of the message's tenant and takes the tokens for one delivery. Call it
  * before the message is moved in flight. */
 RK_MUST_CHECK enum rk_status rk_flow_charge(struct rk_machine *machine,

@@ -6,6 +6,7 @@
 #include "api/delivery_id.h"
 #include "state/kernel/shared_values.h"
 #include "state/kernel/snapshot.h"
+#include "state/queues/cold.h"
 
 static struct rk_job *job_find(const struct rk_machine *machine, uint64_t number)
 {
@@ -260,9 +261,9 @@ enum rk_status rk_job_done(struct rk_machine *machine, struct rk_apply *apply,
 }
 
 enum rk_status rk_job_message_gone(struct rk_machine *machine, struct rk_apply *apply,
-                                   const struct rk_message *message)
+                                   uint64_t number)
 {
-    struct rk_job *job = job_find(machine, message->object.id);
+    struct rk_job *job = job_find(machine, number);
     if (job == NULL || job->state != RK_JOB_LIVE) return RK_OK;
     enum rk_status status = rk_object_touch(machine, &job->object);
     return status == RK_OK ? job_end(machine, apply, job, RK_JOB_REMOVED) : status;
@@ -401,12 +402,13 @@ static enum rk_status tries_show(const struct rk_job *job, struct rk_arena *aren
 }
 
 /* What the message itself knows; the last reason stands among its headers. */
-static enum rk_status message_fill(const struct rk_machine *machine,
-                                   const struct rk_message *message, struct rk_arena *arena,
-                                   struct rk_job_out *out)
+static enum rk_status message_fill(const struct rk_machine *machine, struct rk_ref ref,
+                                   struct rk_arena *arena, struct rk_job_out *out)
 {
     struct rk_delivery_out line;
-    enum rk_status status = rk_message_show(machine, message, false, arena, &line);
+    const struct rk_message *message;
+    enum rk_status status = rk_ref_view(&message, machine, ref, arena);
+    if (status == RK_OK) status = rk_message_show(machine, message, false, arena, &line);
     if (status != RK_OK) return status;
     out->topic = rk_topic_name(message->topic);
     out->state = line.state;
@@ -446,19 +448,16 @@ enum rk_status rk_queue_job(struct rk_machine *machine, const struct rk_request 
         return rk_refuse(reply, RK_ERANGE, "id", "this is no message or delivery id");
     const struct rk_job *job = job_find(machine, id.message);
     if (job != NULL && rk_job_is_dropped(job)) job = NULL;
-    struct rk_object *object = rk_object_find(machine, RK_OBJECT_MESSAGE, id.message);
-    const struct rk_message *message =
-        object != NULL ? RK_CONTAINER(object, struct rk_message, object) : NULL;
-    if (message != NULL && rk_message_is_purged(message)) message = NULL;
-    if (id.history != machine->history || (job == NULL && message == NULL))
+    const struct rk_ref ref = rk_message_find(machine, &id);
+    bool has_message = rk_ref_exists(ref) && !rk_ref_is_purged(ref);
+    if (id.history != machine->history || (job == NULL && !has_message))
         return rk_refuse(reply, RK_ENOENT, "id",
                          "there is no such job, or it is not kept any more");
     struct rk_job_out *out = rk_arena_calloc(arena, 1, sizeof(*out));
     if (out == NULL) return RK_ENOMEM;
-    enum rk_status status = RK_OK;
-    if (message != NULL) status = message_fill(machine, message, arena, out);
+    enum rk_status status = has_message ? message_fill(machine, ref, arena, out) : RK_OK;
     if (status == RK_OK && job != NULL) {
-        job_fill(job, message != NULL, out);
+        job_fill(job, has_message, out);
         status = tries_show(job, arena, reply);
     }
     /* Whoever may ask about some topics only has to name one, and hears of no other. */

@@ -59,8 +59,7 @@ RK_MUST_CHECK enum rk_status rk_job_done(struct rk_machine *machine, struct rk_a
                                          const struct rk_message *message);
 /* The message goes; without an ack before, it was removed. */
 RK_MUST_CHECK enum rk_status rk_job_message_gone(struct rk_machine *machine,
-                                                 struct rk_apply *apply,
-                                                 const struct rk_message *message);
+                                                 struct rk_apply *apply, uint64_t number);
 enum rk_status rk_queue_progress_one(struct rk_machine *machine, struct rk_apply *apply,
                                      struct rk_message *message);
 enum rk_status rk_queue_job(struct rk_machine *machine, const struct rk_request *request,

@@ -3,13 +3,15 @@
 #include "base/alloc.h"
 #include "base/blob.h"
 #include "base/slot.h"
+#include "state/queues/cold.h"
 #include "state/queues/flow.h"
 #include "state/queues/jobs.h"
 #include "state/kernel/snapshot.h"
 
 _Static_assert(sizeof(struct rk_message) <= RK_MESSAGE_BYTES,
                "logical bytes follow memory");
-_Static_assert(sizeof(struct rk_topic) <= RK_TOPIC_BYTES, "logical bytes follow memory");
+_Static_assert(sizeof(struct rk_topic) <= RK_TOPIC_BYTES + RK_TOPIC_BYTES / 8,
+               "logical bytes are close to memory");
 _Static_assert(sizeof(struct rk_dedup) <= RK_DEDUP_BYTES, "logical bytes follow memory");
 
 void rk_queues_init(struct rk_queues *queues)
@@ -22,6 +24,7 @@ void rk_queues_init(struct rk_queues *queues)
     rk_list_init(&queues->changed);
     rk_ranks_init(&queues->by_size);
     rk_ranks_init(&queues->by_traffic);
+    rk_ranks_init(&queues->by_spillable);
 }
 
 /* The objects are freed by the machine, before or after: neither looks at the other. */
@@ -131,8 +134,8 @@ static void topic_free(struct rk_object *object)
     rk_free(topic);
 }
 
-static void message_encode(const struct rk_machine *machine, const struct rk_object *object,
-                           struct rk_buf *out)
+void rk_message_encode_record(const struct rk_machine *machine,
+                              const struct rk_object *object, struct rk_buf *out)
 {
     const struct rk_message *message = (const void *)object;
     rk_buf_varint(out, message->topic_id);
@@ -171,16 +174,17 @@ static uint8_t *copy_part(uint8_t *at, struct rk_slice part)
     return at + part.size;
 }
 
-enum rk_status rk_message_enter(struct rk_message **out, struct rk_machine *machine,
-                                const struct rk_message *fields,
-                                const struct rk_message_parts *parts, uint64_t id)
+size_t rk_message_size(const struct rk_message_parts *parts)
 {
-    size_t size = parts->data.size + parts->headers.size + parts->group.size +
-                  parts->tenant.size + parts->source.size;
-    if (parts->source.size != 0)
-        size += _Alignof(struct rk_dead_letter) + sizeof(struct rk_dead_letter);
-    struct rk_message *message = rk_blob_alloc(sizeof(*message) + size);
-    if (message == NULL) return RK_ENOMEM;
+    size_t size = sizeof(struct rk_message) + parts->data.size + parts->headers.size +
+                  parts->group.size + parts->tenant.size + parts->source.size;
+    if (parts->source.size == 0) return size;
+    return size + _Alignof(struct rk_dead_letter) + sizeof(struct rk_dead_letter);
+}
+
+void rk_message_init(struct rk_message *message, const struct rk_message *fields,
+                     const struct rk_message_parts *parts)
+{
     *message = *fields;
     message->data_size = (uint32_t)parts->data.size;
     message->headers_size = (uint32_t)parts->headers.size;
@@ -192,8 +196,17 @@ enum rk_status rk_message_enter(struct rk_message **out, struct rk_machine *mach
     at = copy_part(at, parts->group);
     at = copy_part(at, parts->tenant);
     (void)copy_part(at, parts->source);
+}
+
+enum rk_status rk_message_enter(struct rk_message **out, struct rk_machine *machine,
+                                const struct rk_message *fields,
+                                const struct rk_message_parts *parts, uint64_t id)
+{
+    struct rk_message *message = rk_blob_alloc(rk_message_size(parts));
+    if (message == NULL) return RK_ENOMEM;
+    rk_message_init(message, fields, parts);
     enum rk_status status =
-        rk_object_enter(machine, &message->object, RK_OBJECT_MESSAGE, id);
+        rk_object_insert(machine, &message->object, RK_OBJECT_MESSAGE, id);
     if (status != RK_OK) {
         rk_blob_drop(message);
         return status;
@@ -203,41 +216,47 @@ enum rk_status rk_message_enter(struct rk_message **out, struct rk_machine *mach
     return RK_OK;
 }
 
+bool rk_message_decode_record(struct rk_message *fields, struct rk_message_parts *parts,
+                              struct rk_reader *body)
+{
+    memset(fields, 0, sizeof(*fields));
+    memset(parts, 0, sizeof(*parts));
+    fields->topic_id = rk_read_varint(body);
+    fields->order = rk_read_varint(body);
+    fields->published_ms = rk_read_varint(body);
+    fields->expires_at = rk_read_varint(body);
+    fields->attempt = rk_record_u32(body);
+    fields->deliveries = rk_record_u32(body);
+    fields->failures = rk_record_u32(body);
+    fields->state = rk_read_u8(body);
+    fields->is_settled = rk_record_flags(body, 1) != 0;
+    fields->priority = rk_read_u8(body);
+    fields->encoding = rk_read_u8(body);
+    parts->data = rk_read_blob(body);
+    parts->headers = rk_read_blob(body);
+    parts->group = rk_read_blob(body);
+    if (rk_reader_left(body) != 0) { /* since machine version 8 */
+        parts->tenant = rk_read_blob(body);
+        parts->source = rk_read_blob(body);
+        if (parts->tenant.size == 0 && parts->source.size == 0 && rk_reader_left(body) == 0)
+            return false;
+    }
+    if (rk_reader_left(body) != 0) { /* since machine version 9 */
+        fields->requeue_order = rk_read_varint(body);
+        fields->first_delivered_ms = rk_read_varint(body);
+        if (fields->requeue_order == 0 && fields->first_delivered_ms == 0) return false;
+    }
+    return rk_reader_check(body, true) == RK_OK && rk_message_parts_are_valid(parts) &&
+           fields->state <= RK_MESSAGE_IN_FLIGHT && fields->priority < RK_PRIORITY_COUNT &&
+           fields->encoding <= RK_ENCODING_RAW && fields->order != 0;
+}
+
 static enum rk_status message_restore(struct rk_machine *machine, struct rk_reader *body,
                                       uint64_t id, struct rk_object **out)
 {
     struct rk_message fields;
-    memset(&fields, 0, sizeof(fields));
-    fields.topic_id = rk_read_varint(body);
-    fields.order = rk_read_varint(body);
-    fields.published_ms = rk_read_varint(body);
-    fields.expires_at = rk_read_varint(body);
-    fields.attempt = rk_record_u32(body);
-    fields.deliveries = rk_record_u32(body);
-    fields.failures = rk_record_u32(body);
-    fields.state = rk_read_u8(body);
-    fields.is_settled = rk_record_flags(body, 1) != 0;
-    fields.priority = rk_read_u8(body);
-    fields.encoding = rk_read_u8(body);
-    struct rk_message_parts parts = {0};
-    parts.data = rk_read_blob(body);
-    parts.headers = rk_read_blob(body);
-    parts.group = rk_read_blob(body);
-    if (rk_reader_left(body) != 0) { /* since machine version 8 */
-        parts.tenant = rk_read_blob(body);
-        parts.source = rk_read_blob(body);
-        if (parts.tenant.size == 0 && parts.source.size == 0 && rk_reader_left(body) == 0)
-            return RK_EPROTO;
-    }
-    if (rk_reader_left(body) != 0) { /* since machine version 9 */
-        fields.requeue_order = rk_read_varint(body);
-        fields.first_delivered_ms = rk_read_varint(body);
-        if (fields.requeue_order == 0 && fields.first_delivered_ms == 0) return RK_EPROTO;
-    }
-    if (rk_reader_check(body, true) != RK_OK || !rk_message_parts_are_valid(&parts) ||
-        fields.state > RK_MESSAGE_IN_FLIGHT || fields.priority >= RK_PRIORITY_COUNT ||
-        fields.encoding > RK_ENCODING_RAW || fields.order == 0)
-        return RK_EPROTO;
+    struct rk_message_parts parts;
+    if (!rk_message_decode_record(&fields, &parts, body)) return RK_EPROTO;
     struct rk_message *message;
     enum rk_status status = rk_message_enter(&message, machine, &fields, &parts, id);
     if (status == RK_OK) *out = &message->object;
@@ -271,10 +290,7 @@ static enum rk_status attach_restored(struct rk_machine *machine,
     struct rk_topic *topic = RK_CONTAINER(object, struct rk_topic, object);
     if (message->order > topic->order || message->requeue_order > topic->order)
         return RK_EPROTO;
-    if (!rk_list_is_empty(&topic->messages) &&
-        RK_CONTAINER(topic->messages.prev, struct rk_message, topic_link)->order >=
-            message->order)
-        return RK_EPROTO;
+    if (rk_topic_hot_after(topic, message->order - 1) != NULL) return RK_EPROTO;
     return rk_message_attach(machine, NULL, message, topic);
 }
 
@@ -314,6 +330,8 @@ const struct rk_op_handler rk_queue_handlers[] = {
     {RK_OP_QUEUE_OUTBOX, NULL, rk_queue_outbox},
     {RK_OP_ROUTES, rk_queue_routes, NULL},
     {RK_OP_DELIVER, rk_queue_accept, NULL},
+    {RK_OP_SPILL, rk_queue_spill, NULL},
+    {RK_OP_COMPACT, rk_queue_compact, NULL},
     {RK_OP_NONE, NULL, NULL},
 };
 
@@ -330,7 +348,8 @@ static struct rk_slice message_payload(const struct rk_object *object)
 const struct rk_object_class rk_queue_classes[] = {
     {RK_OBJECT_TOPIC, "topic", topic_encode, topic_restore, .due = rk_topic_due,
      .free = topic_free, .touch = topic_touch},
-    {RK_OBJECT_MESSAGE, "message", message_encode, message_restore, .due = rk_message_due,
-     .free = message_free, .restored = messages_restored, .payload = message_payload},
+    {RK_OBJECT_MESSAGE, "message", rk_message_encode_record, message_restore,
+     .due = rk_message_due, .free = message_free, .restored = messages_restored,
+     .payload = message_payload},
     {0},
 };

@@ -4,11 +4,16 @@
  * handed out, and with group_batch the ready ones that follow it. What can be handed out
  * ("poppable") stands in the topic's ready structure: a list for each priority for what
  * comes in publish order, as nearly all does, and a heap for what came back between others.
- * No operation on a message is O(n) in messages. */
+ * No operation on a message is O(n) in messages.
+ *
+ * A struct rk_message is a hot message. cold.h has those that were spilled to a segment. */
 #ifndef RK_STATE_QUEUES_H
 #define RK_STATE_QUEUES_H
 
+#include "base/tree.h"
+#include "state/backlog.h"
 #include "state/fences/fences.h"
+#include "state/kernel/digest.h"
 #include "state/kernel/names.h"
 #include "state/kernel/object.h"
 #include "state/kernel/ranks.h"
@@ -54,10 +59,21 @@ struct rk_topic_settings {
 /* Of a topic that nobody configured. */
 struct rk_topic_settings rk_topic_settings_usual(bool is_dead);
 
+struct rk_lane;
+struct rk_tenant;
+
+/* A hot message, or the slot of a cold one, or neither. */
+struct rk_ref {
+    struct rk_message *hot;
+    struct rk_run *run;
+    uint32_t slot;
+};
+
 /* Deliverable messages: see the top of this file. */
 struct rk_ready {
     struct rk_list fifo[RK_PRIORITY_COUNT];
     struct rk_heap returned;
+    struct rk_tree cold; /* struct rk_lane by priority and the order of its first slot */
     uint64_t count;
 };
 
@@ -81,24 +97,31 @@ struct rk_topic {
     uint64_t message_count;
     uint64_t state_counts[3]; /* by enum rk_message_state */
     uint64_t event_index;     /* the entry that said so last that something is ready */
-    struct rk_list messages;  /* by order */
-    struct rk_list purged;    /* to be removed; counted nowhere, but block their groups */
-    struct rk_map groups;     /* struct rk_order_group by key */
-    struct rk_ready ready;    /* of the messages without a tenant */
-    struct rk_flow *flow;     /* NULL: no tenants and no limits on delivery; see flow.h */
-    struct rk_list dead_letters; /* struct rk_dead_letter, by order */
+    uint64_t spillable_bytes;
+    /* By order. Purged ones come first: they are counted nowhere, but block their groups.
+     */
+    struct rk_tree messages;
+    struct rk_map groups; /* struct rk_order_group by digest */
+    struct {
+        struct rk_tree runs;   /* spans of orders */
+        struct rk_tree groups; /* struct rk_cold_key by digest and order */
+        uint64_t count, bytes; /* the cold part of message_count and bytes */
+        uint64_t index_bytes;
+    } cold;
+    struct rk_ready ready; /* of the messages without a tenant */
+    struct rk_flow *flow;  /* NULL: no tenants and no limits on delivery; see flow.h */
+    struct rk_tree dead_letters; /* struct rk_dead_letter, by order */
     struct rk_list changed;      /* in rk_queues.changed while not in the totals */
-    struct rk_rank by_size, by_traffic;
+    struct rk_rank by_size, by_traffic, by_spillable;
     size_t name_size;
     uint8_t name[];
 };
 
-/* The messages of a topic that share an ordering key. Exists while there is one. */
+/* The hot messages of a topic that share an ordering key. Exists while there is one. */
 struct rk_order_group {
     struct rk_map_node node;
-    struct rk_list messages; /* by order; the first blocks the others */
-    size_t key_size;
-    uint8_t key[];
+    struct rk_tree messages; /* by order; the first, hot or cold, blocks the others */
+    struct rk_digest digest; /* of the key */
 };
 
 /* A publish id in its window (scope RK_UNIQUE_NONE), or a unique key. */
@@ -117,8 +140,7 @@ struct rk_message {          /* a blob: a snapshot may hold its data */
     struct rk_topic *topic;
     struct rk_order_group *group; /* NULL: none */
     struct rk_dedup *unique;      /* the unique key that goes with it, or NULL */
-    struct rk_list topic_link;
-    struct rk_list group_link;
+    struct rk_tree_node topic_node, group_node;
     struct rk_list ready_link;      /* in a fifo list of the topic, */
     struct rk_heap_node ready_node; /* or in its heap, or neither */
     uint64_t topic_id;
@@ -133,8 +155,10 @@ struct rk_message {          /* a blob: a snapshot may hold its data */
     uint32_t attempt;            /* hand-outs: what delivery ids carry; never goes back */
     uint32_t deliveries;         /* hand-outs that count towards the dead letters */
     uint32_t failures;
-    uint8_t state;   /* enum rk_message_state */
-    bool is_settled; /* the last delivery was given back: nothing is accepted for it */
+    uint8_t state;     /* enum rk_message_state */
+    bool is_settled;   /* the last delivery was given back: nothing is accepted for it */
+    bool is_spillable; /* derived: it is counted in the spillable_bytes of its topic */
+    bool is_view;      /* a copy of a cold message, and not a blob */
     uint8_t priority;
     uint8_t encoding;
     uint32_t data_size;
@@ -149,13 +173,23 @@ struct rk_message {          /* a blob: a snapshot may hold its data */
 
 /* Follows the bytes of a message that has a source, so other messages do not pay for it. */
 struct rk_dead_letter {
-    struct rk_list link;
+    struct rk_tree_node node;
     struct rk_message *message;
 };
 
 /* What a message stores in its bytes. */
 struct rk_message_parts {
     struct rk_slice data, headers, group, tenant, source;
+};
+
+/* The segments of a machine; see cold.h. All of it is derived. */
+struct rk_cold {
+    struct rk_segment_store store;
+    struct rk_tree segments; /* by number */
+    struct rk_tree runs;     /* spans of IDs, with the topic's slot as their scope */
+    struct rk_tree uniques;  /* struct rk_cold_key by digest */
+    uint64_t segment_count, segment_bytes;
+    uint64_t weight, live_weight; /* of all segments */
 };
 
 struct rk_queues {
@@ -166,14 +200,16 @@ struct rk_queues {
     struct rk_map job_topics;  /* see jobs_topics.c */
     struct rk_list ended_jobs; /* derived: the oldest first */
     uint64_t ended_bytes;      /* likewise: logical bytes of these */
+    struct rk_cold cold;
 
     /* Derived, see queues_stats.c. */
-    struct rk_topic_stats totals; /* of all topics but the changed ones */
+    struct rk_residency residency; /* of the same topics as `totals` */
+    struct rk_topic_stats totals;  /* of all topics but the changed ones */
     struct rk_list changed;
     uint32_t changed_count;
     uint32_t shown_count;
     uint64_t live_count; /* topics but those of dead letters */
-    struct rk_ranks by_size, by_traffic;
+    struct rk_ranks by_size, by_traffic, by_spillable;
 };
 
 /* --- queues_stats.c */
@@ -195,14 +231,28 @@ void rk_ready_init(struct rk_ready *ready);
 void rk_ready_fini(struct rk_ready *ready);
 /* Forgets all members in O(1). Their own links become invalid. */
 void rk_ready_clear(struct rk_ready *ready);
-struct rk_message *rk_ready_first(const struct rk_ready *ready); /* or NULL */
+struct rk_ref rk_ready_first(const struct rk_ready *ready); /* or none */
 RK_MUST_CHECK enum rk_status rk_ready_insert(struct rk_ready *ready,
                                              struct rk_message *message);
 void rk_ready_remove(struct rk_ready *ready, struct rk_message *message); /* if in it */
+void rk_ready_insert_cold(struct rk_ready *ready, struct rk_lane *lane, uint32_t slot);
+void rk_ready_remove_cold(struct rk_ready *ready, struct rk_lane *lane, uint32_t slot);
 static inline bool rk_ready_has(const struct rk_message *message)
 {
     return rk_list_is_linked(&message->ready_link) || rk_heap_has(&message->ready_node);
 }
+
+/* --- queues_order.c: the hot messages of a topic and of its groups, in publish order */
+
+/* Adds a message to the orders of its topic. RK_ENOMEM. */
+RK_MUST_CHECK enum rk_status rk_order_insert(struct rk_message *message);
+void rk_order_remove(struct rk_message *message);
+/* These return the nearest message on that side of `order`, or NULL. */
+struct rk_message *rk_topic_hot_after(const struct rk_topic *topic, uint64_t order);
+struct rk_message *rk_topic_hot_before(const struct rk_topic *topic, uint64_t order);
+struct rk_message *rk_topic_dead_letter_after(const struct rk_topic *topic, uint64_t order);
+struct rk_message *rk_group_hot_after(const struct rk_topic *topic, struct rk_digest digest,
+                                      uint64_t order);
 
 /* --- queues_topic.c: topics and where their messages stand */
 
@@ -256,9 +306,18 @@ void rk_message_recount(struct rk_machine *machine, struct rk_message *message);
 void rk_message_forget_source(struct rk_machine *machine, struct rk_message *message);
 /* A number of messages that a consume can take at `now`. It is 0 only if it gets none. */
 uint64_t rk_topic_deliverable(const struct rk_topic *topic, uint64_t now);
-/* The message that is delivered next, whatever the topic's own limits; or NULL. */
-struct rk_message *rk_message_first_ready(const struct rk_topic *topic);
-/* Puts a message, whose order and state are set, at the end of a topic. apply may be NULL:
+/* The message that is delivered next, whatever the topic's own limits; or none. */
+struct rk_ref rk_message_first_ready(const struct rk_topic *topic);
+/* Adds a message to the counts of a topic and its tenant (or NULL) if sign is 1, and
+ * subtracts it if sign is UINT64_MAX. */
+void rk_topic_count(struct rk_topic *topic, struct rk_tenant *tenant,
+                    enum rk_message_state state, uint64_t sign, uint64_t bytes);
+/* Offers the first message of a group for delivery, after another has left. RK_ENOMEM. */
+RK_MUST_CHECK enum rk_status rk_group_unblock(struct rk_machine *machine,
+                                              struct rk_apply *apply,
+                                              struct rk_topic *topic,
+                                              struct rk_digest digest);
+/* Puts a message, whose order, state and timer are set, into a topic. apply may be NULL:
  * no event then (restore). RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_message_attach(struct rk_machine *machine,
                                                struct rk_apply *apply,
@@ -277,7 +336,11 @@ RK_MUST_CHECK enum rk_status rk_message_detach(struct rk_machine *machine,
 RK_MUST_CHECK enum rk_status rk_message_move(struct rk_apply *apply,
                                              struct rk_message *message,
                                              enum rk_message_state state);
-/* Detaches, leaves and frees. RK_ENOMEM. */
+/* Detaches, leaves and frees, but does not end its job. RK_ENOMEM. */
+RK_MUST_CHECK enum rk_status rk_message_discard(struct rk_machine *machine,
+                                                struct rk_apply *apply,
+                                                struct rk_message *message);
+/* Ends its job, too. RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_message_remove(struct rk_machine *machine,
                                                struct rk_apply *apply,
                                                struct rk_message *message);
@@ -285,10 +348,6 @@ RK_MUST_CHECK enum rk_status rk_message_remove(struct rk_machine *machine,
 RK_MUST_CHECK enum rk_status rk_message_make_ready(struct rk_machine *machine,
                                                    struct rk_apply *apply,
                                                    struct rk_message *message);
-static inline bool rk_message_is_expired(const struct rk_message *message, uint64_t now)
-{
-    return message->expires_at != 0 && now >= message->expires_at;
-}
 /* Purged and not removed yet: gone for every call. */
 static inline bool rk_message_is_purged(const struct rk_message *message)
 {
@@ -296,6 +355,8 @@ static inline bool rk_message_is_purged(const struct rk_message *message)
 }
 /* Purges all messages of a touched topic: O(1). Then sweep. */
 void rk_topic_purge(struct rk_topic *topic);
+/* Whether purged messages are still to be removed. */
+bool rk_topic_has_purged(const struct rk_topic *topic);
 /* Removes a slice of what was purged, and times the next. RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_topic_sweep(struct rk_machine *machine,
                                             struct rk_apply *apply, struct rk_topic *topic);
@@ -304,6 +365,17 @@ enum rk_status rk_topic_due(struct rk_machine *machine, struct rk_apply *apply,
 /* Tells that the topic has something to hand out, once an entry. */
 void rk_topic_tell_ready(struct rk_apply *apply, struct rk_topic *topic);
 
+/* --- queues.c: messages and their records */
+
+size_t rk_message_size(const struct rk_message_parts *parts);
+/* Fills rk_message_size bytes with the fields (all but sizes) and a copy of the parts. */
+void rk_message_init(struct rk_message *message, const struct rk_message *fields,
+                     const struct rk_message_parts *parts);
+void rk_message_encode_record(const struct rk_machine *machine,
+                              const struct rk_object *object, struct rk_buf *out);
+/* Reads all of `body`, from which the parts borrow. False: it is malformed. */
+bool rk_message_decode_record(struct rk_message *fields, struct rk_message_parts *parts,
+                              struct rk_reader *body);
 /* Enters a message, in no topic yet, with the fields (all but object and sizes) and a copy
  * of the parts. RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_message_enter(struct rk_message **out,
@@ -334,11 +406,16 @@ RK_MUST_CHECK enum rk_status rk_message_set_reason(struct rk_machine *machine,
 
 /* --- queues_dedup.c */
 
-/* The live record of that key (is_unique: of a unique key, else of a publish id), or NULL.
- * One whose window is over is NULL too, even while it is still there. */
-struct rk_dedup *rk_dedup_find(const struct rk_machine *machine,
-                               const struct rk_topic *topic, bool is_unique,
-                               struct rk_slice key, uint64_t now);
+/* The number of the message for which the key is remembered (is_unique: a unique key, else
+ * a publish id), or 0. A window that is over does not count, even while it is still there.
+ */
+uint64_t rk_dedup_find(const struct rk_machine *machine, const struct rk_topic *topic,
+                       bool is_unique, struct rk_slice key, uint64_t now);
+/* Gives a thawed message its unique key back, given as in rk_dedup.key. RK_EPROTO,
+ * RK_ENOMEM. */
+RK_MUST_CHECK enum rk_status rk_dedup_thaw(struct rk_machine *machine,
+                                           struct rk_message *holder, uint64_t id,
+                                           uint8_t scope, struct rk_slice key);
 /* Remembers the key for `message` (a number); an outdated record is replaced. Scope QUEUED
  * and ACKED live with `holder`. RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status
@@ -431,10 +508,10 @@ RK_MUST_CHECK enum rk_status rk_message_show(const struct rk_machine *machine,
                                              const struct rk_message *message,
                                              bool is_delivery, struct rk_arena *arena,
                                              struct rk_delivery_out *out);
-/* The message that a message or delivery id names, if it is in that topic. NULL otherwise,
+/* The message that a message or delivery id names, if it is in that topic. None otherwise,
  * and if topic is NULL. */
-struct rk_message *rk_message_in(const struct rk_machine *machine,
-                                 const struct rk_topic *topic, struct rk_slice text);
+struct rk_ref rk_message_in(const struct rk_machine *machine, const struct rk_topic *topic,
+                            struct rk_slice text);
 /* The text of a message id, in arena; empty without memory. */
 struct rk_slice rk_message_id_text(const struct rk_machine *machine,
                                    const struct rk_topic *topic, uint64_t number,

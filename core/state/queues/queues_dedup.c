@@ -1,6 +1,6 @@
 #include "base/alloc.h"
 #include "base/assert.h"
-#include "state/queues/queues.h"
+#include "state/queues/cold.h"
 
 enum { KEY_HEAD = 9, KEY_MAX = KEY_HEAD + RK_NAME_MAX };
 
@@ -14,14 +14,17 @@ static struct rk_slice key_build(uint8_t out[KEY_MAX], uint64_t topic_id, bool i
     return rk_slice_of(out, KEY_HEAD + key.size);
 }
 
-static struct rk_dedup *find_any(const struct rk_machine *machine,
-                                 const struct rk_topic *topic, bool is_unique,
-                                 struct rk_slice key)
+static struct rk_dedup *find_hot(const struct rk_machine *machine, struct rk_slice key)
 {
-    uint8_t bytes[KEY_MAX];
-    struct rk_map_node *node = rk_map_find(
-        &machine->queues->dedups, key_build(bytes, topic->object.id, is_unique, key));
+    struct rk_map_node *node = rk_map_find(&machine->queues->dedups, key);
     return node != NULL ? RK_CONTAINER(node, struct rk_dedup, node) : NULL;
+}
+
+/* The key of a cold message has no record of its own. */
+static struct rk_ref find_cold(const struct rk_machine *machine, struct rk_slice key)
+{
+    bool is_unique = key.data[KEY_HEAD - 1] != 0;
+    return is_unique ? rk_cold_unique_find(machine, key) : (struct rk_ref){0};
 }
 
 /* The message with which the key goes, NULL if it stands for a window. */
@@ -33,14 +36,19 @@ static struct rk_message *holder_of(const struct rk_machine *machine,
     return object != NULL ? RK_CONTAINER(object, struct rk_message, object) : NULL;
 }
 
-struct rk_dedup *rk_dedup_find(const struct rk_machine *machine,
-                               const struct rk_topic *topic, bool is_unique,
-                               struct rk_slice key, uint64_t now)
+uint64_t rk_dedup_find(const struct rk_machine *machine, const struct rk_topic *topic,
+                       bool is_unique, struct rk_slice key, uint64_t now)
 {
-    struct rk_dedup *dedup = find_any(machine, topic, is_unique, key);
-    if (dedup == NULL || (dedup->expires_at != 0 && now >= dedup->expires_at)) return NULL;
+    uint8_t bytes[KEY_MAX];
+    struct rk_slice full = key_build(bytes, topic->object.id, is_unique, key);
+    const struct rk_dedup *dedup = find_hot(machine, full);
+    if (dedup == NULL) {
+        const struct rk_ref cold = find_cold(machine, full);
+        return cold.run != NULL && !rk_ref_is_purged(cold) ? rk_ref_number(cold) : 0;
+    }
+    if (dedup->expires_at != 0 && now >= dedup->expires_at) return 0;
     const struct rk_message *holder = holder_of(machine, dedup);
-    return holder == NULL || !rk_message_is_purged(holder) ? dedup : NULL;
+    return holder == NULL || !rk_message_is_purged(holder) ? dedup->message : 0;
 }
 
 static enum rk_status dedup_remove(struct rk_machine *machine, struct rk_dedup *dedup)
@@ -63,7 +71,7 @@ static enum rk_status dedup_enter(struct rk_machine *machine, struct rk_slice ke
     dedup->node.key = rk_slice_of(dedup->key, key.size);
     enum rk_status status = rk_map_insert(&machine->queues->dedups, &dedup->node);
     if (status == RK_OK) {
-        status = rk_object_enter(machine, &dedup->object, RK_OBJECT_DEDUP, id);
+        status = rk_object_insert(machine, &dedup->object, RK_OBJECT_DEDUP, id);
         if (status != RK_OK) rk_map_remove(&machine->queues->dedups, &dedup->node);
     }
     if (status != RK_OK) {
@@ -75,6 +83,18 @@ static enum rk_status dedup_enter(struct rk_machine *machine, struct rk_slice ke
     return RK_OK;
 }
 
+static enum rk_status forget(struct rk_machine *machine, struct rk_slice key)
+{
+    struct rk_dedup *dedup = find_hot(machine, key);
+    if (dedup == NULL) {
+        const struct rk_ref cold = find_cold(machine, key);
+        return cold.run != NULL ? rk_slot_release_unique(machine, cold) : RK_OK;
+    }
+    struct rk_message *last = holder_of(machine, dedup);
+    if (last != NULL) last->unique = NULL;
+    return dedup_remove(machine, dedup);
+}
+
 enum rk_status rk_dedup_remember(struct rk_machine *machine, struct rk_apply *apply,
                                  struct rk_topic *topic, enum rk_unique_scope scope,
                                  struct rk_slice key, uint64_t message,
@@ -83,16 +103,11 @@ enum rk_status rk_dedup_remember(struct rk_machine *machine, struct rk_apply *ap
     bool is_unique = scope != RK_UNIQUE_NONE;
     bool is_window = scope == RK_UNIQUE_NONE || scope == RK_UNIQUE_WINDOW;
     if (is_window && topic->settings.dedup_ms == 0) return RK_OK;
-    struct rk_dedup *dedup = find_any(machine, topic, is_unique, key);
-    if (dedup != NULL) {
-        struct rk_message *last = holder_of(machine, dedup);
-        if (last != NULL) last->unique = NULL;
-        enum rk_status status = dedup_remove(machine, dedup);
-        if (status != RK_OK) return status;
-    }
     uint8_t bytes[KEY_MAX];
     struct rk_slice full = key_build(bytes, topic->object.id, is_unique, key);
-    enum rk_status status = dedup_enter(machine, full, 0, &dedup);
+    struct rk_dedup *dedup = NULL;
+    enum rk_status status = forget(machine, full);
+    if (status == RK_OK) status = dedup_enter(machine, full, 0, &dedup);
     if (status != RK_OK) return status;
     dedup->scope = (uint8_t)scope;
     dedup->message = message;
@@ -112,14 +127,28 @@ enum rk_status rk_dedup_fill(struct rk_machine *machine, struct rk_topic *topic,
 {
     uint8_t bytes[KEY_MAX];
     struct rk_dedup *dedup = NULL;
-    if (find_any(machine, topic, is_unique, key) != NULL) return RK_OK;
     struct rk_slice full = key_build(bytes, topic->object.id, is_unique, key);
+    if (find_hot(machine, full) != NULL || find_cold(machine, full).run != NULL)
+        return RK_OK;
     enum rk_status status = dedup_enter(machine, full, 0, &dedup);
     if (status != RK_OK) return status;
     dedup->scope = is_unique ? RK_UNIQUE_WINDOW : RK_UNIQUE_NONE;
     dedup->message = message;
     dedup->expires_at = expires_at;
     rk_timer_start_at(machine, &dedup->object, expires_at);
+    return RK_OK;
+}
+
+enum rk_status rk_dedup_thaw(struct rk_machine *machine, struct rk_message *holder,
+                             uint64_t id, uint8_t scope, struct rk_slice key)
+{
+    if (key.size < KEY_HEAD || key.size > KEY_MAX || rk_object_has(machine, id) ||
+        (scope != RK_UNIQUE_QUEUED && scope != RK_UNIQUE_ACKED))
+        return RK_EPROTO;
+    enum rk_status status = dedup_enter(machine, key, id, &holder->unique);
+    if (status != RK_OK) return status;
+    holder->unique->scope = scope;
+    holder->unique->message = holder->object.id;
     return RK_OK;
 }
 

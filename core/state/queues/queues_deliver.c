@@ -4,45 +4,51 @@
 #include "base/slot.h"
 #include "api/delivery_id.h"
 #include "state/outbox/outboxes.h"
+#include "state/queues/cold.h"
 #include "state/queues/flow.h"
 #include "state/queues/jobs.h"
 
 /* What a delivery id names now, or why it names nothing. */
 struct named {
     enum rk_status status;
-    struct rk_message *message; /* with RK_OK */
+    struct rk_ref ref; /* with RK_OK */
+    uint32_t attempt;
 };
 
 /* --- from ids to messages */
+
+/* By message or delivery id, whatever the state. */
+static struct named message_find(const struct rk_machine *machine, struct rk_slice text,
+                                 bool is_delivery)
+{
+    struct rk_delivery_id id;
+    enum rk_status status = rk_delivery_id_parse(&id, text);
+    if (status != RK_OK) return (struct named){.status = status};
+    if (is_delivery && id.attempt == 0) return (struct named){.status = RK_ERANGE};
+    if (id.history != machine->history) return (struct named){.status = RK_EGONE};
+    const struct rk_ref ref = rk_message_find(machine, &id);
+    if (!rk_ref_exists(ref) || rk_ref_is_purged(ref))
+        return (struct named){.status = RK_EGONE};
+    return (struct named){RK_OK, ref, id.attempt};
+}
 
 /* A delivery that a call may still act on: the last one of its message, and not given back
  * since. One that timed out counts until the message is handed out again: what a late ack
  * says is then still true, and believing it saves a duplicate. Among the dead letters only
  * the ack is still of use. */
-static struct named delivery_find(const struct rk_machine *machine, struct rk_slice text,
-                                  const struct rk_request *request)
+static enum rk_status delivery_check(const struct rk_message *message, uint32_t attempt,
+                                     const struct rk_request *request)
 {
     enum rk_op op = request->op;
-    struct rk_delivery_id id;
-    enum rk_status status = rk_delivery_id_parse(&id, text);
-    if (status != RK_OK) return (struct named){status, NULL};
-    if (id.attempt == 0) return (struct named){RK_ERANGE, NULL};
-    if (id.history != machine->history) return (struct named){RK_EGONE, NULL};
-    struct rk_object *object = rk_object_find(machine, RK_OBJECT_MESSAGE, id.message);
-    if (object == NULL) return (struct named){RK_EGONE, NULL};
-    struct rk_message *message = RK_CONTAINER(object, struct rk_message, object);
-    if (rk_message_is_purged(message)) return (struct named){RK_EGONE, NULL};
-    bool is_stale = id.attempt < message->attempt || message->is_settled;
-    if (is_stale && !RK_MUTANT(stale_ack)) return (struct named){RK_ESTALE, NULL};
-    if (id.attempt > message->attempt) return (struct named){RK_EGONE, NULL};
-    if (request->if_in_flight && message->state != RK_MESSAGE_IN_FLIGHT)
-        return (struct named){RK_ESTALE, NULL};
-    if (op == RK_OP_QUEUE_ACK || message->state == RK_MESSAGE_IN_FLIGHT)
-        return (struct named){RK_OK, message};
+    bool is_stale = attempt < message->attempt || message->is_settled;
+    if (is_stale && !RK_MUTANT(stale_ack)) return RK_ESTALE;
+    if (attempt > message->attempt) return RK_EGONE;
+    if (request->if_in_flight && message->state != RK_MESSAGE_IN_FLIGHT) return RK_ESTALE;
+    if (op == RK_OP_QUEUE_ACK || message->state == RK_MESSAGE_IN_FLIGHT) return RK_OK;
     /* An extend puts it in flight again, and another delivery may have taken its place. */
     if (message->topic->is_dead || (op == RK_OP_QUEUE_EXTEND && !rk_flow_admits(message)))
-        return (struct named){RK_ESTALE, NULL};
-    return (struct named){RK_OK, message};
+        return RK_ESTALE;
+    return RK_OK;
 }
 
 static const char *reason_of(enum rk_status status)
@@ -58,6 +64,26 @@ static const char *reason_of(enum rk_status status)
 typedef enum rk_status (*settle_one)(struct rk_machine *machine, struct rk_apply *apply,
                                      struct rk_message *message);
 
+/* Sets result->status for the delivery result->id. A cold message is not in flight, so its
+ * delivery has timed out and may be treated as stale. */
+static enum rk_status settle(struct rk_machine *machine, struct rk_apply *apply,
+                             settle_one one, struct rk_result *result)
+{
+    const struct named named = message_find(machine, result->id, true);
+    struct rk_message *message;
+    result->status = named.status;
+    if (named.status == RK_OK && !rk_ref_may_thaw(apply, named.ref))
+        result->status = RK_ESTALE;
+    if (result->status != RK_OK) return RK_OK;
+    enum rk_status status = rk_ref_thaw(&message, machine, apply, named.ref);
+    if (status != RK_OK) return status;
+    result->status = delivery_check(message, named.attempt, apply->request);
+    if (result->status != RK_OK) return RK_OK;
+    status = rk_object_touch(machine, &message->topic->object);
+    if (status == RK_OK) status = rk_object_touch(machine, &message->object);
+    return status == RK_OK ? one(machine, apply, message) : status;
+}
+
 /* Runs one over all ids. Single form: a failure is the answer; plural: a line an id.
  * *is_all: every id went through. */
 static enum rk_status settle_all(struct rk_machine *machine, struct rk_apply *apply,
@@ -65,23 +91,19 @@ static enum rk_status settle_all(struct rk_machine *machine, struct rk_apply *ap
 {
     const struct rk_request *request = apply->request;
     uint32_t count = request->ids.count;
-    struct rk_result *results = rk_arena_calloc(apply->arena, count + 1, sizeof(*results));
+    if (!apply->is_resumed)
+        apply->progress.results =
+            rk_arena_calloc(apply->arena, count + 1, sizeof(struct rk_result));
+    struct rk_result *results = apply->progress.results;
     if (results == NULL) return RK_ENOMEM;
-    *is_all = true;
-    for (uint32_t i = 0; i < count; i++) {
-        struct named named = delivery_find(machine, request->ids.items[i], request);
-        results[i] =
-            (struct rk_result){.id = request->ids.items[i], .status = named.status};
-        if (named.status != RK_OK) {
-            *is_all = false;
-            continue;
-        }
-        struct rk_topic *topic = named.message->topic;
-        enum rk_status status = rk_object_touch(machine, &topic->object);
-        if (status == RK_OK) status = rk_object_touch(machine, &named.message->object);
-        if (status == RK_OK) status = one(machine, apply, named.message);
+    for (uint32_t *at = &apply->progress.at; *at < count; ++*at) {
+        results[*at].id = request->ids.items[*at];
+        enum rk_status status = settle(machine, apply, one, &results[*at]);
         if (status != RK_OK) return status;
     }
+    *is_all = true;
+    for (uint32_t i = 0; i < count; i++)
+        if (results[i].status != RK_OK) *is_all = false;
     apply->reply->is_bulk = request->is_bulk;
     if (!request->is_bulk && count == 1 && results[0].status != RK_OK)
         return rk_refuse(apply->reply, results[0].status, "id", "%s",
@@ -140,17 +162,19 @@ static enum rk_status add_delivery(struct rk_machine *machine, struct rk_apply *
     return status;
 }
 
-/* The message that may follow this one in a batch of its group, or NULL. Limits on delivery
+/* The message that may follow this one in a batch of its group, or none. Limits on delivery
  * apply to the first message of each group only, so they rule such batches out. */
-static struct rk_message *next_in_group(const struct rk_message *message, uint64_t now)
+static struct rk_ref next_in_group(const struct rk_message *message, uint64_t now)
 {
-    if (message->group == NULL || message->group_link.next == &message->group->messages ||
-        rk_flow_has_limits(message->topic))
-        return NULL;
-    struct rk_message *next =
-        RK_CONTAINER(message->group_link.next, struct rk_message, group_link);
-    return next->state == RK_MESSAGE_READY && !rk_message_is_expired(next, now) ? next
-                                                                                : NULL;
+    const struct rk_ref none = {0};
+    if (message == NULL || message->group == NULL || rk_flow_has_limits(message->topic))
+        return none;
+    const struct rk_ref next =
+        rk_group_next(message->topic, message->group->digest, message->order);
+    return rk_ref_exists(next) && rk_ref_state(next) == RK_MESSAGE_READY &&
+                   !rk_ref_is_expired(next, now)
+               ? next
+               : none;
 }
 
 /* With a visibility timeout of 0, the very next consume must find the messages ready. Those
@@ -163,8 +187,41 @@ static enum rk_status time_out_deliveries(struct rk_machine *machine,
     const struct rk_reply *reply = apply->reply;
     enum rk_status status = RK_OK;
     for (uint32_t i = 0; status == RK_OK && i < reply->message_count; i++) {
-        struct rk_message *message = rk_message_in(machine, topic, reply->messages[i].id);
+        struct rk_message *message =
+            rk_message_in(machine, topic, reply->messages[i].id).hot;
         if (!is_worn_out(message)) status = visibility_over(machine, apply, message);
+    }
+    return status;
+}
+
+/* Adds deliveries to the response until it has `max` or is full. */
+static enum rk_status deliver(struct rk_machine *machine, struct rk_apply *apply,
+                              struct rk_topic *topic, uint64_t max, uint64_t visibility_ms)
+{
+    enum rk_status status = rk_object_touch(machine, &topic->object);
+    while (status == RK_OK && apply->reply->message_count < max) {
+        struct rk_message *message;
+        struct rk_ref next = next_in_group(apply->progress.last, apply->now);
+        if (!rk_ref_exists(next)) {
+            if (rk_topic_deliverable(topic, apply->now) == 0) break;
+            next = rk_message_first_ready(topic);
+        }
+        if (rk_ref_is_expired(next, apply->now)) {
+            topic->expired++;
+            status = rk_ref_remove(machine, apply, next);
+            continue;
+        }
+        status = rk_ref_thaw(&message, machine, apply, next);
+        if (status != RK_OK) break;
+        apply->progress.bytes += message->data_size;
+        if (machine->version >= 6) apply->progress.cost += message->object.bytes;
+        if (apply->reply->message_count != 0 &&
+            (apply->progress.bytes > RK_CONSUME_BYTES_MAX ||
+             apply->progress.cost > RK_CONSUME_COST_MAX))
+            break;
+        status = hand_out(machine, apply, message, visibility_ms);
+        if (status == RK_OK) status = add_delivery(machine, apply, message);
+        if (apply->request->group_batch) apply->progress.last = message;
     }
     return status;
 }
@@ -175,7 +232,8 @@ enum rk_status rk_queue_consume(struct rk_machine *machine, struct rk_apply *app
     struct rk_reply *reply = apply->reply;
     reply->is_bulk = RK_HAS(request, MAX);
     struct rk_topic *topic = rk_topic_find(machine, request->topic);
-    if (topic == NULL || rk_topic_deliverable(topic, apply->now) == 0) {
+    if (topic == NULL ||
+        (!apply->is_resumed && rk_topic_deliverable(topic, apply->now) == 0)) {
         apply->is_forgotten = true;
         return RK_OK;
     }
@@ -184,29 +242,10 @@ enum rk_status rk_queue_consume(struct rk_machine *machine, struct rk_apply *app
     if (max > topic->message_count) max = topic->message_count;
     uint64_t visibility_ms = RK_HAS(request, VISIBILITY_MS) ? request->visibility_ms
                                                             : topic->settings.visibility_ms;
-    reply->messages = rk_arena_calloc(apply->arena, max + 1, sizeof(*reply->messages));
+    if (!apply->is_resumed)
+        reply->messages = rk_arena_calloc(apply->arena, max + 1, sizeof(*reply->messages));
     if (reply->messages == NULL) return RK_ENOMEM;
-    enum rk_status status = rk_object_touch(machine, &topic->object);
-    size_t bytes = 0, cost = 0;
-    struct rk_message *follower = NULL;
-    while (status == RK_OK && reply->message_count < max) {
-        if (follower == NULL && rk_topic_deliverable(topic, apply->now) == 0) break;
-        struct rk_message *message =
-            follower != NULL ? follower : rk_message_first_ready(topic);
-        if (rk_message_is_expired(message, apply->now)) {
-            topic->expired++;
-            status = rk_message_remove(machine, apply, message);
-            continue;
-        }
-        bytes += message->data_size;
-        if (machine->version >= 6) cost += message->object.bytes;
-        if (reply->message_count != 0 &&
-            (bytes > RK_CONSUME_BYTES_MAX || cost > RK_CONSUME_COST_MAX))
-            break;
-        status = hand_out(machine, apply, message, visibility_ms);
-        if (status == RK_OK) status = add_delivery(machine, apply, message);
-        if (request->group_batch) follower = next_in_group(message, apply->now);
-    }
+    enum rk_status status = deliver(machine, apply, topic, max, visibility_ms);
     if (status == RK_OK && visibility_ms == 0 && machine->version >= 9)
         status = time_out_deliveries(machine, apply, topic);
     apply->is_forgotten = reply->message_count == 0;
@@ -357,20 +396,6 @@ enum rk_status rk_queue_return(struct rk_machine *machine, struct rk_apply *appl
     return status;
 }
 
-/* By message or delivery id, whatever the state. */
-static struct named message_find(const struct rk_machine *machine, struct rk_slice text)
-{
-    struct rk_delivery_id id;
-    enum rk_status status = rk_delivery_id_parse(&id, text);
-    if (status != RK_OK) return (struct named){status, NULL};
-    if (id.history != machine->history) return (struct named){RK_EGONE, NULL};
-    struct rk_object *object = rk_object_find(machine, RK_OBJECT_MESSAGE, id.message);
-    if (object == NULL) return (struct named){RK_EGONE, NULL};
-    struct rk_message *message = RK_CONTAINER(object, struct rk_message, object);
-    if (rk_message_is_purged(message)) return (struct named){RK_EGONE, NULL};
-    return (struct named){RK_OK, message};
-}
-
 enum rk_status rk_queue_delete(struct rk_machine *machine, struct rk_apply *apply)
 {
     const struct rk_request *request = apply->request;
@@ -379,14 +404,14 @@ enum rk_status rk_queue_delete(struct rk_machine *machine, struct rk_apply *appl
     if (results == NULL) return RK_ENOMEM;
     apply->reply->deleted = true;
     for (uint32_t i = 0; i < count; i++) {
-        struct named named = message_find(machine, request->ids.items[i]);
+        struct named named = message_find(machine, request->ids.items[i], false);
         results[i] =
             (struct rk_result){.id = request->ids.items[i], .status = named.status};
         results[i].deleted = named.status == RK_OK;
         apply->reply->deleted = apply->reply->deleted && results[i].deleted;
         if (named.status != RK_OK) continue;
-        enum rk_status status = rk_object_touch(machine, &named.message->topic->object);
-        if (status == RK_OK) status = rk_message_remove(machine, apply, named.message);
+        enum rk_status status = rk_object_touch(machine, &rk_ref_topic(named.ref)->object);
+        if (status == RK_OK) status = rk_ref_remove(machine, apply, named.ref);
         if (status != RK_OK) return status;
     }
     apply->reply->is_bulk = request->is_bulk;
@@ -422,7 +447,8 @@ enum rk_status rk_message_due(struct rk_machine *machine, struct rk_apply *apply
     if (rk_message_is_purged(message)) return rk_message_remove(machine, apply, message);
     if (message->state == RK_MESSAGE_IN_FLIGHT)
         return visibility_over(machine, apply, message);
-    if (message->state == RK_MESSAGE_DELAYED && !rk_message_is_expired(message, apply->now))
+    if (message->state == RK_MESSAGE_DELAYED &&
+        !rk_ref_is_expired((struct rk_ref){.hot = message}, apply->now))
         return rk_message_make_ready(machine, apply, message);
     topic->expired++;
     return rk_message_remove(machine, apply, message);

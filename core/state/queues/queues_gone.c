@@ -33,7 +33,7 @@ static bool is_configured(const struct rk_topic *topic)
 /* Its dead letters are asked for by its name. */
 static bool can_go(const struct rk_machine *machine, const struct rk_topic *topic)
 {
-    return topic->message_count == 0 && rk_list_is_empty(&topic->purged) &&
+    return topic->message_count == 0 && !rk_topic_has_purged(topic) &&
            !is_configured(topic) && topic->flow == NULL &&
            rk_topic_dead(machine, topic) == NULL &&
            !rk_source_is_used(rk_source_find(machine, rk_topic_name(topic)));
@@ -110,7 +110,7 @@ enum rk_status rk_topic_due(struct rk_machine *machine, struct rk_apply *apply,
     uint64_t activity = activity_of(topic);
     if (is_first) status = pass_on(machine, topic);
     if (status != RK_OK) return status;
-    if (!rk_list_is_empty(&topic->purged)) { /* it goes on with them at once */
+    if (rk_topic_has_purged(topic)) { /* it goes on with them at once */
         if (is_first) topic->mark = activity;
         return RK_OK;
     }

@@ -27,12 +27,12 @@ static struct target target_of(const struct rk_machine *machine, struct rk_slice
 static uint64_t repeated(const struct rk_machine *machine, const struct target *target,
                          const struct rk_message_in *in, uint64_t now)
 {
-    const struct rk_dedup *dedup = NULL;
+    uint64_t number = 0;
     if (in->publish_id.size != 0)
-        dedup = rk_dedup_find(machine, target->topic, false, in->publish_id, now);
-    if (dedup == NULL && in->unique_scope != RK_UNIQUE_NONE && !target->is_fanout)
-        dedup = rk_dedup_find(machine, target->topic, true, in->unique_key, now);
-    return dedup != NULL ? dedup->message : 0;
+        number = rk_dedup_find(machine, target->topic, false, in->publish_id, now);
+    if (number == 0 && in->unique_scope != RK_UNIQUE_NONE && !target->is_fanout)
+        number = rk_dedup_find(machine, target->topic, true, in->unique_key, now);
+    return number;
 }
 
 static void start_timer(struct rk_machine *machine, struct rk_apply *apply,
@@ -110,8 +110,7 @@ static enum rk_status publish_one(struct rk_machine *machine, struct rk_apply *a
         *number == 0 ? publish_new(machine, apply, target, in, number) : RK_OK;
     if (status != RK_OK || in->publish_id.size == 0) return status;
     /* Also when a unique key refused it: a later repeat gets the same answer. */
-    if (rk_dedup_find(machine, topic, false, in->publish_id, apply->now) != NULL)
-        return RK_OK;
+    if (rk_dedup_find(machine, topic, false, in->publish_id, apply->now) != 0) return RK_OK;
     return rk_dedup_remember(machine, apply, topic, RK_UNIQUE_NONE, in->publish_id, *number,
                              NULL);
 }

@@ -2,6 +2,7 @@
 #include "api/delivery_id.h"
 #include "state/figures.h"
 #include "state/outbox/outboxes.h"
+#include "state/queues/cold.h"
 #include "state/queues/flow.h"
 #include "state/outbox.h"
 
@@ -42,7 +43,7 @@ enum rk_status rk_message_show(const struct rk_machine *machine,
         .group = rk_message_group(message),
         .tenant = rk_message_tenant(message),
         .state = state_text(message),
-        .blob = message,
+        .blob = message->is_view ? NULL : message,
     };
     out->id = is_delivery ? rk_message_id_text(machine, topic, message->object.id,
                                                message->attempt, arena)
@@ -56,17 +57,18 @@ enum rk_status rk_topic_refuse_unknown(struct rk_reply *reply)
     return rk_refuse(reply, RK_ENOENT, "topic", "there is no such topic");
 }
 
-struct rk_message *rk_message_in(const struct rk_machine *machine,
-                                 const struct rk_topic *topic, struct rk_slice text)
+struct rk_ref rk_message_in(const struct rk_machine *machine, const struct rk_topic *topic,
+                            struct rk_slice text)
 {
+    const struct rk_ref none = {0};
     struct rk_delivery_id id;
     if (topic == NULL || rk_delivery_id_parse(&id, text) != RK_OK ||
         id.history != machine->history)
-        return NULL;
-    struct rk_object *object = rk_object_find(machine, RK_OBJECT_MESSAGE, id.message);
-    if (object == NULL) return NULL;
-    struct rk_message *message = RK_CONTAINER(object, struct rk_message, object);
-    return message->topic == topic && !rk_message_is_purged(message) ? message : NULL;
+        return none;
+    const struct rk_ref ref = rk_message_find(machine, &id);
+    return rk_ref_exists(ref) && rk_ref_topic(ref) == topic && !rk_ref_is_purged(ref)
+               ? ref
+               : none;
 }
 
 /* Adds a line to the reply. */
@@ -89,12 +91,14 @@ static enum rk_status peek_one(const struct rk_machine *machine,
                                const struct rk_topic *topic, struct rk_slice text,
                                struct rk_arena *arena, struct rk_reply *reply)
 {
-    const struct rk_message *message = rk_message_in(machine, topic, text);
-    if (message == NULL)
+    const struct rk_ref ref = rk_message_in(machine, topic, text);
+    const struct rk_message *message;
+    if (!rk_ref_exists(ref))
         return rk_refuse(reply, RK_ENOENT, "id", "there is no such message in the topic");
     reply->messages = rk_arena_calloc(arena, 1, sizeof(*reply->messages));
     if (reply->messages == NULL) return RK_ENOMEM;
-    return peek_line(machine, message, arena, reply);
+    enum rk_status status = rk_ref_view(&message, machine, ref, arena);
+    return status == RK_OK ? peek_line(machine, message, arena, reply) : status;
 }
 
 static enum rk_message_state state_of(enum rk_state_filter filter)
@@ -103,18 +107,56 @@ static enum rk_message_state state_of(enum rk_state_filter filter)
     return filter == RK_STATE_IN_FLIGHT ? RK_MESSAGE_IN_FLIGHT : RK_MESSAGE_READY;
 }
 
+/* What one response to a peek holds so far. */
+struct peek_load {
+    size_t bytes, cost;
+    uint32_t page_count;
+    const struct rk_page *pages[RK_QUERY_PAGES_MAX];
+};
+
+/* Whether the store can be asked for the page of this message, too. */
+static bool take_page(struct peek_load *load, struct rk_ref ref)
+{
+    if (ref.run == NULL) return true;
+    const struct rk_segment *segment = ref.run->segment;
+    const struct rk_page *page =
+        &segment->pages[rk_segment_page_of(segment, ref.run->first_record + ref.slot)];
+    for (uint32_t i = load->page_count; i > 0; i--)
+        if (load->pages[i - 1] == page) return true;
+    if (load->page_count == RK_QUERY_PAGES_MAX) return false;
+    load->pages[load->page_count++] = page;
+    return true;
+}
+
+/* RK_ELIMIT: the response is full. */
+static enum rk_status peek_add(const struct rk_machine *machine, struct peek_load *load,
+                               struct rk_ref ref, struct rk_arena *arena,
+                               struct rk_reply *reply)
+{
+    const struct rk_message *message;
+    if (!take_page(load, ref)) return RK_ELIMIT;
+    enum rk_status status = rk_ref_view(&message, machine, ref, arena);
+    if (status != RK_OK) return status;
+    load->bytes += message->data_size;
+    load->cost += message->object.bytes;
+    if (reply->message_count != 0 &&
+        (load->bytes > RK_CONSUME_BYTES_MAX || load->cost > RK_CONSUME_COST_MAX))
+        return RK_ELIMIT;
+    return peek_line(machine, message, arena, reply);
+}
+
 /* In publish order, from the message after `after`. */
 static enum rk_status peek_page(const struct rk_machine *machine,
                                 const struct rk_topic *topic,
                                 const struct rk_request *request, struct rk_arena *arena,
                                 struct rk_reply *reply)
 {
-    const struct rk_list *at = topic->messages.next;
+    struct rk_walk walk = {.topic = topic, .order = topic->purged_order};
     if (request->after.size != 0) {
-        const struct rk_message *after = rk_message_in(machine, topic, request->after);
-        if (after == NULL)
+        const struct rk_ref after = rk_message_in(machine, topic, request->after);
+        if (!rk_ref_exists(after))
             return rk_refuse(reply, RK_EGONE, "after", "that message is gone");
-        at = after->topic_link.next;
+        walk.order = rk_ref_order(after);
     }
     bool is_filtered = request->state != RK_STATE_ANY;
     enum rk_message_state state = state_of((enum rk_state_filter)request->state);
@@ -122,24 +164,20 @@ static enum rk_status peek_page(const struct rk_machine *machine,
     uint64_t limit = rk_list_limit(request) < all ? rk_list_limit(request) : all;
     reply->messages = rk_arena_calloc(arena, limit + 1, sizeof(*reply->messages));
     if (reply->messages == NULL) return RK_ENOMEM;
-    size_t bytes = 0, cost = 0;
-    for (int looks = 0;
-         at != &topic->messages && reply->message_count < limit && looks < PEEK_LOOKS_MAX;
-         at = at->next, looks++) {
-        const struct rk_message *message =
-            RK_CONTAINER_CONST(at, struct rk_message, topic_link);
-        if (is_filtered && message->state != state) continue;
-        bytes += message->data_size;
-        cost += message->object.bytes;
-        if (reply->message_count != 0 &&
-            (bytes > RK_CONSUME_BYTES_MAX || cost > RK_CONSUME_COST_MAX))
-            break;
-        enum rk_status status = peek_line(machine, message, arena, reply);
+    struct peek_load load = {0};
+    uint64_t last = 0; /* the number of the last message that was examined */
+    for (int looks = 0; rk_ref_exists(rk_walk_next(&walk)) &&
+                        reply->message_count < limit && looks < PEEK_LOOKS_MAX;
+         looks++) {
+        enum rk_status status = !is_filtered || rk_ref_state(walk.at) == state
+                                    ? peek_add(machine, &load, walk.at, arena, reply)
+                                    : RK_OK;
+        if (status == RK_ELIMIT) break;
         if (status != RK_OK) return status;
+        last = rk_ref_number(walk.at);
     }
-    if (at == &topic->messages || reply->message_count == all) return RK_OK;
-    const struct rk_message *last = RK_CONTAINER(at->prev, struct rk_message, topic_link);
-    reply->after = rk_message_id_text(machine, topic, last->object.id, 0, arena);
+    if (!rk_ref_exists(walk.at) || reply->message_count == all) return RK_OK;
+    reply->after = rk_message_id_text(machine, topic, last, 0, arena);
     return reply->after.size != 0 ? RK_OK : RK_ENOMEM;
 }
 
@@ -264,20 +302,23 @@ uint64_t rk_machine_delivery_size(const struct rk_machine *machine, struct rk_sl
     struct rk_topic *topic = rk_topic_find(machine, request.topic);
     uint64_t ready = topic != NULL ? rk_topic_deliverable(topic, command.stamp_ms) : 0;
     if (ready == 0) return 0;
-    const struct rk_message *first = rk_message_first_ready(topic);
+    const struct rk_ref first = rk_message_first_ready(topic);
+    uint64_t first_size = first.hot != NULL
+                              ? first.hot->data_size
+                              : rk_run_cost(first.run, first.slot) - RK_MESSAGE_BYTES;
     uint64_t count = RK_HAS(&request, MAX) ? request.max : 1;
     uint64_t each = topic->bytes / topic->message_count;
     if (count > ready) count = ready;
     if (count * each > RK_CONSUME_BYTES_MAX) count = RK_CONSUME_BYTES_MAX / each;
-    return count > 1 && count * each > first->data_size ? count * each : first->data_size;
+    return count > 1 && count * each > first_size ? count * each : first_size;
 }
 
 enum rk_status rk_machine_message_topic(const struct rk_machine *machine,
-                                        const struct rk_delivery_id *id, struct rk_slice *topic)
+                                        const struct rk_delivery_id *id,
+                                        struct rk_slice *topic)
 {
-    uint64_t number = id->message;
-    const struct rk_object *object = rk_object_find(machine, RK_OBJECT_MESSAGE, number);
-    if (object == NULL) return number > machine->object_id ? RK_EBUSY : RK_ENOENT;
-    *topic = rk_topic_name(RK_CONTAINER_CONST(object, struct rk_message, object)->topic);
+    const struct rk_ref ref = rk_message_find(machine, id);
+    if (!rk_ref_exists(ref)) return id->message > machine->object_id ? RK_EBUSY : RK_ENOENT;
+    *topic = rk_topic_name(rk_ref_topic(ref));
     return RK_OK;
 }

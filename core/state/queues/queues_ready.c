@@ -1,5 +1,5 @@
 /* The deliverable messages of a topic or tenant, by priority and then in publish order. */
-#include "state/queues/queues.h"
+#include "state/queues/cold.h"
 
 #include "base/assert.h"
 
@@ -42,10 +42,11 @@ void rk_ready_clear(struct rk_ready *ready)
     for (int i = 0; i < RK_PRIORITY_COUNT; i++)
         rk_list_init(&ready->fifo[i]);
     ready->returned.count = 0;
+    ready->cold.root = NULL;
     ready->count = 0;
 }
 
-struct rk_message *rk_ready_first(const struct rk_ready *ready)
+static struct rk_message *first_hot(const struct rk_ready *ready)
 {
     struct rk_heap_node *top = rk_heap_top(&ready->returned);
     struct rk_message *best =
@@ -57,6 +58,19 @@ struct rk_message *rk_ready_first(const struct rk_ready *ready)
         return best == NULL || is_before(message, best) ? message : best;
     }
     return best;
+}
+
+struct rk_ref rk_ready_first(const struct rk_ready *ready)
+{
+    struct rk_message *hot = first_hot(ready);
+    const struct rk_tree_node *node = rk_tree_first(&ready->cold);
+    if (node == NULL) return (struct rk_ref){.hot = hot};
+    const struct rk_lane *lane = RK_CONTAINER_CONST(node, struct rk_lane, node);
+    if (hot != NULL && (hot->priority != lane->priority
+                            ? hot->priority > lane->priority
+                            : rank_of(hot) < rk_run_order(lane->run, lane->first)))
+        return (struct rk_ref){.hot = hot};
+    return (struct rk_ref){NULL, lane->run, lane->first};
 }
 
 /* At either end of its priority's list where publish order allows, else into the heap. */
@@ -82,4 +96,41 @@ void rk_ready_remove(struct rk_ready *ready, struct rk_message *message)
     rk_list_remove(&message->ready_link);
     rk_heap_remove(&ready->returned, &message->ready_node);
     ready->count--;
+}
+
+/* --- cold messages: only the first poppable slot of each lane is in the tree */
+
+static struct rk_tree_key lane_key(const struct rk_tree_node *node)
+{
+    const struct rk_lane *lane = RK_CONTAINER_CONST(node, struct rk_lane, node);
+    return (struct rk_tree_key){(uint64_t)RK_PRIORITY_COUNT - lane->priority,
+                                rk_run_order(lane->run, lane->first), 0};
+}
+
+void rk_ready_insert_cold(struct rk_ready *ready, struct rk_lane *lane, uint32_t slot)
+{
+    lane->run->flags[slot] |= RK_SLOT_POPPABLE;
+    ready->count++;
+    if (lane->count++ != 0) {
+        if (slot > lane->first) return;
+        rk_tree_remove(&ready->cold, &lane->node, lane_key);
+    }
+    lane->first = (uint16_t)slot;
+    rk_tree_insert(&ready->cold, &lane->node, lane_key);
+}
+
+void rk_ready_remove_cold(struct rk_ready *ready, struct rk_lane *lane, uint32_t slot)
+{
+    struct rk_run *run = lane->run;
+    run->flags[slot] &= (uint8_t)~RK_SLOT_POPPABLE;
+    ready->count--;
+    lane->count--;
+    if (slot != lane->first) return;
+    rk_tree_remove(&ready->cold, &lane->node, lane_key);
+    if (lane->count == 0) return;
+    while ((run->flags[slot] & RK_SLOT_POPPABLE) == 0 ||
+           &run->lanes[rk_run_value(run, RK_COLUMN_LANE, slot)] != lane)
+        slot++;
+    lane->first = (uint16_t)slot;
+    rk_tree_insert(&ready->cold, &lane->node, lane_key);
 }

@@ -1,5 +1,5 @@
 /* queue.redrive: dead letters return to their topic, or move to another one. */
-#include "state/queues/queues.h"
+#include "state/queues/cold.h"
 
 #include "base/slot.h"
 #include "state/outbox/outboxes.h"
@@ -83,28 +83,52 @@ static enum rk_status move(const struct redrive *redrive, struct rk_message *mes
     return status;
 }
 
-/* Oldest first, until a destination is full. */
+/* RK_EBUSY: the entry has thawed enough. */
+static enum rk_status thaw(struct rk_message **out, const struct redrive *redrive,
+                           struct rk_ref ref)
+{
+    if (!rk_ref_may_thaw(redrive->apply, ref)) return RK_EBUSY;
+    return rk_ref_thaw(out, redrive->machine, redrive->apply, ref);
+}
+
+/* Moves the messages after progress.order and up to end_order. */
+static enum rk_status move_range(const struct redrive *redrive,
+                                 const struct rk_topic *topic, enum rk_walk_scope scope,
+                                 uint64_t end_order)
+{
+    struct rk_apply *apply = redrive->apply;
+    uint64_t limit = apply->request->limit != 0 ? apply->request->limit : RK_BATCH_MAX;
+    if (apply->progress.order < topic->purged_order)
+        apply->progress.order = topic->purged_order;
+    while (apply->reply->count < limit) {
+        struct rk_walk walk = {
+            .topic = topic, .scope = scope, .order = apply->progress.order};
+        struct rk_message *message;
+        if (!rk_ref_exists(rk_walk_next(&walk)) || walk.order > end_order) break;
+        enum rk_status status = thaw(&message, redrive, walk.at);
+        if (status == RK_OK) status = move(redrive, message);
+        if (status != RK_OK) return status;
+        apply->progress.order = walk.order;
+    }
+    return RK_OK;
+}
+
+/* Oldest first, until a destination is full. The topic's own dead letters come first, then
+ * those that had arrived in it before this entry. */
 static enum rk_status move_oldest(const struct redrive *redrive)
 {
-    const struct rk_apply *apply = redrive->apply;
-    uint64_t limit = apply->request->limit != 0 ? apply->request->limit : RK_BATCH_MAX;
+    struct rk_apply *apply = redrive->apply;
     struct rk_topic *named = redrive->named != redrive->dead ? redrive->named : NULL;
-    uint64_t last_order = named != NULL ? named->order : 0;
     enum rk_status status = RK_OK;
-    if (redrive->dead != NULL) {
-        rk_list_each_safe (link, &redrive->dead->messages) {
-            if (status != RK_OK || apply->reply->count >= limit) break;
-            status = move(redrive, RK_CONTAINER(link, struct rk_message, topic_link));
-        }
+    if (!apply->is_resumed && named != NULL) apply->progress.end_order = named->order;
+    if (apply->progress.at == 0 && redrive->dead != NULL) {
+        status = move_range(redrive, redrive->dead, RK_WALK_ALL, UINT64_MAX);
+        if (status == RK_OK) apply->progress.order = 0;
     }
-    if (named != NULL) {
-        rk_list_each_safe (link, &named->dead_letters) {
-            struct rk_message *message =
-                RK_CONTAINER(link, struct rk_dead_letter, link)->message;
-            if (status != RK_OK || apply->reply->count >= limit) break;
-            if (message->order > last_order) break; /* the loop above put it here */
-            status = move(redrive, message);
-        }
+    if (status == RK_OK && named != NULL) {
+        apply->progress.at = 1;
+        status =
+            move_range(redrive, named, RK_WALK_DEAD_LETTERS, apply->progress.end_order);
     }
     return status == RK_EBUSY ? RK_OK : status;
 }
@@ -113,14 +137,17 @@ static enum rk_status move_oldest(const struct redrive *redrive)
 static enum rk_status move_by_id(const struct redrive *redrive, struct rk_slice id)
 {
     struct rk_machine *machine = redrive->machine;
-    struct rk_message *message = rk_message_in(machine, redrive->dead, id);
-    if (message != NULL) return move(redrive, message);
-    message = rk_message_in(machine, redrive->base, id);
-    if (message == NULL) return RK_OK;
-    if (has_arrived(redrive, message)) return move(redrive, message);
+    struct rk_ref ref = rk_message_in(machine, redrive->dead, id);
+    bool is_dead = rk_ref_exists(ref);
+    if (!is_dead) ref = rk_message_in(machine, redrive->base, id);
+    if (!rk_ref_exists(ref)) return RK_OK;
+    struct rk_message *message;
+    enum rk_status status = thaw(&message, redrive, ref);
+    if (status != RK_OK) return status;
+    if (is_dead || has_arrived(redrive, message)) return move(redrive, message);
     if (message->state != RK_MESSAGE_DELAYED) return RK_OK;
     redrive->apply->reply->count++;
-    enum rk_status status = rk_object_touch(machine, &message->object);
+    status = rk_object_touch(machine, &message->object);
     return status == RK_OK ? rk_message_make_ready(machine, redrive->apply, message)
                            : status;
 }
@@ -134,9 +161,11 @@ static enum rk_status move_all(const struct redrive *redrive)
     if (status == RK_OK && redrive->base != NULL)
         status = rk_object_touch(redrive->machine, &redrive->base->object);
     if (status == RK_OK && ids->count == 0) return move_oldest(redrive);
-    for (uint32_t i = 0; status == RK_OK && i < ids->count; i++) {
-        status = move_by_id(redrive, ids->items[i]);
+    for (uint32_t *at = &redrive->apply->progress.at;
+         status == RK_OK && *at < ids->count;) {
+        status = move_by_id(redrive, ids->items[*at]);
         if (status == RK_EBUSY) status = RK_OK;
+        if (status == RK_OK) ++*at;
     }
     return status;
 }

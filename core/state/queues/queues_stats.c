@@ -1,7 +1,7 @@
 /* Topic statistics for metrics, queue.top and queue.table. They are not replicated.
  *
  * A topic is subtracted from the totals before it changes, and added again on demand. */
-#include "state/queues/queues.h"
+#include "state/queues/cold.h"
 
 #include "base/slot.h"
 #include "state/figures.h"
@@ -10,13 +10,26 @@
 enum {
     BACKLOG_UNIT = 16,  /* smaller backlogs are normal in a busy queue and are not ranked */
     LOOKS = 16,         /* messages examined in each ready list to find the oldest */
-    TENANT_LOOKS = 256, /* the same in a topic with tenants, in publish order */
+    TENANT_LOOKS = 256, /* the same with tenants or cold messages, in publish order */
 };
 
 /* sign is 1 to add, or UINT64_MAX to subtract. */
-static void totals_add(struct rk_topic_stats *sum, const struct rk_topic *topic,
+static void residency_add(struct rk_residency *sum, const struct rk_topic *topic,
+                          uint64_t sign)
+{
+    sum->hot_bytes += sign * (topic->bytes - topic->cold.bytes);
+    sum->spillable_bytes += sign * topic->spillable_bytes;
+    sum->cold_count += sign * topic->cold.count;
+    sum->cold_bytes += sign * topic->cold.bytes;
+    sum->index_bytes += sign * topic->cold.index_bytes;
+    sum->disk_bytes += sign * rk_cold_weight(topic->cold.count, topic->cold.bytes);
+}
+
+static void totals_add(struct rk_queues *queues, const struct rk_topic *topic,
                        uint64_t sign)
 {
+    struct rk_topic_stats *sum = &queues->totals;
+    residency_add(&queues->residency, topic, sign);
     sum->ready += topic->is_dead ? 0 : sign * topic->state_counts[RK_MESSAGE_READY];
     sum->dead += topic->is_dead ? sign * topic->message_count : 0;
     sum->delayed += sign * topic->state_counts[RK_MESSAGE_DELAYED];
@@ -33,7 +46,7 @@ void rk_topic_uncount(struct rk_machine *machine, struct rk_topic *topic)
 {
     struct rk_queues *queues = machine->queues;
     if (rk_list_is_linked(&topic->changed)) return;
-    totals_add(&queues->totals, topic, UINT64_MAX);
+    totals_add(queues, topic, UINT64_MAX);
     rk_list_push_back(&queues->changed, &topic->changed);
     queues->changed_count++;
 }
@@ -41,10 +54,11 @@ void rk_topic_uncount(struct rk_machine *machine, struct rk_topic *topic)
 static void count_again(struct rk_queues *queues, struct rk_topic *topic)
 {
     uint64_t unit = topic->is_dead ? 1 : BACKLOG_UNIT;
-    totals_add(&queues->totals, topic, 1);
+    totals_add(queues, topic, 1);
     rk_ranks_put(&queues->by_size, &topic->by_size, topic->message_count / unit);
     rk_ranks_put(&queues->by_traffic, &topic->by_traffic,
                  topic->is_dead ? 0 : 1 + topic->published);
+    rk_ranks_put(&queues->by_spillable, &topic->by_spillable, topic->spillable_bytes);
     rk_list_remove(&topic->changed);
     queues->changed_count--;
 }
@@ -63,6 +77,7 @@ void rk_topic_forget_figures(struct rk_machine *machine, struct rk_topic *topic)
     machine->queues->changed_count--;
     rk_ranks_remove(&topic->by_size);
     rk_ranks_remove(&topic->by_traffic);
+    rk_ranks_remove(&topic->by_spillable);
     machine->queues->live_count -= !topic->is_dead;
 }
 
@@ -83,34 +98,61 @@ void rk_machine_topic_totals(struct rk_machine *machine, struct rk_topic_stats *
     *count = machine->queues->live_count;
 }
 
-static uint64_t since(const struct rk_message *message, uint64_t now, uint64_t most)
+void rk_machine_backlog_totals(struct rk_machine *machine, struct rk_backlog_totals *out)
 {
-    uint64_t waited_ms = now > message->ready_ms ? now - message->ready_ms : 0;
+    const struct rk_queues *queues = machine->queues;
+    rk_topics_count_down(machine, 0);
+    *out = (struct rk_backlog_totals){queues->residency, queues->cold.segment_count,
+                                      queues->cold.segment_bytes};
+}
+
+bool rk_machine_topic_residency(const struct rk_machine *machine, struct rk_slice topic,
+                                struct rk_residency *out)
+{
+    const struct rk_topic *found = rk_topic_find(machine, topic);
+    *out = (struct rk_residency){0};
+    if (found != NULL) residency_add(out, found, 1);
+    return found != NULL;
+}
+
+static uint64_t since(struct rk_ref ref, uint64_t now, uint64_t most)
+{
+    if (!rk_ref_exists(ref)) return most;
+    uint64_t ready_ms = ref.hot != NULL
+                            ? ref.hot->ready_ms
+                            : rk_run_value(ref.run, RK_COLUMN_READY_AT, ref.slot);
+    uint64_t waited_ms = now > ready_ms ? now - ready_ms : 0;
     return waited_ms > most ? waited_ms : most;
+}
+
+static bool is_poppable(struct rk_ref ref)
+{
+    return ref.hot != NULL ? rk_ready_has(ref.hot)
+                           : (ref.run->flags[ref.slot] & RK_SLOT_POPPABLE) != 0;
 }
 
 static uint64_t oldest_ms(const struct rk_topic *topic, uint64_t now)
 {
     uint64_t most = 0;
+    struct rk_ref ref = {0};
     for (int i = 0; i < RK_PRIORITY_COUNT; i++) {
-        const struct rk_list *link = topic->ready.fifo[i].next;
-        for (int k = 0; k < LOOKS && link != &topic->ready.fifo[i]; k++, link = link->next)
-            most =
-                since(RK_CONTAINER_CONST(link, struct rk_message, ready_link), now, most);
+        struct rk_list *link = topic->ready.fifo[i].next;
+        for (int k = 0; k < LOOKS && link != &topic->ready.fifo[i];
+             k++, link = link->next) {
+            ref.hot = RK_CONTAINER(link, struct rk_message, ready_link);
+            most = since(ref, now, most);
+        }
     }
-    for (uint32_t i = 0; i < topic->ready.returned.count && i < LOOKS; i++)
-        most = since(RK_CONTAINER_CONST(rk_heap_at(&topic->ready.returned, i),
-                                        struct rk_message, ready_node),
-                     now, most);
-    if (topic->flow == NULL) return most;
-    const struct rk_list *link = topic->messages.next;
-    for (int i = 0; i < TENANT_LOOKS && link != &topic->messages; i++, link = link->next) {
-        const struct rk_message *message =
-            RK_CONTAINER_CONST(link, struct rk_message, topic_link);
-        if (rk_ready_has(message)) most = since(message, now, most);
+    for (uint32_t i = 0; i < topic->ready.returned.count && i < LOOKS; i++) {
+        ref.hot = RK_CONTAINER(rk_heap_at(&topic->ready.returned, i), struct rk_message,
+                               ready_node);
+        most = since(ref, now, most);
     }
-    const struct rk_message *next = rk_message_first_ready(topic);
-    return next != NULL ? since(next, now, most) : most;
+    if (topic->flow == NULL && topic->cold.count == 0) return most;
+    struct rk_walk walk = {.topic = topic, .order = topic->purged_order};
+    for (int i = 0; i < TENANT_LOOKS && rk_ref_exists(rk_walk_next(&walk)); i++)
+        if (is_poppable(walk.at)) most = since(walk.at, now, most);
+    return since(rk_message_first_ready(topic), now, most);
 }
 
 static void topic_show(const struct rk_machine *machine, const struct rk_topic *topic,

@@ -3,13 +3,9 @@
 #include "base/blob.h"
 #include "base/slot.h"
 #include "state/kernel/meter.h"
+#include "state/queues/cold.h"
 #include "state/queues/flow.h"
 #include "state/queues/jobs.h"
-
-static struct rk_message *message_of_group_link(struct rk_list *link)
-{
-    return RK_CONTAINER(link, struct rk_message, group_link);
-}
 
 struct rk_topic *rk_topic_find(const struct rk_machine *machine, struct rk_slice name)
 {
@@ -36,10 +32,7 @@ static void topic_init(struct rk_topic *topic, struct rk_slice name)
     topic->is_dead = rk_topic_base(name).size != name.size;
     topic->slot = (uint16_t)rk_slot_of_topic(name);
     topic->settings = rk_topic_settings_usual(topic->is_dead);
-    rk_list_init(&topic->messages);
-    rk_list_init(&topic->purged);
     rk_map_init(&topic->groups);
-    rk_list_init(&topic->dead_letters);
     rk_ready_init(&topic->ready);
 }
 
@@ -110,6 +103,8 @@ void rk_message_recount(struct rk_machine *machine, struct rk_message *message)
     rk_object_count(machine, &message->object, rk_message_cost(message));
     if (message->topic == NULL) return;
     message->topic->bytes += message->object.bytes - before;
+    if (message->is_spillable)
+        message->topic->spillable_bytes += message->object.bytes - before;
     struct rk_tenant *tenant = tenant_of(message);
     if (tenant != NULL) tenant->bytes += message->object.bytes - before;
 }
@@ -119,14 +114,6 @@ void rk_message_forget_source(struct rk_machine *machine, struct rk_message *mes
     if (message->source_size == 0) return;
     message->source_size = 0;
     rk_message_recount(machine, message);
-}
-
-static struct rk_dead_letter *dead_letter_of(struct rk_message *message)
-{
-    const size_t align = _Alignof(struct rk_dead_letter);
-    size_t size = (size_t)(rk_message_source(message).data - (uint8_t *)message) +
-                  message->source_size;
-    return (void *)((uint8_t *)message + (size + align - 1) / align * align);
 }
 
 uint64_t rk_topic_deliverable(const struct rk_topic *topic, uint64_t now)
@@ -145,7 +132,7 @@ void rk_topic_tell_ready(struct rk_apply *apply, struct rk_topic *topic)
     rk_event_emit(apply, &event);
 }
 
-struct rk_message *rk_message_first_ready(const struct rk_topic *topic)
+struct rk_ref rk_message_first_ready(const struct rk_topic *topic)
 {
     return topic->flow != NULL ? rk_flow_next(topic->flow) : rk_ready_first(&topic->ready);
 }
@@ -166,17 +153,34 @@ static enum rk_status ready_insert(struct rk_apply *apply, struct rk_message *me
     return RK_OK;
 }
 
-/* sign is 1 to add the message to the counts of its topic and tenant, or UINT64_MAX to
- * subtract it. */
-static void count(const struct rk_message *message, struct rk_tenant *tenant, uint64_t sign)
+void rk_topic_count(struct rk_topic *topic, struct rk_tenant *tenant,
+                    enum rk_message_state state, uint64_t sign, uint64_t bytes)
+{
+    topic->message_count += sign;
+    topic->bytes += sign * bytes;
+    topic->state_counts[state] += sign;
+    if (tenant == NULL) return;
+    tenant->bytes += sign * bytes;
+    tenant->state_counts[state] += sign;
+}
+
+/* The index of cold messages has neither requeue orders nor timers that restart. */
+static bool can_spill(const struct rk_message *message)
+{
+    return message->requeue_order == 0 &&
+           (message->state == RK_MESSAGE_READY ||
+            (message->state == RK_MESSAGE_DELAYED && message->object.timer.is_absolute));
+}
+
+/* sign is that of rk_topic_count. */
+static void count(struct rk_message *message, struct rk_tenant *tenant, uint64_t sign)
 {
     struct rk_topic *topic = message->topic;
-    topic->message_count += sign;
-    topic->bytes += sign * message->object.bytes;
-    topic->state_counts[message->state] += sign;
-    if (tenant == NULL) return;
-    tenant->bytes += sign * message->object.bytes;
-    tenant->state_counts[message->state] += sign;
+    rk_topic_count(topic, tenant, (enum rk_message_state)message->state, sign,
+                   message->object.bytes);
+    if (message->is_spillable) topic->spillable_bytes -= message->object.bytes;
+    message->is_spillable = sign == 1 && can_spill(message);
+    if (message->is_spillable) topic->spillable_bytes += message->object.bytes;
 }
 
 /* After a message of the tenant left the state `before`. The end of a delivery can make
@@ -194,30 +198,7 @@ static bool is_poppable(const struct rk_message *message)
 {
     return message->state == RK_MESSAGE_READY && !rk_message_is_purged(message) &&
            (message->group == NULL ||
-            message->group->messages.next == &message->group_link);
-}
-
-static enum rk_status group_of(struct rk_topic *topic, struct rk_slice key,
-                               struct rk_order_group **out)
-{
-    struct rk_map_node *node = rk_map_find(&topic->groups, key);
-    if (node != NULL) {
-        *out = RK_CONTAINER(node, struct rk_order_group, node);
-        return RK_OK;
-    }
-    struct rk_order_group *group = rk_calloc(1, sizeof(*group) + key.size);
-    if (group == NULL) return RK_ENOMEM;
-    memcpy(group->key, key.data, key.size);
-    group->key_size = key.size;
-    group->node.key = rk_slice_of(group->key, key.size);
-    rk_list_init(&group->messages);
-    enum rk_status status = rk_map_insert(&topic->groups, &group->node);
-    if (status != RK_OK) {
-        rk_free(group);
-        return status;
-    }
-    *out = group;
-    return RK_OK;
+            rk_group_next(message->topic, message->group->digest, 0).hot == message);
 }
 
 enum rk_status rk_message_attach(struct rk_machine *machine, struct rk_apply *apply,
@@ -226,27 +207,13 @@ enum rk_status rk_message_attach(struct rk_machine *machine, struct rk_apply *ap
     message->topic = topic;
     rk_meter_reassign(machine, &message->object);
     message->topic_id = topic->object.id;
-    struct rk_slice key = rk_message_group(message);
-    if (key.size != 0) {
-        enum rk_status status = group_of(topic, key, &message->group);
-        if (status != RK_OK) return status;
-        rk_list_push_back(&message->group->messages, &message->group_link);
-    }
-    if (rk_message_is_purged(message)) {
-        rk_list_push_back(&topic->purged, &message->topic_link);
-        return RK_OK;
-    }
+    enum rk_status status = rk_order_insert(message);
+    if (status != RK_OK || rk_message_is_purged(message)) return status;
     struct rk_tenant *tenant = NULL;
     if (topic->flow != NULL || message->tenant_size != 0) {
-        enum rk_status status =
-            rk_tenant_join(&tenant, machine, topic, rk_message_tenant(message));
+        status = rk_tenant_join(&tenant, machine, topic, rk_message_tenant(message));
         if (status != RK_OK) return status;
     }
-    if (message->source_size != 0) {
-        dead_letter_of(message)->message = message;
-        rk_list_push_back(&topic->dead_letters, &dead_letter_of(message)->link);
-    }
-    rk_list_push_back(&topic->messages, &message->topic_link);
     count(message, tenant, 1);
     if (is_poppable(message)) return ready_insert(apply, message, tenant);
     if (tenant != NULL) rk_tenant_schedule(tenant); /* a restored one may be in flight */
@@ -268,37 +235,34 @@ enum rk_status rk_message_arrive(struct rk_machine *machine, struct rk_apply *ap
     return rk_message_attach(machine, apply, message, topic);
 }
 
-/* The next message of the group may become ready. */
-static enum rk_status group_leave(struct rk_apply *apply, struct rk_message *message)
+enum rk_status rk_group_unblock(struct rk_machine *machine, struct rk_apply *apply,
+                                struct rk_topic *topic, struct rk_digest digest)
 {
-    struct rk_order_group *group = message->group;
-    message->group = NULL;
-    rk_list_remove(&message->group_link);
-    struct rk_list *first = rk_list_first(&group->messages);
-    if (first == NULL) {
-        rk_map_remove(&message->topic->groups, &group->node);
-        rk_free(group);
+    const struct rk_ref first = rk_group_next(topic, digest, 0);
+    if (first.run != NULL) rk_slot_unblock(machine, apply, first);
+    if (first.hot == NULL || first.hot->state != RK_MESSAGE_READY ||
+        rk_message_is_purged(first.hot) || rk_ready_has(first.hot))
         return RK_OK;
-    }
-    struct rk_message *next = message_of_group_link(first);
-    if (!is_poppable(next) || rk_ready_has(next)) return RK_OK;
-    return ready_insert(apply, next, tenant_of(next));
+    return ready_insert(apply, first.hot, tenant_of(first.hot));
 }
 
 enum rk_status rk_message_detach(struct rk_machine *machine, struct rk_apply *apply,
                                  struct rk_message *message)
 {
     struct rk_tenant *tenant = tenant_of(message);
-    rk_list_remove(&message->topic_link);
+    bool has_group = message->group != NULL;
+    const struct rk_digest digest =
+        has_group ? message->group->digest : (struct rk_digest){0};
+    rk_order_remove(message);
     if (!rk_message_is_purged(message)) {
         rk_ready_remove(ready_of(message, tenant), message);
         count(message, tenant, UINT64_MAX);
-        if (message->source_size != 0) rk_list_remove(&dead_letter_of(message)->link);
         if (tenant != NULL) reschedule(apply, tenant, message->state);
         if (message->tenant_size != 0 && rk_tenant_message_count(tenant) == 0)
             tenant->flow->active_count--;
     }
-    enum rk_status status = message->group != NULL ? group_leave(apply, message) : RK_OK;
+    enum rk_status status =
+        has_group ? rk_group_unblock(machine, apply, message->topic, digest) : RK_OK;
     message->topic = NULL;
     return status == RK_OK && tenant != NULL ? rk_tenant_release(machine, tenant) : status;
 }
@@ -317,11 +281,10 @@ enum rk_status rk_message_move(struct rk_apply *apply, struct rk_message *messag
     return RK_OK;
 }
 
-enum rk_status rk_message_remove(struct rk_machine *machine, struct rk_apply *apply,
-                                 struct rk_message *message)
+enum rk_status rk_message_discard(struct rk_machine *machine, struct rk_apply *apply,
+                                  struct rk_message *message)
 {
     enum rk_status status = rk_object_touch(machine, &message->object);
-    if (status == RK_OK) status = rk_job_message_gone(machine, apply, message);
     if (status == RK_OK) status = rk_dedup_release(machine, message);
     if (status == RK_OK) status = rk_message_detach(machine, apply, message);
     if (status != RK_OK) return status;
@@ -329,6 +292,13 @@ enum rk_status rk_message_remove(struct rk_machine *machine, struct rk_apply *ap
     rk_free(message->reason);
     rk_blob_drop(message);
     return RK_OK;
+}
+
+enum rk_status rk_message_remove(struct rk_machine *machine, struct rk_apply *apply,
+                                 struct rk_message *message)
+{
+    enum rk_status status = rk_job_message_gone(machine, apply, message->object.id);
+    return status == RK_OK ? rk_message_discard(machine, apply, message) : status;
 }
 
 enum rk_status rk_message_make_ready(struct rk_machine *machine, struct rk_apply *apply,
@@ -346,33 +316,31 @@ enum rk_status rk_message_make_ready(struct rk_machine *machine, struct rk_apply
 void rk_topic_purge(struct rk_topic *topic)
 {
     topic->purged_order = topic->order;
-    if (!rk_list_is_empty(&topic->messages)) {
-        struct rk_list *first = topic->messages.next;
-        struct rk_list *last = topic->messages.prev;
-        first->prev = topic->purged.prev;
-        topic->purged.prev->next = first;
-        last->next = &topic->purged;
-        topic->purged.prev = last;
-        rk_list_init(&topic->messages);
-    }
     rk_ready_clear(&topic->ready);
-    rk_list_init(&topic->dead_letters);
     if (topic->flow != NULL) rk_flow_purge(topic->flow);
-    topic->message_count = topic->bytes = 0;
+    topic->message_count = topic->bytes = topic->spillable_bytes = 0;
+    topic->cold.count = topic->cold.bytes = 0;
     memset(topic->state_counts, 0, sizeof(topic->state_counts));
+}
+
+bool rk_topic_has_purged(const struct rk_topic *topic)
+{
+    struct rk_walk walk = {.topic = topic};
+    return rk_ref_exists(rk_walk_next(&walk)) && walk.order <= topic->purged_order;
 }
 
 enum rk_status rk_topic_sweep(struct rk_machine *machine, struct rk_apply *apply,
                               struct rk_topic *topic)
 {
+    uint64_t order = 0;
     for (uint32_t i = 0; i < rk_machine_step(machine, RK_PURGE_SLICE); i++) {
-        struct rk_list *link = rk_list_first(&topic->purged);
-        if (link == NULL) return RK_OK;
-        enum rk_status status = rk_message_remove(
-            machine, apply, RK_CONTAINER(link, struct rk_message, topic_link));
+        struct rk_walk walk = {.topic = topic, .order = order};
+        if (!rk_ref_exists(rk_walk_next(&walk)) || walk.order > topic->purged_order)
+            return RK_OK;
+        order = walk.order;
+        enum rk_status status = rk_ref_remove(machine, apply, walk.at);
         if (status != RK_OK) return status;
     }
-    if (!rk_list_is_empty(&topic->purged))
-        rk_timer_start(machine, &topic->object, apply->now, 0);
+    if (rk_topic_has_purged(topic)) rk_timer_start(machine, &topic->object, apply->now, 0);
     return RK_OK;
 }

@@ -8,6 +8,7 @@
 #include "state/kernel/meter.h"
 #include "state/locks/locks.h"
 #include "state/outbox/outboxes.h"
+#include "state/queues/cold.h"
 #include "state/queues/jobs.h"
 
 enum { TICK_STEPS = 512, QUERY_STEPS = 2048 };
@@ -50,6 +51,8 @@ static uint16_t assign(const struct rk_machine *machine, const struct rk_object 
     switch (object->kind) {
     case RK_OBJECT_MESSAGE:
         return account_of(machine, AREA_TOPICS, rk_topic_name(AS(rk_message)->topic));
+    case RK_OBJECT_RUN:
+        return account_of(machine, AREA_TOPICS, rk_topic_name(AS(rk_run)->topic));
     case RK_OBJECT_JOB: {
         const struct rk_text *topic = &AS(rk_job)->texts[RK_JOB_TOPIC];
         return account_of(machine, AREA_TOPICS, rk_slice_of(topic->data, topic->size));

@@ -1,0 +1,289 @@
+/* cold.h - inside core/state: messages whose records are in segments.
+ *
+ * A run indexes up to 4096 cold messages of one topic and one segment, in publish order. It
+ * holds what scheduling needs as packed columns, so only a delivery or a move needs a page.
+ * Such a message is thawed first: it becomes a struct rk_message again, with the same ID
+ * and order. docs/internals/backlog.md has the design and the formats. */
+#ifndef RK_STATE_COLD_H
+#define RK_STATE_COLD_H
+
+#include "state/kernel/spans.h"
+#include "state/queues/queues.h"
+
+enum {
+    RK_RUN_SLOTS_MAX = 4096,
+    RK_THAW_BYTES_MAX = 32 << 20, /* logical bytes that one entry thaws by request */
+    RK_COLD_RECORD_BYTES = 32,    /* typical size of a record without its contents */
+    RK_COST_UNIT = 16,            /* the logical bytes of a message are a multiple of it */
+    RK_SEGMENT_BYTES = 256,       /* logical, without the page table */
+    RK_RUN_BYTES = 448,           /* logical, without lanes, keys and columns */
+};
+
+/* One byte per slot. They are part of the record, except for POPPABLE. */
+enum rk_slot_flag {
+    RK_SLOT_LIVE = 1, /* without it all flags are 0: the message has left */
+    RK_SLOT_DELAYED = 2,
+    RK_SLOT_GROUP = 4,
+    RK_SLOT_UNIQUE = 8,
+    RK_SLOT_DEAD_LETTER = 16, /* it has a source */
+    RK_SLOT_POPPABLE = 128,
+};
+
+/* Most columns hold differences that are equal in a plain queue, and then take no space. */
+enum rk_column_name {
+    RK_COLUMN_ID,
+    RK_COLUMN_ORDER,    /* minus the slot */
+    RK_COLUMN_COST,     /* in RK_COST_UNIT */
+    RK_COLUMN_READY_AT, /* the end of its delay, or else the time of its publish */
+    RK_COLUMN_EXPIRES,  /* 0: never. Otherwise 1 + zigzag(expires_at - ready_at) */
+    RK_COLUMN_LANE,
+    RK_COLUMN_BY_ID, /* row n: RK_RUN_SLOTS_MAX + the slot with the nth lowest ID - n */
+    RK_COLUMN_COUNT
+};
+
+/* A value is base plus `width` little-endian bytes. */
+struct rk_column {
+    uint64_t base;
+    uint32_t offset; /* from rk_run.flags */
+    uint8_t width;
+};
+
+/* The slots of a run with the same tenant and priority. */
+struct rk_lane {
+    struct rk_tree_node node; /* in rk_ready.cold while count is not 0 */
+    struct rk_run *run;
+    uint64_t tenant_id;    /* 0: the tenant without a name */
+    uint16_t first, count; /* of its poppable slots */
+    uint8_t priority;
+};
+
+/* The group or the unique key of a slot. */
+struct rk_cold_key {
+    struct rk_tree_node node;
+    struct rk_run *run;
+    struct rk_digest digest;
+};
+
+struct rk_run {
+    struct rk_object object; /* first; its timer is the earliest of its messages */
+    struct rk_topic *topic;
+    struct rk_segment *segment;
+    struct rk_list segment_link;
+    struct rk_span by_id, by_order, dead_letters;
+    uint32_t first_record; /* in the segment; the others follow it */
+    uint16_t count, live_count, lane_count;
+    uint16_t dead_letter_count; /* live ones */
+    uint64_t live_bytes;        /* logical */
+    struct rk_column columns[RK_COLUMN_COUNT];
+    struct rk_cold_key *groups, *uniques; /* one per slot, or NULL; after the lanes */
+    uint8_t *flags;                       /* after the keys; the columns follow */
+    struct rk_lane lanes[];
+};
+
+struct rk_page {
+    uint32_t offset, first_record, crc;
+};
+
+struct rk_segment {
+    struct rk_object object; /* first */
+    struct rk_tree_node node;
+    struct rk_segment_id id;
+    struct rk_list runs;
+    uint64_t weight, live_weight; /* see rk_cold_weight; when it was made, and now */
+    uint32_t live_count;
+    uint32_t page_count;
+    struct rk_page pages[]; /* and one more for the end */
+};
+
+/* The scopes in rk_topic.cold.runs. */
+enum rk_walk_scope { RK_WALK_ALL, RK_WALK_DEAD_LETTERS };
+
+/* Visits the messages of a topic in publish order. After any change to the topic, begin a
+ * new walk. */
+struct rk_walk {
+    const struct rk_topic *topic;
+    enum rk_walk_scope scope;
+    uint64_t order;   /* of the last message; set it to where the walk begins after */
+    struct rk_ref at; /* that message */
+    uint64_t until;   /* no other run and no hot message has a next order below it */
+};
+
+/* The estimated size in a segment of `count` messages with these logical bytes. */
+static inline uint64_t rk_cold_weight(uint64_t count, uint64_t bytes)
+{
+    return bytes - count * (RK_MESSAGE_BYTES - RK_COLD_RECORD_BYTES);
+}
+
+static inline uint64_t rk_run_value(const struct rk_run *run, enum rk_column_name name,
+                                    uint32_t slot)
+{
+    const struct rk_column *column = &run->columns[name];
+    if (column->width == 0) return column->base;
+    /* The allocation has spare bytes at its end for this load. */
+    uint64_t bits = rk_take_u64(run->flags + column->offset + (size_t)slot * column->width);
+    return column->base + (bits & UINT64_MAX >> (64 - 8 * column->width));
+}
+
+static inline uint64_t rk_run_order(const struct rk_run *run, uint32_t slot)
+{
+    return rk_run_value(run, RK_COLUMN_ORDER, slot) + slot;
+}
+
+static inline uint64_t rk_run_cost(const struct rk_run *run, uint32_t slot)
+{
+    return rk_run_value(run, RK_COLUMN_COST, slot) * RK_COST_UNIT;
+}
+
+static inline uint64_t rk_run_expires_at(const struct rk_run *run, uint32_t slot)
+{
+    uint64_t code = rk_run_value(run, RK_COLUMN_EXPIRES, slot);
+    if (code == 0) return 0;
+    uint64_t ready_at = rk_run_value(run, RK_COLUMN_READY_AT, slot);
+    return code % 2 != 0 ? ready_at + code / 2 : ready_at - code / 2;
+}
+
+/* The slot with the nth lowest ID. */
+static inline uint64_t rk_run_slot_by_id(const struct rk_run *run, uint32_t n)
+{
+    return rk_run_value(run, RK_COLUMN_BY_ID, n) + n - RK_RUN_SLOTS_MAX;
+}
+
+/* A purge covers all of a run or none of it. */
+static inline bool rk_run_is_purged(const struct rk_run *run)
+{
+    return rk_run_order(run, 0) <= run->topic->purged_order;
+}
+
+/* --- properties of a message, hot or cold */
+
+static inline bool rk_ref_exists(struct rk_ref ref)
+{
+    return ref.hot != NULL || ref.run != NULL;
+}
+
+static inline struct rk_topic *rk_ref_topic(struct rk_ref ref)
+{
+    return ref.hot != NULL ? ref.hot->topic : ref.run->topic;
+}
+
+static inline uint64_t rk_ref_number(struct rk_ref ref)
+{
+    return ref.hot != NULL ? ref.hot->object.id
+                           : rk_run_value(ref.run, RK_COLUMN_ID, ref.slot);
+}
+
+static inline uint64_t rk_ref_order(struct rk_ref ref)
+{
+    return ref.hot != NULL ? ref.hot->order : rk_run_order(ref.run, ref.slot);
+}
+
+static inline enum rk_message_state rk_ref_state(struct rk_ref ref)
+{
+    if (ref.hot != NULL) return (enum rk_message_state)ref.hot->state;
+    return (ref.run->flags[ref.slot] & RK_SLOT_DELAYED) != 0 ? RK_MESSAGE_DELAYED
+                                                             : RK_MESSAGE_READY;
+}
+
+static inline uint8_t rk_ref_priority(struct rk_ref ref)
+{
+    if (ref.hot != NULL) return ref.hot->priority;
+    return ref.run->lanes[rk_run_value(ref.run, RK_COLUMN_LANE, ref.slot)].priority;
+}
+
+static inline bool rk_ref_is_expired(struct rk_ref ref, uint64_t now)
+{
+    uint64_t at =
+        ref.hot != NULL ? ref.hot->expires_at : rk_run_expires_at(ref.run, ref.slot);
+    return at != 0 && now >= at;
+}
+
+static inline bool rk_ref_is_purged(struct rk_ref ref)
+{
+    return rk_ref_order(ref) <= rk_ref_topic(ref)->purged_order;
+}
+
+/* Every function below that returns a status can fail with RK_ENOMEM. */
+
+/* --- cold_find.c: searches over hot and cold messages */
+
+/* The message with that ID, which may be purged. The history is not checked. */
+struct rk_ref rk_message_find(const struct rk_machine *machine,
+                              const struct rk_delivery_id *id);
+/* The next message, or none at the end. */
+struct rk_ref rk_walk_next(struct rk_walk *walk);
+/* The first message of a group with an order above `after`. */
+struct rk_ref rk_group_next(const struct rk_topic *topic, struct rk_digest digest,
+                            uint64_t after);
+/* The cold message that holds a unique key, given as in rk_dedup.key. */
+struct rk_ref rk_cold_unique_find(const struct rk_machine *machine, struct rk_slice key);
+struct rk_tree_key rk_cold_group_key(const struct rk_tree_node *node);
+struct rk_tree_key rk_cold_unique_key(const struct rk_tree_node *node);
+
+/* --- cold_slots.c: changes to cold messages; their topic is touched */
+
+/* Counts and schedules the messages of a new or restored run. RK_EPROTO: a tenant is
+ * missing. */
+RK_MUST_CHECK enum rk_status rk_run_activate(struct rk_machine *machine,
+                                             struct rk_run *run);
+/* Sets the timer of a touched run. */
+void rk_run_start_timer(struct rk_machine *machine, struct rk_run *run);
+/* Offers the first message of a group for delivery, if it is ready. */
+void rk_slot_unblock(struct rk_machine *machine, struct rk_apply *apply, struct rk_ref ref);
+/* Gives up the unique key of a cold message. */
+RK_MUST_CHECK enum rk_status rk_slot_release_unique(struct rk_machine *machine,
+                                                    struct rk_ref ref);
+/* Takes the message out of its run, which may be freed. apply may be NULL: no events. */
+RK_MUST_CHECK enum rk_status rk_slot_clear(struct rk_machine *machine,
+                                           struct rk_apply *apply, struct rk_ref ref);
+/* rk_message_remove for a hot or cold message. */
+RK_MUST_CHECK enum rk_status rk_ref_remove(struct rk_machine *machine,
+                                           struct rk_apply *apply, struct rk_ref ref);
+enum rk_status rk_run_due(struct rk_machine *machine, struct rk_apply *apply,
+                          struct rk_object *object);
+
+/* --- cold_runs.c: the life and the record of a run */
+
+/* Makes a run from the body of its record and adds it to the indexes. RK_EPROTO. */
+RK_MUST_CHECK enum rk_status rk_run_decode(struct rk_machine *machine,
+                                           struct rk_reader *body, uint64_t id,
+                                           struct rk_object **out);
+/* Removes a touched run without messages, and its segment if it was the last. */
+RK_MUST_CHECK enum rk_status rk_run_remove(struct rk_machine *machine, struct rk_run *run);
+
+/* --- cold_segments.c: the life and the record of a segment */
+
+/* Enters a segment. `pages` has page_count + 1 items. */
+RK_MUST_CHECK enum rk_status rk_segment_enter(struct rk_segment **out,
+                                              struct rk_machine *machine,
+                                              const struct rk_segment *fields,
+                                              const struct rk_page *pages);
+RK_MUST_CHECK enum rk_status rk_segment_remove(struct rk_machine *machine,
+                                               struct rk_segment *segment);
+struct rk_segment *rk_segment_find(const struct rk_machine *machine, uint64_t number);
+/* The page that holds a record. */
+uint32_t rk_segment_page_of(const struct rk_segment *segment, uint32_t record);
+struct rk_page_id rk_segment_page_id(const struct rk_segment *segment, uint32_t page);
+
+/* --- cold_spill.c */
+
+enum rk_status rk_queue_spill(struct rk_machine *machine, struct rk_apply *apply);
+
+/* --- cold_thaw.c; all can return RK_PAGE_MISSING, or RK_EPROTO for a malformed page */
+
+/* The message itself if it is hot. A cold one must not be purged. */
+RK_MUST_CHECK enum rk_status rk_ref_thaw(struct rk_message **out,
+                                         struct rk_machine *machine, struct rk_apply *apply,
+                                         struct rk_ref ref);
+/* Whether the entry may thaw this message without exceeding RK_THAW_BYTES_MAX by much. */
+static inline bool rk_ref_may_thaw(const struct rk_apply *apply, struct rk_ref ref)
+{
+    return ref.hot != NULL || apply->thawed_bytes < RK_THAW_BYTES_MAX;
+}
+/* For reading: the message itself if it is hot, or else a copy in the arena. */
+RK_MUST_CHECK enum rk_status rk_ref_view(const struct rk_message **out,
+                                         const struct rk_machine *machine,
+                                         struct rk_ref ref, struct rk_arena *arena);
+enum rk_status rk_queue_compact(struct rk_machine *machine, struct rk_apply *apply);
+
+extern const struct rk_object_class rk_segment_classes[], rk_run_classes[];
+#endif

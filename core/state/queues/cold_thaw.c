@@ -1,0 +1,215 @@
+/* Reading cold messages from their pages, and moving them back into memory. */
+#include "state/queues/cold.h"
+
+#include "base/mutant.h"
+
+enum { READ_AHEAD_SIZE = 256 << 10 };
+
+/* A parsed record. Its slices are lent by the store. */
+struct record {
+    struct rk_message fields;
+    struct rk_message_parts parts;
+    uint64_t generation;
+    uint64_t unique_id; /* 0: it has no unique key */
+    uint8_t unique_scope;
+    struct rk_slice unique_key;
+};
+
+/* Requests the pages of a run from `page` on. Returns what is left of `size`. */
+static uint32_t prefetch_run(const struct rk_segment_store *store, const struct rk_run *run,
+                             uint32_t page, uint32_t size)
+{
+    const struct rk_segment *segment = run->segment;
+    for (; size > 0 && segment->pages[page].first_record < run->first_record + run->count;
+         page++) {
+        const struct rk_page_id id = rk_segment_page_id(segment, page);
+        store->prefetch(store->context, &id);
+        size -= id.size < size ? id.size : size;
+    }
+    return size;
+}
+
+/* Continues with the next run of the topic where this one ends. */
+static void read_ahead(const struct rk_segment_store *store, const struct rk_run *run,
+                       uint32_t page)
+{
+    if (store->prefetch == NULL) return;
+    uint32_t size = prefetch_run(store, run, page + 1, READ_AHEAD_SIZE);
+    if (size == 0) return;
+    struct rk_walk walk = {.topic = run->topic,
+                           .order = rk_run_order(run, run->count - 1u)};
+    const struct rk_ref next = rk_walk_next(&walk);
+    if (next.run == NULL) return;
+    page = rk_segment_page_of(next.run->segment, next.run->first_record + next.slot);
+    (void)prefetch_run(store, next.run, page, size);
+}
+
+/* A page holds its records, and then the u32 offset of each. */
+static enum rk_status record_find(struct rk_slice *out, const struct rk_machine *machine,
+                                  struct rk_ref ref)
+{
+    const struct rk_segment_store *store = &machine->queues->cold.store;
+    const struct rk_segment *segment = ref.run->segment;
+    uint32_t record = ref.run->first_record + ref.slot;
+    uint32_t page = rk_segment_page_of(segment, record);
+    size_t at = record - segment->pages[page].first_record;
+    size_t count =
+        segment->pages[page + 1].first_record - segment->pages[page].first_record;
+    const struct rk_page_id id = rk_segment_page_id(segment, page);
+    if (store->page == NULL) return RK_PAGE_MISSING;
+    /* A sequential reader passes here once per page. Bytes are lent only until the next
+     * callback, so the page is requested last. */
+    if (at == 0 || ref.slot == 0) read_ahead(store, ref.run, page);
+    const uint8_t *bytes = store->page(store->context, &id);
+    if (bytes == NULL) return RK_PAGE_MISSING;
+    size_t table = id.size - count * sizeof(uint32_t);
+    const uint8_t *offset = bytes + table + at * sizeof(uint32_t);
+    size_t start = rk_take_u32(offset);
+    size_t end = at + 1 < count ? rk_take_u32(offset + sizeof(uint32_t)) : table;
+    if (start > end || end > table) return RK_EPROTO;
+    *out = rk_slice_of(bytes + start, end - start);
+    return RK_OK;
+}
+
+/* The index has the current state, and tells whether the unique key is still held. */
+static enum rk_status record_read(struct record *out, const struct rk_machine *machine,
+                                  struct rk_ref ref)
+{
+    struct rk_slice bytes;
+    struct rk_reader reader;
+    enum rk_status status = record_find(&bytes, machine, ref);
+    if (status != RK_OK) return status;
+    memset(out, 0, sizeof(*out));
+    rk_reader_init(&reader, bytes);
+    uint64_t number = rk_read_varint(&reader);
+    out->generation = rk_read_varint(&reader);
+    out->unique_id = rk_read_varint(&reader);
+    if (out->unique_id != 0) {
+        out->unique_scope = rk_read_u8(&reader);
+        out->unique_key = rk_read_blob(&reader);
+    }
+    if (!rk_message_decode_record(&out->fields, &out->parts, &reader) ||
+        number != rk_ref_number(ref) || out->fields.order != rk_ref_order(ref))
+        return RK_EPROTO;
+    out->fields.state = (uint8_t)rk_ref_state(ref);
+    if ((ref.run->flags[ref.slot] & RK_SLOT_UNIQUE) == 0) out->unique_id = 0;
+    return RK_OK;
+}
+
+enum rk_status rk_ref_view(const struct rk_message **out, const struct rk_machine *machine,
+                           struct rk_ref ref, struct rk_arena *arena)
+{
+    struct record record;
+    *out = ref.hot;
+    if (ref.hot != NULL) return RK_OK;
+    enum rk_status status = record_read(&record, machine, ref);
+    if (status != RK_OK) return status;
+    struct rk_message *message = rk_arena_alloc(arena, rk_message_size(&record.parts));
+    if (message == NULL) return RK_ENOMEM;
+    rk_message_init(message, &record.fields, &record.parts);
+    message->is_view = true;
+    message->topic = ref.run->topic;
+    message->object.id = rk_ref_number(ref);
+    message->object.bytes = (uint32_t)rk_run_cost(ref.run, ref.slot);
+    message->object.timer.is_absolute = true;
+    message->object.timer.duration_ms = rk_run_value(ref.run, RK_COLUMN_READY_AT, ref.slot);
+    *out = message;
+    if (record.unique_id == 0) return RK_OK;
+    struct rk_slice key = record.unique_key;
+    message->unique = rk_arena_calloc(arena, 1, sizeof(*message->unique) + key.size);
+    if (message->unique == NULL) return RK_ENOMEM;
+    message->unique->scope = record.unique_scope;
+    message->unique->key_size = key.size;
+    if (key.size != 0) memcpy(message->unique->key, key.data, key.size);
+    return RK_OK;
+}
+
+/* The message is attached before its slot is cleared, so that its tenant and its group
+ * never appear to lose it. */
+enum rk_status rk_ref_thaw(struct rk_message **out, struct rk_machine *machine,
+                           struct rk_apply *apply, struct rk_ref ref)
+{
+    struct record record;
+    *out = ref.hot;
+    if (ref.hot != NULL) return RK_OK;
+    struct rk_topic *topic = ref.run->topic;
+    uint64_t number = rk_ref_number(ref);
+    uint64_t ready_at = rk_run_value(ref.run, RK_COLUMN_READY_AT, ref.slot);
+    enum rk_status status = record_read(&record, machine, ref);
+    if (status == RK_OK && rk_object_has(machine, number)) status = RK_EPROTO;
+    if (status == RK_OK) status = rk_object_touch(machine, &topic->object);
+    if (status == RK_OK)
+        status = rk_message_enter(out, machine, &record.fields, &record.parts, number);
+    if (status == RK_OK && record.unique_id != 0)
+        status = rk_dedup_thaw(machine, *out, record.unique_id, record.unique_scope,
+                               record.unique_key);
+    if (status != RK_OK) return status;
+    struct rk_message *message = *out;
+    message->object.generation = record.generation;
+    if (message->state == RK_MESSAGE_DELAYED)
+        rk_timer_start_at(machine, &message->object, ready_at);
+    else if (message->expires_at != 0)
+        rk_timer_start_at(machine, &message->object, message->expires_at);
+    status = rk_message_attach(machine, NULL, message, topic);
+    message->ready_ms = ready_at;
+    apply->thawed_bytes += message->object.bytes;
+    return status == RK_OK ? rk_slot_clear(machine, NULL, ref) : status;
+}
+
+/* --- compaction */
+
+/* Requests every page that still holds a message. */
+static void prefetch_survivors(const struct rk_segment_store *store,
+                               const struct rk_segment *segment)
+{
+    uint32_t end = 0; /* of the records in the last page that was requested */
+    rk_list_each (link, &segment->runs) {
+        const struct rk_run *run = RK_CONTAINER_CONST(link, struct rk_run, segment_link);
+        for (uint32_t slot = 0; slot < run->count && store->prefetch != NULL; slot++) {
+            if (run->flags[slot] == 0 || run->first_record + slot < end) continue;
+            uint32_t page = rk_segment_page_of(segment, run->first_record + slot);
+            const struct rk_page_id id = rk_segment_page_id(segment, page);
+            store->prefetch(store->context, &id);
+            end = segment->pages[page + 1].first_record;
+        }
+    }
+}
+
+/* Empties the run, which frees it. */
+static enum rk_status run_compact(struct rk_machine *machine, struct rk_apply *apply,
+                                  struct rk_run *run)
+{
+    enum rk_status status = rk_object_touch(machine, &run->topic->object);
+    for (uint32_t slot = 0, left = run->live_count; status == RK_OK && left > 0; slot++) {
+        const struct rk_ref ref = {NULL, run, slot};
+        struct rk_message *message;
+        if (run->flags[slot] == 0) continue;
+        left--;
+        if (rk_run_is_purged(run) || (left == 0 && RK_MUTANT(compact_loses_message)))
+            status = rk_ref_remove(machine, apply, ref);
+        else
+            status = rk_ref_thaw(&message, machine, apply, ref);
+    }
+    return status;
+}
+
+enum rk_status rk_queue_compact(struct rk_machine *machine, struct rk_apply *apply)
+{
+    uint64_t number = apply->request->number;
+    struct rk_segment *segment = rk_segment_find(machine, number);
+    enum rk_status status = RK_OK;
+    apply->reply->ok = true;
+    if (segment != NULL && !apply->is_resumed)
+        prefetch_survivors(&machine->queues->cold.store, segment);
+    for (; status == RK_OK && segment != NULL; segment = rk_segment_find(machine, number))
+        status = run_compact(machine, apply,
+                             RK_CONTAINER(segment->runs.next, struct rk_run, segment_link));
+    return status;
+}
+
+void rk_compact_request(uint64_t number, struct rk_buf *out)
+{
+    struct rk_request request = {.op = RK_OP_COMPACT, .number = number};
+    RK_SET(&request, NUMBER);
+    rk_request_encode(out, &request);
+}

@@ -1,0 +1,121 @@
+/* The hot messages of a topic in publish order: all, those of each group, and the dead
+ * letters that arrived from other topics. */
+#include "state/queues/queues.h"
+
+#include "base/alloc.h"
+
+static struct rk_tree_key key_at(uint64_t order)
+{
+    return (struct rk_tree_key){order, 0, 0};
+}
+
+static struct rk_tree_key key_after(uint64_t order)
+{
+    return (struct rk_tree_key){order, 1, 0};
+}
+
+static struct rk_tree_key topic_key(const struct rk_tree_node *node)
+{
+    return key_at(RK_CONTAINER_CONST(node, struct rk_message, topic_node)->order);
+}
+
+static struct rk_tree_key group_key(const struct rk_tree_node *node)
+{
+    return key_at(RK_CONTAINER_CONST(node, struct rk_message, group_node)->order);
+}
+
+static struct rk_tree_key dead_letter_key(const struct rk_tree_node *node)
+{
+    return key_at(RK_CONTAINER_CONST(node, struct rk_dead_letter, node)->message->order);
+}
+
+static struct rk_dead_letter *dead_letter_of(struct rk_message *message)
+{
+    const size_t align = _Alignof(struct rk_dead_letter);
+    size_t size = (size_t)(rk_message_source(message).data - (uint8_t *)message) +
+                  message->source_size;
+    return (void *)((uint8_t *)message + (size + align - 1) / align * align);
+}
+
+static struct rk_order_group *group_find(const struct rk_topic *topic,
+                                         struct rk_digest digest)
+{
+    struct rk_map_node *node =
+        rk_map_find(&topic->groups, rk_slice_of(&digest, sizeof(digest)));
+    return node != NULL ? RK_CONTAINER(node, struct rk_order_group, node) : NULL;
+}
+
+/* NULL without memory. */
+static struct rk_order_group *group_ensure(struct rk_topic *topic, struct rk_digest digest)
+{
+    struct rk_order_group *group = group_find(topic, digest);
+    if (group != NULL) return group;
+    group = rk_calloc(1, sizeof(*group));
+    if (group == NULL) return NULL;
+    group->digest = digest;
+    group->node.key = rk_slice_of(&group->digest, sizeof(group->digest));
+    if (rk_map_insert(&topic->groups, &group->node) == RK_OK) return group;
+    rk_free(group);
+    return NULL;
+}
+
+enum rk_status rk_order_insert(struct rk_message *message)
+{
+    struct rk_topic *topic = message->topic;
+    if (message->group_size != 0) {
+        message->group = group_ensure(topic, rk_digest_of(rk_message_group(message)));
+        if (message->group == NULL) return RK_ENOMEM;
+        rk_tree_insert(&message->group->messages, &message->group_node, group_key);
+    }
+    if (message->source_size != 0) {
+        dead_letter_of(message)->message = message;
+        rk_tree_insert(&topic->dead_letters, &dead_letter_of(message)->node,
+                       dead_letter_key);
+    }
+    rk_tree_insert(&topic->messages, &message->topic_node, topic_key);
+    return RK_OK;
+}
+
+void rk_order_remove(struct rk_message *message)
+{
+    struct rk_topic *topic = message->topic;
+    struct rk_order_group *group = message->group;
+    rk_tree_remove(&topic->messages, &message->topic_node, topic_key);
+    if (message->source_size != 0)
+        rk_tree_remove(&topic->dead_letters, &dead_letter_of(message)->node,
+                       dead_letter_key);
+    if (group == NULL) return;
+    message->group = NULL;
+    rk_tree_remove(&group->messages, &message->group_node, group_key);
+    if (group->messages.root != NULL) return;
+    rk_map_remove(&topic->groups, &group->node);
+    rk_free(group);
+}
+
+struct rk_message *rk_topic_hot_after(const struct rk_topic *topic, uint64_t order)
+{
+    struct rk_tree_node *node = rk_tree_seek(&topic->messages, key_after(order), topic_key);
+    return node != NULL ? RK_CONTAINER(node, struct rk_message, topic_node) : NULL;
+}
+
+struct rk_message *rk_topic_hot_before(const struct rk_topic *topic, uint64_t order)
+{
+    struct rk_tree_node *node = rk_tree_below(&topic->messages, key_at(order), topic_key);
+    return node != NULL ? RK_CONTAINER(node, struct rk_message, topic_node) : NULL;
+}
+
+struct rk_message *rk_topic_dead_letter_after(const struct rk_topic *topic, uint64_t order)
+{
+    struct rk_tree_node *node =
+        rk_tree_seek(&topic->dead_letters, key_after(order), dead_letter_key);
+    return node != NULL ? RK_CONTAINER(node, struct rk_dead_letter, node)->message : NULL;
+}
+
+struct rk_message *rk_group_hot_after(const struct rk_topic *topic, struct rk_digest digest,
+                                      uint64_t order)
+{
+    const struct rk_order_group *group = group_find(topic, digest);
+    struct rk_tree_node *node =
+        group != NULL ? rk_tree_seek(&group->messages, key_after(order), group_key) : NULL;
+    return node != NULL ? RK_CONTAINER(node, struct rk_message, group_node) : NULL;
+}
