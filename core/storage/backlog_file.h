@@ -44,11 +44,15 @@ RK_MUST_CHECK enum rk_status rk_backlog_page_read(uint8_t *out, struct rk_fs *fs
                                                   const char *dir,
                                                   const struct rk_page_id *page,
                                                   struct rk_storage_error *error);
-/* The same from a file that rk_backlog_file_open returned. */
-RK_MUST_CHECK enum rk_status rk_backlog_page_read_from(uint8_t *out, struct rk_file *file,
-                                                       const char *dir,
-                                                       const struct rk_page_id *page,
-                                                       struct rk_storage_error *error);
+/* Its two steps, for reading adjacent pages at once. */
+RK_MUST_CHECK enum rk_status rk_backlog_range_read(uint8_t *out, struct rk_fs *fs,
+                                                   const char *dir,
+                                                   const struct rk_segment_id *id,
+                                                   uint32_t offset, uint32_t size,
+                                                   struct rk_storage_error *error);
+RK_MUST_CHECK enum rk_status rk_backlog_page_check(const uint8_t *bytes, const char *dir,
+                                                   const struct rk_page_id *page,
+                                                   struct rk_storage_error *error);
 /* A missing file is not an error. */
 RK_MUST_CHECK enum rk_status rk_backlog_file_remove(struct rk_fs *fs, const char *dir,
                                                     const struct rk_segment_id *id,

@@ -2,6 +2,7 @@ rk_library(rk_host
     SOURCES
         driver/asked.c driver/host.c driver/outside.c driver/status.c
         loop/loop.c
+        backlog/backlog.c backlog/jobs.c backlog/pages.c backlog/segments.c backlog/space.c
         shard/calls.c shard/clock.c shard/crowd.c shard/deadlines.c shard/dispatch.c shard/eviction.c
         shard/feed.c shard/fills.c shard/fresh.c shard/groups.c shard/holders.c
         shard/keeper.c shard/keeper_run.c shard/large.c shard/machine.c shard/parked.c shard/pool.c

@@ -316,6 +316,7 @@ struct rk_host_backlog {
     uint64_t unwritten_bytes;        /* of segments in memory that wait for the disk */
     uint64_t cache_bytes;            /* of pages in memory */
     uint64_t corrupt_count; /* segments that are missing or corrupt and need repair */
+    uint64_t blocked_count; /* groups in which an entry or a query waits for one of those */
     uint64_t awaited_count, awaited_bytes; /* still to be fetched for a catch-up */
     bool is_failing;                       /* the last segment write failed */
     const char *problem; /* why, or else the newest error of a corrupt segment; "": none */

@@ -38,7 +38,7 @@ HOST = {f"server/host/{name}" for name in ("host.h", "host_metrics.def", "feed.h
 SHARD_DOOR = {"server/host/shard/shard.h", "server/host/shard/call.h"}
 NODE_DOOR = {"server/host/node/node.h", "server/host/node/member.h"}
 FILES_DOOR = {"server/host/files/files.h"}
-ROOM = HOST | {"server/host/loop/loop.h"}
+ROOM = HOST | {"server/host/loop/loop.h", "server/host/backlog/backlog.h"}
 
 # The SQS adapter. Handlers see neither HTTP nor the wire formats.
 SQS = "server/rukund/sqs"
@@ -73,7 +73,8 @@ LAYERS = {
     # Of raft only the types that are stored: what is called goes through the host.
     "core/storage": ({"core/base", "core/raft", "core/storage"}, PURE | FILES),
     "server/host": (CORE | HOST, PURE),
-    "server/host/loop": (CORE | ROOM, PURE),
+    "server/host/loop": (CORE | HOST | {"server/host/loop"}, PURE),
+    "server/host/backlog": (CORE | ROOM | {"server/host/backlog"}, PURE),
     "server/host/shard": (CORE - {"core/ring", "core/storage"} | ROOM
                           | {"core/storage/entry_log.h", "server/host/shard"}, PURE),
     "server/host/node": (CORE - {"core/storage"} | ROOM | SHARD_DOOR

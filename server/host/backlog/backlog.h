@@ -11,11 +11,13 @@
 #include "state/backlog.h"
 #include "storage/backlog_file.h"
 
-/* Creates DATA/backlog if needed and lists it. Blocks. */
+/* Creates DATA/backlog if needed. Blocks. */
 enum rk_status rk_backlog_new(struct rk_backlog **out, struct rk_loop *loop,
                               const struct rk_host_options *options,
                               struct rk_storage_error *error);
 void rk_backlog_free(struct rk_backlog *backlog); /* may be NULL */
+/* Lists the files without reading them. Call it before the first group opens. Blocks. */
+enum rk_status rk_backlog_scan(struct rk_backlog *backlog, struct rk_storage_error *error);
 const char *rk_backlog_dir(const struct rk_backlog *backlog);
 void rk_backlog_status(const struct rk_backlog *backlog, struct rk_host_backlog *out);
 
@@ -29,7 +31,7 @@ RK_MUST_CHECK enum rk_status rk_backlog_attach(struct rk_backlog *backlog, uint3
                                                struct rk_machine *machine);
 
 /* Increases whenever a call of the group that returned RK_PAGE_MISSING is worth repeating.
- * loop->has_more is then set. While a page is missing it also increases about once per
+ * loop->has_more is then set. While a page is missing it also increases about twice per
  * second. */
 uint64_t rk_backlog_arrivals(const struct rk_backlog *backlog, uint32_t group);
 
@@ -44,11 +46,17 @@ void rk_backlog_query_end(struct rk_backlog *backlog, bool is_page_missing);
  * loop->has_more is set when this ends. Never true while writes fail, because consumes and
  * acks must continue then. */
 bool rk_backlog_is_behind(const struct rk_backlog *backlog);
-/* The last segment write failed. The node then reports RK_LEVEL_HIGH for its disk. */
+/* The last segment write failed. */
 bool rk_backlog_is_failing(const struct rk_backlog *backlog);
+
+/* Writes fail, or the disk would not hold what is in memory if more were added. The node
+ * then reports at least RK_LEVEL_HIGH for its disk. */
+bool rk_backlog_is_disk_low(const struct rk_backlog *backlog);
 
 /* --- snapshots ----------------------------------------------------------------------- */
 
+/* False: a snapshot of the group would wait for segment writes that are failing. */
+bool rk_backlog_may_snapshot(const struct rk_backlog *backlog, uint32_t group);
 /* A snapshot of the group's machine begins at this index. */
 void rk_backlog_snapshot_begin(struct rk_backlog *backlog, uint32_t group, uint64_t index);
 /* Whether no segment of that snapshot still waits for its first write. */
@@ -74,7 +82,7 @@ void rk_backlog_pin(struct rk_backlog *backlog, uint32_t group, uint32_t holder,
 
 /* The segments of a received machine are kept from now on, and those that this node lacks
  * are wanted. Replaces the group's previous expectation. NULL ends it. The files then stay
- * for some minutes, so that another attempt need not fetch them again. RK_ENOMEM. */
+ * for a minute, so that another attempt need not fetch them again. RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_backlog_expect(struct rk_backlog *backlog, uint32_t group,
                                                const struct rk_machine *machine);
 /* The number of expected segments that are not yet durable here. O(1). */
@@ -121,6 +129,8 @@ enum rk_backlog_lane { RK_BACKLOG_LANE_PAGES, RK_BACKLOG_LANE_FILES, RK_BACKLOG_
 
 /* Timers and statistics. Once per event loop iteration. */
 void rk_backlog_tick(struct rk_backlog *backlog);
+/* Whether anything happened since the last call that another iteration should see. */
+bool rk_backlog_take_news(struct rk_backlog *backlog);
 /* The next job of an idle lane, or NULL. */
 struct rk_backlog_job *rk_backlog_job_next(struct rk_backlog *backlog,
                                            enum rk_backlog_lane lane);

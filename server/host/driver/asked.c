@@ -54,10 +54,23 @@ void rk_host_link_down(struct rk_host *host, const char *name, enum rk_host_link
     rk_node_link_down(host->node, name, link, is_refused);
 }
 
+void rk_host_disk_level_update(struct rk_host *host)
+{
+    enum rk_host_level level = host->disk_level;
+    if (level < RK_LEVEL_HIGH && rk_backlog_is_disk_low(host->loop.backlog))
+        level = RK_LEVEL_HIGH;
+    rk_node_set_level(host->node, RK_ROOM_DISK, level);
+}
+
 void rk_host_set_level(struct rk_host *host, enum rk_host_room room,
                        enum rk_host_level level)
 {
-    rk_node_set_level(host->node, room, level);
+    if (room != RK_ROOM_DISK) {
+        rk_node_set_level(host->node, room, level);
+        return;
+    }
+    host->disk_level = level;
+    rk_host_disk_level_update(host);
 }
 
 void rk_host_set_figures(struct rk_host *host, const uint64_t figures[RK_FIGURE_COUNT])

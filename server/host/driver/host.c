@@ -205,7 +205,8 @@ enum rk_status rk_host_open(struct rk_host **out, const struct rk_host_options *
         status = rk_files_new(&host->files, &host->loop, host->shard, host->node, options,
                               host->snapshot_dir);
     if (status == RK_OK) {
-        status = recover(host, options, &why);
+        status = rk_backlog_new(&host->loop.backlog, &host->loop, options, &why);
+        if (status == RK_OK) status = recover(host, options, &why);
         if (status != RK_OK) fail(error, status, why.message);
     }
     if (status != RK_OK) {
@@ -222,6 +223,7 @@ void rk_host_close(struct rk_host *host)
     rk_files_free(host->files);
     rk_node_free(host->node);
     rk_shard_free(host->shard);
+    rk_backlog_free(host->loop.backlog);
     rk_wal_batch_fini(&host->batches[0]);
     rk_wal_batch_fini(&host->batches[1]);
     rk_wal_free(host->wal);
@@ -383,6 +385,8 @@ void rk_host_flush(struct rk_host *host)
          * next one; but not twice in a row, whatever comes then. */
         host->was_sated = !host->was_sated && rk_loop_is_sated(loop);
         if (!host->was_sated) loop->flush_size = 0;
+        (void)rk_backlog_take_news(loop->backlog); /* this iteration sees them */
+        rk_host_disk_level_update(host);
         rk_files_pace(host->files);
         rk_node_review(host->node);
         rk_node_readiness_check(host->node);
@@ -390,6 +394,7 @@ void rk_host_flush(struct rk_host *host)
             has_more = rk_shard_pass(host->shard);
         if (!loop->is_dead) rk_files_run(host->files);
         if (!loop->is_dead) rk_node_readiness_check(host->node);
+        has_more |= rk_backlog_take_news(loop->backlog);
         loop->flush_size = 0;
     }
     if (loop->is_dead) return;

@@ -7,6 +7,7 @@
 #ifndef RK_HOST_HOST_INTERNAL_H
 #define RK_HOST_HOST_INTERNAL_H
 
+#include "host/backlog/backlog.h"
 #include "host/files/files.h"
 #include "host/loop/loop.h"
 #include "host/node/node.h"
@@ -28,13 +29,18 @@ struct rk_host {
     uint64_t beat_ms;   /* boot time of the next work of each heartbeat */
     uint64_t second_ms; /* and of each second */
     uint64_t stop_ms;
-    bool was_sated; /* the last flush began with too much done already */
+    enum rk_host_level disk_level; /* from rk_host_set_level */
+    bool was_sated;                /* the last flush began with too much done already */
 
     struct rk_host_group_status *group_status;
     struct rk_host_node_status *node_status;
     char cluster_text[40];
     char state_text[384];
 };
+
+/* asked.c */
+/* Reports the higher of disk_level and what the backlog store needs. */
+void rk_host_disk_level_update(struct rk_host *host);
 
 /* outside.c */
 extern const struct rk_shard_outside rk_host_shard_outside; /* context: the host */

@@ -120,6 +120,7 @@ void rk_host_status(struct rk_host *host, struct rk_host_status *out)
     out->slots = slots->group;
     out->state = state_text(host);
     out->placement = rk_node_placement(host->node);
+    rk_backlog_status(loop->backlog, &out->backlog);
     nodes_fill(host, out);
     if (!loop->is_running) return;
     const struct rk_cluster_id cluster = rk_node_identity(host->node).cluster;

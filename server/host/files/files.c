@@ -138,7 +138,12 @@ enum rk_status rk_files_open(struct rk_files *files, uint32_t id,
                                &start.machine, error);
     else
         status = rk_group_machine_new(id, loop->machine_version, &start.machine);
-    if (status != RK_OK) return status;
+    if (status == RK_OK && id == 0) status = rk_backlog_scan(loop->backlog, error);
+    if (status == RK_OK) status = rk_backlog_attach(loop->backlog, id, start.machine);
+    if (status != RK_OK) {
+        rk_machine_free(start.machine);
+        return status;
+    }
     /* Files left by a snapshot that was not finished. */
     struct rk_snapshot_clean clean = {.keep = mark};
     status = rk_snapshot_clean(files->fs, files->snapshot_dir, &clean);
@@ -187,6 +192,8 @@ void rk_files_log_is_over(struct rk_files *files, uint32_t group, uint64_t index
 
 void rk_files_run(struct rk_files *files)
 {
+    rk_backlog_tick(files->loop->backlog);
+    rk_files_backlog_run(files);
     rk_files_snapshots_run(files);
     if (!files->loop->is_dead) rk_files_transfers_run(files);
 }

@@ -7,6 +7,7 @@
 #ifndef RK_HOST_FILES_INTERNAL_H
 #define RK_HOST_FILES_INTERNAL_H
 
+#include "host/backlog/backlog.h"
 #include "host/files/files.h"
 #include "storage/backup.h"
 #include "storage/snapshot.h"
@@ -73,10 +74,12 @@ enum rk_work_lane {
     RK_LANE_TAKING,   /* the snapshot that is being taken */
     RK_LANE_TRANSFER, /* files on their way to and from others, in small pieces */
     RK_LANE_LONG,     /* what takes as long as a state is large */
+    RK_LANE_BACKLOG,  /* the first of RK_BACKLOG_LANES */
 };
 
 enum rk_work_kind {
     RK_WORK_NONE,
+    RK_WORK_BACKLOG,
     RK_WORK_CREATE,
     RK_WORK_WRITE,
     RK_WORK_FINISH,
@@ -141,6 +144,7 @@ struct rk_host_work {
     uint64_t file_size;         /* of the source; of the sink, as of the end */
     struct rk_machine *machine; /* restored, or to be freed */
     struct rk_files_restore *restore;
+    struct rk_backlog_job *job;
     struct rk_snapshot_block block;
     struct rk_storage_error error;
 };
@@ -245,6 +249,8 @@ void rk_files_file_end(struct rk_host_file *file);
 /* Its memory goes: nothing is at work. */
 void rk_files_file_close(struct rk_host_file *file);
 void rk_files_work_close(struct rk_files *files);
+/* Starts the backlog store's jobs on its idle lanes. */
+void rk_files_backlog_run(struct rk_files *files);
 
 /* snapshots.c */
 void rk_files_snapshots_run(struct rk_files *files);

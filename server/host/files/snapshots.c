@@ -93,6 +93,7 @@ static void begin(struct rk_files *files, struct rk_files_group *group,
         taking->retry_ms = rk_loop_now(loop) + BEGIN_RETRY_MS;
         return;
     }
+    rk_backlog_snapshot_begin(loop->backlog, group->id, header.id.index);
     taking->state = RK_TAKING_RECORDS;
     taking->group = group;
     taking->id = header.id;
@@ -160,6 +161,20 @@ static enum rk_status compact(struct rk_files_group *group, uint64_t index)
     return rk_wal_batch_compact(group->loop->filling, group->id, index, term);
 }
 
+/* Whether the snapshot's backlog segments are durable. It does not wait for writes that
+ * fail, because the snapshot of another group may free the space for them. */
+static bool has_segments(struct rk_files *files)
+{
+    struct rk_snapshot_taking *taking = &files->taking;
+    struct rk_backlog *backlog = files->loop->backlog;
+    if (rk_backlog_is_durable(backlog, taking->group->id, taking->id.index)) return true;
+    if (!rk_backlog_is_failing(backlog)) return false;
+    taking->has_machine = false;
+    failed(files, RK_EIO, "cannot write its backlog segments");
+    taking->retry_ms = rk_loop_now(files->loop) + BEGIN_RETRY_MS;
+    return false;
+}
+
 /* A mark stands for entries that the log has: what was applied may still be on its way to
  * a slow disk. */
 static void mark(struct rk_files *files)
@@ -169,7 +184,7 @@ static void mark(struct rk_files *files)
     struct rk_files_group *group = taking->group;
     struct rk_raft_status raft;
     rk_raft_status(rk_group_raft(group->of), &raft);
-    if (raft.durable_index < taking->id.index) return;
+    if (raft.durable_index < taking->id.index || !has_segments(files)) return;
     rk_buf_reset(&loop->scratch);
     rk_raft_conf_state_encode(&loop->scratch, &taking->conf);
     enum rk_status status = rk_buf_check(&loop->scratch);
@@ -364,23 +379,45 @@ void rk_files_snapshot_void(struct rk_files *files, const struct rk_files_group 
     if (taking->state != RK_TAKING_ENDING) give_up(files);
 }
 
+/* A group that waits for a backlog page or for a failing disk must not hold up the others.
+ */
+static bool may_begin(const struct rk_files_group *group)
+{
+    return rk_machine_suspended(rk_group_machine(group->of)) == 0 &&
+           rk_backlog_may_snapshot(group->loop->backlog, group->id);
+}
+
 void rk_files_wish(struct rk_files *files, struct rk_files_group *group, uint64_t index)
 {
-    if (files->wish == NULL || index > files->wish_index) {
+    if (files->wish == NULL || index > files->wish_index ||
+        (files->wish != group && !may_begin(files->wish))) {
         files->wish = group;
         files->wish_index = index;
     }
 }
 
-static struct rk_files_group *due(struct rk_files *files)
+static struct rk_files_group *due_by_log(struct rk_files *files)
 {
     struct rk_loop *loop = files->loop;
+    bool has_waiting = false;
     if (files->looked_at == loop->metrics.applied) return NULL;
-    for (uint32_t id = 0; id <= loop->group_count; id++)
-        if (bytes_since_mark(&files->groups[id]) > threshold(&files->groups[id]))
-            return &files->groups[id];
-    files->looked_at = loop->metrics.applied;
+    for (uint32_t id = 0; id <= loop->group_count; id++) {
+        struct rk_files_group *group = &files->groups[id];
+        if (bytes_since_mark(group) <= threshold(group)) continue;
+        if (may_begin(group)) return group;
+        has_waiting = true;
+    }
+    if (!has_waiting) files->looked_at = loop->metrics.applied;
     return NULL;
+}
+
+static struct rk_files_group *due(struct rk_files *files)
+{
+    uint32_t id;
+    struct rk_files_group *group = due_by_log(files);
+    if (group != NULL || !rk_backlog_wants_snapshot(files->loop->backlog, &id))
+        return group;
+    return &files->groups[id];
 }
 
 /* Old files of a group go while none of its new ones is made: that would go with them. */
@@ -431,7 +468,11 @@ static void begin_next(struct rk_files *files)
     struct rk_loop *loop = files->loop;
     struct rk_files_group *group = rk_files_backup_wanted(files);
     uint64_t index = 0;
-    if (group == NULL) {
+    if (group != NULL && !may_begin(group)) group = NULL;
+    bool needs_snapshot =
+        files->wish != NULL &&
+        (files->wish_index == 0 || files->wish_index > files->wish->mark_index);
+    if (group == NULL && (!needs_snapshot || may_begin(files->wish))) {
         group = files->wish;
         index = group == NULL ? 0 : files->wish_index;
         files->wish = NULL;
@@ -484,6 +525,7 @@ void rk_files_written(struct rk_files *files, const struct rk_wal_batch *batch)
         if (group->clean_batch != batch) continue;
         group->clean_batch = NULL;
         group->must_clean = true;
+        rk_backlog_marked(loop->backlog, id, group->mark_index);
     }
 }
 

@@ -110,6 +110,7 @@ void rk_host_work_run(struct rk_host_work *work)
     case RK_WORK_FORGET:
         work->status = rk_files_restore_forget(work->restore, work->fs, &work->error);
         break;
+    case RK_WORK_BACKLOG: rk_backlog_job_run(work->job); break;
     case RK_WORK_NONE: break;
     }
 }
@@ -155,6 +156,17 @@ void rk_files_work_start(struct rk_files *files, struct rk_host_work *work,
     }
     rk_host_work_run(work);
     rk_files_work_done(files, work);
+}
+
+void rk_files_backlog_run(struct rk_files *files)
+{
+    struct rk_backlog *backlog = files->loop->backlog;
+    for (int lane = 0; lane < RK_BACKLOG_LANES; lane++) {
+        struct rk_host_work *work = &files->works[RK_LANE_BACKLOG + lane];
+        if (work->is_busy) continue;
+        work->job = rk_backlog_job_next(backlog, (enum rk_backlog_lane)lane);
+        if (work->job != NULL) rk_files_work_start(files, work, RK_WORK_BACKLOG);
+    }
 }
 
 /* --- files on their way -------------------------------------------------------------- */
@@ -246,7 +258,8 @@ void rk_files_work_done(struct rk_files *files, struct rk_host_work *work)
     case RK_LANE_TAKING: rk_files_taken(files, kind); break;
     case RK_LANE_TRANSFER: transferred(files, work, kind); break;
     case RK_LANE_LONG: long_done(files, work, kind); break;
-    default: break;
+    case -1: break;
+    default: rk_backlog_job_done(loop->backlog, work->job); break;
     }
     /* Of the transfer lane the bytes were taken, or are of no use any more. */
     if (!work->is_busy) rk_buf_fini(&work->block.bytes);
