@@ -27,7 +27,8 @@ static void note(struct watch_fs *watch, const char *what, const char *path)
 
 static bool is_watched(const char *path)
 {
-    return strstr(path, "/snap") != NULL || strstr(path, "/backup") != NULL;
+    return strstr(path, "/snap") != NULL || strstr(path, "/backup") != NULL ||
+           strstr(path, ".seg") != NULL;
 }
 
 static void path_note(struct rk_fs *fs, const char *what, const char *path)

@@ -1,4 +1,4 @@
-/* watch_fs.h - a file system that tells when a file of a snapshot or backup is touched
+/* watch_fs.h - a file system that tells when a snapshot, segment or backup file is touched
  * where that is forbidden: on the loop, which a disk that hangs must never hold up. */
 #ifndef RK_TEST_HOST_WATCH_FS_H
 #define RK_TEST_HOST_WATCH_FS_H
