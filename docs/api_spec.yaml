@@ -3980,6 +3980,9 @@ paths:
                     delayed: 0
                     dead: 0
                     bytes: 352
+                    memory_bytes: 352
+                    disk_bytes: 0
+                    disk_messages: 0
                     published: 1
                     acked: 0
                     failed: 0
@@ -12510,6 +12513,18 @@ components:
           type: "integer"
           format: "int64"
           description: "Size in bytes, including overhead."
+        memory_bytes:
+          type: "integer"
+          format: "int64"
+          description: "Memory that its messages and dead letters use on each node. Embedded engine only."
+        disk_bytes:
+          type: "integer"
+          format: "int64"
+          description: "Estimated size of those that are on disk. Embedded engine only."
+        disk_messages:
+          type: "integer"
+          format: "int64"
+          description: "Number of those that are on disk. Embedded engine only."
         published:
           type: "integer"
           format: "int64"
@@ -13098,6 +13113,56 @@ components:
       required:
         - "level"
         - "bound"
+    HealthBacklog:
+      type: "object"
+      properties:
+        memory_bytes:
+          type: "integer"
+          format: "int64"
+          description: "Memory that messages use, including the index of those on disk."
+        disk_bytes:
+          type: "integer"
+          format: "int64"
+          description: "Size of the segment files."
+        disk_messages:
+          type: "integer"
+          format: "int64"
+          description: "Number of messages in the segment files."
+        segments:
+          type: "integer"
+          format: "int64"
+          description: "Number of segment files."
+        segments_corrupt:
+          type: "integer"
+          format: "int64"
+          description: "Segments that are corrupt or missing, and not yet repaired from a peer."
+        segments_awaited:
+          type: "integer"
+          format: "int64"
+          description: "Segments that the node has yet to fetch while it catches up."
+        groups_blocked:
+          type: "integer"
+          format: "int64"
+          description: "Raft groups that wait for the repair of a segment."
+        write_failed:
+          type: "boolean"
+          description: "Whether the last write of a segment failed."
+        problem:
+          type: "string"
+          description: "Why that write failed, or else the error of a corrupt segment."
+        can_spill:
+          type: "boolean"
+          description: "Whether messages can move to disk. False until all nodes support it."
+      required:
+        - "memory_bytes"
+        - "disk_bytes"
+        - "disk_messages"
+        - "segments"
+        - "segments_corrupt"
+        - "segments_awaited"
+        - "groups_blocked"
+        - "write_failed"
+        - "can_spill"
     PeerError:
       type: "object"
       properties:
@@ -13149,6 +13214,9 @@ components:
         disk:
           "$ref": "#/components/schemas/HealthDisk"
           description: "Its disk."
+        backlog:
+          "$ref": "#/components/schemas/HealthBacklog"
+          description: "With the embedded engine: its queue backlog."
         peer_errors:
           type: "array"
           items:

@@ -32,4 +32,11 @@ const char *diagnosis_advice(const struct probe *probe);
 void diagnosis_check_certificates(struct diagnosis *diagnosis);
 /* jobs/diagnosis_jobs.c: outboxes and quotas. It opens the client. */
 void diagnosis_check_jobs(struct diagnosis *diagnosis, struct cli *cli);
+/* jobs/diagnosis_backlog.c: the segment files of a node, and the space left for more. */
+void diagnosis_check_backlog(struct diagnosis *diagnosis, const json_t *node);
+/* {nodes, topics}: the bytes in memory and on disk of each node and of the largest topics
+ * that the token may see. NULL if no message is on disk. Call diagnosis_check_jobs first.
+ */
+json_t *diagnosis_backlog(const struct diagnosis *diagnosis, const struct cli *cli);
+void diagnosis_print_backlog(const json_t *backlog);
 #endif

@@ -267,5 +267,6 @@ void diagnosis_check_node(struct diagnosis *diagnosis, const json_t *node)
     if (!document_is_true(node, "up")) return; /* its statistics are stale */
     check_memory(diagnosis, node);
     check_disk(diagnosis, node);
+    diagnosis_check_backlog(diagnosis, node);
     check_pace(diagnosis, node);
 }

@@ -17,19 +17,22 @@ static void print_finding(const json_t *finding)
 }
 
 /* Whether nothing is wrong. */
-static bool report(const struct cli *cli, const struct diagnosis *diagnosis)
+static bool report(const struct cli *cli, const struct diagnosis *diagnosis,
+                   json_t *backlog)
 {
     size_t i, wrong = 0;
     size_t nodes = json_array_size(json_object_get(diagnosis->survey->cluster, "nodes"));
     json_t *finding;
+    if (backlog != NULL && !cli->is_json && !cli->is_quiet)
+        diagnosis_print_backlog(backlog);
     json_array_foreach(diagnosis->findings, i, finding)
     {
         wrong += diagnosis_is_wrong(finding);
         if (!cli->is_json) print_finding(finding);
     }
     if (cli->is_json) {
-        json_t *all =
-            json_pack("{s:b,s:O}", "ok", wrong == 0, "findings", diagnosis->findings);
+        json_t *all = json_pack("{s:b,s:O,s:O*}", "ok", wrong == 0, "findings",
+                                diagnosis->findings, "backlog", backlog);
         char *lines = json_dumps(all, JSON_INDENT(2));
         printf("%s\n", lines != NULL ? lines : "{}");
         free(lines);
@@ -47,9 +50,11 @@ int cli_doctor(struct cli *cli)
     progress_begin("checking the nodes");
     bool is_done = diagnosis_init(&diagnosis, cli, &err);
     if (is_done) diagnosis_check_jobs(&diagnosis, cli);
+    json_t *backlog = is_done ? diagnosis_backlog(&diagnosis, cli) : NULL;
     progress_end();
     if (!is_done) return cli_fail(&err);
-    int code = report(cli, &diagnosis) ? EXIT_DONE : EXIT_ERROR;
+    int code = report(cli, &diagnosis, backlog) ? EXIT_DONE : EXIT_ERROR;
+    json_decref(backlog);
     if (!diagnosis.is_reached) {
         fprintf(stderr, "rukun: no node is reachable; start one, or correct --endpoints or "
                         "RUKUN_ENDPOINTS\n");

@@ -223,7 +223,9 @@ static const struct manual_entry json_outputs[] = {
             "`caches`, `locks` and `topics`"},
     {"doctor",
      "`ok` and `findings`, each with `level`, `node`, `what` and `advice`. The level "
-     "is `wrong` for an error and `note` for a warning"},
+     "is `wrong` for an error and `note` for a warning. If messages are on disk, `backlog` "
+     "lists `nodes` and `topics`, each with `memory_bytes`, `disk_bytes` and "
+     "`disk_messages`"},
     {"bench",
      "`durability` and `results`, each with `what`, `callers`, `per_s`, `p50_ms` and "
      "`p99_ms`"},

@@ -39,6 +39,27 @@ groups:
           description: >-
             The cluster rejects writes that add data while a node's data disk is full. Free up
             space, enlarge the disk or purge unused topics.
+      - alert: RukunBacklogFillsDisk
+        expr: >-
+          deriv(rukun_backlog_file_bytes[15m]) * 4 * 3600
+          > rukun_disk_free_bytes - rukun_disk_bound_bytes
+          and deriv(rukun_backlog_file_bytes[15m]) > 0
+        for: 10m
+        labels: {severity: page}
+        annotations:
+          summary: "The backlog will fill the disk of Rukun node {{ $labels.instance }} within 4 hours"
+          description: >-
+            The cluster rejects publishes when the disk is full. Find the largest topics with "rukun
+            doctor", then add consumers, purge them or enlarge the disk.
+      - alert: RukunSegmentNotRepaired
+        expr: rukun_backlog_corrupt_segments > 0
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "Rukun node {{ $labels.instance }} has corrupt or missing segment files"
+          description: >-
+            No other node has supplied a valid copy, and the messages in them cannot be delivered
+            from this node. Run "rukun doctor", and start the nodes that are down.
       - alert: RukunMemoryNearBound
         expr: rukun_memory_used_bytes / rukun_memory_bound_bytes > 0.75
         for: 1m
@@ -47,7 +68,7 @@ groups:
           summary: "Rukun node {{ $labels.instance }} is at {{ $value | humanizePercentage }} of its memory limit"
           description: >-
             From 80%, the cluster rejects publishes and cache writes until usage falls below 75%.
-            Consume or purge large topics, or add memory.
+            Limit caches and the messages in flight, consume or purge large topics, or add memory.
       - alert: RukunSnapshotFailed
         expr: increase(rukun_snapshot_failures_total[10m]) > 0
         labels: {severity: page}

@@ -39,8 +39,8 @@ rukund_library(rk_rukund_net
         net/wire.c
     DEPENDS rk_rukund_sys rk_pem PkgConfig::OPENSSL)
 rukund_library(rk_rukund_metrics
-    SOURCES metrics/callers.c metrics/figures.c metrics/metrics.c metrics/metrics_catalog.c
-        metrics/metrics_open.c metrics/metrics_state.c
+    SOURCES metrics/backlog_usage.c metrics/callers.c metrics/figures.c metrics/metrics.c
+        metrics/metrics_catalog.c metrics/metrics_open.c metrics/metrics_state.c
     DEPENDS rk_rukund_sys rk_host)
 rukund_library(rk_rukund_engine
     SOURCES engine/engine_embedded.c engine/engine_redis.c engine/lock_args.c engine/lock_store.c

@@ -22,14 +22,21 @@ async function transfer(group, nodes, leader) {
   if (answer) await act("transfer leadership", () => call("/cluster/transfer", { ...group !== undefined && { group }, to: answer.to }), "Leadership transferred.");
 }
 
+/* Every node stores the same segments, so the sizes apply to each of them. */
+function backlogPart({ backlog }, { engine }) {
+  if (engine === "redis") return el("p", { class: "muted" }, "Messages are stored in Redis, so the backlog must fit in its memory.");
+  return backlog && facts([...usageFacts(backlog), ["Segment files", count(backlog.segments)], ["Corrupt or missing (this node)", worry(backlog.segments_corrupt)]]);
+}
+
 async function nodesView() {
-  const [cluster, raft] = await Promise.all([get("/cluster"), get("/raft/state")]);
+  const [cluster, raft] = await Promise.all([get("/cluster"), get("/raft/state")]), health = await get("/health");
   const led = new Map();
   for (const group of cluster.groups) led.set(group.leader, (led.get(group.leader) ?? 0) + 1);
   const stateOf = node => node.damaged ? el("span", { class: "bad" }, "data corrupt") : node.up ? "up" : el("span", { class: "bad" }, "down");
   return [el("h1", null, "Nodes"),
     table([{ text: "Node" }, { text: "State" }, { text: "Memory" }, { text: "Disk" }, { text: "Groups led", n: 1, wide: 1 }, { text: "Lag (entries)", n: 1, wide: 1 }, { text: "Clock offset", n: 1, wide: 1 }, { text: "Role", wide: 1 }, { text: "HTTP", wide: 1 }, { text: "RPC", wide: 1 }],
       cluster.nodes.map(node => [[name(node.name), node.name === raft.node && el("span", { class: "tag" }, "this node")], stateOf(node), memoryText(node), diskText(node), count(led.get(node.name) ?? 0), behindText(node), clockText(node), node.role, node.http, node.rpc]), { label: "Nodes" }),
+    el("h2", null, cluster.engine === "redis" ? "Backlog" : "Backlog on each node"), el("div", null, backlogPart(health, cluster)),
     el("h2", null, "Raft groups"),
     table([{ text: "Group" }, { text: "Leader" }, { text: "Unapplied entries (this node)", n: 1, wide: 1 }, { text: "Size", n: 1 }, { text: "Objects", n: 1, wide: 1 }, { text: "Term", n: 1, wide: 1 }, { text: "" }],
       raft.groups.map(group => [`${group.id} (${group.id ? "data" : "locks"})`, group.leader ? name(group.leader) : el("span", { class: "bad" }, "none"), worry(group.commit - group.applied, group.commit - group.applied > 1000),

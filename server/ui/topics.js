@@ -90,17 +90,20 @@ async function topicsView({ query }) {
   const largest = found.isPlain ? null : await optional(call("/queue/top", { limit: 200 }));
   const ages = new Map(largest ? largest.topics.map(one => [one.topic, one.oldest_ms])
     : await Promise.all(found.topics.filter(one => one.ready > 0).map(async ({ topic }) => [topic, await oldestReady(topic)])));
+  const hasUsage = found.topics.some(one => one.disk_bytes !== undefined);
   const rows = found.topics.map(stats => {
     const { topic } = stats, series = sample("list:" + topic, stats);
     return [[link(name(topic), "topics", topic), stats.paused && el("span", { class: "tag" }, "paused")], count(stats.ready), count(stats.in_flight), count(stats.delayed),
-      worry(stats.dead), ages.get(topic) ? span(ages.get(topic)) : "–", perSecond(series.rate("published")), perSecond(series.rate("acked")), bytes(stats.bytes)];
+      worry(stats.dead), ages.get(topic) ? span(ages.get(topic)) : "–", perSecond(series.rate("published")), perSecond(series.rate("acked")), bytes(stats.bytes),
+      ...hasUsage ? [bytes(stats.memory_bytes), bytes(stats.disk_bytes)] : []];
   });
   const column = (text, sort, more) => ({ text, n: 1, ...!found.isPlain && { sort }, ...more });
   return [el("h1", null, "Topics"),
     el("div", { class: "bar" }, searchBox(topicList, "Search topics", found.isPlain ? "Filter by name prefix" : "Search by name"),
       button("Publish …", () => publish("")), button("Export CSV", exportTopics, { title: "Download all matching topics" }), link("Subscriptions", "subscriptions")),
     table([{ text: "Topic", ...!found.isPlain && { sort: "name" } }, column("Ready", "ready"), column("In flight", "in_flight"), column("Delayed", "delayed", { wide: 1 }), column("Dead letters", "dead"),
-      { text: "Oldest ready", n: 1, wide: 1 }, { text: "Publish rate", n: 1, wide: 1 }, { text: "Ack rate", n: 1, wide: 1 }, column("Size", "bytes", { wide: 1 })], rows,
+      { text: "Oldest ready", n: 1, wide: 1 }, { text: "Publish rate", n: 1, wide: 1 }, { text: "Ack rate", n: 1, wide: 1 }, column("Size", "bytes", { wide: 1 }),
+      ...hasUsage ? [{ text: "In memory", n: 1, wide: 1 }, { text: "On disk", n: 1, wide: 1 }] : []], rows,
     { label: "Topics", order: topicList.sort, sortBy: sort => topicList.change({ sort }), empty: found.isHidden ? byPrefix : topicList.search ? "No topics match this search." : "No topics yet. Publishing a message creates its topic." }),
     pager(topicList, found.after, rows.length, found.matched === undefined ? "" : `${count(found.matched)} found, `)];
 }
@@ -182,12 +185,20 @@ async function oldestReady(topic) {
   return first?.topic === topic ? first.oldest_ms : undefined;
 }
 
-function topicFacts(topic, info, stats, { series, consumers, oldestMs }) {
+/* The topic's bytes in memory and on disk, with its dead letters. Only the embedded engine reports them. */
+async function topicUsage(topic) {
+  const first = (await optional(call("/queue/find", { prefix: topic, limit: 1 })))?.topics[0];
+  return first?.topic === topic && first.disk_bytes !== undefined ? first : undefined;
+}
+
+const usageFacts = usage => [["In memory", bytes(usage.memory_bytes)], ["On disk", bytes(usage.disk_bytes)], ["Messages on disk", count(usage.disk_messages)]];
+
+function topicFacts(topic, info, stats, { series, consumers, oldestMs, usage }) {
   const rate = (text, key) => series && [text, perSecond(series.rate(key))], limits = flowSettings.filter(([key]) => info[key]);
   return [facts([["Ready", count(info.ready)], ["In flight", count(info.in_flight)], ["Delayed", count(info.delayed)], !isDeadName(topic) && ["Dead letters", worry(info.dead)],
     oldestMs !== undefined && ["Oldest ready", span(oldestMs)], consumers && ["Consumers", worry(consumers.length, !consumers.length && info.ready > 0)],
     info.outbox > 0 && ["In the relay", count(info.outbox)], stats?.unrouted > 0 && ["Matched no subscription", count(stats.unrouted)],
-    rate("Publish rate", "published"), rate("Ack rate", "acked"), rate("Failure rate", "failed"), ["Size", bytes(info.bytes)]]),
+    rate("Publish rate", "published"), rate("Ack rate", "acked"), rate("Failure rate", "failed"), ["Size", bytes(info.bytes)], ...usage ? usageFacts(usage) : []]),
   el("p", { class: "muted" }, info.isAbsent && "This topic has no messages or settings. ",
     limits.length > 0 && `Delivery is limited to ${limits.map(([key, unit]) => `${count(info[key])} ${unit}`).join(", ")}. `, info.dead_topic && ["Dead letters go to ", topicLink(info.dead_topic), "."])];
 }
@@ -207,13 +218,13 @@ async function topicView({ parts: [topic, tab], query }) {
   const isDead = tab === "dead", state = await hasJobSystem() && !isDead && messageStates.includes(query.get("state")) ? query.get("state") : "";
   if (viewed.topic !== topic || viewed.isDead !== isDead || viewed.state !== state) Object.assign(viewed, { topic, isDead, state, stack: [""] }).selected.clear();
   const [info, stats] = await Promise.all([unless("not_found", call("/queue/info", { topic }), () => ABSENT), optional(call("/queue/stats", { topic }))]);
-  const [series, found, tenants, oldestMs, routes, messages] = await Promise.all([stats && sampleWithHistory("queue", { topic }, stats), jobCall("/queue/consumers", { topic }),
-    info.tenants > 0 && jobCall("/queue/tenants", { topic, limit: TENANTS_SHOWN }), info.ready > 0 ? oldestReady(topic) : undefined, routesPart(topic, info),
+  const [series, found, tenants, oldestMs, usage, routes, messages] = await Promise.all([stats && sampleWithHistory("queue", { topic }, stats), jobCall("/queue/consumers", { topic }),
+    info.tenants > 0 && jobCall("/queue/tenants", { topic, limit: TENANTS_SHOWN }), info.ready > 0 ? oldestReady(topic) : undefined, topicUsage(topic), routesPart(topic, info),
     !info.isAbsent && ifAllowed(messagesPart(topic, isDead, info), () => el("p", { class: "muted" }, "Your token does not have permission to read the messages."))]);
   /* Optional parts are wrapped, so that their appearance does not replace the elements after them. */
   return [el("h1", null, link("Topics", "topics"), " / ", name(topic), info.paused && el("span", { class: "tag" }, "paused"),
     info.sqs && el("span", { class: "tag" }, info.sqs === "fifo" ? "SQS FIFO queue" : "SQS queue")),
-    topicFacts(topic, info, stats, { series, consumers: found?.consumers, oldestMs }), topicActions(topic, info),
+    topicFacts(topic, info, stats, { series, consumers: found?.consumers, oldestMs, usage }), topicActions(topic, info),
     el("div", { class: "panels" }, found && consumersPart(found.consumers, info), tenants && tenantsPart(tenants, info)), el("div", null, routes),
     el("div", { class: "plots" }, series && queuePlots(series, !isDeadName(topic))),
     !isDeadName(topic) && !info.isAbsent && topicTabs(topic, info, isDead),

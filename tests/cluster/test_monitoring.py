@@ -53,6 +53,27 @@ def test_only_a_lasting_block_of_the_relay_is_an_alert(tmp_path, values, count):
     promtool("test", "rules", tmp_path / "test.yml")
 
 
+@pytest.mark.parametrize("series, alerts", [
+    # 100 MB per minute is 24 GB in four hours.
+    ({"backlog_file_bytes": "0+1e8x30", "disk_free_bytes": "2e10x30"}, ["RukunBacklogFillsDisk"]),
+    ({"backlog_file_bytes": "0+1e8x30", "disk_free_bytes": "3e10x30"}, []),
+    ({"backlog_file_bytes": "9e10x30", "disk_free_bytes": "1e6x30"}, []),
+    ({"backlog_corrupt_segments": "0x20 1x9"}, ["RukunSegmentNotRepaired"]),
+    ({"backlog_corrupt_segments": "0x27 1x2"}, []),
+])
+def test_alerts_of_the_backlog_on_disk(tmp_path, series, alerts):
+    series = series | {"disk_bound_bytes": "3e7x30"}
+    (tmp_path / "test.yml").write_text(json.dumps({"rule_files": [str(RULES)], "tests": [{
+        "interval": "1m",
+        "input_series": [{"series": f'rukun_{name}{{instance="n1"}}', "values": values}
+                         for name, values in series.items()],
+        "promql_expr_test": [{
+            "expr": 'count by (alertname) (ALERTS{alertstate="firing"})', "eval_time": "30m",
+            "exp_samples": [{"labels": f'{{alertname="{name}"}}', "value": 1}
+                            for name in alerts]}]}]}))
+    promtool("test", "rules", tmp_path / "test.yml")
+
+
 def test_names_of_metrics_are_as_promtool_wants_them(cluster):
     for path, fields in (("queue/publish", {"topic": 'a "b"', "data": 1}),
                          ("cache/put", {"key": "a", "value": 1}),

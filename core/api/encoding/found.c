@@ -113,6 +113,11 @@ void rk_topic_search_print(struct rk_buf *out, const struct rk_topic_search *sea
         put_number(out, "delayed", stats->delayed);
         put_number(out, "dead", stats->dead);
         put_number(out, "bytes", stats->bytes);
+        if (search->has_usage) {
+            put_number(out, "memory_bytes", hit->usage.memory_bytes);
+            put_number(out, "disk_bytes", hit->usage.disk_bytes);
+            put_number(out, "disk_messages", hit->usage.disk_messages);
+        }
         if (stats->outbox != 0) {
             put_number(out, "outbox", stats->outbox);
             put_number(out, "outbox_bytes", stats->outbox_bytes);

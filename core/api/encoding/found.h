@@ -14,10 +14,18 @@ enum rk_topic_sort { /* as the words of the field `sort` */
                      RK_TOPIC_BY_BYTES,
 };
 
+/* Where the embedded engine keeps the messages of a topic, dead letters included. */
+struct rk_topic_usage {
+    uint64_t memory_bytes; /* the messages in memory, and the index of those on disk */
+    uint64_t disk_bytes;   /* its share of the segment files, estimated */
+    uint64_t disk_messages;
+};
+
 struct rk_topic_hit {
     struct rk_slice name; /* lent by whoever searches */
     uint64_t rank;        /* by which it was sorted; of names 0 */
     struct rk_topic_stats stats;
+    struct rk_topic_usage usage; /* if the search has_usage */
 };
 
 /* The best hits so far. Dead letters count for their topic. */
@@ -35,6 +43,7 @@ struct rk_topic_search {
     struct rk_topic_hit *hits;
     uint32_t count;
     uint64_t matched;
+    bool has_usage;
 };
 
 struct rk_entry_hit {

@@ -1,6 +1,7 @@
 #include "rukund/engine/search.h"
 
 #include "base/alloc.h"
+#include "rukund/metrics/backlog_usage.h"
 #include "rukund/sys/problem.h"
 #include "state/search.h"
 
@@ -19,6 +20,7 @@ static enum rk_status find_topics(const struct rk_host *host,
                                      .scope = request->scope,
                                      .contains = request->contains,
                                      .sort = (enum rk_topic_sort)request->sort,
+                                     .has_usage = true,
                                      .looks = LOOKS,
                                      .limit = (uint32_t)request->limit};
     if (request->below.size != 0 &&
@@ -34,6 +36,8 @@ static enum rk_status find_topics(const struct rk_host *host,
         after = RK_SLICE_EMPTY;
         group++;
     }
+    for (uint32_t i = 0; i < search.count; i++)
+        rk_topic_usage(&search.hits[i].usage, host, search.hits[i].name);
     rk_topic_search_print(out, &search);
     rk_free(search.hits);
     if (!is_done) rk_place_print(out, "after", group, after);

@@ -69,7 +69,10 @@ enum rk_status rk_figures_begin(struct rk_figures *out, struct rk_host *host, ui
     out->topics = rk_arena_calloc(arena, 2 * (size_t)max + 1, sizeof(*out->topics));
     out->caches = rk_arena_calloc(arena, 2 * (size_t)max + 1, sizeof(*out->caches));
     out->locks = rk_arena_calloc(arena, (size_t)max + 1, sizeof(*out->locks));
-    if (out->topics == NULL || out->caches == NULL || out->locks == NULL) return RK_ENOMEM;
+    out->usages = rk_arena_calloc(arena, (size_t)max + 1, sizeof(*out->usages));
+    if (out->topics == NULL || out->caches == NULL || out->locks == NULL ||
+        out->usages == NULL)
+        return RK_ENOMEM;
     struct rk_machine *machine = rk_host_figures(host, 0, &now);
     out->has_locks = machine != NULL && rk_host_leads(host, 0);
     if (out->has_locks) {
@@ -88,5 +91,9 @@ void rk_figures_add_data(struct rk_figures *out, struct rk_host *host, uint32_t 
         struct rk_machine *machine = rk_host_figures(host, id, &now);
         if (machine != NULL && rk_host_leads(host, id)) topics_take(out, max, machine, now);
     }
+    out->has_backlog = true;
+    rk_node_backlog(&out->backlog, host, &status.backlog);
+    for (uint32_t i = 0; i < out->topic_count; i++)
+        rk_topic_usage(&out->usages[i], host, out->topics[i].name);
     caches_take(out, max, host, status.group_count);
 }

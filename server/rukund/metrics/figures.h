@@ -3,6 +3,7 @@
 #define RK_RUKUND_FIGURES_H
 
 #include "base/arena.h"
+#include "rukund/metrics/backlog_usage.h"
 #include "state/figures.h"
 
 struct rk_host;
@@ -12,6 +13,9 @@ struct rk_figures {
     uint32_t topic_count;
     struct rk_topic_stats topic_totals; /* of all, those that are gone included */
     uint64_t topics_all;
+    struct rk_topic_usage *usages; /* of `topics`, if has_backlog */
+    struct rk_node_backlog backlog;
+    bool has_backlog; /* the messages are stored on this node */
     struct rk_cache_line *caches;
     uint32_t cache_count;
     struct rk_cache_stats cache_totals;

@@ -103,6 +103,53 @@ static void print_topics(struct rk_buf *out, const struct rk_figures *figures)
                              field(&figures->topic_totals, all_rows[i].offset));
 }
 
+/* --- the backlog in memory and on disk. The Redis engine has no samples of these. */
+
+#define USAGE(member) offsetof(struct rk_topic_usage, member)
+static const struct row usage_rows[] = {
+    {"rukun_topic_memory_bytes", USAGE(memory_bytes), false},
+    {"rukun_topic_disk_bytes", USAGE(disk_bytes), false},
+    {"rukun_topic_disk_messages", USAGE(disk_messages), false},
+};
+#undef USAGE
+
+#define BACKLOG(member) offsetof(struct rk_node_backlog, member)
+static const struct row backlog_rows[] = {
+    {"rukun_backlog_memory_bytes", BACKLOG(all.memory_bytes), false},
+    {"rukun_backlog_live_bytes", BACKLOG(all.disk_bytes), false},
+    {"rukun_backlog_disk_messages", BACKLOG(all.disk_messages), false},
+};
+#undef BACKLOG
+
+static void print_usage_row(struct rk_buf *out, const struct rk_figures *figures,
+                            const struct row *row)
+{
+    uint64_t rest = field(&figures->backlog.led, row->offset);
+    for (uint32_t i = 0; i < figures->topic_count; i++) {
+        uint64_t value = field(&figures->usages[i], row->offset);
+        named(out, row->name, "{topic=\"", figures->topics[i].name);
+        rk_buf_printf(out, "%llu\n", (number)value);
+        rest -= value < rest ? value : rest; /* the shares of the disk are estimates */
+    }
+    if (figures->topics_all > figures->topic_count)
+        rk_buf_printf(out, "%s{rest=\"true\"} %llu\n", row->name, (number)rest);
+}
+
+static void print_backlog(struct rk_buf *out, const struct rk_figures *figures)
+{
+    for (size_t i = 0; i < sizeof(usage_rows) / sizeof(usage_rows[0]); i++) {
+        rk_metrics_head(out, usage_rows[i].name);
+        if (figures->has_backlog) print_usage_row(out, figures, &usage_rows[i]);
+    }
+    for (size_t i = 0; i < sizeof(backlog_rows) / sizeof(backlog_rows[0]); i++) {
+        const struct row *row = &backlog_rows[i];
+        rk_metrics_head(out, row->name);
+        if (figures->has_backlog)
+            rk_buf_printf(out, "%s %llu\n", row->name,
+                          (number)field(&figures->backlog, row->offset));
+    }
+}
+
 /* --- caches */
 
 #define CACHE(member) offsetof(struct rk_cache_line, member)
@@ -177,5 +224,6 @@ void rk_metrics_print_state(struct rk_buf *out, const struct rk_figures *figures
 {
     if (figures->has_locks) print_locks(out, figures);
     print_topics(out, figures);
+    print_backlog(out, figures);
     print_caches(out, figures);
 }

@@ -214,6 +214,25 @@ static void print_connectivity(struct rk_buf *out, const struct rk_documents *do
                   (long long)life.end);
 }
 
+static void print_backlog(struct rk_buf *out, struct rk_host *host,
+                          const struct rk_host_backlog *store)
+{
+    struct rk_node_backlog backlog;
+    rk_node_backlog(&backlog, host, store);
+    member(out, "\"backlog\":{");
+    number_field(out, "memory_bytes", backlog.all.memory_bytes);
+    number_field(out, "disk_bytes", store->file_bytes);
+    number_field(out, "disk_messages", backlog.all.disk_messages);
+    number_field(out, "segments", store->file_count);
+    number_field(out, "segments_corrupt", store->corrupt_count);
+    number_field(out, "segments_awaited", store->awaited_count);
+    bool_field(out, "write_failed", store->is_failing);
+    if (store->problem != NULL && store->problem[0] != '\0')
+        text_field(out, "problem", store->problem);
+    bool_field(out, "can_spill", backlog.can_spill);
+    rk_buf_append_string(out, "}");
+}
+
 bool rk_document_health(struct rk_buf *out, const struct rk_services *services)
 {
     const struct rk_pressure *pressure = services->pressure;
@@ -239,6 +258,8 @@ bool rk_document_health(struct rk_buf *out, const struct rk_services *services)
                       (unsigned long long)space.free_bytes,
                       (unsigned long long)space.total_bytes);
     rk_buf_printf(out, ",\"bound\":%llu}", (unsigned long long)pressure->disk_bound);
+    if (engine->ops == &rk_engine_embedded)
+        print_backlog(out, services->host, &status.backlog);
     print_connectivity(out, services->documents, &status);
     if (engine->ops->is_store_full != NULL && engine->ops->is_store_full(engine))
         rk_buf_append_string(out, ",\"redis_full\":true");
