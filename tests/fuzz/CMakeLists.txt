@@ -13,7 +13,7 @@ target_compile_options(rk_flags INTERFACE -fsanitize=address,undefined
     -fno-sanitize-recover=all -fno-omit-frame-pointer -g1)
 target_link_options(rk_flags INTERFACE -fsanitize=address,undefined)
 
-# rk_fuzz(machine DEPENDS rk_state) builds fuzz_machine from fuzz_machine.c, and its test.
+# rk_fuzz(restore DEPENDS rk_state) builds fuzz_restore from fuzz_restore.c, and its test.
 function(rk_fuzz name)
     cmake_parse_arguments(arg "" "" "SOURCES;DEPENDS" ${ARGN})
     add_executable(fuzz_${name} fuzz_${name}.c ${arg_SOURCES})
@@ -43,7 +43,7 @@ rk_fuzz(redis DEPENDS rk_redis)
 rk_fuzz(wal DEPENDS rk_memfs)
 rk_fuzz(snapshot DEPENDS rk_memfs)
 rk_fuzz(backup DEPENDS rk_memfs)
-rk_fuzz(machine DEPENDS rk_state)
+rk_fuzz(machine DEPENDS rk_memory_store)
 rk_fuzz(restore DEPENDS rk_state)
 rk_fuzz(door DEPENDS rk_host_cluster rk_rukund)
 rk_fuzz(pem DEPENDS rk_pem)

@@ -6,6 +6,7 @@
 #include "fuzz_state.h"
 
 #include "base/hash.h"
+#include "support/memory_store.h"
 
 enum { STEPS_MAX = 200, NAMES = 10, NAME_SIZE = 96, CLIENTS = 4, START_MS = 1700000000 };
 
@@ -14,7 +15,8 @@ enum { ID_FIRST = 0, ID_COUNT = 6, TOKEN_AT = 6, SESSION_AT = 7, MESSAGE_AT = 8 
 struct world {
     struct rk_machine *machine;
     struct rk_machine *twin;
-    uint64_t digest, twin_digest; /* of what they said */
+    struct memory_store store, twin_store; /* the second withholds every page once */
+    uint64_t digest, twin_digest;          /* of what they said */
     uint64_t index;
     uint64_t now;
     uint64_t seq[CLIENTS];
@@ -106,7 +108,12 @@ static bool apply(struct world *world, struct rk_slice entry)
                                                   on_twin_event};
     world->index++;
     enum rk_status status = rk_machine_apply(world->machine, world->index, entry, &output);
-    RK_ASSERT(rk_machine_apply(world->twin, world->index, entry, &twin_output) == status);
+    enum rk_status twin_status =
+        rk_machine_apply(world->twin, world->index, entry, &twin_output);
+    while (twin_status == RK_PAGE_MISSING)
+        twin_status = rk_machine_resume(world->twin, &twin_output);
+    memory_store_evict(&world->twin_store, 0);
+    RK_ASSERT(twin_status == status);
     RK_ASSERT(status == RK_OK || status == RK_EPROTO || status == RK_EUNSUPPORTED);
     RK_ASSERT(world->digest == world->twin_digest);
     return status == RK_OK;
@@ -338,7 +345,25 @@ static bool step_renew(struct world *world, struct rk_reader *in)
                                 world->index) == RK_OK);
     rk_machine_free(world->twin);
     world->twin = renewed;
+    memory_store_attach(&world->twin_store, renewed);
     rk_buf_fini(&records);
+    return true;
+}
+
+/* A spill, or with a high byte a compaction. */
+static bool step_backlog(struct world *world, struct rk_reader *in)
+{
+    struct rk_buf bytes = {0};
+    struct rk_segment_info segment;
+    uint8_t amount = fuzz_byte(in);
+    raise_for(world, &(struct rk_request){.op = RK_OP_SPILL});
+    if (amount < 192)
+        (void)rk_machine_spill_request(world->machine, 1u + 50u * amount, &bytes);
+    else if (rk_machine_next_segment(world->machine, amount - 192u, &segment))
+        rk_compact_request(segment.id.number, &bytes);
+    if (bytes.size != 0)
+        RK_ASSERT(apply_request(world, (struct rk_command){0}, rk_buf_slice(&bytes)));
+    rk_buf_fini(&bytes);
     return true;
 }
 
@@ -348,7 +373,9 @@ static void run(struct world *world, struct rk_reader *in)
         step_raw,   step_call,     step_repeat, step_pass,  step_lead,
         step_query, step_snapshot, step_renew,  step_return};
     for (int i = 0; i < STEPS_MAX && rk_reader_left(in) > 0; i++) {
-        if (!steps[fuzz_byte(in) % 9](world, in)) return; /* its node would stop */
+        uint8_t kind = fuzz_byte(in);
+        if (!(kind >= FUZZ_STEP_BACKLOG ? step_backlog : steps[kind % 9])(world, in))
+            return; /* its node would stop */
         RK_ASSERT(fuzz_machine_hash(world->machine) == fuzz_machine_hash(world->twin));
         RK_ASSERT(rk_machine_bytes(world->machine) == rk_machine_bytes(world->twin));
     }
@@ -369,6 +396,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct world world = {.group = fuzz_byte(&in) & 1, .now = START_MS};
     world.machine = fuzz_machine_new(world.group);
     world.twin = fuzz_machine_new(world.group);
+    world.twin_store.withhold_percent = 100;
+    memory_store_attach(&world.store, world.machine);
+    memory_store_attach(&world.twin_store, world.twin);
     rk_buf_init(&world.last);
     rk_buf_init(&world.snapshot);
     rk_machine_lead(world.machine, world.now);
@@ -384,6 +414,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     rk_buf_fini(&bytes);
     rk_machine_free(world.machine);
     rk_machine_free(world.twin);
+    memory_store_fini(&world.store);
+    memory_store_fini(&world.twin_store);
     rk_buf_fini(&world.last);
     rk_buf_fini(&world.snapshot);
     return 0;

@@ -4,7 +4,9 @@
 
 #include "fuzz.h"
 
-#include "state/machine.h"
+#include "state/backlog.h"
+
+enum { FUZZ_STEP_BACKLOG = 234 }; /* from this kind on, a step of fuzz_machine spills */
 
 static inline struct rk_machine *fuzz_machine_new(uint32_t group)
 {

@@ -268,6 +268,54 @@ static void seed_jobs(const char *name, uint32_t group)
     rk_machine_free(machine);
 }
 
+static const struct seed_call backlog_calls[] = {
+    {RK_OP_QUEUE_PUBLISH, "{\"topic\":\"t\",\"messages\":[{\"data\":1},{\"data\":2},"
+                          "{\"data\":3,\"priority\":9,\"ttl_ms\":9000}]}"},
+    {RK_OP_QUEUE_PUBLISH,
+     "{\"topic\":\"t\",\"messages\":[{\"data\":4,\"group\":\"g\"},{\"data\":5,\"group\":"
+     "\"g\",\"delay_ms\":900},{\"data\":6,\"tenant\":\"a\",\"group\":\"h\"}]}"},
+    {RK_OP_QUEUE_PUBLISH,
+     "{\"topic\":\"u\",\"data\":7,\"unique\":{\"key\":\"k\",\"scope\":\"acked\"}}"},
+    {RK_OP_QUEUE_PEEK, "{\"topic\":\"t\"}"},
+    {RK_OP_QUEUE_CONSUME, "{\"topic\":\"t\",\"max\":2,\"group_batch\":true}"},
+    {RK_OP_QUEUE_NACK, "{\"id\":\"@0\",\"dead\":true,\"reason\":\"r\"}"},
+    {RK_OP_QUEUE_ACK, "{\"id\":\"@1\"}"},
+    {RK_OP_QUEUE_REDRIVE, "{\"topic\":\"t\"}"},
+    {RK_OP_QUEUE_DELETE, "{\"id\":\"@8\"}"},
+    {RK_OP_QUEUE_PURGE, "{\"topic\":\"u\"}"},
+};
+
+/* A spill follows every call. The records have runs of every kind. */
+static void seed_backlog(void)
+{
+    static const uint8_t spill[] = {FUZZ_STEP_BACKLOG, 100},
+                         compact[] = {FUZZ_STEP_BACKLOG, 192};
+    struct rk_buf steps = {0}, records = {0};
+    struct rk_machine *machine = fuzz_machine_new(1);
+    rk_buf_u8(&steps, 1);
+    rk_buf_u8(&records, 1);
+    add_entry(
+        &steps, machine,
+        &(struct rk_request){.op = RK_OP_MACHINE_VERSION, .number = RK_MACHINE_VERSION});
+    for (uint32_t i = 0; i < sizeof(backlog_calls) / sizeof(backlog_calls[0]); i++) {
+        add_call(&steps, &backlog_calls[i], (uint8_t)(i % 4));
+        rk_buf_append(&steps, spill, sizeof(spill));
+        if (i % 4 == 1) add_bytes(&steps, "\x06\x20", 2); /* a piece of a snapshot */
+        if (i % 4 == 2) rk_buf_u8(&steps, RENEW);
+        if (backlog_calls[i].op != RK_OP_QUEUE_PUBLISH) continue;
+        apply_call(machine, i, backlog_calls[i].op, backlog_calls[i].body);
+        RK_ASSERT(rk_machine_spill(machine, 5000) == RK_OK);
+    }
+    rk_buf_append(&steps, compact, sizeof(compact));
+    add_bytes(&steps, "\x03\xff\x0f\x06\xff\x06\xff", 7);
+    fuzz_machine_save(machine, &records);
+    seed_write("machine", "backlog", rk_buf_slice(&steps));
+    seed_write("restore", "backlog", rk_buf_slice(&records));
+    rk_buf_fini(&steps);
+    rk_buf_fini(&records);
+    rk_machine_free(machine);
+}
+
 void seeds_of_state(void)
 {
     static const uint32_t turns[] = {0, 6, 20, 26, 41};
@@ -277,6 +325,7 @@ void seeds_of_state(void)
     seed_calls_of("data", 1, 0, seed_call_count);
     seed_jobs("definitions", 0);
     seed_jobs("jobs", 1);
+    seed_backlog();
     for (size_t i = 0; i < sizeof(turns) / sizeof(turns[0]); i++) {
         seed_records(0, turns[i]);
         seed_records(1, turns[i]);

@@ -6,7 +6,7 @@
 #define RK_TEST_GENERATIVE_H
 
 #include "base/random.h"
-#include "state/machine.h"
+#include "support/memory_store.h"
 
 /* Reports the broken rule with the seed and the current entry, and exits. */
 __attribute__((format(printf, 1, 2))) _Noreturn void fail(const char *format, ...);
@@ -38,6 +38,9 @@ void generator_learn(struct generator *generator, const struct rk_reply *reply);
 struct rk_slice generator_client(struct generator *generator);
 
 /* --- snapshots.c: copies of a machine */
+
+/* The segments of all machines of the current history. */
+extern struct memory_store segments;
 
 uint64_t state_hash(struct rk_machine *machine);
 /* A new machine like `model` from a stream of records; fails the test if it is rejected. */

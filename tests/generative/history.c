@@ -35,6 +35,7 @@ struct history {
     struct delivery_watch deliveries;
     uint64_t index, now, work;
     uint32_t pace_ms;      /* the most time between two requests */
+    uint32_t spill_share;  /* of 20 proposals by the leader */
     bool is_deadlock_free; /* no wait of an older version is left */
     struct rk_buf entry;
     struct rk_buf retry;    /* an earlier entry of a client */
@@ -144,7 +145,15 @@ static uint64_t apply_to(struct history *history, struct rk_machine *machine,
         is_unlimited(machine, rk_request_op(command.request)))
         limit = 0;
     (void)allocations_watch(limit);
+    segments.withhold_percent = machine == history->primary ? 0 : 50;
     enum rk_status status = rk_machine_apply(machine, index, entry, &output);
+    while (status == RK_PAGE_MISSING && segments.loaded_count != 0) {
+        uint64_t miss_count = segments.miss_count;
+        status = rk_machine_resume(machine, &output);
+        if (segments.miss_count == miss_count) break;
+    }
+    segments.withhold_percent = 0;
+    memory_store_evict(&segments, 0);
     uint64_t allocated = allocations_watch(0);
     if (status != RK_OK) fail("apply fails: %s", rk_status_text(status));
     if (limit == ENTRY_ALLOCATION_MAX && allocated > history->totals->allocation_max)
@@ -388,6 +397,16 @@ static void send_request(struct history *history)
              rk_op_info(request.op)->name);
 }
 
+static void propose_backlog(struct history *history, struct rk_machine *leader)
+{
+    struct rk_segment_info segment;
+    uint64_t bytes = UINT64_C(256) << below(&history->random, 15);
+    if (chance(&history->random, 85))
+        (void)rk_machine_spill_request(leader, bytes, &history->proposal);
+    else if (rk_machine_sparse_segment(leader, 0, &segment))
+        rk_compact_request(segment.id.number, &history->proposal);
+}
+
 /* What a leader does between requests. Other entries may overtake its proposal. */
 static void lead(struct history *history)
 {
@@ -401,6 +420,8 @@ static void lead(struct history *history)
             (void)rk_machine_touch_take(leader, proposal);
         else if (task == 1)
             (void)rk_machine_make_room(leader, 0, 1 + below(random, 5000), proposal);
+        else if (task < 2 + history->spill_share)
+            propose_backlog(history, leader);
         else
             (void)rk_machine_due(leader, history->now, chance(random, 50) ? 1 : 256,
                                  proposal);
@@ -436,11 +457,14 @@ static void begin(struct history *history)
     options.group = chance(random, 60);
     options.step_max = steps[below(random, 5)];
     history->pace_ms = paces_ms[below(random, 5)];
+    history->spill_share = 3 * (uint32_t)below(random, 3);
     history->now = UINT64_C(1800000000000);
     if (rk_machine_new(&history->primary, &options) != RK_OK ||
         rk_machine_new(&history->replica, &options) != RK_OK ||
         (options.group == 0 && rk_machine_changes_all(history->primary) != RK_OK))
         fail("the test is out of memory");
+    memory_store_attach(&segments, history->primary);
+    memory_store_attach(&segments, history->replica);
     history->generator = generator_new(random, history->primary);
     append_internal(history, &(struct rk_request){.op = RK_OP_BIRTH, .history = 77});
     if (options.group == 0) set_members(history);
@@ -489,6 +513,7 @@ void history_run(uint64_t seed, const struct settings *settings, struct totals *
     rk_machine_free(history.primary);
     rk_machine_free(history.replica);
     store_fini(&history.store);
+    memory_store_fini(&segments);
     rk_buf_fini(&history.entry);
     rk_buf_fini(&history.retry);
     rk_buf_fini(&history.proposal);

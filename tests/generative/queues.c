@@ -3,22 +3,18 @@
 
 #include "base/hash.h"
 #include "state/outbox/outboxes.h"
+#include "state/queues/cold.h"
 #include "state/queues/flow.h"
 
 enum { SCAN_MAX = 300 }; /* larger topics are too slow to check against every tenant */
 
-static const struct rk_message *message_at(const struct rk_list *link)
-{
-    return RK_CONTAINER_CONST(link, struct rk_message, topic_link);
-}
-
 static uint64_t count_in_flight(const struct rk_topic *topic, const struct rk_slice *tenant)
 {
     uint64_t count = 0;
-    rk_list_each (link, &topic->messages)
-        count += message_at(link)->state == RK_MESSAGE_IN_FLIGHT &&
-                 (tenant == NULL ||
-                  rk_slice_is_equal(*tenant, rk_message_tenant(message_at(link))));
+    const struct rk_message *message = rk_topic_hot_after(topic, topic->purged_order);
+    for (; message != NULL; message = rk_topic_hot_after(topic, message->order))
+        count += message->state == RK_MESSAGE_IN_FLIGHT &&
+                 (tenant == NULL || rk_slice_is_equal(*tenant, rk_message_tenant(message)));
     return count;
 }
 
@@ -58,17 +54,16 @@ static void check_rate(struct delivery_watch *watch, uint64_t key, uint64_t rate
 /* Within a response, the messages of a group are its oldest, in order and without gaps. */
 static void check_group_order(const struct rk_topic *topic, const struct rk_reply *reply)
 {
-    const struct rk_list *link = NULL;
+    uint64_t order = 0;
     for (uint32_t i = 0; i < reply->message_count; i++) {
         const struct rk_delivery_out *line = &reply->messages[i];
         if (line->group.size == 0) continue;
-        const struct rk_order_group *group = RK_CONTAINER_CONST(
-            rk_map_find(&topic->groups, line->group), struct rk_order_group, node);
         bool is_follower = i != 0 && rk_slice_is_equal(line->group, line[-1].group);
-        link = is_follower ? link->next : group->messages.next;
-        if (link == &group->messages ||
-            RK_CONTAINER_CONST(link, struct rk_message, group_link) != line->blob)
+        const struct rk_ref next =
+            rk_group_next(topic, rk_digest_of(line->group), is_follower ? order : 0);
+        if (next.hot == NULL || next.hot != line->blob)
             fail("a consume breaks the order of a group");
+        order = next.hot->order;
     }
 }
 
@@ -94,47 +89,68 @@ void check_deliveries(struct delivery_watch *watch, const struct rk_reply *reply
 
 /* --- the whole state */
 
-static bool is_deliverable(const struct rk_message *message, const struct rk_tenant *tenant)
+static bool is_blocked_by_group(struct rk_ref ref)
+{
+    if (ref.hot != NULL ? ref.hot->group == NULL
+                        : (ref.run->flags[ref.slot] & RK_SLOT_GROUP) == 0)
+        return false;
+    struct rk_digest digest =
+        ref.hot != NULL ? ref.hot->group->digest : ref.run->groups[ref.slot].digest;
+    return rk_ref_order(rk_group_next(rk_ref_topic(ref), digest, 0)) != rk_ref_order(ref);
+}
+
+static bool is_deliverable(struct rk_ref ref, const struct rk_tenant *tenant)
 {
     const struct rk_flow_limits *limits = &tenant->flow->limits;
-    if (message->state != RK_MESSAGE_READY ||
-        (message->group != NULL && message->group->messages.next != &message->group_link))
-        return false;
+    if (rk_ref_state(ref) != RK_MESSAGE_READY || is_blocked_by_group(ref)) return false;
     if (limits->tenant_rate_max != 0 && tenant->is_throttled) return false;
     return limits->tenant_in_flight_max == 0 ||
-           count_in_flight(message->topic, &tenant->node.key) <
+           count_in_flight(rk_ref_topic(ref), &tenant->node.key) <
                limits->tenant_in_flight_max;
 }
 
-static uint64_t rank_of(const struct rk_message *message)
+static uint64_t rank_of(struct rk_ref ref)
 {
-    return message->requeue_order != 0 ? message->requeue_order : message->order;
+    return ref.hot != NULL && ref.hot->requeue_order != 0 ? ref.hot->requeue_order
+                                                          : rk_ref_order(ref);
+}
+
+static const struct rk_tenant *tenant_of(const struct rk_machine *machine,
+                                         struct rk_ref ref)
+{
+    if (ref.hot != NULL) return rk_tenant_find(ref.hot->topic, rk_message_tenant(ref.hot));
+    uint64_t id = ref.run->lanes[rk_run_value(ref.run, RK_COLUMN_LANE, ref.slot)].tenant_id;
+    return id != 0 ? (const void *)rk_object_find(machine, RK_OBJECT_TENANT, id)
+                   : rk_tenant_find(ref.run->topic, RK_SLICE_EMPTY);
 }
 
 /* The next message has the highest priority, and then the tenant that waited longest. */
-static void check_next(const struct rk_topic *topic, uint64_t now)
+static void check_next(const struct rk_machine *machine, const struct rk_topic *topic)
 {
-    const struct rk_message *next = NULL;
+    struct rk_ref next = {0};
     uint64_t next_turn = 0;
-    rk_list_each (link, &topic->messages) {
-        const struct rk_message *message = message_at(link);
-        const struct rk_tenant *tenant = rk_tenant_find(topic, rk_message_tenant(message));
+    struct rk_walk walk = {.topic = topic, .order = topic->purged_order};
+    while (rk_ref_exists(rk_walk_next(&walk))) {
+        const struct rk_tenant *tenant = tenant_of(machine, walk.at);
         if (tenant == NULL) fail("a message has no tenant");
-        uint64_t turn = tenant->turns[message->priority];
-        if (next != NULL &&
-            (message->priority != next->priority ? message->priority < next->priority
-             : turn != next_turn                 ? turn > next_turn
-                                                 : rank_of(message) > rank_of(next)))
+        uint8_t priority = rk_ref_priority(walk.at);
+        uint64_t turn = tenant->turns[priority];
+        if (rk_ref_exists(next) &&
+            (priority != rk_ref_priority(next) ? priority < rk_ref_priority(next)
+             : turn != next_turn               ? turn > next_turn
+                                               : rank_of(walk.at) > rank_of(next)))
             continue;
-        if (!is_deliverable(message, tenant)) continue;
-        next = message;
+        if (!is_deliverable(walk.at, tenant)) continue;
+        next = walk.at;
         next_turn = turn;
     }
-    if (next != rk_message_first_ready(topic)) fail("the wrong tenant is next");
+    const struct rk_ref chosen = rk_message_first_ready(topic);
+    if (next.hot != chosen.hot || next.run != chosen.run || next.slot != chosen.slot)
+        fail("the wrong tenant is next");
     uint64_t in_flight_max = topic->flow->limits.in_flight_max;
-    bool is_blocked = next == NULL || topic->is_paused ||
+    bool is_blocked = !rk_ref_exists(next) || topic->is_paused ||
                       (in_flight_max != 0 && count_in_flight(topic, NULL) >= in_flight_max);
-    bool is_offered = rk_topic_deliverable(topic, now) != 0;
+    bool is_offered = rk_topic_deliverable(topic, machine->time_ms) != 0;
     if (is_blocked && is_offered) fail("a topic offers messages that it cannot deliver");
     if (!is_blocked && !is_offered && !rk_timer_is_armed(&topic->flow->object))
         fail("a topic holds back messages, and no timer will wake its consumers");
@@ -152,8 +168,7 @@ static void check_tenants(const struct rk_topic *topic)
         active += own != 0 && tenant->node.key.size != 0;
         if (rk_timer_is_armed(&tenant->object)) continue;
         if (tenant->is_throttled) fail("a tenant is throttled forever");
-        if (own == 0 && rk_list_is_empty(&topic->purged))
-            fail("an empty tenant stays forever");
+        if (own == 0 && !rk_topic_has_purged(topic)) fail("an empty tenant stays forever");
     }
     if (count != topic->message_count || bytes != topic->bytes ||
         active != topic->flow->active_count)
@@ -200,7 +215,7 @@ void check_queues(const struct rk_machine *machine)
         const struct rk_topic *topic =
             RK_CONTAINER_CONST(object, struct rk_flow, object)->topic;
         check_tenants(topic);
-        if (topic->message_count <= SCAN_MAX) check_next(topic, machine->time_ms);
+        if (topic->message_count <= SCAN_MAX) check_next(machine, topic);
     }
     if (entry_count != machine->outboxes->entry_count)
         fail("the total of outboxes is wrong");

@@ -10,6 +10,8 @@ struct stored {
     struct rk_slice record; /* owned */
 };
 
+struct memory_store segments;
+
 static void expect_ok(enum rk_status status, const char *what)
 {
     if (status != RK_OK) fail("%s fails: %s", what, rk_status_text(status));
@@ -28,6 +30,7 @@ static struct rk_machine *empty_like(const struct rk_machine *model)
     const struct rk_machine_options options = {
         .struct_size = sizeof(options), .group = model->group, .step_max = model->step_max};
     expect_ok(rk_machine_new(&machine, &options), "making a machine");
+    memory_store_attach(&segments, machine);
     return machine;
 }
 

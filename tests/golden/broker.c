@@ -1,4 +1,4 @@
-/* The broker's internal requests, which have no JSON form. */
+/* The internal requests of the broker and the backlog, which have no JSON form. */
 #include "workload.h"
 
 #include "api/outbox.h"
@@ -101,4 +101,14 @@ void workload_broker_request(struct rk_request *out, struct workload *workload,
     const struct rk_op_info *info = rk_op_info(op);
     for (uint32_t i = 0; i < info->rule_count; i++)
         rk_fields_add(out->given, info->rules[i].field);
+}
+
+bool workload_backlog_request(struct rk_buf *out, struct workload *workload)
+{
+    struct rk_segment_info segment;
+    uint64_t bytes = 1 + rk_random_below(&workload->random, 8000);
+    if (bytes % 4 != 0) return rk_machine_spill_request(workload->machine, bytes, out);
+    if (!rk_machine_next_segment(workload->machine, 0, &segment)) return false;
+    rk_compact_request(segment.id.number, out);
+    return true;
 }

@@ -7,6 +7,7 @@
 #include "host/host.h"
 #include "state/machine.h"
 #include "support/memfs.h"
+#include "support/memory_store.h"
 
 #include <dirent.h>
 #include <setjmp.h>
@@ -122,9 +123,10 @@ static int close_releases(void **state)
     return 0;
 }
 
-/* Applies the entries after `machine`'s index and compares wherever a hash was recorded. */
+/* Applies the entries after `machine`'s index and compares wherever a hash was recorded.
+ * The hash covers the digests of segments, so their bytes need no recording. */
 static uint32_t replay(const struct release *release, uint32_t group,
-                       struct rk_machine *machine)
+                       struct rk_machine *machine, struct memory_store *store)
 {
     char name[32];
     struct rk_buf file;
@@ -137,6 +139,7 @@ static uint32_t replay(const struct release *release, uint32_t group,
                      RK_OK);
     assert_int_equal(found_group, group);
     uint64_t from = rk_machine_index(machine);
+    memory_store_attach(store, machine);
     for (uint64_t index = 1; index <= count; index++) {
         struct rk_slice data = rk_read_blob(&reader);
         if (index <= from) continue;
@@ -162,17 +165,25 @@ static uint32_t replay(const struct release *release, uint32_t group,
     return checks;
 }
 
+/* Leaves all segments that the log creates in the store. */
+static void replay_all(const struct release *release, uint32_t group,
+                       struct memory_store *store)
+{
+    struct rk_machine_options options = {.struct_size = sizeof(options), .group = group};
+    struct rk_machine *machine = NULL;
+    assert_int_equal(rk_machine_new(&machine, &options), RK_OK);
+    assert_true(replay(release, group, machine, store) > 100);
+    rk_machine_free(machine);
+}
+
 static void test_logs_replay_to_the_recorded_states(void **state)
 {
     (void)state;
     for (uint32_t i = 0; i < release_count; i++)
         for (uint32_t group = 0; group < GOLDEN_GROUPS; group++) {
-            struct rk_machine_options options = {.struct_size = sizeof(options),
-                                                 .group = group};
-            struct rk_machine *machine = NULL;
-            assert_int_equal(rk_machine_new(&machine, &options), RK_OK);
-            assert_true(replay(&releases[i], group, machine) > 100);
-            rk_machine_free(machine);
+            struct memory_store store = {0};
+            replay_all(&releases[i], group, &store);
+            memory_store_fini(&store);
         }
 }
 
@@ -211,7 +222,11 @@ static void load_snapshot(const struct release *release, uint32_t group)
     if (hash != fact->value)
         fail_msg("%s: group %u: the snapshot loads to another state", release->name, group);
     /* The loaded machine goes on as the one did that it was taken of. */
-    assert_true(replay(release, group, machine) > 10);
+    struct memory_store store = {0};
+    struct rk_segment_info segment;
+    if (rk_machine_next_segment(machine, 0, &segment)) replay_all(release, group, &store);
+    assert_true(replay(release, group, machine, &store) > 10);
+    memory_store_fini(&store);
     rk_machine_free(machine);
     rk_buf_fini(&file);
     rk_memfs_free(memfs);

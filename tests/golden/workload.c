@@ -365,6 +365,18 @@ static void room(struct workload *workload)
     rk_buf_fini(&evict);
 }
 
+static void backlog(struct workload *workload)
+{
+    struct rk_buf encoded = {0};
+    struct rk_request request;
+    if (workload_backlog_request(&encoded, workload)) {
+        if (rk_request_decode(&request, rk_buf_slice(&encoded), &workload->arena) != RK_OK)
+            abort();
+        own(workload, &request);
+    }
+    rk_buf_fini(&encoded);
+}
+
 static void recency(struct workload *workload)
 {
     struct rk_buf touch;
@@ -505,6 +517,7 @@ void workload_open(struct workload *workload, uint32_t group, uint64_t seed)
     for (uint32_t i = 0; i < WORKLOAD_SENT; i++)
         rk_buf_init(&workload->sent[i].request);
     if (rk_machine_new(&workload->machine, &options) != RK_OK) abort();
+    memory_store_attach(&workload->store, workload->machine);
     append(workload, RK_SLICE_EMPTY);
     rk_machine_lead(workload->machine, workload->now);
     number_entry(workload, RK_OP_BIRTH, 4711);
@@ -517,6 +530,7 @@ void workload_close(struct workload *workload)
     for (uint32_t i = 0; i < WORKLOAD_SENT; i++)
         rk_buf_fini(&workload->sent[i].request);
     rk_machine_free(workload->machine);
+    memory_store_fini(&workload->store);
     rk_arena_fini(&workload->arena);
 }
 
@@ -551,6 +565,8 @@ void workload_step(struct workload *workload)
             recency(workload);
     } else if (chance < 340 && workload->group != 0) {
         large_put(workload);
+    } else if (chance < 380 && workload->group != 0) {
+        backlog(workload);
     } else {
         from_table(workload);
     }
@@ -587,7 +603,8 @@ static bool is_of_group(const struct workload *workload, uint32_t kind)
     if (kind == RK_OBJECT_SWEEP) return false; /* of more entries than a history here has */
     if (kind == RK_OBJECT_JOB_DROP) return false; /* likewise, of more jobs */
     if (kind == RK_OBJECT_CLIENT || kind == RK_OBJECT_ANSWER) return true;
-    bool is_zero = kind < RK_OBJECT_TOPIC || kind >= RK_OBJECT_TOKEN;
+    bool is_zero =
+        kind < RK_OBJECT_TOPIC || (kind >= RK_OBJECT_TOKEN && kind < RK_OBJECT_SEGMENT);
     return is_zero == (workload->group == 0);
 }
 

@@ -6,6 +6,7 @@
 #include "base/arena.h"
 #include "base/random.h"
 #include "state/kernel/object.h"
+#include "support/memory_store.h"
 
 enum {
     WORKLOAD_POOL = 24,
@@ -37,6 +38,7 @@ struct workload_sent {
 
 struct workload {
     struct rk_machine *machine;
+    struct memory_store store;
     uint32_t group;
     struct rk_random random;
     struct rk_arena arena; /* of one step */
@@ -76,6 +78,9 @@ const struct workload_shape *workload_shapes(uint32_t group, size_t *count);
 /* A request for a shape without JSON: an internal operation of the broker. */
 void workload_broker_request(struct rk_request *out, struct workload *workload,
                              enum rk_op op);
+
+/* Appends a spill or a compaction, as a leader proposes them. False: there is none. */
+bool workload_backlog_request(struct rk_buf *out, struct workload *workload);
 
 void workload_open(struct workload *workload, uint32_t group, uint64_t seed);
 void workload_close(struct workload *workload);

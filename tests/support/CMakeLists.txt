@@ -4,7 +4,9 @@
 rk_library(rk_memfs SOURCES memfs.c memfs_disk.c DEPENDS rk_storage)
 # Raft messages and state as text.
 rk_library(rk_raft_describe SOURCES describe.c DEPENDS rk_raft)
+# A segment store that keeps every segment in memory.
+rk_library(rk_memory_store SOURCES memory_store.c DEPENDS rk_state)
 
-foreach(library rk_memfs rk_raft_describe)
+foreach(library rk_memfs rk_raft_describe rk_memory_store)
     target_include_directories(${library} PUBLIC ${PROJECT_SOURCE_DIR}/tests)
 endforeach()

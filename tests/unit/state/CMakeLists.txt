@@ -10,3 +10,4 @@ foreach(name IN ITEMS
         definitions members quotas retire schedules routes session steps sweeps tokens versions)
     rk_test(test_state_${name} SOURCES test_${name}.c DEPENDS rk_state_bench)
 endforeach()
+add_subdirectory(backlog)

@@ -1,0 +1,227 @@
+/* Segments and pages: what a spill takes, when pages are read, and how space comes back. */
+#include "cold_bench.h"
+
+#include "base/crc32c.h"
+
+enum { MIB = 1 << 20 };
+
+static struct rk_segment_info first_segment(struct cold_bench *cold)
+{
+    struct rk_segment_info segment;
+    assert_true(rk_machine_next_segment(cold->bench->machine, 0, &segment));
+    return segment;
+}
+
+static void test_an_older_machine_version_does_not_spill(void **state)
+{
+    struct bench *bench = *state;
+    struct rk_buf encoded = {0};
+    bench_raise(bench, RK_BACKLOG_VERSION - 1);
+    q_put(bench, "1");
+    assert_false(rk_machine_spill_request(bench->machine, MIB, &encoded));
+    assert_int_equal(rk_machine_spill(bench->machine, MIB), RK_ENOENT);
+    bench_raise(bench, RK_BACKLOG_VERSION);
+    assert_true(rk_machine_spill_request(bench->machine, MIB, &encoded));
+    rk_buf_fini(&encoded);
+}
+
+static void test_a_spill_takes_the_newest_waiting_messages(void **state)
+{
+    struct cold_bench *cold = *state;
+    cold_publish(cold, (struct load){.count = 100, .body_size = 1024});
+    uint64_t each = q_info(cold->bench, "t")->bytes / 100;
+    assert_true(cold_spill(cold, 30 * each));
+    assert_int_equal(cold_totals(cold).all.cold_count, 30);
+    assert_int_equal(q_consume(cold->bench, "t", 70)->message_count, 70);
+    assert_int_equal(cold->store.read_count, 0);
+    assert_int_equal(cold_totals(cold).all.spillable_bytes, 0);
+    assert_false(cold_spill(cold, MIB));
+}
+
+static void test_pages_cover_the_segment(void **state)
+{
+    struct cold_bench *cold = *state;
+    cold_publish(
+        cold,
+        (struct load){.count = 300, .body_size = 1024, .topic_count = 3, .batch_count = 7});
+    assert_true(cold_spill(cold, MIB));
+    struct rk_segment_info segment = first_segment(cold);
+    const uint8_t *image = memory_store_find(&cold->store, &segment.id)->image;
+    assert_int_equal(segment.message_count, 300);
+    assert_memory_equal(image, "RKBL", 4);
+    assert_int_equal(rk_take_u64(image + 8), segment.id.number);
+    struct rk_page_id page;
+    uint32_t end = RK_SEGMENT_HEADER_SIZE;
+    for (uint32_t i = 0;
+         rk_machine_segment_page(cold->bench->machine, segment.id.number, i, &page); i++) {
+        assert_int_equal(page.offset, end);
+        assert_in_range(page.size, 1, 40 << 10);
+        assert_int_equal(rk_crc32c(0, image + page.offset, page.size), page.crc);
+        end += page.size;
+    }
+    assert_int_equal(end, segment.id.size);
+}
+
+static void test_a_snapshot_names_its_segments(void **state)
+{
+    struct cold_bench *cold = *state;
+    struct rk_buf records = {0};
+    struct rk_reader reader;
+    struct rk_segment_id id;
+    uint64_t count = 0;
+    cold_publish(cold, (struct load){.count = 100, .body_size = 64});
+    cold_spill_all(cold, 4000);
+    cold_snapshot(cold, &records);
+    rk_reader_init(&reader, rk_buf_slice(&records));
+    while (rk_reader_left(&reader) != 0) {
+        if (!rk_record_segment(&id, 1, rk_read_blob(&reader))) continue;
+        assert_non_null(memory_store_find(&cold->store, &id));
+        count++;
+    }
+    assert_true(count > 5);
+    assert_int_equal(count, cold->store.segment_count);
+    rk_buf_fini(&records);
+}
+
+static void test_only_bodies_need_pages(void **state)
+{
+    struct cold_bench *cold = *state;
+    struct bench *bench = cold->bench;
+    id_text ids[10];
+    cold_publish(cold, (struct load){.count = 10, .body_size = 64, .ttl_ms = 1000});
+    cold_publish(cold, (struct load){.count = 10,
+                                     .body_size = 64,
+                                     .delay_ms = 1000,
+                                     .group_count = 2,
+                                     .unique_scope = RK_UNIQUE_ACKED,
+                                     .ids = ids});
+    cold_spill_all(cold, MIB);
+    bench_pass(bench, 2000);
+    assert_int_equal(q_info(bench, "t")->expired, 10);
+    assert_int_equal(q_ready(bench, "t"), 2);
+    assert_true(q_json(bench, RK_OP_QUEUE_DELETE, "{'id':'%s'}", ids[0])->deleted);
+    (void)q_json(
+        bench, RK_OP_QUEUE_PUBLISH,
+        "{'topic':'t','data':1,'unique':{'key':'customer-0000011','scope':'acked'}}");
+    assert_int_equal(q_info(bench, "t")->ready, 9);
+    assert_int_equal(q_json(bench, RK_OP_QUEUE_PURGE, "{'topic':'t'}")->count, 9);
+    bench_pass(bench, 0);
+    assert_int_equal(cold->store.read_count, 0);
+    assert_int_equal(cold_totals(cold).segment_count, 0);
+    assert_true(cold->store.segments[0].is_removed);
+}
+
+static void test_a_drain_is_in_order_and_prefetches(void **state)
+{
+    enum { COUNT = 10000 };
+    static uint64_t serials[COUNT];
+    struct cold_bench *cold = *state;
+    for (int i = 0; i < 4; i++) {
+        cold_publish(cold, (struct load){.count = COUNT / 4, .body_size = 256});
+        assert_true(cold_spill(cold, MIB));
+    }
+    cold_restore(cold);
+    assert_int_equal(cold_drain(cold, "t", serials, COUNT), COUNT);
+    for (uint64_t i = 0; i < COUNT; i++)
+        assert_int_equal(serials[i], i);
+    assert_true(cold->store.prefetch_count > 0);
+    assert_int_equal(cold_totals(cold).segment_count, 0);
+}
+
+/* Each message needs a unique key check, so hash collisions in the index would show. */
+static void test_cold_unique_keys_reject_only_their_own_duplicates(void **state)
+{
+    struct cold_bench *cold = *state;
+    const struct load load = {
+        .count = 5000, .body_size = 16, .unique_scope = RK_UNIQUE_ACKED};
+    cold_publish(cold, load);
+    cold_spill_all(cold, MIB);
+    cold_restore(cold);
+    cold->published_count = 2500;
+    cold_publish(cold, load);
+    assert_int_equal(q_info(cold->bench, "t")->ready, 7500);
+}
+
+static void test_compaction_frees_sparse_segments(void **state)
+{
+    enum { COUNT = 12000, KEPT_EACH = 1000 };
+    static id_text ids[COUNT];
+    struct cold_bench *cold = *state;
+    struct rk_machine *machine = cold->bench->machine;
+    struct rk_segment_info segment;
+    uint64_t serials[COUNT / KEPT_EACH];
+    cold_publish(cold, (struct load){.count = COUNT, .body_size = 256, .ids = ids});
+    cold_spill_all(cold, MIB);
+    uint64_t full_size = cold_totals(cold).segment_bytes;
+    assert_false(rk_machine_sparse_segment(machine, 0, &segment));
+    for (uint32_t i = 0; i < COUNT; i++)
+        if (i % KEPT_EACH != 0)
+            assert_true(
+                q_by_id(cold->bench, RK_OP_QUEUE_DELETE, ids[i], (struct rk_request){0})
+                    ->deleted);
+    assert_false(rk_machine_sparse_segment(machine, 2 * full_size, &segment));
+    for (int i = 0; rk_machine_sparse_segment(machine, 0, &segment); i++) {
+        assert_true(i < 20);
+        cold_compact(cold, segment.id.number);
+        assert_true(memory_store_find(&cold->store, &segment.id)->is_removed);
+        cold_compact(cold, segment.id.number); /* a repeated proposal does nothing */
+        cold_spill_all(cold, MIB);
+    }
+    assert_true(cold_totals(cold).segment_bytes < 2 * 256 * COUNT / KEPT_EACH);
+    assert_int_equal(cold_drain(cold, "t", serials, COUNT / KEPT_EACH), COUNT / KEPT_EACH);
+    for (uint32_t i = 0; i < COUNT / KEPT_EACH; i++)
+        assert_int_equal(serials[i], i * KEPT_EACH);
+}
+
+/* The live size must follow the bytes, not the number of messages. */
+static void test_a_segment_without_its_large_messages_is_sparse(void **state)
+{
+    struct cold_bench *cold = *state;
+    struct rk_segment_info segment;
+    cold_publish(cold, (struct load){.count = 100, .body_size = 16});
+    cold_publish(cold, (struct load){.count = 2, .body_size = MIB / 2, .ttl_ms = 1000});
+    assert_true(cold_spill(cold, RK_SPILL_BYTES_MAX));
+    bench_pass(cold->bench, 2000);
+    assert_true(rk_machine_sparse_segment(cold->bench->machine, 0, &segment));
+    assert_int_equal(segment.message_count, 100);
+}
+
+static void test_one_entry_loads_at_most_32_mib(void **state)
+{
+    enum { COUNT = 80, SIZE = MIB / 2 };
+    struct cold_bench *cold = *state;
+    struct bench *bench = cold->bench;
+    uint64_t serials[COUNT];
+    cold_publish(cold, (struct load){.count = COUNT, .body_size = SIZE});
+    for (int i = 0; i < COUNT; i++) {
+        id_text id;
+        q_keep(id, q_consume(bench, "t", 0)->messages[0].id);
+        assert_true(q_json(bench, RK_OP_QUEUE_NACK, "{'id':'%s','dead':true}", id)->ok);
+    }
+    cold_spill_all(cold, RK_SPILL_BYTES_MAX);
+    uint64_t first = q_json(bench, RK_OP_QUEUE_REDRIVE, "{'topic':'t'}")->count;
+    assert_in_range(first, 32 * MIB / SIZE - 2, 32 * MIB / SIZE);
+    assert_true(cold_totals(cold).all.hot_bytes <= 32 * MIB + SIZE);
+    assert_int_equal(q_json(bench, RK_OP_QUEUE_REDRIVE, "{'topic':'t'}")->count,
+                     COUNT - first);
+    assert_int_equal(cold_drain(cold, "t", serials, COUNT), COUNT);
+    for (uint64_t i = 0; i < COUNT; i++)
+        assert_int_equal(serials[i], i);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        QUEUE_TEST(test_an_older_machine_version_does_not_spill),
+        COLD_TEST(test_a_spill_takes_the_newest_waiting_messages),
+        COLD_TEST(test_pages_cover_the_segment),
+        COLD_TEST(test_a_snapshot_names_its_segments),
+        COLD_TEST(test_only_bodies_need_pages),
+        COLD_TEST(test_a_drain_is_in_order_and_prefetches),
+        COLD_TEST(test_cold_unique_keys_reject_only_their_own_duplicates),
+        COLD_TEST(test_compaction_frees_sparse_segments),
+        COLD_TEST(test_a_segment_without_its_large_messages_is_sparse),
+        COLD_TEST(test_one_entry_loads_at_most_32_mib),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
