@@ -97,6 +97,16 @@ enum rk_status rk_raft_handle_heartbeat(struct rk_raft *raft,
     return RK_OK;
 }
 
+static enum rk_status members_of(struct rk_raft_changer *out, const struct rk_raft *raft,
+                                 const struct rk_raft_snapshot *snapshot)
+{
+    struct rk_raft_tracker empty;
+    rk_raft_tracker_init(&empty, raft->tracker.max_inflight,
+                         raft->tracker.max_inflight_bytes);
+    rk_raft_changer_init(out, &empty, snapshot->index);
+    return rk_raft_change_restore(out, &snapshot->conf) == RK_OK ? RK_OK : RK_EPROTO;
+}
+
 /* Takes the snapshot over as the new start of the log; *is_taken is false if it is of no
  * use here. */
 static enum rk_status restore(struct rk_raft *raft, const struct rk_raft_snapshot *snapshot,
@@ -112,13 +122,9 @@ static enum rk_status restore(struct rk_raft *raft, const struct rk_raft_snapsho
         return RK_OK;
     }
 
-    struct rk_raft_tracker empty;
-    rk_raft_tracker_init(&empty, raft->tracker.max_inflight,
-                         raft->tracker.max_inflight_bytes);
     struct rk_raft_changer changer;
-    rk_raft_changer_init(&changer, &empty, snapshot->index);
-    enum rk_status status = rk_raft_change_restore(&changer, &snapshot->conf);
-    if (status != RK_OK) return RK_EPROTO;
+    enum rk_status status = members_of(&changer, raft, snapshot);
+    if (status != RK_OK) return status;
     rk_raft_pin_messages(raft, 0);
     rk_raft_log_restore(&raft->log, snapshot);
     rk_raft_switch_tracker(raft, &changer.tracker);
@@ -135,5 +141,33 @@ enum rk_status rk_raft_handle_snapshot(struct rk_raft *raft,
     if (status != RK_OK) return status;
     answer(raft, message->from,
            is_taken ? rk_raft_log_last(&raft->log) : raft->log.committed);
+    return RK_OK;
+}
+
+enum rk_status rk_raft_may_skip(const struct rk_raft *raft,
+                                const struct rk_raft_snapshot *snapshot)
+{
+    const struct rk_raft_log *log = &raft->log;
+    if (snapshot->index <= log->applied) return RK_EGONE;
+    if (rk_raft_log_has_snapshot(log) || snapshot->index > raft->last_hard.commit ||
+        snapshot->index >= log->offset)
+        return RK_EBUSY;
+    return rk_raft_log_matches(log, snapshot->index, snapshot->term) ? RK_OK : RK_ECORRUPT;
+}
+
+enum rk_status rk_raft_skip(struct rk_raft *raft, const struct rk_raft_snapshot *snapshot)
+{
+    struct rk_raft_changer changer;
+    enum rk_status status = rk_raft_may_skip(raft, snapshot);
+    if (status == RK_OK) status = rk_raft_prepare(raft);
+    if (status == RK_OK) status = members_of(&changer, raft, snapshot);
+    if (status != RK_OK) return status;
+    /* The new membership knows nothing of votes or of the followers' progress. */
+    if (raft->role != RK_RAFT_FOLLOWER)
+        rk_raft_become_follower(raft, raft->term, RK_RAFT_NONE);
+    rk_raft_switch_tracker(raft, &changer.tracker);
+    raft->batch_count = 0;
+    raft->log.applying = snapshot->index;
+    rk_raft_log_applied(&raft->log, snapshot->index, raft->log.applying_bytes);
     return RK_OK;
 }

@@ -409,6 +409,24 @@ void rk_raft_applied(struct rk_raft *raft, uint64_t index);
 /* While held no more entries come in `committed`: they wait in the log. At a leader they
  * count as uncommitted, so that before long proposals are refused. */
 void rk_raft_hold_apply(struct rk_raft *raft, bool is_held);
+/* Takes back the last `count` entries of the latest ready's `committed`, which the host
+ * cannot apply yet. They are delivered again after rk_raft_resume_apply. Until then readies
+ * come as with rk_raft_hold_apply, which is independent of this. Call it before
+ * rk_raft_applied for the entries in front of them. */
+void rk_raft_suspend_apply(struct rk_raft *raft, const struct rk_raft_entry *entries,
+                           size_t count);
+void rk_raft_resume_apply(struct rk_raft *raft);
+/* Whether the state machine may jump to a snapshot of entries that the log already has.
+ * RK_EGONE: its index is applied. RK_EBUSY: the entry is not durable, no ready has had
+ * it in its commit index, or another snapshot is being installed. RK_ECORRUPT: the log has
+ * another term there. */
+RK_MUST_CHECK enum rk_status rk_raft_may_skip(const struct rk_raft *raft,
+                                              const struct rk_raft_snapshot *snapshot);
+/* Counts all entries up to the snapshot as applied, and takes its membership. Entries that
+ * were delivered and not reported as applied are void. A leader or candidate steps down.
+ * The errors of rk_raft_may_skip, RK_EPROTO and RK_ENOMEM change nothing. */
+RK_MUST_CHECK enum rk_status rk_raft_skip(struct rk_raft *raft,
+                                          const struct rk_raft_snapshot *snapshot);
 
 uint64_t rk_raft_term(const struct rk_raft *raft);
 uint64_t rk_raft_leader(const struct rk_raft *raft); /* 0: unknown */

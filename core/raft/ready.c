@@ -24,7 +24,8 @@ static bool has_new_snapshot(const struct rk_raft *raft)
 
 static bool has_appliable(const struct rk_raft *raft)
 {
-    return !raft->is_apply_held && raft->batch_count < RK_RAFT_APPLIES_MAX &&
+    return !raft->is_apply_held && !raft->is_apply_suspended &&
+           raft->batch_count < RK_RAFT_APPLIES_MAX &&
            rk_raft_log_has_appliable(&raft->log, raft->options.apply_unstable);
 }
 
@@ -370,6 +371,30 @@ void rk_raft_applied(struct rk_raft *raft, uint64_t index)
 void rk_raft_hold_apply(struct rk_raft *raft, bool is_held)
 {
     raft->is_apply_held = is_held;
+}
+
+void rk_raft_suspend_apply(struct rk_raft *raft, const struct rk_raft_entry *entries,
+                           size_t count)
+{
+    struct rk_raft_log *log = &raft->log;
+    RK_ASSERT(count > 0 && raft->batch_count > 0);
+    struct rk_raft_batch *batch =
+        &raft->batches[(raft->batch_head + raft->batch_count - 1) % RK_RAFT_APPLIES_MAX];
+    RK_ASSERT(entries[count - 1].index == batch->last && entries[0].index > log->applied);
+    for (size_t i = 0; i < count; i++) {
+        batch->bytes -= rk_raft_entry_size(&entries[i]);
+        batch->payload -= entries[i].data.size;
+        log->applying_bytes -= rk_raft_entry_size(&entries[i]);
+    }
+    batch->last = log->applying = entries[0].index - 1;
+    if (batch->bytes == 0) raft->batch_count--;
+    log->is_applying_paused = log->applying_bytes >= log->max_applying_bytes;
+    raft->is_apply_suspended = true;
+}
+
+void rk_raft_resume_apply(struct rk_raft *raft)
+{
+    raft->is_apply_suspended = false;
 }
 
 void rk_raft_append_done(struct rk_raft *raft, const struct rk_raft_pending *done)

@@ -6,7 +6,7 @@ rk_library(rk_host
         shard/calls.c shard/clock.c shard/crowd.c shard/deadlines.c shard/dispatch.c shard/eviction.c
         shard/feed.c shard/fills.c shard/fresh.c shard/groups.c shard/holders.c
         shard/keeper.c shard/keeper_run.c shard/large.c shard/machine.c shard/parked.c shard/pool.c
-        shard/consumers.c
+        shard/apply.c shard/compaction.c shard/consumers.c shard/intake.c shard/spill.c
         shard/proposals.c shard/reads.c shard/shard.c shard/undo.c
         shard/limiters.c shard/takes.c
         node/balance.c node/birth.c node/bulk.c node/clocks.c node/departure.c

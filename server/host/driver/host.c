@@ -172,6 +172,9 @@ static enum rk_status rooms_make(struct rk_host *host,
     const struct rk_shard_options shard = {.outside = &of_shard,
                                            .uncommitted_bytes = options->uncommitted_bytes,
                                            .memory_bytes = options->bounds[RK_ROOM_MEMORY],
+                                           .hot_bytes = options->hot_bytes,
+                                           .spill_bytes = options->spill_bytes,
+                                           .slack_bytes = options->backlog_slack_bytes,
                                            .has_store = options->has_store,
                                            .store_hold_ms = options->store_hold_ms};
     enum rk_status status = rk_shard_new(&host->shard, &host->loop, &shard);

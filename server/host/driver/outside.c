@@ -130,6 +130,12 @@ static struct rk_cache_pressure cache_pressure(void *context)
     return rk_node_cache_pressure(host->node);
 }
 
+static struct rk_memory_outlook memory(void *context)
+{
+    const struct rk_host *host = context;
+    return rk_node_memory_outlook(host->node);
+}
+
 const struct rk_shard_outside rk_host_shard_outside = {
     .send = send,
     .install = install,
@@ -151,6 +157,7 @@ const struct rk_shard_outside rk_host_shard_outside = {
     .is_full_for = is_full_for,
     .uses = uses,
     .cache_pressure = cache_pressure,
+    .memory = memory,
 };
 
 /* --- the node ------------------------------------------------------------------------ */

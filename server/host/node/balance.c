@@ -24,6 +24,11 @@ static bool is_voter(const struct rk_node_group *group, const struct rk_member *
     return false;
 }
 
+static bool is_stalled(const struct rk_node_group *group, const struct rk_member *member)
+{
+    return group->id != 0 && (member->stalled_groups >> (group->id - 1) & 1) != 0;
+}
+
 static bool may_keep(const struct rk_node_group *group, const struct rk_member *member)
 {
     return member->wish != RK_MEMBER_LEAVING && !member->is_damaged &&
@@ -49,7 +54,7 @@ static struct rk_member *in_line(const struct rk_node_group *group, uint32_t pla
 bool rk_node_can_lead(const struct rk_node_group *group, const struct rk_member *member)
 {
     return may_keep(group, member) && rk_member_is_up(group->node, member) &&
-           rk_node_is_clock_fit(group->node, member);
+           !is_stalled(group, member) && rk_node_is_clock_fit(group->node, member);
 }
 
 static uint32_t led_count(const struct rk_node *node, const struct rk_member *member)
@@ -105,7 +110,7 @@ static struct rk_member *successor(const struct rk_node_group *group,
         struct rk_member *member = rk_node_member_by_number(node, progress->id);
         if (member == NULL || member == node->self || progress->is_learner ||
             member->wish == RK_MEMBER_LEAVING || member->is_damaged ||
-            !rk_member_is_up(node, member))
+            is_stalled(group, member) || !rk_member_is_up(node, member))
             continue;
         bool is_fit = rk_node_is_clock_fit(node, member);
         bool is_ahead = progress->match == best_match
@@ -207,6 +212,25 @@ void rk_node_disk_check(struct rk_node *node)
     }
 }
 
+void rk_node_stalls_check(struct rk_node *node)
+{
+    _Static_assert(RK_HOST_GROUPS_MAX <= 64, "one bit per data group");
+    const struct rk_loop *loop = node->loop;
+    uint64_t stalled = 0;
+    for (uint32_t id = 1; id <= loop->group_count; id++) {
+        struct rk_node_group *group = &node->groups[id];
+        if (!rk_group_is_stalled(group->of)) continue;
+        stalled |= (uint64_t)1 << (id - 1);
+        /* A failed transfer blocks proposals, so attempts are spaced out. */
+        if (rk_group_is_leader(group->of) && rk_loop_now(loop) - group->transfer_ms >=
+                                                 2 * (uint64_t)loop->election_timeout_ms)
+            (void)step_aside(group);
+    }
+    if (stalled == node->self->stalled_groups) return;
+    node->self->stalled_groups = stalled;
+    rk_node_tell(node);
+}
+
 /* At the start, when all would campaign at once, the node that the group is dealt to goes
  * first, and each next one a heartbeat later: those before it may be away, or their logs
  * behind. */
@@ -295,7 +319,8 @@ void rk_node_transfer(struct rk_node *node, struct rk_call *call,
         moved(call);
         return;
     }
-    if (to->is_damaged || !rk_member_is_up(node, to) || !hand_over(group, to)) {
+    if (to->is_damaged || is_stalled(group, to) || !rk_member_is_up(node, to) ||
+        !hand_over(group, to)) {
         rk_call_fail(call, RK_EUNAVAILABLE,
                      "node %s cannot lead group %u right now; check that it is up and "
                      "healthy, then retry",

@@ -455,6 +455,7 @@ void rk_node_about_send(struct rk_node *node, struct rk_member *to)
     rk_node_figures_put(node, out);
     rk_placement_encode(node, out);
     rk_node_lags_encode(node, out);
+    rk_buf_varint(out, node->self->stalled_groups);
     rk_node_section_end(node, to, RK_LINK_CONTROL);
 }
 
@@ -484,6 +485,7 @@ void rk_node_about_receive(struct rk_node *node, struct rk_member *from,
     rk_member_figures_take(from, &in);
     rk_placement_receive(node, from, &in);
     rk_node_lags_receive(node, &in);
+    from->stalled_groups = rk_reader_left(&in) > 0 ? rk_read_varint(&in) : 0;
     /* It may not know the very leader whose entries would tell it. */
     if (table_version < node->table_version) rk_node_table_send(node, from);
     if (strcmp(before, from->peer) != 0) node->members_version++;

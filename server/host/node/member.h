@@ -85,6 +85,8 @@ struct rk_member {
     uint64_t bounds[RK_ROOM_COUNT];
     uint64_t figures[RK_FIGURE_COUNT]; /* likewise */
     struct rk_placement_report placement;
+    uint64_t
+        stalled_groups; /* bit id - 1: that data group waits for its disk, as it says */
     uint64_t lag, lag_until_ms; /* as a leader reported it, and when that expires */
 };
 #endif

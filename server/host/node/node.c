@@ -74,6 +74,7 @@ void rk_node_beat(struct rk_node *node)
     rk_node_clock_check(node);
     if (node->is_stopping) rk_node_stop_run(node);
     rk_node_disk_check(node);
+    rk_node_stalls_check(node);
     rk_node_reconcile(node);
     rk_placement_beat(node);
     for (uint32_t id = 0; id <= loop->group_count; id++)

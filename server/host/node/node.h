@@ -123,6 +123,7 @@ bool rk_node_is_full_for(const struct rk_node *node, enum rk_op op,
 bool rk_node_member_uses(const struct rk_node *node, uint32_t percent,
                          char why[RK_HOST_WHY_SIZE]);
 struct rk_cache_pressure rk_node_cache_pressure(const struct rk_node *node);
+struct rk_memory_outlook rk_node_memory_outlook(const struct rk_node *node);
 
 /* --- members ------------------------------------------------------------------------- */
 

@@ -203,6 +203,8 @@ struct rk_member *rk_node_main_leader(const struct rk_node_group *group);
 void rk_node_balance(struct rk_node *node);
 /* With each heartbeat: a disk that hangs here is to be nobody's business. */
 void rk_node_disk_check(struct rk_node *node);
+/* Reports the groups that are stalled here, and transfers their leadership. */
+void rk_node_stalls_check(struct rk_node *node);
 void rk_node_moving_check(struct rk_node_group *group);
 void rk_node_stop_run(struct rk_node *node);
 void rk_node_hold_receive(struct rk_node *node, struct rk_slice body);

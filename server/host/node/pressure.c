@@ -17,6 +17,7 @@ enum {
         72, /* caches give room back from here on: a level that began ends by it */
     URGENT_PERCENT = 74, /* cache writes wait for evictions from here on */
     KEEP_PERCENT = 25,   /* and have so much at least, whoever else fills the memory */
+    INTAKE_PERCENT = 76, /* up to which cold messages are freely moved into memory */
     LEVEL_BITS = 2,
     LEVEL_MASK = (1 << LEVEL_BITS) - 1,
 };
@@ -109,6 +110,39 @@ struct rk_cache_pressure rk_node_cache_pressure(const struct rk_node *node)
         if (used > begin && used - begin > out.wanted) out.wanted = used - begin;
         if (used >= share(bound, URGENT_PERCENT)) out.is_urgent = true;
         if (share(bound, KEEP_PERCENT) < out.keep) out.keep = share(bound, KEEP_PERCENT);
+    }
+    return out;
+}
+
+static void outlook_add_memory(struct rk_memory_outlook *out,
+                               const struct rk_member *member)
+{
+    uint64_t used = member->figures[RK_FIGURE_MEMORY_USED];
+    uint64_t limit = member->figures[RK_FIGURE_MEMORY_BOUND];
+    if (limit == 0 || limit == UINT64_MAX) return;
+    uint64_t end = share(limit, INTAKE_PERCENT);
+    uint64_t free_bytes = used < end ? end - used : 0;
+    if (out->limit_bytes == 0 || limit < out->limit_bytes) out->limit_bytes = limit;
+    if (percent_of(member) > out->used_percent)
+        out->used_percent = (uint32_t)percent_of(member);
+    if (free_bytes >= out->free_bytes) return;
+    out->free_bytes = free_bytes;
+    out->node = member->name;
+    out->node_limit_bytes = limit;
+}
+
+struct rk_memory_outlook rk_node_memory_outlook(const struct rk_node *node)
+{
+    struct rk_memory_outlook out = {
+        .free_bytes = UINT64_MAX, .node = "", .has_disk_reserve = true};
+    for (uint32_t i = 0; i < node->member_count; i++) {
+        const struct rk_member *member = node->members[i];
+        if (!rk_member_is_up(node, member)) continue;
+        outlook_add_memory(&out, member);
+        if (member->levels[RK_ROOM_DISK] == RK_LEVEL_CALM) continue;
+        out.is_disk_full = true;
+        if (member->figures[RK_FIGURE_DISK_FREE] <= member->bounds[RK_ROOM_DISK] / 2)
+            out.has_disk_reserve = false;
     }
     return out;
 }

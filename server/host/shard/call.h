@@ -63,14 +63,15 @@ struct rk_call {
     uint64_t lock_round; /* of group 0 that it needs, see holders.c; 0: none */
     uint64_t
         memory_ms; /* boot time until which it waits for evictions; 0: it never waited */
-    uint64_t first_term; /* of the first send that may have been applied */
-    uint64_t generation; /* of the slot: together the id on peer links */
-    uint32_t slot;       /* in shard->call_slots */
-    uint32_t part;       /* of gather */
-    uint32_t sends;      /* times that it was sent or appended with unknown outcome */
-    uint32_t forwards;   /* times that it was sent to a leader */
-    uint8_t op;          /* enum rk_op */
-    uint8_t state;       /* enum rk_call_state */
+    uint64_t first_term;   /* of the first send that may have been applied */
+    uint64_t generation;   /* of the slot: together the id on peer links */
+    uint32_t slot;         /* in shard->call_slots */
+    uint32_t part;         /* of gather */
+    uint32_t sends;        /* times that it was sent or appended with unknown outcome */
+    uint32_t intake_bytes; /* of cold messages that it may move into memory */
+    uint32_t forwards;     /* times that it was sent to a leader */
+    uint8_t op;            /* enum rk_op */
+    uint8_t state;         /* enum rk_call_state */
     uint8_t client_size;
     bool is_write;
     bool is_bulk;
@@ -82,6 +83,7 @@ struct rk_call {
     bool may_repeat;  /* of a forwarded one: it may have been in the log before */
     bool was_asked;   /* a consume that has been in the log from here */
     bool in_log;      /* a consume counted in topic->in_log */
+    bool is_intake;   /* counted in group->intake_bytes */
     bool is_probe;    /* a consume being confirmed to find nothing */
     bool is_fill;     /* a cache.get that may fill: the leader decides */
     bool is_relayed;  /* of another node, which this one only passes on */

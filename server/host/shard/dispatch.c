@@ -52,6 +52,7 @@ void rk_call_propose(struct rk_call *call)
     rk_buf_u32(&group->sizes, (uint32_t)(group->proposals.size - before));
     call->state = RK_CALL_PROPOSED;
     rk_call_sent(call);
+    rk_call_intake_begin(call);
     call->log_index = 0;
     rk_list_remove(&call->link);
     rk_list_push_back(&group->proposed, &call->link);
@@ -133,13 +134,30 @@ static void drop_reason(struct rk_call *call)
     rk_buf_fini(&shorter);
 }
 
+/* False: the write waits for memory or disk space, or was rejected. */
+static bool admit(struct rk_call *call)
+{
+    struct rk_loop *loop = call->group->loop;
+    char why[RK_HOST_WHY_SIZE];
+    enum rk_intake intake = rk_call_intake(call, why);
+    if (intake == RK_INTAKE_LATER) return false;
+    bool is_full = (is_too_much(call, why) || intake == RK_INTAKE_FULL) &&
+                   !rk_call_is_repeated(call, call->group->machine);
+    if (rk_call_awaits_memory(call, is_full)) return false;
+    if (!is_full) return !rk_call_awaits_spill(call);
+    if (may_be_in_log(call))
+        call->retry_ms = rk_loop_now(loop) + loop->tick_ms;
+    else
+        rk_call_fail(call, RK_EFULL, "%s", why);
+    return false;
+}
+
 static void lead(struct rk_call *call)
 {
     struct rk_group *group = call->group;
     struct rk_loop *loop = group->loop;
     const struct rk_shard_outside *outside = &group->shard->outside;
     struct rk_request request;
-    char why[RK_HOST_WHY_SIZE];
     if (rk_call_is_plain_read(call) || call->is_fill) {
         rk_call_read(call);
         return;
@@ -166,16 +184,7 @@ static void lead(struct rk_call *call)
         rk_keeper_take(call);
         return;
     }
-    if (rk_call_awaits_locks(call)) return;
-    bool is_full = is_too_much(call, why) && !rk_call_is_repeated(call, group->machine);
-    if (rk_call_awaits_memory(call, is_full)) return;
-    if (is_full) {
-        if (may_be_in_log(call))
-            call->retry_ms = rk_loop_now(loop) + loop->tick_ms;
-        else
-            rk_call_fail(call, RK_EFULL, "%s", why);
-        return;
-    }
+    if (rk_call_awaits_locks(call) || !admit(call)) return;
     if (call->op == RK_OP_QUEUE_NACK) drop_reason(call);
     if (call->op != RK_OP_QUEUE_CONSUME && call->op != RK_OP_CLUSTER_TRANSFER) {
         rk_call_propose(call);
@@ -287,8 +296,11 @@ void rk_group_dispatch(struct rk_group *group)
 void rk_group_calls_unlead(struct rk_group *group)
 {
     rk_buf_reset(&group->own);
+    group->spills.count = 0;
+    group->compaction.index = 0;
     rk_list_splice_back(&group->unled, &group->proposed);
     rk_list_splice_back(&group->unled_parked, &group->parked);
+    rk_list_splice_back(&group->unled_reads, &group->reads_paged);
     rk_list_splice_back(&group->unled_reads, &group->reads_ready);
     rk_list_splice_back(&group->unled_reads, &group->reads_confirmed);
     for (int i = 0; i < RK_HOST_READ_ROUNDS; i++)

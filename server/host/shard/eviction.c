@@ -100,15 +100,19 @@ static bool must_wait(const struct rk_call *call, bool is_full)
            shard->outside.cache_pressure(shard->outside.context).is_urgent;
 }
 
-bool rk_call_awaits_memory(struct rk_call *call, bool is_full)
+bool rk_call_may_wait(struct rk_call *call)
 {
     uint64_t now = rk_loop_now(call->group->loop);
-    if (!must_wait(call, is_full)) return false;
     if (call->memory_ms == 0) {
         uint64_t half_ms = call->deadline_ms > now ? (call->deadline_ms - now) / 2 : 0;
         call->memory_ms = now + (half_ms < WAIT_MAX_MS ? half_ms : WAIT_MAX_MS);
     }
-    if (now >= call->memory_ms) return false;
-    call->retry_ms = now + URGENT_CHECK_MS;
+    return now < call->memory_ms;
+}
+
+bool rk_call_awaits_memory(struct rk_call *call, bool is_full)
+{
+    if (!must_wait(call, is_full) || !rk_call_may_wait(call)) return false;
+    call->retry_ms = rk_loop_now(call->group->loop) + URGENT_CHECK_MS;
     return true;
 }

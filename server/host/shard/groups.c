@@ -13,9 +13,6 @@
 /* Of the entries in one message, which a follower takes in one go. */
 #define RAFT_MESSAGE_SIZE (128u << 10)
 
-/* An object that an entry changes takes as long as so many bytes of it. */
-enum { OBJECT_COST = 32 };
-
 /* --- raft's view of the log ---------------------------------------------------------- */
 
 static uint64_t store_first(void *context)
@@ -76,6 +73,7 @@ static struct rk_group *group_new(struct rk_shard *shard, uint32_t id)
     rk_list_init(&group->reads_new);
     rk_list_init(&group->reads_confirmed);
     rk_list_init(&group->reads_ready);
+    rk_list_init(&group->reads_paged);
     rk_list_init(&group->unled_reads);
     rk_list_init(&group->woken);
     rk_list_init(&group->reserving);
@@ -158,19 +156,6 @@ enum rk_status rk_shard_open(struct rk_shard *shard, uint32_t id,
     group->stamp_ms = rk_machine_time(group->machine);
     group->stamp_boot_ms = rk_loop_now(group->loop);
     return RK_OK;
-}
-
-struct rk_machine *rk_group_install(struct rk_group *group, struct rk_machine *machine,
-                                    const struct rk_raft_snapshot *snapshot)
-{
-    struct rk_machine *former = group->machine;
-    rk_entry_log_install(group->log, snapshot->index, snapshot->term);
-    group->machine = machine;
-    group->conf = snapshot->conf;
-    rk_feed_jump(&group->feed, snapshot->index);
-    rk_group_clock_applied(group);
-    if (group->id == 0) group->shard->has_new_table = true;
-    return former;
 }
 
 void rk_group_free(struct rk_group *group)
@@ -334,90 +319,7 @@ static bool append(struct rk_group *group, const struct rk_raft_ready *ready)
     return true;
 }
 
-/* The first entry of this term is applied here: now the leader serves. */
-static void serve(struct rk_group *group)
-{
-    const struct rk_shard_outside *outside = &group->shard->outside;
-    group->is_serving = true;
-    rk_group_retry(group);
-    rk_group_clock_lead(group);
-    if (!RK_MUTANT(leases_not_restarted))
-        rk_machine_lead(group->machine, rk_group_time(group));
-    outside->serves(outside->context, group);
-    if (group->id == 0 && group->shard->keeper != NULL)
-        rk_keeper_lead(group->shard->keeper);
-}
-
-static bool apply_one(struct rk_group *group, const struct rk_raft_entry *entry)
-{
-    struct rk_loop *loop = group->loop;
-    const struct rk_machine_output output = {group, rk_group_on_reply, rk_group_on_pending,
-                                             rk_group_on_event};
-    struct rk_slice data = entry->data;
-    if (entry->type != RK_RAFT_ENTRY_NORMAL) {
-        data = RK_SLICE_EMPTY;
-        enum rk_status status = rk_raft_apply_conf(group->raft, entry, &group->conf);
-        /* Refused by what stands in the log: so it is on every node. */
-        if (status == RK_EINVAL || status == RK_EPROTO) {
-            rk_loop_log(loop, RK_LOG_WARN, "group %u: membership change ignored: %s",
-                        group->id, rk_status_text(status));
-        } else if (status != RK_OK) {
-            rk_group_entry_fatal(group, entry, status);
-            return false;
-        }
-    }
-    group->applying = entry->index;
-    uint32_t version = rk_machine_version(group->machine);
-    enum rk_status status = rk_machine_apply(group->machine, entry->index, data, &output);
-    if (status != RK_OK) {
-        rk_group_entry_fatal(group, entry, status);
-        return false;
-    }
-    if (rk_machine_version(group->machine) != version)
-        rk_loop_log(loop, RK_LOG_INFO,
-                    "group %u: using machine version %u from entry %" PRIu64, group->id,
-                    rk_machine_version(group->machine), entry->index);
-    uint64_t size = rk_raft_entry_size(entry);
-    group->applied_bytes += size;
-    group->applied_entries++;
-    rk_loop_applied(loop, size + OBJECT_COST * rk_machine_work(group->machine));
-    return true;
-}
-
-/* Also one that came with a snapshot, and no entry behind it. */
-static void tell_table(struct rk_shard *shard)
-{
-    if (!shard->has_new_table) return;
-    shard->has_new_table = false;
-    shard->outside.members_changed(shard->outside.context);
-}
-
-/* Of what is committed, as much as a turn takes: a short entry may end very much. */
-static bool apply(struct rk_group *group)
-{
-    uint64_t index = 0;
-    do {
-        const struct rk_raft_entry *entry = group->committed;
-        if (!rk_group_prefault_apply(group, entry)) break;
-        group->committed++;
-        group->committed_count--;
-        rk_host_entry_store(&group->loop->applying, rk_host_entry(group->id, entry->index));
-        bool is_applied = apply_one(group, entry);
-        rk_host_entry_store(&group->loop->applying, 0);
-        if (!is_applied) return false;
-        if (!group->is_serving && rk_raft_is_leader(group->raft) &&
-            entry->term == rk_raft_term(group->raft))
-            serve(group);
-        index = entry->index;
-    } while (group->committed_count > 0 && !rk_loop_is_sated(group->loop));
-    if (index == 0) return true;
-    rk_group_clock_applied(group);
-    rk_raft_applied(group->raft, index);
-    return !group->loop->is_dead;
-}
-
-/* Who leads changed, or this node's own term as the leader. */
-static void leader_check(struct rk_group *group)
+void rk_group_leader_check(struct rk_group *group)
 {
     struct rk_shard *shard = group->shard;
     struct rk_loop *loop = group->loop;
@@ -465,17 +367,15 @@ static bool run_once(struct rk_group *group)
                     group->id, rk_status_text(status));
         return false;
     }
-    leader_check(group);
+    rk_group_leader_check(group);
     if (ready.has_append && !append(group, &ready)) return false;
     for (size_t i = 0; i < ready.message_count; i++)
         outside->send(outside->context, group, &ready.messages[i]);
     rk_loop_carried(loop, ready.carried_bytes);
     group->committed = ready.committed;
     group->committed_count = ready.committed_count;
-    if (ready.committed_count > 0 && !apply(group)) return false;
-    tell_table(shard);
+    if (!rk_group_apply(group)) return false;
     if (ready.read_count > 0) rk_group_reads_released(group, ready.reads, ready.read_count);
-    if (ready.committed_count > 0) rk_group_reads_applied(group);
     return true;
 }
 
@@ -490,15 +390,6 @@ bool rk_group_is_idle(const struct rk_group *group)
            group->committed_count == 0 && !rk_raft_has_ready(group->raft);
 }
 
-/* What the last ready brought is lent until the next one. */
-static bool go_on(struct rk_group *group)
-{
-    if (!apply(group)) return false;
-    tell_table(group->shard);
-    rk_group_reads_applied(group);
-    return true;
-}
-
 bool rk_group_run(struct rk_group *group)
 {
     const struct rk_shard_outside *outside = &group->shard->outside;
@@ -507,8 +398,8 @@ bool rk_group_run(struct rk_group *group)
     rk_raft_hold_appends(group->raft, group->is_held);
     /* What a ready's effects make ready in turn (a lone voter's commit) comes in the next
      * pass, fairly after the other groups. */
-    if (group->committed_count > 0)
-        has_run = go_on(group);
+    if (group->committed_count > 0) /* lent until the next ready */
+        has_run = rk_group_apply(group);
     else if (rk_raft_has_ready(group->raft) && rk_group_prefault_ready(group))
         has_run = run_once(group);
     if (group->loop->is_dead) return false;

@@ -184,6 +184,7 @@ static void wake(struct rk_group *group, struct rk_topic *topic)
 void rk_call_consumed(struct rk_call *call)
 {
     struct rk_topic *topic = call->topic;
+    rk_call_intake_end(call);
     if (!call->in_log) return;
     call->in_log = false;
     call->topic = NULL;
@@ -234,6 +235,12 @@ void rk_group_topics_wake(struct rk_group *group)
         struct rk_call *call = RK_CONTAINER(topic->parked.next, struct rk_call, link);
         if (call->op == RK_OP_TOPIC_WATCH) {
             wake_watch(call, topic);
+            continue;
+        }
+        char why[RK_HOST_WHY_SIZE];
+        if (rk_call_intake(call, why) != RK_INTAKE_NOW) {
+            rk_call_unpark(call);
+            rk_call_route(call); /* where it waits for memory or is rejected */
             continue;
         }
         rk_list_remove(&call->parked_link);

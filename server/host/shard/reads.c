@@ -1,6 +1,7 @@
 #include "host/shard/keeper.h"
 
 #include "base/mutant.h"
+#include "host/backlog/backlog.h"
 
 #include <inttypes.h>
 
@@ -22,16 +23,28 @@ static uint64_t position_index(const struct rk_group *group,
     return 0;
 }
 
-static void query(struct rk_group *group, const struct rk_request *request,
+/* The same for a first attempt without a call and for the later ones. Never 0. */
+static uint64_t query_id(uint64_t number, const struct rk_call *call)
+{
+    return number != 0 || call == NULL ? 2 * number + 2 : 2 * rk_call_id(call) + 1;
+}
+
+/* False: a page of cold messages is not in memory yet. `id` names the query for the
+ * page cache. */
+static bool query(struct rk_group *group, uint64_t id, const struct rk_request *request,
                   struct rk_reply *reply)
 {
     struct rk_loop *loop = group->loop;
+    rk_backlog_query_begin(loop->backlog, id);
     enum rk_status status = rk_machine_query(group->machine, request, rk_group_time(group),
                                              &loop->replies, reply);
+    rk_backlog_query_end(loop->backlog, status == RK_PAGE_MISSING);
+    if (status == RK_PAGE_MISSING) return false;
     loop->metrics.reads++;
-    if (status == RK_OK) return;
+    if (status == RK_OK) return true;
     rk_host_reply_init(reply, request->op);
     reply->status = status;
+    return true;
 }
 
 /* A restored group has a state before its new history has begun. Reads wait for that: ids
@@ -56,7 +69,7 @@ bool rk_group_read_now(struct rk_group *group, uint64_t number,
         if (index == 0 || (index > applied && !RK_MUTANT(read_ignores_position)))
             return false;
     }
-    query(group, request, &reply);
+    if (!query(group, query_id(number, NULL), request, &reply)) return false;
     reply.position_group = group->id;
     reply.position_index = applied;
     reply.position_history = rk_machine_history(group->machine);
@@ -155,6 +168,17 @@ void rk_call_keepalive(struct rk_call *call)
     }
 }
 
+/* The read keeps its index. Any later state is as linearizable as the one at that index. */
+static void await_page(struct rk_call *call)
+{
+    rk_list_push_back(&call->group->reads_paged, &call->link);
+}
+
+void rk_group_reads_retry(struct rk_group *group)
+{
+    rk_list_splice_back(group->reads_ready.next, &group->reads_paged);
+}
+
 static void finish(struct rk_call *call)
 {
     struct rk_group *group = call->group;
@@ -166,6 +190,12 @@ static void finish(struct rk_call *call)
     }
     if (call->op == RK_OP_SESSION_KEEPALIVE) {
         rk_call_keepalive(call);
+        return;
+    }
+    /* Message counts may show half of a suspended entry. */
+    if ((call->is_probe || call->op == RK_OP_TOPIC_WATCH) &&
+        rk_machine_suspended(group->machine) != 0) {
+        await_page(call);
         return;
     }
     if (call->is_probe) {
@@ -190,8 +220,10 @@ static void finish(struct rk_call *call)
         rk_call_take(call, &request);
         return;
     }
-    query(group, &request, &reply);
-    rk_call_answer(call, &reply);
+    if (query(group, query_id(call->number, call), &request, &reply))
+        rk_call_answer(call, &reply);
+    else
+        await_page(call);
 }
 
 /* A later index than its own round's is as good for a read. */

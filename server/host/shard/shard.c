@@ -14,6 +14,7 @@ enum rk_status rk_shard_new(struct rk_shard **out, struct rk_loop *loop,
     shard->outside = *options->outside;
     shard->uncommitted_bytes = options->uncommitted_bytes;
     rk_shard_calls_init(shard);
+    rk_shard_spills_init(shard, options);
     rk_limiters_init(&shard->limiters, options->memory_bytes != 0
                                            ? options->memory_bytes / RK_LIMITERS_DIVISOR
                                            : RK_LIMITERS_BYTES_DEFAULT);
@@ -82,8 +83,10 @@ void rk_shard_tick(struct rk_shard *shard, uint64_t ticks)
 
 void rk_shard_beat(struct rk_shard *shard)
 {
-    for (uint32_t id = 0; id <= shard->loop->group_count; id++)
+    for (uint32_t id = 0; id <= shard->loop->group_count; id++) {
         rk_group_reads_tick(shard->groups[id]);
+        rk_group_stall_check(shard->groups[id]);
+    }
 }
 
 void rk_shard_timers(struct rk_shard *shard)
@@ -92,6 +95,7 @@ void rk_shard_timers(struct rk_shard *shard)
     for (uint32_t id = 0; loop->is_running && id <= loop->group_count; id++)
         rk_group_timers(shard->groups[id]);
     if (loop->is_running) rk_shard_evict(shard);
+    if (loop->is_running) rk_shard_spill(shard);
     rk_shard_calls_wake(shard);
     rk_shard_limiters_sweep(shard);
 }
@@ -118,6 +122,8 @@ uint64_t rk_shard_due_ms(const struct rk_shard *shard)
         uint64_t due = due_ms(shard->groups[id]);
         if (due < next) next = due;
     }
+    uint64_t compact_ms = shard->spill_policy.compact_ms;
+    if (compact_ms > rk_loop_now(loop) && compact_ms < next) next = compact_ms;
     if (loop->is_running && shard->keeper != NULL) {
         uint64_t due = rk_keeper_due_ms(shard->keeper);
         if (due < next) next = due;
@@ -155,6 +161,7 @@ bool rk_shard_pass(struct rk_shard *shard)
         struct rk_group *group = shard->groups[shard->pass_at];
         shard->pass_at = shard->pass_at < loop->group_count ? shard->pass_at + 1 : 0;
         bool has_keeper = group->id == 0 && shard->keeper != NULL;
+        rk_group_store_poll(group);
         if (!has_keeper && rk_group_is_idle(group)) continue;
         if (!dispatch(group)) break;
         if (has_keeper) rk_keeper_run(shard->keeper);

@@ -38,6 +38,17 @@ struct rk_cache_pressure {
     bool is_urgent;  /* caches must not grow any further */
 };
 
+/* The memory and disks of the members that are up, for the policy on cold messages. */
+struct rk_memory_outlook {
+    uint64_t limit_bytes;  /* the lowest memory limit; 0: unknown */
+    uint64_t free_bytes;   /* the least that a member can add and still accept publishes */
+    uint32_t used_percent; /* the highest */
+    const char *node;      /* the member with the least free memory, and its limit */
+    uint64_t node_limit_bytes;
+    bool is_disk_full;     /* a member's disk rejects publishes */
+    bool has_disk_reserve; /* every such member still has half of its reserve */
+};
+
 /* Effects and questions; called within a turn. None calls back into the shard but for what
  * it says, and none keeps what is borrowed. */
 struct rk_shard_outside {
@@ -93,6 +104,7 @@ struct rk_shard_outside {
     /* The same for a member that uses so many percent of its memory, or more. */
     bool (*uses)(void *context, uint32_t percent, char why[RK_HOST_WHY_SIZE]);
     struct rk_cache_pressure (*cache_pressure)(void *context);
+    struct rk_memory_outlook (*memory)(void *context);
 };
 
 /* --- the shard ----------------------------------------------------------------------- */
@@ -101,6 +113,7 @@ struct rk_shard_options {
     const struct rk_shard_outside *outside; /* copied */
     uint64_t uncommitted_bytes;             /* of a group's proposals; 0: raft's default */
     uint64_t memory_bytes;                  /* the node's memory limit; 0: unknown */
+    uint64_t hot_bytes, spill_bytes, slack_bytes; /* see rk_host_options */
     bool has_store;
     uint32_t store_hold_ms;
 };
@@ -188,10 +201,10 @@ RK_MUST_CHECK enum rk_status rk_group_may_skip(const struct rk_group *group,
 RK_MUST_CHECK enum rk_status rk_group_skip(struct rk_group *group,
                                            struct rk_machine **machine,
                                            const struct rk_raft_snapshot *snapshot);
-/* A page that the group's machine asked for has arrived. */
-void rk_group_page_arrived(struct rk_group *group);
 /* How long the group's next entry has been waiting for the backlog store; 0: it is not. */
 uint64_t rk_group_suspended_ms(const struct rk_group *group);
+/* An entry waited so long that another node should lead. Ends when apply has caught up. */
+bool rk_group_is_stalled(const struct rk_group *group);
 
 uint32_t rk_group_id(const struct rk_group *group);
 struct rk_raft *rk_group_raft(const struct rk_group *group);

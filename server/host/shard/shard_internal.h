@@ -1,13 +1,14 @@
 /* shard_internal.h - what the files of shard/ share: the shard and its groups.
  *
- * shard.c the shard and its turn; groups.c raft, log and machine of a group; proposals.c
- * what a leader gives to raft; pool.c, calls.c the calls, how they come and are answered;
- * dispatch.c where they go; deadlines.c what ends without an answer; crowd.c bounds of what
- * waits for one thing; reads.c reads and keepalives; fresh.c whether a copy is complete;
- * holders.c whether a fencing token is held; eviction.c caches under memory pressure;
- * parked.c consumes that wait; fills.c who fills a cache; undo.c calls whose clients went
- * away; clock.c group time; feed.c events; machine.c states and their versions; keeper.c,
- * keeper_run.c sessions and locks whose records are in a store. */
+ * shard.c the shard and its turn; groups.c raft, log and machine of a group; apply.c
+ * committed entries; spill.c, compaction.c, intake.c the policy for cold messages;
+ * proposals.c what a leader gives to raft; pool.c, calls.c the calls, how they come and are
+ * answered; dispatch.c where they go; deadlines.c what ends without an answer; crowd.c
+ * bounds of what waits for one thing; reads.c reads and keepalives; fresh.c whether a copy
+ * is complete; holders.c whether a fencing token is held; eviction.c caches under memory
+ * pressure; parked.c consumes that wait; fills.c who fills a cache; undo.c calls whose
+ * clients went away; clock.c group time; feed.c events; machine.c states and their
+ * versions; keeper.c, keeper_run.c sessions and locks whose records are in a store. */
 #ifndef RK_HOST_SHARD_INTERNAL_H
 #define RK_HOST_SHARD_INTERNAL_H
 
@@ -28,7 +29,11 @@ enum {
     RK_HOST_DUE_BATCHES = 4,     /* such entries of a group in one turn */
     RK_HOST_DUE_LATE_MS = 2,     /* the clock of a turn is behind calls that come in it */
     RK_HOST_TOUCH_MS = 100,
+    RK_HOST_SPILLS_PENDING = 4, /* that a node has proposed and not applied */
 };
+
+/* The index of a request given to rk_group_own, until it is in the log. */
+#define RK_INDEX_UNKNOWN UINT64_MAX
 
 /* A client id that this node gives to calls that come without one, for one call at a time:
  * so each keeps at most one remembered answer. */
@@ -83,6 +88,45 @@ struct rk_eviction {
     bool is_behind;   /* the last check found something to evict */
 };
 
+/* The group's next entry waits for the backlog store; see apply.c. */
+struct rk_suspension {
+    uint64_t index;     /* of the entry; 0: none waits */
+    uint64_t since_ms;  /* boot time */
+    uint64_t arrivals;  /* rk_backlog_arrivals at the last poll */
+    bool is_for_writes; /* it is a spill that waits for earlier segments to be written */
+    bool is_stalled;    /* an entry waited long, and the group has not caught up since */
+};
+
+struct rk_pending_spill {
+    uint64_t index; /* see rk_group_has_applied */
+    uint64_t bytes;
+};
+
+/* A leader's spills. */
+struct rk_spills {
+    struct rk_pending_spill pending[RK_HOST_SPILLS_PENDING];
+    uint32_t count;
+    uint64_t spillable_bytes; /* at the last check */
+    bool is_behind;           /* publishes wait */
+};
+
+/* A leader's compactions. */
+struct rk_compaction {
+    uint64_t index;      /* of the pending one, see rk_group_has_applied; 0: none */
+    uint64_t cold_count; /* expected at the next search if nothing is consumed */
+    uint64_t draining_until_ms;
+};
+
+/* What the groups of a node share for spills and compactions. Times are boot times. */
+struct rk_spill_policy {
+    uint64_t hot_bytes, slack_bytes; /* as configured; 0: default */
+    uint64_t segment_bytes;
+    uint64_t ceiling_bytes; /* spillable bytes above which publishes wait */
+    uint64_t checked_ms;
+    uint64_t compact_ms;    /* the earliest time of the next compaction */
+    uint32_t compact_group; /* the last one searched */
+};
+
 /* The latest report of one node's consumers; see host/consumers.h. */
 struct rk_consumer_report {
     uint64_t node;        /* 0: unused */
@@ -116,6 +160,10 @@ struct rk_group {
     uint64_t changed_ms; /* boot time of the last change of leader */
     uint64_t touched_ms;
     struct rk_eviction eviction;
+    struct rk_suspension suspension;
+    struct rk_spills spills;
+    struct rk_compaction compaction;
+    uint64_t intake_bytes;                 /* that proposed requests may move into memory */
     uint64_t applying;                     /* index of the entry under apply */
     const struct rk_raft_entry *committed; /* raft's, and still to be applied */
     size_t committed_count;
@@ -139,6 +187,7 @@ struct rk_group {
     struct rk_list reads_new;       /* not asked for */
     struct rk_list reads_confirmed; /* by rounds that found confirmed_index at most */
     struct rk_list reads_ready;     /* by min_index, until that is applied */
+    struct rk_list reads_paged;     /* waiting for a page or for a suspended entry */
     struct rk_list unled_reads;     /* all kinds and fills, when a leadership ended */
     uint64_t confirmed_index;
     uint32_t reads_left; /* reads that may still be looked at in this turn */
@@ -175,7 +224,10 @@ struct rk_shard {
     uint64_t stood_ms;    /* how long the process stood still, if it did just now, */
     uint64_t stood_at_ms; /* and when it went on */
     struct rk_lock_rounds lock_rounds;
-    uint64_t evictable_ms; /* boot time at which a cache last had to evict; 0: never */
+    uint64_t
+        evictable_ms; /* boot time at which an eviction or spill was last due; 0: never */
+    struct rk_spill_policy spill_policy;
+    bool has_intake_waiters;
     struct rk_heap timers;
     struct rk_array lanes; /* pointers to all of them, owned */
     uint32_t lane_count;
@@ -193,6 +245,40 @@ void rk_group_written(struct rk_group *group);
 /* Tells raft that its append is durable and clears *number; nothing if it is 0. */
 void rk_group_appended(struct rk_group *group, uint64_t *number);
 bool rk_group_has_contact(const struct rk_group *group); /* within an election timeout */
+
+/* Acts on a change of the leader, or of this node's own term as the leader. */
+void rk_group_leader_check(struct rk_group *group);
+
+/* apply.c */
+/* Applies as much of group->committed as one iteration allows. False: the node must stop.
+ */
+bool rk_group_apply(struct rk_group *group);
+/* Retries the entry and the reads that wait for the backlog store, if it has progressed. */
+void rk_group_store_poll(struct rk_group *group);
+void rk_group_stall_check(struct rk_group *group); /* at each heartbeat */
+
+/* spill.c */
+void rk_shard_spills_init(struct rk_shard *shard, const struct rk_shard_options *options);
+void rk_shard_spill(struct rk_shard *shard); /* in each event loop iteration */
+/* True: the write stays in routing until spilling has caught up. */
+bool rk_call_awaits_spill(struct rk_call *call);
+/* Whether a leader's own request is applied, or lost with its leadership. *index starts as
+ * RK_INDEX_UNKNOWN and becomes an index at or after that of the request. */
+bool rk_group_has_applied(const struct rk_group *group, uint64_t *index);
+
+/* compaction.c */
+void rk_shard_compact(struct rk_shard *shard, const struct rk_memory_outlook *memory);
+
+/* intake.c */
+enum rk_intake {
+    RK_INTAKE_NOW,
+    RK_INTAKE_LATER, /* the group is woken when earlier requests have been applied */
+    RK_INTAKE_FULL,  /* memory is short, and `why` is set */
+};
+/* Whether a write may move cold messages into memory. Sets call->intake_bytes. */
+enum rk_intake rk_call_intake(struct rk_call *call, char why[RK_HOST_WHY_SIZE]);
+void rk_call_intake_begin(struct rk_call *call); /* it is proposed */
+void rk_call_intake_end(struct rk_call *call);   /* it is answered or lost */
 
 /* large.c: memory for large entries. False: the turn is sated; ask again in the next. */
 bool rk_call_prefault(const struct rk_call *call);
@@ -278,6 +364,7 @@ void rk_group_reads_start(struct rk_group *group);
 void rk_group_reads_released(struct rk_group *group, const struct rk_raft_read_state *reads,
                              size_t count);
 void rk_group_reads_applied(struct rk_group *group);
+void rk_group_reads_retry(struct rk_group *group); /* those in reads_paged */
 void rk_group_reads_tick(struct rk_group *group);
 
 /* takes.c */
@@ -306,6 +393,8 @@ void rk_shard_evict(struct rk_shard *shard); /* in each event loop iteration */
 /* True: the write stays in routing while caches evict. is_full: it would be rejected now.
  */
 bool rk_call_awaits_memory(struct rk_call *call, bool is_full);
+/* False once the write has waited for memory for half the time to its deadline, or 5 s. */
+bool rk_call_may_wait(struct rk_call *call);
 
 /* parked.c */
 void rk_call_consume(struct rk_call *call, const struct rk_request *request);
@@ -313,7 +402,7 @@ void rk_call_consume_probed(struct rk_call *call);
 /* Serves an internal.topic_watch for which this node was confirmed as the leader. */
 void rk_call_watch(struct rk_call *call, const struct rk_request *request);
 void rk_call_unpark(struct rk_call *call);
-/* A consume that was in the log is answered or lost. */
+/* A write that may have been in the log is answered or lost. */
 void rk_call_consumed(struct rk_call *call);
 void rk_group_topic_ready(struct rk_group *group, struct rk_slice topic);
 void rk_group_topics_wake(struct rk_group *group);

@@ -1,0 +1,115 @@
+/* compaction.c - decides when leaders dissolve sparse segments.
+ *
+ * A compaction moves messages into memory and makes its group wait for their pages. So a
+ * node proposes one at a time, at a limited rate, and only while there is memory for it. A
+ * full disk does not stop it, because it is what frees disk space. */
+#include "host/shard/shard_internal.h"
+
+#include "host/backlog/backlog.h"
+
+enum {
+    SLACK_SEGMENTS = 16,     /* the default slack of a node */
+    BYTES_PER_MS = 32 << 10, /* of surviving messages */
+    PAUSE_MS = 4,            /* after each compaction, in addition */
+    SEARCH_MS = 100,         /* after a search that found nothing */
+    DRAINING_MS = 1000,
+};
+
+/* Each group may keep two segments, such as the two ends of a queue that is being drained.
+ */
+static uint64_t slack_of(const struct rk_group *group)
+{
+    const struct rk_spill_policy *policy = &group->shard->spill_policy;
+    uint32_t group_count = group->loop->group_count;
+    if (policy->slack_bytes != 0) return policy->slack_bytes / group_count;
+    uint64_t share = SLACK_SEGMENTS * policy->segment_bytes / group_count;
+    return share > policy->segment_bytes ? share : policy->segment_bytes;
+}
+
+/* While consumers take cold messages, a sparse segment may soon be empty without any work.
+ * Compaction then starts at 7/4 of the live size instead of 3/2. */
+static uint64_t draining_slack(struct rk_group *group,
+                               const struct rk_backlog_totals *totals)
+{
+    struct rk_compaction *compaction = &group->compaction;
+    uint64_t now = rk_loop_now(group->loop);
+    if (totals->all.cold_count < compaction->cold_count)
+        compaction->draining_until_ms = now + DRAINING_MS;
+    compaction->cold_count = totals->all.cold_count;
+    return now < compaction->draining_until_ms ? totals->all.disk_bytes / 4 : 0;
+}
+
+/* The sparsest segment that this node can read, if a third of it is dead. */
+static bool find_readable(const struct rk_group *group, struct rk_segment_info *out)
+{
+    struct rk_segment_info segment = {0};
+    uint64_t best_live = 2, best_size = 3;
+    bool is_found = false;
+    while (rk_machine_next_segment(group->machine, segment.id.number, &segment)) {
+        if (segment.live_size * best_size >= best_live * segment.id.size ||
+            !rk_backlog_has(group->loop->backlog, &segment.id))
+            continue;
+        *out = segment;
+        best_live = segment.live_size;
+        best_size = segment.id.size;
+        is_found = true;
+    }
+    return is_found;
+}
+
+static bool find(struct rk_group *group, struct rk_segment_info *out)
+{
+    struct rk_backlog_totals totals;
+    if (!group->is_serving || rk_group_is_stalled(group)) return false;
+    rk_machine_backlog_totals(group->machine, &totals);
+    uint64_t slack = slack_of(group) + draining_slack(group, &totals);
+    if (!rk_machine_sparse_segment(group->machine, slack, out)) return false;
+    return rk_backlog_has(group->loop->backlog, &out->id) || find_readable(group, out);
+}
+
+static void propose(struct rk_group *group, const struct rk_segment_info *segment)
+{
+    struct rk_compaction *compaction = &group->compaction;
+    struct rk_loop *loop = group->loop;
+    rk_buf_reset(&loop->scratch);
+    rk_compact_request(segment->id.number, &loop->scratch);
+    rk_group_own(group, &loop->scratch);
+    compaction->index = RK_INDEX_UNKNOWN;
+    /* These messages do not count as drained. */
+    compaction->cold_count -= segment->message_count < compaction->cold_count
+                                  ? segment->message_count
+                                  : compaction->cold_count;
+    loop->metrics.compactions++;
+}
+
+static bool is_busy(struct rk_shard *shard)
+{
+    bool has_work = false;
+    for (uint32_t id = 1; id <= shard->loop->group_count; id++) {
+        struct rk_group *group = shard->groups[id];
+        if (rk_group_has_applied(group, &group->compaction.index))
+            group->compaction.index = 0;
+        if (group->is_serving && !rk_group_is_stalled(group) &&
+            (group->compaction.index != 0 || group->spills.is_behind))
+            has_work = true;
+    }
+    return has_work;
+}
+
+void rk_shard_compact(struct rk_shard *shard, const struct rk_memory_outlook *memory)
+{
+    struct rk_spill_policy *policy = &shard->spill_policy;
+    struct rk_loop *loop = shard->loop;
+    uint64_t now = rk_loop_now(loop);
+    if (now < policy->compact_ms || is_busy(shard)) return;
+    policy->compact_ms = now + SEARCH_MS;
+    for (uint32_t i = 0; i < loop->group_count; i++) {
+        struct rk_segment_info segment;
+        policy->compact_group = policy->compact_group % loop->group_count + 1;
+        struct rk_group *group = shard->groups[policy->compact_group];
+        if (!find(group, &segment) || segment.live_size > memory->free_bytes) continue;
+        propose(group, &segment);
+        policy->compact_ms = now + PAUSE_MS + segment.live_size / BYTES_PER_MS;
+        return;
+    }
+}

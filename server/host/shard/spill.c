@@ -1,0 +1,229 @@
+/* spill.c - decides when leaders move waiting messages into segments.
+ *
+ * The groups of a node share one budget of spillable bytes. Every node holds every group,
+ * so all nodes find the same groups to be the largest, and each proposes for those it
+ * leads. Publishes wait while spilling falls behind (backpressure). */
+#include "host/shard/shard_internal.h"
+
+#include "host/backlog/backlog.h"
+#include "state/figures.h"
+
+enum {
+    CHECK_MS = 2,
+    SEGMENT_BYTES = 2 << 20,
+    BUDGET_MAX = 64 << 20,
+    BUDGET_DIVISOR = 8,   /* of the memory limit */
+    RUN_BYTES = 32 << 10, /* a topic should be able to fill a page before it spills */
+    WIDE_FACTOR = 3,      /* the budget for many topics, relative to the normal one */
+    ROOMY_PERCENT = 50,   /* memory use below which that budget applies */
+    HALF_PERCENT = 62,    /* memory use from which the budget is halved */
+    SHORT_PERCENT = 70,   /* memory use from which it is divided by SHORT_DIVISOR */
+    SHORT_DIVISOR = 8,
+};
+
+/* One check of all data groups. */
+struct survey {
+    struct rk_memory_outlook memory;
+    uint64_t left[RK_HOST_GROUPS_MAX + 1]; /* spillable bytes that no spill is to take */
+    uint64_t left_bytes;                   /* their sum */
+    uint64_t spillable_bytes;
+    uint64_t topic_count;
+    uint32_t pending_count;
+    bool can_spill; /* some group's machine version allows it */
+};
+
+void rk_shard_spills_init(struct rk_shard *shard, const struct rk_shard_options *options)
+{
+    struct rk_spill_policy *policy = &shard->spill_policy;
+    policy->hot_bytes = options->hot_bytes;
+    policy->segment_bytes =
+        options->spill_bytes != 0 ? options->spill_bytes : SEGMENT_BYTES;
+    if (policy->segment_bytes > RK_SPILL_BYTES_MAX)
+        policy->segment_bytes = RK_SPILL_BYTES_MAX;
+    policy->slack_bytes = options->slack_bytes;
+    policy->ceiling_bytes = UINT64_MAX;
+}
+
+bool rk_group_has_applied(const struct rk_group *group, uint64_t *index)
+{
+    if (*index == RK_INDEX_UNKNOWN && group->own.size == 0)
+        *index = rk_raft_last_index(group->raft);
+    return !group->is_serving || rk_machine_index(group->machine) >= *index;
+}
+
+/* Forgets the group's spills that are applied, and returns the bytes of the others. */
+static uint64_t pending_bytes(struct rk_group *group)
+{
+    struct rk_spills *spills = &group->spills;
+    uint64_t bytes = 0;
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < spills->count; i++) {
+        if (rk_group_has_applied(group, &spills->pending[i].index)) continue;
+        bytes += spills->pending[i].bytes;
+        spills->pending[kept++] = spills->pending[i];
+    }
+    spills->count = kept;
+    return bytes;
+}
+
+static void survey_group(struct survey *survey, struct rk_group *group)
+{
+    struct rk_backlog_totals totals;
+    struct rk_topic_stats stats;
+    uint64_t topic_count = 0;
+    rk_machine_backlog_totals(group->machine, &totals);
+    uint64_t spillable = totals.all.spillable_bytes, pending = pending_bytes(group);
+    if (spillable > 0) rk_machine_topic_totals(group->machine, &stats, &topic_count);
+    group->spills.spillable_bytes = spillable;
+    survey->left[group->id] = spillable > pending ? spillable - pending : 0;
+    survey->left_bytes += survey->left[group->id];
+    survey->spillable_bytes += spillable;
+    survey->topic_count += topic_count;
+    /* A stalled group must not use up the spills of the others. */
+    if (!rk_group_is_stalled(group)) survey->pending_count += group->spills.count;
+    if (rk_machine_version(group->machine) >= RK_BACKLOG_VERSION) survey->can_spill = true;
+}
+
+static uint64_t normal_budget(const struct rk_spill_policy *policy,
+                              const struct survey *survey)
+{
+    uint64_t share = survey->memory.limit_bytes / BUDGET_DIVISOR;
+    if (policy->hot_bytes != 0) return policy->hot_bytes;
+    return share != 0 && share < BUDGET_MAX ? share : BUDGET_MAX;
+}
+
+/* Short runs cost more index and more page reads per message. */
+static uint64_t wide_budget(const struct rk_spill_policy *policy,
+                            const struct survey *survey)
+{
+    uint64_t normal = normal_budget(policy, survey);
+    uint64_t wanted = survey->topic_count * RUN_BYTES;
+    if (policy->hot_bytes != 0 || wanted < normal) return normal;
+    return wanted < WIDE_FACTOR * normal ? wanted : WIDE_FACTOR * normal;
+}
+
+static uint64_t budget(const struct rk_spill_policy *policy, const struct survey *survey)
+{
+    uint32_t percent = survey->memory.used_percent;
+    if (percent < ROOMY_PERCENT) return wide_budget(policy, survey);
+    if (percent < HALF_PERCENT) return normal_budget(policy, survey);
+    return normal_budget(policy, survey) / (percent < SHORT_PERCENT ? 2 : SHORT_DIVISOR);
+}
+
+/* A full disk rejects publishes, so only requeued messages can still fill the memory. They
+ * may use half of the disk reserve. The other half is for the log. */
+static bool may_use_disk(const struct rk_memory_outlook *memory)
+{
+    return !memory->is_disk_full ||
+           (memory->used_percent >= SHORT_PERCENT && memory->has_disk_reserve);
+}
+
+/* What the topics that a spill request names have to spill. */
+static uint64_t named_bytes(const struct rk_group *group, const struct rk_buf *encoded)
+{
+    struct rk_request request;
+    struct rk_residency residency;
+    uint64_t bytes = 0;
+    if (rk_request_decode(&request, rk_buf_slice(encoded), &group->loop->arena) != RK_OK)
+        return 0;
+    for (uint32_t i = 0; i < request.keys.count; i++)
+        if (rk_machine_topic_residency(group->machine, request.keys.items[i], &residency))
+            bytes += residency.spillable_bytes;
+    return bytes;
+}
+
+static bool propose(struct rk_group *group, uint64_t bytes)
+{
+    struct rk_spills *spills = &group->spills;
+    struct rk_buf *request = &group->loop->scratch;
+    if (!group->is_serving || rk_group_is_stalled(group)) return false;
+    rk_buf_reset(request);
+    if (!rk_machine_spill_request(group->machine, bytes, request)) return false;
+    /* The pending spills name the same topics, and may leave little for this one. */
+    uint64_t pending = pending_bytes(group);
+    if (pending > 0 && named_bytes(group, request) < pending + bytes) return false;
+    rk_group_own(group, request);
+    spills->pending[spills->count++] = (struct rk_pending_spill){RK_INDEX_UNKNOWN, bytes};
+    group->loop->metrics.spills++;
+    return true;
+}
+
+static void spill_excess(struct rk_shard *shard, struct survey *survey,
+                         uint64_t budget_bytes)
+{
+    const struct rk_spill_policy *policy = &shard->spill_policy;
+    uint32_t group_count = shard->loop->group_count;
+    bool is_passed[RK_HOST_GROUPS_MAX + 1] = {false};
+    while (survey->left_bytes > budget_bytes &&
+           survey->pending_count < RK_HOST_SPILLS_PENDING) {
+        uint32_t largest = 0;
+        for (uint32_t id = 1; id <= group_count; id++)
+            if (!is_passed[id] && survey->left[id] > survey->left[largest]) largest = id;
+        /* Groups with less than an equal share of the budget are not the cause. */
+        uint64_t left = survey->left[largest];
+        if (left <= budget_bytes / group_count) return;
+        /* The last quarter stays, and with it the topics whose consumers keep up. */
+        uint64_t bytes = left - left / 4;
+        if (bytes > policy->segment_bytes) bytes = policy->segment_bytes;
+        if (propose(shard->groups[largest], bytes)) {
+            survey->pending_count++;
+        } else {
+            /* Its own leader, or a later check, reduces it to that share. */
+            is_passed[largest] = true;
+            bytes = left - budget_bytes / group_count;
+        }
+        survey->left[largest] -= bytes;
+        survey->left_bytes -= bytes;
+    }
+}
+
+/* The ceiling follows the spillable bytes down. A backlog that was in memory before
+ * spilling became possible, as after an upgrade, therefore delays no publish. */
+static void backpressure(struct rk_shard *shard, const struct survey *survey,
+                         bool can_spill)
+{
+    struct rk_spill_policy *policy = &shard->spill_policy;
+    uint32_t group_count = shard->loop->group_count;
+    uint64_t margin =
+        normal_budget(policy, survey) + RK_HOST_SPILLS_PENDING * policy->segment_bytes;
+    uint64_t lowest = wide_budget(policy, survey) + margin;
+    if (survey->spillable_bytes + margin < policy->ceiling_bytes)
+        policy->ceiling_bytes = survey->spillable_bytes + margin;
+    if (policy->ceiling_bytes < lowest) policy->ceiling_bytes = lowest;
+    if (!can_spill) policy->ceiling_bytes = UINT64_MAX;
+    for (uint32_t id = 1; id <= group_count; id++) {
+        struct rk_group *group = shard->groups[id];
+        bool is_behind = survey->spillable_bytes > policy->ceiling_bytes &&
+                         group->spills.spillable_bytes > lowest / group_count;
+        if (group->spills.is_behind && !is_behind) rk_group_retry(group);
+        group->spills.is_behind = is_behind;
+    }
+}
+
+void rk_shard_spill(struct rk_shard *shard)
+{
+    struct rk_spill_policy *policy = &shard->spill_policy;
+    struct rk_loop *loop = shard->loop;
+    if (rk_loop_now(loop) - policy->checked_ms < CHECK_MS) return;
+    policy->checked_ms = rk_loop_now(loop);
+    struct survey survey = {.memory = shard->outside.memory(shard->outside.context)};
+    for (uint32_t id = 1; id <= loop->group_count; id++)
+        survey_group(&survey, shard->groups[id]);
+    bool can_spill = survey.can_spill && may_use_disk(&survey.memory);
+    uint64_t budget_bytes = budget(policy, &survey);
+    /* Memory is about to be freed, so writes wait instead of being rejected. */
+    if (can_spill && !survey.memory.is_disk_full && survey.spillable_bytes > budget_bytes)
+        shard->evictable_ms = rk_loop_now(loop);
+    if (can_spill && !rk_backlog_is_behind(loop->backlog))
+        spill_excess(shard, &survey, budget_bytes);
+    backpressure(shard, &survey, can_spill);
+    rk_shard_compact(shard, &survey.memory);
+}
+
+bool rk_call_awaits_spill(struct rk_call *call)
+{
+    bool adds_messages = call->op == RK_OP_QUEUE_PUBLISH || call->op == RK_OP_DELIVER ||
+                         call->op == RK_OP_QUEUE_REDRIVE;
+    /* Without a retry time, waiting publishes continue in the order of their arrival. */
+    return call->group->spills.is_behind && adds_messages && rk_call_may_wait(call);
+}
