@@ -187,6 +187,10 @@ struct cluster *cluster_new(struct cluster_options options)
     cluster->slice_bytes = options.slice_bytes;
     cluster->segment_bytes = options.segment_bytes;
     cluster->verify_ms = options.verify_ms;
+    cluster->hot_bytes = options.hot_bytes;
+    cluster->spill_bytes = options.spill_bytes;
+    cluster->page_cache_bytes = options.page_cache_bytes;
+    cluster->backlog_slack_bytes = options.backlog_slack_bytes;
     cluster->last = &cluster->first;
     cluster->now_ms = 1000;
     cluster->disk_ms = 2;
@@ -295,6 +299,10 @@ enum rk_status cluster_try_start(struct cluster *cluster, uint32_t at, char *err
         .has_slices = cluster->has_slices,
         .segment_bytes = cluster->segment_bytes,
         .verify_ms = cluster->verify_ms,
+        .hot_bytes = cluster->hot_bytes,
+        .spill_bytes = cluster->spill_bytes,
+        .page_cache_bytes = cluster->page_cache_bytes,
+        .backlog_slack_bytes = cluster->backlog_slack_bytes,
         .placement = node->placement,
         .machine_version = node->machine_version,
         .has_store = cluster->store != NULL,
