@@ -31,3 +31,9 @@ foreach(test calls waits faults soak)
     rk_test(test_host_${test}_store SOURCES test_${test}.c DEPENDS rk_host_cluster_store)
 endforeach()
 set_tests_properties(test_host_starving test_host_soak_store PROPERTIES COST 500)
+
+# The backlog store alone. store_rig.c replaces the few machine functions that it calls.
+foreach(test files pages)
+    rk_test(test_host_store_${test} SOURCES cold/test_store_${test}.c cold/store_rig.c
+        DEPENDS rk_host rk_memfs PkgConfig::CMOCKA)
+endforeach()

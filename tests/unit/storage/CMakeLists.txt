@@ -14,3 +14,4 @@ rk_test(storage_backup_test SOURCES test_backup.c DEPENDS rk_storage_driver)
 rk_test(storage_fs_test SOURCES test_fs.c DEPENDS rk_storage_driver)
 rk_test(storage_wal_threads_test SOURCES test_wal_threads.c DEPENDS rk_storage Threads::Threads
     LABELS unit threads)
+rk_test(storage_backlog_file_test SOURCES test_backlog_file.c DEPENDS rk_storage_driver)
