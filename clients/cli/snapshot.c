@@ -150,7 +150,15 @@ static void print_problem(const char *address, FILE *file)
     json_decref(problem);
 }
 
-enum { SILENCE_S = 60 };
+enum { SILENCE_S = 60, PROGRESS_BYTES = 256 << 20 };
+
+static void print_progress(uint64_t before, uint64_t after)
+{
+    char bytes[SCREEN_BYTES_SIZE];
+    if (before / PROGRESS_BYTES == after / PROGRESS_BYTES) return;
+    screen_bytes(bytes, (double)after);
+    fprintf(stderr, "rukun: progress: downloading, %s\n", bytes);
+}
 
 /* Writes the body to out. Returns the HTTP status, or 0 with the cause in error. */
 static int download(const struct cli *cli, const char *address, FILE *out, uint64_t *size,
@@ -173,9 +181,11 @@ static int download(const struct cli *cli, const char *address, FILE *out, uint6
     if (endpoints == NULL || endpoint.tls != RK_TLS_UNSAID) endpoints = address;
     if (!connection_settings_init(&settings, endpoints, error)) return 0;
     (void)signal(SIGPIPE, SIG_IGN); /* OpenSSL writes without MSG_NOSIGNAL */
-    if (connection_open(&connection, &settings, endpoint.address, SILENCE_S))
+    if (connection_open(&connection, &settings, endpoint.address, SILENCE_S)) {
+        connection.received = print_progress;
         status = connection_get(&connection, &settings, endpoint.address, "/snapshot", out,
                                 size);
+    }
     (void)snprintf(error, CONNECTION_ERROR_SIZE, "%s", connection.error);
     connection_close(&connection);
     connection_settings_fini(&settings);
@@ -233,10 +243,25 @@ enum verdict {
 
 enum { REASON_SIZE = 512 };
 
+/* Passes rukund's progress lines on, keeps the first other line, and closes fd. */
+static void errors_read(char said[REASON_SIZE], int fd)
+{
+    static const char progress[] = "rukund: progress: ";
+    char line[REASON_SIZE];
+    FILE *errors = fdopen(fd, "r");
+    while (errors != NULL && fgets(line, sizeof(line), errors) != NULL) {
+        if (strncmp(line, progress, strlen(progress)) == 0)
+            (void)fputs(line, stderr);
+        else if (said[0] == '\0')
+            memcpy(said, line, strcspn(line, "\n"));
+    }
+    (void)(errors != NULL ? fclose(errors) : close(fd));
+}
+
 /* Runs `rukund verify` and collects the start of its standard error. Returns an errno. */
 static int verify_run(int *status, char said[REASON_SIZE], const char *path, bool is_quiet)
 {
-    char program[PATH_MAX], rest[REASON_SIZE];
+    char program[PATH_MAX];
     const char *words[] = {rukund_path(program), "verify", path, NULL};
     posix_spawn_file_actions_t actions;
     int ends[2];
@@ -252,10 +277,7 @@ static int verify_run(int *status, char said[REASON_SIZE], const char *path, boo
                              (char *const *)(const void *)words, environ);
     (void)posix_spawn_file_actions_destroy(&actions);
     (void)close(ends[1]);
-    for (ssize_t got; (got = read(ends[0], rest, sizeof(rest) - 1)) > 0;)
-        if (said[0] == '\0') memcpy(said, rest, (size_t)got);
-    (void)close(ends[0]);
-    said[strcspn(said, "\n")] = '\0';
+    errors_read(said, ends[0]);
     return error == 0 && waitpid(child, status, 0) < 0 ? errno : error;
 }
 

@@ -205,6 +205,8 @@ static enum rk_status snapshot_each(void *context, const char *name)
         is_marked = group->mark_index == id.index && group->mark_term == id.term;
         if (is_marked) listing->has_mark[id.group] = true;
     }
+    if (is_marked && inspection->options->marked != NULL)
+        inspection->options->marked(inspection->options->context, id);
     rk_buf_printf(inspection->out,
                   "snapshot %s history %" PRIu64 " records %" PRIu64 " bytes %" PRIu64
                   "%s\n",

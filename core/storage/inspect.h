@@ -2,6 +2,7 @@
 #ifndef RK_STORAGE_INSPECT_H
 #define RK_STORAGE_INSPECT_H
 
+#include "storage/snapshot.h"
 #include "storage/wal.h"
 
 struct rk_storage_inspect_options {
@@ -9,6 +10,9 @@ struct rk_storage_inspect_options {
     bool has_batches; /* one line a batch */
     bool has_records; /* one line a record, too */
     int64_t group;    /* only records of this group; -1: all */
+    /* Optional. Called for each valid snapshot that the log names as its group's newest. */
+    void (*marked)(void *context, struct rk_snapshot_id id);
+    void *context;
 };
 void rk_storage_inspect_options_init(struct rk_storage_inspect_options *options);
 

@@ -35,3 +35,26 @@ enum rk_status rk_snapshot_check_add(struct rk_snapshot_check *check, struct rk_
     }
     return RK_OK;
 }
+
+enum rk_status rk_snapshot_records_scan(struct rk_buf *block, struct rk_slice bytes,
+                                        void (*each)(void *context, struct rk_slice record),
+                                        void *context)
+{
+    struct rk_snapshot_block_head head;
+    size_t at = 0;
+    rk_buf_append_slice(block, bytes);
+    if (rk_buf_check(block) != RK_OK) return RK_ENOMEM;
+    while (block->size - at >= RK_SNAPSHOT_BLOCK_HEAD &&
+           rk_snapshot_head_read(&head, block->data + at) == RK_OK &&
+           head.size <= block->size - at - RK_SNAPSHOT_BLOCK_HEAD) {
+        struct rk_reader in;
+        rk_reader_init(&in,
+                       rk_slice_of(block->data + at + RK_SNAPSHOT_BLOCK_HEAD, head.size));
+        for (uint32_t i = 0; head.kind == RK_SNAPSHOT_RECORDS && i < head.count; i++)
+            each(context, rk_read_blob(&in));
+        at += RK_SNAPSHOT_BLOCK_HEAD + (size_t)head.size;
+    }
+    if (at > 0) memmove(block->data, block->data + at, block->size - at);
+    block->size -= at;
+    return RK_OK;
+}

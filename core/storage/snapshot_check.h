@@ -1,5 +1,5 @@
 /* snapshot_check.h - verifies the checksums of a snapshot file that is read in pieces of
- * any size. It allocates nothing and does no I/O. */
+ * any size. It does no I/O. */
 #ifndef RK_STORAGE_SNAPSHOT_CHECK_H
 #define RK_STORAGE_SNAPSHOT_CHECK_H
 
@@ -17,4 +17,11 @@ struct rk_snapshot_check {
 /* Takes the next bytes. RK_ECORRUPT: a block that ends or begins in them is invalid. */
 RK_MUST_CHECK enum rk_status rk_snapshot_check_add(struct rk_snapshot_check *check,
                                                    struct rk_slice bytes);
+/* Calls `each` for the records in the next bytes, which rk_snapshot_check_add has accepted.
+ * `block` is empty at the start of a file and keeps an incomplete block between calls.
+ * RK_ENOMEM. */
+RK_MUST_CHECK enum rk_status
+rk_snapshot_records_scan(struct rk_buf *block, struct rk_slice bytes,
+                         void (*each)(void *context, struct rk_slice record),
+                         void *context);
 #endif

@@ -5,7 +5,8 @@
  * backup therefore takes a lease in group 0 first, and the relay trims an outbox only after
  * it has seen that no lease existed when the delivery was complete. A message that was
  * trimmed is then in the destination's snapshot. One that is in both is dropped by its
- * watermark. */
+ * watermark. The lease ends after the last snapshot, because the backlog segments that
+ * follow may take a long time and do not change. */
 #include "broker/module.h"
 
 #include "base/alloc.h"
@@ -21,7 +22,7 @@ static const char no_quorum[] =
 enum phase {
     IDLE,
     STARTING,  /* the node does not know the cluster's version yet */
-    UNHELD,    /* the cluster's version has no relay */
+    UNHELD,    /* the cluster's version has no relay, or the snapshots are done */
     ACQUIRING, /* no snapshot is started yet */
     HOLDING,
     VERIFYING, /* the last bytes wait until the lease is known to have lasted */
@@ -36,6 +37,7 @@ struct backup {
     uint64_t request; /* in flight, or 0 */
     uint64_t due_ms;  /* to renew the lease, or to give up starting */
     struct rk_buf last;
+    bool is_complete; /* `last` ends the backup */
     const char *failure;
 };
 
@@ -117,9 +119,9 @@ enum rk_status rk_broker_backup_read(struct rk_broker *broker, struct rk_buf *ou
         return rk_host_backup_read(host, out, size, is_done, error);
     if (backup->phase == HOLDING) {
         size_t start = out->size;
-        bool is_last = false;
-        enum rk_status status = rk_host_backup_read(host, out, size, &is_last, error);
-        if (status != RK_OK || !is_last) return status;
+        enum rk_status status =
+            rk_host_backup_read(host, out, size, &backup->is_complete, error);
+        if (status != RK_OK || !rk_host_backup_has_snapshots(host)) return status;
         rk_buf_append(&backup->last, out->data + start, out->size - start);
         out->size = start;
         backup->phase = VERIFYING;
@@ -127,8 +129,12 @@ enum rk_status rk_broker_backup_read(struct rk_broker *broker, struct rk_buf *ou
     }
     if (backup->phase == VERIFIED) {
         rk_buf_append_slice(out, rk_buf_slice(&backup->last));
-        *is_done = rk_buf_check(&backup->last) == RK_OK && rk_buf_check(out) == RK_OK;
-        if (!*is_done) fail(backup, "out of memory");
+        backup->phase = UNHELD;
+        send_lease(backup, 0);
+        if (rk_buf_check(&backup->last) == RK_OK && rk_buf_check(out) == RK_OK)
+            *is_done = backup->is_complete;
+        else
+            fail(backup, "out of memory");
     }
     if (backup->phase != FAILED) return RK_OK;
     (void)snprintf(error, 256, "%s", backup->failure);

@@ -242,6 +242,8 @@ RK_MUST_CHECK enum rk_status rk_host_backup_begin(struct rk_host *host,
  * for 30 s. */
 RK_MUST_CHECK enum rk_status rk_host_backup_read(struct rk_host *host, struct rk_buf *out,
                                                  size_t size, bool *is_done, char *error);
+/* Whether the snapshots of all groups have been read, so that only segments remain. */
+bool rk_host_backup_has_snapshots(const struct rk_host *host);
 /* Done or given up; nothing if there is none. */
 void rk_host_backup_end(struct rk_host *host);
 

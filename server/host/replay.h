@@ -4,6 +4,7 @@
 #define RK_HOST_REPLAY_H
 
 #include "host/host.h"
+#include "state/backlog.h"
 #include "storage/backup.h"
 
 struct rk_replay;
@@ -27,13 +28,25 @@ void rk_replay_free(struct rk_replay *replay); /* NULL is fine */
 struct rk_backup_header rk_replay_header(const struct rk_replay *replay);
 struct rk_replay_group rk_replay_group(const struct rk_replay *replay, uint32_t group);
 
+/* Where a replay finds the pages of cold messages. */
+struct rk_replay_pages {
+    struct rk_segment_store store; /* blocks */
+    /* The store could not read a page. RK_OK: the suspended entry
+     * no longer needs that page. Otherwise the replay ends with this status and error. */
+    enum rk_status (*failed)(void *context, struct rk_machine *machine,
+                             struct rk_storage_error *error);
+    void *context;
+};
+
 /* Loads the group's snapshot and applies all later entries below the index `before`. While
  * an entry is applied, *applying names it (see rk_host_entry). It still does if that entry
- * fails, unless the status is RK_EUNSUPPORTED: a newer version can apply that entry.
+ * fails, unless the status is RK_EUNSUPPORTED, since a newer version can apply that
+ * entry, or a page is unreadable.
  * RK_EINVAL: the snapshot already includes the entry `before`. */
 RK_MUST_CHECK enum rk_status rk_replay_run(struct rk_replay *replay,
                                            struct rk_machine **out, uint32_t group,
                                            uint64_t before, uint64_t *applying,
+                                           const struct rk_replay_pages *pages,
                                            struct rk_storage_error *error);
 /* Adds the entries from the index `from` on to counts, by operation. Entries without a
  * known operation count as RK_OP_NONE. */

@@ -16,6 +16,7 @@ struct rk_restore_group {
     uint64_t index, term, bytes;
     uint64_t history;
     uint64_t records;
+    uint64_t segment_count, segment_bytes;
     uint32_t machine_version;
     struct {
         const char *name; /* of the kind of record; NULL: none of that kind */
@@ -23,12 +24,16 @@ struct rk_restore_group {
     } kinds[RK_RESTORE_KINDS];
 };
 
+/* Each member may be NULL. */
 struct rk_restore_report {
     /* Of the header, with its texts; borrowed for the call. */
     void (*header)(void *context, const struct rk_backup_header *header, uint64_t digest,
                    uint64_t size);
     void (*group)(void *context, const struct rk_restore_group *group);
     void *context;
+    /* Of each segment once it is verified, after all groups. */
+    void (*segment)(void *context, const struct rk_backup_segment *segment);
+    const struct rk_progress *progress;
 };
 
 /* Reads all of the backup, checks its checksums, and loads each group's state as a
@@ -39,16 +44,21 @@ RK_MUST_CHECK enum rk_status rk_restore_verify(struct rk_fs *fs, const char *pat
                                                const struct rk_restore_report *report,
                                                struct rk_storage_error *error);
 /* Loads the groups of the backup one after the other and gives each machine, retired (see
- * rk_machine_retire); found says what there was before that. What machine returns, if not
- * RK_OK, ends it. Else as verify. */
+ * rk_machine_retire); found says what there was before that. The machine reads its pages
+ * from the file. What machine returns, if not RK_OK, ends it. progress may be NULL. Else as
+ * verify. */
 RK_MUST_CHECK enum rk_status
 rk_restore_load(struct rk_fs *fs, const char *path,
                 enum rk_status (*machine)(void *context, struct rk_machine *machine,
                                           const struct rk_restore_group *found),
-                void *context, struct rk_storage_error *error);
+                void *context, const struct rk_progress *progress,
+                struct rk_storage_error *error);
 /* Verifies the backup and lays it into the folder (made if missing) of a node that was
- * never started. RK_EEXIST: the folder holds a node's data already. Else as verify. */
+ * never started. RK_EEXIST: the folder holds a node's data already. RK_EFULL: the disk
+ * cannot hold the backup and the segments that the node will extract from it. progress may
+ * be NULL. Else as verify. */
 RK_MUST_CHECK enum rk_status rk_restore_prepare(struct rk_fs *fs, const char *path,
                                                 const char *data,
+                                                const struct rk_progress *progress,
                                                 struct rk_storage_error *error);
 #endif

@@ -78,6 +78,8 @@ add_subdirectory(sqs)
 rukund_library(rk_rukund_commands
     SOURCES commands/backup_file.c commands/backups.c commands/inspect.c commands/migrate.c
         commands/migrate_file.c commands/read_only_fs.c commands/recover.c
+        commands/inspect_backlog.c commands/migrate_ids.c commands/progress.c commands/salvage.c
+        commands/segments.c
     DEPENDS rk_rukund_sys rk_host rk_redis_migrate)
 rukund_library(rk_rukund
     SOURCES iteration.c protocols.c worker.c

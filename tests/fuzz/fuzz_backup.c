@@ -118,6 +118,14 @@ static void make_again(const struct rk_backup_reader *backup, struct rk_slice co
         rk_backup_bytes(&encoder, bytes);
         rk_buf_append_slice(&out, bytes);
     }
+    for (uint32_t i = 0; i < header->group_count; i++) {
+        size_t count = 0;
+        const struct rk_backup_segment *segments = rk_backup_segments(backup, i, &count);
+        for (size_t at = 0; at < count; at++) {
+            RK_ASSERT(rk_backup_segment(&encoder, &segments[at].id, &out) == RK_OK);
+            rk_buf_append(&out, content.data + segments[at].offset, segments[at].id.size);
+        }
+    }
     RK_ASSERT(rk_backup_end(&encoder, &out) == RK_OK);
     RK_ASSERT(rk_slice_is_equal(rk_buf_slice(&out), content));
     rk_buf_fini(&out);

@@ -250,6 +250,7 @@ static bool read_response(struct connection *connection, struct rk_get_response 
         if (error == NULL && fwrite(body.data, 1, body.size, out) != body.size)
             error = strerror(errno);
         if (error != NULL) return connection_fail(connection, CONNECTION_BROKEN, error);
+        if (connection->received != NULL) connection->received(*size, *size + body.size);
         *size += body.size;
     }
     return true;

@@ -34,6 +34,8 @@ struct connection {
     /* The node's certificate, then its CAs, also if they were rejected. */
     struct connection_certificate chain[CONNECTION_CHAIN_MAX];
     int chain_count;
+    /* Optional. connection_get calls it with the body's size before and after each read. */
+    void (*received)(uint64_t before, uint64_t after);
 };
 
 /* What the endpoints and the environment say about all connections. */

@@ -111,6 +111,11 @@ enum rk_status rk_host_backup_read(struct rk_host *host, struct rk_buf *out, siz
     return rk_files_backup_read(host->files, out, size, is_done, error);
 }
 
+bool rk_host_backup_has_snapshots(const struct rk_host *host)
+{
+    return rk_files_backup_has_snapshots(host->files);
+}
+
 void rk_host_backup_end(struct rk_host *host)
 {
     rk_files_backup_end(host->files);

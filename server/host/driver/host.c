@@ -251,6 +251,7 @@ static void beat(struct rk_host *host)
     uint64_t now = rk_loop_now(loop);
     if (now < host->beat_ms) return;
     host->beat_ms = now + loop->heartbeat_ms;
+    rk_files_restore_log(host->files);
     bool takes_part = loop->is_running && !rk_node_is_removed(host->node);
     if (takes_part) {
         rk_files_beat(host->files);

@@ -5,7 +5,8 @@
 
 /* A backup is this node's own snapshots, sent one after the other. Each is one that was
  * made after a majority confirmed where its group is, so what was answered before is in it.
- * What is sent is a file: a slow reader holds nothing up. */
+ * What is sent is a file: a slow reader holds nothing up. The segments that the snapshots
+ * refer to follow them (backup_segments.c). */
 
 enum {
     CONFIRM_MS = 10000,
@@ -21,6 +22,7 @@ static void clear(struct rk_host_backup *backup)
     struct rk_host_file file = backup->file;
     rk_free(backup->encoder);
     rk_buf_fini(&backup->piece);
+    rk_files_backup_backlog_fini(&backup->backlog);
     memset(backup, 0, sizeof(*backup));
     backup->file = file;
 }
@@ -43,8 +45,16 @@ enum rk_status rk_files_backup_begin(struct rk_files *files, const char *program
     return RK_OK;
 }
 
+bool rk_files_backup_has_snapshots(const struct rk_files *files)
+{
+    return files->backup.group > files->loop->group_count;
+}
+
 void rk_files_backup_end(struct rk_files *files)
 {
+    for (uint32_t id = 0; files->backup.encoder != NULL && id <= files->loop->group_count;
+         id++)
+        rk_files_backup_pin(files, id, 0);
     if (files->backup.encoder != NULL && !files->backup.is_done)
         files->loop->metrics.backup_failures++;
     clear(&files->backup);
@@ -117,6 +127,7 @@ static enum rk_status header_put(struct rk_files *files, struct rk_buf *out)
         .history = who.history,
         .saved_ms = loop->now.wall_ms,
         .group_count = loop->group_count + 1,
+        .has_segments = rk_files_has_segments(files),
         .cluster = rk_slice_of_string(who.cluster_name),
         .node = rk_slice_of_string(loop->name),
         .program = rk_slice_of_string(backup->program),
@@ -136,6 +147,7 @@ static enum rk_status part_begin(struct rk_files *files, struct rk_files_group *
     }
     if (group->mark_index < backup->index) return RK_EBUSY;
     backup->id = (struct rk_snapshot_id){group->id, group->mark_index, group->mark_term};
+    rk_files_backup_pin(files, group->id, group->mark_index);
     backup->size = backup->taken = 0;
     backup->check = (struct rk_snapshot_check){0};
     return RK_OK;
@@ -219,13 +231,16 @@ static enum rk_status piece_take(struct rk_files *files, struct rk_buf *out)
         backup->is_confirmed = false;
     }
     rk_buf_append_slice(out, rk_buf_slice(&backup->piece));
-    if (rk_buf_check(out) != RK_OK) return RK_ENOMEM;
+    if (rk_buf_check(out) != RK_OK ||
+        rk_files_backup_scan(backup, rk_buf_slice(&backup->piece)) != RK_OK)
+        return RK_ENOMEM;
     rk_backup_bytes(backup->encoder, rk_buf_slice(&backup->piece));
     backup->taken += backup->piece.size;
     rk_buf_reset(&backup->piece);
     if (backup->taken < backup->size) return RK_OK;
     part_end(backup);
     backup->group++;
+    if (rk_files_backup_has_snapshots(files)) rk_files_backup_sort(&backup->backlog);
     return RK_OK;
 }
 
@@ -237,7 +252,9 @@ static enum rk_status step(struct rk_files *files, struct rk_buf *out, bool *is_
     enum rk_status status;
     if (backup->status != RK_OK)
         return rk_storage_fail(error, backup->status, "%s", backup->why);
-    if (backup->group > loop->group_count) {
+    if (rk_files_backup_has_snapshots(files)) {
+        if (rk_files_backup_has_segments_left(backup))
+            return rk_files_backup_segment_take(files, out, error);
         status = rk_backup_end(backup->encoder, out);
         *is_done = backup->is_done = status == RK_OK;
         loop->metrics.backups += backup->is_done;

@@ -32,6 +32,7 @@ enum rk_status rk_files_restore_open(struct rk_files *files, const char *data,
 enum rk_status rk_files_restored_open(struct rk_files *files, uint32_t group,
                                       struct rk_storage_error *error);
 void rk_files_restore_done(struct rk_files *files); /* all of it is durable */
+void rk_files_restore_log(struct rk_files *files);  /* its progress, now and then */
 
 /* --- the turn ------------------------------------------------------------------------ */
 
@@ -73,6 +74,7 @@ enum rk_host_slices rk_files_slice(struct rk_files *files);
 enum rk_status rk_files_backup_begin(struct rk_files *files, const char *program);
 enum rk_status rk_files_backup_read(struct rk_files *files, struct rk_buf *out, size_t size,
                                     bool *is_done, char *error);
+bool rk_files_backup_has_snapshots(const struct rk_files *files);
 void rk_files_backup_end(struct rk_files *files);
 /* What of the data failed a checksum; "": nothing. */
 const char *rk_files_damage(const struct rk_files *files);

@@ -9,6 +9,7 @@
 
 #include "host/backlog/backlog.h"
 #include "host/files/files.h"
+#include "host/restore.h"
 #include "storage/backup.h"
 #include "storage/snapshot.h"
 #include "storage/snapshot_check.h"
@@ -95,6 +96,28 @@ enum rk_work_kind {
     RK_WORK_FORGET, /* the backup that was restored */
 };
 
+/* The segments of a backup that is being read from this node. */
+struct rk_backup_backlog {
+    struct rk_buf ids;   /* of struct rk_segment_id, from the snapshots sent so far */
+    struct rk_buf block; /* see rk_snapshot_records_scan */
+    size_t next;         /* the first segment that has not begun */
+    const uint8_t *image, *next_image; /* held blobs of the segments next - 1 and next */
+    uint32_t offset;                   /* in image */
+    bool is_reading;
+    uint64_t retry_ms;
+    uint64_t sent_bytes, total_bytes;
+};
+
+/* The pages of a backup file, as a machine's blocking store. */
+struct rk_backup_pages {
+    const struct rk_backup_reader *backup;
+    const struct rk_progress *progress;
+    struct rk_buf page;
+    uint64_t done_bytes;
+    enum rk_status status;          /* of the last read, */
+    struct rk_storage_error *error; /* and why it failed */
+};
+
 /* A backup that is being read from this node: one at a time. */
 struct rk_host_backup {
     struct rk_backup_encoder *encoder; /* NULL: none */
@@ -104,6 +127,7 @@ struct rk_host_backup {
     uint64_t size, taken;              /* of the file; size 0: it was not opened yet */
     struct rk_snapshot_check check;    /* of the bytes read so far */
     enum rk_status status;             /* of making and reading it */
+    struct rk_backup_backlog backlog;
     char why[256];
     uint64_t request; /* read round under way; 0: none */
     uint64_t asked_ms, moved_ms, read_ms;
@@ -185,6 +209,9 @@ struct rk_files_restore {
     uint32_t machine_version;
     struct rk_raft_conf_state conf;
     struct rk_snapshot_id ids[RK_HOST_GROUPS_MAX + 1];
+    const char *backlog_dir;
+    uint64_t done_bytes, total_bytes; /* of the segments; accessed atomically */
+    uint64_t logged_bytes;            /* belongs to the loop */
 };
 
 struct rk_files_group {
@@ -303,6 +330,36 @@ struct rk_files_group *rk_files_backup_wanted(struct rk_files *files);
 void rk_files_backup_notify(struct rk_files *files, enum rk_status status, const char *why);
 void rk_files_backup_close(struct rk_files *files);
 void rk_files_piece_read(struct rk_files *files, struct rk_host_work *work);
+
+/* backup_segments.c */
+bool rk_files_has_segments(struct rk_files *files);
+/* Keeps the segments of the group's snapshot at this index. 0 releases them. */
+void rk_files_backup_pin(struct rk_files *files, uint32_t group, uint64_t index);
+/* Collects the segments that the next bytes of the current snapshot refer to. */
+enum rk_status rk_files_backup_scan(struct rk_host_backup *backup, struct rk_slice piece);
+void rk_files_backup_sort(struct rk_backup_backlog *backlog); /* after the last snapshot */
+bool rk_files_backup_has_segments_left(const struct rk_host_backup *backup);
+/* Appends the next piece of a segment. RK_EBUSY: it has not been read yet. */
+enum rk_status rk_files_backup_segment_take(struct rk_files *files, struct rk_buf *out,
+                                            struct rk_storage_error *error);
+void rk_files_backup_backlog_fini(struct rk_backup_backlog *backlog);
+
+/* restore_segments.c; on any thread */
+/* RK_ECORRUPT unless the backup has exactly the segments of the group's machine. */
+enum rk_status rk_files_segments_match(const struct rk_backup_reader *backup,
+                                       uint32_t group, const struct rk_machine *machine,
+                                       struct rk_storage_error *error);
+enum rk_status rk_files_segments_verify(const struct rk_backup_reader *backup,
+                                        const struct rk_restore_report *report,
+                                        struct rk_storage_error *error);
+void rk_files_pages_attach(struct rk_backup_pages *pages, struct rk_machine *machine);
+/* RK_EFULL: fewer than `size` bytes are free. */
+enum rk_status rk_files_space_check(struct rk_fs *fs, const char *dir, uint64_t size,
+                                    struct rk_storage_error *error);
+/* Makes all segments durable in the backlog directory. It can be repeated after a crash. */
+enum rk_status rk_files_segments_extract(struct rk_files_restore *restore,
+                                         const struct rk_backup_reader *backup,
+                                         struct rk_storage_error *error);
 
 /* restore.c; both on any thread */
 enum rk_status rk_files_restore_convert(struct rk_files_restore *restore,

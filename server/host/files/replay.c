@@ -126,7 +126,8 @@ static enum rk_status cursor_take(struct cursor *cursor, struct rk_slice *out,
 }
 
 static enum rk_status apply_next(struct cursor *cursor, struct rk_machine *machine,
-                                 uint64_t *applying, struct rk_storage_error *error)
+                                 uint64_t *applying, const struct rk_replay_pages *pages,
+                                 struct rk_storage_error *error)
 {
     char why[RK_MACHINE_WHY_SIZE] = "";
     struct rk_slice data;
@@ -136,6 +137,13 @@ static enum rk_status apply_next(struct cursor *cursor, struct rk_machine *machi
     if (status != RK_OK) return status;
     rk_host_entry_store(applying, rk_host_entry(group, index));
     status = rk_machine_apply(machine, index, data, NULL);
+    while (status == RK_PAGE_MISSING) {
+        rk_host_entry_store(applying, 0);
+        status = pages->failed(pages->context, machine, error);
+        if (status != RK_OK) return status;
+        rk_host_entry_store(applying, rk_host_entry(group, index));
+        status = rk_machine_resume(machine, NULL);
+    }
     if (status == RK_OK || status == RK_EUNSUPPORTED) rk_host_entry_store(applying, 0);
     if (status == RK_OK) return RK_OK;
     rk_machine_explain_entry(machine, data, why);
@@ -146,6 +154,7 @@ static enum rk_status apply_next(struct cursor *cursor, struct rk_machine *machi
 
 enum rk_status rk_replay_run(struct rk_replay *replay, struct rk_machine **out,
                              uint32_t group, uint64_t before, uint64_t *applying,
+                             const struct rk_replay_pages *pages,
                              struct rk_storage_error *error)
 {
     const struct rk_wal_group *found = &replay->found.groups[group];
@@ -161,9 +170,10 @@ enum rk_status rk_replay_run(struct rk_replay *replay, struct rk_machine **out,
     enum rk_status status = id.index != 0 ? rk_files_load(replay->fs, replay->snapshot_dir,
                                                           id, 0, &machine, error)
                                           : rk_group_machine_new(group, 0, &machine);
+    if (status == RK_OK) rk_machine_set_store(machine, &pages->store);
     cursor_init(&cursor, replay, group, id.index + 1);
     while (status == RK_OK && cursor.next < cursor.end && cursor.next < before)
-        status = apply_next(&cursor, machine, applying, error);
+        status = apply_next(&cursor, machine, applying, pages, error);
     rk_arena_fini(&cursor.arena);
     if (status == RK_OK)
         *out = machine;

@@ -2,6 +2,7 @@
 
 #include "host/files/files_internal.h"
 
+#include "host/backlog/backlog.h"
 #include "raft/wire.h"
 
 #include <inttypes.h>
@@ -82,6 +83,8 @@ static enum rk_status machine_load(const struct load *load, struct rk_machine **
                 error, RK_ECORRUPT,
                 "backup: group %" PRIu32 ": the records are inconsistent", load->group);
     }
+    if (status == RK_OK)
+        status = rk_files_segments_match(load->backup, load->group, machine, error);
     if (status == RK_OK && load->found != NULL)
         load->found->history = rk_snapshot_reader_header(snapshot)->history;
     rk_snapshot_reader_free(snapshot);
@@ -151,6 +154,10 @@ static enum rk_status group_verify(const struct rk_backup_reader *backup, uint32
     struct rk_machine *machine = NULL;
     enum rk_status status = machine_load(&load, &machine, error);
     if (status != RK_OK) return status;
+    struct rk_backlog_totals totals;
+    rk_machine_backlog_totals(machine, &totals);
+    found.segment_count = totals.segment_count;
+    found.segment_bytes = totals.segment_bytes;
     found.machine_version = rk_machine_version(machine);
     status = rk_machine_retire(machine);
     if (status == RK_OK) status = reload(machine, group);
@@ -159,7 +166,7 @@ static enum rk_status group_verify(const struct rk_backup_reader *backup, uint32
         return rk_storage_fail(error, status == RK_ENOMEM ? status : RK_ECORRUPT,
                                "backup: group %" PRIu32 " loads but cannot be restored: %s",
                                group, rk_status_text(status));
-    if (report != NULL) report->group(report->context, &found);
+    if (report != NULL && report->group != NULL) report->group(report->context, &found);
     return RK_OK;
 }
 
@@ -180,7 +187,7 @@ static enum rk_status checksums_verify(const struct rk_backup_reader *backup,
             status = rk_backup_snapshot_check(backup, group, snapshot, error);
         rk_snapshot_reader_free(snapshot);
     }
-    return status;
+    return status == RK_OK ? rk_files_segments_verify(backup, NULL, error) : status;
 }
 
 enum rk_status rk_restore_verify(struct rk_fs *fs, const char *path,
@@ -191,11 +198,12 @@ enum rk_status rk_restore_verify(struct rk_fs *fs, const char *path,
     enum rk_status status = reader_open(&backup, fs, path, error);
     if (status != RK_OK) return status;
     const struct rk_backup_header *header = rk_backup_reader_header(backup);
-    if (report != NULL)
+    if (report != NULL && report->header != NULL)
         report->header(report->context, header, rk_backup_reader_digest(backup),
                        rk_backup_reader_size(backup));
     for (uint32_t i = 0; status == RK_OK && i < header->group_count; i++)
         status = group_verify(backup, i, report, error);
+    if (status == RK_OK) status = rk_files_segments_verify(backup, report, error);
     if (status == RK_EUNSUPPORTED && checksums_verify(backup, error) == RK_ECORRUPT)
         status = RK_ECORRUPT;
     rk_backup_reader_free(backup);
@@ -206,8 +214,8 @@ enum rk_status rk_restore_verify(struct rk_fs *fs, const char *path,
 
 static enum rk_status name_check(void *context, const char *name)
 {
-    static const char *const ours[] = {"wal",     "snap",      "lock",
-                                       "reserve", backup_name, unfinished_name};
+    static const char *const ours[] = {
+        "wal", "snap", "lock", "reserve", RK_BACKLOG_DIR, backup_name, unfinished_name};
     char *found = context;
     for (size_t i = 0; i < sizeof(ours) / sizeof(ours[0]); i++)
         if (strcmp(name, ours[i]) == 0) (void)snprintf(found, 16, "%s", name);
@@ -235,11 +243,13 @@ enum rk_status
 rk_restore_load(struct rk_fs *fs, const char *path,
                 enum rk_status (*machine)(void *context, struct rk_machine *machine,
                                           const struct rk_restore_group *found),
-                void *context, struct rk_storage_error *error)
+                void *context, const struct rk_progress *progress,
+                struct rk_storage_error *error)
 {
     struct rk_backup_reader *backup = NULL;
     enum rk_status status = reader_open(&backup, fs, path, error);
     if (status != RK_OK) return status;
+    struct rk_backup_pages pages = {.backup = backup, .progress = progress, .error = error};
     uint32_t count = rk_backup_reader_header(backup)->group_count;
     for (uint32_t i = 0; status == RK_OK && i < count; i++) {
         const struct rk_backup_part *part = rk_backup_reader_part(backup, i);
@@ -248,22 +258,41 @@ rk_restore_load(struct rk_fs *fs, const char *path,
         struct rk_machine *loaded = NULL;
         status = machine_load(&load, &loaded, error);
         if (status == RK_OK) {
+            rk_files_pages_attach(&pages, loaded);
             status = rk_machine_retire(loaded);
             if (status != RK_OK) (void)rk_storage_fail(error, status, "out of memory");
         }
         if (status == RK_OK) status = machine(context, loaded, &found);
+        if (pages.status != RK_OK) status = pages.status;
         rk_machine_free(loaded);
     }
+    rk_buf_fini(&pages.page);
+    rk_backup_reader_free(backup);
+    return status;
+}
+
+/* Until the bootstrap is durable, the directory holds the backup and what is made of it. */
+static enum rk_status space_check(struct rk_fs *fs, const char *path, const char *data,
+                                  struct rk_storage_error *error)
+{
+    struct rk_backup_reader *backup = NULL;
+    enum rk_status status = reader_open(&backup, fs, path, error);
+    if (status != RK_OK) return status;
+    status = rk_files_space_check(fs, data, 2 * rk_backup_reader_size(backup), error);
     rk_backup_reader_free(backup);
     return status;
 }
 
 enum rk_status rk_restore_prepare(struct rk_fs *fs, const char *path, const char *data,
+                                  const struct rk_progress *progress,
                                   struct rk_storage_error *error)
 {
+    const struct rk_restore_report report = {.progress = progress};
     enum rk_status status = data_check(fs, data, error);
-    if (status == RK_OK) status = rk_restore_verify(fs, path, NULL, error);
-    if (status == RK_OK) status = rk_backup_copy(fs, path, data, backup_name, error);
+    if (status == RK_OK) status = space_check(fs, path, data, error);
+    if (status == RK_OK) status = rk_restore_verify(fs, path, &report, error);
+    if (status == RK_OK)
+        status = rk_backup_copy(fs, path, data, backup_name, progress, error);
     return status;
 }
 
@@ -449,6 +478,7 @@ enum rk_status rk_files_restore_convert(struct rk_files_restore *restore,
         status = rk_storage_fail(error, RK_ECORRUPT,
                                  "%s: the backup file changed after the node started",
                                  restore->path);
+    if (status == RK_OK) status = rk_files_segments_extract(restore, backup, error);
     for (uint32_t i = 0; status == RK_OK && i <= restore->from.group_count; i++)
         status = group_convert(restore, backup, i, error);
     rk_backup_reader_free(backup);
@@ -462,6 +492,7 @@ void rk_files_restore(struct rk_files *files, const struct rk_beginning *from)
     restore->from = *from;
     restore->fs = files->fs;
     restore->snapshot_dir = files->snapshot_dir;
+    restore->backlog_dir = rk_backlog_dir(loop->backlog);
     restore->machine_version = loop->machine_version;
     rk_node_first_conf(files->node, &restore->conf);
     rk_loop_log(loop, RK_LOG_INFO, "restoring backup %016" PRIx64, restore->from.digest);

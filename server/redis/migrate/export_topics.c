@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { PAGE = 256, SUFFIX_SIZE = 16 };
+enum { PAGE = 256, SUFFIX_SIZE = 16, BODIES_BYTES = 4 << 20 };
 
 /* --- the list of topics --------------------------------------------------------------- */
 
@@ -160,7 +160,8 @@ static void tail_parse(const char *at, const char *end, struct rk_content_messag
 
 /* What message_save of queue.lua writes: four letters, twelve numbers, then group, unique
  * key and home with the sizes that the last two numbers say. */
-static bool state_parse(struct rk_slice text, struct rk_content_message *out, char *state)
+static bool state_parse(struct rk_slice text, struct rk_content_message *out, char *state,
+                        uint64_t *cost)
 {
     enum { LETTERS = 4, NUMBERS = 12 };
     const char *at = (const char *)text.data, *end = at + text.size;
@@ -186,6 +187,7 @@ static bool state_parse(struct rk_slice text, struct rk_content_message *out, ch
     out->attempt = (uint32_t)numbers[4];
     out->deliveries = (uint32_t)numbers[5];
     out->failures = (uint32_t)numbers[6];
+    *cost = numbers[7];
     out->unique_scope = (uint8_t)numbers[9];
     out->group = rk_slice_of(at, numbers[10]);
     out->unique_key = rk_slice_of(at + numbers[10], numbers[11]);
@@ -258,7 +260,8 @@ static void line_give(struct rk_export *export, const struct line *line)
     struct rk_content content = {.kind = RK_CONTENT_MESSAGE, .name = export->topic->name};
     struct rk_content_message *message = &content.message;
     char state = '\0';
-    if (!state_parse(rk_buf_slice(&line->state), message, &state) ||
+    uint64_t cost = 0;
+    if (!state_parse(rk_buf_slice(&line->state), message, &state, &cost) ||
         !body_parse(rk_buf_slice(&line->body), &content)) {
         (void)rk_offline_fail(export->offline, RK_ECORRUPT, "message %.*s is malformed",
                               (int)line->id.size, (const char *)line->id.data);
@@ -274,8 +277,8 @@ static void line_give(struct rk_export *export, const struct line *line)
     rk_export_give(export, &content, rk_buf_slice(&line->id));
 }
 
-static enum rk_status lines_fetch(struct rk_export *export, struct line *lines,
-                                  uint32_t count)
+static enum rk_status states_fetch(struct rk_export *export, struct line *lines,
+                                   uint32_t count)
 {
     struct rk_slice args[PAGE + 2] = {RK_SLICE_LITERAL("HMGET"),
                                       part_key(export, ":state")};
@@ -283,7 +286,27 @@ static enum rk_status lines_fetch(struct rk_export *export, struct line *lines,
         args[i + 2] = rk_buf_slice(&lines[i].id);
     if (rk_buf_check(&export->key) != RK_OK) return rk_export_memory(export);
     enum rk_status status = rk_export_ask(export, args, count + 2, on_states, lines);
-    if (status == RK_OK) status = rk_offline_drain(export->offline);
+    return status == RK_OK ? rk_offline_drain(export->offline) : status;
+}
+
+/* How many of the messages are read at once. Their states include their sizes. */
+static uint32_t batch_count(const struct line *lines, uint32_t count)
+{
+    uint32_t taken = 0;
+    for (uint64_t bytes = 0; taken < count && bytes < BODIES_BYTES; taken++) {
+        struct rk_content_message message = {0};
+        uint64_t cost = 0;
+        char state = '\0';
+        if (state_parse(rk_buf_slice(&lines[taken].state), &message, &state, &cost))
+            bytes += cost;
+    }
+    return taken;
+}
+
+static enum rk_status bodies_fetch(struct rk_export *export, struct line *lines,
+                                   uint32_t count)
+{
+    enum rk_status status = RK_OK;
     for (uint32_t i = 0; status == RK_OK && i < count; i++) {
         const struct rk_slice body[] = {RK_SLICE_LITERAL("HGET"), part_key(export, ":msg"),
                                         rk_buf_slice(&lines[i].id)};
@@ -295,6 +318,20 @@ static enum rk_status lines_fetch(struct rk_export *export, struct line *lines,
         status = rk_export_ask(export, due, 3, on_due, &lines[i]);
     }
     return status == RK_OK ? rk_offline_drain(export->offline) : status;
+}
+
+static enum rk_status batch_give(struct rk_export *export, struct line *lines,
+                                 uint32_t count)
+{
+    enum rk_status status = bodies_fetch(export, lines, count);
+    for (uint32_t i = 0; status == RK_OK && i < count; i++) {
+        if (rk_buf_check(&lines[i].state) != RK_OK || rk_buf_check(&lines[i].body) != RK_OK)
+            return rk_export_memory(export);
+        line_give(export, &lines[i]);
+        rk_buf_fini(&lines[i].body);
+        status = export->offline->status;
+    }
+    return status;
 }
 
 static enum rk_status page_read(struct rk_export *export, struct line *lines,
@@ -312,12 +349,10 @@ static enum rk_status page_read(struct rk_export *export, struct line *lines,
     *count = 0;
     while (*count < PAGE && lines[*count].id.size != 0)
         ++*count;
-    if (status == RK_OK && *count > 0) status = lines_fetch(export, lines, *count);
-    for (uint32_t i = 0; status == RK_OK && i < *count; i++) {
-        if (rk_buf_check(&lines[i].state) != RK_OK || rk_buf_check(&lines[i].body) != RK_OK)
-            return rk_export_memory(export);
-        line_give(export, &lines[i]);
-        status = export->offline->status;
+    if (status == RK_OK && *count > 0) status = states_fetch(export, lines, *count);
+    for (uint32_t at = 0, batch; status == RK_OK && at < *count; at += batch) {
+        batch = batch_count(lines + at, *count - at);
+        status = batch_give(export, lines + at, batch);
     }
     return status;
 }

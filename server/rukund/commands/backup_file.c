@@ -3,6 +3,7 @@
 #include "base/alloc.h"
 #include "host/restore.h"
 #include "raft/wire.h"
+#include "rukund/commands/progress.h"
 #include "rukund/sys/clock.h"
 
 #include <errno.h>
@@ -19,6 +20,10 @@ struct writer {
     rk_backup_file_source source;
     void *context;
     struct rk_storage_error *error;
+    struct rk_segments *segments;
+    struct rk_buf ids; /* of the segments of the groups written so far */
+    uint64_t segment_bytes;
+    struct rk_progress_printer printer;
 };
 
 static enum rk_status put(struct writer *writer, struct rk_slice bytes)
@@ -66,6 +71,46 @@ static enum rk_status records_put(struct writer *writer, struct rk_machine *mach
     return status;
 }
 
+static enum rk_status ids_collect(struct writer *writer, const struct rk_machine *machine)
+{
+    struct rk_segment_info info = {0};
+    while (rk_machine_next_segment(machine, info.id.number, &info)) {
+        rk_buf_append(&writer->ids, &info.id, sizeof(info.id));
+        writer->segment_bytes += info.id.size;
+    }
+    return rk_buf_check(&writer->ids);
+}
+
+/* Only now is it known that the file needs the header of version 2. */
+static enum rk_status header_replace(struct writer *writer, struct rk_backup_header header,
+                                     struct rk_buf *out)
+{
+    header.has_segments = true;
+    rk_buf_reset(out);
+    enum rk_status status = rk_backup_header_encode(writer->encoder, &header, out);
+    if (status != RK_OK ||
+        pwrite(writer->fd, out->data, out->size, 0) == (ssize_t)out->size)
+        return status;
+    return rk_storage_fail(writer->error, RK_EIO, "%s: %s", writer->path, strerror(errno));
+}
+
+static enum rk_status segments_put(struct writer *writer, struct rk_buf *out)
+{
+    const struct rk_segment_id *ids = (const void *)writer->ids.data;
+    enum rk_status status = RK_OK;
+    for (size_t i = 0; status == RK_OK && i < writer->ids.size / sizeof(*ids); i++) {
+        rk_buf_reset(out);
+        status = rk_backup_segment(writer->encoder, &ids[i], out);
+        if (status == RK_OK) status = put(writer, rk_buf_slice(out));
+        if (status == RK_OK)
+            status = rk_segments_read(writer->segments, out, &ids[i], writer->error);
+        if (status == RK_OK) status = put(writer, rk_buf_slice(out));
+        rk_progress_report(&writer->printer.progress, "writing",
+                           writer->encoder->segment_bytes, writer->segment_bytes);
+    }
+    return status;
+}
+
 static enum rk_status group_put(struct writer *writer, uint32_t group)
 {
     struct rk_snapshot_encoder encoder = {0};
@@ -85,6 +130,7 @@ static enum rk_status group_put(struct writer *writer, uint32_t group)
     status = rk_buf_check(&bytes);
     if (status == RK_OK) status = rk_snapshot_encoder_init(&encoder, &header);
     if (status == RK_OK) status = records_put(writer, machine, &encoder);
+    if (status == RK_OK) status = ids_collect(writer, machine);
     rk_snapshot_encoder_fini(&encoder);
     rk_buf_fini(&bytes);
     return status;
@@ -98,6 +144,9 @@ static enum rk_status all_put(struct writer *writer, const struct rk_backup_head
     if (status == RK_OK) status = put(writer, rk_buf_slice(&out));
     for (uint32_t i = 0; status == RK_OK && i < header->group_count; i++)
         status = group_put(writer, i);
+    if (status == RK_OK && writer->ids.size > 0)
+        status = header_replace(writer, *header, &out);
+    if (status == RK_OK) status = segments_put(writer, &out);
     rk_buf_reset(&out);
     if (status == RK_OK) status = rk_backup_end(writer->encoder, &out);
     if (status == RK_OK) status = put(writer, rk_buf_slice(&out));
@@ -107,10 +156,11 @@ static enum rk_status all_put(struct writer *writer, const struct rk_backup_head
 
 static enum rk_status sync_and_check(struct writer *writer)
 {
+    const struct rk_restore_report report = {.progress = &writer->printer.progress};
     if (fsync(writer->fd) != 0)
         return rk_storage_fail(writer->error, RK_EIO, "%s: %s", writer->path,
                                strerror(errno));
-    return rk_restore_verify(rk_fs_posix(), writer->path, NULL, writer->error);
+    return rk_restore_verify(rk_fs_posix(), writer->path, &report, writer->error);
 }
 
 /* Only a complete file gets the final name. */
@@ -131,6 +181,7 @@ static enum rk_status finish(const char *from, const char *to,
 
 enum rk_status rk_backup_file_write(const char *path, struct rk_backup_header header,
                                     rk_backup_file_source source, void *context,
+                                    struct rk_segments *segments,
                                     struct rk_storage_error *error)
 {
     char part[RK_FS_PATH_MAX];
@@ -140,8 +191,12 @@ enum rk_status rk_backup_file_write(const char *path, struct rk_backup_header he
     int size = snprintf(part, sizeof(part), "%s.part", path);
     if (size < 0 || (size_t)size >= sizeof(part))
         return rk_storage_fail(error, RK_ERANGE, "%s: the path is too long", path);
-    struct writer writer = {
-        .path = part, .source = source, .context = context, .error = error};
+    struct writer writer = {.path = part,
+                            .source = source,
+                            .context = context,
+                            .error = error,
+                            .segments = segments};
+    rk_progress_printer_init(&writer.printer);
     writer.encoder = rk_calloc(1, sizeof(*writer.encoder));
     if (writer.encoder == NULL) return rk_storage_fail(error, RK_ENOMEM, "out of memory");
     writer.fd = open(part, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
@@ -155,6 +210,7 @@ enum rk_status rk_backup_file_write(const char *path, struct rk_backup_header he
         if (status == RK_OK) status = finish(part, path, error);
         (void)unlink(part);
     }
+    rk_buf_fini(&writer.ids);
     rk_free(writer.encoder);
     return status;
 }

@@ -2,7 +2,7 @@
 #ifndef RK_RUKUND_BACKUP_FILE_H
 #define RK_RUKUND_BACKUP_FILE_H
 
-#include "state/machine.h"
+#include "rukund/commands/segments.h"
 #include "storage/backup.h"
 
 /* Lends the machine of a group until the next call, and sets the index of its snapshot. It
@@ -12,10 +12,10 @@ typedef enum rk_status (*rk_backup_file_source)(void *context, struct rk_machine
                                                 struct rk_storage_error *error);
 
 /* Writes PATH.part, syncs and verifies it, and only then gives it the name path. The time
- * and the binary's version are added to the header. RK_EEXIST: path exists. */
-RK_MUST_CHECK enum rk_status rk_backup_file_write(const char *path,
-                                                  struct rk_backup_header header,
-                                                  rk_backup_file_source source,
-                                                  void *context,
-                                                  struct rk_storage_error *error);
+ * and the binary's version are added to the header. `segments` has the segments of the
+ * machines. RK_EEXIST: path exists. */
+RK_MUST_CHECK enum rk_status
+rk_backup_file_write(const char *path, struct rk_backup_header header,
+                     rk_backup_file_source source, void *context,
+                     struct rk_segments *segments, struct rk_storage_error *error);
 #endif

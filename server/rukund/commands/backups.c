@@ -1,7 +1,9 @@
 #include "rukund/commands/backups.h"
 
 #include "host/restore.h"
+#include "rukund/commands/progress.h"
 #include "rukund/sys/data_dir.h"
+#include "storage/backlog_file.h"
 #include "rukund/sys/log.h"
 
 #include <inttypes.h>
@@ -16,17 +18,7 @@ struct shown {
     uint32_t group_count;
 };
 
-enum { TIME_SIZE = 32, BYTES_SIZE = 16, LINE_WIDTH = 100 };
-
-static void bytes_format(char out[BYTES_SIZE], uint64_t bytes)
-{
-    static const char *const units[] = {"B", "KiB", "MiB", "GiB", "TiB"};
-    double number = (double)bytes;
-    int unit = 0;
-    for (; number >= 1024 && unit < 4; unit++)
-        number /= 1024;
-    (void)snprintf(out, BYTES_SIZE, "%.*f %s", unit > 0 ? 1 : 0, number, units[unit]);
-}
+enum { TIME_SIZE = 32, LINE_WIDTH = 100 };
 
 static void time_format(char out[TIME_SIZE], uint64_t ms)
 {
@@ -41,9 +33,9 @@ static void show_header(void *context, const struct rk_backup_header *header,
                         uint64_t digest, uint64_t size)
 {
     struct shown *shown = context;
-    char saved[TIME_SIZE], bytes[BYTES_SIZE];
+    char saved[TIME_SIZE], bytes[RK_BYTES_TEXT_SIZE];
     time_format(saved, header->saved_ms);
-    bytes_format(bytes, size);
+    rk_bytes_format(bytes, size);
     shown->group_count = header->group_count;
     (void)printf("backup %016" PRIx64 " (%s)\n", digest, bytes);
     (void)printf("cluster %016" PRIx64 "%016" PRIx64 "%s%.*s history %" PRIx64 "\n",
@@ -83,17 +75,36 @@ static void show_kinds(const struct rk_restore_group *group, int start)
 static void show_group(void *context, const struct rk_restore_group *group)
 {
     struct shown *shown = context;
-    char bytes[BYTES_SIZE];
-    bytes_format(bytes, group->bytes);
+    char bytes[RK_BYTES_TEXT_SIZE];
+    rk_bytes_format(bytes, group->bytes);
     show_kinds(group,
                printf("%5" PRIu32 "  %12" PRIu64 "  %6" PRIu64 "  %7" PRIu32 "  %10s ",
                       group->group, group->index, group->term, group->machine_version,
                       bytes));
+    shown->total.segment_count += group->segment_count;
+    shown->total.segment_bytes += group->segment_bytes;
     for (int i = 0; i < RK_RESTORE_KINDS; i++) {
         if (group->kinds[i].count == 0) continue;
         shown->total.kinds[i].name = group->kinds[i].name;
         shown->total.kinds[i].count += group->kinds[i].count;
     }
+}
+
+static void show_segment(void *context, const struct rk_backup_segment *segment)
+{
+    char name[RK_BACKLOG_NAME_SIZE];
+    (void)context;
+    rk_backlog_file_name(name, &segment->id);
+    (void)printf("backlog %s bytes %" PRIu32 " offset %" PRIu64 "\n", name,
+                 segment->id.size, segment->offset);
+}
+
+static void show_backlog(const struct rk_restore_group *total)
+{
+    char bytes[RK_BYTES_TEXT_SIZE];
+    if (total->segment_count == 0) return;
+    rk_bytes_format(bytes, total->segment_bytes);
+    (void)printf("Backlog segments: %" PRIu64 " (%s)\n", total->segment_count, bytes);
 }
 
 static int exit_code(enum rk_status status)
@@ -113,11 +124,17 @@ int rk_backup_fail(enum rk_status status, const struct rk_storage_error *error)
     return exit_code(status);
 }
 
-int rk_backup_show(const char *path)
+int rk_backup_show(const char *path, bool has_segments)
 {
     struct rk_storage_error error = {""};
     struct shown shown = {0};
-    const struct rk_restore_report report = {show_header, show_group, &shown};
+    struct rk_progress_printer printer;
+    rk_progress_printer_init(&printer);
+    const struct rk_restore_report report = {.header = show_header,
+                                             .group = show_group,
+                                             .segment = has_segments ? show_segment : NULL,
+                                             .context = &shown,
+                                             .progress = &printer.progress};
     enum rk_status status = rk_restore_verify(rk_fs_posix(), path, &report, &error);
     if (status != RK_OK) {
         struct stat file;
@@ -131,6 +148,7 @@ int rk_backup_show(const char *path)
     }
     show_kinds(&shown.total,
                printf("\nRecords in %" PRIu32 " groups:", shown.group_count) - 1);
+    show_backlog(&shown.total);
     /* Released scripts look for the word "sound". */
     (void)printf("No corruption found: the backup is sound.\n");
     return 0;
@@ -184,7 +202,11 @@ static void json_group(void *context, const struct rk_restore_group *group)
                       group->kinds[i].count);
         comma = ",";
     }
-    rk_buf_append_string(out, "}}");
+    rk_buf_append_string(out, "}");
+    if (group->segment_count != 0)
+        rk_buf_printf(out, ",\"segments\":%" PRIu64 ",\"segment_bytes\":%" PRIu64,
+                      group->segment_count, group->segment_bytes);
+    rk_buf_append_string(out, "}");
 }
 
 /* Ends the object with the verdict, prints and frees it, and returns the exit code. */
@@ -222,7 +244,7 @@ static enum rk_status data_find(void *context, struct rk_machine *machine,
 
 bool rk_backup_has_data(const char *path)
 {
-    return rk_restore_load(rk_fs_posix(), path, data_find, NULL, NULL) == RK_EEXIST;
+    return rk_restore_load(rk_fs_posix(), path, data_find, NULL, NULL, NULL) == RK_EEXIST;
 }
 
 const char *rk_backup_option(const char *name, int argc, char *const *argv, int *at)
@@ -264,8 +286,13 @@ int rk_verify_main(int argc, char *const *argv)
         (void)fputs("usage: rukund verify FILE [--json]\n", stderr);
         return 2;
     }
-    if (!given.is_json) return rk_backup_show(given.path);
-    const struct rk_restore_report report = {json_header, json_group, &json};
+    if (!given.is_json) return rk_backup_show(given.path, false);
+    struct rk_progress_printer printer;
+    rk_progress_printer_init(&printer);
+    const struct rk_restore_report report = {.header = json_header,
+                                             .group = json_group,
+                                             .context = &json,
+                                             .progress = &printer.progress};
     rk_buf_init(&json.out);
     json_member(&json, "file", rk_slice_of_string(given.path));
     enum rk_status status = rk_restore_verify(rk_fs_posix(), given.path, &report, &error);
@@ -275,9 +302,12 @@ int rk_verify_main(int argc, char *const *argv)
 static enum rk_status restore(const struct arguments *given, struct rk_storage_error *error)
 {
     bool is_new = access(given->data, F_OK) != 0, is_root_only = false;
+    struct rk_progress_printer printer;
+    rk_progress_printer_init(&printer);
     enum rk_status status = rk_data_dir_check_restore(given->data, error);
     if (status == RK_OK)
-        status = rk_restore_prepare(rk_fs_posix(), given->path, given->data, error);
+        status = rk_restore_prepare(rk_fs_posix(), given->path, given->data,
+                                    &printer.progress, error);
     if (status == RK_OK)
         status = rk_data_dir_restored(&is_root_only, given->data, is_new, error);
     else if (is_new)

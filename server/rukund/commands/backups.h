@@ -11,8 +11,8 @@
  * newer version or refused, 2 not readable or wrong use. */
 int rk_verify_main(int argc, char *const *argv);
 int rk_restore_main(int argc, char *const *argv);
-/* As verify, without the usage. */
-int rk_backup_show(const char *path);
+/* As verify, without the usage. has_segments adds a line for each backlog segment. */
+int rk_backup_show(const char *path, bool has_segments);
 /* Whether the file is a backup with topics or caches in it. */
 bool rk_backup_has_data(const char *path);
 

@@ -1,6 +1,7 @@
 #include "rukund/commands/inspect.h"
 
 #include "rukund/commands/backups.h"
+#include "rukund/commands/inspect_backlog.h"
 #include "storage/backup.h"
 #include "storage/inspect.h"
 
@@ -14,7 +15,7 @@ static int usage(void)
     return 2;
 }
 
-static int inspect(const char *data, const struct rk_storage_inspect_options *options)
+static int inspect(const char *data, struct rk_storage_inspect_options *options)
 {
     char wal[RK_FS_PATH_MAX], snapshots[RK_FS_PATH_MAX];
     struct rk_storage_error error = {""};
@@ -25,11 +26,17 @@ static int inspect(const char *data, const struct rk_storage_inspect_options *op
         (void)fprintf(stderr, "rukund: the path of the data directory is too long\n");
         return 2;
     }
+    struct rk_inspect_backlog backlog = {.snapshot_dir = snapshots,
+                                         .group = options->group};
+    options->marked = rk_inspect_backlog_marked;
+    options->context = &backlog;
     rk_buf_init(&out);
     enum rk_status status =
         rk_storage_inspect(rk_fs_posix(), wal, snapshots, options, &out, &faults, &error);
     if (out.size > 0) (void)fwrite(out.data, 1, out.size, stdout);
     rk_buf_fini(&out);
+    if (status == RK_OK) status = rk_inspect_backlog(&backlog, data, &faults, &error);
+    rk_buf_fini(&backlog.items);
     if (status != RK_OK) {
         (void)fprintf(stderr, "rukund: %s: %s\n", rk_status_text(status), error.message);
         return 2;
@@ -56,6 +63,6 @@ int rk_inspect_main(int argc, char *const *argv)
             return usage();
     }
     if (data == NULL) return usage();
-    return rk_backup_is_one(rk_fs_posix(), data) ? rk_backup_show(data)
+    return rk_backup_is_one(rk_fs_posix(), data) ? rk_backup_show(data, true)
                                                  : inspect(data, &options);
 }

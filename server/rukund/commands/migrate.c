@@ -5,6 +5,7 @@
 #include "redis/migrate/export.h"
 #include "redis/migrate/import.h"
 #include "rukund/commands/migrate_file.h"
+#include "rukund/commands/progress.h"
 #include "state/contents.h"
 
 #include <inttypes.h>
@@ -40,6 +41,8 @@ struct move {
     struct rk_migrate_file *file;
     struct rk_migrate_source source;
     struct rk_storage_error *error;
+    struct rk_progress_printer printer;
+    uint64_t exported_bytes;
     bool has_written;
     uint64_t routes_left;        /* topics whose routes were left out */
     uint64_t fence;              /* the last one given */
@@ -218,15 +221,17 @@ static int complain(enum rk_status status, const char *text)
 static enum rk_status to_redis(struct move *move, struct rk_storage_error *error)
 {
     struct rk_offline *offline = &move->offline;
+    const struct rk_restore_report report = {.progress = &move->printer.progress};
     /* The file first: what is damaged is to be known before anything is written. */
-    enum rk_status status = rk_restore_verify(rk_fs_posix(), move->from, NULL, error);
+    enum rk_status status = rk_restore_verify(rk_fs_posix(), move->from, &report, error);
     if (status == RK_OK) status = check_is_new(move->definitions, error);
     if (status != RK_OK) return status;
     status = rk_offline_open(offline, move->to, "rukun-migrate");
     if (status == RK_OK)
         status = rk_import_begin(&move->import, offline, history_new(), move->is_dry);
     if (status == RK_OK)
-        status = rk_restore_load(rk_fs_posix(), move->from, group_move, move, error);
+        status = rk_restore_load(rk_fs_posix(), move->from, group_move, move,
+                                 report.progress, error);
     if (status == RK_OK) status = rk_import_end(move->import);
     if (offline->status != RK_OK)
         (void)rk_storage_fail(error, offline->status, "%s", offline->error.text);
@@ -274,6 +279,9 @@ static enum rk_status content_export(void *context, const struct rk_content *con
 {
     struct move *move = context;
     const struct rk_content kept = without_undefined_routes(move, content);
+    move->exported_bytes += content->value.size;
+    rk_progress_report(&move->printer.progress, "reading from Redis", move->exported_bytes,
+                       0);
     return rk_migrate_file_take(move->file, &kept, id);
 }
 
@@ -307,12 +315,13 @@ static enum rk_status to_file(struct move *move, struct rk_storage_error *error)
     if (status == RK_OK) status = rk_export_run(export);
     if (offline->status != RK_OK)
         (void)rk_storage_fail(error, offline->status, "%s", offline->error.text);
+    if (move->file->segments.write_status != RK_OK) *error = move->file->segments.error;
     if (status == RK_OK) {
         move->source = (struct rk_migrate_source){.history = rk_export_history(export),
                                                   .clock_us = rk_export_clock_us(export)};
         status = move->definitions != NULL
                      ? rk_restore_load(rk_fs_posix(), move->definitions, definitions_take,
-                                       move, error)
+                                       move, NULL, error)
                      : write_with(move, move->to, NULL);
     }
     if (status == RK_OK) print_written(move, move->file, rk_export_stats(export));
@@ -376,7 +385,9 @@ int rk_migrate_main(int argc, char *const *argv)
                       RK_HOST_GROUPS_MAX);
         return 2;
     }
-    enum rk_status status = rk_migrate_file_new(&move.file, (uint32_t)move.groups);
+    rk_progress_printer_init(&move.printer);
+    enum rk_status status = rk_migrate_file_new(
+        &move.file, (uint32_t)move.groups, move.is_dry || is_url(move.to) ? NULL : move.to);
     if (status != RK_OK) return complain(status, "out of memory");
     status = is_url(move.to) ? to_redis(&move, &error) : to_file(&move, &error);
     rk_migrate_file_free(move.file);

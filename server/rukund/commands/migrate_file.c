@@ -1,7 +1,6 @@
 #include "rukund/commands/migrate_file.h"
 
 #include "base/alloc.h"
-#include "base/list.h"
 #include "base/slot.h"
 #include "rukund/commands/backup_file.h"
 #include "rukund/sys/clock.h"
@@ -17,20 +16,18 @@ struct rk_migrate_record {
     struct rk_buf bytes;
 };
 
-struct message {
-    struct rk_map_node node;
-    uint64_t number;
-    uint8_t id[];
-};
+enum { CHECK_BYTES = 1 << 20, MESSAGE_BYTES = 320 /* beside its parts, roughly */ };
 
 /* --- life ----------------------------------------------------------------------------- */
 
-enum rk_status rk_migrate_file_new(struct rk_migrate_file **out, uint32_t group_count)
+enum rk_status rk_migrate_file_new(struct rk_migrate_file **out, uint32_t group_count,
+                                   const char *path)
 {
     struct rk_migrate_file *file = rk_calloc(1, sizeof(*file));
     if (file == NULL) return RK_ENOMEM;
     file->group_count = group_count;
-    rk_map_init(&file->messages);
+    rk_segments_init(&file->segments, path, NULL, 0);
+    const struct rk_segment_store store = rk_segments_store(&file->segments);
     enum rk_status status = rk_slot_map_lay(&file->slots, group_count);
     for (uint32_t i = 0; status == RK_OK && i <= group_count; i++) {
         const struct rk_machine_options options = {.struct_size = sizeof(options),
@@ -38,6 +35,8 @@ enum rk_status rk_migrate_file_new(struct rk_migrate_file **out, uint32_t group_
         status = rk_machine_new(&file->machines[i], &options);
         if (status == RK_OK)
             rk_machine_fill_begin(file->machines[i], 1, rk_clock_read_ms(CLOCK_REALTIME));
+        if (status == RK_OK && path != NULL)
+            rk_machine_set_store(file->machines[i], &store);
     }
     if (status != RK_OK) {
         rk_migrate_file_free(file);
@@ -50,35 +49,69 @@ enum rk_status rk_migrate_file_new(struct rk_migrate_file **out, uint32_t group_
 void rk_migrate_file_free(struct rk_migrate_file *file)
 {
     if (file == NULL) return;
-    struct rk_map_cursor cursor;
-    struct rk_map_node *node = rk_map_first(&file->messages, &cursor);
-    while (node != NULL) {
-        struct message *message = RK_CONTAINER(node, struct message, node);
-        node = rk_map_next(&file->messages, &cursor);
-        rk_free(message);
-    }
-    rk_map_fini(&file->messages);
+    rk_migrate_ids_fini(&file->ids);
     for (uint32_t i = 0; i <= file->group_count; i++)
         rk_machine_free(file->machines[i]);
     for (size_t i = 0; i < file->record_count; i++)
         rk_buf_fini(&file->records[i].bytes);
     rk_free(file->records);
+    rk_segments_fini(&file->segments);
     rk_free(file);
 }
 
 /* --- contents ------------------------------------------------------------------------- */
 
-static enum rk_status message_note(struct rk_migrate_file *file, struct rk_slice id,
-                                   uint64_t number)
+/* A group that never spills keeps the first machine version, which every release restores.
+ */
+static enum rk_status version_raise(struct rk_machine *machine)
 {
-    struct message *message = rk_calloc(1, sizeof(*message) + id.size);
-    if (message == NULL) return RK_ENOMEM;
-    memcpy(message->id, id.data, id.size);
-    message->node.key = rk_slice_of(message->id, id.size);
-    message->number = number;
-    enum rk_status status = rk_map_insert(&file->messages, &message->node);
-    if (status != RK_OK) rk_free(message);
-    return status == RK_EEXIST ? RK_ECORRUPT : status;
+    struct rk_request request;
+    struct rk_buf encoded;
+    if (rk_machine_version(machine) >= RK_BACKLOG_VERSION) return RK_OK;
+    rk_request_init(&request, RK_OP_MACHINE_VERSION);
+    request.number = RK_BACKLOG_VERSION;
+    RK_SET(&request, NUMBER);
+    rk_buf_init(&encoded);
+    rk_request_encode(&encoded, &request);
+    enum rk_status status = rk_segments_apply(machine, &encoded);
+    rk_buf_fini(&encoded);
+    return status;
+}
+
+/* The group with the most spillable bytes, if all together have too many. */
+static struct rk_machine *fullest(struct rk_migrate_file *file)
+{
+    struct rk_machine *found = NULL;
+    uint64_t sum = 0, most = 0;
+    for (uint32_t i = 1; i <= file->group_count; i++) {
+        struct rk_backlog_totals totals;
+        rk_machine_backlog_totals(file->machines[i], &totals);
+        uint64_t bytes = rk_machine_version(file->machines[i]) >= RK_BACKLOG_VERSION
+                             ? totals.all.spillable_bytes
+                             : totals.all.hot_bytes;
+        sum += bytes;
+        if (bytes <= most) continue;
+        most = bytes;
+        found = file->machines[i];
+    }
+    return sum > RK_SEGMENTS_HOT_BYTES ? found : NULL;
+}
+
+static enum rk_status message_taken(struct rk_migrate_file *file,
+                                    const struct rk_content *content, struct rk_slice id,
+                                    uint64_t number)
+{
+    enum rk_status status = rk_migrate_ids_add(&file->ids, id, number);
+    file->unchecked_bytes +=
+        MESSAGE_BYTES + content->value.size + content->message.headers.size;
+    if (file->unchecked_bytes < CHECK_BYTES) return status;
+    file->unchecked_bytes = 0;
+    for (struct rk_machine *machine;
+         status == RK_OK && (machine = fullest(file)) != NULL;) {
+        status = version_raise(machine);
+        if (status == RK_OK) status = rk_machine_spill(machine, RK_SPILL_BYTES_MAX);
+    }
+    return status == RK_ENOENT ? RK_OK : status;
 }
 
 static struct rk_machine *machine_of(struct rk_migrate_file *file,
@@ -125,14 +158,12 @@ enum rk_status rk_migrate_file_take(void *context, const struct rk_content *cont
     if (content->kind == RK_CONTENT_CACHE) return cache_take(file, content);
     struct rk_machine *machine = machine_of(file, content, id);
     if (content->kind == RK_CONTENT_ENTRY) status = entry_begin(machine, content);
-    if (content->kind == RK_CONTENT_WINDOW) {
-        struct rk_map_node *node = rk_map_find(&file->messages, id);
-        if (node != NULL) number = RK_CONTAINER(node, struct message, node)->number;
-    }
+    if (content->kind == RK_CONTENT_WINDOW) number = rk_migrate_ids_find(&file->ids, id);
     if (status == RK_OK) status = rk_machine_fill(machine, content, &number);
     if (status != RK_OK) return status;
     file->taken[content->kind]++;
-    return content->kind == RK_CONTENT_MESSAGE ? message_note(file, id, number) : RK_OK;
+    return content->kind == RK_CONTENT_MESSAGE ? message_taken(file, content, id, number)
+                                               : RK_OK;
 }
 
 enum rk_status rk_migrate_file_record(void *context, uint64_t id, struct rk_slice record)
@@ -222,5 +253,5 @@ enum rk_status rk_migrate_file_write(struct rk_migrate_file *file, const char *p
     };
     enum rk_status status = locks_load(file, error);
     if (status != RK_OK || source->is_dry) return status;
-    return rk_backup_file_write(path, header, group_give, &output, error);
+    return rk_backup_file_write(path, header, group_give, &output, &file->segments, error);
 }

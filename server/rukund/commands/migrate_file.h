@@ -4,10 +4,10 @@
 #define RK_RUKUND_MIGRATE_FILE_H
 
 #include "api/content.h"
-#include "base/map.h"
 #include "host/host.h"
 #include "ring/slots.h"
-#include "storage/error.h"
+#include "rukund/commands/migrate_ids.h"
+#include "rukund/commands/segments.h"
 
 enum { RK_MIGRATE_GROUPS = 9 /* unless it is said: as of a node */ };
 
@@ -17,7 +17,9 @@ struct rk_migrate_file {
     uint32_t group_count; /* of data */
     struct rk_slot_map slots;
     struct rk_machine *machines[RK_HOST_GROUPS_MAX + 1];
-    struct rk_map messages; /* id text -> number in its group, for windows */
+    struct rk_migrate_ids ids;
+    struct rk_segments segments;
+    uint64_t unchecked_bytes; /* of the messages taken since the last look at memory */
     struct rk_migrate_record *records;
     size_t record_count, record_capacity;
     uint64_t taken[RK_CONTENT_KINDS];
@@ -31,8 +33,10 @@ struct rk_migrate_source {
     struct rk_machine *definitions; /* group 0, in place of the lock records; or NULL */
 };
 
+/* Messages beyond a few MiB go to a scratch file next to `path`, which is borrowed. With
+ * NULL they are discarded, and the file cannot be written. */
 RK_MUST_CHECK enum rk_status rk_migrate_file_new(struct rk_migrate_file **out,
-                                                 uint32_t group_count);
+                                                 uint32_t group_count, const char *path);
 void rk_migrate_file_free(struct rk_migrate_file *file); /* NULL is fine */
 /* As struct rk_export_io has it. */
 enum rk_status rk_migrate_file_take(void *context, const struct rk_content *content,

@@ -6,7 +6,9 @@
 #include "rukund/commands/backup_file.h"
 #include "rukund/commands/backups.h"
 #include "rukund/sys/hide.h"
+#include "rukund/commands/progress.h"
 #include "rukund/commands/read_only_fs.h"
+#include "rukund/commands/salvage.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -29,6 +31,7 @@ struct recovery {
     const char *path;
     uint64_t before[GROUPS]; /* the first entry that is left out; UINT64_MAX: none */
     uint64_t *applying;      /* shared with the child */
+    struct rk_salvage salvage;
     /* In the child. */
     struct rk_replay *replays[DIRS_MAX];
     struct rk_machine *machine;
@@ -53,11 +56,21 @@ static enum rk_status group_replay(void *context, struct rk_machine **out, uint6
                                    uint32_t group, struct rk_storage_error *error)
 {
     struct recovery *recovery = context;
+    struct rk_segments *segments = &recovery->salvage.segments;
+    const struct rk_replay_pages pages = {rk_segments_store(segments), rk_salvage_page,
+                                          &recovery->salvage};
     rk_machine_free(recovery->machine);
     recovery->machine = NULL;
     enum rk_status status =
         rk_replay_run(recovery->replays[best_dir(recovery, group)], &recovery->machine,
-                      group, recovery->before[group], recovery->applying, error);
+                      group, recovery->before[group], recovery->applying, &pages, error);
+    if (status == RK_OK)
+        status = rk_salvage_machine(&recovery->salvage, recovery->machine, error);
+    if (segments->write_status != RK_OK) {
+        *recovery->applying = 0; /* the entry is not to blame, so it must not be omitted */
+        return rk_storage_fail(error, segments->write_status, "%s",
+                               segments->error.message);
+    }
     if (status != RK_OK) return status;
     *out = recovery->machine;
     *index = rk_machine_index(*out) != 0 ? rk_machine_index(*out) : 1;
@@ -125,11 +138,14 @@ static enum rk_status backup_write(struct recovery *recovery,
     if (getrandom(&header.id, sizeof(header.id), 0) != sizeof(header.id))
         return rk_storage_fail(error, RK_EIO, "getrandom: %s", strerror(errno));
     header.id |= 1;
-    enum rk_status status =
-        rk_backup_file_write(recovery->path, header, group_replay, recovery, error);
+    enum rk_status status = rk_backup_file_write(
+        recovery->path, header, group_replay, recovery, &recovery->salvage.segments, error);
     for (uint32_t group = 0; status == RK_OK && group < header.group_count; group++)
         status = group_report(recovery, group, error);
     if (status != RK_OK) return status;
+    if (recovery->salvage.may_drop)
+        (void)printf("Dropped %" PRIu64 " messages in corrupt or missing backlog pages.\n",
+                     recovery->salvage.dropped_count);
     (void)printf(
         "Wrote and verified %s. Restore it on every node: rukund restore %s --data DIR\n"
         "Unless you passed the directories of a majority, writes stored only on other "
@@ -144,10 +160,17 @@ static int child_run(struct recovery *recovery)
 {
     struct rk_storage_error error = {""};
     struct rk_fs fs;
+    struct rk_progress_printer printer;
     rk_read_only_fs_init(&fs);
+    rk_progress_printer_init(&printer);
+    recovery->salvage.progress = &printer.progress;
+    rk_segments_init(&recovery->salvage.segments, recovery->path, recovery->dirs,
+                     recovery->dir_count);
     enum rk_status status = dirs_open(recovery, &fs, &error);
     if (status == RK_OK) status = backup_write(recovery, &error);
     rk_machine_free(recovery->machine);
+    rk_segments_fini(&recovery->salvage.segments);
+    recovery->salvage.progress = NULL;
     for (uint32_t i = 0; i < recovery->dir_count; i++)
         rk_replay_free(recovery->replays[i]);
     return status == RK_OK ? 0 : rk_backup_fail(status, &error);
@@ -225,6 +248,8 @@ static bool arguments_parse(struct recovery *recovery, int argc, char *const *ar
             recovery->path = value;
         } else if ((value = rk_backup_option("--before", argc, argv, &i)) != NULL) {
             if (!before_parse(recovery, value)) return false;
+        } else if (strcmp(argv[i], "--drop-corrupt") == 0) {
+            recovery->salvage.may_drop = true;
         } else if (argv[i][0] != '-' && recovery->dir_count < DIRS_MAX) {
             recovery->dirs[recovery->dir_count++] = argv[i];
         } else {
@@ -239,7 +264,8 @@ int rk_recover_main(int argc, char *const *argv)
 {
     struct recovery recovery = {0};
     if (!arguments_parse(&recovery, argc, argv)) {
-        (void)fputs("usage: rukund recover DIR... --to FILE [--before GROUP:INDEX]...\n",
+        (void)fputs("usage: rukund recover DIR... --to FILE [--before GROUP:INDEX]... "
+                    "[--drop-corrupt]\n",
                     stderr);
         return 2;
     }

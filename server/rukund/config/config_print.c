@@ -10,7 +10,7 @@ static const char usage[] =
     "       rukund inspect DIR|BACKUP [--batches] [--records] [--group N]\n"
     "       rukund verify BACKUP [--json]\n"
     "       rukund restore BACKUP --data DIR [--json]\n"
-    "       rukund recover DIR... --to BACKUP [--before GROUP:INDEX]...\n"
+    "       rukund recover DIR... --to BACKUP [--before GROUP:INDEX]... [--drop-corrupt]\n"
     "       rukund migrate BACKUP|REDIS-URL --to REDIS-URL|BACKUP [--dry-run]\n"
     "\n"
     "Runs one node of Rukun, a distributed lock, queue and cache service.\n"

@@ -115,7 +115,7 @@ static void prepare(struct node *node, const struct saved *saved)
     struct rk_storage_error error = {""};
     put_file(node, "file", rk_buf_slice(&saved->file));
     enum rk_status status =
-        rk_restore_prepare(rk_memfs_fs(node->disk), "file", "data", &error);
+        rk_restore_prepare(rk_memfs_fs(node->disk), "file", "data", NULL, &error);
     if (status != RK_OK) fail_msg("%s: %s", rk_status_text(status), error.message);
 }
 
@@ -461,7 +461,7 @@ static enum rk_status prepare_fails(struct node *node, const char *text)
 {
     struct rk_storage_error error = {""};
     enum rk_status status =
-        rk_restore_prepare(rk_memfs_fs(node->disk), "file", "data", &error);
+        rk_restore_prepare(rk_memfs_fs(node->disk), "file", "data", NULL, &error);
     if (strstr(error.message, text) == NULL) fail_msg("%s", error.message);
     return status;
 }

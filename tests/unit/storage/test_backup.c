@@ -296,7 +296,7 @@ static void test_a_newer_version_is_named(void **state)
     rk_snapshot_seal(file.data, &head, &chain);
     put_file(fs, path, rk_buf_slice(&file));
     assert_int_equal(read_all(fs, &records, &error), RK_EPROTO);
-    assert_non_null(strstr(error.message, "unsupported backup format version 2"));
+    assert_non_null(strstr(error.message, "unsupported backup format version 3"));
     rk_buf_fini(&file);
     rk_memfs_free(memfs);
 }
@@ -331,7 +331,7 @@ static void test_copies(void **state)
     put_file(fs, path, rk_buf_slice(&file));
     assert_int_equal(fs->mkdir(fs, "dir"), RK_OK);
     assert_int_equal(fs->sync_dir(fs, "."), RK_OK);
-    assert_int_equal(rk_backup_copy(fs, path, "dir", "copy", &error), RK_OK);
+    assert_int_equal(rk_backup_copy(fs, path, "dir", "copy", NULL, &error), RK_OK);
     rk_memfs_crash(memfs, RK_MEMFS_CRASH_LOSE_ALL);
     assert_int_equal(rk_fs_read_file(fs, &copy, "dir/copy", 16 << 20), RK_OK);
     assert_true(rk_slice_is_equal(rk_buf_slice(&copy), rk_buf_slice(&file)));

@@ -1,0 +1,22 @@
+/* migrate_ids.h - the new numbers of migrated messages, by their IDs in Redis.
+ *
+ * Deduplication windows name their messages by ID. Both numbers usually advance evenly, so
+ * the table stores runs, and takes almost no memory for a plain queue. */
+#ifndef RK_RUKUND_MIGRATE_IDS_H
+#define RK_RUKUND_MIGRATE_IDS_H
+
+#include "base/bytes.h"
+
+/* All zero when empty. */
+struct rk_migrate_ids {
+    struct rk_buf runs;
+    bool is_sorted;
+};
+
+void rk_migrate_ids_fini(struct rk_migrate_ids *ids);
+/* RK_ECORRUPT: id is not a message ID. RK_ENOMEM. */
+RK_MUST_CHECK enum rk_status rk_migrate_ids_add(struct rk_migrate_ids *ids,
+                                                struct rk_slice id, uint64_t number);
+/* 0: there is no such message. The first call after an add sorts the table. */
+uint64_t rk_migrate_ids_find(struct rk_migrate_ids *ids, struct rk_slice id);
+#endif

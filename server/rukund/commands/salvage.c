@@ -1,0 +1,99 @@
+#include "rukund/commands/salvage.h"
+
+#include "rukund/sys/log.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+/* Other failures, such as missing permissions, say nothing about the data. */
+static bool is_loss(enum rk_status status)
+{
+    return status == RK_ENOENT || status == RK_ECORRUPT || status == RK_EIO;
+}
+
+static void on_dropped(void *context, struct rk_slice topic, struct rk_slice id)
+{
+    struct rk_salvage *salvage = context;
+    struct rk_buf name;
+    salvage->dropped_count++;
+    if (!salvage->may_drop) return;
+    rk_buf_init(&name);
+    rk_json_string(&name, topic);
+    if (rk_buf_check(&name) == RK_OK) topic = rk_buf_slice(&name);
+    (void)printf("dropped: topic %.*s id %.*s\n", (int)topic.size, (const char *)topic.data,
+                 (int)id.size, (const char *)id.data);
+    rk_buf_fini(&name);
+}
+
+enum rk_status rk_salvage_page(void *context, struct rk_machine *machine,
+                               struct rk_storage_error *error)
+{
+    struct rk_salvage *salvage = context;
+    const struct rk_segments *segments = &salvage->segments;
+    const char *why = segments->error.message;
+    if (!is_loss(segments->read_status))
+        return rk_storage_fail(error, segments->read_status, "%s", why);
+    enum rk_status status =
+        rk_machine_discard_page(machine, &segments->failed_page, on_dropped, salvage);
+    if (status != RK_OK)
+        return rk_storage_fail(error, status, "cannot drop the messages of a page: %s",
+                               why);
+    if (salvage->may_drop || salvage->dropped_count == 0) return RK_OK;
+    return rk_storage_fail(error, RK_ECORRUPT,
+                           "%.250s; add the data directory of another node, or pass "
+                           "--drop-corrupt to drop the unreadable messages",
+                           why);
+}
+
+/* Moves the messages back into memory, which removes the segment, and spills again. */
+static enum rk_status repack(struct rk_machine *machine, uint64_t number)
+{
+    struct rk_backlog_totals totals;
+    struct rk_buf request;
+    rk_buf_init(&request);
+    rk_compact_request(number, &request);
+    enum rk_status status = rk_segments_apply(machine, &request);
+    rk_buf_fini(&request);
+    while (status == RK_OK) {
+        rk_machine_backlog_totals(machine, &totals);
+        if (totals.all.spillable_bytes <= RK_SEGMENTS_HOT_BYTES) break;
+        status = rk_machine_spill(machine, RK_SPILL_BYTES_MAX);
+    }
+    return status == RK_ENOENT ? RK_OK : status;
+}
+
+static enum rk_status segment_salvage(struct rk_salvage *salvage,
+                                      struct rk_machine *machine, uint64_t number,
+                                      struct rk_storage_error *error)
+{
+    const struct rk_segment_store store = rk_segments_store(&salvage->segments);
+    struct rk_page_id page;
+    for (uint32_t at = 0; rk_machine_segment_page(machine, number, at, &page); at++) {
+        if (store.page(store.context, &page) != NULL) continue;
+        enum rk_status status = rk_salvage_page(salvage, machine, error);
+        if (status != RK_OK) return status;
+    }
+    enum rk_status status = repack(machine, number);
+    if (status == RK_OK) return RK_OK;
+    return rk_storage_fail(error, status, "cannot repack segment %" PRIu64 ": %s", number,
+                           rk_status_text(status));
+}
+
+enum rk_status rk_salvage_machine(struct rk_salvage *salvage, struct rk_machine *machine,
+                                  struct rk_storage_error *error)
+{
+    enum rk_status status = RK_OK;
+    struct rk_segment_info info = {0};
+    struct rk_buf image;
+    rk_buf_init(&image);
+    while (status == RK_OK && rk_machine_next_segment(machine, info.id.number, &info)) {
+        status = rk_segments_read(&salvage->segments, &image, &info.id, error);
+        if (is_loss(status))
+            status = segment_salvage(salvage, machine, info.id.number, error);
+        salvage->checked_bytes += info.id.size;
+        rk_progress_report(salvage->progress, "checking segments", salvage->checked_bytes,
+                           0);
+    }
+    rk_buf_fini(&image);
+    return status;
+}
