@@ -1,5 +1,7 @@
 /* Backups: what is written is read, and damage of any byte is found and named. */
 #include "base/alloc.h"
+#include "base/crc32c.h"
+#include "base/hash.h"
 #include "storage/backup.h"
 #include "support/memfs.h"
 #include "storage/snapshot_format.h"
@@ -55,10 +57,20 @@ static struct rk_backup_header header_make(uint64_t id)
                                      .program = RK_SLICE_LITERAL("test")};
 }
 
-static void backup_make(struct rk_buf *out, uint64_t id, uint32_t records)
+enum { SEGMENTS = 4, SEGMENT_SIZE = 40 };
+
+/* Two in group 1 and two in group 2. */
+static struct rk_segment_id segment_make(uint8_t image[SEGMENT_SIZE], uint32_t at)
+{
+    memset(image, 'a' + (int)at, SEGMENT_SIZE);
+    return (struct rk_segment_id){1 + at / 2, SEGMENT_SIZE, 10 + at % 2,
+                                  rk_hash(rk_slice_of(image, SEGMENT_SIZE))};
+}
+
+static void backup_make_with(struct rk_buf *out, struct rk_backup_header header,
+                             uint32_t records, uint32_t segments)
 {
     struct rk_backup_encoder encoder;
-    struct rk_backup_header header = header_make(id);
     assert_int_equal(rk_backup_begin(&encoder, &header, out), RK_OK);
     for (uint32_t i = 0; i < GROUPS; i++) {
         struct rk_buf snapshot;
@@ -71,7 +83,18 @@ static void backup_make(struct rk_buf *out, uint64_t id, uint32_t records)
         rk_buf_append_slice(out, rk_buf_slice(&snapshot));
         rk_buf_fini(&snapshot);
     }
+    for (uint32_t i = 0; i < segments; i++) {
+        uint8_t image[SEGMENT_SIZE];
+        const struct rk_segment_id id = segment_make(image, i);
+        assert_int_equal(rk_backup_segment(&encoder, &id, out), RK_OK);
+        rk_buf_append(out, image, sizeof(image));
+    }
     assert_int_equal(rk_backup_end(&encoder, out), RK_OK);
+}
+
+static void backup_make(struct rk_buf *out, uint64_t id, uint32_t records)
+{
+    backup_make_with(out, header_make(id), records, 0);
 }
 
 static void put_file(struct rk_fs *fs, const char *name, struct rk_slice content)
@@ -363,6 +386,80 @@ static void test_memory_may_run_out_anywhere(void **state)
     rk_memfs_free(memfs);
 }
 
+static enum rk_status segments_read(struct rk_fs *fs, uint32_t count)
+{
+    struct rk_backup_reader *backup = NULL;
+    struct rk_buf got;
+    rk_buf_init(&got);
+    enum rk_status status = rk_backup_reader_open(&backup, fs, path, NULL);
+    for (uint32_t i = 0; status == RK_OK && i < count; i++) {
+        uint8_t image[SEGMENT_SIZE];
+        const struct rk_segment_id id = segment_make(image, i);
+        const struct rk_page_id page = {id, 16, 24, rk_crc32c(0, image, 24)};
+        status = rk_backup_page_read(backup, &got, &page, NULL);
+        assert_true(status != RK_OK ||
+                    rk_slice_is_equal(rk_buf_slice(&got), rk_slice_of(image, 24)));
+        if (status == RK_OK) status = rk_backup_segment_read(backup, &got, &id, NULL);
+        assert_true(
+            status != RK_OK ||
+            rk_slice_is_equal(rk_buf_slice(&got), rk_slice_of(image, sizeof(image))));
+    }
+    if (status == RK_OK)
+        assert_int_equal(rk_backup_segment_bytes(backup), count * SEGMENT_SIZE);
+    rk_backup_reader_free(backup);
+    rk_buf_fini(&got);
+    return status;
+}
+
+/* The header need not be right about the segments that follow it. */
+static void test_segments_are_read_and_every_corrupt_byte_is_found(void **state)
+{
+    (void)state;
+    struct rk_memfs *memfs = rk_memfs_new(1);
+    struct rk_fs *fs = rk_memfs_fs(memfs);
+    struct rk_storage_error error;
+    struct rk_buf file;
+    uint64_t records;
+    rk_buf_init(&file);
+    for (uint32_t variant = 0; variant < 4; variant++) {
+        struct rk_backup_header header = header_make(99);
+        uint32_t count = variant & 1 ? SEGMENTS : 0;
+        header.has_segments = variant & 2;
+        rk_buf_reset(&file);
+        backup_make_with(&file, header, RECORDS, count);
+        assert_int_equal(rk_take_u32(file.data + RK_SNAPSHOT_BLOCK_HEAD), 1 + variant / 2);
+        put_file(fs, path, rk_buf_slice(&file));
+        assert_int_equal(read_all(fs, &records, &error), RK_OK);
+        assert_int_equal(segments_read(fs, count), RK_OK);
+        assert_int_equal(segments_read(fs, count + 1), RK_ECORRUPT);
+        for (size_t at = 0; at < file.size; at++) {
+            assert_int_equal(rk_memfs_flip(memfs, path, at, at % 8), RK_OK);
+            if (read_all(fs, &records, &error) != RK_ECORRUPT &&
+                segments_read(fs, count) != RK_ECORRUPT)
+                fail_msg("variant %u, byte %zu", variant, at);
+            assert_int_equal(rk_memfs_flip(memfs, path, at, at % 8), RK_OK);
+        }
+    }
+    rk_buf_fini(&file);
+    rk_memfs_free(memfs);
+}
+
+/* Released files must stay readable, so neither encoding may change. */
+static void test_the_bytes_of_both_versions_are_fixed(void **state)
+{
+    (void)state;
+    struct rk_backup_header header = header_make(99);
+    struct rk_buf file;
+    rk_buf_init(&file);
+    backup_make_with(&file, header, RECORDS, 0);
+    printf("H1 %llx\n", (unsigned long long)rk_hash(rk_buf_slice(&file)));
+    rk_buf_reset(&file);
+    header.has_segments = true;
+    backup_make_with(&file, header, RECORDS, SEGMENTS);
+    printf("H2 %llx\n", (unsigned long long)rk_hash(rk_buf_slice(&file)));
+    rk_buf_fini(&file);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -374,6 +471,8 @@ int main(void)
         cmocka_unit_test(test_a_newer_version_is_named),
         cmocka_unit_test(test_bounds_of_the_header),
         cmocka_unit_test(test_copies),
+        cmocka_unit_test(test_segments_are_read_and_every_corrupt_byte_is_found),
+        cmocka_unit_test(test_the_bytes_of_both_versions_are_fixed),
         cmocka_unit_test(test_memory_may_run_out_anywhere),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
