@@ -12,6 +12,8 @@ from test_backup import rukun
 
 from rukun_cluster import RUKUND, SLOW, Cluster, wait_until
 
+pytestmark = pytest.mark.embedded("the backlog is on the nodes' disks")
+
 
 def rukund(*words, code=0):
     done = subprocess.run([RUKUND, *map(str, words)], text=True, capture_output=True,

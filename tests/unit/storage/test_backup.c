@@ -452,11 +452,11 @@ static void test_the_bytes_of_both_versions_are_fixed(void **state)
     struct rk_buf file;
     rk_buf_init(&file);
     backup_make_with(&file, header, RECORDS, 0);
-    printf("H1 %llx\n", (unsigned long long)rk_hash(rk_buf_slice(&file)));
+    assert_int_equal(rk_hash(rk_buf_slice(&file)), 0x1079a406c5d5980f);
     rk_buf_reset(&file);
     header.has_segments = true;
     backup_make_with(&file, header, RECORDS, SEGMENTS);
-    printf("H2 %llx\n", (unsigned long long)rk_hash(rk_buf_slice(&file)));
+    assert_int_equal(rk_hash(rk_buf_slice(&file)), 0x750256007953321a);
     rk_buf_fini(&file);
 }
 
