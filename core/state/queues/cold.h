@@ -12,6 +12,7 @@
 
 enum {
     RK_RUN_SLOTS_MAX = 4096,
+    RK_RUN_BLOCK_SLOTS = 64,      /* see rk_run.due_floors */
     RK_THAW_BYTES_MAX = 32 << 20, /* logical bytes that one entry thaws by request */
     RK_COLD_RECORD_BYTES = 32,    /* typical size of a record without its contents */
     RK_COST_UNIT = 16,            /* the logical bytes of a message are a multiple of it */
@@ -76,7 +77,10 @@ struct rk_run {
     uint64_t live_bytes;        /* logical */
     struct rk_column columns[RK_COLUMN_COUNT];
     struct rk_cold_key *groups, *uniques; /* one per slot, or NULL; after the lanes */
-    uint8_t *flags;                       /* after the keys; the columns follow */
+    /* After the keys, one per block of slots: none of its messages is due earlier. Derived,
+     * and raised lazily from 0. */
+    uint64_t *due_floors;
+    uint8_t *flags; /* after the floors; the columns follow */
     struct rk_lane lanes[];
 };
 
@@ -106,12 +110,18 @@ struct rk_walk {
     uint64_t order;   /* of the last message; set it to where the walk begins after */
     struct rk_ref at; /* that message */
     uint64_t until;   /* no other run and no hot message has a next order below it */
+    uint64_t probes;  /* runs searched so far: many per message where runs interleave */
 };
 
 /* The estimated size in a segment of `count` messages with these logical bytes. */
 static inline uint64_t rk_cold_weight(uint64_t count, uint64_t bytes)
 {
     return bytes - count * (RK_MESSAGE_BYTES - RK_COLD_RECORD_BYTES);
+}
+
+static inline uint32_t rk_run_block_count(const struct rk_run *run)
+{
+    return (run->count + RK_RUN_BLOCK_SLOTS - 1u) / RK_RUN_BLOCK_SLOTS;
 }
 
 static inline uint64_t rk_run_value(const struct rk_run *run, enum rk_column_name name,
@@ -238,6 +248,10 @@ RK_MUST_CHECK enum rk_status rk_slot_clear(struct rk_machine *machine,
 /* rk_message_remove for a hot or cold message. */
 RK_MUST_CHECK enum rk_status rk_ref_remove(struct rk_machine *machine,
                                            struct rk_apply *apply, struct rk_ref ref);
+/* Removes the messages of a purged run, from its first one on, while *steps_left lasts. */
+RK_MUST_CHECK enum rk_status rk_run_sweep(struct rk_machine *machine,
+                                          struct rk_apply *apply, struct rk_ref first,
+                                          uint32_t *steps_left);
 enum rk_status rk_run_due(struct rk_machine *machine, struct rk_apply *apply,
                           struct rk_object *object);
 

@@ -82,6 +82,7 @@ static void walk_seek(struct rk_walk *walk)
         struct rk_run *run = is_all ? RK_CONTAINER(span, struct rk_run, by_order)
                                     : RK_CONTAINER(span, struct rk_run, dead_letters);
         uint32_t slot = skip_others(walk, run, slot_after(run, walk->order));
+        walk->probes++;
         if (slot == run->count) continue;
         uint64_t order = rk_run_order(run, slot);
         if (order < best) {

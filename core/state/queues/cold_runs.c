@@ -89,16 +89,18 @@ static enum rk_status run_new(struct rk_run **out, struct rk_machine *machine,
         if (column->width > LOAD_SIZE) return RK_EPROTO;
     }
     if (body->is_failed) return RK_EPROTO;
-    size_t key_count = group_count + unique_count;
+    size_t key_count = group_count + unique_count, block_count = rk_run_block_count(&head);
     struct rk_run *run =
         rk_calloc(1, sizeof(*run) + lane_count * sizeof(struct rk_lane) +
-                         key_count * sizeof(struct rk_cold_key) + size + LOAD_SIZE);
+                         key_count * sizeof(struct rk_cold_key) +
+                         block_count * sizeof(uint64_t) + size + LOAD_SIZE);
     if (run == NULL) return RK_ENOMEM;
     *run = head;
     struct rk_cold_key *keys = (void *)(run->lanes + lane_count);
     run->groups = group_count != 0 ? keys : NULL;
     run->uniques = unique_count != 0 ? keys + group_count : NULL;
-    run->flags = (uint8_t *)(keys + key_count);
+    run->due_floors = (void *)(keys + key_count);
+    run->flags = (uint8_t *)(run->due_floors + block_count);
     *out = run;
     return RK_OK;
 }

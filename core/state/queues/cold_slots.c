@@ -147,6 +147,21 @@ enum rk_status rk_ref_remove(struct rk_machine *machine, struct rk_apply *apply,
     return status == RK_OK ? rk_slot_clear(machine, apply, ref) : status;
 }
 
+enum rk_status rk_run_sweep(struct rk_machine *machine, struct rk_apply *apply,
+                            struct rk_ref first, uint32_t *steps_left)
+{
+    enum rk_status status = RK_OK;
+    uint32_t left = first.run->live_count; /* the last one frees the run */
+    for (struct rk_ref ref = first; status == RK_OK && left > 0 && *steps_left > 0;
+         ref.slot++) {
+        if (ref.run->flags[ref.slot] == 0) continue;
+        left--;
+        --*steps_left;
+        status = rk_ref_remove(machine, apply, ref);
+    }
+    return status;
+}
+
 /* --- timers */
 
 /* When the timer of a hot message would expire, or UINT64_MAX. */
@@ -159,15 +174,32 @@ static uint64_t due_at(const struct rk_run *run, uint32_t slot)
     return expires_at != 0 ? expires_at : UINT64_MAX;
 }
 
-/* The timer is not updated when a message leaves, so it may find nothing to do. */
-void rk_run_start_timer(struct rk_machine *machine, struct rk_run *run)
+/* Makes the floor of a block exact. Returns whether it was exact already. */
+static bool raise_floor(struct rk_run *run, uint32_t block)
 {
-    uint64_t earliest = UINT64_MAX;
-    for (uint32_t slot = 0; slot < run->count; slot++) {
+    uint64_t before = run->due_floors[block], earliest = UINT64_MAX;
+    uint32_t end = (block + 1) * RK_RUN_BLOCK_SLOTS;
+    for (uint32_t slot = end - RK_RUN_BLOCK_SLOTS; slot < end && slot < run->count;
+         slot++) {
         uint64_t at = due_at(run, slot);
         if (at < earliest) earliest = at;
     }
-    if (earliest != UINT64_MAX) rk_timer_start_at(machine, &run->object, earliest);
+    run->due_floors[block] = earliest;
+    return earliest == before;
+}
+
+/* Floors differ between nodes, but the timer is replicated, so it needs the exact minimum.
+ * It is not updated when a message leaves, so it may find nothing to do. */
+void rk_run_start_timer(struct rk_machine *machine, struct rk_run *run)
+{
+    uint32_t lowest;
+    do {
+        lowest = 0;
+        for (uint32_t block = 1; block < rk_run_block_count(run); block++)
+            if (run->due_floors[block] < run->due_floors[lowest]) lowest = block;
+    } while (!raise_floor(run, lowest));
+    if (run->due_floors[lowest] != UINT64_MAX)
+        rk_timer_start_at(machine, &run->object, run->due_floors[lowest]);
 }
 
 static void end_delay(struct rk_machine *machine, struct rk_apply *apply, struct rk_ref ref)
@@ -193,6 +225,10 @@ enum rk_status rk_run_due(struct rk_machine *machine, struct rk_apply *apply,
     for (uint32_t slot = 0; slot < run->count && apply->cold_steps < steps_max; slot++) {
         const struct rk_ref ref = {NULL, run, slot};
         if (status != RK_OK) return status;
+        if (run->due_floors[slot / RK_RUN_BLOCK_SLOTS] > apply->now) {
+            slot |= RK_RUN_BLOCK_SLOTS - 1; /* continues with the next block */
+            continue;
+        }
         if (due_at(run, slot) > apply->now) continue;
         apply->cold_steps++;
         if (!rk_ref_is_expired(ref, apply->now)) {

@@ -6,7 +6,10 @@
 #include "state/queues/flow.h"
 #include "state/outbox.h"
 
-enum { PEEK_LOOKS_MAX = 65536 }; /* messages examined for one page with a state filter */
+enum {
+    PEEK_LOOKS_MAX = 65536,   /* messages examined for one page with a state filter */
+    PEEK_PROBES_MAX = 131072, /* likewise, runs searched */
+};
 
 struct rk_slice rk_message_id_text(const struct rk_machine *machine,
                                    const struct rk_topic *topic, uint64_t number,
@@ -166,8 +169,9 @@ static enum rk_status peek_page(const struct rk_machine *machine,
     if (reply->messages == NULL) return RK_ENOMEM;
     struct peek_load load = {0};
     uint64_t last = 0; /* the number of the last message that was examined */
-    for (int looks = 0; rk_ref_exists(rk_walk_next(&walk)) &&
-                        reply->message_count < limit && looks < PEEK_LOOKS_MAX;
+    for (int looks = 0;
+         rk_ref_exists(rk_walk_next(&walk)) && reply->message_count < limit &&
+         looks < PEEK_LOOKS_MAX && (looks == 0 || walk.probes < PEEK_PROBES_MAX);
          looks++) {
         enum rk_status status = !is_filtered || rk_ref_state(walk.at) == state
                                     ? peek_add(machine, &load, walk.at, arena, reply)

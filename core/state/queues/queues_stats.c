@@ -11,6 +11,7 @@ enum {
     BACKLOG_UNIT = 16,  /* smaller backlogs are normal in a busy queue and are not ranked */
     LOOKS = 16,         /* messages examined in each ready list to find the oldest */
     TENANT_LOOKS = 256, /* the same with tenants or cold messages, in publish order */
+    PROBES_MAX = 4096,  /* runs searched for these */
 };
 
 /* sign is 1 to add, or UINT64_MAX to subtract. */
@@ -150,7 +151,9 @@ static uint64_t oldest_ms(const struct rk_topic *topic, uint64_t now)
     }
     if (topic->flow == NULL && topic->cold.count == 0) return most;
     struct rk_walk walk = {.topic = topic, .order = topic->purged_order};
-    for (int i = 0; i < TENANT_LOOKS && rk_ref_exists(rk_walk_next(&walk)); i++)
+    for (int i = 0;
+         i < TENANT_LOOKS && walk.probes < PROBES_MAX && rk_ref_exists(rk_walk_next(&walk));
+         i++)
         if (is_poppable(walk.at)) most = since(walk.at, now, most);
     return since(rk_message_first_ready(topic), now, most);
 }

@@ -333,12 +333,16 @@ enum rk_status rk_topic_sweep(struct rk_machine *machine, struct rk_apply *apply
                               struct rk_topic *topic)
 {
     uint64_t order = 0;
-    for (uint32_t i = 0; i < rk_machine_step(machine, RK_PURGE_SLICE); i++) {
+    for (uint32_t left = rk_machine_step(machine, RK_PURGE_SLICE); left > 0;) {
         struct rk_walk walk = {.topic = topic, .order = order};
         if (!rk_ref_exists(rk_walk_next(&walk)) || walk.order > topic->purged_order)
             return RK_OK;
         order = walk.order;
-        enum rk_status status = rk_ref_remove(machine, apply, walk.at);
+        if (walk.at.hot != NULL) left--;
+        /* A run is emptied at once, because each step of a walk may search many runs. */
+        enum rk_status status = walk.at.hot != NULL
+                                    ? rk_message_remove(machine, apply, walk.at.hot)
+                                    : rk_run_sweep(machine, apply, walk.at, &left);
         if (status != RK_OK) return status;
     }
     if (rk_topic_has_purged(topic)) rk_timer_start(machine, &topic->object, apply->now, 0);

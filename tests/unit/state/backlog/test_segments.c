@@ -2,6 +2,7 @@
 #include "cold_bench.h"
 
 #include "base/crc32c.h"
+#include "base/hash.h"
 
 enum { MIB = 1 << 20 };
 
@@ -209,6 +210,83 @@ static void test_one_entry_loads_at_most_32_mib(void **state)
         assert_int_equal(serials[i], i);
 }
 
+/* A restored machine has no cached deadlines, and must still set the same timers. */
+static void test_scattered_delays_end_on_time(void **state)
+{
+    enum { COUNT = 1000, SPREAD_MS = 500 };
+    static id_text ids[COUNT];
+    struct cold_bench *cold = *state, other;
+    struct cold_bench *both[] = {cold, &other};
+    cold_init(&other);
+    for (int i = 0; i < 2; i++) {
+        cold_publish(both[i], (struct load){.count = COUNT,
+                                            .body_size = 16,
+                                            .delay_ms = 2,
+                                            .spread_ms = SPREAD_MS,
+                                            .ids = ids});
+        cold_spill_all(both[i], MIB);
+        for (uint32_t k = 0; k < COUNT; k += 2)
+            assert_true(
+                q_json(both[i]->bench, RK_OP_QUEUE_DELETE, "{'id':'%s'}", ids[k])->deleted);
+    }
+    for (uint64_t ms = 0; ms < SPREAD_MS; ms++) {
+        uint64_t due_count = 0;
+        for (uint64_t serial = 1; serial < COUNT; serial += 2)
+            due_count += rk_hash_mix(serial, 1) % SPREAD_MS <= ms;
+        cold_restore(&other);
+        bench_pass(cold->bench, 1);
+        bench_pass(other.bench, 1);
+        assert_int_equal(q_ready(cold->bench, "t"), due_count);
+        assert_int_equal(bench_hash(cold->bench), bench_hash(other.bench));
+    }
+    cold_fini(&other);
+}
+
+/* Messages that fail in a random order end up in runs that each span the whole topic. */
+static void interleave_runs(struct cold_bench *cold, uint32_t count, uint32_t run_count)
+{
+    cold_publish(cold, (struct load){.count = count,
+                                     .body_size = 16,
+                                     .delay_ms = 100,
+                                     .spread_ms = run_count});
+    cold_spill_all(cold, RK_SPILL_BYTES_MAX);
+    for (uint32_t failed = 0; failed < count;) {
+        bench_pass(cold->bench, 1);
+        for (; q_ready(cold->bench, "t") != 0; failed++) {
+            id_text id;
+            q_keep(id, q_consume(cold->bench, "t", 0)->messages[0].id);
+            assert_int_equal(q_nack_after(cold->bench, id, 1000000), RK_OK);
+        }
+        cold_spill_all(cold, RK_SPILL_BYTES_MAX);
+    }
+}
+
+static void test_interleaved_runs_are_searched_and_purged_in_steps(void **state)
+{
+    enum { COUNT = 6000 };
+    struct cold_bench *cold = *state;
+    struct bench *bench = cold->bench;
+    uint32_t page_count = 1;
+    interleave_runs(cold, COUNT, 60);
+    q_put(bench, "1");
+    const struct rk_reply *reply =
+        q_json(bench, RK_OP_QUEUE_PEEK, "{'topic':'t','state':'ready'}");
+    for (; reply->message_count == 0; page_count++) {
+        id_text after;
+        q_keep(after, reply->after);
+        reply = q_json(bench, RK_OP_QUEUE_PEEK,
+                       "{'topic':'t','state':'ready','after':'%s'}", after);
+    }
+    assert_true(is_text(reply->messages[0].message.bytes, "1"));
+    assert_in_range(page_count, 2, 5);
+
+    assert_int_equal(q_json(bench, RK_OP_QUEUE_PURGE, "{'topic':'t'}")->count, COUNT + 1);
+    assert_in_range(cold_totals(cold).segment_count, 1, 30);
+    cold_restore(cold);
+    bench_pass(bench, 0);
+    assert_int_equal(cold_totals(cold).segment_count, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -222,6 +300,8 @@ int main(void)
         COLD_TEST(test_compaction_frees_sparse_segments),
         COLD_TEST(test_a_segment_without_its_large_messages_is_sparse),
         COLD_TEST(test_one_entry_loads_at_most_32_mib),
+        COLD_TEST(test_scattered_delays_end_on_time),
+        COLD_TEST(test_interleaved_runs_are_searched_and_purged_in_steps),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
