@@ -15,6 +15,7 @@ rk_library(rk_host
         node/readiness.c node/review.c node/sighting.c node/version.c
         files/backup.c files/damage.c files/files.c files/receiving.c files/restore.c files/sending.c files/snapshots.c
         files/backup_segments.c files/restore_segments.c
+        files/fetching.c files/repair.c files/serving.c
         files/replay.c files/transfer.c files/work.c
     DEPENDS rk_base rk_api rk_ring rk_raft rk_state rk_storage)
 target_include_directories(rk_host PUBLIC ${PROJECT_SOURCE_DIR}/server)

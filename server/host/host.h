@@ -344,6 +344,8 @@ struct rk_host_status {
     bool is_reconciled;       /* all groups have the membership that the table wishes */
     struct rk_host_placement placement;
     struct rk_host_backlog backlog;
+    /* Names a live segment that no peer can repair, and the remedies; "": there is none. */
+    const char *lost_segment;
 };
 void rk_host_status(struct rk_host *host, struct rk_host_status *out);
 /* Raised when the nodes to be connected with, or their addresses, change; see

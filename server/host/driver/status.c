@@ -119,6 +119,7 @@ void rk_host_status(struct rk_host *host, struct rk_host_status *out)
     out->cluster = "";
     out->slots = slots->group;
     out->state = state_text(host);
+    out->lost_segment = rk_files_lost_segment(host->files);
     out->placement = rk_node_placement(host->node);
     rk_backlog_status(loop->backlog, &out->backlog);
     nodes_fill(host, out);

@@ -100,6 +100,7 @@ static bool are_enough(const struct rk_node *node, const struct rk_raft_members 
  * there would be no leader at all. */
 void rk_files_beat(struct rk_files *files)
 {
+    rk_files_repair_beat(files);
     if (!rk_files_is_damaged(files)) return;
     for (uint32_t id = 0; id <= files->loop->group_count; id++) {
         struct rk_group *group = files->groups[id].of;

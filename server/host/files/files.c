@@ -45,6 +45,8 @@ void rk_files_free(struct rk_files *files)
     if (files == NULL) return;
     rk_files_snapshots_close(files);
     rk_files_backup_close(files);
+    rk_files_fetches_close(files);
+    rk_files_serves_close(files);
     rk_files_work_close(files);
     for (uint32_t id = 0; id <= RK_HOST_GROUPS_MAX; id++) {
         rk_files_sends_close(&files->groups[id]);
@@ -193,6 +195,7 @@ void rk_files_log_is_over(struct rk_files *files, uint32_t group, uint64_t index
 void rk_files_run(struct rk_files *files)
 {
     rk_backlog_tick(files->loop->backlog);
+    rk_files_repair_run(files);
     rk_files_backlog_run(files);
     rk_files_snapshots_run(files);
     if (!files->loop->is_dead) rk_files_transfers_run(files);

@@ -78,4 +78,5 @@ bool rk_files_backup_has_snapshots(const struct rk_files *files);
 void rk_files_backup_end(struct rk_files *files);
 /* What of the data failed a checksum; "": nothing. */
 const char *rk_files_damage(const struct rk_files *files);
+const char *rk_files_lost_segment(struct rk_files *files); /* see rk_host_status */
 #endif

@@ -10,6 +10,7 @@
 #include "host/backlog/backlog.h"
 #include "host/files/files.h"
 #include "host/restore.h"
+#include "host/files/segments.h"
 #include "storage/backup.h"
 #include "storage/snapshot.h"
 #include "storage/snapshot_check.h"
@@ -39,7 +40,8 @@ struct rk_host_file {
 struct rk_snapshot_send {
     struct rk_member *to; /* NULL: none is sent */
     struct rk_host_file file;
-    struct rk_buf message; /* the raft message, encoded */
+    struct rk_buf message; /* the raft message, or rk_raft_snapshot if requested */
+    bool is_requested;     /* by the peer, not by Raft */
     struct rk_snapshot_id id;
     uint64_t size; /* of the file; 0: it was not opened yet */
     uint64_t sent, acked;
@@ -53,6 +55,7 @@ enum rk_receive_state {
     RK_RECEIVING,
     RK_RECEIVE_COMPLETE,  /* all bytes are in the file */
     RK_RECEIVE_FINISHING, /* being verified, made durable and restored, perhaps elsewhere */
+    RK_RECEIVE_FETCHING,  /* loaded; its backlog segments are being fetched */
     RK_RECEIVE_STEPPED,   /* raft has the message, the machine waits for its verdict */
 };
 
@@ -69,6 +72,10 @@ struct rk_snapshot_receive {
     bool is_open;          /* stored is known: a former attempt may have left some */
     uint64_t moved_ms;
     enum rk_receive_state state;
+    bool is_requested;  /* see rk_snapshot_send */
+    uint64_t awaited;   /* segments that were not yet durable at moved_ms */
+    uint64_t stored_ms; /* boot time at which the disk last completed a job */
+    uint64_t logged_ms; /* boot time of the last progress message */
 };
 
 enum rk_work_lane {
@@ -230,6 +237,8 @@ struct rk_files_group {
     struct rk_snapshot_send sends[RK_HOST_PEERS_MAX];
     uint64_t holds[RK_HOST_PEERS_MAX]; /* entries above stay for that peer; 0: none */
     struct rk_snapshot_receive receive;
+    uint64_t receive_ms; /* boot time before which no snapshot is accepted */
+    struct rk_repair repair;
 };
 
 struct rk_files {
@@ -244,6 +253,7 @@ struct rk_files {
 
     struct rk_files_group groups[RK_HOST_GROUPS_MAX + 1];
     struct rk_files_restore restore;
+    struct rk_segments segments;
     struct rk_host_backup backup;
     struct rk_snapshot_taking taking;
     struct rk_host_work works[RK_HOST_LANES];
@@ -301,6 +311,8 @@ void rk_files_sends_close(struct rk_files_group *group);
 void rk_files_chunk_read(struct rk_files_group *group, struct rk_host_work *work);
 void rk_files_ack_receive(struct rk_files *files, struct rk_member *from,
                           struct rk_slice body);
+void rk_files_request_receive(struct rk_files *files, struct rk_member *from,
+                              struct rk_slice body);
 /* How far the log may be compacted: to index, or less for a peer that is sent a snapshot or
  * catches up after one. Nobody is waited for beyond a log of size_max bytes. */
 uint64_t rk_files_held_index(struct rk_files_group *group, uint64_t index,
@@ -311,7 +323,7 @@ bool rk_files_receive_start(struct rk_files_group *group); /* a job, if any */
 bool rk_files_receive_run(struct rk_files_group *group);   /* true: there is more to do */
 void rk_files_receive_close(struct rk_files_group *group);
 void rk_files_chunk_receive(struct rk_files *files, struct rk_member *from,
-                            struct rk_slice body);
+                            struct rk_slice body, bool is_requested);
 void rk_files_chunk_stored(struct rk_files_group *group, struct rk_host_work *work);
 void rk_files_received(struct rk_files_group *group, struct rk_host_work *work);
 

@@ -1,12 +1,17 @@
 #include "host/files/files_internal.h"
 
+#include "base/mutant.h"
 #include "raft/wire.h"
 
 #include <inttypes.h>
 
 /* A snapshot on its way here: what has been received survives a broken link. Once it is
- * whole it is verified and loaded elsewhere, and raft says whether it takes the state's
- * place. */
+ * whole it is verified and loaded elsewhere. When its backlog segments are durable here
+ * too, Raft decides whether to install it. A snapshot that this node requested is for
+ * entries that its log already has, so it replaces the machine and leaves the log
+ * unchanged. */
+
+enum { FULL_PAUSE_MS = 5000, PROGRESS_MS = 10000, HUNG_MS = 120000 };
 
 static void ack(struct rk_files_group *group, struct rk_member *to,
                 struct rk_snapshot_id id, uint64_t offset, enum rk_snapshot_ack how)
@@ -34,6 +39,10 @@ static void receive_end(struct rk_files_group *group)
     struct rk_snapshot_receive *receive = &group->receive;
     rk_files_file_end(&receive->file);
     struct rk_host_file file = receive->file;
+    if (receive->machine != NULL) {
+        enum rk_status status = rk_backlog_expect(group->loop->backlog, group->id, NULL);
+        RK_ASSERT(status == RK_OK);
+    }
     machine_drop(group, receive->machine);
     rk_buf_fini(&receive->message);
     rk_buf_fini(&receive->waiting);
@@ -53,6 +62,8 @@ static void receive_fail(struct rk_files_group *group, enum rk_status status,
     rk_loop_log(group->loop, RK_LOG_WARN,
                 "group %u: discarded the incoming snapshot: %s: %s", group->id,
                 rk_status_text(status), why);
+    /* The leader sends the snapshot again at once. */
+    if (status == RK_EFULL) group->receive_ms = rk_loop_now(group->loop) + FULL_PAUSE_MS;
     ack(group, group->receive.from, group->receive.id, 0, RK_ACK_FAILED);
     receive_end(group);
 }
@@ -90,6 +101,7 @@ static void receive_begin(struct rk_files_group *group, struct rk_member *from,
     receive->from = from;
     receive->size = chunk->size;
     receive->state = RK_RECEIVING;
+    receive->stored_ms = rk_loop_now(group->loop);
     rk_files_watch(group);
 }
 
@@ -124,7 +136,7 @@ static void chunk_take(struct rk_files_group *group, const struct chunk *chunk)
 }
 
 void rk_files_chunk_receive(struct rk_files *files, struct rk_member *from,
-                            struct rk_slice body)
+                            struct rk_slice body, bool is_requested)
 {
     struct rk_loop *loop = files->loop;
     struct chunk chunk;
@@ -135,19 +147,32 @@ void rk_files_chunk_receive(struct rk_files *files, struct rk_member *from,
     struct rk_files_group *group = &files->groups[chunk.group];
     struct rk_snapshot_receive *receive = &group->receive;
     bool is_same = receive->state != RK_RECEIVE_NONE && receive->from == from &&
+                   receive->is_requested == is_requested &&
                    receive->id.index == chunk.id.index && receive->id.term == chunk.id.term;
     if (chunk.id.index <= rk_machine_index(rk_group_machine(group->of))) {
         ack(group, from, chunk.id, chunk.size, RK_ACK_DONE);
         return;
     }
     if (!is_same) {
+        /* Raft's snapshot takes precedence over a requested one. */
+        if (is_requested &&
+            (receive->state != RK_RECEIVE_NONE || !rk_files_is_stranded(group))) {
+            ack(group, from, chunk.id, 0, RK_ACK_DONE);
+            return;
+        }
         /* The file of one being finished is on another thread; raft is about to say
          * whether it installs one that it was given. */
-        if (receive->state == RK_RECEIVE_FINISHING || receive->state == RK_RECEIVE_STEPPED)
+        if (receive->state == RK_RECEIVE_FINISHING ||
+            receive->state == RK_RECEIVE_STEPPED || rk_loop_now(loop) < group->receive_ms)
             return;
         receive_begin(group, from, &chunk);
+        receive->is_requested = is_requested;
     }
-    receive->moved_ms = rk_loop_now(loop);
+    /* Acknowledgments make the sender keep segments, so a hung disk must end them. */
+    if (receive->state != RK_RECEIVE_FETCHING &&
+        rk_loop_now(loop) - receive->stored_ms > HUNG_MS)
+        return;
+    if (receive->state == RK_RECEIVING) receive->moved_ms = rk_loop_now(loop);
     if (receive->state != RK_RECEIVING)
         ack(group, from, chunk.id, chunk.size, RK_ACK_GOING);
     else
@@ -172,6 +197,7 @@ void rk_files_chunk_stored(struct rk_files_group *group, struct rk_host_work *wo
     struct rk_snapshot_receive *receive = &group->receive;
     RK_ASSERT(receive->state == RK_RECEIVING);
     receive->storing = 0;
+    receive->stored_ms = rk_loop_now(group->loop);
     if (work->status != RK_OK) {
         receive_fail(group, work->status, work->error.message);
         return;
@@ -232,6 +258,124 @@ static void step(struct rk_files_group *group)
     receive->state = RK_RECEIVE_STEPPED;
 }
 
+/* The received machine has replaced `former`. The snapshot's file and segments are durable,
+ * so the WAL may name it. The former machine's files go when that record is durable. */
+static enum rk_status swapped(struct rk_files_group *group, struct rk_machine *former,
+                              const struct rk_raft_snapshot *snapshot)
+{
+    struct rk_loop *loop = group->loop;
+    struct rk_snapshot_receive *receive = &group->receive;
+    receive->machine = NULL;
+    rk_files_snapshot_void(group->files, group);
+    machine_drop(group, former);
+    enum rk_status status =
+        rk_backlog_attach(loop->backlog, group->id, rk_group_machine(group->of));
+    rk_buf_reset(&loop->scratch);
+    rk_raft_conf_state_encode(&loop->scratch, &snapshot->conf);
+    if (status == RK_OK) status = rk_buf_check(&loop->scratch);
+    if (status != RK_OK) return status;
+    struct rk_slice conf = rk_buf_slice(&loop->scratch);
+    if (!receive->is_requested)
+        status = rk_wal_batch_install(loop->filling, group->id, snapshot->index,
+                                      snapshot->term, conf);
+    else if (!RK_MUTANT(adopted_snapshot_not_marked))
+        status = rk_wal_batch_mark(loop->filling, group->id, snapshot->index,
+                                   snapshot->term, conf);
+    if (status != RK_OK) return status;
+    group->mark_conf = snapshot->conf;
+    group->mark_index = snapshot->index;
+    group->mark_term = snapshot->term;
+    group->marked_bytes = rk_group_applied_bytes(group->of);
+    group->marked_entries = rk_group_applied_entries(group->of);
+    group->clean_batch = loop->filling;
+    loop->is_urgent = true;
+    ack(group, receive->from, receive->id, 0, RK_ACK_DONE);
+    receive_end(group);
+    rk_loop_log(loop, RK_LOG_INFO, "group %u: installed snapshot %" PRIu64, group->id,
+                snapshot->index);
+    return RK_OK;
+}
+
+/* Continues from a requested snapshot. False: the log has not reached it yet. */
+static bool adopt(struct rk_files_group *group)
+{
+    struct rk_snapshot_receive *receive = &group->receive;
+    struct rk_raft_snapshot snapshot;
+    struct rk_reader in;
+    rk_reader_init(&in, rk_buf_slice(&receive->message));
+    enum rk_status status = rk_raft_snapshot_decode(&snapshot, &in);
+    if (status == RK_OK &&
+        (snapshot.index != receive->id.index || snapshot.term != receive->id.term))
+        status = RK_EPROTO;
+    if (status == RK_OK) status = rk_group_skip(group->of, &receive->machine, &snapshot);
+    if (status == RK_EBUSY) return false;
+    if (status != RK_OK) {
+        receive_fail(group, status, "cannot continue from the requested snapshot");
+        return true;
+    }
+    group->loop->metrics.snapshots_adopted++;
+    status = swapped(group, receive->machine, &snapshot);
+    if (status != RK_OK)
+        rk_loop_fatal(group->loop, status,
+                      "group %u: cannot record the snapshot in the log", group->id);
+    return true;
+}
+
+/* The sender keeps the segments for as long as its chunks are acknowledged. A transfer may
+ * take any time, but one that makes no progress must release them. All groups share the
+ * fetches, so bytes for any group count as progress. */
+static void progress_check(struct rk_files_group *group)
+{
+    struct rk_loop *loop = group->loop;
+    struct rk_snapshot_receive *receive = &group->receive;
+    uint64_t now = rk_loop_now(loop);
+    uint64_t awaited = rk_backlog_awaited(loop->backlog, group->id);
+    if (awaited < receive->awaited) receive->moved_ms = now;
+    receive->awaited = awaited;
+    if (now - receive->moved_ms > RK_FILES_GIVE_UP_MS &&
+        now - group->files->segments.moved_ms > RK_FILES_GIVE_UP_MS) {
+        if (awaited == 0)
+            receive_fail(group, RK_ETIMEOUT, "the log has not reached its index");
+        else if (rk_backlog_is_failing(loop->backlog) ||
+                 rk_node_self(group->files->node)->levels[RK_ROOM_DISK] == RK_LEVEL_FULL)
+            receive_fail(
+                group, RK_EFULL,
+                "cannot write its backlog segments; check the disk and its free space");
+        else
+            receive_fail(group, RK_ETIMEOUT, "no peer provides its backlog segments");
+        return;
+    }
+    if (awaited == 0 || (receive->logged_ms != 0 && now - receive->logged_ms < PROGRESS_MS))
+        return;
+    struct rk_host_backlog backlog;
+    rk_backlog_status(loop->backlog, &backlog);
+    receive->logged_ms = now;
+    rk_loop_log(loop, RK_LOG_INFO,
+                "group %u: fetching the backlog of snapshot %" PRIu64 ": %" PRIu64
+                " segments left (%" PRIu64 " MiB left in all groups)",
+                group->id, receive->id.index, awaited, backlog.awaited_bytes >> 20);
+}
+
+static bool fetching_run(struct rk_files_group *group)
+{
+    struct rk_snapshot_receive *receive = &group->receive;
+    /* The group has applied these entries from its log meanwhile. */
+    if (receive->id.index <= rk_machine_index(rk_group_machine(group->of))) {
+        ack(group, receive->from, receive->id, receive->size, RK_ACK_DONE);
+        receive_end(group);
+        return true;
+    }
+    if (rk_files_is_fetched(group) || RK_MUTANT(installed_before_segments)) {
+        if (!receive->is_requested) {
+            step(group);
+            return true;
+        }
+        if (adopt(group)) return true;
+    }
+    progress_check(group);
+    return false;
+}
+
 /* The file is verified, durable and loaded, or not. */
 void rk_files_received(struct rk_files_group *group, struct rk_host_work *work)
 {
@@ -240,7 +384,14 @@ void rk_files_received(struct rk_files_group *group, struct rk_host_work *work)
     work->machine = NULL;
     if (status == RK_EPROTO) status = RK_EUNSUPPORTED; /* another format of the file */
     if (status == RK_OK) {
-        step(group);
+        status = rk_backlog_expect(group->loop->backlog, group->id, group->receive.machine);
+        if (status != RK_OK)
+            rk_storage_fail(&work->error, status, "cannot list its segments");
+    }
+    if (status == RK_OK) {
+        group->receive.state = RK_RECEIVE_FETCHING;
+        group->receive.moved_ms = rk_loop_now(group->loop);
+        rk_files_repair_wake(group);
         return;
     }
     group->loop->metrics.snapshot_failures++;
@@ -267,6 +418,7 @@ bool rk_files_receive_run(struct rk_files_group *group)
     struct rk_snapshot_receive *receive = &group->receive;
     switch (receive->state) {
     case RK_RECEIVE_COMPLETE: return finish_start(group);
+    case RK_RECEIVE_FETCHING: return fetching_run(group);
     case RK_RECEIVE_STEPPED:
         if (rk_raft_taken_snapshot(rk_group_raft(group->of)) == receive->id.index)
             return false;
@@ -286,32 +438,11 @@ enum rk_status rk_files_install(struct rk_files *files, struct rk_group *of,
                                 const struct rk_raft_snapshot *snapshot)
 {
     struct rk_files_group *group = &files->groups[rk_group_id(of)];
-    struct rk_loop *loop = files->loop;
     struct rk_snapshot_receive *receive = &group->receive;
     if (receive->state != RK_RECEIVE_STEPPED || receive->id.index != snapshot->index)
         return RK_ECORRUPT;
-    rk_files_snapshot_void(files, group);
-    rk_buf_reset(&loop->scratch);
-    rk_raft_conf_state_encode(&loop->scratch, &snapshot->conf);
-    enum rk_status status = rk_buf_check(&loop->scratch);
-    if (status == RK_OK)
-        status = rk_wal_batch_install(loop->filling, group->id, snapshot->index,
-                                      snapshot->term, rk_buf_slice(&loop->scratch));
-    if (status != RK_OK) return status;
-    machine_drop(group, rk_group_install(of, receive->machine, snapshot));
-    receive->machine = NULL;
-    group->mark_conf = snapshot->conf;
-    group->mark_index = snapshot->index;
-    group->mark_term = snapshot->term;
-    group->marked_bytes = rk_group_applied_bytes(of);
-    group->marked_entries = rk_group_applied_entries(of);
-    group->clean_batch = loop->filling;
-    loop->is_urgent = true;
-    ack(group, receive->from, receive->id, 0, RK_ACK_DONE);
-    receive_end(group);
-    rk_loop_log(loop, RK_LOG_INFO, "group %u: installed snapshot %" PRIu64, group->id,
-                snapshot->index);
-    return RK_OK; /* raft counts it as applied once the batch is durable */
+    /* Raft counts it as applied once the batch is durable. */
+    return swapped(group, rk_group_install(of, receive->machine, snapshot), snapshot);
 }
 
 void rk_files_receive_close(struct rk_files_group *group)

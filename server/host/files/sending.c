@@ -1,11 +1,13 @@
 #include "host/files/files_internal.h"
 
+#include "base/mutant.h"
 #include "raft/wire.h"
 
 #include <inttypes.h>
 
 /* A follower that needs entries which are gone gets the newest snapshot's file in chunks,
- * over a link of its own. */
+ * over a link of its own. Any member also sends it on request, to a peer that cannot apply
+ * an entry without a lost backlog segment. */
 
 enum { AGAIN_MS = 1000 };
 
@@ -24,9 +26,12 @@ static void send_end(struct rk_files_group *group, struct rk_snapshot_send *send
 {
     struct rk_member *to = send->to;
     if (to == NULL) return;
+    bool is_requested = send->is_requested;
     send_clear(send);
+    rk_backlog_pin(group->loop->backlog, group->id, RK_PIN_PEER + to->at, 0);
     if (is_done) group->loop->metrics.snapshots_sent++;
-    rk_raft_report_snapshot(rk_group_raft(group->of), to->number, is_done);
+    if (!is_requested)
+        rk_raft_report_snapshot(rk_group_raft(group->of), to->number, is_done);
 }
 
 void rk_files_snapshot_stop(struct rk_files *files, struct rk_member *to)
@@ -73,28 +78,65 @@ uint64_t rk_files_held_index(struct rk_files_group *group, uint64_t index,
     return index;
 }
 
+/* The send's message is already encoded. The snapshot's segments stay on disk until the
+ * send ends, which is after the receiver has fetched them. */
+static void send_begin(struct rk_files_group *group, struct rk_member *to,
+                       const struct rk_raft_snapshot *snapshot, bool is_requested)
+{
+    struct rk_loop *loop = group->loop;
+    struct rk_snapshot_send *send = &group->sends[to->at];
+    send->to = to;
+    send->is_requested = is_requested;
+    if (rk_buf_check(&send->message) != RK_OK) {
+        send_end(group, send, false);
+        return;
+    }
+    rk_files_watch(group);
+    send->id = (struct rk_snapshot_id){group->id, snapshot->index, snapshot->term};
+    send->moved_ms = rk_loop_now(loop);
+    if (!is_requested) group->holds[to->at] = snapshot->index;
+    if (!RK_MUTANT(sent_segments_not_pinned))
+        rk_backlog_pin(loop->backlog, group->id, RK_PIN_PEER + to->at, snapshot->index);
+    rk_loop_log(loop, RK_LOG_INFO, "group %u: sending snapshot %" PRIu64 " to %s",
+                group->id, send->id.index, to->name);
+}
+
 void rk_files_snapshot_send(struct rk_files *files, struct rk_group *of,
                             struct rk_member *to, const struct rk_raft_message *message)
 {
     struct rk_files_group *group = &files->groups[rk_group_id(of)];
-    struct rk_loop *loop = files->loop;
     struct rk_snapshot_send *send = &group->sends[to->at];
     send_end(group, send, false);
     rk_buf_init(&send->message);
     rk_raft_message_encode(&send->message, message);
-    if (rk_buf_check(&send->message) != RK_OK) {
-        rk_buf_fini(&send->message);
-        rk_raft_report_snapshot(rk_group_raft(group->of), to->number, false);
+    send_begin(group, to, message->snapshot, false);
+}
+
+/* SNAP_REQUEST: varint group, u64 lowest index. The peer repeats it until chunks arrive. */
+void rk_files_request_receive(struct rk_files *files, struct rk_member *from,
+                              struct rk_slice body)
+{
+    struct rk_reader in;
+    rk_reader_init(&in, body);
+    uint64_t id = rk_read_varint(&in);
+    uint64_t index = rk_read_u64(&in);
+    if (in.is_failed || id > files->loop->group_count || index == 0) {
+        files->loop->metrics.frames_dropped++;
         return;
     }
-    send->to = to;
-    rk_files_watch(group);
-    send->id = (struct rk_snapshot_id){group->id, message->snapshot->index,
-                                       message->snapshot->term};
-    send->moved_ms = rk_loop_now(loop);
-    group->holds[to->at] = send->id.index;
-    rk_loop_log(loop, RK_LOG_INFO, "group %u: sending snapshot %" PRIu64 " to %s",
-                group->id, send->id.index, to->name);
+    struct rk_files_group *group = &files->groups[id];
+    struct rk_snapshot_send *send = &group->sends[from->at];
+    if (send->to != NULL || rk_files_is_damaged(files)) return;
+    if (group->mark_index < index) {
+        if (rk_machine_index(rk_group_machine(group->of)) >= index)
+            rk_files_wish(files, group, 0);
+        return;
+    }
+    const struct rk_raft_snapshot snapshot = {
+        .index = group->mark_index, .term = group->mark_term, .conf = group->mark_conf};
+    rk_buf_init(&send->message);
+    rk_raft_snapshot_encode(&send->message, &snapshot);
+    send_begin(group, from, &snapshot, true);
 }
 
 /* SNAP_CHUNK: varint group, u64 index, term, offset, size of the file, blob raft message,
@@ -104,8 +146,9 @@ static void chunk_put(struct rk_files_group *group, struct rk_snapshot_send *sen
 {
     struct rk_node *node = group->files->node;
     struct rk_loop *loop = group->loop;
-    struct rk_buf *out =
-        rk_node_section(node, send->to, RK_LINK_SNAPSHOT, RK_SECTION_SNAP_CHUNK);
+    struct rk_buf *out = rk_node_section(
+        node, send->to, RK_LINK_SNAPSHOT,
+        send->is_requested ? RK_SECTION_SNAP_REQUESTED_CHUNK : RK_SECTION_SNAP_CHUNK);
     rk_buf_varint(out, group->id);
     rk_buf_u64(out, send->id.index);
     rk_buf_u64(out, send->id.term);
@@ -185,7 +228,8 @@ void rk_files_sends_run(struct rk_files_group *group)
         struct rk_snapshot_send *send = &group->sends[at];
         if (send->to == NULL) continue;
         uint64_t idle = now - send->moved_ms;
-        if (idle > RK_FILES_GIVE_UP_MS || !rk_group_is_leader(group->of)) {
+        if (idle > RK_FILES_GIVE_UP_MS ||
+            (!send->is_requested && !rk_group_is_leader(group->of))) {
             send_end(group, send, false);
             continue;
         }

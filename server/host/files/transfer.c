@@ -75,10 +75,16 @@ bool rk_files_ran(struct rk_files *files, struct rk_group *of)
 void rk_files_snapshot_receive(struct rk_files *files, struct rk_member *from,
                                enum rk_section kind, struct rk_slice body)
 {
-    if (kind == RK_SECTION_SNAP_CHUNK)
-        rk_files_chunk_receive(files, from, body);
-    else
+    if (kind == RK_SECTION_SNAP_ACK)
         rk_files_ack_receive(files, from, body);
+    else if (kind == RK_SECTION_SNAP_REQUEST)
+        rk_files_request_receive(files, from, body);
+    else if (kind == RK_SECTION_SEGMENT_REQUEST)
+        rk_files_segment_request_receive(files, from, body);
+    else if (kind == RK_SECTION_SEGMENT_CHUNK)
+        rk_files_segment_chunk_receive(files, from, body);
+    else
+        rk_files_chunk_receive(files, from, body, kind == RK_SECTION_SNAP_REQUESTED_CHUNK);
 }
 
 bool rk_files_is_sender(const struct rk_files *files, const struct rk_member *member)

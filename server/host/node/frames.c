@@ -239,6 +239,10 @@ static void section(struct rk_node *node, struct rk_member *from, uint16_t kind,
     case RK_SECTION_NODE: rk_node_about_receive(node, from, body); break;
     case RK_SECTION_SNAP_CHUNK:
     case RK_SECTION_SNAP_ACK:
+    case RK_SECTION_SNAP_REQUEST:
+    case RK_SECTION_SNAP_REQUESTED_CHUNK:
+    case RK_SECTION_SEGMENT_REQUEST:
+    case RK_SECTION_SEGMENT_CHUNK:
         node->outside.snapshot_receive(node->outside.context, from, (enum rk_section)kind,
                                        body);
         break;

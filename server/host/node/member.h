@@ -22,6 +22,11 @@ enum rk_section {
     RK_SECTION_HOLD = 8,   /* a leader was placed by hand */
     RK_SECTION_PROBED = 9, /* a new disk asks under a name that awaits one */
     RK_SECTION_RELAY = 10, /* a forward for who does not lead either; it passes it on */
+    /* These four are sent only to members that support machine version 10. */
+    RK_SECTION_SEGMENT_REQUEST = 11,
+    RK_SECTION_SEGMENT_CHUNK = 12,
+    RK_SECTION_SNAP_REQUEST = 13,
+    RK_SECTION_SNAP_REQUESTED_CHUNK = 14,
     RK_SECTION_BIRTH_PROBE = 16,
     RK_SECTION_BIRTH_ADOPT = 17,
     RK_SECTION_BIRTH_REFUSED = 18,

@@ -31,7 +31,7 @@ struct rk_node_outside {
     void (*snapshot_send)(void *context, struct rk_group *group, struct rk_member *to,
                           const struct rk_raft_message *message);
     void (*snapshot_wish)(void *context, struct rk_group *group, uint64_t above);
-    /* A section of a snapshot on its way came from there. */
+    /* A section about a snapshot or a backlog segment has arrived. */
     void (*snapshot_receive)(void *context, struct rk_member *from, enum rk_section kind,
                              struct rk_slice body);
     /* What is sent there ends: it has another number now, or none. */

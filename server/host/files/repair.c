@@ -1,0 +1,201 @@
+/* repair.c - obtains the backlog segments that the store wants.
+ *
+ * Catch-up and repair both fetch segments from peers. If an entry waits for a segment that
+ * no peer provides, the node asks for a snapshot past that entry. If that fails too, the
+ * group keeps waiting and the node reports the file. Nothing is ever skipped or dropped. */
+#include "host/files/files_internal.h"
+
+#include <stdio.h>
+
+enum {
+    RETRY_MS = 3000,          /* between passes in which a fetch failed */
+    RETRY_BLOCKING_MS = 1000, /* the same for segments that block a request */
+    STRANDED_MS = 1000,       /* an entry waits this long before a snapshot is requested */
+    ASK_AGAIN_MS = 500,
+    REPORT_MS = 5000, /* gives peers time to connect or to send a snapshot */
+};
+
+static bool want_find(struct rk_backlog_want *out, const struct rk_backlog *backlog,
+                      const struct rk_segment_id *id)
+{
+    return id->number != 0 &&
+           rk_backlog_next_wanted(backlog, id->group, id->number - 1, out) &&
+           rk_segment_id_is_equal(&out->id, id);
+}
+
+/* --- choosing segments --------------------------------------------------------------- */
+
+/* Images wait in memory until they are written, so fetching follows the pace of the disk.
+ * A catch-up also leaves the reserved disk space to the WAL. */
+static bool may_fetch(const struct rk_files *files, const struct rk_backlog_want *want)
+{
+    const struct rk_backlog *backlog = files->loop->backlog;
+    if (want->is_blocking) return true;
+    if (rk_backlog_is_behind(backlog) || rk_backlog_is_failing(backlog)) return false;
+    return want->is_live || rk_node_self(files->node)->levels[RK_ROOM_DISK] < RK_LEVEL_FULL;
+}
+
+/* Passes the next wanted segment to the fetcher. False: there is nothing to do for now. */
+static bool scan_step(struct rk_files_group *group, struct rk_scan *scan)
+{
+    struct rk_loop *loop = group->loop;
+    uint64_t now = rk_loop_now(loop);
+    bool is_blocking_only = scan == &group->repair.blocking;
+    struct rk_backlog_want want;
+    if (scan->after == 0 && now < scan->due_ms) return false;
+    while (rk_backlog_next_wanted(loop->backlog, group->id, scan->after, &want)) {
+        bool is_chosen = want.is_blocking || !is_blocking_only;
+        if (is_chosen &&
+            (!may_fetch(group->files, &want) || !rk_files_fetch(group->files, &want)))
+            return false;
+        scan->after = want.id.number;
+        if (is_chosen) return true;
+    }
+    scan->after = 0;
+    if (scan->due_ms <= now) scan->due_ms = now + loop->heartbeat_ms;
+    return false;
+}
+
+void rk_files_repair_run(struct rk_files *files)
+{
+    struct rk_segments *segments = &files->segments;
+    uint32_t count = files->loop->group_count + 1;
+    if (!segments->is_active) return;
+    for (uint32_t id = 0; id < count; id++)
+        (void)scan_step(&files->groups[id], &files->groups[id].repair.blocking);
+    /* Without a reachable peer every fetch fails at once, so the steps need a limit. */
+    for (uint32_t idle = 0, steps = 0; idle < count && steps < RK_FETCHES_MAX;) {
+        segments->group_at = (segments->group_at + 1) % count;
+        struct rk_files_group *group = &files->groups[segments->group_at];
+        bool has_stepped = scan_step(group, &group->repair.all);
+        idle = has_stepped ? 0 : idle + 1;
+        steps += has_stepped;
+    }
+}
+
+void rk_files_repair_wake(struct rk_files_group *group)
+{
+    group->repair.all = (struct rk_scan){0, 0};
+    group->files->segments.is_active = true;
+}
+
+/* --- segments that no peer provides -------------------------------------------------- */
+
+void rk_files_fetch_failed(struct rk_files *files, const struct rk_segment_id *id)
+{
+    struct rk_backlog *backlog = files->loop->backlog;
+    struct rk_files_group *group = &files->groups[id->group];
+    struct rk_repair *repair = &group->repair;
+    uint64_t now = rk_loop_now(files->loop);
+    struct rk_backlog_want want, lost;
+    if (!want_find(&want, backlog, id)) return;
+    repair->all.due_ms = now + RETRY_MS;
+    if (want.is_blocking) repair->blocking.due_ms = now + RETRY_BLOCKING_MS;
+    if (!want.is_live) return;
+    if (want_find(&lost, backlog, &repair->lost) && lost.is_live &&
+        (lost.is_blocking || !want.is_blocking))
+        return;
+    repair->lost = *id;
+    repair->lost_ms = now;
+    repair->is_reported = false;
+}
+
+bool rk_files_is_stranded(const struct rk_files_group *group)
+{
+    struct rk_backlog_want want;
+    return want_find(&want, group->loop->backlog, &group->repair.lost) &&
+           want.is_blocking && rk_machine_suspended(rk_group_machine(group->of)) != 0 &&
+           rk_group_suspended_ms(group->of) >= STRANDED_MS;
+}
+
+/* A segment that the current machine lacks as well must not delay the snapshot forever: the
+ * node is no worse off with the new machine, and the repair continues. */
+bool rk_files_is_fetched(const struct rk_files_group *group)
+{
+    const struct rk_backlog *backlog = group->loop->backlog;
+    uint64_t awaited = rk_backlog_awaited(backlog, group->id);
+    struct rk_backlog_want want = {.id.number = 0};
+    while (awaited > 0 && group->repair.lost.number != 0 &&
+           rk_backlog_next_wanted(backlog, group->id, want.id.number, &want)) {
+        if (want.is_expected && !want.is_live) return false;
+        awaited -= want.is_expected;
+    }
+    return awaited == 0;
+}
+
+/* SNAP_REQUEST: varint group, u64 lowest index. */
+static void snapshot_request(struct rk_files_group *group)
+{
+    struct rk_repair *repair = &group->repair;
+    struct rk_node *node = group->files->node;
+    uint32_t count = rk_node_member_count(node);
+    uint64_t now = rk_loop_now(group->loop);
+    if (now - repair->asked_ms < ASK_AGAIN_MS) return;
+    repair->asked_ms = now;
+    for (uint32_t i = 0; i < count; i++) {
+        repair->asked_at = (repair->asked_at + 1) % count;
+        struct rk_member *peer = rk_node_member(node, repair->asked_at);
+        if (!rk_files_is_source(group->files, peer)) continue;
+        struct rk_buf *out =
+            rk_node_section(node, peer, RK_LINK_SNAPSHOT, RK_SECTION_SNAP_REQUEST);
+        rk_buf_varint(out, group->id);
+        rk_buf_u64(out, rk_machine_suspended(rk_group_machine(group->of)));
+        rk_node_section_end(node, peer, RK_LINK_SNAPSHOT);
+        return;
+    }
+}
+
+static const char *lost_describe(const struct rk_files_group *group)
+{
+    char name[RK_BACKLOG_NAME_SIZE];
+    char *text = group->files->segments.lost_text;
+    rk_backlog_file_name(name, &group->repair.lost);
+    (void)snprintf(text, RK_LOST_TEXT_SIZE,
+                   "%s/%s is missing or corrupt, and no reachable peer has a valid copy; "
+                   "copy the file from another node or a backup, or see: rukund recover",
+                   rk_backlog_dir(group->loop->backlog), name);
+    return text;
+}
+
+static void lost_check(struct rk_files_group *group)
+{
+    struct rk_loop *loop = group->loop;
+    struct rk_repair *repair = &group->repair;
+    struct rk_backlog_want want;
+    if (repair->lost.number == 0) return;
+    if (!want_find(&want, loop->backlog, &repair->lost) || !want.is_live) {
+        repair->lost.number = 0;
+        repair->is_reported = false;
+        return;
+    }
+    if (group->receive.state != RK_RECEIVE_NONE) return;
+    if (rk_files_is_stranded(group)) snapshot_request(group);
+    bool is_alone = rk_node_member_count(group->files->node) == 1;
+    if (repair->is_reported ||
+        (!is_alone && rk_loop_now(loop) - repair->lost_ms < REPORT_MS))
+        return;
+    repair->is_reported = true;
+    rk_loop_log(loop, RK_LOG_ERROR, "group %u: %s", group->id, lost_describe(group));
+}
+
+const char *rk_files_lost_segment(struct rk_files *files)
+{
+    for (uint32_t id = 0; id <= files->loop->group_count; id++)
+        if (files->groups[id].repair.is_reported) return lost_describe(&files->groups[id]);
+    return "";
+}
+
+void rk_files_repair_beat(struct rk_files *files)
+{
+    struct rk_loop *loop = files->loop;
+    struct rk_backlog_want want;
+    rk_files_fetches_beat(files);
+    rk_files_serves_beat(files);
+    files->segments.is_active = false;
+    loop->metrics.segment_lost = 0;
+    for (uint32_t id = 0; id <= loop->group_count; id++) {
+        lost_check(&files->groups[id]);
+        loop->metrics.segment_lost |= files->groups[id].repair.is_reported;
+        files->segments.is_active |= rk_backlog_next_wanted(loop->backlog, id, 0, &want);
+    }
+}
