@@ -9,7 +9,7 @@ foreach(test backlog backup_stalls birth calls crowds frames waits members membe
     rk_test(test_host_${test} SOURCES test_${test}.c DEPENDS rk_host_cluster)
 endforeach()
 rk_test(test_host_limiters SOURCES test_limiters.c DEPENDS rk_host PkgConfig::CMOCKA)
-rk_test(test_host_backlog_peers SOURCES test_backlog_peers.c DEPENDS rk_host_cluster TIMEOUT 300)
+add_subdirectory(fetch)
 rk_test(test_host_power SOURCES test_power.c DEPENDS rk_host_cluster TIMEOUT 300)
 rk_test(test_host_transfers SOURCES test_transfers.c DEPENDS rk_host_cluster TIMEOUT 300)
 rk_test(test_host_starving SOURCES test_starving.c DEPENDS rk_host_cluster TIMEOUT 300)
