@@ -190,6 +190,7 @@ int main(void)
         cmocka_unit_test(test_all_members_have_different_corrupt_segments),
         cmocka_unit_test(test_missing_files_are_fetched_without_a_consumer),
         cmocka_unit_test(test_a_stranded_node_adopts_a_snapshot),
+        cmocka_unit_test(test_a_stranded_leader_recovers),
         cmocka_unit_test(test_an_adoption_survives_power_cuts),
         cmocka_unit_test(test_a_single_node_reports_a_lost_segment_and_waits),
         cmocka_unit_test(test_a_cluster_reports_a_lost_segment_and_waits),
