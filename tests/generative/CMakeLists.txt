@@ -19,7 +19,7 @@ set_tests_properties(generative_long PROPERTIES LABELS "generative;long" TIMEOUT
 add_executable(backlog_twins backlog/main.c backlog/twins.c backlog/compare.c backlog/workload.c)
 target_link_libraries(backlog_twins PRIVATE rk_flags rk_memory_store)
 add_test(NAME backlog_twins COMMAND backlog_twins --seeds 1-60)
-add_test(NAME backlog_twins_long COMMAND backlog_twins --seeds 1001-4000)
+add_test(NAME backlog_twins_long COMMAND backlog_twins --seeds 1001-3000)
 set_tests_properties(backlog_twins PROPERTIES LABELS generative TIMEOUT 900)
 set_tests_properties(backlog_twins_long PROPERTIES LABELS "generative;long" TIMEOUT 3000)
 

@@ -59,13 +59,22 @@ static uint64_t digest_of(const struct output *output)
     return rk_hash_seeded(rk_buf_slice(&output->replies), output->ready_topics);
 }
 
+/* A bit for each topic with a deliverable message. */
+static uint32_t deliverable_topics(const struct twins *twins)
+{
+    uint32_t topics = 0;
+    for (uint32_t i = 0; i < TOPIC_COUNT; i++)
+        if (rk_machine_ready_count(twins->plain, rk_slice_of_string(topic_names[i])) != 0)
+            topics |= 1u << i;
+    return topics;
+}
+
 /* A waiting consumer must wake up. More events than that do no harm. */
 static void compare_events(struct twins *twins, uint32_t plain, uint32_t cold)
 {
-    for (uint32_t i = 0; i < TOPIC_COUNT; i++)
-        if ((plain & ~cold) >> i & 1 &&
-            rk_machine_ready_count(twins->plain, rk_slice_of_string(topic_names[i])) != 0)
-            fail("no event reports that %s is ready", topic_names[i]);
+    uint32_t missed = plain & ~cold & deliverable_topics(twins);
+    if (missed != 0)
+        fail("no event reports that %s is ready", topic_names[__builtin_ctz(missed)]);
 }
 
 /* --- snapshots */
@@ -361,7 +370,9 @@ void twins_pass(struct twins *twins, uint64_t ms)
 {
     struct rk_machine *machines[2] = {twins->plain, twins->cold};
     struct rk_buf requests[2] = {0};
-    uint32_t ready_topics[2] = {0};
+    /* A message may be ready only between two timers, depending on their order. That needs
+     * no event if its topic had other messages. */
+    uint32_t ready_topics[2] = {0, deliverable_topics(twins)};
     uint64_t end = twins->now + ms;
     for (uint32_t count = 0;; count++) {
         uint64_t plain = rk_machine_next_due(twins->plain);
@@ -369,7 +380,8 @@ void twins_pass(struct twins *twins, uint64_t ms)
         uint64_t next = plain < cold ? plain : cold;
         if (next > twins->now) {
             compare_events(twins, ready_topics[0], ready_topics[1]);
-            ready_topics[0] = ready_topics[1] = 0;
+            ready_topics[0] = 0;
+            ready_topics[1] = deliverable_topics(twins);
             if (next > end) break;
             twins->now = next;
         }
@@ -381,6 +393,9 @@ void twins_pass(struct twins *twins, uint64_t ms)
         }
         if (twins->is_verbose)
             printf("%" PRIu64 ": %u and %u timers\n", twins->now, due[0], due[1]);
+        /* Other entries may overtake a proposal. */
+        if (due[1] != 0 && chance(twins, 3)) twins_spill(twins, RK_SPILL_BYTES_MAX);
+        if (due[1] != 0 && chance(twins, 2)) twins_compact(twins);
         if (due[0] + due[1] != 0) append_own(twins, requests, ready_topics);
     }
     twins->now = end;
@@ -426,9 +441,10 @@ void twins_restart(struct twins *twins, bool is_backup)
 
 void twins_init(struct twins *twins)
 {
-    static const uint32_t withheld[] = {0, 10, 50, 100};
+    static const uint32_t withheld[] = {0, 10, 50, 100}, steps[] = {0, 0, 1, 3};
     twins->options =
         (struct rk_machine_options){.struct_size = sizeof(twins->options), .group = 1};
+    twins->options.step_max = steps[below(twins, 4)];
     twins->now = UINT64_C(1800000000000);
     twins->store.withhold_percent = withheld[below(twins, 4)];
     rk_random_init(&twins->store.random, below(twins, UINT64_MAX));
