@@ -2,7 +2,7 @@
 
 import time
 
-FLAGS = ["--memory-bytes", "64MB", "--groups", "2"]
+FLAGS = ["--memory-bytes", "64MiB", "--groups", "2"]
 HOUR = 3600000
 TOPICS = ("plain", "grouped", "tenants", "keyed", "later")
 COUNT = 400  # of each topic: 20 MB in all

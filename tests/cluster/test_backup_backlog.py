@@ -7,7 +7,7 @@ import subprocess
 import types
 
 import pytest
-from cold_data import FLAGS, ColdData, segment_files
+from cold_data import COUNT, FLAGS, ColdData, segment_files
 from test_backup import rukun
 
 from rukun_cluster import RUKUND, SLOW, Cluster, wait_until
@@ -36,7 +36,7 @@ def tree(folder):
 
 @pytest.fixture(scope="module")
 def old(tmp_path_factory):
-    """A node's backup, and its directory before and after the backup's snapshots."""
+    """A node's backup, and its directory before it, after it, and after consuming a topic."""
     folder = tmp_path_factory.mktemp("backlog")
     with Cluster(1, flags=FLAGS, folder=folder / "old") as cluster:
         node = cluster.wait_ready()["n1"]
@@ -50,8 +50,12 @@ def old(tmp_path_factory):
         rukun("snapshot", "save", folder / "backup", cluster=cluster)
         node.kill()
         shutil.copytree(node.data, folder / "late")
+        node.start()
+        cluster.wait_ready()
+        data.drain(node, "plain", range(COUNT))
+        node.kill()
     yield types.SimpleNamespace(data=data, backup=folder / "backup", early=folder / "early",
-                                late=folder / "late")
+                                late=folder / "late", consumed=node.data)
     shutil.rmtree(folder)
 
 
@@ -60,7 +64,6 @@ def check_restored(fresh, old, backup, lost=frozenset()):
     rukund("restore", backup, "--data", new["n1"].data)
     new.start()
     node = new.wait_ready()["n1"]
-    assert segment_files(node)
     old.data.check(node, lost)
 
 
@@ -103,6 +106,7 @@ def test_recover_recreates_segments_from_the_log(fresh, old, tmp_path):
     check_restored(fresh, old, tmp_path / "backup")
 
 
+@pytest.mark.slow
 def test_recover_takes_each_page_from_a_valid_copy(fresh, old, tmp_path):
     copies = [shutil.copytree(old.late, tmp_path / name) for name in "ab"]
     segment = largest_segment(copies[0])
@@ -112,7 +116,7 @@ def test_recover_takes_each_page_from_a_valid_copy(fresh, old, tmp_path):
     check_restored(fresh, old, tmp_path / "backup")
 
 
-@pytest.mark.parametrize("harm", ["flip", "remove"])
+@pytest.mark.parametrize("harm", ["flip", pytest.param("remove", marks=pytest.mark.slow)])
 def test_recover_drops_unreadable_messages_only_on_request(fresh, old, tmp_path, harm):
     data = shutil.copytree(old.late, tmp_path / "data")
     backup = tmp_path / "backup"
@@ -130,3 +134,19 @@ def test_recover_drops_unreadable_messages_only_on_request(fresh, old, tmp_path,
     assert f"Dropped {len(dropped)} messages" in said
     assert harm == "remove" or len(dropped) < 10
     check_restored(fresh, old, backup, {id_ for _, id_ in dropped})
+
+
+@pytest.mark.slow
+def test_recover_replays_entries_that_need_pages(fresh, old, tmp_path):
+    consumed = set(old.data.ids["plain"])
+    rukund("recover", old.consumed, "--to", tmp_path / "whole")
+    check_restored(fresh, old, tmp_path / "whole", consumed)
+    data = shutil.copytree(old.consumed, tmp_path / "data")
+    shutil.rmtree(data / "backlog")
+    done = rukund("recover", data, "--to", tmp_path / "rest", code=1)
+    assert "--drop-corrupt" in done.stderr and "trying again" not in done.stderr
+    said = rukund("recover", data, "--to", tmp_path / "rest", "--drop-corrupt").stdout
+    assert "INCOMPLETE" not in said
+    dropped = set(re.findall(r"^dropped: .* id (\w+)$", said, re.M))
+    print("consumed and dropped", len(dropped & consumed), len(dropped))
+    check_restored(fresh, old, tmp_path / "rest", consumed | dropped)

@@ -73,7 +73,7 @@ static void drain(struct cluster *cluster)
         assert_int_equal(reply->message_count, 1);
         snprintf(text, sizeof(text), "\"%0*d\"", BODY_SIZE, i);
         assert_true(
-            rk_slice_is_equal(reply->messages[0].data.bytes, rk_slice_of_string(text)));
+            rk_slice_is_equal(reply->messages[0].message.bytes, rk_slice_of_string(text)));
         snprintf(text, sizeof(text), "{\"id\":\"%.*s\"}", (int)reply->messages[0].id.size,
                  (const char *)reply->messages[0].id.data);
         (void)ask(cluster, RK_OP_QUEUE_ACK, text);
