@@ -148,5 +148,5 @@ def test_recover_replays_entries_that_need_pages(fresh, old, tmp_path):
     said = rukund("recover", data, "--to", tmp_path / "rest", "--drop-corrupt").stdout
     assert "INCOMPLETE" not in said
     dropped = set(re.findall(r"^dropped: .* id (\w+)$", said, re.M))
-    print("consumed and dropped", len(dropped & consumed), len(dropped))
+    assert dropped & consumed
     check_restored(fresh, old, tmp_path / "rest", consumed | dropped)

@@ -95,6 +95,7 @@ static enum rk_status message_fill(struct rk_machine *machine,
     struct rk_message *message;
     enum rk_status status = rk_message_enter(&message, machine, &fields, &parts, 0);
     if (status != RK_OK) return status;
+    rk_topic_uncount(machine, topic); /* the caller spills by the totals */
     topic->order++;
     *number = message->object.id;
     message_time(machine, message, from);

@@ -129,9 +129,11 @@ static struct cluster *cluster_with(const struct rk_buf *file)
     struct cluster *cluster = cluster_open(1);
     cluster_kill(cluster, 0, RK_MEMFS_CRASH_LOSE_ALL);
     cluster_wipe(cluster, 0);
-    assert_int_equal(rk_fs_write_file(rk_memfs_fs(cluster->nodes[0].disk), ".", "file",
-                                      rk_buf_slice(file)),
-                     RK_OK);
+    struct rk_fs *fs = rk_memfs_fs(cluster->nodes[0].disk);
+    struct rk_file *copy = NULL;
+    assert_int_equal(fs->open(fs, &copy, "file", RK_FS_WRITE | RK_FS_CREATE), RK_OK);
+    assert_int_equal(fs->pwrite(copy, 0, file->data, file->size), RK_OK);
+    fs->close(copy);
     return cluster;
 }
 
