@@ -13097,7 +13097,7 @@ components:
       properties:
         level:
           type: "string"
-          description: "Disk pressure: `calm` or `full`."
+          description: "Disk pressure: `calm`, `high` or `full`."
         free:
           type: "integer"
           format: "int64"
@@ -13128,6 +13128,10 @@ components:
           type: "integer"
           format: "int64"
           description: "Number of messages in the segment files."
+        disk_required:
+          type: "integer"
+          format: "int64"
+          description: "Free bytes below which publishes are rejected; 0 without segment files."
         segments:
           type: "integer"
           format: "int64"
@@ -13157,6 +13161,7 @@ components:
         - "memory_bytes"
         - "disk_bytes"
         - "disk_messages"
+        - "disk_required"
         - "segments"
         - "segments_corrupt"
         - "segments_awaited"

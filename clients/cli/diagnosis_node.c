@@ -186,6 +186,11 @@ static void check_disk(struct diagnosis *diagnosis, const json_t *node)
     bool has_figures = document_number(node, "disk_size") > 0;
     if (has_figures)
         (void)snprintf(figures, sizeof(figures), " (%s of %s free)", left, all);
+    /* Only the backlog causes the level high, and diagnosis_check_backlog has the details.
+     */
+    if (strcmp(document_text(node, "disk"), "high") == 0 &&
+        survey_probe(diagnosis->survey, name, SURVEY_HTTP)->document != NULL)
+        return;
     if (strcmp(document_text(node, "disk"), "calm") != 0) {
         (void)snprintf(advice, sizeof(advice),
                        "Free space on the disk of its data directory%s%s%s, or enlarge the "

@@ -31,7 +31,9 @@ groups:
             The node's data failed a checksum, so it no longer votes or leads. Replace it with the
             command shown at /raft/state.
       - alert: RukunDiskNearlyFull
-        expr: rukun_disk_free_bytes / rukun_disk_size_bytes < 0.1 or rukun_disk_full == 1
+        expr: >-
+          rukun_disk_free_bytes / rukun_disk_size_bytes < 0.1 or rukun_disk_full == 1
+          or rukun_disk_free_bytes < rukun_backlog_disk_required_bytes
         for: 1m
         labels: {severity: page}
         annotations:
@@ -42,7 +44,7 @@ groups:
       - alert: RukunBacklogFillsDisk
         expr: >-
           deriv(rukun_backlog_file_bytes[15m]) * 4 * 3600
-          > rukun_disk_free_bytes - rukun_disk_bound_bytes
+          > rukun_disk_free_bytes - rukun_backlog_disk_required_bytes
           and deriv(rukun_backlog_file_bytes[15m]) > 0
         for: 10m
         labels: {severity: page}

@@ -57,12 +57,13 @@ def test_only_a_lasting_block_of_the_relay_is_an_alert(tmp_path, values, count):
     # 100 MB per minute is 24 GB in four hours.
     ({"backlog_file_bytes": "0+1e8x30", "disk_free_bytes": "2e10x30"}, ["RukunBacklogFillsDisk"]),
     ({"backlog_file_bytes": "0+1e8x30", "disk_free_bytes": "3e10x30"}, []),
-    ({"backlog_file_bytes": "9e10x30", "disk_free_bytes": "1e6x30"}, []),
+    ({"backlog_file_bytes": "9e10x30", "disk_free_bytes": "7e8x30"}, []),
+    ({"backlog_file_bytes": "9e10x30", "disk_free_bytes": "5e8x30"}, ["RukunDiskNearlyFull"]),
     ({"backlog_corrupt_segments": "0x20 1x9"}, ["RukunSegmentNotRepaired"]),
     ({"backlog_corrupt_segments": "0x27 1x2"}, []),
 ])
 def test_alerts_of_the_backlog_on_disk(tmp_path, series, alerts):
-    series = series | {"disk_bound_bytes": "3e7x30"}
+    series = series | {"backlog_disk_required_bytes": "6e8x30"}
     (tmp_path / "test.yml").write_text(json.dumps({"rule_files": [str(RULES)], "tests": [{
         "interval": "1m",
         "input_series": [{"series": f'rukun_{name}{{instance="n1"}}', "values": values}

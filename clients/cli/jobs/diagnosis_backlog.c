@@ -56,24 +56,32 @@ static void check_segments(struct diagnosis *diagnosis, const char *name,
                       name, awaited, awaited == 1 ? "" : "s");
 }
 
-static void check_growth(struct diagnosis *diagnosis, const json_t *node,
-                         const json_t *backlog)
+static void check_space(struct diagnosis *diagnosis, const json_t *node,
+                        const json_t *backlog)
 {
-    const char *name = document_text(node, "name");
+    static const char advice[] =
+        "Add consumers, purge or limit the largest topics, or enlarge the disk.";
+    const char *name = document_text(node, "name"), *level = document_text(node, "disk");
     double size = document_number(backlog, "disk_bytes");
-    double left = document_number(node, "disk_free") - document_number(node, "disk_bound");
-    char size_text[SCREEN_BYTES_SIZE], left_text[SCREEN_BYTES_SIZE];
-    /* A full disk has its own finding. */
-    if (strcmp(document_text(node, "disk"), "calm") != 0 || left <= 0 ||
-        left * 100 >= size * GROWTH_PERCENT)
-        return;
+    double free_bytes = document_number(node, "disk_free");
+    double required = document_number(backlog, "disk_required");
+    char size_text[SCREEN_BYTES_SIZE], free_text[SCREEN_BYTES_SIZE],
+        required_text[SCREEN_BYTES_SIZE];
+    if (size == 0 || free_bytes == 0) return;
     screen_bytes(size_text, size);
-    screen_bytes(left_text, left);
-    diagnosis_add(diagnosis, FINDING_NOTE, name,
-                  "Add consumers, purge or limit the largest topics, or enlarge the disk.",
-                  "the backlog is about to fill the disk of node %s: it uses %s, and "
-                  "publishes are rejected after %s more",
-                  name, size_text, left_text);
+    screen_bytes(free_text, free_bytes);
+    screen_bytes(required_text, required);
+    if (strcmp(level, "high") == 0 && !document_is_true(backlog, "write_failed"))
+        diagnosis_add(diagnosis, FINDING_WRONG, name, advice,
+                      "the backlog (%s) has filled the disk of node %s (%s free, %s "
+                      "required): publishes and cache writes are rejected",
+                      size_text, name, free_text, required_text);
+    else if (strcmp(level, "calm") == 0 &&
+             (free_bytes - required) * 100 < size * GROWTH_PERCENT)
+        diagnosis_add(
+            diagnosis, FINDING_NOTE, name, advice,
+            "the backlog (%s) is about to fill the disk of node %s (%s free, %s required)",
+            size_text, name, free_text, required_text);
 }
 
 void diagnosis_check_backlog(struct diagnosis *diagnosis, const json_t *node)
@@ -81,7 +89,7 @@ void diagnosis_check_backlog(struct diagnosis *diagnosis, const json_t *node)
     const json_t *backlog = backlog_of(diagnosis, node);
     if (backlog == NULL) return;
     check_segments(diagnosis, document_text(node, "name"), backlog);
-    check_growth(diagnosis, node, backlog);
+    check_space(diagnosis, node, backlog);
     /* A node that is not ready may not have applied the current version yet. */
     const struct probe *health =
         survey_probe(diagnosis->survey, document_text(node, "name"), SURVEY_HTTP);

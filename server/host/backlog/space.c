@@ -48,6 +48,8 @@ void rk_space_review(struct rk_backlog *backlog)
     uint64_t required = required_bytes(backlog);
     /* Without a backlog the disk reserve alone decides. */
     bool is_low = backlog->totals.file_count > 0 && backlog->space.free_bytes < required;
+    backlog->loop->metrics.backlog_required_bytes =
+        backlog->totals.file_count > 0 ? required : 0;
     if (is_low == backlog->is_disk_low) return;
     backlog->is_disk_low = is_low;
     if (is_low)

@@ -223,14 +223,27 @@ static void print_backlog(struct rk_buf *out, struct rk_host *host,
     number_field(out, "memory_bytes", backlog.all.memory_bytes);
     number_field(out, "disk_bytes", store->file_bytes);
     number_field(out, "disk_messages", backlog.all.disk_messages);
+    number_field(out, "disk_required", rk_host_metrics(host)->backlog_required_bytes);
     number_field(out, "segments", store->file_count);
     number_field(out, "segments_corrupt", store->corrupt_count);
     number_field(out, "segments_awaited", store->awaited_count);
+    number_field(out, "groups_blocked", store->blocked_count);
     bool_field(out, "write_failed", store->is_failing);
     if (store->problem != NULL && store->problem[0] != '\0')
         text_field(out, "problem", store->problem);
     bool_field(out, "can_spill", backlog.can_spill);
     rk_buf_append_string(out, "}");
+}
+
+/* The host raises the level to high when the backlog needs the remaining space. */
+static enum rk_host_level disk_level(const struct rk_pressure *pressure,
+                                     const struct rk_host_status *status)
+{
+    if (pressure->is_disk_full) return RK_LEVEL_FULL;
+    for (uint32_t i = 0; i < status->node_count; i++)
+        if (strcmp(status->nodes[i].name, status->name) == 0)
+            return status->nodes[i].levels[RK_ROOM_DISK];
+    return RK_LEVEL_CALM;
 }
 
 bool rk_document_health(struct rk_buf *out, const struct rk_services *services)
@@ -252,7 +265,7 @@ bool rk_document_health(struct rk_buf *out, const struct rk_services *services)
     struct rk_fs_space space;
     rk_disk_space(pressure->disk, &space);
     rk_buf_printf(out, ",\"disk\":{\"level\":\"%s\"",
-                  level_names[pressure->is_disk_full ? RK_LEVEL_FULL : RK_LEVEL_CALM]);
+                  level_names[disk_level(pressure, &status)]);
     if (space.total_bytes != 0)
         rk_buf_printf(out, ",\"free\":%llu,\"size\":%llu",
                       (unsigned long long)space.free_bytes,
