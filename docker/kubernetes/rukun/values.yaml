@@ -13,13 +13,13 @@ image:
 # tls-key and tls-ca.
 settings: {}
 
-# The data volume of each pod. See docs/operations/sizing.md.
+# The data volume of each pod. It limits the queue backlog. See docs/operations/sizing.md.
 storage:
   size: 10Gi
   class: "" # StorageClass; empty for the default class
 
-# All data must fit in each pod's memory. By default, a node uses 90% of the limit or half
-# of the machine's memory, whichever is less.
+# Caches and locks must fit in each pod's memory. By default, a node uses 90% of the limit
+# or half of the machine's memory, whichever is less.
 resources:
   requests: {cpu: 250m, memory: 512Mi}
   limits: {memory: 2Gi}
