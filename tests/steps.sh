@@ -118,7 +118,7 @@ step_released() {
         python-old lua-old c-old rolling secured
     build_release bb09a4f
     tests/released/run "$build" --old "$root/build/released-bb09a4f/build/release" \
-        python-old lua-old c-old rolling rolling-jobs bb09a4f/{lua,c,features}-old
+        python-old lua-old c-old rolling rolling-jobs rolling-backlog bb09a4f/{lua,c,features}-old
 }
 
 step_symbols() { "$python" -B tests/check/symbols.py "$build"; }
