@@ -8,7 +8,8 @@ enum {
     MEMORY_MAX = 64 << 20,
     UNWRITTEN_SEGMENTS = 4, /* the limit if spill_bytes is given */
     SLACK_BYTES = 64 << 20,
-    LOG_LINES = 8, /* about corrupt files, per beat */
+    SCRUB_BYTES_MAX = 32 << 20, /* per second */
+    LOG_LINES = 8,              /* about corrupt files, per beat */
 };
 
 static uint64_t memory_share(const struct rk_host_options *options)
@@ -133,13 +134,17 @@ void rk_backlog_status(const struct rk_backlog *backlog, struct rk_host_backlog 
                                             : "";
 }
 
-/* A pass takes four fifths of verify_ms, which leaves time for other jobs. */
+/* A pass takes four fifths of verify_ms, which leaves time for other jobs. For a very large
+ * backlog it takes longer, because the scrub must not saturate the disk. */
 static void scrub_pace(struct rk_backlog *backlog, uint64_t passed_ms)
 {
     double all = (double)backlog->totals.file_bytes;
     if (backlog->verify_ms == 0) return;
-    backlog->scrub_credit += 1.25 * all * (double)passed_ms / (double)backlog->verify_ms;
-    if (backlog->scrub_credit > all) backlog->scrub_credit = all;
+    double per_ms = 1.25 * all / (double)backlog->verify_ms;
+    if (per_ms > SCRUB_BYTES_MAX / 1000.0) per_ms = SCRUB_BYTES_MAX / 1000.0;
+    double most = all < SCRUB_BYTES_MAX ? all : SCRUB_BYTES_MAX;
+    backlog->scrub_credit += per_ms * (double)passed_ms;
+    if (backlog->scrub_credit > most) backlog->scrub_credit = most;
 }
 
 static uint64_t blocked_count(const struct rk_backlog *backlog)

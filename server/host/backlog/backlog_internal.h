@@ -100,6 +100,7 @@ struct rk_backlog_job {
     struct rk_fs *fs;
     const char *dir;
     uint64_t write_serial; /* as of its start */
+    uint64_t floor_bytes;  /* of free space, which a write must leave */
     bool must_make_dir;
     struct rk_backlog_item items[RK_BACKLOG_JOB_ITEMS];
     uint32_t count;

@@ -7,6 +7,7 @@
 
 enum {
     WRITE_BYTES = 4 << 20, /* after these a job takes no further segment */
+    FLOOR_SHARE = 8,       /* of the disk reserve, which segments leave to the WAL */
     DELETES_MAX = 8,       /* a WAL fsync may have to wait for the freed blocks */
 };
 
@@ -28,6 +29,7 @@ static void write_fill(struct rk_backlog *backlog, struct rk_backlog_job *job)
     uint64_t bytes = 0;
     if (backlog->is_write_paused) return;
     job->must_make_dir = !backlog->is_dir_durable;
+    job->floor_bytes = backlog->reserve_bytes / FLOOR_SHARE;
     rk_list_each (link, &backlog->unwritten) {
         struct rk_copy *segment = RK_CONTAINER(link, struct rk_copy, write_link);
         if (job->count == RK_BACKLOG_JOB_ITEMS || bytes >= WRITE_BYTES) return;
@@ -42,11 +44,17 @@ static void write_fill(struct rk_backlog *backlog, struct rk_backlog_job *job)
 static enum rk_status item_write(struct rk_backlog_job *job, struct rk_backlog_item *item)
 {
     const uint8_t *existing = NULL;
+    struct rk_fs_space space;
     const struct rk_segment_id *id = &item->id.segment;
     item->may_reuse = item->may_reuse &&
                       rk_backlog_file_read(&existing, job->fs, job->dir, id, NULL) == RK_OK;
     rk_blob_drop(existing);
     if (item->may_reuse) return RK_OK;
+    /* A segment can wait in memory, but a node that cannot write its WAL exits. */
+    if (job->fs->space(job->fs, &space, job->dir) == RK_OK &&
+        space.free_bytes < job->floor_bytes + id->size)
+        return rk_storage_fail(rk_job_error(job), RK_EFULL, "%s: %s", job->dir,
+                               rk_storage_reason(RK_EFULL));
     return rk_backlog_file_write(job->fs, job->dir, id, item->bytes, rk_job_error(job));
 }
 

@@ -235,17 +235,6 @@ static void print_backlog(struct rk_buf *out, struct rk_host *host,
     rk_buf_append_string(out, "}");
 }
 
-/* The host raises the level to high when the backlog needs the remaining space. */
-static enum rk_host_level disk_level(const struct rk_pressure *pressure,
-                                     const struct rk_host_status *status)
-{
-    if (pressure->is_disk_full) return RK_LEVEL_FULL;
-    for (uint32_t i = 0; i < status->node_count; i++)
-        if (strcmp(status->nodes[i].name, status->name) == 0)
-            return status->nodes[i].levels[RK_ROOM_DISK];
-    return RK_LEVEL_CALM;
-}
-
 bool rk_document_health(struct rk_buf *out, const struct rk_services *services)
 {
     const struct rk_pressure *pressure = services->pressure;
@@ -265,7 +254,7 @@ bool rk_document_health(struct rk_buf *out, const struct rk_services *services)
     struct rk_fs_space space;
     rk_disk_space(pressure->disk, &space);
     rk_buf_printf(out, ",\"disk\":{\"level\":\"%s\"",
-                  level_names[disk_level(pressure, &status)]);
+                  level_names[rk_pressure_disk_level(pressure)]);
     if (space.total_bytes != 0)
         rk_buf_printf(out, ",\"free\":%llu,\"size\":%llu",
                       (unsigned long long)space.free_bytes,

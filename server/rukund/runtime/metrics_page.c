@@ -29,7 +29,8 @@ static void print_pressure(struct rk_buf *out, const struct rk_pressure *pressur
 {
     struct rk_fs_space space;
     rk_disk_space(pressure->disk, &space);
-    rk_metrics_print_one(out, "rukun_disk_full", rk_disk_is_full(pressure->disk));
+    rk_metrics_print_one(out, "rukun_disk_full",
+                         rk_pressure_disk_level(pressure) != RK_LEVEL_CALM);
     rk_metrics_print_one(out, "rukun_disk_bound_bytes", pressure->disk_bound);
     if (space.total_bytes != 0) { /* 0 until the first measurement */
         rk_metrics_print_one(out, "rukun_disk_free_bytes", space.free_bytes);

@@ -27,6 +27,17 @@ static void check_disk(struct rk_pressure *pressure)
                       is_full ? RK_LEVEL_FULL : RK_LEVEL_CALM);
 }
 
+enum rk_host_level rk_pressure_disk_level(const struct rk_pressure *pressure)
+{
+    struct rk_host_status status;
+    if (pressure->is_disk_full) return RK_LEVEL_FULL;
+    rk_host_status(pressure->host, &status);
+    for (uint32_t i = 0; i < status.node_count; i++)
+        if (strcmp(status.nodes[i].name, status.name) == 0)
+            return status.nodes[i].levels[RK_ROOM_DISK];
+    return RK_LEVEL_CALM;
+}
+
 /* When memory was just measured. */
 static void limit_buffers(struct rk_pressure *pressure)
 {

@@ -29,4 +29,6 @@ struct rk_pressure {
 
 /* Runs at the start of each iteration. live: bytes in use by all threads. */
 void rk_pressure_check(struct rk_pressure *pressure, uint64_t now_us, int64_t live);
+/* Includes the earlier limit at which a node with a backlog rejects messages. */
+enum rk_host_level rk_pressure_disk_level(const struct rk_pressure *pressure);
 #endif

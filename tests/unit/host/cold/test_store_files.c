@@ -6,6 +6,7 @@ static int setup(void **state)
 {
     (void)state;
     rig_open((struct rk_host_options){.spill_bytes = RIG_SIZE,
+                                      .bounds[RK_ROOM_DISK] = 16,
                                       .backlog_slack_bytes = 2 * RIG_SIZE});
     return 0;
 }
@@ -78,10 +79,11 @@ static void backpressure_ends_when_writes_fail(void **state)
         ids[i] = rig_create(1, i + 1, RIG_SIZE);
     }
     assert_true(rk_backlog_is_behind(rig.backlog));
-    rk_memfs_set_capacity(rig.disk, 1);
+    rk_memfs_set_capacity(rig.disk, RIG_SIZE + 1); /* the rest is for the WAL */
     rig_run(2000);
     assert_false(rk_backlog_is_behind(rig.backlog));
-    assert_non_null(strstr(rig_status().problem, "data/backlog/1-"));
+    assert_non_null(strstr(rig_status().problem, "data/backlog"));
+    assert_int_equal(rk_memfs_used(rig.disk), 0);
     for (uint32_t i = 0; i < 4; i++) {
         assert_true(rig_page(&ids[i], 7));
         rig_remove(&ids[i]);
