@@ -150,7 +150,7 @@ enum rk_status rk_raft_may_skip(const struct rk_raft *raft,
     const struct rk_raft_log *log = &raft->log;
     if (snapshot->index <= log->applied) return RK_EGONE;
     if (rk_raft_log_has_snapshot(log) || snapshot->index > raft->last_hard.commit ||
-        snapshot->index >= log->offset)
+        (snapshot->index >= log->offset && !RK_MUTANT(skip_before_durable)))
         return RK_EBUSY;
     return rk_raft_log_matches(log, snapshot->index, snapshot->term) ? RK_OK : RK_ECORRUPT;
 }
@@ -165,7 +165,7 @@ enum rk_status rk_raft_skip(struct rk_raft *raft, const struct rk_raft_snapshot 
     /* The new membership knows nothing of votes or of the followers' progress. */
     if (raft->role != RK_RAFT_FOLLOWER)
         rk_raft_become_follower(raft, raft->term, RK_RAFT_NONE);
-    rk_raft_switch_tracker(raft, &changer.tracker);
+    if (!RK_MUTANT(skip_keeps_members)) rk_raft_switch_tracker(raft, &changer.tracker);
     raft->batch_count = 0;
     raft->log.applying = snapshot->index;
     rk_raft_log_applied(&raft->log, snapshot->index, raft->log.applying_bytes);

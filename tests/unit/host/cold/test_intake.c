@@ -1,0 +1,147 @@
+/* Consumes and redrives of a backlog that is larger than the memory. */
+#include "traffic.h"
+
+#include <string.h>
+
+enum { LIMIT = 2 * MIB, COUNT = 3000, BATCH = 20 };
+
+static int setup(void **state)
+{
+    (void)state;
+    traffic_open((struct cluster_options){.groups = 3, .spill_bytes = 64 * KIB}, LIMIT);
+    traffic_publish("t", 0, COUNT);
+    return 0;
+}
+
+static uint64_t consume_call(const char *topic, uint32_t wait_ms)
+{
+    return traffic_call(1, RK_OP_QUEUE_CONSUME,
+                        "{\"topic\":\"%s\",\"max\":%u,\"wait_ms\":%u}", topic, BATCH,
+                        wait_ms);
+}
+
+static void check_rejection(const struct rk_reply *reply, const char *advice)
+{
+    assert_int_equal(reply->status, RK_EFULL);
+    assert_int_equal(reply->outcome, RK_OUTCOME_NOT_DONE);
+    assert_true(reply->retry_after_ms > 0);
+    assert_non_null(strstr(reply->text, "--memory-bytes=2097152"));
+    assert_non_null(strstr(reply->text, advice));
+}
+
+/* All requests arrive at once. Returns how many of the first replies have messages. */
+static uint32_t answer_all(const struct rk_reply **out, const uint64_t *calls,
+                           uint32_t count)
+{
+    uint32_t served = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        const struct rk_reply *reply = traffic_answer(calls[i]);
+        if (reply->status == RK_OK)
+            out[served++] = reply;
+        else
+            check_rejection(reply, "consume rejected");
+    }
+    return served;
+}
+
+static void test_consumers_that_do_not_ack_are_rejected(void **state)
+{
+    (void)state;
+    enum { REQUESTS = COUNT / BATCH };
+    uint64_t calls[REQUESTS];
+    const struct rk_reply *served[REQUESTS];
+    traffic_publish("other", 0, 1000);
+    for (uint32_t i = 0; i < REQUESTS; i++)
+        calls[i] = consume_call("t", 0);
+    uint32_t count = answer_all(served, calls, REQUESTS);
+    assert_in_range(count, 10, REQUESTS / 2);
+    assert_in_range(traffic.peak_bytes / (LIMIT / 100), 50, 84);
+    traffic_drain("other", 0, 1000);
+    for (uint32_t i = 0; i < count; i++)
+        traffic_settle(RK_OP_QUEUE_ACK, served[i]);
+    traffic_drain("t", count * BATCH, COUNT - count * BATCH);
+}
+
+/* The consumes are parked when the messages become deliverable. */
+static void test_long_polls_are_limited_too(void **state)
+{
+    (void)state;
+    enum { REQUESTS = COUNT / BATCH };
+    uint64_t calls[REQUESTS];
+    const struct rk_reply *served[REQUESTS];
+    assert_int_equal(
+        traffic_answer(traffic_call(0, RK_OP_QUEUE_PAUSE, "{\"topic\":\"t\"}"))->status,
+        RK_OK);
+    for (uint32_t i = 0; i < REQUESTS; i++)
+        calls[i] = consume_call("t", 8000);
+    traffic_run(200);
+    assert_false(cluster_has_answer(traffic.cluster, calls[0]));
+    traffic_call(0, RK_OP_QUEUE_RESUME, "{\"topic\":\"t\"}");
+    assert_in_range(answer_all(served, calls, REQUESTS), 10, REQUESTS / 2);
+    assert_in_range(traffic.peak_bytes / (LIMIT / 100), 50, 84);
+}
+
+static void test_draining_works_while_publishes_are_rejected(void **state)
+{
+    (void)state;
+    traffic.other_bytes = LIMIT / 100 * 80;
+    traffic_run(200);
+    assert_int_equal(traffic_answer(traffic_publish_call("t", 0, 1))->status, RK_EFULL);
+    traffic_drain("t", 0, COUNT);
+}
+
+/* The client never says that it has received a response, so all are kept. */
+static void test_records_of_consumes_cannot_exhaust_the_memory(void **state)
+{
+    (void)state;
+    const struct rk_reply *reply;
+    uint32_t count = 0;
+    for (;; count += BATCH) {
+        reply = traffic_answer(traffic_call(
+            1, RK_OP_QUEUE_CONSUME,
+            "{\"topic\":\"t\",\"max\":%u,\"client\":\"c%u\",\"seq\":1}", BATCH, count));
+        if (reply->status != RK_OK) break;
+        assert_int_equal(reply->message_count, BATCH);
+        traffic_settle(RK_OP_QUEUE_ACK, reply);
+    }
+    check_rejection(reply, "idempotency records");
+    assert_true(traffic.peak_bytes < LIMIT / 100 * 90);
+    traffic_run(75000);
+    traffic_drain("t", count, COUNT - count);
+}
+
+static const struct rk_reply *redrive(void)
+{
+    return traffic_answer(traffic_call(
+        2, RK_OP_QUEUE_REDRIVE, "{\"topic\":\"t\",\"to\":\"elsewhere\",\"limit\":100}"));
+}
+
+/* These nodes have no relay, so the outbox only grows. */
+static void test_a_redrive_loop_is_rejected(void **state)
+{
+    (void)state;
+    const struct rk_reply *reply;
+    for (uint32_t i = 0; i < COUNT; i += BATCH)
+        traffic_settle(RK_OP_QUEUE_NACK, traffic_answer(consume_call("t", 0)));
+    uint32_t count = 0;
+    while ((reply = redrive())->status == RK_OK) {
+        assert_int_equal(reply->count, 100);
+        count += 100;
+    }
+    check_rejection(reply, "redrive rejected");
+    assert_true(count >= 500);
+    assert_in_range(traffic.peak_bytes / (LIMIT / 100), 50, 84);
+}
+
+int main(void)
+{
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, traffic_close)
+    const struct CMUnitTest tests[] = {
+        TEST(test_consumers_that_do_not_ack_are_rejected),
+        TEST(test_long_polls_are_limited_too),
+        TEST(test_draining_works_while_publishes_are_rejected),
+        TEST(test_records_of_consumes_cannot_exhaust_the_memory),
+        TEST(test_a_redrive_loop_is_rejected),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
