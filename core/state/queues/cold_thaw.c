@@ -7,12 +7,12 @@ enum { READ_AHEAD_SIZE = 256 << 10 };
 
 /* A parsed record. Its slices are lent by the store. */
 struct record {
-    struct rk_message fields;
     struct rk_message_parts parts;
     uint64_t generation;
     uint64_t unique_id; /* 0: it has no unique key */
     uint8_t unique_scope;
     struct rk_slice unique_key;
+    struct rk_message fields; /* last, because it ends with a flexible array */
 };
 
 /* Requests the pages of a run from `page` on. Returns what is left of `size`. */
