@@ -3,7 +3,7 @@
 
 #include "base/mutant.h"
 
-enum { READ_AHEAD_SIZE = 256 << 10 };
+enum { READ_AHEAD_SIZE = RK_CONSUME_BYTES_MAX }; /* enough for the next consume */
 
 /* A parsed record. Its slices are lent by the store. */
 struct record {
