@@ -1,7 +1,8 @@
 # The simulator is a plain program: a seed is given on its command line, docs/internals/testing.md.
 add_executable(sim main.c run.c world.c net.c messages.c disk.c faults.c raft_check.c matching.c
     bounds.c ballots.c members.c operator.c client.c locks.c queues.c caches.c probes.c soak.c
-    programs.c streams.c broker.c fan_out.c schedules.c placement.c)
+    programs.c streams.c broker.c fan_out.c schedules.c placement.c config.c backlog.c
+    segments.c segment_faults.c)
 target_link_libraries(sim PRIVATE rk_flags rk_broker rk_host rk_memfs)
 if(RK_TESTS)
     # Under sanitizers a seed takes about ten times as long: fewer, and others.

@@ -25,7 +25,9 @@ static void next_after(struct sim_client *client, uint64_t delay_us);
 static void op_release(void *context)
 {
     struct sim_op *op = context;
-    if (--op->references == 0) free(op);
+    if (--op->references != 0) return;
+    rk_arena_fini(&op->arena);
+    free(op);
 }
 
 static struct sim_op *op_retain(struct sim_op *op)
@@ -40,6 +42,7 @@ struct sim_op *op_new(struct sim_client *client, enum rk_op kind, op_done done)
     op->client = client;
     op->references = 1;
     op->done = done;
+    rk_arena_init(&op->arena);
     rk_request_init(&op->request, kind);
     op->is_keepalive = kind == RK_OP_SESSION_KEEPALIVE;
     if (op->is_keepalive) {
@@ -436,7 +439,9 @@ static void next(struct sim *sim, struct sim_node *node, void *context, uint64_t
         if (!sim->is_draining) sim_soak_next(client);
         return;
     }
-    if (locks_go_on(client) || queues_go_on(client) || fan_out_next(client)) return;
+    if (locks_go_on(client) || queues_go_on(client) || fan_out_next(client) ||
+        backlog_next(client))
+        return;
     if (sim->is_draining) {
         if (queues_drain(client)) return;
         if (client->drained < 12)
@@ -479,6 +484,7 @@ void sim_clients_start(struct sim *sim)
     queues_init(sim);
     caches_init(sim);
     fan_out_init(sim);
+    backlog_init(sim);
     schedules_init(sim);
     for (uint32_t i = 0; i < callers(sim); i++) {
         struct sim_client *client = &sim->clients[i];
@@ -508,13 +514,15 @@ void sim_clients_free(struct sim *sim)
     queues_free(sim);
     caches_free(sim);
     free(sim->fan_out);
+    free(sim->backlog);
     free(sim->schedules);
     free(sim->clients);
 }
 
 bool sim_clients_are_done(struct sim *sim)
 {
-    if (!queues_are_empty(sim) || !fan_out_is_done(sim)) return false;
+    if (!queues_are_empty(sim) || !fan_out_is_done(sim) || !backlog_is_done(sim))
+        return false;
     for (uint32_t i = 0; i < sim->config.clients; i++)
         if (sim->clients[i].op != NULL || sim->clients[i].drained < 12) return false;
     return true;
@@ -523,6 +531,7 @@ bool sim_clients_are_done(struct sim *sim)
 void sim_clients_end(struct sim *sim)
 {
     fan_out_end(sim);
+    backlog_end(sim);
     queues_end(sim);
     caches_end(sim);
 

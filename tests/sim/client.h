@@ -42,8 +42,10 @@ struct sim_op {
     struct rk_message_in message;
     char texts[8][CLIENT_TEXT_MAX]; /* what the request's slices point at */
     uint32_t text_count;
+    struct rk_arena arena; /* for what does not fit into texts */
     op_done done;
     uint64_t number, floor, extra; /* the workload's */
+    uint32_t *numbers;             /* likewise; in the arena */
     uint32_t place;
     struct rk_slice keys[CLIENT_KEYS_MAX];
     uint64_t floors[CLIENT_KEYS_MAX];
@@ -121,6 +123,11 @@ bool fan_out_next(struct sim_client *client); /* also while draining */
 bool fan_out_is_done(const struct sim *sim);
 void fan_out_end(struct sim *sim);
 void fan_out_left(struct sim *sim);
+
+void backlog_init(struct sim *sim);
+bool backlog_next(struct sim_client *client); /* also while draining */
+bool backlog_is_done(const struct sim *sim);
+void backlog_end(struct sim *sim);
 
 void schedules_init(struct sim *sim);
 bool schedules_next(struct sim_client *client);

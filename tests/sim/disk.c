@@ -106,6 +106,7 @@ static void written(struct sim *sim, struct sim_node *node, void *context, uint6
     (void)context;
     if (!sim_node_is_up(node)) return;
     sim_node_touch(node);
+    if (status == RK_OK) sim_segments_stored(node);
     node->batch = NULL;
     if (status == RK_OK) sim_check_stored(node);
     /* The disk thread tends the log before it takes the next batch. */
@@ -144,6 +145,7 @@ void sim_disk_write(struct sim_node *node, struct rk_wal *wal, struct rk_wal_bat
     node->tend++;
     node->is_cleanly_idle = false;
     sim_check_given(node);
+    sim_segments_given(node);
     uint64_t delay = sim_between(sim, node->disk_min_us, node->disk_max_us);
     sim_after(sim, delay, node, write_now, NULL, 0);
     sim_armed_check(node, ARMED_WRITE, delay + 100);
@@ -160,7 +162,7 @@ static void work_done(struct sim *sim, struct sim_node *node, void *context,
     }
     sim_node_touch(node);
     node->work[rk_host_work_lane(work)] = NULL;
-    rk_host_work_run(work);
+    sim_segment_faults_run(node, work);
     rk_host_work_done(node->host, work);
     sim_armed_check(node, ARMED_WORK, 3000);
 }
@@ -171,8 +173,9 @@ void sim_disk_work(struct sim_node *node, struct rk_host_work *work)
     uint32_t lane = rk_host_work_lane(work);
     RK_ASSERT(lane < RK_HOST_LANES && node->work[lane] == NULL);
     node->work[lane] = work;
-    sim_after(sim, sim_between(sim, node->disk_min_us, 2 * node->disk_max_us), node,
-              work_done, work, 0);
+    uint64_t delay_us = sim_between(sim, node->disk_min_us, 2 * node->disk_max_us);
+    sim_after(sim, delay_us + sim_segment_faults_delay_us(node, lane), node, work_done,
+              work, 0);
 }
 
 bool sim_disk_has_work(const struct sim_node *node)
@@ -191,8 +194,9 @@ void sim_disk_crash(struct sim_node *node, enum rk_memfs_crash_mode mode)
     /* What is under way stops somewhere in its middle. */
     bool has_work = sim_disk_has_work(node) && sim_chance(sim, 50);
     bool has_batch = node->batch != NULL && !node->is_batch_written && sim_chance(sim, 60);
+    uint64_t ops_max = sim->config.backlog.is_on ? 8 : 4;
     if (has_batch || has_work)
-        rk_memfs_crash_at(disk, rk_memfs_op_count(disk) + sim_between(sim, 1, 4));
+        rk_memfs_crash_at(disk, rk_memfs_op_count(disk) + sim_between(sim, 1, ops_max));
     for (int lane = 0; has_work && lane < RK_HOST_LANES; lane++)
         if (node->work[lane] != NULL) rk_host_work_run(node->work[lane]);
     if (has_batch) (void)!rk_wal_write(node->wal, node->batch, &error);

@@ -284,6 +284,11 @@ bool sim_faults_have_members(const struct sim *sim)
     return has(sim, FAULT_MEMBERS);
 }
 
+bool sim_faults_lose_disks(const struct sim *sim)
+{
+    return has(sim, FAULT_MEMBERS) || has(sim, FAULT_WIPE) || has(sim, FAULT_FLIP);
+}
+
 /* One at a time: the next only once the cluster has replaced the one before. */
 bool sim_node_may_be_lost(struct sim_node *node)
 {
@@ -305,6 +310,7 @@ void sim_node_wipe(struct sim_node *node)
     RK_ASSERT(node->disk != NULL);
     node->is_limited = false;
     sim_members_lose(node);
+    sim_segments_forget(node);
     node->is_joiner = true;
     node->is_absent = node->is_flipped = false;
     sim->counts.wipes++;

@@ -23,6 +23,8 @@ static const struct sim *running; /* for the signal handler */
 static struct sim_config given;   /* on the command line */
 static bool is_left_out[SIM_RULES];
 
+static const char *const backlog_words[] = {"some", "all", "none"};
+
 static const char *const rules[] = {
 #define SIM_RULE(rule, text) text,
 #include "rules.def"
@@ -38,6 +40,8 @@ static void place_print(const struct sim *sim)
     if (given.nodes != 0) fprintf(stderr, " --nodes %u", given.nodes);
     if (given.run_ms != 0) fprintf(stderr, " --time %" PRIu64, given.run_ms);
     if (given.days != 0) fprintf(stderr, " --days %" PRIu64, given.days);
+    if (given.backlog_seeds != SIM_BACKLOG_SOME)
+        fprintf(stderr, " --backlog %s", backlog_words[given.backlog_seeds]);
     for (int i = 0; i < SIM_RULES; i++)
         if (is_left_out[i]) fprintf(stderr, " --without %s", rules[i]);
     fprintf(stderr, "\n");
@@ -147,10 +151,11 @@ static uint64_t number_of(const char *text, const char **end)
     return number;
 }
 
-static void usage(void)
+__attribute__((noreturn)) static void usage(void)
 {
     fprintf(stderr, "usage: sim --seed N | --seeds A-B  [--time MS] [--nodes 3|5] "
-                    "[--days N] [--verbose] [--repeat] [--keep-going] "
+                    "[--days N] [--backlog some|all|none] [--verbose] [--repeat] "
+                    "[--keep-going] "
                     "[--without RULE]\nrules:");
     for (int i = 0; i < SIM_RULES; i++)
         fprintf(stderr, " %s", rules[i]);
@@ -166,6 +171,14 @@ static void leave_out(const char *rule)
         return;
     }
     usage();
+}
+
+static enum sim_backlog_seeds backlog_seeds_of(const char *word)
+{
+    int at = 0;
+    while (strcmp(backlog_words[at], word) != 0)
+        if (++at > SIM_BACKLOG_NONE) usage();
+    return (enum sim_backlog_seeds)at;
 }
 
 #ifdef RK_MUTANTS
@@ -198,6 +211,10 @@ static void options_parse(struct options *options, int count, char **arguments)
         i++;
         if (strcmp(name, "--without") == 0) {
             leave_out(value);
+            continue;
+        }
+        if (strcmp(name, "--backlog") == 0) {
+            options->fixed.backlog_seeds = backlog_seeds_of(value);
             continue;
         }
 #ifdef RK_MUTANTS
@@ -271,5 +288,5 @@ int main(int count, char **arguments)
         printf("sim: %" PRIu64 " of %" PRIu64 " seeds failed\n", failed,
                options.to - options.from + 1);
     counts_print(&counts, &options);
-    return failed > 0;
+    return failed > 0 || !sim_segments_are_covered(&counts);
 }

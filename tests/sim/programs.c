@@ -22,19 +22,26 @@ static void upgrade(struct sim *sim, struct sim_node *node, void *context, uint6
     node->is_stopping = true;
 }
 
+bool sim_programs_are_mixed(const struct sim *sim)
+{
+    return sim->seed % UPGRADE_EVERY == 1 && sim->config.days == 0;
+}
+
 /* By numbers of its own, so that the other seeds take the course that they took. */
 void sim_programs_start(struct sim *sim)
 {
     struct rk_random random;
     uint64_t run_us = 1000 * sim->config.run_ms;
-    if (sim->seed % UPGRADE_EVERY != 1 || sim->config.days != 0) return;
+    if (!sim_programs_are_mixed(sim)) return;
     rk_random_init(&random, rk_hash_mix(sim->seed, 0x75706772616465));
     for (uint32_t i = 0; i < sim->config.nodes; i++) {
         struct sim_node *node = &sim->nodes[i];
         node->program =
             OLDEST + (uint32_t)rk_random_below(&random, RK_MACHINE_VERSION - OLDEST);
-        sim_world_after(sim, run_us / 4 + rk_random_below(&random, run_us), node, upgrade,
-                        NULL, 0);
+        uint64_t delay_us = run_us / 4 + rk_random_below(&random, run_us);
+        /* A backlog that old versions built moves to disk while faults still happen. */
+        if (sim->config.backlog.is_on) delay_us /= 2;
+        sim_world_after(sim, delay_us, node, upgrade, NULL, 0);
     }
 }
 

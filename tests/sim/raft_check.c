@@ -6,6 +6,7 @@
 #include "host/node/node_internal.h"
 #include "host/shard/shard_internal.h"
 #include "raft/internal.h"
+#include "state/backlog.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -371,7 +372,10 @@ static void hash_check(struct sim_node *node, uint32_t id, uint64_t applied, boo
     struct sim_committed *entry = &history->entries[applied];
     uint64_t each = sim->config.days != 0 ? 64 * HASH_EACH : HASH_EACH;
     if (applied == 0 || (applied % each != 0 && !is_last)) return;
-    if (rk_host_group_hash(node->host, id, &index, &hash) != RK_OK || index != applied)
+    enum rk_status status = rk_host_group_hash(node->host, id, &index, &hash);
+    if (status == RK_EBUSY && rk_machine_suspended(rk_host_machine(node->host, id)) != 0)
+        return;
+    if (status != RK_OK || index != applied)
         sim_fail(sim, "%s group %u: no hash at %" PRIu64, node->name, id, applied);
     sim->counts.hashes++;
     if (hash == 0) hash = 1;

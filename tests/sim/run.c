@@ -82,6 +82,7 @@ void sim_run(struct sim *sim)
     if (config->days != 0) sim_soak_start(sim);
     sim_clients_start(sim);
     sim_faults_start(sim);
+    sim_segment_faults_start(sim);
     sim_run_until(sim, sim->now_us + 1000 * config->run_ms);
     sim_say(sim, "healing");
     sim_programs_heal(sim);
@@ -111,6 +112,10 @@ void sim_run(struct sim *sim)
     sim->is_ending = true;
     sim_run_until(sim, sim->now_us + 12000000);
     if (config->days != 0) sim_soak_end(sim);
+    sim_segments_await_repair(sim);
+    sim_segments_count_repairs(sim);
+    sim_backlog_drain_archive(sim);
+    sim_segments_await_repair(sim);
     sim_placement_end(sim);
     end_us = sim->now_us + 10000 * (uint64_t)config->election_ms;
     while (!is_level(sim)) {
@@ -121,4 +126,6 @@ void sim_run(struct sim *sim)
     sim_programs_end(sim);
     sim_check_end(sim);
     sim_clients_left(sim);
+    for (uint32_t i = 0; i < config->slots; i++)
+        if (sim->nodes[i].host != NULL) sim_segments_count(&sim->nodes[i]);
 }

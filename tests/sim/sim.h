@@ -8,7 +8,8 @@
  * members.c and operator.c who takes part, client.c and the workloads locks.c, queues.c,
  * fan_out.c, caches.c what clients do and what they must see, streams.c what nodes say of
  * how complete they are, programs.c an upgrade, probes.c that the cluster goes on once
- * faults are over, soak.c that weeks of ordinary use leave nothing behind. */
+ * faults are over, soak.c that weeks of ordinary use leave nothing behind. backlog.c builds
+ * backlogs, segment_faults.c corrupts their files, and segments.c checks those files. */
 #ifndef RK_TEST_SIM_H
 #define RK_TEST_SIM_H
 
@@ -17,6 +18,7 @@
 #include "base/map.h"
 #include "base/random.h"
 #include "broker/broker.h"
+#include "segments.h"
 #include "support/memfs.h"
 #include "storage/reserve.h"
 
@@ -25,7 +27,6 @@
 
 enum {
     SIM_NODES_MAX = 7,
-    SIM_GROUPS_MAX = 4, /* group 0 included */
     SIM_CLIENTS_MAX = 12,
     SIM_NUMBERS_MAX = 64,  /* that the cluster ever gives to its nodes */
     SIM_TERMS_KEPT = 8,    /* of what a candidate asked for */
@@ -44,6 +45,17 @@ enum sim_rule {
 #include "rules.def"
 #undef SIM_RULE
     SIM_RULES
+};
+
+enum sim_backlog_seeds { SIM_BACKLOG_SOME, SIM_BACKLOG_ALL, SIM_BACKLOG_NONE };
+
+/* Of a seed whose messages move to disk. */
+struct sim_backlog_config {
+    bool is_on;
+    uint64_t hot_bytes, spill_bytes, page_cache_bytes, slack_bytes, verify_ms;
+    uint64_t body_max, period_us; /* of the workload, see backlog.c */
+    uint32_t messages_max;
+    uint64_t faults; /* bits of enum segment_fault */
 };
 
 /* What a seed decides at its start. */
@@ -66,6 +78,8 @@ struct sim_config {
     uint64_t days;           /* of ordinary use instead, see soak.c */
     bool has_message_faults; /* of every thousand messages so many: */
     uint64_t lost_per_mille, twice_per_mille, late_per_mille, short_per_mille;
+    enum sim_backlog_seeds backlog_seeds; /* on the command line */
+    struct sim_backlog_config backlog;
 };
 
 typedef void (*sim_action)(struct sim *sim, struct sim_node *node, void *context,
@@ -178,6 +192,7 @@ struct sim_node {
     enum sim_armed armed;
     struct sim_group_view views[SIM_GROUPS_MAX];
     struct sim_question questions[SIM_GROUPS_MAX];
+    struct sim_node_segments segments;
     char fatal[300];
 };
 
@@ -297,6 +312,7 @@ struct sim {
     struct sim_caches *caches;
     struct sim_schedules *schedules;
     struct sim_fan_out *fan_out; /* NULL: the seed has none */
+    struct sim_backlog *backlog; /* likewise */
     struct sim_soak *soak;       /* NULL: none */
     struct sim_counts counts;
 };
@@ -324,6 +340,9 @@ static inline bool sim_chance(struct sim *sim, uint64_t percent)
 }
 void *sim_alloc(size_t count, size_t size); /* zeroed, never NULL */
 void sim_trace(struct sim *sim, uint64_t value);
+
+/* config.c */
+void sim_config_pick(struct sim *sim, const struct sim_config *fixed);
 
 /* world.c */
 struct sim *sim_new(uint64_t seed, const struct sim_config *fixed);
@@ -360,6 +379,7 @@ void sim_broker_flush(struct sim_node *node);
 
 /* programs.c */
 void sim_programs_start(struct sim *sim);
+bool sim_programs_are_mixed(const struct sim *sim); /* at the start of this seed */
 void sim_programs_heal(struct sim *sim); /* whoever is left gets the newest one */
 void sim_programs_end(struct sim *sim);  /* and then all groups have its behaviour */
 
@@ -409,6 +429,7 @@ uint64_t sim_faults_daily(void);
 void sim_faults_start(struct sim *sim);
 void sim_faults_heal(struct sim *sim);
 bool sim_faults_have_members(const struct sim *sim);
+bool sim_faults_lose_disks(const struct sim *sim);
 bool sim_faults_fill_disks(const struct sim *sim);
 /* The node has just asked another one to take its place. */
 void sim_faults_handed_over(struct sim_node *node);
@@ -490,6 +511,10 @@ void sim_clients_end(struct sim *sim);
 void sim_clients_left(struct sim *sim);
 /* The state of group 0 went on, and this node is the first to show it. */
 void sim_clients_state(struct sim_node *node);
+
+/* backlog.c */
+/* Consumes the messages that were left in sparse segments. */
+void sim_backlog_drain_archive(struct sim *sim);
 
 /* soak.c */
 void sim_soak_config(struct sim_config *config, uint64_t days);

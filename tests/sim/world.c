@@ -330,6 +330,7 @@ static void options_fill(struct sim_node *node, struct rk_host_options *options,
         .fs = rk_memfs_fs(node->disk),
     };
     sim_placement_options(node, options);
+    sim_segments_options(node->sim, options);
 }
 
 /* The power fails while the node reads its log: the next start finds what that left. */
@@ -408,6 +409,7 @@ void sim_node_start(struct sim_node *node)
     sim_say(sim, "%s starts", node->name);
     sim_trace(sim, node->life);
     sim_check_opened(node);
+    sim_segments_opened(node);
     sim_net_started(node);
     sim_net_follow(node);
     sim_node_touch(node);
@@ -437,6 +439,7 @@ void sim_node_kill(struct sim_node *node, enum rk_memfs_crash_mode mode, bool is
     sim->counts.holds += metrics->snapshot_holds;
     sim->counts.elections += metrics->elections;
     if (metrics->damaged != 0) sim_fail(sim, "%s takes sound data for damaged", node->name);
+    sim_segments_count(node);
     sim->counts.crashes++;
     if (mode != RK_MEMFS_CRASH_KEEP_ALL) sim->counts.powers++;
     sim_disk_crash(node, mode);
@@ -495,42 +498,6 @@ struct sim_node *sim_some_leader(struct sim *sim)
 
 /* --- the world ----------------------------------------------------------------------- */
 
-static void config_pick(struct sim *sim)
-{
-    struct sim_config *config = &sim->config;
-    static const uint32_t timeouts[3] = {200, 300, 1000};
-    config->nodes = sim_chance(sim, 75) ? 3 : 5;
-    config->groups = 1 + (uint32_t)sim_below(sim, 3);
-    config->clients = 5 + (uint32_t)sim_below(sim, 6);
-    config->election_ms = timeouts[sim_below(sim, 3)];
-    config->heartbeat_ms = config->election_ms / 10;
-    config->snapshot_bytes = sim_chance(sim, 80) ? sim_between(sim, 2000, 20000) : 200000;
-    config->segment_bytes = 4096 * sim_between(sim, 4, 16);
-    config->net_min_us = sim_between(sim, 50, 300);
-    config->net_max_us =
-        config->net_min_us +
-        (sim_chance(sim, 70) ? sim_between(sim, 100, 2000) : sim_between(sim, 2000, 20000));
-    config->disk_min_us = sim_between(sim, 100, 500);
-    config->disk_max_us =
-        config->disk_min_us +
-        (sim_chance(sim, 70) ? sim_between(sim, 100, 2000) : sim_between(sim, 2000, 20000));
-    config->drift_ppm = sim_chance(sim, 50) ? sim_below(sim, 25000) : 100;
-    config->fault_ms = config->election_ms * sim_between(sim, 1, 6) / 2;
-    config->isolates_leaders = sim_chance(sim, 10);
-    config->uncommitted_bytes = sim_chance(sim, 30) ? sim_between(sim, 200, 3000) : 0;
-    config->faults = sim_faults_pick(sim);
-    if (sim_faults_fill_disks(sim)) config->segment_bytes = 16384;
-    config->reserve_bytes = 8 * config->segment_bytes;
-    config->slots = config->nodes;
-    if (sim_faults_have_members(sim)) config->slots += 1 + (uint32_t)sim_below(sim, 2);
-    config->gap_ms = sim_between(sim, 2, 40);
-    config->run_ms = config->election_ms < 1000 ? sim_between(sim, 3000, 6000)
-                                                : sim_between(sim, 8000, 14000);
-    config->resources = 1 + (uint32_t)sim_below(sim, 3);
-    config->topics = 1 + (uint32_t)sim_below(sim, 2);
-    config->keys = 1 + (uint32_t)sim_below(sim, 4);
-}
-
 struct sim *sim_new(uint64_t seed, const struct sim_config *fixed)
 {
     struct sim *sim = sim_alloc(1, sizeof(*sim));
@@ -539,13 +506,7 @@ struct sim *sim_new(uint64_t seed, const struct sim_config *fixed)
     rk_random_init(&sim->random, rk_hash_mix(seed, 0x72756b756e));
     rk_heap_init(&sim->events, event_before);
     rk_arena_init(&sim->arena);
-    config_pick(sim);
-    if (fixed->nodes != 0) {
-        sim->config.slots += fixed->nodes - sim->config.nodes;
-        sim->config.nodes = fixed->nodes;
-    }
-    if (fixed->run_ms != 0) sim->config.run_ms = fixed->run_ms;
-    if (fixed->days != 0) sim_soak_config(&sim->config, fixed->days);
+    sim_config_pick(sim, fixed);
     for (uint32_t i = 0; i < sim->config.slots; i++) {
         struct sim_node *node = &sim->nodes[i];
         node->sim = sim;
@@ -581,6 +542,7 @@ void sim_free(struct sim *sim)
         struct sim_node *node = &sim->nodes[i];
         if (node->host != NULL) sim_node_kill(node, RK_MEMFS_CRASH_KEEP_ALL, false);
         backlog_drop(node);
+        sim_segments_forget(node);
         rk_memfs_free(node->disk);
     }
     while ((top = rk_heap_pop(&sim->events)) != NULL)

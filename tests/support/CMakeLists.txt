@@ -1,7 +1,7 @@
 # Code that several test suites share. It is optimized like the product, for the simulator's sake.
 
 # An in-memory file system that injects disk faults.
-rk_library(rk_memfs SOURCES memfs.c memfs_disk.c DEPENDS rk_storage)
+rk_library(rk_memfs SOURCES memfs.c memfs_disk.c memfs_inspect.c DEPENDS rk_storage)
 # Raft messages and state as text.
 rk_library(rk_raft_describe SOURCES describe.c DEPENDS rk_raft)
 # A segment store that keeps every segment in memory.

@@ -28,7 +28,7 @@ static enum verdict count_op(struct rk_memfs *memfs)
     if (memfs->crash_at != 0 && memfs->ops >= memfs->crash_at) {
         memfs->crash_at = 0;
         memfs->is_down = true;
-        uint64_t pick = rk_random_below(&memfs->random, 3);
+        uint64_t pick = memfs->is_crash_after ? 0 : rk_random_below(&memfs->random, 3);
         return pick == 0 ? GO_THEN_DOWN : pick == 1 ? PART_THEN_DOWN : FAIL;
     }
     if (memfs->fail_at != 0 && memfs->ops >= memfs->fail_at) {
@@ -427,6 +427,13 @@ void rk_memfs_fail_at(struct rk_memfs *memfs, uint64_t at, enum rk_status status
 void rk_memfs_crash_at(struct rk_memfs *memfs, uint64_t at)
 {
     memfs->crash_at = at;
+    memfs->is_crash_after = false;
+}
+
+void rk_memfs_crash_after(struct rk_memfs *memfs, uint64_t at)
+{
+    memfs->crash_at = at;
+    memfs->is_crash_after = true;
 }
 
 bool rk_memfs_is_down(const struct rk_memfs *memfs)

@@ -46,6 +46,8 @@ void rk_memfs_fail_at(struct rk_memfs *memfs, uint64_t at, enum rk_status status
 /* At operation number `at` power fails: the operation is done partly by the seed, it and
  * all later ones give RK_EIO, opens too, until rk_memfs_restart. at 0 switches it off. */
 void rk_memfs_crash_at(struct rk_memfs *memfs, uint64_t at);
+/* Likewise, but the operation always takes full effect first. */
+void rk_memfs_crash_after(struct rk_memfs *memfs, uint64_t at);
 bool rk_memfs_is_down(const struct rk_memfs *memfs);
 /* Decides what survived (see rk_memfs_crash) and takes operations again. */
 void rk_memfs_restart(struct rk_memfs *memfs, enum rk_memfs_crash_mode mode);
@@ -66,6 +68,14 @@ uint64_t rk_memfs_take_cost_us(struct rk_memfs *memfs);
 /* A copy of the disk as it is now, also of what is not synced (files open in the source are
  * not open in it). NULL without memory. */
 struct rk_memfs *rk_memfs_clone(const struct rk_memfs *memfs);
+/* The content of a file, lent until the next operation. Not counted, and never fails.
+ * False: there is no such file. */
+bool rk_memfs_content(const struct rk_memfs *memfs, const char *path, struct rk_slice *out);
+/* Likewise, if a file with synced content has this name after any power cut. */
+bool rk_memfs_durable_content(const struct rk_memfs *memfs, const char *path,
+                              struct rk_slice *out);
+/* Removes a file durably, as a faulty disk or an operator would. Not counted. */
+void rk_memfs_lose_file(struct rk_memfs *memfs, const char *path);
 /* Bytes that all files hold. */
 uint64_t rk_memfs_used(const struct rk_memfs *memfs);
 #endif

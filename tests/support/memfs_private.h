@@ -64,6 +64,7 @@ struct rk_memfs {
     enum rk_status fail_status;
     bool is_fail_sticky;
     uint64_t crash_at;
+    bool is_crash_after;
     bool is_down;
     uint64_t capacity;
     uint64_t read_flips;
