@@ -79,11 +79,9 @@ bool schedules_next(struct sim_client *client)
 static struct rk_reply query(struct sim_node *node, uint32_t group,
                              struct rk_request *request, struct rk_arena *arena)
 {
-    uint64_t now_ms;
     struct rk_reply reply;
-    struct rk_machine *machine = rk_host_figures(node->host, group, &now_ms);
     if (rk_request_check(request, NULL) != RK_OK ||
-        rk_machine_query(machine, request, now_ms, arena, &reply) != RK_OK)
+        sim_segments_query(&reply, node, group, request, arena) != RK_OK)
         sim_fail(node->sim, "%s cannot be read", rk_op_info(request->op)->name);
     return reply;
 }

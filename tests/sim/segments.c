@@ -3,6 +3,7 @@
 #include "sim.h"
 
 #include "base/assert.h"
+#include "host/backlog/backlog.h"
 #include "host/driver/host_internal.h"
 #include "host/files/files_internal.h"
 #include "state/backlog.h"
@@ -62,6 +63,21 @@ void sim_segments_options(const struct sim *sim, struct rk_host_options *options
     options->page_cache_bytes = config->page_cache_bytes;
     options->backlog_slack_bytes = config->slack_bytes;
     options->verify_ms = config->verify_ms;
+}
+
+enum rk_status sim_segments_query(struct rk_reply *out, struct sim_node *node,
+                                  uint32_t group, const struct rk_request *request,
+                                  struct rk_arena *arena)
+{
+    struct sim *sim = node->sim;
+    for (uint64_t end_us = sim->now_us + REPAIR_US, now_ms;;) {
+        struct rk_machine *machine = rk_host_figures(node->host, group, &now_ms);
+        rk_backlog_query_begin(node->host->loop.backlog, UINT64_MAX);
+        enum rk_status status = rk_machine_query(machine, request, now_ms, arena, out);
+        rk_backlog_query_end(node->host->loop.backlog, status == RK_PAGE_MISSING);
+        if (status != RK_PAGE_MISSING || sim->now_us > end_us) return status;
+        sim_run_until(sim, sim->now_us + 10000);
+    }
 }
 
 /* --- the segments of snapshots ------------------------------------------------------- */
@@ -184,7 +200,8 @@ static bool find_problem(struct sim_node *node, char out[PROBLEM_SIZE])
         struct rk_segment_info info = {0};
         /* Sparse segments and dead ones may each waste the slack. A snapshot is not worth
          * taking for dead segments that are much smaller than it. */
-        slack += 2 * config->backlog.slack_bytes + rk_machine_bytes(rk_host_machine(node->host, group)) / 2;
+        slack += 2 * config->backlog.slack_bytes +
+                 rk_machine_bytes(rk_host_machine(node->host, group)) / 2;
         while (rk_machine_next_segment(rk_host_machine(node->host, group), info.id.number,
                                        &info)) {
             live += info.live_size;
@@ -232,7 +249,8 @@ void sim_segments_count_repairs(struct sim *sim)
     for (uint32_t i = 0; i < sim->config.slots; i++) {
         const struct sim_segment_list *corrupted = &sim->nodes[i].segments.corrupted;
         for (uint32_t at = 0; at < corrupted->count; at++)
-            sim->counts.repairs += sim_segment_is_durable(&sim->nodes[i], &corrupted->ids[at]);
+            sim->counts.repairs +=
+                sim_segment_is_durable(&sim->nodes[i], &corrupted->ids[at]);
     }
 }
 

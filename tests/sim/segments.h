@@ -35,6 +35,10 @@ void sim_segment_path(char out[RK_FS_PATH_MAX], const struct rk_segment_id *id);
 /* Whether a valid file of the segment survives any power cut. */
 bool sim_segment_is_durable(const struct sim_node *node, const struct rk_segment_id *id);
 void sim_segments_options(const struct sim *sim, struct rk_host_options *options);
+/* rk_machine_query. Runs the simulation for as long as the query waits for pages. */
+enum rk_status sim_segments_query(struct rk_reply *out, struct sim_node *node,
+                                  uint32_t group, const struct rk_request *request,
+                                  struct rk_arena *arena);
 void sim_segments_opened(struct sim_node *node);
 void sim_segments_given(struct sim_node *node);  /* a batch goes to the disk */
 void sim_segments_stored(struct sim_node *node); /* and is durable */
