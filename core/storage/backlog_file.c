@@ -112,7 +112,10 @@ enum rk_status rk_backlog_file_remove(struct rk_fs *fs, const char *dir,
                                       struct rk_storage_error *error)
 {
     char path[RK_FS_PATH_MAX];
-    enum rk_status status = path_of(path, dir, id, "");
+    /* A write that failed may also have failed to remove its temporary file. */
+    enum rk_status status = path_of(path, dir, id, temporary_suffix);
+    if (status == RK_OK) status = fs->unlink(fs, path);
+    if (status == RK_OK || status == RK_ENOENT) status = path_of(path, dir, id, "");
     if (status == RK_OK) status = fs->unlink(fs, path);
     if (status == RK_OK || status == RK_ENOENT) return RK_OK;
     return fail(error, status, dir, id, "cannot delete the file");

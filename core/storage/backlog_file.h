@@ -53,7 +53,7 @@ RK_MUST_CHECK enum rk_status rk_backlog_range_read(uint8_t *out, struct rk_fs *f
 RK_MUST_CHECK enum rk_status rk_backlog_page_check(const uint8_t *bytes, const char *dir,
                                                    const struct rk_page_id *page,
                                                    struct rk_storage_error *error);
-/* A missing file is not an error. */
+/* Also removes its temporary file. A missing file is not an error. */
 RK_MUST_CHECK enum rk_status rk_backlog_file_remove(struct rk_fs *fs, const char *dir,
                                                     const struct rk_segment_id *id,
                                                     struct rk_storage_error *error);
