@@ -86,12 +86,14 @@ def test_inspect_verifies_the_segments_of_a_backup(old, tmp_path):
     broken = shutil.copy(old.backup, tmp_path / "broken")
     flip(broken, int(listed[-1][1]) + 100)
     for words in (["verify"], ["restore", "--data", tmp_path / "data"]):
-        assert re.search(r"segment \d+ of group \d is corrupt", rukund(*words, broken, code=1).stderr)
+        said = rukund(*words, broken, code=1).stderr
+        assert re.search(r"segment \d+ of group \d is corrupt", said)
 
 
 def test_inspect_verifies_the_segments_of_a_directory(old, tmp_path):
     data = shutil.copytree(old.late, tmp_path / "data")
-    first, second = re.findall(r"^backlog (\S+) bytes \d+$", rukund("inspect", data).stdout, re.M)[:2]
+    said = rukund("inspect", data).stdout
+    first, second = re.findall(r"^backlog (\S+) bytes \d+$", said, re.M)[:2]
     flip(data / "backlog" / first, 100)
     (data / "backlog" / second).unlink()
     faults = re.findall("^FAULT .*", rukund("inspect", data, code=1).stdout, re.M)
