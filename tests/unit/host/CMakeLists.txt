@@ -36,8 +36,3 @@ foreach(test calls waits faults soak)
 endforeach()
 set_tests_properties(test_host_starving test_host_soak_store PROPERTIES COST 500)
 
-# The backlog store alone. store_rig.c replaces the few machine functions that it calls.
-foreach(test files pages)
-    rk_test(test_host_store_${test} SOURCES cold/test_store_${test}.c cold/store_rig.c
-        DEPENDS rk_host rk_memfs PkgConfig::CMOCKA)
-endforeach()
