@@ -1,24 +1,26 @@
 /* backlog.h - cold messages: how a machine and the owner of its segments work together.
  *
- * From machine version 10, internal.spill moves waiting messages into an immutable segment and
- * leaves a compact index. The index and the list of segments are replicated state. Whether the
- * bytes of a segment are in memory or on disk is up to each node's store.
+ * From machine version 10, internal.spill moves waiting messages into an immutable segment
+ * and leaves a compact index. The index and the list of segments are replicated state.
+ * Whether the bytes of a segment are in memory or on disk is up to each node's store.
  *
- * The machine does no I/O. If it needs a page that the store does not have in memory, the call
- * returns RK_PAGE_MISSING. A query has then changed nothing and can be repeated. An entry is
- * then suspended: the machine keeps a copy of it, and rk_machine_resume continues it. */
+ * The machine does no I/O. If it needs a page that the store does not have in memory, the
+ * call returns RK_PAGE_MISSING. A query has then changed nothing and can be repeated. An
+ * entry is then suspended: the machine keeps a copy of it, and rk_machine_resume continues
+ * it. */
 #ifndef RK_STATE_BACKLOG_H
 #define RK_STATE_BACKLOG_H
 
-#include "base/segment_id.h"
+#include "storage/segment_id.h"
 #include "state/machine.h"
 
 #define RK_PAGE_MISSING RK_EUNAVAILABLE
 
 enum {
-    RK_BACKLOG_VERSION = 10,      /* the first machine version with cold messages */
-    RK_SPILL_BYTES_MAX = 4 << 20, /* logical bytes of one segment, before its last message */
-    RK_QUERY_PAGES_MAX = 64,      /* a peek ends its response before it needs more pages */
+    RK_BACKLOG_VERSION = 10, /* the first machine version with cold messages */
+    RK_SPILL_BYTES_MAX =
+        4 << 20,             /* logical bytes of one segment, before its last message */
+    RK_QUERY_PAGES_MAX = 64, /* a peek ends its response before it needs more pages */
 };
 
 /* The callbacks must not call back into the machine. */
@@ -26,11 +28,11 @@ struct rk_segment_store {
     void *context;
     /* The bytes of a page, lent until the next callback. The store has checked them against
      * the CRC, or they are part of an image that `created` gave it. NULL: they are not in
-     * memory, and the store is to load them. A query that is repeated asks for all its pages
-     * again. */
+     * memory, and the store is to load them. A query that is repeated asks for all its
+     * pages again. */
     const uint8_t *(*page)(void *context, const struct rk_page_id *page);
-    /* Optional. The page will probably be needed soon. Called often, also for pages that the
-     * store has. Consecutive calls tend to name adjacent pages. */
+    /* Optional. The page will probably be needed soon. Called often, also for pages that
+     * the store has. Consecutive calls tend to name adjacent pages. */
     void (*prefetch)(void *context, const struct rk_page_id *page);
     /* A new segment. `image` is a blob (base/blob.h) of id->size bytes, which the store
      * holds until they are on disk. RK_ENOMEM fails the entry. */
@@ -45,10 +47,11 @@ struct rk_segment_store {
  * snapshots, the hash and rk_machine_retire need no store. */
 void rk_machine_set_store(struct rk_machine *machine, const struct rk_segment_store *store);
 
-/* The index of the suspended entry, or 0. rk_machine_index is still that of the entry before.
- * Until the entry is complete, rk_machine_apply must not be called, rk_machine_snapshot_begin
- * and rk_machine_hash return RK_EBUSY, and queries of queues return RK_PAGE_MISSING. A running
- * snapshot, statistics, timers and all other queries work. The machine may be freed. */
+/* The index of the suspended entry, or 0. rk_machine_index is still that of the entry
+ * before. Until the entry is complete, rk_machine_apply must not be called,
+ * rk_machine_snapshot_begin and rk_machine_hash return RK_EBUSY, and queries of queues
+ * return RK_PAGE_MISSING. A running snapshot, statistics, timers and all other queries
+ * work. The machine may be freed. */
 uint64_t rk_machine_suspended(const struct rk_machine *machine);
 /* Continues the suspended entry. Returns what rk_machine_apply does. */
 RK_MUST_CHECK enum rk_status rk_machine_resume(struct rk_machine *machine,
@@ -71,11 +74,10 @@ bool rk_record_segment(struct rk_segment_id *out, uint32_t group, struct rk_slic
 /* For an operator who accepts the loss of a page that no node and no backup has: removes
  * the messages in it, and reports each first. Also works while an entry is suspended. The
  * machine then differs from its peers. RK_ENOENT: no such page. RK_ENOMEM. */
-RK_MUST_CHECK enum rk_status
-rk_machine_discard_page(struct rk_machine *machine, const struct rk_page_id *page,
-                        void (*report)(void *context, struct rk_slice topic,
-                                       struct rk_slice message_id),
-                        void *context);
+RK_MUST_CHECK enum rk_status rk_machine_discard_page(
+    struct rk_machine *machine, const struct rk_page_id *page,
+    void (*report)(void *context, struct rk_slice topic, struct rk_slice message_id),
+    void *context);
 /* Page `at` of a segment, counted from 0. False: there is none. */
 bool rk_machine_segment_page(const struct rk_machine *machine, uint64_t number, uint32_t at,
                              struct rk_page_id *out);
@@ -106,9 +108,10 @@ bool rk_machine_topic_residency(const struct rk_machine *machine, struct rk_slic
 /* --- what a leader proposes */
 
 /* Appends an encoded internal.spill, which makes one segment of about `bytes` logical bytes
- * (at most RK_SPILL_BYTES_MAX) from the newest messages of the topics that have most to spill.
- * False: there is nothing to spill, or the machine version is too low. */
-bool rk_machine_spill_request(struct rk_machine *machine, uint64_t bytes, struct rk_buf *out);
+ * (at most RK_SPILL_BYTES_MAX) from the newest messages of the topics that have most to
+ * spill. False: there is nothing to spill, or the machine version is too low. */
+bool rk_machine_spill_request(struct rk_machine *machine, uint64_t bytes,
+                              struct rk_buf *out);
 /* Does the same at once, for a machine that follows no log (rk_machine_fill). RK_ENOENT: as
  * false above. RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_machine_spill(struct rk_machine *machine, uint64_t bytes);
@@ -116,7 +119,7 @@ RK_MUST_CHECK enum rk_status rk_machine_spill(struct rk_machine *machine, uint64
  * than 3/2 of their live size plus `slack` bytes. O(segments) if so, else O(1). */
 bool rk_machine_sparse_segment(const struct rk_machine *machine, uint64_t slack,
                                struct rk_segment_info *out);
-/* Appends an encoded internal.compact. It moves the messages of the segment back into memory,
- * which removes the segment. Later spills put them into new ones. */
+/* Appends an encoded internal.compact. It moves the messages of the segment back into
+ * memory, which removes the segment. Later spills put them into new ones. */
 void rk_compact_request(uint64_t number, struct rk_buf *out);
 #endif

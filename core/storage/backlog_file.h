@@ -6,7 +6,7 @@
 #ifndef RK_STORAGE_BACKLOG_FILE_H
 #define RK_STORAGE_BACKLOG_FILE_H
 
-#include "base/segment_id.h"
+#include "storage/segment_id.h"
 #include "storage/error.h"
 #include "storage/fs.h"
 

@@ -5,7 +5,7 @@
 #ifndef RK_STORAGE_BACKUP_H
 #define RK_STORAGE_BACKUP_H
 
-#include "base/segment_id.h"
+#include "storage/segment_id.h"
 #include "storage/progress.h"
 #include "storage/snapshot.h"
 

@@ -64,7 +64,8 @@ LAYERS = {
     "core/cron": ({"core/base", "core/cron"}, PURE),
     "core/ring": ({"core/base", "core/ring"}, PURE),
     "core/raft": ({"core/base", "core/raft"}, PURE),
-    "core/state": ({"core/base", "core/api"} | STATE, PURE),
+    # Of storage only the type that names a segment.
+    "core/state": ({"core/base", "core/api", "core/storage/segment_id.h"} | STATE, PURE),
     **{f"core/state/{name}": ({"core/base", "core/api"} | STATE
                               | {f"core/state/{used}" for used in (name, *uses.split())}, PURE)
        for name, uses in STATE_USES.items()},

@@ -5,7 +5,7 @@
 #ifndef RK_STATE_SPANS_H
 #define RK_STATE_SPANS_H
 
-#include "base/tree.h"
+#include "state/kernel/tree.h"
 
 struct rk_span {
     struct rk_tree_node node;

@@ -10,7 +10,7 @@
 #ifndef RK_STATE_QUEUES_H
 #define RK_STATE_QUEUES_H
 
-#include "base/tree.h"
+#include "state/kernel/tree.h"
 #include "state/backlog.h"
 #include "state/fences/fences.h"
 #include "state/kernel/digest.h"

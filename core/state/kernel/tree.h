@@ -3,8 +3,8 @@
  * Operations take O(log n) expected time and cannot fail. A member's key must not change
  * while it is in the tree. The shape and the order of equal keys depend on addresses, so a
  * state machine must not act on either. The functions are inline so that `key_of` is. */
-#ifndef RK_BASE_TREE_H
-#define RK_BASE_TREE_H
+#ifndef RK_STATE_TREE_H
+#define RK_STATE_TREE_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -7,7 +7,7 @@
 
 #include "base/list.h"
 #include "base/random.h"
-#include "base/tree.h"
+#include "state/kernel/tree.h"
 
 enum { FEW = 100, MANY = 50000, DIGITS = 4, KEYS = DIGITS * DIGITS * DIGITS };
 

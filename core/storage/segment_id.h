@@ -1,9 +1,9 @@
 /* segment_id.h - the names of backlog segments and their pages.
  *
- * The state machine builds a segment from log entries, so every node has the same bytes under
- * the same name. */
-#ifndef RK_BASE_SEGMENT_ID_H
-#define RK_BASE_SEGMENT_ID_H
+ * The state machine builds a segment from log entries, so every node has the same bytes
+ * under the same name. */
+#ifndef RK_STORAGE_SEGMENT_ID_H
+#define RK_STORAGE_SEGMENT_ID_H
 
 #include <stdbool.h>
 #include <stdint.h>
