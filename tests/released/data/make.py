@@ -28,6 +28,8 @@ from open_data import Redis, metric_names, pattern  # noqa: E402
 
 HOUR, DAY, YEAR = 3600 * 1000, 86400 * 1000, 365 * 86400 * 1000
 FAR = 4102444800000  # the year 2100
+MEMORY = "64MiB"  # messages move to disk above an eighth of it
+BACKLOG, BATCH, PADDING = 160, 8, "x" * 60000
 ANY_TEXT = {"$type": "str"}
 
 
@@ -370,9 +372,60 @@ class Store:
         self.later(at + "an SQS queue", "queue.info", {"sqs": "fifo", "visibility_ms": 0},
                    topic=name)
 
+    def spill(self, topic, options):
+        """Publishes more than stays in memory. Only the small part of each body is expected."""
+        ids = []
+        for first in range(0, BACKLOG, BATCH):
+            ids += self("queue.publish", topic=topic, messages=[
+                {"data": {"n": n, "padding": PADDING}} | options(n)
+                for n in range(first, first + BATCH)])["ids"]
+        return ids
+
+    def wait_on_disk(self, topic):
+        wait_until(lambda: self("queue.find", prefix=topic)["topics"][0]["disk_messages"] > 0,
+                   what=f"{topic} is on disk")
+
+    def later_consumed(self, topic, lines):
+        for first in range(0, len(lines), BATCH):
+            self.later(f"{topic} from {first}", "queue.consume",
+                       {"messages": lines[first:first + BATCH]}, topic=topic, max=BATCH,
+                       visibility_ms=DAY)
+
+    def backlog(self, topic):
+        """Segments with every kind of waiting message."""
+        def options(n):
+            kinds = ({"group": f"g{n}"}, {"unique": {"key": f"u{n}", "scope": "queued"}},
+                     {"priority": 9, "headers": {"n": str(n)}}, {"deliver_at": FAR})
+            return {"tenant": "t"} | kinds[n % 4]
+
+        ids = self.spill(topic, options)
+        self.wait_on_disk(topic)
+        self.later(topic, "queue.info", {"ready": BACKLOG * 3 // 4, "delayed": BACKLOG // 4},
+                   topic=topic)
+        for n in range(1, BACKLOG, BATCH):
+            self.later(f"{topic}: unique key {n}", "queue.publish", {"id": ids[n]}, None,
+                       topic=topic, data=0, **options(n))
+            self.later(f"{topic}: delayed message {n + 2}", "queue.peek", {"messages": [
+                {"message": {"n": n + 2}, "state": "delayed"}]}, None, topic=topic, id=ids[n + 2])
+        ready = sorted((n for n in range(BACKLOG) if n % 4 != 3), key=lambda n: n % 4 != 2)
+        self.later_consumed(topic, [
+            {"message": {"n": n}} | {name: value for name, value in options(n).items()
+                                     if name in ("tenant", "group", "headers")} for n in ready])
+
+    def dead_backlog(self, topic):
+        self.spill(topic, lambda n: {})
+        for _ in range(0, BACKLOG, BATCH):
+            taken = self("queue.consume", topic=topic, max=BATCH)["messages"]
+            self("queue.nack", ids=[line["id"] for line in taken], dead=True)
+        self.wait_on_disk(topic)
+        self.later(topic, "queue.redrive", {"count": BACKLOG}, topic=topic, limit=BACKLOG)
+        self.later_consumed(topic, [{"message": {"n": n}} for n in range(BACKLOG)])
+
     def all(self):
         """Once for the snapshots, and once more for the logs behind them."""
         for at in "early/", "late/":
+            if not self.is_redis:
+                (self.backlog if at == "early/" else self.dead_backlog)(at + "backlog")
             self.locks(at)
             self.queues(at)
             self.deliveries(at)
@@ -444,7 +497,8 @@ def start(cluster):
 
 
 def embedded(rukund, tool, out):
-    with Cluster(rukund, flags=["--cluster", "compat", "--snapshot-bytes", "4000"]) as cluster:
+    flags = ["--cluster", "compat", "--snapshot-bytes", "4000", "--memory-bytes", MEMORY]
+    with Cluster(rukund, flags=flags) as cluster:
         start(cluster)
         store = Store(cluster)
         store.all()
@@ -460,8 +514,9 @@ def embedded(rukund, tool, out):
             assert node.stop() == 0
         for node in cluster.nodes:
             snapshots = list((node.data / "snap").glob("*.snap"))
-            print(f"{node.name}: {len(snapshots)} snapshots")
-            assert snapshots
+            segments = list((node.data / "backlog").rglob("*.seg"))
+            print(f"{node.name}: {len(snapshots)} snapshots, {len(segments)} segments")
+            assert snapshots and segments
         pack(out / "nodes.tar.xz", cluster)
         return store
 
