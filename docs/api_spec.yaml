@@ -13154,6 +13154,9 @@ components:
         problem:
           type: "string"
           description: "Why that write failed, or else the error of a corrupt segment."
+        lost_segment:
+          type: "string"
+          description: "Describes a segment that no reachable peer can repair."
         can_spill:
           type: "boolean"
           description: "Whether messages can move to disk. False until all nodes support it."

@@ -34,8 +34,9 @@ void diagnosis_check_certificates(struct diagnosis *diagnosis);
 void diagnosis_check_jobs(struct diagnosis *diagnosis, struct cli *cli);
 /* jobs/diagnosis_backlog.c: the segment files of a node, and the space left for more. */
 void diagnosis_check_backlog(struct diagnosis *diagnosis, const json_t *node);
-/* {nodes, topics}: the bytes in memory and on disk of each node and of the largest topics
- * that the token may see. NULL if no message is on disk. Call diagnosis_check_jobs first.
+/* {nodes, topics}: the bytes in memory and on disk of each node and of the largest topics,
+ * if the token may search all. NULL if no message is on disk. Call diagnosis_check_jobs
+ * first.
  */
 json_t *diagnosis_backlog(const struct diagnosis *diagnosis, const struct cli *cli);
 void diagnosis_print_backlog(const json_t *backlog);

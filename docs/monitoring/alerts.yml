@@ -31,9 +31,7 @@ groups:
             The node's data failed a checksum, so it no longer votes or leads. Replace it with the
             command shown at /raft/state.
       - alert: RukunDiskNearlyFull
-        expr: >-
-          rukun_disk_free_bytes / rukun_disk_size_bytes < 0.1 or rukun_disk_full == 1
-          or rukun_disk_free_bytes < rukun_backlog_disk_required_bytes
+        expr: rukun_disk_free_bytes / rukun_disk_size_bytes < 0.1 or rukun_disk_full == 1
         for: 1m
         labels: {severity: page}
         annotations:

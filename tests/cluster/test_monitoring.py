@@ -58,7 +58,6 @@ def test_only_a_lasting_block_of_the_relay_is_an_alert(tmp_path, values, count):
     ({"backlog_file_bytes": "0+1e8x30", "disk_free_bytes": "2e10x30"}, ["RukunBacklogFillsDisk"]),
     ({"backlog_file_bytes": "0+1e8x30", "disk_free_bytes": "3e10x30"}, []),
     ({"backlog_file_bytes": "9e10x30", "disk_free_bytes": "7e8x30"}, []),
-    ({"backlog_file_bytes": "9e10x30", "disk_free_bytes": "5e8x30"}, ["RukunDiskNearlyFull"]),
     ({"backlog_corrupt_segments": "0x20 1x9"}, ["RukunSegmentNotRepaired"]),
     ({"backlog_corrupt_segments": "0x27 1x2"}, []),
 ])

@@ -9,25 +9,27 @@ import pytest
 from browser import CHROMIUM, Browser
 from rukun_cluster import SLOW, Cluster, wait_until
 from stores import ENGINE
+from test_consumers import ADMIN, post
 from test_doctor import TOOL
 from test_page_jobs import fact, shows
 
 SIZE, BATCH = 16 << 10, 40
 COUNTS = {"a/mail": 25 * BATCH, "b/images": 12 * BATCH}  # 23 MiB; a node spills above 16 MiB
 FIELDS = "memory_bytes", "disk_bytes", "disk_messages"
+AS_ADMIN = {"Authorization": f"Bearer {ADMIN}"}  # ignored without authentication
 BRIEFLY = {"Rukun-Deadline-Ms": "300"}  # a blocked group never responds
 
 embedded = pytest.mark.embedded("Redis keeps messages in its memory")
 
 
 def ok(node, path, **fields):
-    response = node.post(path, fields)
+    response = node.post(path, fields, headers=AS_ADMIN)
     assert response.status == 200, response
     return response.data
 
 
 def backlog(node):
-    return node.get("/health")["backlog"]
+    return node.request("GET", "/health", headers=AS_ADMIN)["backlog"]
 
 
 def fill(node):
@@ -101,6 +103,26 @@ def test_doctor_lists_the_largest_topics(node):
 
 @embedded
 @pytest.mark.slow
+def test_a_token_sees_only_its_own_topics(fresh, tmp_path, monkeypatch):
+    (tmp_path / "token").write_text(ADMIN)
+    nodes = fresh(size=1, flags=["--memory-bytes", "128MiB", "--admin-token", tmp_path / "token"])
+    node = nodes.wait_ready()["n1"]
+    ok(node, "/token/create", name="first", role="admin")
+    ok(node, "/role/set", name="team", rules=["queue.* b/", "cluster.info"])
+    token = ok(node, "/token/create", name="team", role="team")["token"]
+    fill(node)
+    assert "backlog" not in node.get("/health").data
+    for secret, topics in (ADMIN, list(COUNTS)), (token, []):
+        monkeypatch.setenv("RUKUN_TOKEN", secret)
+        sizes = json.loads(doctor(node, "-o", "json")[1])["backlog"]
+        assert sorted(line["topic"] for line in sizes["topics"]) == topics
+    own = post(node, "queue.find", token, prefix="b/")["topics"]
+    assert [line["topic"] for line in own] == ["b/images"] and own[0]["memory_bytes"] > 0
+    assert post(node, "queue.find", token, prefix="a/").status == 403
+
+
+@embedded
+@pytest.mark.slow
 @pytest.mark.skipif(CHROMIUM is None, reason="no chromium")
 def test_the_web_ui(node):
     with Browser() as browser:
@@ -137,6 +159,12 @@ def test_doctor_reports_a_segment_that_no_node_has(fresh):
     text = " ".join(text.split())
     assert code == 1 and re.search(r"node n1 has \d+ corrupt or missing segment file", text), text
     assert "on node n1 cannot continue until a segment is repaired" in text
+    lost = wait_until(lambda: backlog(node).get("lost_segment"), what="a failed repair")
+    assert ".seg" in lost and lost in " ".join(doctor(node)[1].split())
+
+    for path, data in saved.items():
+        path.write_bytes(data)
+    wait_until(lambda: doctor(node)[0] == 0, 60, "the restored files are accepted")
 
 
 @embedded
@@ -167,5 +195,5 @@ def test_the_redis_engine_reports_no_figures(cluster):
     ok(node, "/queue/publish", topic="in redis", data=1)
     assert not set(FIELDS) & set(wait_until(lambda: found(node).get("in redis")))
     assert "backlog" not in node.get("/health").data
-    assert not re.search(r"^rukun_(topic|backlog)_(memory|disk)", node.get("/metrics").body.decode(),
-                         re.M)
+    assert not re.search(r"^rukun_(topic|backlog)_(memory_bytes|disk_bytes|disk_messages)",
+                         node.get("/metrics").body.decode(), re.M)

@@ -28,6 +28,7 @@ static void check_segments(struct diagnosis *diagnosis, const char *name,
         "The node fetches a copy from another node, so start any that are down. If this "
         "persists, see docs/operations/troubleshooting.md#corrupt-or-missing-segments.";
     const char *problem = document_text(backlog, "problem");
+    const char *lost = document_text(backlog, "lost_segment");
     bool is_failing = document_is_true(backlog, "write_failed");
     bool has_cause = !is_failing && problem[0] != '\0';
     double corrupt = document_number(backlog, "segments_corrupt");
@@ -44,6 +45,9 @@ static void check_segments(struct diagnosis *diagnosis, const char *name,
                       "node %s has %.0f corrupt or missing segment file%s%s%s", name,
                       corrupt, corrupt == 1 ? "" : "s", has_cause ? ": " : "",
                       has_cause ? problem : "");
+    if (lost[0] != '\0')
+        diagnosis_add(diagnosis, FINDING_WRONG, name, repair_advice, "node %s: %s", name,
+                      lost);
     if (blocked > 0)
         diagnosis_add(diagnosis, FINDING_WRONG, name, repair_advice,
                       "%.0f Raft group%s on node %s cannot continue until a segment is "

@@ -215,8 +215,9 @@ static void print_connectivity(struct rk_buf *out, const struct rk_documents *do
 }
 
 static void print_backlog(struct rk_buf *out, struct rk_host *host,
-                          const struct rk_host_backlog *store)
+                          const struct rk_host_status *status)
 {
+    const struct rk_host_backlog *store = &status->backlog;
     struct rk_node_backlog backlog;
     rk_node_backlog(&backlog, host, store);
     member(out, "\"backlog\":{");
@@ -231,6 +232,8 @@ static void print_backlog(struct rk_buf *out, struct rk_host *host,
     bool_field(out, "write_failed", store->is_failing);
     if (store->problem != NULL && store->problem[0] != '\0')
         text_field(out, "problem", store->problem);
+    if (status->lost_segment != NULL && status->lost_segment[0] != '\0')
+        text_field(out, "lost_segment", status->lost_segment);
     bool_field(out, "can_spill", backlog.can_spill);
     rk_buf_append_string(out, "}");
 }
@@ -260,8 +263,7 @@ bool rk_document_health(struct rk_buf *out, const struct rk_services *services)
                       (unsigned long long)space.free_bytes,
                       (unsigned long long)space.total_bytes);
     rk_buf_printf(out, ",\"bound\":%llu}", (unsigned long long)pressure->disk_bound);
-    if (engine->ops == &rk_engine_embedded)
-        print_backlog(out, services->host, &status.backlog);
+    if (engine->ops == &rk_engine_embedded) print_backlog(out, services->host, &status);
     print_connectivity(out, services->documents, &status);
     if (engine->ops->is_store_full != NULL && engine->ops->is_store_full(engine))
         rk_buf_append_string(out, ",\"redis_full\":true");
