@@ -2,7 +2,8 @@
 
 Objects are small on purpose, so that what a node keeps beside the bytes of its users shows:
 messages with 64 bytes of data, cache entries with 64 bytes under keys of 9, locks with a
-lease of a day (two objects each: the lock and its grant).
+lease of a day (two objects each: the lock and its grant). The messages are in flight, because
+waiting messages move to disk and leave the snapshots. `./dev bench backlog` measures those.
 """
 
 import collections
@@ -67,8 +68,9 @@ class Pipe:
 def messages(count):
     batch = [{"data": DATA}] * BATCH
     for number in range(0, count, BATCH):
-        yield "queue.publish", {"topic": f"fill-{number // BATCH % TOPICS}",
-                                "messages": batch[:count - number]}
+        topic = f"fill-{number // BATCH % TOPICS}"
+        yield "queue.publish", {"topic": topic, "messages": batch[:count - number]}
+        yield "queue.consume", {"topic": topic, "max": BATCH, "visibility_ms": DAY_MS}
 
 
 def entries(count, cache="fill"):

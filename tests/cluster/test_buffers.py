@@ -187,10 +187,13 @@ def test_workers_take_a_backlog_that_fills_the_memory(fresh):
         node.prefix = ["prlimit", f"--as={300 << 20}"]
     nodes.start()
     nodes.wait_ready()
-    count = 0
+    held = []  # Waiting messages move to disk, so only those in flight show how many fit.
     while nodes["n1"].post("/queue/publish", {"topic": "t", "data": LARGE}).status == 200:
-        count += 1
+        taken = call(nodes["n1"], "rpc", "queue.consume", topic="t", visibility_ms=600000)
+        held.append(taken["id"])
+    count = len(held)
     assert count > 100
+    assert call(nodes["n1"], "rpc", "queue.return", ids=held)["ok"]
 
     def take(number):
         taken = call(nodes.nodes[number % 3], DOORS[number % 2], "queue.consume", topic="t",

@@ -1,6 +1,9 @@
-"""Nodes whose memory is full of what nobody consumes: who produces is refused, all others go on,
-and what was killed at that moment comes back at the same limit."""
+"""Nodes whose memory is full: publishes are rejected, other requests go on, and a node that is
+killed at that moment restarts within the same limit.
 
+Waiting messages move to disk, so these tests fill the memory with messages in flight."""
+
+import collections
 import os
 import shutil
 import threading
@@ -12,6 +15,7 @@ from rukun_cluster import SLOW, Cluster, wait_until
 pytestmark = pytest.mark.skipif(not shutil.which("prlimit"), reason="no prlimit")
 
 BODY = "m" * 1000
+DAY_MS = 86400_000
 
 
 class Callers:
@@ -24,6 +28,7 @@ class Callers:
         self.wrong = []
         self.counts = {"published": 0, "refused": 0, "locked": 0, "consumed": 0}
         self.threads = []
+        self.held = collections.defaultdict(collections.deque)  # delivery IDs, by producer
 
     def start(self, target, *arguments):
         thread = threading.Thread(target=self._run, args=(target, *arguments), daemon=True)
@@ -56,7 +61,7 @@ class Callers:
         return answer
 
     def produce(self, number):
-        """Goes on after each refusal, as producers do."""
+        """Keeps most of its messages in flight, and goes on after each rejection."""
         answer = self._ask(
             number, "/queue/publish", topic=f"full{number}", messages=[{"data": BODY}] * 200
         )
@@ -67,6 +72,10 @@ class Callers:
         else:
             assert answer.status == 200, answer
             self.counts["published"] += 200
+            taken = self._ask(number, "/queue/consume", topic=f"full{number}", max=180,
+                              visibility_ms=DAY_MS)
+            assert taken.status == 200, taken
+            self.held[number].extend(message["id"] for message in taken["messages"])
 
     def lock(self, number):
         name = f"lock{number}"
@@ -81,6 +90,9 @@ class Callers:
         taken = self._ask(number, "/queue/consume", topic=f"full{number}")
         assert taken.status == 200, taken
         if taken["message"] is None:
+            if self.held[number]:
+                answer = self._ask(number, "/queue/return", id=self.held[number].pop())
+                assert answer.status == 200, answer
             return
         answer = self._ask(number + 1, "/queue/ack", id=taken["id"])
         assert answer.status == 200, answer
@@ -207,6 +219,7 @@ def test_a_burst_of_cache_writes_blocks_no_other_write(size, caches, value_size,
         with nodes[0].connect() as burst, nodes[-1].connect() as other:
             for number in range(backlog_mb * 10):
                 other.call("queue.publish", topic=f"backlog{number % 9}", data="m" * 100000)
+                other.call("queue.consume", topic=f"backlog{number % 9}", visibility_ms=DAY_MS)
             for first in range(0, 2 * limit // (value_size + 300), 50):
                 puts = [burst.send("cache.put", cache=f"c{n % caches}", key=f"k{n}", value=value)
                         for n in range(first, first + 50)]
@@ -227,6 +240,7 @@ def test_memory_goes_back_when_a_backlog_is_gone():
         with node.connect() as rpc:
             for number in range(200):
                 rpc.call("queue.publish", topic="backlog", messages=[{"data": BODY}] * 1000)
+                rpc.call("queue.consume", topic="backlog", max=1000, visibility_ms=DAY_MS)
                 rpc.call("cache.put", key=f"k{number}", value=str(number) * 2000)
             full = node.metric("process_resident_memory_bytes")
             assert full > 200e6

@@ -338,6 +338,9 @@ class TestBrowser:
             """The first rejection can be for buffers that the node frees a moment later."""
             for _ in range(10):
                 if node.post("/queue/publish", body | {"topic": "reports"}).status != 507:
+                    # Only messages in flight stay in memory.
+                    node.post("/queue/consume",
+                              {"topic": "reports", "max": 100, "visibility_ms": 600000})
                     return False
                 time.sleep(0.5)
             return True

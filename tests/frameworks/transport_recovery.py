@@ -10,7 +10,7 @@ import rukun
 from celery.exceptions import TaskRevokedError
 from kombu.exceptions import OperationalError
 from kombu_rukun import Channel, envelope
-from rukun_cluster import Cluster
+from rukun_cluster import MSGPACK, Cluster
 from transport_support import Place, Shop, until
 
 pytest_plugins = ["transport_support"]
@@ -97,6 +97,9 @@ def test_new_worker_drains_a_full_cluster(tmp_path):
             with pytest.raises(rukun.Full):
                 while True:
                     place.client.queue("backlog").publish(os.urandom(size))
+                    # Only messages in flight stay in memory.
+                    cluster["n1"].post("/queue/consume",
+                                       {"topic": "backlog", "visibility_ms": 600000}, MSGPACK)
         for send in lambda: shop.send("rejected"), lambda: shop.app.control.revoke("id"):
             with pytest.raises(OperationalError, match="memory limit"):
                 send()
