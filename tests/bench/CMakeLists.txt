@@ -6,6 +6,11 @@ pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
 add_executable(bench_load load.c load_cluster.c load_link.c load_request.c load_sqs.c)
 target_link_libraries(bench_load
     PRIVATE rk_flags rk_base rk_api rk_pem rk_rukund_net rk_rukund_sqs PkgConfig::JANSSON)
+# The in-memory baseline of the backlog benchmark.
+add_custom_target(bench_baseline ALL)
+if(TARGET rk_rukund)
+    add_dependencies(bench_baseline rukund_faulty)
+endif()
 add_executable(bench_msgpack msgpack.c)
 target_link_libraries(bench_msgpack PRIVATE rk_flags rk_api)
 add_executable(bench_syncs syncs.c)

@@ -1,8 +1,13 @@
 /* faulty.c - bugs that the linker puts between rukund and its state machine (--wrap).
  *
  * An entry that contains "fault:KIND" fails in that way. RUKUN_FAULT=old makes the binary
- * know only the first machine version, and RUKUN_FAULT=retire makes every restore fail. */
+ * know only the first machine version, and RUKUN_FAULT=retire makes every restore fail.
+ *
+ * RUKUN_FAULT=no-spill is no bug: it holds the cluster at the last machine version that
+ * keeps all messages in memory. The backlog benchmark uses it as its baseline. */
 #include "base/assert.h"
+#include "host/host.h"
+#include "state/backlog.h"
 #include "state/machine.h"
 
 #include <signal.h>
@@ -16,6 +21,10 @@
 WRAP(apply);
 WRAP(new);
 WRAP(retire);
+__typeof__(rk_host_open) real_open __asm__("__real_rk_host_open");
+__typeof__(rk_host_open) faulty_open __asm__("__wrap_rk_host_open");
+
+static bool is_baseline; /* searching every entry would slow the baseline down */
 
 static bool has(struct rk_slice data, const char *text)
 {
@@ -31,6 +40,7 @@ static bool is_fault(const char *name)
 enum rk_status faulty_apply(struct rk_machine *machine, uint64_t index,
                             struct rk_slice data, const struct rk_machine_output *output)
 {
+    if (is_baseline) return real_apply(machine, index, data, output);
     RK_ASSERT(!has(data, "fault:assertion"));
     if (has(data, "fault:segfault"))
         *(volatile char *)mmap(NULL, 1, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0) = 1;
@@ -53,4 +63,13 @@ enum rk_status faulty_new(struct rk_machine **out, const struct rk_machine_optio
 enum rk_status faulty_retire(struct rk_machine *machine)
 {
     return is_fault("retire") ? RK_EPROTO : real_retire(machine);
+}
+
+enum rk_status faulty_open(struct rk_host **out, const struct rk_host_options *options,
+                           const struct rk_host_io *io, char *error)
+{
+    struct rk_host_options changed = *options;
+    is_baseline = is_fault("no-spill");
+    if (is_baseline) changed.machine_version = RK_BACKLOG_VERSION - 1;
+    return real_open(out, &changed, io, error);
 }

@@ -168,12 +168,13 @@ class Node:
         self.descriptors = None  # most open files, None: as the test's own
         self.context = None  # of ssl: HTTP and RPC with TLS
         self.prefix = []  # a command that runs it, such as one that enters a namespace
+        self.program = None  # a binary other than RUKUND
 
     def start(self):
         assert self.process is None, f"{self.name} runs already"
-        command = [*self.prefix, str(RUKUND), "--name", self.name, "--data", str(self.data), "--http",
-                   self.http, "--rpc", self.rpc, "--peer", self.peer, "--peers",
-                   self.peers or self.cluster.peers, *self.cluster.flags, *self.extra]
+        command = [*self.prefix, str(self.program or RUKUND), "--name", self.name, "--data",
+                   str(self.data), "--http", self.http, "--rpc", self.rpc, "--peer", self.peer,
+                   "--peers", self.peers or self.cluster.peers, *self.cluster.flags, *self.extra]
         with open(self.log, "ab") as log:
             self.process = subprocess.Popen(command, stderr=log, stdout=log,
                                             stdin=subprocess.DEVNULL,

@@ -4,6 +4,7 @@ import pathlib
 import re
 import subprocess
 
+import pytest
 from rukun_cluster import BUILD, ROOT
 
 
@@ -49,3 +50,10 @@ def test_tenants_has_a_row_for_each_count() -> None:
     text = bench("tenants", "--tenants", "0,500", "--backlog", "1000", "--messages", "500",
                  "--rounds", "1")
     assert len(re.findall(r"^\| \d+ \|( [0-9.]+ us \|){2}$", text, re.MULTILINE)) == 2, text
+
+
+@pytest.mark.slow
+def test_backlog_compares_disk_with_memory() -> None:
+    text = bench("backlog", "--messages", "60000", "--memory-messages", "20000", "--memory-bytes",
+                 "64MiB", "--rabbitmq-messages", "0", "--small-messages", "0", "--rounds", "1")
+    assert len(re.findall(r"\| [0-9.]+ \([0-9.]+ to [0-9.]+\) \|$", text, re.MULTILINE)) == 8, text

@@ -1,7 +1,10 @@
 /* main.c - drives one rival and prints one line of JSON, as bench_load does.
  *
- *     bench_rival --rival NAME --work lock|lock1|queue|publish|cache --ports PORT[,PORT]
- *                 [--workers 16] [--depth 1] [--seconds 3] [--warm 0.5] */
+ *     bench_rival --rival NAME --work lock|lock1|queue|publish|cache|fill|drain
+ *                 --ports PORT[,PORT] [--workers 16] [--depth 1] [--seconds 3] [--warm 0.5]
+ *                 [--count N]
+ *
+ * With --count, the run ends early after that many operations. */
 #include "rival.h"
 
 #include "base/alloc.h"
@@ -21,7 +24,8 @@
 enum { PORTS_MAX = 9, LATENCIES_MAX = 8000000, READ_SIZE = 65536, PAUSE_NS = 500000 };
 #define DRAIN_NS UINT64_C(3000000000)
 
-static const char *const work_names[] = {"lock", "lock1", "queue", "publish", "cache"};
+static const char *const work_names[] = {"lock",  "lock1", "queue", "publish",
+                                         "cache", "fill",  "drain"};
 static const struct rival *const rivals[] = {
     &rival_redis,     &rival_memcached, &rival_beanstalkd, &rival_nats,
     &rival_zookeeper, &rival_etcd,      &rival_rabbitmq,   &rival_redis_wait};
@@ -37,6 +41,7 @@ static struct {
     struct rk_random random;
     uint64_t measure_from_ns, end_ns;
     uint64_t operations, errors;
+    uint64_t count;          /* of operations that end the run; 0: no limit */
     uint32_t finished_count; /* clients of the contended lock that no longer wait for it */
     uint32_t *latencies_us;
     uint64_t latency_count;
@@ -117,7 +122,10 @@ void rival_finish(struct rival_connection *connection)
     uint64_t now = now_ns();
     uint64_t started = connection->started_ns[connection->started_head++ % RIVAL_DEPTH_MAX];
     if (now >= run.measure_from_ns && now < run.end_ns) {
-        run.operations++;
+        if (++run.operations == run.count) {
+            run.end_ns = now;
+            run.seconds = (double)(now - run.measure_from_ns) / 1e9;
+        }
         if (run.latency_count < LATENCIES_MAX)
             run.latencies_us[run.latency_count++] = (uint32_t)((now - started) / 1000);
     }
@@ -288,6 +296,8 @@ static void parse(int argc, char **argv)
             run.depth = (uint32_t)strtoul(value, NULL, 10);
         else if (strcmp(argv[i], "--seconds") == 0)
             run.seconds = strtod(value, NULL);
+        else if (strcmp(argv[i], "--count") == 0)
+            run.count = strtoull(value, NULL, 10);
         else if (strcmp(argv[i], "--warm") == 0)
             run.warm = strtod(value, NULL);
         else if (strcmp(argv[i], "--ports") == 0)
@@ -301,9 +311,9 @@ static void parse(int argc, char **argv)
         if (strcmp(rivals[i]->name, name) == 0) run.rival = rivals[i];
     if (run.rival == NULL) rival_die(name, "unknown system");
     size_t number = 0;
-    while (number < 5 && strcmp(work_names[number], work) != 0)
+    while (number <= RIVAL_DRAIN && strcmp(work_names[number], work) != 0)
         number++;
-    if (number == 5 || (run.rival->works & 1u << number) == 0)
+    if (number > RIVAL_DRAIN || (run.rival->works & 1u << number) == 0)
         rival_die(work, "unknown workload for this system");
     rival_work = (enum rival_work)number;
     if (run.port_count == 0) rival_die("--ports", "is missing");
@@ -322,9 +332,9 @@ int main(int argc, char **argv)
     qsort(run.latencies_us, run.latency_count, sizeof(uint32_t), compare);
     printf(
         "{\"work\":\"%s\",\"over\":\"%s\",\"workers\":%u,\"depth\":%u,\"per_second\":%.0f,"
-        "\"p50_ms\":%.2f,\"p99_ms\":%.2f,\"errors\":%llu}\n",
+        "\"p50_ms\":%.2f,\"p99_ms\":%.2f,\"errors\":%llu,\"count\":%llu}\n",
         work_names[rival_work], run.rival->name, run.workers, run.depth,
         (double)run.operations / run.seconds, percentile_ms(0.5), percentile_ms(0.99),
-        (unsigned long long)run.errors);
+        (unsigned long long)run.errors, (unsigned long long)run.operations);
     return run.operations > 0 ? 0 : 1;
 }

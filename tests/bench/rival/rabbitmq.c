@@ -4,7 +4,7 @@
  * In the queue workload every connection publishes and consumes. The broker pushes a
  * message to any consumer, so the body names its publisher. A cycle is complete when the
  * publisher has the confirm and a consumer has sent the ack. AMQP has no response to an
- * ack. */
+ * ack. The drain workload acks a batch of messages with one frame. */
 #include "rival.h"
 
 #include <stdio.h>
@@ -15,6 +15,7 @@
 enum { FRAME_METHOD = 1, FRAME_HEADER = 2, FRAME_BODY = 3, FRAME_END = 0xce };
 enum { HEAD_SIZE = 7, FRAME_SIZE_MAX = 131072, CHANNEL = 1, CLASS_BASIC = 60 };
 enum { PREFETCH = 100 }; /* More than the messages in flight, so it never delays one. */
+enum { DRAIN_BATCH = 100, DRAIN_PREFETCH = 2 * DRAIN_BATCH };
 enum {
     CONNECTION_START = METHOD(10, 10),
     CONNECTION_START_OK = METHOD(10, 11),
@@ -127,15 +128,17 @@ static void rabbitmq_open(struct rival_connection *connection)
     clients[connection->number].connection = connection;
     log_in(connection);
     if (connection->number == 0) {
-        /* Start with an empty durable queue. It has a replica on each node, and this
-         * connection's node leads it. */
-        call(connection, QUEUE_DELETE, RK_SLICE_LITERAL("\0\0\4" QUEUE "\0"));
+        /* The durable queue has a replica on each node, and this connection's node leads
+         * it. Only the backlog workloads keep its messages. */
+        if (rival_work != RIVAL_FILL && rival_work != RIVAL_DRAIN)
+            call(connection, QUEUE_DELETE, RK_SLICE_LITERAL("\0\0\4" QUEUE "\0"));
         call(connection, QUEUE_DECLARE,
              RK_SLICE_LITERAL("\0\0\4" QUEUE "\2\0\0\0\30\14x-queue-typeS\0\0\0\6quorum"));
     }
     call(connection, CONFIRM_SELECT, RK_SLICE_LITERAL("\0"));
-    if (rival_work != RIVAL_QUEUE) return;
-    static const uint8_t qos[] = {0, 0, 0, 0, 0, PREFETCH, 0};
+    if (rival_work != RIVAL_QUEUE && rival_work != RIVAL_DRAIN) return;
+    const uint8_t qos[] = {
+        0, 0, 0, 0, 0, rival_work == RIVAL_DRAIN ? DRAIN_PREFETCH : PREFETCH, 0};
     call(connection, BASIC_QOS, rk_slice_of(qos, sizeof(qos)));
     call(connection, BASIC_CONSUME, RK_SLICE_LITERAL("\0\0\4" QUEUE "\1c\0\0\0\0\0"));
 }
@@ -143,25 +146,28 @@ static void rabbitmq_open(struct rival_connection *connection)
 static void rabbitmq_begin(struct rival_connection *connection)
 {
     struct rk_buf *out = &connection->out;
+    if (rival_work == RIVAL_DRAIN) return;
+    size_t size = rival_work == RIVAL_FILL ? RIVAL_BACKLOG_SIZE : RIVAL_VALUE_SIZE;
     /* The default exchange. The flag `mandatory` reports a message that has no queue. */
     put_method(out, BASIC_PUBLISH, RK_SLICE_LITERAL("\0\0\0\4" QUEUE "\1"));
     put_frame_head(out, FRAME_HEADER, CHANNEL, 15);
     put_number(out, CLASS_BASIC << 16, 4);
-    put_number(out, RIVAL_VALUE_SIZE, 8);
+    put_number(out, size, 8);
     put_number(out, 0x1000, 2); /* The only property is the delivery mode: persistent. */
     rk_buf_u8(out, 2);
     rk_buf_u8(out, FRAME_END);
-    put_frame_head(out, FRAME_BODY, CHANNEL, RIVAL_VALUE_SIZE);
+    put_frame_head(out, FRAME_BODY, CHANNEL, size);
     put_number(out, connection->number, 4);
     rk_buf_append(out, rival_value, RIVAL_VALUE_SIZE - 4);
+    for (size_t at = RIVAL_VALUE_SIZE; at < size; at += RIVAL_VALUE_SIZE)
+        rk_buf_append(out, rival_value, RIVAL_VALUE_SIZE);
     rk_buf_u8(out, FRAME_END);
 }
 
 static void finish_complete(struct client *client)
 {
-    while (
-        client->finished_count < client->confirmed_count &&
-        (rival_work == RIVAL_PUBLISH || client->finished_count < client->consumed_count)) {
+    while (client->finished_count < client->confirmed_count &&
+           (rival_work != RIVAL_QUEUE || client->finished_count < client->consumed_count)) {
         client->finished_count++;
         rival_finish(client->connection);
     }
@@ -182,15 +188,24 @@ static void take_method(struct client *client, struct rk_slice payload)
     }
 }
 
-static void take_body(struct client *consumer, struct rk_slice body)
+static void put_ack(const struct client *consumer, bool is_multiple)
 {
     struct rk_buf *out = &consumer->connection->out;
     put_frame_head(out, FRAME_METHOD, CHANNEL, 13);
     put_number(out, BASIC_ACK, 4);
     put_number(out, consumer->delivery_tag, 8);
-    rk_buf_u8(out, 0); /* This message only. */
+    rk_buf_u8(out, is_multiple);
     rk_buf_u8(out, FRAME_END);
+}
 
+static void take_body(struct client *consumer, struct rk_slice body)
+{
+    if (rival_work == RIVAL_DRAIN) {
+        if (++consumer->consumed_count % DRAIN_BATCH == 0) put_ack(consumer, true);
+        rival_finish(consumer->connection);
+        return;
+    }
+    put_ack(consumer, false);
     uint64_t number = number_at(body, 0, 4);
     if (number >= RIVAL_WORKERS_MAX || clients[number].connection == NULL)
         rival_die("rabbitmq", "delivered a message of an unknown publisher");
@@ -214,7 +229,7 @@ static size_t rabbitmq_take(struct rival_connection *connection, struct rk_slice
 
 const struct rival rival_rabbitmq = {
     .name = "rabbitmq",
-    .works = 1u << RIVAL_QUEUE | 1u << RIVAL_PUBLISH,
+    .works = 1u << RIVAL_QUEUE | 1u << RIVAL_PUBLISH | 1u << RIVAL_FILL | 1u << RIVAL_DRAIN,
     .open = rabbitmq_open,
     .begin = rabbitmq_begin,
     .take = rabbitmq_take,

@@ -110,6 +110,8 @@ static void redis_begin(struct rival_connection *connection)
         end_step(connection);
         return;
     case RIVAL_PUBLISH: COMMAND(connection, "RPUSH", "jobs", rival_value); return;
+    case RIVAL_FILL:
+    case RIVAL_DRAIN: rival_die("redis", "has no backlog workloads");
     case RIVAL_CACHE:
         (void)snprintf(name, sizeof(connection->name), "k%u", rival_random(RIVAL_KEYS));
         if (rival_random(10) == 0)

@@ -11,12 +11,21 @@
 enum {
     RIVAL_KEYS = 10000,
     RIVAL_VALUE_SIZE = 128,
+    RIVAL_BACKLOG_SIZE = 1024,
     RIVAL_DEPTH_MAX = 1024,
     RIVAL_WORKERS_MAX = 4096,
     RIVAL_FILL_COUNT = 100, /* keys per round trip while a cache is filled */
 };
 
-enum rival_work { RIVAL_LOCK, RIVAL_LOCK1, RIVAL_QUEUE, RIVAL_PUBLISH, RIVAL_CACHE };
+enum rival_work {
+    RIVAL_LOCK,
+    RIVAL_LOCK1,
+    RIVAL_QUEUE,
+    RIVAL_PUBLISH,
+    RIVAL_CACHE,
+    RIVAL_FILL,  /* adds messages of RIVAL_BACKLOG_SIZE bytes to the existing backlog */
+    RIVAL_DRAIN, /* consumes and acks them */
+};
 
 struct rival_connection {
     int fd;
