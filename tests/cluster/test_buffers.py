@@ -10,7 +10,7 @@ import ssl
 import msgpack
 import pytest
 from authority import Authority
-from rukun_cluster import SLOW, wait_until
+from rukun_cluster import SLOW, RpcError, wait_until
 
 BOUND = 160 << 20
 LARGE = "v" * 1000000
@@ -181,31 +181,39 @@ def test_small_answers_behind_a_large_one_stop_the_reading(node):
 
 @pytest.mark.skipif(not shutil.which("prlimit"), reason="no prlimit")
 def test_workers_take_a_backlog_that_fills_the_memory(fresh):
-    """Each has a message of a megabyte at the same time; then all nodes start again."""
+    """All ask for a message of a megabyte at the same time. Then all nodes restart."""
     nodes = fresh(start=False)
     for node in nodes:
         node.prefix = ["prlimit", f"--as={300 << 20}"]
     nodes.start()
     nodes.wait_ready()
-    held = []  # Waiting messages move to disk, so only those in flight show how many fit.
-    while nodes["n1"].post("/queue/publish", {"topic": "t", "data": LARGE}).status == 200:
-        taken = call(nodes["n1"], "rpc", "queue.consume", topic="t", visibility_ms=600000)
-        held.append(taken["id"])
-    count = len(held)
-    assert count > 100
-    assert call(nodes["n1"], "rpc", "queue.return", ids=held)["ok"]
+    count = 250
+    for _ in range(count):
+        call(nodes["n1"], "http", "queue.publish", topic="t", data=LARGE)
 
     def take(number):
-        taken = call(nodes.nodes[number % 3], DOORS[number % 2], "queue.consume", topic="t",
-                     visibility_ms=600000)
-        assert taken["message"] == LARGE
+        """None if the node rejects the consume, because the message would not fit."""
+        node, fields = nodes.nodes[number % 3], {"topic": "t", "visibility_ms": 600000}
+        if number % 2:
+            taken = node.post("/queue/consume", fields, timeout=60).data
+        else:
+            with node.connect(timeout=60) as rpc:
+                try:
+                    taken = rpc.call("queue.consume", **fields)
+                except RpcError as error:
+                    taken = error.problem
+        if taken.get("code") == "full":
+            return None
+        assert taken.get("message") == LARGE, taken.get("detail")
         return taken["id"]
-    ids = at_once(count, take)
-    assert len(set(ids)) == count
+    ids = [one for one in at_once(count, take) if one is not None]
+    assert 100 < len(ids) == len(set(ids)) < count
     for node in nodes:
         assert node.is_running, node.log_text()[-500:]
         node.kill()
     nodes.start()
     nodes.wait_ready(timeout=60)
     call(nodes["n2"], "http", "queue.ack", ids=ids)
-    assert call(nodes["n2"], "http", "queue.stats")["acked"] == count
+    stats = call(nodes["n2"], "http", "queue.stats")
+    assert (stats["acked"], stats["ready"]) == (len(ids), count - len(ids))
+    wait_until(lambda: take(1), what="a consume after the acks")

@@ -3,7 +3,6 @@ killed at that moment restarts within the same limit.
 
 Waiting messages move to disk, so these tests fill the memory with messages in flight."""
 
-import collections
 import os
 import shutil
 import threading
@@ -28,7 +27,6 @@ class Callers:
         self.wrong = []
         self.counts = {"published": 0, "refused": 0, "locked": 0, "consumed": 0}
         self.threads = []
-        self.held = collections.defaultdict(collections.deque)  # delivery IDs, by producer
 
     def start(self, target, *arguments):
         thread = threading.Thread(target=self._run, args=(target, *arguments), daemon=True)
@@ -61,7 +59,7 @@ class Callers:
         return answer
 
     def produce(self, number):
-        """Keeps most of its messages in flight, and goes on after each rejection."""
+        """Keeps its messages in flight, and goes on after each rejection."""
         answer = self._ask(
             number, "/queue/publish", topic=f"full{number}", messages=[{"data": BODY}] * 200
         )
@@ -72,10 +70,9 @@ class Callers:
         else:
             assert answer.status == 200, answer
             self.counts["published"] += 200
-            taken = self._ask(number, "/queue/consume", topic=f"full{number}", max=180,
+            taken = self._ask(number, "/queue/consume", topic=f"full{number}", max=200,
                               visibility_ms=DAY_MS)
-            assert taken.status == 200, taken
-            self.held[number].extend(message["id"] for message in taken["messages"])
+            assert taken.status in (200, 507), taken
 
     def lock(self, number):
         name = f"lock{number}"
@@ -87,12 +84,10 @@ class Callers:
         time.sleep(0.01)
 
     def consume(self, number):
-        taken = self._ask(number, "/queue/consume", topic=f"full{number}")
+        """Its backlog moves to disk when memory becomes short."""
+        taken = self._ask(number, "/queue/consume", topic=f"waiting{number}")
         assert taken.status == 200, taken
         if taken["message"] is None:
-            if self.held[number]:
-                answer = self._ask(number, "/queue/return", id=self.held[number].pop())
-                assert answer.status == 200, answer
             return
         answer = self._ask(number + 1, "/queue/ack", id=taken["id"])
         assert answer.status == 200, answer
@@ -109,6 +104,10 @@ def test_a_full_memory_hurts_only_who_fills_it(megabytes, seconds):
             node.prefix = ["prlimit", f"--as={megabytes << 20}"]
         cluster.start()
         cluster.wait_ready()
+        with cluster["n1"].connect() as rpc:
+            for number in range(2 * (10 + seconds // 8)):  # A consumer takes under 100 per second.
+                rpc.call("queue.publish", topic=f"waiting{number % 2}",
+                         messages=[{"data": BODY}] * 1000)
         callers = Callers(cluster)
         for number in range(4):
             callers.start(callers.produce, number)
