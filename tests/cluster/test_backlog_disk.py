@@ -1,0 +1,78 @@
+"""A backlog on a small file system: publishes are rejected, draining works and frees the space."""
+
+import mounts
+import pytest
+from backlog_load import Backlog, body, leader, segments
+from rukun_cluster import RpcError, wait_until
+
+pytestmark = [pytest.mark.embedded("messages are in Redis"), pytest.mark.slow]
+
+SIZE = 16_000
+
+
+def open_cluster(size, disk_mib, memory_mib):
+    mounts.need_mounts()
+    return mounts.DiskCluster(size, megabytes=disk_mib,
+                              flags=["--memory-bytes", str(memory_mib << 20)])
+
+
+def try_publish(rpc, backlog):
+    """Publishes one batch. Returns the error, or None."""
+    first = backlog.published[0]
+    messages = [{"data": body(first + i, SIZE)} for i in range(backlog.batch)]
+    try:
+        rpc.call("queue.publish", topic=backlog.topic, messages=messages)
+    except RpcError as error:
+        assert error.code == "full", error
+        return error
+    backlog.published[0] += backlog.batch
+    return None
+
+
+def fill(rpc, backlog):
+    """Publishes until the disk is the reason for a rejection."""
+    while "disk space" not in str(try_publish(rpc, backlog)):
+        assert len(backlog) * SIZE < 1 << 30, "the disk never filled up"
+
+
+def check_recovery(cluster, rpc, backlog):
+    backlog.drain(rpc)
+    wait_until(lambda: not any(map(segments, cluster)), 30, "the segments are deleted")
+    wait_until(lambda: try_publish(rpc, backlog) is None, 30, "publishing resumes")
+    assert backlog.drain(rpc) == backlog.batch
+
+
+@pytest.mark.parametrize("size, disk_mib, memory_mib", [(1, 160, 64), (3, 400, 256)])
+def test_a_backlog_stops_before_the_disk_is_full(size, disk_mib, memory_mib):
+    backlog = Backlog("jobs", size=SIZE, batch=25, producers=1)
+    with open_cluster(size, disk_mib, memory_mib) as cluster:
+        with leader(cluster).connect() as rpc:
+            fill(rpc, backlog)
+            rpc.call("lock.acquire", resource="r", owner="o", lease_ms=1000)
+        print(f"{len(backlog) * SIZE >> 20} MiB of messages;",
+              [cluster.disk(node).free() >> 20 for node in cluster], "MiB free")
+        assert len(backlog) * SIZE > (disk_mib << 20) // 4
+        assert any(node.metric("rukun_disk_full") == 1 for node in cluster)
+        assert any("disk is almost full" in node.log_text() for node in cluster)
+        for node in cluster:
+            assert node.metric("rukun_backlog_write_failures_total") == 0
+            node.kill()
+        cluster.start()
+        with leader(cluster).connect() as rpc:
+            backlog.drain(rpc, len(backlog) // 2)
+            wait_until(lambda: try_publish(rpc, backlog) is None, 30, "publishing resumes")
+            fill(rpc, backlog)
+            check_recovery(cluster, rpc, backlog)
+        for node in cluster:
+            assert node.metric("rukun_snapshot_failures_total") == 0
+
+
+def test_a_backlog_drains_when_another_program_fills_the_disk():
+    backlog = Backlog("jobs", size=SIZE, batch=25, producers=1)
+    with open_cluster(1, 256, 64) as cluster:
+        node = leader(cluster)
+        with node.connect() as rpc:
+            backlog.publish(rpc, 6000)
+            cluster.disk(node).fill()
+            fill(rpc, backlog)
+            check_recovery(cluster, rpc, backlog)
