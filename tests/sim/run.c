@@ -91,8 +91,11 @@ void sim_run(struct sim *sim)
     sim->healed_us = sim->now_us;
     settle(sim, 10 * (uint64_t)config->election_ms, "healing");
     sim_say(sim, "settled");
-    if (config->days == 0) sim_bridge(sim);
-    if (config->days == 0) sim_freeze(sim);
+    /* These cut a node off, which could have the only valid copy of a segment. */
+    if (config->days == 0 && !sim_segment_faults_corrupt(sim)) {
+        sim_bridge(sim);
+        sim_freeze(sim);
+    }
     sim_run_until(sim, sim->now_us + 200000);
     sim->is_draining = true;
     uint64_t end_us = sim->now_us + 40000000;

@@ -22,6 +22,11 @@ uint64_t sim_segment_faults_pick(struct sim *sim)
     return sim_below(sim, 1 << SEGMENT_FAULTS) | sim_below(sim, 1 << SEGMENT_FAULTS);
 }
 
+bool sim_segment_faults_corrupt(const struct sim *sim)
+{
+    return (sim->config.backlog.faults & ~(UINT64_C(1) << SEGMENT_SLOW)) != 0;
+}
+
 /* Where a disk can be lost next, one other copy is not enough. */
 static bool has_other_copies(struct sim_node *node, const struct rk_segment_id *id)
 {
