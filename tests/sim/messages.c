@@ -148,6 +148,17 @@ static void treat(struct sim *sim, const struct late *place, struct rk_slice hea
     section_write(out, section);
 }
 
+/* The section is the last one in `out`. Its segment bytes follow the ID, result and offset.
+ */
+static void corrupt_chunk(struct sim *sim, const struct sim_section *section,
+                          struct rk_buf *out)
+{
+    enum { HEAD_SIZE = 24 + 1 + 4 };
+    if (section->body.size <= HEAD_SIZE || !sim_chance(sim, 15)) return;
+    out->data[out->size - 1 - sim_below(sim, section->body.size - HEAD_SIZE)] ^= 1;
+    sim->counts.chunks_corrupted++;
+}
+
 static void echo_keep(struct sim *sim, uint32_t from, uint32_t to, struct rk_slice header,
                       const struct sim_section *section)
 {
@@ -184,6 +195,7 @@ void sim_messages_pass(struct sim *sim, const struct sim_conn *conn, struct rk_s
             treat(sim, &place, header, &section, &out);
         else
             section_write(&out, &section);
+        if (section.kind == RK_SECTION_SEGMENT_CHUNK) corrupt_chunk(sim, &section, &out);
         rk_arena_reset(&sim->arena);
     }
     rk_arena_reset(&sim->arena);
