@@ -6,7 +6,7 @@ import time
 
 import pytest
 from browser import CHROMIUM, Browser
-from rukun_cluster import Cluster, wait_until
+from rukun_cluster import SPREAD, Cluster, wait_until
 from test_consumers import ADMIN, ok, post
 from test_page import view
 from test_page_login import WATCH, log_in
@@ -20,7 +20,7 @@ MARKUP = "<img src=x onerror=\"document.title='hacked'\">"
 def cluster(tmp_path_factory):
     file = tmp_path_factory.mktemp("page") / "token"
     file.write_text(ADMIN)
-    with Cluster(flags=["--admin-token", file]) as nodes:
+    with Cluster(flags=[*SPREAD, "--admin-token", file]) as nodes:
         ok(nodes.wait_ready()["n1"], "token.create", name="first", role="admin")
         yield nodes
 
