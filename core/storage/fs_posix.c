@@ -118,8 +118,11 @@ static enum rk_status posix_write_back(struct rk_file *file, uint64_t offset, ui
         SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
     if (sync_file_range(descriptor_of(file), (off_t)offset, (off_t)size, how) == 0)
         return RK_OK;
-    bool is_lost = errno == EIO || errno == ENOSPC || errno == EDQUOT;
-    return is_lost ? status_of_errno(errno) : RK_OK;
+    if (errno == ENOSYS || errno == EINVAL || errno == ESPIPE || errno == EOPNOTSUPP ||
+        errno == EPERM) /* the system or a seccomp filter does not offer the call */
+        return RK_OK;
+    /* The call consumes a write-back error of any number, so no later sync reports it. */
+    return status_of_errno(errno) == RK_EFULL ? RK_EFULL : RK_EIO;
 }
 
 static enum rk_status posix_size(struct rk_file *file, uint64_t *out)

@@ -12,6 +12,7 @@ rk_test(storage_entry_log_test SOURCES test_entry_log.c DEPENDS rk_storage_drive
 rk_test(storage_snapshot_test SOURCES test_snapshot.c DEPENDS rk_storage_driver)
 rk_test(storage_backup_test SOURCES test_backup.c DEPENDS rk_storage_driver)
 rk_test(storage_fs_test SOURCES test_fs.c DEPENDS rk_storage_driver)
+rk_test(storage_write_back_test SOURCES test_write_back.c DEPENDS rk_storage_driver)
 rk_test(storage_wal_threads_test SOURCES test_wal_threads.c DEPENDS rk_storage Threads::Threads
     LABELS unit threads)
 rk_test(storage_backlog_file_test SOURCES test_backlog_file.c DEPENDS rk_storage_driver)
