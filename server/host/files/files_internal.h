@@ -162,7 +162,8 @@ struct rk_host_work {
     uint32_t at;               /* of the send in its group */
 
     enum rk_work_kind kind;
-    bool is_urgent; /* WRITE: others wait for it */
+    bool is_urgent;  /* WRITE: others wait for it */
+    bool keep_newer; /* CLEAN: a received snapshot waits to be installed */
     enum rk_status status;
     struct rk_fs *fs;
     const char *dir;
@@ -232,7 +233,7 @@ struct rk_files_group {
     uint64_t suspect_ms; /* boot time at which its snapshot was last doubted; 0: never */
     bool is_suspect;     /* it is to be read back next */
     const struct rk_wal_batch *clean_batch; /* when it is durable older snapshots go */
-    bool must_clean;                        /* it is: they are to be removed */
+    bool must_clean;                        /* snapshot files are to be removed */
     struct rk_machine *dying;               /* to be freed */
     struct rk_snapshot_send sends[RK_HOST_PEERS_MAX];
     uint64_t holds[RK_HOST_PEERS_MAX]; /* entries above stay for that peer; 0: none */

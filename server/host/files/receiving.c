@@ -42,6 +42,7 @@ static void receive_end(struct rk_files_group *group)
     if (receive->machine != NULL) {
         enum rk_status status = rk_backlog_expect(group->loop->backlog, group->id, NULL);
         RK_ASSERT(status == RK_OK);
+        group->must_clean = true; /* the file was not installed */
     }
     machine_drop(group, receive->machine);
     rk_buf_fini(&receive->message);

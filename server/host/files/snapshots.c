@@ -170,6 +170,7 @@ static bool has_segments(struct rk_files *files)
     if (rk_backlog_is_durable(backlog, taking->group->id, taking->id.index)) return true;
     if (!rk_backlog_is_failing(backlog)) return false;
     taking->has_machine = false;
+    taking->group->must_clean = true; /* its file is complete */
     failed(files, RK_EIO, "cannot write its backlog segments");
     taking->retry_ms = rk_loop_now(files->loop) + BEGIN_RETRY_MS;
     return false;
@@ -420,10 +421,11 @@ static struct rk_files_group *due(struct rk_files *files)
     return &files->groups[id];
 }
 
-/* Old files of a group go while none of its new ones is made: that would go with them. */
+/* A cleanup would remove a snapshot that is being taken. It keeps the file of mark_index,
+ * so it must also wait until the WAL durably names that one. */
 static bool may_clean(const struct rk_files *files, const struct rk_files_group *group)
 {
-    return group->must_clean &&
+    return group->must_clean && group->clean_batch == NULL &&
            (files->taking.state == RK_TAKING_NONE || files->taking.group != group);
 }
 
@@ -443,6 +445,7 @@ static bool tidy_begin(struct rk_files *files)
         struct rk_files_group *group = &files->groups[id];
         if (may_clean(files, group)) {
             group->must_clean = false;
+            work->keep_newer = group->receive.machine != NULL;
             work->id = (struct rk_snapshot_id){id, group->mark_index, group->mark_term};
             rk_files_work_start(files, work, RK_WORK_CLEAN);
             return true;

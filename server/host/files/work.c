@@ -68,7 +68,8 @@ static enum rk_status finish_run(struct rk_host_work *work)
 
 static enum rk_status clean_run(struct rk_host_work *work)
 {
-    const struct rk_snapshot_clean clean = {.keep = work->id, .keep_newer = true};
+    const struct rk_snapshot_clean clean = {.keep = work->id,
+                                            .keep_newer = work->keep_newer};
     return rk_snapshot_clean(work->fs, work->dir, &clean);
 }
 

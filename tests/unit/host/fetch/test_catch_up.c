@@ -1,6 +1,8 @@
 /* A node that receives a snapshot fetches its backlog segments from its peers. */
 #include "fixture.h"
 
+#include "storage/snapshot_format.h"
+
 static void test_a_snapshot_is_installed_only_with_durable_segments(void **state)
 {
     (void)state;
@@ -130,6 +132,125 @@ static void test_a_receiver_with_a_full_disk_waits(void **state)
     backlog_close(&queue, 2);
 }
 
+/* --- snapshot files ------------------------------------------------------------------ */
+
+enum { LANE_TAKING = 0, LANE_LONG = 2, LANE_SEGMENTS = 4 };
+
+static void lane_hold(struct node *node, int lane)
+{
+    node->work_ms[lane] = UINT32_MAX;
+}
+
+static void lane_release(struct node *node, int lane)
+{
+    node->work_ms[lane] = node->work_done_ms[lane] = 0;
+}
+
+static void isolate(struct cluster *cluster, bool is_cut)
+{
+    cluster_cut(cluster, 0, 2, is_cut);
+    cluster_cut(cluster, 1, 2, is_cut);
+}
+
+/* The node marks a snapshot of its own while it fetches, and the cleanup that this calls
+ * for is still pending when the received one is installed. */
+static void test_the_marked_snapshot_stays_until_an_install_is_durable(void **state)
+{
+    (void)state;
+    struct queue queue = backlog_open(
+        (struct cluster_options){
+            .nodes = 3, .spill_bytes = 8192, .snapshot_bytes = 16384, .verify_ms = 100},
+        1000, 40);
+    struct cluster *cluster = queue.cluster;
+    struct node *node = &cluster->nodes[2];
+    lane_hold(node, LANE_TAKING);
+    while (node->work[LANE_TAKING] == NULL)
+        publish(&queue, 1);
+    isolate(cluster, true);
+    publish(&queue, 80);
+    lane_hold(node, LANE_SEGMENTS);
+    isolate(cluster, false);
+    RUN_UNTIL(cluster, cluster_status(cluster, 2).backlog.awaited_count > 0, 10000);
+
+    uint64_t snapshots = metrics(cluster, 2)->snapshots, index = applied(cluster, 2);
+    cluster->disk_ms = 200; /* a verification takes the lane before the mark is durable */
+    lane_hold(node, LANE_LONG);
+    lane_release(node, LANE_TAKING);
+    RUN_UNTIL(cluster, metrics(cluster, 2)->snapshots > snapshots, 1000);
+    cluster_run(cluster, 500);
+    cluster->disk_ms = 0;
+    assert_non_null(node->work[LANE_LONG]);
+    lane_release(node, LANE_SEGMENTS);
+    for (uint32_t ms = 0; applied(cluster, 2) == index; ms++) {
+        assert_true(ms < 5000);
+        cluster_step(cluster);
+    }
+    assert_non_null(node->batch);
+    node->batch_done_ms = UINT64_MAX;
+    lane_release(node, LANE_LONG);
+    cluster_run(cluster, 50);
+    restart(cluster, 2);
+    RUN_UNTIL(cluster, load_is_done(cluster, 0, 3), 10000);
+    backlog_close(&queue, 2);
+}
+
+static enum rk_status snapshot_count(void *context, const char *name)
+{
+    struct rk_snapshot_id id;
+    enum rk_snapshot_suffix suffix;
+    *(uint32_t *)context += rk_snapshot_name_parse(name, &id, &suffix) && id.group == 1;
+    return RK_OK;
+}
+
+static uint32_t snapshot_files(const struct node *node)
+{
+    struct rk_fs *fs = rk_memfs_fs(node->disk);
+    uint32_t count = 0;
+    assert_int_equal(fs->list(fs, "data/snap", snapshot_count, &count), RK_OK);
+    return count;
+}
+
+static void test_abandoned_catch_ups_leave_no_snapshot_files(void **state)
+{
+    (void)state;
+    struct queue queue = small_open(3);
+    struct cluster *cluster = queue.cluster;
+    replace(cluster);
+    lane_hold(&cluster->nodes[2], LANE_SEGMENTS);
+    for (uint32_t round = 1; round <= 4; round++) {
+        publish(&queue, 40);
+        lead(cluster, round % 2);
+        cluster_run(cluster, 500);
+    }
+    assert_int_equal(applied(cluster, 2), 0);
+    assert_int_equal(snapshot_files(&cluster->nodes[2]), 1);
+    lane_release(&cluster->nodes[2], LANE_SEGMENTS);
+    RUN_UNTIL(cluster, load_is_done(cluster, 0, 3), 30000);
+    restart(cluster, 2);
+    backlog_close(&queue, 2);
+}
+
+static void test_a_snapshot_without_its_segments_leaves_no_file(void **state)
+{
+    (void)state;
+    struct queue queue = small_open(3);
+    struct cluster *cluster = queue.cluster;
+    struct node *node = &cluster->nodes[2];
+    lane_hold(node, LANE_SEGMENTS);
+    publish(&queue, 40);
+    cluster_run(cluster, 100);
+    assert_int_equal(snapshot_files(node), 2);
+    struct rk_fs *fs = rk_memfs_fs(node->disk);
+    disk_open = fs->open;
+    fs->open = full_open;
+    lane_release(node, LANE_SEGMENTS);
+    RUN_UNTIL(cluster, snapshot_files(node) == 1, 2000);
+    fs->open = disk_open;
+    restart(cluster, 2);
+    RUN_UNTIL(cluster, load_is_done(cluster, 0, 3), 10000);
+    backlog_close(&queue, 2);
+}
+
 /* --- the protocol -------------------------------------------------------------------- */
 
 static uint16_t first_section(const struct packet *packet)
@@ -222,6 +343,9 @@ int main(void)
         cmocka_unit_test(test_a_new_leader_continues_a_catch_up),
         cmocka_unit_test(test_a_dead_receiver_does_not_pin_segments),
         cmocka_unit_test(test_a_receiver_with_a_full_disk_waits),
+        cmocka_unit_test(test_the_marked_snapshot_stays_until_an_install_is_durable),
+        cmocka_unit_test(test_abandoned_catch_ups_leave_no_snapshot_files),
+        cmocka_unit_test(test_a_snapshot_without_its_segments_leaves_no_file),
         cmocka_unit_test(test_large_segments_cross_a_faulty_link),
         cmocka_unit_test(test_a_silent_peer_delays_a_catch_up_only_once),
         cmocka_unit_test(test_a_sender_repairs_a_corrupt_copy_instead_of_serving_it),
