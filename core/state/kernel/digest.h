@@ -4,7 +4,8 @@
 
 #include "base/bytes.h"
 
-/* The first 128 bits of SHA-256, so nobody can construct two keys with the same digest. */
+/* The first 128 bits of SHA-256, so finding two keys with the same digest takes about
+ * 2^64 attempts. */
 struct rk_digest {
     uint64_t a, b;
 };

@@ -50,7 +50,6 @@ enum rk_status rk_backlog_new(struct rk_backlog **out, struct rk_loop *loop,
     for (uint32_t id = 0; id <= RK_HOST_GROUPS_MAX; id++)
         backlog->groups[id].backlog = backlog;
     rk_list_init(&backlog->unwritten);
-    rk_list_init(&backlog->suspects);
     rk_list_init(&backlog->garbage);
     rk_list_init(&backlog->corrupt);
     rk_pages_init(&backlog->cache,

@@ -37,8 +37,8 @@ uint64_t rk_backlog_arrivals(const struct rk_backlog *backlog, uint32_t group);
 
 /* Call these around every attempt of a query that may need pages. `query` is not 0 and is
  * the same for all its attempts. One waiting query at a time keeps all its pages in the
- * cache, so it completes however small the cache is. An abandoned query loses them after a
- * second. */
+ * cache, so it completes however small the cache is. An abandoned query loses them after
+ * two seconds. */
 void rk_backlog_query_begin(struct rk_backlog *backlog, uint64_t query);
 void rk_backlog_query_end(struct rk_backlog *backlog, bool is_page_missing);
 
@@ -108,8 +108,6 @@ bool rk_backlog_has(const struct rk_backlog *backlog, const struct rk_segment_id
 RK_MUST_CHECK enum rk_status rk_backlog_put(struct rk_backlog *backlog,
                                             const struct rk_segment_id *id,
                                             const uint8_t *image);
-/* Reports that reading the file failed elsewhere. The store verifies it next. */
-void rk_backlog_suspect(struct rk_backlog *backlog, const struct rk_segment_id *id);
 
 /* `image` is a verified blob of id->size bytes, lent for the call, or NULL after an error.
  */

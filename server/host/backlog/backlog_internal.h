@@ -33,9 +33,8 @@ struct rk_copy {
     bool is_writing;  /* a job has the image */
     bool is_blocking; /* an entry or a query missed one of its pages */
     uint8_t classes;  /* the totals that count it, see segments.c */
-    struct rk_list write_link;   /* in backlog->unwritten */
-    struct rk_list suspect_link; /* in backlog->suspects */
-    struct rk_list state_link;   /* in backlog->garbage or backlog->corrupt */
+    struct rk_list write_link; /* in backlog->unwritten */
+    struct rk_list state_link; /* in backlog->garbage or backlog->corrupt */
 };
 
 struct rk_backlog_group {
@@ -121,7 +120,7 @@ struct rk_backlog {
     uint64_t unwritten_limit, slack_bytes, reserve_bytes, verify_ms;
 
     struct rk_backlog_group groups[RK_HOST_GROUPS_MAX + 1];
-    struct rk_list unwritten, suspects, garbage, corrupt; /* of segments */
+    struct rk_list unwritten, garbage, corrupt; /* of segments */
     struct rk_host_backlog totals;
     struct rk_page_cache cache;
     struct rk_backlog_job jobs[RK_BACKLOG_LANES];

@@ -255,13 +255,7 @@ static struct rk_copy *recheck_next(struct rk_backlog *backlog)
 
 static void verify_fill(struct rk_backlog *backlog, struct rk_backlog_job *job)
 {
-    struct rk_list *link = rk_list_first(&backlog->suspects);
-    struct rk_copy *segment = NULL;
-    if (link != NULL) {
-        rk_list_remove(link);
-        segment = RK_CONTAINER(link, struct rk_copy, suspect_link);
-    }
-    if (segment == NULL) segment = recheck_next(backlog);
+    struct rk_copy *segment = recheck_next(backlog);
     if (segment == NULL) segment = scrub_next(backlog);
     if (segment != NULL) (void)item_add(job, RK_JOB_VERIFY, &segment->id, NULL);
 }

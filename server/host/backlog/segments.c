@@ -128,7 +128,6 @@ void rk_copy_forget(struct rk_backlog *backlog, struct rk_copy *segment)
     classes_set(backlog, segment, 0);
     backlog->totals.file_count -= segment->has_file;
     backlog->totals.file_bytes -= segment->file_size;
-    rk_list_remove(&segment->suspect_link);
     memmove(group->segments + at, group->segments + at + 1,
             (--group->count - at) * sizeof(struct rk_copy *));
     rk_free(segment);
@@ -490,11 +489,4 @@ enum rk_status rk_backlog_put(struct rk_backlog *backlog, const struct rk_segmen
     rk_copy_update(backlog, segment);
     if (is_repair) rk_pages_retry(backlog);
     return RK_OK;
-}
-
-void rk_backlog_suspect(struct rk_backlog *backlog, const struct rk_segment_id *id)
-{
-    struct rk_copy *segment = rk_copy_find(backlog, id);
-    if (segment != NULL && !rk_list_is_linked(&segment->suspect_link))
-        rk_list_push_back(&backlog->suspects, &segment->suspect_link);
 }

@@ -236,12 +236,6 @@ struct rk_machine *rk_group_install(struct rk_group *group, struct rk_machine *m
     return replace(group, machine, snapshot);
 }
 
-enum rk_status rk_group_may_skip(const struct rk_group *group,
-                                 const struct rk_raft_snapshot *snapshot)
-{
-    return rk_raft_may_skip(group->raft, snapshot);
-}
-
 enum rk_status rk_group_skip(struct rk_group *group, struct rk_machine **machine,
                              const struct rk_raft_snapshot *snapshot)
 {

@@ -187,17 +187,11 @@ enum rk_status rk_group_machine_new(uint32_t group, uint32_t version_max,
  * caller's. */
 struct rk_machine *rk_group_install(struct rk_group *group, struct rk_machine *machine,
                                     const struct rk_raft_snapshot *snapshot);
-/* Whether the group can continue from a peer's snapshot while it keeps its own log.
- * RK_EGONE: the index is already applied. RK_EBUSY: the entry is not yet committed and
- * durable here, or Raft is installing a snapshot; try again later. RK_ECORRUPT: the log has
- * another term at that index. */
-RK_MUST_CHECK enum rk_status rk_group_may_skip(const struct rk_group *group,
-                                               const struct rk_raft_snapshot *snapshot);
-/* Replaces the machine with one restored from that snapshot. The entries up to its index
- * count as applied at once, Raft takes its membership, the feed jumps, and a leader steps
- * down. The log is unchanged, so the caller may mark the snapshot and compact as for one of
- * its own. *machine is exchanged for the former machine, which the caller frees. Errors are
- * those of rk_group_may_skip, RK_EPROTO and RK_ENOMEM, and change nothing. */
+/* Replaces the machine with one restored from a peer's snapshot. The entries up to its
+ * index count as applied at once, Raft takes its membership, the feed jumps, and a leader
+ * steps down. The log is unchanged, so the caller may mark the snapshot and compact as for
+ * one of its own. *machine is exchanged for the former machine, which the caller frees.
+ * Errors are those of rk_raft_skip, and change nothing. */
 RK_MUST_CHECK enum rk_status rk_group_skip(struct rk_group *group,
                                            struct rk_machine **machine,
                                            const struct rk_raft_snapshot *snapshot);
