@@ -112,6 +112,8 @@ static void change(struct sim_client *client)
         ask(client, RK_OP_CLUSTER_PROMOTE, slot);
         return;
     }
+    /* A series of removals could take away all valid copies of a segment. */
+    if (sim_segment_faults_are_open(sim)) return;
     if (row->wish == RK_MEMBER_LEARNER || wished(sim, RK_MEMBER_VOTER) > VOTERS_MIN) {
         ask(client, RK_OP_CLUSTER_REMOVE, slot);
         return;

@@ -27,6 +27,28 @@ bool sim_segment_faults_corrupt(const struct sim *sim)
     return (sim->config.backlog.faults & ~(UINT64_C(1) << SEGMENT_SLOW)) != 0;
 }
 
+static bool may_need(const struct sim_node *node, const struct rk_segment_id *id)
+{
+    struct rk_segment_info info;
+    const struct rk_machine *machine =
+        node->host != NULL ? rk_host_machine(node->host, id->group) : NULL;
+    return machine == NULL || (rk_machine_next_segment(machine, id->number - 1, &info) &&
+                               info.id.number == id->number);
+}
+
+bool sim_segment_faults_are_open(struct sim *sim)
+{
+    for (uint32_t i = 0; i < sim->config.slots; i++) {
+        const struct sim_node *node = &sim->nodes[i];
+        const struct sim_segment_list *list = &node->segments.corrupted;
+        for (uint32_t at = 0; at < list->count && sim_members_has(sim, node); at++)
+            if (may_need(node, &list->ids[at]) &&
+                !sim_segment_is_durable(node, &list->ids[at]))
+                return true;
+    }
+    return false;
+}
+
 /* Where a disk can be lost next, one other copy is not enough. */
 static bool has_other_copies(struct sim_node *node, const struct rk_segment_id *id)
 {

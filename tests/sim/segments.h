@@ -54,6 +54,8 @@ void sim_segments_forget(struct sim_node *node); /* its disk is gone */
 /* segment_faults.c */
 uint64_t sim_segment_faults_pick(struct sim *sim);
 bool sim_segment_faults_corrupt(const struct sim *sim); /* in this seed */
+/* Whether a member may still need a file that was corrupted and is not repaired. */
+bool sim_segment_faults_are_open(struct sim *sim);
 void sim_segment_faults_start(struct sim *sim);
 /* The additional time that a job of this lane takes. */
 uint64_t sim_segment_faults_delay_us(struct sim_node *node, uint32_t lane);
