@@ -85,6 +85,14 @@ static bool may_trickle(const struct rk_memory_outlook *memory, const struct usa
     return is_small && (memory->used_percent < RK_HOST_LAST_PERCENT || usage->hot <= small);
 }
 
+/* The record of a consume with an Idempotency-Key lasts ten minutes or more. A trickle of
+ * those would take the memory that publishes and other consumers need. */
+static bool hoards(const struct rk_call *call, const struct rk_memory_outlook *memory,
+                   const struct usage *usage)
+{
+    return call->is_kept && usage->remembered > memory->limit_bytes / RECORDS_DIVISOR;
+}
+
 static bool fits(const struct rk_call *call, const struct rk_memory_outlook *memory,
                  const struct usage *usage, const struct rk_residency *topic, uint64_t cost)
 {
@@ -94,7 +102,7 @@ static bool fits(const struct rk_call *call, const struct rk_memory_outlook *mem
                memory->free_bytes;
     uint64_t added = usage->pending + cost;
     return (added <= memory->free_bytes && usage->held + added <= limit / HELD_DIVISOR) ||
-           may_trickle(memory, usage, topic);
+           (!hoards(call, memory, usage) && may_trickle(memory, usage, topic));
 }
 
 static void explain(char why[RK_HOST_WHY_SIZE], const struct rk_call *call,
@@ -103,6 +111,8 @@ static void explain(char why[RK_HOST_WHY_SIZE], const struct rk_call *call,
     const char *advice = "ack or nack the messages in flight, or raise --memory-bytes";
     if (call->op == RK_OP_QUEUE_REDRIVE)
         advice = "retry when the redriven messages have been consumed";
+    else if (usage->remembered > usage->held && call->is_kept)
+        advice = "omit the Idempotency-Key, or retry when idempotency records have expired";
     else if (usage->remembered > usage->held)
         advice = "retry when idempotency records have expired, or raise --memory-bytes";
     (void)snprintf(why, RK_HOST_WHY_SIZE,
