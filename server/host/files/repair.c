@@ -152,7 +152,7 @@ static const char *lost_describe(const struct rk_files_group *group)
     rk_backlog_file_name(name, &group->repair.lost);
     (void)snprintf(text, RK_LOST_TEXT_SIZE,
                    "%s/%s is missing or corrupt, and no reachable peer has a valid copy; "
-                   "copy the file from another node or a backup, or see: rukund recover",
+                   "copy the file from a node that is down, or see: rukund recover",
                    rk_backlog_dir(group->loop->backlog), name);
     return text;
 }
