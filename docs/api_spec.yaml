@@ -8622,6 +8622,9 @@ components:
           type: "integer"
           format: "int64"
           description: "Number of messages moved or made ready."
+        more:
+          type: "boolean"
+          description: "True if the request stopped early because it reached the limit on messages read from disk. Send it again to move the rest."
       required:
         - "ok"
         - "count"

@@ -327,7 +327,8 @@ static json_int_t count_dead(struct cli *cli, rukun_error *err)
 }
 
 /* Moves one page. The number of messages, or -1. */
-static json_int_t redrive_page(struct cli *cli, json_int_t limit, rukun_error *err)
+static json_int_t redrive_page(bool *has_more, struct cli *cli, json_int_t limit,
+                               rukun_error *err)
 {
     struct cli_field fields[] = {{"topic", cli->arguments[0], 0, false},
                                  {"to", cli->to, 0, false},
@@ -336,14 +337,14 @@ static json_int_t redrive_page(struct cli *cli, json_int_t limit, rukun_error *e
     json_t *page = request != NULL ? cli_ask(cli, "queue.redrive", request, err) : NULL;
     json_int_t count =
         page != NULL ? json_integer_value(json_object_get(page, "count")) : -1;
+    *has_more = count == limit || json_is_true(json_object_get(page, "more"));
     json_decref(page);
     free(request);
     return count;
 }
 
 /* Moves at most the number of dead letters that exist at the start, or messages that fail
- * again at once would keep it going forever. The first page that is not full is the last.
- */
+ * again at once would keep it going forever. */
 static int queue_redrive(struct cli *cli)
 {
     enum { PAGE = 1000 };
@@ -352,17 +353,18 @@ static int queue_redrive(struct cli *cli)
     int code = EXIT_DONE;
     if (cli_client(cli, &code) == NULL) return code;
     json_int_t dead = count_dead(cli, &err), done = 0, asked, moved;
+    bool has_more;
     if (cli->limit != 0 && cli->limit < (uint64_t)dead && cli->limit <= INT64_MAX)
         dead = (json_int_t)cli->limit;
     progress_begin("requeuing dead letters");
     /* Also without any: the call says what is wrong with the topic. */
     do {
         asked = dead < 0 || dead - done > PAGE ? PAGE : dead > done ? dead - done : 1;
-        moved = redrive_page(cli, asked, &err);
+        moved = redrive_page(&has_more, cli, asked, &err);
         if (moved < 0) break;
         done += moved;
         progress_at((uint64_t)done, (uint64_t)(dead > done ? dead : done), "messages");
-    } while (moved == asked && (dead < 0 || done < dead));
+    } while (has_more && (dead < 0 || done < dead));
     progress_end();
     if (moved < 0) return cli_fail(&err);
     char text[64];

@@ -219,6 +219,7 @@ struct rk_reply {
     bool touched;
     bool cancelled;
     bool is_bulk;
+    bool more; /* redrive: it stopped at the limit on bytes read from disk */
     uint8_t mode;
     uint64_t fence;
     uint64_t lease_ms; /* of cache.get: how long the entry is fresh */

@@ -318,6 +318,7 @@ static const struct rk_part reply_log_parts[] = {
     LOG_LIST(consumers, consumer_count, consumer_line),
     LOG_LIST(schedules, schedule_count, schedule_line),
     LOG_LIST(quotas, quota_count, quota_line),
+    LOG(BOOL, more),
 };
 _Static_assert(COUNT_OF(reply_log_parts) < 64, "the set of parts is one word");
 const struct rk_shape rk_shape_reply_log = {

@@ -77,6 +77,20 @@ def test_redrive_does_not_need_permission_to_count(node, redrive):
     assert redrive(node.address, "mail") == 2500
 
 
+@EVERY_CLIENT
+def test_redrive_continues_after_a_page_with_more(node, redrive):
+    pages = [{"count": 10}, {"count": 30, "more": True}, {"count": 30, "more": True}]
+    node.answers["queue.info"] = {"topic": "mail", "dead": 70, "ready": 500}
+    node.answers["queue.redrive"] = lambda _: {"ok": True, **pages.pop()}
+    assert redrive(node.address, "mail") == 70
+
+
+def test_a_small_limit_is_reached_in_several_pages(node, client):
+    node.answers["queue.redrive"] = lambda fields: {
+        "ok": True, "count": min(fields["limit"], 30), "more": fields["limit"] > 30}
+    assert client.queue("mail").redrive(limit=70) == 70
+
+
 def test_an_interrupted_redrive_has_an_unknown_outcome(node, client):
     answers = [reject(Problem("forbidden", 403)), lambda _: {"ok": True, "count": 1000}]
     node.answers["queue.info"] = {"topic": "mail", "dead": 2500}

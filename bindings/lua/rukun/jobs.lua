@@ -66,25 +66,29 @@ end
 function Queue:redrive(fields)
     local request = with({ topic = self.topic }, fields)
     local limit = request.limit or math.huge
+    local wanted, total = limit, 0
     if request.ids or type(limit) ~= "number" or limit <= PAGE then
-        return self.client:call("queue.redrive", request)
+        local page, message, code, details = self.client:call("queue.redrive", request)
+        if not page then return nil, message, code, details end
+        if request.ids or not page.more then return page end
+        total = page.count
+    else
+        -- Counted first, because messages that fail again would keep the loop going forever. The
+        -- dead letters in a dead_topic count as ordinary messages.
+        local info, message, code, details = self:info({ topic = (self.topic:gsub("/dead$", "")) })
+        if not info and code ~= "forbidden" then return nil, message, code, details end
+        local dead = info and info.dead + (info.ready or 0) + (info.delayed or 0) or math.huge
+        wanted = math.min(dead, limit)
     end
-    -- Counted first, because messages that fail again would keep the loop going forever. The dead
-    -- letters in a dead_topic count as ordinary messages.
-    local info, message, code, details = self:info({ topic = (self.topic:gsub("/dead$", "")) })
-    if not info and code ~= "forbidden" then return nil, message, code, details end
-    local dead = info and info.dead + (info.ready or 0) + (info.delayed or 0) or math.huge
-    local wanted, total = math.min(dead, limit), 0
     repeat
         request.limit = math.max(math.min(wanted - total, PAGE), 1)
-        local page
-        page, message, code, details = self.client:call("queue.redrive", request)
+        local page, message, code, details = self.client:call("queue.redrive", request)
         if not page then
             if total > 0 and details then details.outcome = "unknown" end
             return nil, message, code, details
         end
         total = total + page.count
-    until page.count < request.limit or total >= wanted
+    until (page.count < request.limit and not page.more) or total >= wanted
     return { ok = true, count = total }
 end
 

@@ -17,30 +17,37 @@ Steps = Generator[tuple[str, dict[str, Any]], dict[str, Any], T]
 _PAGE_MAX = 1000
 
 
+def _count_dead(topic: str) -> Steps[float]:
+    try:
+        info = yield "queue.info", {"topic": topic.removesuffix("/dead")}
+    except errors.Forbidden:
+        return math.inf
+    # A `dead_topic` holds the dead letters of other topics as its own messages.
+    return int(info["dead"] + info.get("ready", 0) + info.get("delayed", 0))
+
+
 def redrive(topic: str, to: str | None, limit: int | None) -> Steps[int]:
     """Moves at most the number of dead letters that exist at the start. Otherwise, messages
     that fail again immediately would keep it going forever."""
     fields = values.options(topic=topic, to=to)
+    wanted: float
     if limit is not None and not (isinstance(limit, int) and limit > _PAGE_MAX):
-        return int((yield "queue.redrive", fields | {"limit": limit})["count"])
-    try:
-        info = yield "queue.info", {"topic": topic.removesuffix("/dead")}
-        # A `dead_topic` holds the dead letters of other topics as its own messages.
-        dead = info["dead"] + info.get("ready", 0) + info.get("delayed", 0)
-    except errors.Forbidden:
-        dead = math.inf
-    wanted = min(dead, limit or math.inf)
-    total = 0
+        page = yield "queue.redrive", fields | {"limit": limit}
+        wanted, total = limit, int(page["count"])
+        if not page.get("more"):
+            return total
+    else:
+        wanted, total = min((yield from _count_dead(topic)), limit or math.inf), 0
     while True:  # at least once, so that the node validates `to`
         size = int(min(wanted - total, _PAGE_MAX)) or 1
         try:
-            count = (yield "queue.redrive", fields | {"limit": size})["count"]
+            page = yield "queue.redrive", fields | {"limit": size}
         except errors.Error as error:
             if total > 0:
                 error.outcome = "unknown"
             raise
-        total += count
-        if count < size or total >= wanted:
+        total += page["count"]
+        if (page["count"] < size and not page.get("more")) or total >= wanted:
             return total
 
 

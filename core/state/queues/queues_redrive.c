@@ -87,7 +87,10 @@ static enum rk_status move(const struct redrive *redrive, struct rk_message *mes
 static enum rk_status thaw(struct rk_message **out, const struct redrive *redrive,
                            struct rk_ref ref)
 {
-    if (!rk_ref_may_thaw(redrive->apply, ref)) return RK_EBUSY;
+    if (!rk_ref_may_thaw(redrive->apply, ref)) {
+        redrive->apply->reply->more = true;
+        return RK_EBUSY;
+    }
     return rk_ref_thaw(out, redrive->machine, redrive->apply, ref);
 }
 

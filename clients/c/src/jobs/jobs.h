@@ -32,6 +32,7 @@ enum rk_status rk_page_call(struct rk_call **out, rukun_client *client, enum rk_
 /* The scalars of a response; all zero after an error. */
 struct rk_scalars {
     int deleted;
+    bool more;
     uint64_t count;
     int64_t number;
     char id[RUKUN_ID_SIZE];

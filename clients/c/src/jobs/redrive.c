@@ -53,7 +53,7 @@ static enum rk_status count_dead(uint64_t *out, rukun_client *client, const char
 }
 
 /* Without the count from the start, messages that fail again at once would keep this loop
- * going forever. The first page that is not full is the last. */
+ * going forever. The first page that is not full is the last, unless it has `more`. */
 static rukun_status move_pages(uint64_t *moved, rukun_client *client, const char *topic,
                                rukun_redrive_opts opts, uint64_t dead, rukun_error *err)
 {
@@ -66,7 +66,7 @@ static rukun_status move_pages(uint64_t *moved, rukun_client *client, const char
         rukun_status status = rk_wait_scalars(&page, built, call, err);
         if (status != RUKUN_OK) return status;
         *moved += page.count;
-    } while (page.count == opts.limit && *moved < wanted);
+    } while ((page.count == opts.limit || page.more) && *moved < wanted);
     return RUKUN_OK;
 }
 

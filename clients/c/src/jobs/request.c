@@ -61,6 +61,7 @@ rukun_status rk_wait_scalars(struct rk_scalars *out, enum rk_status status,
     status = rk_call_wait(call, &arena, &reply, err);
     if (status == RK_OK) {
         *out = (struct rk_scalars){.deleted = reply.deleted,
+                                   .more = reply.more,
                                    .count = reply.count,
                                    .number = reply.number_value,
                                    .limit = rk_limit_result(&reply)};
