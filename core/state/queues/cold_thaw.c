@@ -3,7 +3,11 @@
 
 #include "base/mutant.h"
 
-enum { READ_AHEAD_SIZE = RK_CONSUME_BYTES_MAX }; /* enough for the next consume */
+enum {
+    READ_AHEAD_SIZE = 4 * RK_CONSUME_BYTES_MAX, /* several consumes are applied at once */
+    READ_AHEAD_STRIDE = 4,                      /* pages between two requests for it */
+    LONG_RUN_BYTES = 256 << 10,
+};
 
 /* A parsed record. Its slices are lent by the store. */
 struct record {
@@ -29,19 +33,23 @@ static uint32_t prefetch_run(const struct rk_segment_store *store, const struct 
     return size;
 }
 
-/* Continues with the next run of the topic where this one ends. */
+/* Continues with the next runs of the topic. A short run shares its pages with other
+ * topics, so reading ahead ends there. */
 static void read_ahead(const struct rk_segment_store *store, const struct rk_run *run,
                        uint32_t page)
 {
     if (store->prefetch == NULL) return;
     uint32_t size = prefetch_run(store, run, page + 1, READ_AHEAD_SIZE);
-    if (size == 0) return;
-    struct rk_walk walk = {.topic = run->topic,
-                           .order = rk_run_order(run, run->count - 1u)};
-    const struct rk_ref next = rk_walk_next(&walk);
-    if (next.run == NULL) return;
-    page = rk_segment_page_of(next.run->segment, next.run->first_record + next.slot);
-    (void)prefetch_run(store, next.run, page, size);
+    while (size != 0) {
+        struct rk_walk walk = {.topic = run->topic,
+                               .order = rk_run_order(run, run->count - 1u)};
+        const struct rk_ref next = rk_walk_next(&walk);
+        if (next.run == NULL) return;
+        run = next.run;
+        page = rk_segment_page_of(run->segment, run->first_record + next.slot);
+        size = prefetch_run(store, run, page, size);
+        if (run->live_bytes < LONG_RUN_BYTES) return;
+    }
 }
 
 /* A page holds its records, and then the u32 offset of each. */
@@ -57,9 +65,10 @@ static enum rk_status record_find(struct rk_slice *out, const struct rk_machine 
         segment->pages[page + 1].first_record - segment->pages[page].first_record;
     const struct rk_page_id id = rk_segment_page_id(segment, page);
     if (store->page == NULL) return RK_PAGE_MISSING;
-    /* A sequential reader passes here once per page. Bytes are lent only until the next
-     * callback, so the page is requested last. */
-    if (at == 0 || ref.slot == 0) read_ahead(store, ref.run, page);
+    /* A sequential reader passes the first record of each page. Bytes are lent only until
+     * the next callback, so the page is requested last. */
+    if ((at == 0 && page % READ_AHEAD_STRIDE == 0) || ref.slot == 0)
+        read_ahead(store, ref.run, page);
     const uint8_t *bytes = store->page(store->context, &id);
     if (bytes == NULL) return RK_PAGE_MISSING;
     size_t table = id.size - count * sizeof(uint32_t);
