@@ -72,8 +72,11 @@ bool rk_machine_next_segment(const struct rk_machine *machine, uint64_t after,
 bool rk_record_segment(struct rk_segment_id *out, uint32_t group, struct rk_slice record);
 
 /* For an operator who accepts the loss of a page that no node and no backup has: removes
- * the messages in it, and reports each first. Also works while an entry is suspended. The
- * machine then differs from its peers. RK_ENOENT: no such page. RK_ENOMEM. */
+ * the messages in it, and reports each first. RK_ENOENT: no such page. RK_ENOMEM.
+ *
+ * If an entry is suspended, the rest of the log no longer matches the machine. It then errs
+ * toward duplicates: new objects get IDs that no logged ack names, limits and unique keys
+ * reject no publish, and no outbox is trimmed. */
 RK_MUST_CHECK enum rk_status rk_machine_discard_page(
     struct rk_machine *machine, const struct rk_page_id *page,
     void (*report)(void *context, struct rk_slice topic, struct rk_slice message_id),

@@ -321,6 +321,7 @@ struct rk_machine {
     uint64_t doubted;       /* a fence, see rk_machine_doubt_grants */
     uint64_t counted_index; /* see rk_machine_counted */
     bool is_restoring;
+    bool has_diverged;       /* from its log; see rk_machine_discard_page */
     bool is_holding;         /* grants are held back, see rk_machine_hold_grants */
     uint64_t restored_bytes; /* what the restored machine's own record promises */
     uint64_t restored_count;

@@ -147,7 +147,7 @@ enum rk_status rk_outbox_trim(struct rk_machine *machine, struct rk_apply *apply
     struct rk_source *source = rk_source_find(machine, request->topic);
     struct rk_outbox *outbox = rk_outbox_find(source, request->to);
     apply->reply->ok = true;
-    if (outbox == NULL) return RK_OK;
+    if (outbox == NULL || machine->has_diverged) return RK_OK;
     rk_list_each_safe (link, &outbox->entries) {
         struct rk_outbox_entry *entry = RK_CONTAINER(link, struct rk_outbox_entry, link);
         if (entry->seq > request->number) return RK_OK;

@@ -246,6 +246,10 @@ enum rk_status rk_machine_discard_page(struct rk_machine *machine,
     while (at < segment->page_count && segment->pages[at].offset != page->offset)
         at++;
     if (at == segment->page_count) return RK_ENOENT;
+    if (machine->suspended != 0 && !machine->has_diverged) {
+        machine->has_diverged = true;
+        machine->object_id += UINT64_C(1) << 40; /* more than a log can use */
+    }
     uint32_t first = segment->pages[at].first_record,
              end = segment->pages[at + 1].first_record;
     struct rk_apply apply = {.index = machine->index, .now = machine->time_ms};

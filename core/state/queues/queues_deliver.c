@@ -447,7 +447,8 @@ enum rk_status rk_message_due(struct rk_machine *machine, struct rk_apply *apply
     if (rk_message_is_purged(message)) return rk_message_remove(machine, apply, message);
     if (message->state == RK_MESSAGE_IN_FLIGHT)
         return visibility_over(machine, apply, message);
-    if (message->state == RK_MESSAGE_DELAYED &&
+    /* After a divergence, the entry may have been meant for a timer of another kind. */
+    if ((message->state == RK_MESSAGE_DELAYED || machine->has_diverged) &&
         !rk_ref_is_expired((struct rk_ref){.hot = message}, apply->now))
         return rk_message_make_ready(machine, apply, message);
     topic->expired++;

@@ -76,7 +76,7 @@ static void request_again(struct rk_files *files, struct rk_fetch *fetch,
 /* Round robin spreads a catch-up over the disks of all peers. */
 static struct rk_member *peer_pick(struct rk_files *files, uint32_t tried)
 {
-    struct rk_segments *segments = &files->segments;
+    struct rk_segment_transfers *segments = &files->segments;
     uint32_t count = rk_node_member_count(files->node);
     struct rk_member *avoided = NULL;
     for (uint32_t i = 0; i < count; i++) {

@@ -254,7 +254,7 @@ struct rk_files {
 
     struct rk_files_group groups[RK_HOST_GROUPS_MAX + 1];
     struct rk_files_restore restore;
-    struct rk_segments segments;
+    struct rk_segment_transfers segments;
     struct rk_host_backup backup;
     struct rk_snapshot_taking taking;
     struct rk_host_work works[RK_HOST_LANES];

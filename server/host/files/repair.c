@@ -58,7 +58,7 @@ static bool scan_step(struct rk_files_group *group, struct rk_scan *scan)
 
 void rk_files_repair_run(struct rk_files *files)
 {
-    struct rk_segments *segments = &files->segments;
+    struct rk_segment_transfers *segments = &files->segments;
     uint32_t count = files->loop->group_count + 1;
     if (!segments->is_active) return;
     for (uint32_t id = 0; id < count; id++)

@@ -60,7 +60,7 @@ struct rk_repair {
     uint32_t asked_at; /* rotates these requests over the members */
 };
 
-struct rk_segments {
+struct rk_segment_transfers {
     struct rk_fetch fetches[RK_FETCHES_MAX];
     struct rk_serve serves[RK_SERVES_MAX];
     uint64_t avoid_ms[RK_HOST_PEERS_MAX]; /* until then the peer is asked last */

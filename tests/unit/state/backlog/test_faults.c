@@ -150,6 +150,55 @@ static void test_discarding_a_page_unblocks_a_suspended_entry(void **state)
     cold_restore(cold);
 }
 
+enum { LATER = 20 };
+
+/* The log after a consume of the only cold message. Without that message, the repeated
+ * unique key is accepted, which uses up object IDs. */
+static void run_log_tail(struct cold_bench *cold, bool is_lost, id_text deliveries[LATER])
+{
+    static struct losses losses;
+    const struct rk_message_in unique = {.unique_key = RK_SLICE_LITERAL("k"),
+                                         .unique_scope = RK_UNIQUE_ACKED};
+    assert_int_equal(q_publish(cold->bench, "t", "1", unique)->status, RK_OK);
+    assert_true(cold_spill(cold, MIB));
+    struct rk_page_id page = page_at(cold, 0);
+    cold->store.segments[0].image[page.offset] ^= is_lost;
+    assert_int_equal(apply_consume(cold->bench, NULL), is_lost ? RK_PAGE_MISSING : RK_OK);
+    if (is_lost) {
+        struct rk_machine *machine = cold->bench->machine;
+        assert_int_equal(rk_machine_discard_page(machine, &page, note_loss, &losses),
+                         RK_OK);
+        assert_int_equal(rk_machine_resume(machine, NULL), RK_OK);
+    }
+    assert_int_equal(q_publish(cold->bench, "t", "2", unique)->status, RK_OK);
+    cold_publish(cold, (struct load){.topic = "u", .count = LATER, .body_size = 16});
+    const struct rk_reply *reply = q_consume(cold->bench, "u", LATER);
+    assert_int_equal(reply->message_count, LATER);
+    for (uint32_t i = 0; i < LATER; i++)
+        q_keep(deliveries[i], reply->messages[i].id);
+}
+
+static void test_acks_after_a_discarded_page_remove_no_other_message(void **state)
+{
+    static struct cold_bench original;
+    struct cold_bench *recovered = *state;
+    id_text logged[LATER], replayed[LATER];
+    cold_init(&original);
+    run_log_tail(&original, false, logged);
+    cold_fini(&original);
+    run_log_tail(recovered, true, replayed);
+    for (uint32_t i = 0; i < LATER; i++)
+        assert_int_equal(q_ack(recovered->bench, logged[i]), RK_EGONE);
+    for (uint32_t i = 0; i < LATER; i++)
+        assert_int_equal(q_ack(recovered->bench, replayed[i]), RK_OK);
+    /* A publish that was acknowledged may now find the holder of its key still there. */
+    const struct rk_message_in unique = {.unique_key = RK_SLICE_LITERAL("k"),
+                                         .unique_scope = RK_UNIQUE_ACKED};
+    assert_int_equal(q_publish(recovered->bench, "t", "3", unique)->status, RK_OK);
+    assert_int_equal(q_consume(recovered->bench, "t", LATER)->message_count, 2);
+    cold_restore(recovered);
+}
+
 /* --- allocation failures */
 
 static void fill(struct cold_bench *cold)
@@ -295,6 +344,7 @@ int main(void)
         COLD_TEST(test_an_entry_waits_for_its_pages),
         COLD_TEST(test_a_discarded_page_loses_only_the_reported_messages),
         COLD_TEST(test_discarding_a_page_unblocks_a_suspended_entry),
+        COLD_TEST(test_acks_after_a_discarded_page_remove_no_other_message),
         cmocka_unit_test(test_entries_without_memory),
         COLD_TEST(test_reads_and_restores_without_memory),
     };
