@@ -19,7 +19,9 @@ enum { FIRST_LANE = RK_HOST_LANES - RK_BACKLOG_LANES };
 
 uint64_t sim_segment_faults_pick(struct sim *sim)
 {
-    return sim_below(sim, 1 << SEGMENT_FAULTS) | sim_below(sim, 1 << SEGMENT_FAULTS);
+    /* Each fault is picked in three of four seeds. */
+    uint64_t first = sim_below(sim, 1 << SEGMENT_FAULTS);
+    return first | sim_below(sim, 1 << SEGMENT_FAULTS);
 }
 
 bool sim_segment_faults_corrupt(const struct sim *sim)

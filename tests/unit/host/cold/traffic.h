@@ -2,7 +2,7 @@
 #ifndef RK_TEST_HOST_TRAFFIC_H
 #define RK_TEST_HOST_TRAFFIC_H
 
-#include "cluster.h"
+#include "../cluster.h"
 #include "state/backlog.h"
 
 #include <setjmp.h>

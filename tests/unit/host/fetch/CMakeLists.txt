@@ -1,5 +1,4 @@
 add_library(rk_host_fetch_fixture STATIC fixture.c)
-target_include_directories(rk_host_fetch_fixture PUBLIC ..)
 target_link_libraries(rk_host_fetch_fixture PRIVATE rk_flags PUBLIC rk_host_cluster)
 foreach(test catch_up repair)
     rk_test(test_host_fetch_${test} SOURCES test_${test}.c DEPENDS rk_host_fetch_fixture TIMEOUT 300)

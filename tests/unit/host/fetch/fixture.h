@@ -2,7 +2,7 @@
 #ifndef RK_TEST_HOST_FETCH_FIXTURE_H
 #define RK_TEST_HOST_FETCH_FIXTURE_H
 
-#include "load.h"
+#include "../load.h"
 #include "storage/backlog_file.h"
 
 #include <setjmp.h>
