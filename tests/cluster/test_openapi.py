@@ -456,11 +456,11 @@ def test_each_described_response_occurs_and_matches(api, tmp_path):
         lose_the_quorum(api)
         use_tls(api, tmp_path)
         # These need a failure of a single group, a node that is catching up, or Redis. A filter
-        # has the schema of any value, but is never binary. tests/sqs checks the field `sqs`, and
-        # test_usage_on_disk.py the problems of a backlog.
+        # has the schema of any value, but is never binary. tests/sqs checks the field `sqs`,
+        # test_usage_on_disk.py the problems of a backlog, and test_loading_from_disk.py `more`.
         assert api.unseen() <= {"cache.delete:results:code", "node.health:reason",
                                 "node.health:backlog:lost_segment", "node.health:backlog:problem",
-                                "node.health:redis_full", "queue.info:sqs",
+                                "node.health:redis_full", "queue.info:sqs", "queue.redrive:more",
                                 "queue.subscriptions:subscriptions:filter_base64"}
     else:
         assert {one for one in api.unseen() if one.endswith(" 200")} == {"node.snapshot 200"}

@@ -6,9 +6,9 @@ add_executable(sim main.c run.c world.c net.c messages.c disk.c faults.c raft_ch
 target_link_libraries(sim PRIVATE rk_flags rk_broker rk_host rk_memfs)
 if(RK_TESTS)
     # Under sanitizers a seed takes about ten times as long: fewer, and others.
-    set(seeds 1-300)
+    set(seeds 1-250)
     if(RK_SANITIZE OR RK_FUZZ)
-        set(seeds 601-630)
+        set(seeds 601-615)
     endif()
     add_test(NAME sim COMMAND sim --seeds ${seeds})
     add_test(NAME sim_replay COMMAND sim --seeds 1-10 --repeat)

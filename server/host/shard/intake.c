@@ -16,8 +16,9 @@ enum {
     /* Fractions of the memory limit. */
     HELD_DIVISOR = 2,   /* for messages in flight */
     SMALL_DIVISOR = 32, /* for those even when memory is short, and for proposed requests */
-    REDRIVE_DIVISOR = 8, /* the most that a redrive needs to be free */
-    RECORDS_DIVISOR = 8, /* from which idempotency records are the cause of a shortage */
+    TOPIC_DIVISOR = 1024, /* for those of each topic, whatever the others hold */
+    REDRIVE_DIVISOR = 8,  /* the most that a redrive needs to be free */
+    RECORDS_DIVISOR = 8,  /* from which idempotency records are the cause of a shortage */
 };
 
 /* Logical bytes, of all data groups. */
@@ -78,8 +79,9 @@ static bool may_trickle(const struct rk_memory_outlook *memory, const struct usa
 {
     uint64_t small = memory->limit_bytes / SMALL_DIVISOR;
     bool is_small = usage->held + usage->pending <= small;
-    bool is_first = held_of(topic) == 0;
-    if (memory->used_percent < RK_HOST_TIGHT_PERCENT) return is_small || is_first;
+    /* The topic is not the cause, even if a crashed consumer has left a few in flight. */
+    bool is_modest = held_of(topic) <= memory->limit_bytes / TOPIC_DIVISOR;
+    if (memory->used_percent < RK_HOST_TIGHT_PERCENT) return is_small || is_modest;
     /* The record of a consume keeps its messages in memory, also after their ack. */
     if (usage->remembered > memory->limit_bytes / RECORDS_DIVISOR) return false;
     return is_small && (memory->used_percent < RK_HOST_LAST_PERCENT || usage->hot <= small);

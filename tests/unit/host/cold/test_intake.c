@@ -56,7 +56,12 @@ static void test_consumers_that_do_not_ack_are_rejected(void **state)
     uint32_t count = answer_all(served, calls, REQUESTS);
     assert_in_range(count, 10, REQUESTS / 2);
     assert_in_range(traffic.peak_bytes / (LIMIT / 100), 50, 84);
-    traffic_drain("other", 0, 1000);
+    /* A consumer of the other topic crashes with its message. The next one is served. */
+    traffic_drain("other", 0, BATCH);
+    const struct rk_reply *left = traffic_answer(
+        traffic_call(1, RK_OP_QUEUE_CONSUME, "{\"topic\":\"other\",\"max\":1}"));
+    assert_int_equal(left->message_count, 1);
+    traffic_drain("other", BATCH + 1, 1000 - BATCH - 1);
     for (uint32_t i = 0; i < count; i++)
         traffic_settle(RK_OP_QUEUE_ACK, served[i]);
     traffic_drain("t", count * BATCH, COUNT - count * BATCH);
