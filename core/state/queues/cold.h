@@ -12,6 +12,7 @@
 
 enum {
     RK_RUN_SLOTS_MAX = 4096,
+    RK_LANE_REQUEUED = 128,       /* added to the priority in the record of such a lane */
     RK_RUN_BLOCK_SLOTS = 64,      /* see rk_run.due_floors */
     RK_THAW_BYTES_MAX = 32 << 20, /* logical bytes that one entry thaws by request */
     RK_COLD_RECORD_BYTES = 32,    /* typical size of a record without its contents */
@@ -49,12 +50,14 @@ struct rk_column {
     uint8_t width;
 };
 
-/* The slots of a run with the same tenant and priority. */
+/* The slots of a run with the same tenant and priority, or one slot with a requeue order.
+ */
 struct rk_lane {
     struct rk_tree_node node; /* in rk_ready.cold while count is not 0 */
     struct rk_run *run;
-    uint64_t tenant_id;    /* 0: the tenant without a name */
-    uint16_t first, count; /* of its poppable slots */
+    uint64_t tenant_id;     /* 0: the tenant without a name */
+    uint64_t requeue_order; /* see struct rk_message */
+    uint16_t first, count;  /* of its poppable slots */
     uint8_t priority;
 };
 
@@ -257,6 +260,7 @@ enum rk_status rk_run_due(struct rk_machine *machine, struct rk_apply *apply,
 
 /* --- cold_runs.c: the life and the record of a run */
 
+void rk_lane_encode(struct rk_buf *out, const struct rk_lane *lane);
 /* Makes a run from the body of its record and adds it to the indexes. RK_EPROTO. */
 RK_MUST_CHECK enum rk_status rk_run_decode(struct rk_machine *machine,
                                            struct rk_reader *body, uint64_t id,

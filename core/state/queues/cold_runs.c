@@ -24,6 +24,13 @@ static void digests_encode(struct rk_buf *out, const struct rk_run *run,
     }
 }
 
+void rk_lane_encode(struct rk_buf *out, const struct rk_lane *lane)
+{
+    rk_buf_varint(out, lane->tenant_id);
+    rk_buf_u8(out, lane->priority | (lane->requeue_order != 0 ? RK_LANE_REQUEUED : 0));
+    if (lane->requeue_order != 0) rk_buf_varint(out, lane->requeue_order);
+}
+
 static size_t column_bytes(const struct rk_run *run)
 {
     size_t width = 0;
@@ -49,10 +56,8 @@ static void run_encode(const struct rk_machine *machine, const struct rk_object 
         rk_buf_varint(out, run->columns[i].base);
         rk_buf_u8(out, run->columns[i].width);
     }
-    for (uint32_t i = 0; i < run->lane_count; i++) {
-        rk_buf_varint(out, run->lanes[i].tenant_id);
-        rk_buf_u8(out, run->lanes[i].priority);
-    }
+    for (uint32_t i = 0; i < run->lane_count; i++)
+        rk_lane_encode(out, &run->lanes[i]);
     uint8_t *flags = rk_buf_extend(out, run->count);
     for (uint32_t slot = 0; flags != NULL && slot < run->count; slot++)
         flags[slot] = run->flags[slot] & STORED_FLAGS;
@@ -123,6 +128,12 @@ static bool arrays_decode(struct rk_run *run, struct rk_reader *body)
         lane->run = run;
         lane->tenant_id = rk_read_varint(body);
         lane->priority = rk_read_u8(body);
+        if (lane->priority >= RK_LANE_REQUEUED) {
+            lane->priority -= RK_LANE_REQUEUED;
+            lane->requeue_order = rk_read_varint(body);
+            if (lane->requeue_order == 0 || lane->requeue_order > run->topic->order)
+                return false;
+        }
         if (lane->priority >= RK_PRIORITY_COUNT) return false;
     }
     struct rk_slice bytes = rk_read_bytes(body, run->count + column_bytes(run));

@@ -134,11 +134,6 @@ struct row {
     uint8_t flags;
 };
 
-struct lane_name {
-    uint64_t tenant_id;
-    uint8_t priority;
-};
-
 struct numbered_slot {
     uint64_t id;
     uint32_t slot;
@@ -150,7 +145,7 @@ struct draft {
     uint32_t count, lane_count;
     uint8_t all_flags;
     struct row rows[RK_RUN_SLOTS_MAX];
-    struct lane_name lanes[RK_RUN_SLOTS_MAX];
+    struct rk_lane lanes[RK_RUN_SLOTS_MAX];
     uint16_t lane_table[2 * RK_RUN_SLOTS_MAX]; /* open addressing; 1 + the lane, or 0 */
     struct numbered_slot by_id[RK_RUN_SLOTS_MAX];
 };
@@ -161,14 +156,21 @@ static uint64_t lane_for(struct draft *draft, const struct rk_message *message)
         message->tenant_size != 0
             ? rk_tenant_find(message->topic, rk_message_tenant(message))->object.id
             : 0;
+    const struct rk_lane wanted = {.tenant_id = tenant_id,
+                                   .requeue_order = message->requeue_order,
+                                   .priority = message->priority};
+    if (wanted.requeue_order != 0) {
+        draft->lanes[draft->lane_count] = wanted;
+        return draft->lane_count++;
+    }
     uint32_t size = 2 * draft->count;
     uint32_t at = (uint32_t)(rk_hash_mix(tenant_id, message->priority) % size);
     for (; draft->lane_table[at] != 0; at = (at + 1) % size) {
-        const struct lane_name *lane = &draft->lanes[draft->lane_table[at] - 1];
+        const struct rk_lane *lane = &draft->lanes[draft->lane_table[at] - 1];
         if (lane->tenant_id == tenant_id && lane->priority == message->priority)
             return draft->lane_table[at] - 1u;
     }
-    draft->lanes[draft->lane_count++] = (struct lane_name){tenant_id, message->priority};
+    draft->lanes[draft->lane_count++] = wanted;
     draft->lane_table[at] = (uint16_t)draft->lane_count;
     return draft->lane_count - 1;
 }
@@ -252,10 +254,8 @@ static void draft_encode(const struct draft *draft, struct rk_buf *out)
         rk_buf_varint(out, columns[i].base);
         rk_buf_u8(out, columns[i].width);
     }
-    for (uint32_t i = 0; i < draft->lane_count; i++) {
-        rk_buf_varint(out, draft->lanes[i].tenant_id);
-        rk_buf_u8(out, draft->lanes[i].priority);
-    }
+    for (uint32_t i = 0; i < draft->lane_count; i++)
+        rk_lane_encode(out, &draft->lanes[i]);
     for (uint32_t slot = 0; slot < draft->count; slot++)
         rk_buf_u8(out, draft->rows[slot].flags);
     for (int i = 0; i < RK_COLUMN_COUNT; i++) {

@@ -13,6 +13,12 @@ static uint64_t rank_of(const struct rk_message *message)
     return message->requeue_order != 0 ? message->requeue_order : message->order;
 }
 
+static uint64_t lane_rank(const struct rk_lane *lane)
+{
+    return lane->requeue_order != 0 ? lane->requeue_order
+                                    : rk_run_order(lane->run, lane->first);
+}
+
 static bool is_before(const struct rk_message *a, const struct rk_message *b)
 {
     if (a->priority != b->priority) return a->priority > b->priority;
@@ -66,9 +72,8 @@ struct rk_ref rk_ready_first(const struct rk_ready *ready)
     const struct rk_tree_node *node = rk_tree_first(&ready->cold);
     if (node == NULL) return (struct rk_ref){.hot = hot};
     const struct rk_lane *lane = RK_CONTAINER_CONST(node, struct rk_lane, node);
-    if (hot != NULL && (hot->priority != lane->priority
-                            ? hot->priority > lane->priority
-                            : rank_of(hot) < rk_run_order(lane->run, lane->first)))
+    if (hot != NULL && (hot->priority != lane->priority ? hot->priority > lane->priority
+                                                        : rank_of(hot) < lane_rank(lane)))
         return (struct rk_ref){.hot = hot};
     return (struct rk_ref){NULL, lane->run, lane->first};
 }
@@ -104,7 +109,7 @@ static struct rk_tree_key lane_key(const struct rk_tree_node *node)
 {
     const struct rk_lane *lane = RK_CONTAINER_CONST(node, struct rk_lane, node);
     return (struct rk_tree_key){(uint64_t)RK_PRIORITY_COUNT - lane->priority,
-                                rk_run_order(lane->run, lane->first), 0};
+                                lane_rank(lane), 0};
 }
 
 void rk_ready_insert_cold(struct rk_ready *ready, struct rk_lane *lane, uint32_t slot)

@@ -164,12 +164,11 @@ void rk_topic_count(struct rk_topic *topic, struct rk_tenant *tenant,
     tenant->state_counts[state] += sign;
 }
 
-/* The index of cold messages has neither requeue orders nor timers that restart. */
+/* The index of cold messages has no timers that restart with a new leader. */
 static bool can_spill(const struct rk_message *message)
 {
-    return message->requeue_order == 0 &&
-           (message->state == RK_MESSAGE_READY ||
-            (message->state == RK_MESSAGE_DELAYED && message->object.timer.is_absolute));
+    return message->state == RK_MESSAGE_READY ||
+           (message->state == RK_MESSAGE_DELAYED && message->object.timer.is_absolute);
 }
 
 /* sign is that of rk_topic_count. */

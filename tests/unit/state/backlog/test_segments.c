@@ -39,6 +39,27 @@ static void test_a_spill_takes_the_newest_waiting_messages(void **state)
     assert_false(cold_spill(cold, MIB));
 }
 
+/* Otherwise consumers that crash would move a whole FIFO backlog into memory. */
+static void test_requeued_groups_spill_and_keep_their_turn(void **state)
+{
+    enum { COUNT = 100, FAILED = 30 };
+    struct cold_bench *cold = *state;
+    uint64_t serials[COUNT];
+    cold_publish(cold,
+                 (struct load){.count = COUNT, .body_size = 64, .group_count = COUNT});
+    const struct rk_reply *reply =
+        q_json(cold->bench, RK_OP_QUEUE_CONSUME,
+               "{'topic':'t','max':%d,'group_batch':true,'visibility_ms':1000}", FAILED);
+    assert_int_equal(reply->message_count, FAILED);
+    bench_pass(cold->bench, 1000);
+    cold_spill_all(cold, MIB);
+    assert_int_equal(cold_totals(cold).all.cold_count, COUNT);
+    cold_restore(cold);
+    assert_int_equal(cold_drain(cold, "t", serials, COUNT), COUNT);
+    for (uint32_t i = 0; i < COUNT; i++)
+        assert_int_equal(serials[i], (i + FAILED) % COUNT);
+}
+
 static void test_pages_cover_the_segment(void **state)
 {
     struct cold_bench *cold = *state;
@@ -292,6 +313,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         QUEUE_TEST(test_an_older_machine_version_does_not_spill),
         COLD_TEST(test_a_spill_takes_the_newest_waiting_messages),
+        COLD_TEST(test_requeued_groups_spill_and_keep_their_turn),
         COLD_TEST(test_pages_cover_the_segment),
         COLD_TEST(test_a_snapshot_names_its_segments),
         COLD_TEST(test_only_bodies_need_pages),
