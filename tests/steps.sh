@@ -127,7 +127,7 @@ step_symbols() { "$python" -B tests/check/symbols.py "$build"; }
 # build has anyway; each fuzz target for a few seconds.
 # What takes a minute under sanitizers, and seconds without: there with --all only.
 minutes='^(sim_soak|sim_replay|storage_wal_crash_test|test_host_(member_order|starving|soak|soak_store|power)'
-minutes+='|test_state_(fences|gone|dedup|dedup_life|sweeps))$'
+minutes+='|test_state_(backlog_memory|fences|gone|dedup|dedup_life|sweeps))$'
 step_clang() {
     configure "$clang" clang-14 -DRK_FUZZ=ON -DRK_BINDINGS=OFF
     compile "$clang"
