@@ -19,6 +19,7 @@ const char *rk_storage_reason(enum rk_status status)
     switch (status) {
     case RK_ENOENT: return "no such file or directory";
     case RK_EFULL: return "the disk is full, or a quota or file size limit was reached";
+    case RK_ENOMEM: return "out of memory or file descriptors";
     default: return rk_status_info(status)->title;
     }
 }

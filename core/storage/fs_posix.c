@@ -28,6 +28,8 @@ static enum rk_status status_of_errno(int number)
     case EACCES:
     case EPERM:
     case EROFS: return RK_EDENIED;
+    case EMFILE:
+    case ENFILE:
     case ENOMEM: return RK_ENOMEM;
     default: return RK_EIO;
     }

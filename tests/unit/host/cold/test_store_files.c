@@ -2,6 +2,8 @@
 #include "base/blob.h"
 #include "store_rig.h"
 
+#include <sys/resource.h>
+
 static int setup(void **state)
 {
     (void)state;
@@ -304,6 +306,34 @@ static void a_corrupt_file_is_never_served(void **state)
     assert_int_equal(rig_file(&id), RK_OK);
 }
 
+/* The real open(), in a process that has no descriptor left. */
+static enum rk_status exhausted_open(struct rk_fs *fs, struct rk_file **out,
+                                     const char *path, unsigned flags)
+{
+    struct rlimit limit;
+    (void)fs;
+    assert_int_equal(getrlimit(RLIMIT_NOFILE, &limit), 0);
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){0, limit.rlim_max}), 0);
+    enum rk_status status = rk_fs_posix()->open(rk_fs_posix(), out, path, flags);
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &limit), 0);
+    return status;
+}
+
+static void a_lack_of_descriptors_is_not_corruption(void **state)
+{
+    (void)state;
+    struct rk_segment_id id = rig_create(1, 1, RIG_SIZE);
+    rig_run(0);
+    rig.options.fs->open = exhausted_open;
+    assert_false(rig_page(&id, 0));
+    rig_run(1000);
+    assert_false(rig_page(&id, 0));
+    rig.options.fs->open = rig.fs.open;
+    rig_run(0);
+    assert_true(rig_page(&id, 0));
+    assert_int_equal(rig.loop.metrics.backlog_corruptions, 0);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, rig_close)
@@ -319,6 +349,7 @@ int main(void)
         TEST(a_catch_up_continues_after_a_restart),
         TEST(the_scrub_finds_corruption_and_a_copy_repairs_it),
         TEST(a_corrupt_file_is_never_served),
+        TEST(a_lack_of_descriptors_is_not_corruption),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
