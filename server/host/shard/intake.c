@@ -5,6 +5,7 @@
  * rejects further ones when memory is short. Consumers that ack always make progress. */
 #include "host/shard/shard_internal.h"
 
+#include "base/slot.h"
 #include "state/backlog.h"
 
 #include <inttypes.h>
@@ -47,6 +48,37 @@ static struct usage usage_of(const struct rk_group *asking)
     return usage;
 }
 
+/* The size of `count` average cold messages: at most `max_bytes`, but at least one. */
+static uint64_t cold_bytes_of(const struct rk_residency *topic, uint64_t count,
+                              uint64_t max_bytes)
+{
+    if (topic->cold_count == 0) return 0;
+    uint64_t each = topic->cold_bytes / topic->cold_count;
+    uint64_t all = each * (count < topic->cold_count ? count : topic->cold_count);
+    if (all <= max_bytes) return all;
+    return each > max_bytes ? each : max_bytes;
+}
+
+static uint64_t redrive_cost(const struct rk_group *group, const struct rk_request *request,
+                             const struct rk_residency *topic)
+{
+    const struct rk_slice base = rk_topic_base(request->topic);
+    const struct rk_slice suffix = RK_TOPIC_DEAD_SUFFIX;
+    uint8_t name[2 * RK_NAME_MAX];
+    struct rk_residency dead;
+    uint64_t count = request->limit != 0 ? request->limit : RK_BATCH_MAX;
+    if (request->ids.count != 0) count = request->ids.count;
+    if (base.size + suffix.size > sizeof(name)) return 0;
+    memcpy(name, base.data, base.size);
+    memcpy(name + base.size, suffix.data, suffix.size);
+    if (rk_machine_topic_residency(group->machine,
+                                   rk_slice_of(name, base.size + suffix.size), &dead) &&
+        dead.cold_count > 0)
+        return cold_bytes_of(&dead, count, REDRIVE_BYTES);
+    /* Its own messages are rarely dead letters of other topics, so they count for less. */
+    return cold_bytes_of(topic, count, CONSUME_BYTES);
+}
+
 /* An estimate of what the request moves into memory; 0: nothing. */
 static uint64_t cost_of(const struct rk_call *call, struct rk_residency *topic)
 {
@@ -61,16 +93,8 @@ static uint64_t cost_of(const struct rk_call *call, struct rk_residency *topic)
             RK_OK)
         return 0;
     (void)rk_machine_topic_residency(group->machine, request.topic, topic);
-    if (call->op == RK_OP_QUEUE_REDRIVE) {
-        /* Any other cold message may be one of the topic's dead letters. */
-        uint64_t others = totals.all.cold_bytes - topic->cold_bytes;
-        return others < REDRIVE_BYTES ? others : REDRIVE_BYTES;
-    }
-    if (topic->cold_count == 0) return 0;
-    uint64_t each = topic->cold_bytes / topic->cold_count;
-    uint64_t all = each * (RK_HAS(&request, MAX) ? request.max : 1);
-    if (all <= CONSUME_BYTES) return all;
-    return each > CONSUME_BYTES ? each : CONSUME_BYTES;
+    if (call->op == RK_OP_QUEUE_REDRIVE) return redrive_cost(group, &request, topic);
+    return cold_bytes_of(topic, RK_HAS(&request, MAX) ? request.max : 1, CONSUME_BYTES);
 }
 
 /* Memory is short. A consumer that acks holds little, so a little is still allowed. */
@@ -112,7 +136,7 @@ static void explain(char why[RK_HOST_WHY_SIZE], const struct rk_call *call,
 {
     const char *advice = "ack or nack the messages in flight, or raise --memory-bytes";
     if (call->op == RK_OP_QUEUE_REDRIVE)
-        advice = "retry when the redriven messages have been consumed";
+        advice = "retry with a smaller limit, or consume the redriven messages first";
     else if (usage->remembered > usage->held && call->is_kept)
         advice = "omit the Idempotency-Key, or retry when idempotency records have expired";
     else if (usage->remembered > usage->held)

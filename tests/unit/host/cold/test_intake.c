@@ -115,10 +115,29 @@ static void test_records_of_consumes_cannot_exhaust_the_memory(void **state)
     traffic_drain("t", count, COUNT - count);
 }
 
-static const struct rk_reply *redrive(void)
+static const struct rk_reply *redrive(const char *topic, uint32_t limit)
 {
-    return traffic_answer(traffic_call(
-        2, RK_OP_QUEUE_REDRIVE, "{\"topic\":\"t\",\"to\":\"elsewhere\",\"limit\":100}"));
+    return traffic_answer(
+        traffic_call(2, RK_OP_QUEUE_REDRIVE,
+                     "{\"topic\":\"%s\",\"to\":\"elsewhere\",\"limit\":%u}", topic, limit));
+}
+
+static void nack_all(void)
+{
+    for (uint32_t i = 0; i < COUNT; i += BATCH)
+        traffic_settle(RK_OP_QUEUE_NACK, traffic_answer(consume_call("t", 0)));
+}
+
+/* Full caches keep the memory use just below the level at which redrives stop. */
+static void test_a_small_redrive_needs_little_memory(void **state)
+{
+    (void)state;
+    nack_all();
+    traffic.other_bytes = LIMIT / 100 * 66;
+    traffic_run(2000);
+    assert_int_equal(redrive("t", 5)->count, 5);
+    check_rejection(redrive("t", 1000), "smaller limit");
+    check_rejection(redrive("t/dead", 1000), "smaller limit");
 }
 
 /* These nodes have no relay, so the outbox only grows. */
@@ -126,10 +145,9 @@ static void test_a_redrive_loop_is_rejected(void **state)
 {
     (void)state;
     const struct rk_reply *reply;
-    for (uint32_t i = 0; i < COUNT; i += BATCH)
-        traffic_settle(RK_OP_QUEUE_NACK, traffic_answer(consume_call("t", 0)));
+    nack_all();
     uint32_t count = 0;
-    while ((reply = redrive())->status == RK_OK) {
+    while ((reply = redrive("t", 100))->status == RK_OK) {
         assert_int_equal(reply->count, 100);
         count += 100;
     }
@@ -146,6 +164,7 @@ int main(void)
         TEST(test_long_polls_are_limited_too),
         TEST(test_draining_works_while_publishes_are_rejected),
         TEST(test_records_of_consumes_cannot_exhaust_the_memory),
+        TEST(test_a_small_redrive_needs_little_memory),
         TEST(test_a_redrive_loop_is_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
