@@ -2,6 +2,7 @@
 
 import asyncio
 import subprocess
+import sys
 
 import pytest
 import rukun
@@ -29,6 +30,18 @@ def in_lua(address, topic):
     return int(subprocess.check_output(["lua5.4", "-e", script], env=ENVIRONMENT, timeout=60))
 
 
+def in_c(address, topic):
+    script = f"""if True:
+        from ctypes import CDLL, byref, c_uint64, c_void_p
+        library, client, moved = CDLL("{BUILD}/clients/c/librukun.so"), c_void_p(), c_uint64()
+        assert library.rukun_client_open(byref(client), None, None) == 0
+        assert library.rukun_queue_redrive(client, b"{topic}", None, byref(moved), None) == 0
+        library.rukun_client_free(client)
+        print(moved.value)"""
+    return int(subprocess.check_output([sys.executable, "-c", script], timeout=60,
+                                       env=ENVIRONMENT | {"RUKUN_ENDPOINTS": address}))
+
+
 def in_the_cli(address, topic):
     said = subprocess.check_output(
         [BUILD / "clients" / "cli" / "rukun", "queue", "redrive", topic], text=True, timeout=60,
@@ -36,7 +49,8 @@ def in_the_cli(address, topic):
     return int(said.split()[1])
 
 
-EVERY_CLIENT = pytest.mark.parametrize("redrive", [in_python, in_asyncio, in_lua, in_the_cli])
+EVERY_CLIENT = pytest.mark.parametrize(
+    "redrive", [in_python, in_asyncio, in_lua, in_c, in_the_cli])
 
 
 def reject(problem):
