@@ -232,8 +232,6 @@ void rk_host_close(struct rk_host *host)
     rk_wal_free(host->wal);
     if (host->lock != NULL) host->fs->close(host->lock);
     rk_loop_fini(&host->loop);
-    rk_free(host->group_status);
-    rk_free(host->node_status);
     rk_free(host);
 }
 

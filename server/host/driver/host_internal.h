@@ -32,8 +32,9 @@ struct rk_host {
     enum rk_host_level disk_level; /* from rk_host_set_level */
     bool was_sated;                /* the last flush began with too much done already */
 
-    struct rk_host_group_status *group_status;
-    struct rk_host_node_status *node_status;
+    /* They never move, so one status stays valid while another is taken. */
+    struct rk_host_group_status group_status[RK_HOST_GROUPS_MAX + 1];
+    struct rk_host_node_status node_status[RK_HOST_PEERS_MAX];
     char cluster_text[40];
     char state_text[384];
 };

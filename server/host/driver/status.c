@@ -60,10 +60,7 @@ static bool has_quorum(const struct rk_host *host)
 
 static void nodes_fill(struct rk_host *host, struct rk_host_status *out)
 {
-    struct rk_host_node_status *nodes = rk_realloc_array(
-        host->node_status, rk_node_member_count(host->node), sizeof(*nodes));
-    if (nodes == NULL) return;
-    host->node_status = nodes;
+    struct rk_host_node_status *nodes = host->node_status;
     for (uint32_t i = 0; i < rk_node_member_count(host->node); i++) {
         const struct rk_member *member = rk_node_member(host->node, i);
         nodes[i] = (struct rk_host_node_status){
@@ -134,10 +131,7 @@ void rk_host_status(struct rk_host *host, struct rk_host_status *out)
     out->is_caught_up = rk_node_is_caught_up(host->node);
     out->members_version = rk_node_table_version(host->node);
     out->is_reconciled = rk_node_is_reconciled(host->node);
-    struct rk_host_group_status *groups =
-        rk_realloc_array(host->group_status, loop->group_count + 1, sizeof(*groups));
-    if (groups == NULL) return;
-    host->group_status = groups;
+    struct rk_host_group_status *groups = host->group_status;
     for (uint32_t id = 0; id <= loop->group_count; id++)
         group_status(host, rk_shard_group(host->shard, id), &groups[id]);
     out->groups = groups;
