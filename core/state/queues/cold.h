@@ -110,6 +110,7 @@ enum rk_walk_scope { RK_WALK_ALL, RK_WALK_DEAD_LETTERS };
 struct rk_walk {
     const struct rk_topic *topic;
     enum rk_walk_scope scope;
+    bool skips_hot;
     uint64_t order;   /* of the last message; set it to where the walk begins after */
     struct rk_ref at; /* that message */
     uint64_t until;   /* no other run and no hot message has a next order below it */
@@ -224,6 +225,9 @@ struct rk_ref rk_message_find(const struct rk_machine *machine,
                               const struct rk_delivery_id *id);
 /* The next message, or none at the end. */
 struct rk_ref rk_walk_next(struct rk_walk *walk);
+/* Advances to the last slot of the current run before another run takes over. That slot may
+ * be empty. */
+void rk_walk_skip_stretch(struct rk_walk *walk);
 /* The first message of a group with an order above `after`. */
 struct rk_ref rk_group_next(const struct rk_topic *topic, struct rk_digest digest,
                             uint64_t after);

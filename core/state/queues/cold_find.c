@@ -72,9 +72,10 @@ static void walk_seek(struct rk_walk *walk)
 {
     const struct rk_topic *topic = walk->topic;
     bool is_all = walk->scope == RK_WALK_ALL;
-    walk->at =
-        (struct rk_ref){.hot = is_all ? rk_topic_hot_after(topic, walk->order)
-                                      : rk_topic_dead_letter_after(topic, walk->order)};
+    walk->at = NONE;
+    if (!walk->skips_hot)
+        walk->at.hot = is_all ? rk_topic_hot_after(topic, walk->order)
+                              : rk_topic_dead_letter_after(topic, walk->order);
     uint64_t best = walk->at.hot != NULL ? walk->at.hot->order : UINT64_MAX;
     struct rk_span_search search = {&topic->cold.runs, walk->scope, walk->order + 1,
                                     UINT64_MAX};
@@ -108,6 +109,12 @@ struct rk_ref rk_walk_next(struct rk_walk *walk)
         walk_seek(walk);
     }
     return walk->at;
+}
+
+void rk_walk_skip_stretch(struct rk_walk *walk)
+{
+    walk->at.slot = slot_after(walk->at.run, walk->until) - 1;
+    walk->order = rk_ref_order(walk->at);
 }
 
 /* --- by key */

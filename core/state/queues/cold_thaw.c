@@ -6,7 +6,8 @@
 enum {
     READ_AHEAD_SIZE = 4 * RK_CONSUME_BYTES_MAX, /* several consumes are applied at once */
     READ_AHEAD_STRIDE = 4,                      /* pages between two requests for it */
-    LONG_RUN_BYTES = 256 << 10,
+    READ_AHEAD_PROBES = 128,
+    LONG_RUN_SIZE = 64 << 10,
 };
 
 /* A parsed record. Its slices are lent by the store. */
@@ -19,12 +20,14 @@ struct record {
     struct rk_message fields; /* last, because it ends with a flexible array */
 };
 
-/* Requests the pages of a run from `page` on. Returns what is left of `size`. */
-static uint32_t prefetch_run(const struct rk_segment_store *store, const struct rk_run *run,
-                             uint32_t page, uint32_t size)
+/* Requests the pages of the slots `first` to `last`. Returns what is left of `size`. */
+static uint32_t prefetch_slots(const struct rk_segment_store *store,
+                               const struct rk_run *run, uint32_t first, uint32_t last,
+                               uint32_t size)
 {
     const struct rk_segment *segment = run->segment;
-    for (; size > 0 && segment->pages[page].first_record < run->first_record + run->count;
+    for (uint32_t page = rk_segment_page_of(segment, run->first_record + first);
+         size > 0 && segment->pages[page].first_record <= run->first_record + last;
          page++) {
         const struct rk_page_id id = rk_segment_page_id(segment, page);
         store->prefetch(store->context, &id);
@@ -33,22 +36,19 @@ static uint32_t prefetch_run(const struct rk_segment_store *store, const struct 
     return size;
 }
 
-/* Continues with the next runs of the topic. A short run shares its pages with other
- * topics, so reading ahead ends there. */
-static void read_ahead(const struct rk_segment_store *store, const struct rk_run *run,
-                       uint32_t page)
+/* Follows the publish order, which may alternate between runs and hot messages. A short run
+ * shares its pages with other topics, so reading ahead ends there. */
+static void read_ahead(const struct rk_segment_store *store, struct rk_ref from)
 {
-    if (store->prefetch == NULL) return;
-    uint32_t size = prefetch_run(store, run, page + 1, READ_AHEAD_SIZE);
-    while (size != 0) {
-        struct rk_walk walk = {.topic = run->topic,
-                               .order = rk_run_order(run, run->count - 1u)};
-        const struct rk_ref next = rk_walk_next(&walk);
-        if (next.run == NULL) return;
-        run = next.run;
-        page = rk_segment_page_of(run->segment, run->first_record + next.slot);
-        size = prefetch_run(store, run, page, size);
-        if (run->live_bytes < LONG_RUN_BYTES) return;
+    struct rk_walk walk = {
+        .topic = from.run->topic, .skips_hot = true, .order = rk_ref_order(from)};
+    uint32_t size = store->prefetch != NULL ? READ_AHEAD_SIZE : 0;
+    while (size != 0 && walk.probes < READ_AHEAD_PROBES &&
+           rk_walk_next(&walk).run != NULL) {
+        const struct rk_ref first = walk.at;
+        rk_walk_skip_stretch(&walk);
+        size = prefetch_slots(store, first.run, first.slot, walk.at.slot, size);
+        if (first.run != from.run && first.run->live_bytes < LONG_RUN_SIZE) return;
     }
 }
 
@@ -67,8 +67,7 @@ static enum rk_status record_find(struct rk_slice *out, const struct rk_machine 
     if (store->page == NULL) return RK_PAGE_MISSING;
     /* A sequential reader passes the first record of each page. Bytes are lent only until
      * the next callback, so the page is requested last. */
-    if ((at == 0 && page % READ_AHEAD_STRIDE == 0) || ref.slot == 0)
-        read_ahead(store, ref.run, page);
+    if ((at == 0 && page % READ_AHEAD_STRIDE == 0) || ref.slot == 0) read_ahead(store, ref);
     const uint8_t *bytes = store->page(store->context, &id);
     if (bytes == NULL) return RK_PAGE_MISSING;
     size_t table = id.size - count * sizeof(uint32_t);

@@ -150,6 +150,28 @@ static void test_a_drain_is_in_order_and_prefetches(void **state)
     assert_int_equal(cold_totals(cold).segment_count, 0);
 }
 
+/* A spill of a growing queue leaves a few hot messages between its runs. */
+static void test_reading_ahead_passes_hot_messages(void **state)
+{
+    enum { RUNS = 4, EACH = 200 };
+    struct cold_bench *cold = *state;
+    uint64_t page_count = 0;
+    for (int i = 0; i < RUNS; i++) {
+        cold_publish(cold, (struct load){.count = EACH + 1, .body_size = 1024});
+        assert_true(cold_spill(cold, (uint64_t)EACH * (1024 + 320)));
+    }
+    struct rk_page_id page;
+    for (struct rk_segment_info segment = {0};
+         rk_machine_next_segment(cold->bench->machine, segment.id.number, &segment);)
+        for (uint32_t at = 0;
+             rk_machine_segment_page(cold->bench->machine, segment.id.number, at, &page);
+             at++)
+            page_count++;
+    assert_int_equal(cold_totals(cold).all.cold_count, RUNS * EACH);
+    assert_int_equal(q_consume(cold->bench, "t", 2)->message_count, 2);
+    assert_int_equal(cold->store.prefetch_count, page_count);
+}
+
 /* Each message needs a unique key check, so hash collisions in the index would show. */
 static void test_cold_unique_keys_reject_only_their_own_duplicates(void **state)
 {
@@ -318,6 +340,7 @@ int main(void)
         COLD_TEST(test_a_snapshot_names_its_segments),
         COLD_TEST(test_only_bodies_need_pages),
         COLD_TEST(test_a_drain_is_in_order_and_prefetches),
+        COLD_TEST(test_reading_ahead_passes_hot_messages),
         COLD_TEST(test_cold_unique_keys_reject_only_their_own_duplicates),
         COLD_TEST(test_compaction_frees_sparse_segments),
         COLD_TEST(test_a_segment_without_its_large_messages_is_sparse),
