@@ -109,17 +109,22 @@ static bool is_deliverable(struct rk_ref ref, const struct rk_tenant *tenant)
                limits->tenant_in_flight_max;
 }
 
+static const struct rk_lane *lane_of(struct rk_ref ref)
+{
+    return &ref.run->lanes[rk_run_value(ref.run, RK_COLUMN_LANE, ref.slot)];
+}
+
 static uint64_t rank_of(struct rk_ref ref)
 {
-    return ref.hot != NULL && ref.hot->requeue_order != 0 ? ref.hot->requeue_order
-                                                          : rk_ref_order(ref);
+    uint64_t order = ref.hot != NULL ? ref.hot->requeue_order : lane_of(ref)->requeue_order;
+    return order != 0 ? order : rk_ref_order(ref);
 }
 
 static const struct rk_tenant *tenant_of(const struct rk_machine *machine,
                                          struct rk_ref ref)
 {
     if (ref.hot != NULL) return rk_tenant_find(ref.hot->topic, rk_message_tenant(ref.hot));
-    uint64_t id = ref.run->lanes[rk_run_value(ref.run, RK_COLUMN_LANE, ref.slot)].tenant_id;
+    uint64_t id = lane_of(ref)->tenant_id;
     return id != 0 ? (const void *)rk_object_find(machine, RK_OBJECT_TENANT, id)
                    : rk_tenant_find(ref.run->topic, RK_SLICE_EMPTY);
 }
