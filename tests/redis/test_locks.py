@@ -271,7 +271,11 @@ def test_a_leader_that_slept_writes_nothing(cluster, store):
     old = cluster.leader()
     old.pause()
     other = others(cluster, old)[0]
+    paused_at = time.monotonic()
     wait_until(lambda: acquire(other, "b", "bob").status == 200, what="another one leads")
+    # A successor is elected sooner, but a leader stops writing only after a whole election
+    # timeout (1 s) without a majority. Until then, Redis rejects its writes by their term.
+    wait_until(lambda: time.monotonic() - paused_at > 1.1, what="the election timeout")
     before = meta(store)
     with store.connect() as monitor:
         monitor("MONITOR")
