@@ -63,9 +63,13 @@ def test_a_put_is_published_and_other_nodes_drop_their_copies(cluster, store):
     node = cluster["n2"]
     call(cluster["n1"], "put", k="watched", v="old")
     assert call(node, "get", k="watched")["value"] == "old"
-    before = hits(node)
-    assert call(node, "get", k="watched", consistency="local")["value"] == "old"
-    assert hits(node) == before + 1, "the copy answers"
+
+    def is_served_by_the_copy():
+        before = hits(node)
+        assert call(node, "get", k="watched", consistency="local")["value"] == "old"
+        return hits(node) == before + 1
+    # A node that has just started may not be subscribed to invalidations yet.
+    wait_until(is_served_by_the_copy, what="a hit")
     with store.connect() as monitor:
         monitor("MONITOR")
         version = call(cluster["n1"], "put", k="watched", v="new")["version"]
