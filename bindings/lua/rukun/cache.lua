@@ -12,13 +12,13 @@ Cache.__name = "rukun.Cache"
 --- The value, its version and whether it is stale; nil alone if there is none; or nil,
 --- message, code. Never older than what this client has seen or written.
 function Cache:get(key)
-    local found, message, code
+    local found, message, code, details
     if self.near then
-        found, message, code = core.near_get(self.near, key)
+        found, message, code, details = core.near_get(self.near, key)
     else
-        found, message, code = core.cache_get(self.client.handle, self.name, key)
+        found, message, code, details = core.cache_get(self.client.handle, self.name, key)
     end
-    if found == nil then return nil, message, code end
+    if found == nil then return nil, message, code, details end
     local value, problem, problem_code = values.decode(core.value_data(found),
                                                        core.value_encoding(found))
     if value == nil then return nil, problem, problem_code end
@@ -62,8 +62,8 @@ end
 local function get_each(self, keys)
     local found = {}
     for _, key in ipairs(keys) do
-        local value, message, code = self:get(key)
-        if value == nil and message then return nil, message, code end
+        local value, message, code, details = self:get(key)
+        if value == nil and message then return nil, message, code, details end
         found[key] = value
     end
     return found
@@ -72,10 +72,10 @@ end
 --- A table of the values of those keys that have one; or nil, message, code.
 function Cache:get_many(keys)
     if values.length(keys, "keys") == 0 then return {} end
-    local answer, message, code = self:call("cache.get", {
+    local answer, message, code, details = self:call("cache.get", {
         keys = json.array({ versions.unpack(keys) }) })
     if code == "not_acceptable" then return get_each(self, keys) end -- one has no JSON form
-    if not answer then return nil, message, code end
+    if not answer then return nil, message, code, details end
     local found = {}
     for _, line in ipairs(answer.entries) do
         if line.found and line.value_base64 then
@@ -97,16 +97,16 @@ end
 
 --- Whether the key is there; from now on it lives for `ttl` seconds.
 function Cache:touch(key, ttl)
-    local answer, message, code = self:call("cache.touch", {
+    local answer, message, code, details = self:call("cache.touch", {
         key = key, ttl_ms = values.milliseconds(ttl, "ttl") })
-    if not answer then return nil, message, code end
+    if not answer then return nil, message, code, details end
     return answer.touched
 end
 
 --- How many entries were removed: all, or those whose keys begin with prefix.
 function Cache:invalidate(prefix)
-    local answer, message, code = self:call("cache.invalidate", { prefix = prefix })
-    if not answer then return nil, message, code end
+    local answer, message, code, details = self:call("cache.invalidate", { prefix = prefix })
+    if not answer then return nil, message, code, details end
     return answer.count
 end
 

@@ -243,9 +243,9 @@ end
 function Election:observe(wait)
     local seen = 0
     return function()
-        local value, fence = core.election_observe(self.client.handle, self.name, seen,
-                                                   values.wait(wait, "wait"))
-        if not value then return nil end
+        local value, fence, code, details = core.election_observe(
+            self.client.handle, self.name, seen, values.wait(wait, "wait"))
+        if not value then return nil, fence, code, details end
         seen = fence
         return value, fence
     end

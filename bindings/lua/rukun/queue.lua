@@ -264,11 +264,11 @@ function Queue:consume(options)
             last:nack(0, "the consumer's loop continued without settling the job")
         end
         last = nil
-        local jobs, message, code = self:take({
+        local jobs, message, code, details = self:take({
             consumer = options.consumer, visibility = options.visibility, wait = wait,
             keepalive = options.keepalive,
         })
-        if not jobs then return false, message, code end
+        if not jobs then return false, message, code, details end
         last = jobs[1]
         return last
     end
@@ -286,7 +286,7 @@ function Queue:run(handle, options)
     while true do
         local jobs, message, code, details = self:take(take)
         if not jobs and not (type(details) == "table" and details.retryable) then
-            if code then return nil, message, code end
+            if code then return nil, message, code, details end
         end
         for _, job in ipairs(jobs or {}) do
             local ok, result, reason = failures.call(handle, job)

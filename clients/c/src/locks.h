@@ -82,6 +82,18 @@ bool rk_lock_let_go(struct rukun_lock *lock, rk_call_done done, void *context);
 enum rk_status rk_release_call(struct rk_call **out, struct rukun_lock *lock,
                                rukun_error *err);
 
+/* election.c */
+/* The lock that a candidate acquires. opts.owner points to `owner`: do not copy this. */
+struct rk_candidate {
+    char resource[RK_NAME_MAX + 1];
+    char owner[RK_OWNER_SIZE];
+    rukun_lock_opts opts;
+};
+
+enum rk_status rk_candidate_init(struct rk_candidate *out, struct rukun_client *client,
+                                 const char *election, const char *value,
+                                 const rukun_lock_opts *opts, rukun_error *err);
+
 /* lost.c */
 /* It is granted: on_lost is called once, unless it is forgotten before. */
 void rk_lost_watch(struct rukun_lock *lock);

@@ -70,6 +70,21 @@ rukun_status rukun_lock_acquire_many_start(rukun_pending **out, rukun_client *cl
                    &(struct rk_wanted){NULL, resources, count, opts, false}, err);
 }
 
+rukun_status rukun_election_campaign_start(rukun_pending **out, rukun_client *client,
+                                           const char *election, const char *value,
+                                           const rukun_lock_opts *opts,
+                                           rukun_completions *to, void *context,
+                                           rukun_error *err)
+{
+    if (out != NULL) *out = NULL;
+    struct rk_candidate candidate;
+    enum rk_status status =
+        rk_candidate_init(&candidate, client, election, value, opts, err);
+    if (status != RK_OK) return (rukun_status)status;
+    return rukun_lock_acquire_start(out, client, candidate.resource, &candidate.opts, to,
+                                    context, err);
+}
+
 rukun_status rukun_lock_release_start(rukun_pending **out, rukun_lock *lock,
                                       rukun_completions *to, void *context,
                                       rukun_error *err)

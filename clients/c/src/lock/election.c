@@ -26,35 +26,44 @@ static enum rk_status name_fill(char out[RK_NAME_MAX + 1], rukun_client *client,
     return RK_OK;
 }
 
+enum rk_status rk_candidate_init(struct rk_candidate *out, rukun_client *client,
+                                 const char *election, const char *value,
+                                 const rukun_lock_opts *opts, rukun_error *err)
+{
+    enum rk_status status = name_fill(out->resource, client, election, err);
+    if (status != RK_OK) return status;
+    if (value == NULL) value = "";
+    if (strlen(value) > VALUE_MAX)
+        return rk_error_set(err, RK_ERANGE, "value: longer than %d bytes", VALUE_MAX);
+    rukun_lock_opts *own = &out->opts;
+    rukun_lock_opts_init(own);
+    status = RK_OPTIONS_TAKE(own, opts, "opts", err);
+    if (status != RK_OK) return status;
+    if (own->mode != RUKUN_EXCLUSIVE || own->lease_ms != 0 || own->owner != NULL ||
+        own->limit != 0 || own->reentrant)
+        return rk_error_set(err, RK_EINVAL,
+                            "an election does not accept the options mode, "
+                            "lease, owner, limit and reentrant");
+    pthread_mutex_lock(&client->lock);
+    uint64_t number = ++client->owner_count;
+    pthread_mutex_unlock(&client->lock);
+    (void)snprintf(out->owner, sizeof(out->owner), "%s.%llu=%s", client->id,
+                   (unsigned long long)number, value);
+    own->owner = out->owner;
+    return RK_OK;
+}
+
 rukun_status rukun_election_campaign(rukun_lock **out, rukun_client *client,
                                      const char *election, const char *value,
                                      const rukun_lock_opts *opts, rukun_error *err)
 {
     if (out == NULL) return (rukun_status)rk_error_set(err, RK_EINVAL, "out is NULL");
     *out = NULL;
-    char name[RK_NAME_MAX + 1], owner[RK_OWNER_SIZE];
-    enum rk_status status = name_fill(name, client, election, err);
+    struct rk_candidate candidate;
+    enum rk_status status =
+        rk_candidate_init(&candidate, client, election, value, opts, err);
     if (status != RK_OK) return (rukun_status)status;
-    if (value == NULL) value = "";
-    if (strlen(value) > VALUE_MAX)
-        return (rukun_status)rk_error_set(err, RK_ERANGE, "value: longer than %d bytes",
-                                          VALUE_MAX);
-    rukun_lock_opts own;
-    rukun_lock_opts_init(&own);
-    status = RK_OPTIONS_TAKE(&own, opts, "opts", err);
-    if (status != RK_OK) return (rukun_status)status;
-    if (own.mode != RUKUN_EXCLUSIVE || own.lease_ms != 0 || own.owner != NULL ||
-        own.limit != 0 || own.reentrant)
-        return (rukun_status)rk_error_set(err, RK_EINVAL,
-                                          "an election does not accept the options mode, "
-                                          "lease, owner, limit and reentrant");
-    pthread_mutex_lock(&client->lock);
-    uint64_t number = ++client->owner_count;
-    pthread_mutex_unlock(&client->lock);
-    (void)snprintf(owner, sizeof(owner), "%s.%llu=%s", client->id,
-                   (unsigned long long)number, value);
-    own.owner = owner;
-    return rukun_lock_acquire(out, client, name, &own, err);
+    return rukun_lock_acquire(out, client, candidate.resource, &candidate.opts, err);
 }
 
 /* Of "id.number=value". */
