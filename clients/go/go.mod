@@ -1,0 +1,3 @@
+module rukun.invalid/rukun
+
+go 1.19
