@@ -1,5 +1,7 @@
 // Encodes users' values (message data, results, cache entries) so that every SDK can read them.
 
+import { isAnyArrayBuffer } from "node:util/types";
+
 import { encode, Encoded } from "./msgpack/encode";
 
 const VALUE_DEPTH_MAX = 64;
@@ -12,6 +14,6 @@ const VALUE_DEPTH_MAX = 64;
  * @throws TypeError or RangeError
  */
 export function encodeValue(value: unknown, name: string): Encoded {
-  return encode(value instanceof ArrayBuffer ? new Uint8Array(value) : value,
+  return encode(isAnyArrayBuffer(value) ? new Uint8Array(value) : value,
     { name, depthMax: VALUE_DEPTH_MAX, nestedBytes: false });
 }
