@@ -324,6 +324,14 @@ cmd_beside() {
     done < <(steps)
 }
 
+# failed_tests STEP: the tests that the summaries of pytest and ctest list in the step's log.
+failed_tests() {
+    [[ -e $log/$1.log ]] || return 0
+    sed -En -e '/^(FAILED|ERROR) [^ ]+\.py/{s/ - .*//; s/^[A-Z]+ //p}' \
+        -e '/^The following tests FAILED:/,/^[^\t]/s/^\t *[0-9]+ - //p' "$log/$1.log" |
+        awk -v step="$1" 'NR <= 20 {print step ": " $0} END {if (NR > 20) print step ": and " NR - 20 " more"}'
+}
+
 cmd_test() {
     local all= wanted=() name limit when how picked=() apart=()
     while (($#)); do
@@ -376,6 +384,9 @@ cmd_test() {
         grep -hE 'tests passed|[0-9]+ (passed|failed)' "$name.log" | tail -n 1 | sed "s/^/$name: /" || true
     done)
     if [[ $summary == *FAILED* ]]; then
+        local failed
+        failed=$(for name in "${picked[@]}"; do failed_tests "$name"; done)
+        [[ -z $failed ]] || printf '\n== failed tests\n%s\n' "$failed"
         printf 'tests: FAILED\n'
         return 1
     fi

@@ -199,6 +199,19 @@ def test_nothing_is_installed_that_cannot_be_enough(dev, tmp_path, lacks, cmake,
     dev.environment["RUKUN_SKIP_PACKAGES"] = "1"
 
 
+def test_a_package_that_another_provides_is_not_installed(dev, tmp_path):
+    others = "".join(f"installed {name} \n" for name in dev("packages", "build").split()[4:])
+    first, provided, versioned, removed = dev("packages", "build").split()[:4]
+    (tmp_path / "status").write_text(
+        f"{others}installed {first} {versioned} (= 1.0), {provided}\nconfig-files old {removed}\n")
+    for name, text in (("dpkg-query", f"cat {tmp_path}/status"), ("apt-get", "exit 1"),
+                       ("sudo", "exit 1")):
+        (tmp_path / name).write_text(f"#!/bin/sh\n{text}\n")
+        (tmp_path / name).chmod(0o755)
+    dev.environment |= {"PATH": f"{tmp_path}:{os.environ['PATH']}", "RUKUN_SKIP_PACKAGES": ""}
+    assert f"missing packages: {removed}\n" in dev("up", "--ports", "auto", status=1)
+
+
 def test_wrong_use_is_refused(dev):
     assert "unknown command: upp" in dev("upp", status=1)
     assert "unknown option --port" in dev("up", "--port", "1", status=1)
@@ -212,7 +225,7 @@ steps() {
 }
 step_first() { echo first; }
 step_apart() { until [[ -e $root/go ]]; do sleep 0.05; done; echo "apart $(nice)"; }
-step_more() { echo more; return "$(cat "$root/code")"; }
+step_more() { echo more; cat "$root/output"; return "$(cat "$root/code")"; }
 step_waits() { echo waits >"$root/go"; }
 step_last() { [[ -e $log/more.verdict ]]; }
 """
@@ -227,7 +240,8 @@ def steps(dev, tmp_path):
     (tmp_path / "tests/steps.sh").write_text((ROOT / "tests/steps.sh").read_text() + STEPS)
     (tmp_path / "dev").chmod(0o755)
 
-    def run(code, *arguments):
+    def run(code, *arguments, output=""):
+        (tmp_path / "output").write_text(output)
         (tmp_path / "code").write_text(str(code))
         return subprocess.run([tmp_path / "dev", "test", *arguments], env=dev.environment,
                               text=True, capture_output=True, timeout=100)
@@ -250,3 +264,14 @@ def test_a_step_that_fails_beside_others_fails_all(steps, code, verdict, wanted)
     done = steps(code, *wanted)
     assert f"\nmore       {verdict} (" in done.stdout and "\nmore\n" in done.stdout
     assert done.returncode == (code == 1) and ("tests: FAILED" in done.stdout) == (code == 1)
+
+
+def test_the_summary_names_the_failed_tests(steps):
+    done = steps(1, "more", output=(
+        "FAILED tests/a/test_b.py::test_c[x y] - assert 1 == 2\n"
+        "ERROR tests/a/test_d.py::test_e\n"
+        "ERROR a line from the log of a node\n"
+        "The following tests FAILED:\n\t 12 - test_wal (Failed)\n\t113 - sim (Timeout)\n"))
+    assert done.stdout.partition("== failed tests\n")[2].splitlines() == [
+        "more: tests/a/test_b.py::test_c[x y]", "more: tests/a/test_d.py::test_e",
+        "more: test_wal (Failed)", "more: sim (Timeout)", "tests: FAILED"]
