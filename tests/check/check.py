@@ -20,6 +20,7 @@ import headers  # noqa: E402
 import layers  # noqa: E402
 import links  # noqa: E402
 import lint  # noqa: E402
+import lint_sdks  # noqa: E402
 import style  # noqa: E402
 from tree import Tree  # noqa: E402
 
@@ -35,6 +36,8 @@ RULES = {
     "links": links.check_links,
     "headers": headers.check_headers,
     "lint": lint.check_lint,
+    "go": lint_sdks.check_go,
+    "typescript": lint_sdks.check_typescript,
 }
 
 

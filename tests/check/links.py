@@ -56,7 +56,8 @@ def check_links(tree: Tree) -> Iterator[Finding]:
     for page in unreachable(tree):
         yield Finding(page, 1, f"not reachable from {INDEX}; add a link to this page")
     for page in tree.select(".md"):
-        text = tree.text(page)
+        # Code has no links, although a Go call such as Get[int](key) looks like one.
+        text = CODE.sub(lambda block: "\n" * block[0].count("\n"), tree.text(page))
         for match in LINK.finditer(text):
             if re.match(r"[a-z]+:", match.group(1)):
                 continue

@@ -11,10 +11,10 @@ from tree import Finding, Tree
 FUNCTION_LINES_MAX = 80
 FILE_LINES_AIM = 600
 FILE_LINES_MAX = 800
-CODE = (".c", ".h", ".i", ".py", ".lua", ".sh", ".def")
+CODE = (".c", ".h", ".i", ".py", ".lua", ".sh", ".def", ".go", ".ts")
 
 # Tables and data that are no prose to read: they may be longer.
-UNSIZED = re.compile(r"\.def$|/generated/")
+UNSIZED = re.compile(r"\.def$|/generated/|_gen\.go$")
 
 ALLOCATION = "use rk_malloc and its kin (base/alloc.h)"
 BOUNDS = "no bounds: use snprintf, memcpy or struct rk_buf"

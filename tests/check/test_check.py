@@ -191,7 +191,7 @@ def test_lint(findings):
 def test_links(findings):
     assert findings(links.check_links, {
         "README.md": "[a](docs/a.md), [b](docs/b.md)\n[c](docs/a.md#two-words) [d](docs/a.md#one)\n",
-        "docs/a.md": "# Two `words`\n```\n# one\n```\n[up](../README.md) [here](#two-words) [x](.)\n",
+        "docs/a.md": "# Two `words`\n```\n# one\nGet[int](key)\n```\n[up](../README.md) [here](#two-words) [x](.)\n",
         "docs/e.md": "[out](https://example.org/none) [folder](../docs) [gone](f.md#a)\n",
     }) == [
         "README.md:1: there is no docs/b.md",

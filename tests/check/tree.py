@@ -6,7 +6,7 @@ import pathlib
 import re
 import subprocess
 
-SKIPPED_FOLDERS = {".git", "build", "__pycache__"}
+SKIPPED_FOLDERS = {".git", "build", "dist", "node_modules", "__pycache__"}
 
 
 @dataclasses.dataclass(frozen=True, order=True)
