@@ -128,7 +128,7 @@ static void write_line(struct rk_out *out, const struct rk_part *part,
 {
     struct rk_out_map map;
     rk_out_item(out, index);
-    rk_out_map_begin(out, &map, false);
+    rk_out_map_begin(out, &map, part->shape->count > 15);
     write_parts(out, &map, part->shape, reply,
                 (const uint8_t *)items + (size_t)index * part->shape->item_size);
     rk_out_map_end(out, &map);

@@ -220,6 +220,32 @@ static void test_the_position_of_an_answer(void **state)
                      RK_EPROTO);
 }
 
+/* A msgpack fixmap holds at most 15 pairs. */
+static void test_a_list_item_with_16_fields(void **state)
+{
+    struct rk_header header = {TEXT("a"), TEXT("b")};
+    struct rk_schedule_line line = {.every_ms = 100,
+                                    .data = {TEXT("1"), RK_ENCODING_JSON},
+                                    .headers = {&header, 1},
+                                    .group = TEXT("g"),
+                                    .tenant = TEXT("t"),
+                                    .priority = 1,
+                                    .ttl_ms = 1,
+                                    .next_at = 2,
+                                    .last_at = 1,
+                                    .fired = 7};
+    struct rk_reply reply = {
+        .op = RK_OP_SCHEDULE_LIST, .schedules = &line, .schedule_count = 1};
+    struct rk_buf out;
+    rk_buf_init(&out);
+    assert_int_equal(rk_reply_to_msgpack(&out, &reply, *state), RK_OK);
+    assert_int_equal(rk_reply_from_msgpack(&reply, RK_OP_SCHEDULE_LIST, false,
+                                           rk_buf_slice(&out), *state),
+                     RK_OK);
+    assert_int_equal(reply.schedules[0].fired, 7);
+    rk_buf_fini(&out);
+}
+
 static void test_replies_of_the_wrong_type(void **state)
 {
     static const char *const bodies[] = {
@@ -331,6 +357,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_round_trips, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_newer_node_may_say_more, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_the_position_of_an_answer, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_list_item_with_16_fields, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_replies_of_the_wrong_type, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_what_cannot_be_converted, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_output_is_utf8_without_duplicate_keys, set_up,
