@@ -14,8 +14,8 @@ SCALARS = {"string": "string", "boolean": "bool", "integer": "int64", "wide_inte
 OPERATIONS_PREAMBLE = """\
 // Request is implemented by the request type of every operation.
 type Request interface {
-	// Method returns the name of the operation, such as "lock.acquire".
-	Method() string
+\t// Method returns the name of the operation, such as "lock.acquire".
+\tMethod() string
 }
 
 // Ptr returns a pointer to v. Use it for optional fields where zero differs from absent.
@@ -23,14 +23,14 @@ func Ptr[T any](v T) *T { return &v }
 
 // Operation has the properties that a client needs to route and retry a request.
 type Operation struct {
-	// Effect is what the operation does to the data.
-	Effect Effect
-	// Route selects the Raft group that serves the request.
-	Route Route
-	// RouteFields are the request fields that can hold the routing key: a string or a list.
-	RouteFields []string
-	// Waits reports whether the request has the field wait_ms.
-	Waits bool
+\t// Effect is what the operation does to the data.
+\tEffect Effect
+\t// Route selects the Raft group that serves the request.
+\tRoute Route
+\t// RouteFields are the request fields that can hold the routing key: a string or a list.
+\tRouteFields []string
+\t// Waits reports whether the request has the field wait_ms.
+\tWaits bool
 }
 
 // Effect is what an operation does to the data. EffectRead and EffectLeader write no log entry,

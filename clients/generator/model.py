@@ -233,7 +233,8 @@ class Model:
             schema = self._schemas[name]
         kind = schema.get("type", "value")
         if kind == "array":
-            return Type("list", self._type(schema["items"], name, is_request, f"an item of {place}"))
+            item = self._type(schema["items"], name, is_request, f"an item of {place}")
+            return Type("list", item)
         if kind == "object" and "properties" in schema:
             return self._add_struct(name, name, schema, is_request, f"{place}.")
         if kind == "object":

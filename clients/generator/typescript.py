@@ -26,8 +26,8 @@ export interface OperationInfo {
   readonly waits: boolean;
 }
 """
-EFFECT_DOC = ("What an operation does to the data. `read` and `leader` write no log entry, but only "
-              "the leader can serve `leader`. `grows` and `stores` add data.")
+EFFECT_DOC = ("What an operation does to the data. `read` and `leader` write no log entry, but "
+              "only the leader can serve `leader`. `grows` and `stores` add data.")
 ROUTE_DOC = ("Selects the Raft group of a request. Any node serves `none`, group 0 serves `zero`, "
              "and all data groups serve `all`. The other routes select a group by `routeFields`.")
 
@@ -84,8 +84,9 @@ def api(model: Model) -> Iterator[str]:
     for one in model.operations:
         is_write = EFFECTS.index(one.effect) >= EFFECTS.index("write")
         yield f'  "{one.method}": {{'
-        yield (f'    effect: "{one.effect}", isWrite: {json.dumps(is_write)}, route: "{one.route}", '
-               f"routeFields: {json.dumps(one.route_fields)}, waits: {json.dumps(one.waits)},")
+        yield (f'    effect: "{one.effect}", isWrite: {json.dumps(is_write)}, '
+               f'route: "{one.route}", routeFields: {json.dumps(one.route_fields)}, '
+               f"waits: {json.dumps(one.waits)},")
         yield "  },"
     yield "};"
 
@@ -93,8 +94,9 @@ def api(model: Model) -> Iterator[str]:
 def errors(model: Model) -> Iterator[str]:
     yield from (HEADER, "", "/** A stable error code. */", "export type ErrorCode =")
     yield "\n".join(f'  | "{error.code}"' for error in model.errors) + ";"
-    yield from ("", "/** The default properties of an error code. */", "export interface ErrorInfo {",
-                "  readonly title: string;", "  readonly retryable: boolean;", "}", "",
+    yield from ("", "/** The default properties of an error code. */",
+                "export interface ErrorInfo {", "  readonly title: string;",
+                "  readonly retryable: boolean;", "}", "",
                 "/** Every error code. */",
                 "export const errorCodes: Readonly<Record<ErrorCode, ErrorInfo>> = {")
     for error in model.errors:

@@ -287,6 +287,10 @@ def use_queues(api):
     api.do("queue.progress", ids=[first], value=1)
     for verb in ("info", "stats", "peek", "purge", "redrive", "drop", "pause"):
         api.call(f"queue.{verb}", {"topic": next(api.names)})
+
+
+def consume_without_json_form(api):
+    topic = next(api.names)
     api.call("queue.publish", {"topic": topic, "data": [b"no JSON form"]}, MSGPACK)
     assert api.call("queue.consume", {"topic": topic}).status == 406
 
@@ -450,7 +454,7 @@ def use_tls(api, folder):
 def test_each_described_response_occurs_and_matches(api, tmp_path):
     for use in (call_every_form, use_locks, use_queues, use_jobs, use_caches, use_tokens,
                 use_raw_routes, use_other_routes, search_many_topics, list_consumers,
-                consume_with_details, change_members):
+                consume_with_details, consume_without_json_form, change_members):
         use(api)
     if ENGINE == "embedded":
         lose_the_quorum(api)
