@@ -593,7 +593,8 @@ def test_a_full_redis_refuses_and_loses_nothing(store):
 
 
 def test_a_cache_that_fills_redis_blocks_no_publish_and_no_lock(store):
-    with Redis(maxmemory="12mb") as redis, Cluster(size=1, flags=engine(redis)) as cluster:
+    # Caches leave 3 MB free. The publishes take about 1 MB, and Redis's own buffers vary by 0.2 MB.
+    with Redis(maxmemory="30mb") as redis, Cluster(size=1, flags=engine(redis)) as cluster:
         node = cluster.wait_ready()["n1"]
         number = 0
         for size in (100000, 2000):
