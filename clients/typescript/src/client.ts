@@ -1,0 +1,146 @@
+// The client, and the function that connects it.
+
+import { wait } from "./core/abort";
+import { CALL_OPTIONS, checkOptions, invalid } from "./core/arguments";
+import type { CallOptions, Core, Fields, Response } from "./core/core";
+import { Dispatcher } from "./core/dispatcher";
+import { beforeExit } from "./core/lifetime";
+import { ConnectOptions, readSettings } from "./core/options";
+import { RukunError } from "./errors";
+import type { ClusterInfoResponse, LockInfoHolder, Method } from "./generated/api";
+import { Acquisition } from "./locks/acquire";
+import { Election } from "./locks/election";
+import { Lock } from "./locks/lock";
+import { Locks } from "./locks/locks";
+import type { LockOptions, LockTarget } from "./locks/options";
+import { withLock } from "./locks/scoped";
+import { defaultEndpoints } from "./net/endpoints";
+
+/** The client sets these fields itself. */
+const RESERVED_FIELDS = ["client", "seq", "first_unanswered", "deadline_ms", "forward"];
+
+/**
+ * Connects to a cluster. Keeps trying unreachable endpoints until `deadlineMs`, but fails at once
+ * if a node rejects the token or the TLS settings do not fit.
+ */
+export async function connect(options: ConnectOptions = {}): Promise<Client> {
+  const settings = readSettings(options, process.env);
+  if (settings.endpoints.length === 0) settings.endpoints = await defaultEndpoints();
+  const dispatcher = new Dispatcher(settings);
+  const { cluster, closing, deadlineMs } = dispatcher;
+  try {
+    await wait(deadlineMs, options.signal, closing, cluster.open());
+    if (!cluster.topology.isKnown) {
+      throw new RukunError("connect", `cannot connect within ${deadlineMs} ms: ` +
+        (cluster.lastFailure ?? `${settings.endpoints[0].address}: no response`));
+    }
+  } catch (error) {
+    await dispatcher.close();
+    throw error;
+  }
+  return new Client(dispatcher);
+}
+
+/**
+ * A connection to a cluster. Create one per process with {@link connect}, and share it.
+ *
+ * An idle client does not keep the process alive. When the process runs out of work, the client
+ * releases the locks of its session.
+ */
+export class Client {
+  private readonly core: Core;
+  private readonly dispatcher: Dispatcher;
+  private readonly locks: Locks;
+  private readonly stopWatchingExit: () => void;
+  private closed: Promise<void> | undefined;
+
+  /** @internal */
+  constructor(dispatcher: Dispatcher) {
+    this.core = this.dispatcher = dispatcher;
+    this.locks = new Locks(dispatcher);
+    let hasTimedOut = false;
+    this.stopWatchingExit = beforeExit(() => {
+      this.locks.sessions.close("the process is exiting");
+      if (hasTimedOut || !dispatcher.hasBackgroundWork) return;
+      void dispatcher.drain().then((isDrained) => { hasTimedOut = !isDrained; });
+    });
+  }
+
+  /** The name that identifies this client to operators. */
+  get name(): string {
+    return this.core.name;
+  }
+
+  /**
+   * Acquires a lock, or several locks at once. Waits forever unless `waitMs` is set. The lock is
+   * held until you release it or close the client.
+   */
+  async lock(target: LockTarget, options: LockOptions = {}): Promise<Lock> {
+    return new Lock(this.locks, await new Acquisition(this.locks, target, options, false).run());
+  }
+
+  /**
+   * Runs `work` while holding a lock, and returns its result. Rejects with the code `lost` if the
+   * lock was lost before `work` finished.
+   */
+  withLock<T>(target: LockTarget, work: (lock: Lock) => T | PromiseLike<T>): Promise<T>;
+  withLock<T>(
+    target: LockTarget, options: LockOptions, work: (lock: Lock) => T | PromiseLike<T>): Promise<T>;
+  withLock<T>(
+    target: LockTarget,
+    second: LockOptions | ((lock: Lock) => T | PromiseLike<T>),
+    third?: (lock: Lock) => T | PromiseLike<T>,
+  ): Promise<T> {
+    if (typeof second === "function" && third === undefined) {
+      return withLock(this.locks, target, {}, second);
+    }
+    if (typeof second !== "function" && typeof third === "function") {
+      return withLock(this.locks, target, second, third);
+    }
+    return Promise.reject(invalid("withLock", "expected (name, work) or (name, options, work)"));
+  }
+
+  /** Returns the current holders of a lock. */
+  async holders(resource: string, options: CallOptions = {}): Promise<LockInfoHolder[]> {
+    return (await this.call("lock.info", { resource }, options)).holders;
+  }
+
+  /** Returns a leader election. Sends no request. */
+  election(name: string): Election {
+    return new Election(this.locks, name);
+  }
+
+  /** Returns the nodes of the cluster and the leaders of its groups. */
+  cluster(options: CallOptions = {}): Promise<ClusterInfoResponse> {
+    return this.call("cluster.info", {}, options);
+  }
+
+  /** Sends any operation of the API reference, with the field names listed there. */
+  async call<M extends Method>(
+    method: M, fields: Fields<M>, options: CallOptions = {},
+  ): Promise<Response<M>> {
+    checkOptions(options, CALL_OPTIONS);
+    for (const name of RESERVED_FIELDS) {
+      const isOwnField = method === "lock.cancel" && (name === "client" || name === "seq");
+      if (!isOwnField && (fields as Record<string, unknown>)?.[name] !== undefined) {
+        throw invalid(name, "the client sets this field itself; remove it");
+      }
+    }
+    return this.locks.request(method, fields, options);
+  }
+
+  /**
+   * Releases the locks of the session and closes the connections. Calls in flight reject with the
+   * code `closed`. Takes at most a second, never rejects, and can be called again.
+   */
+  close(): Promise<void> {
+    if (!this.closed) {
+      // Abort listeners run during the next steps, and may call this method.
+      this.closed = Promise.resolve().then(() => this.dispatcher.close());
+      this.stopWatchingExit();
+      this.dispatcher.beginClosing();
+      this.locks.close();
+    }
+    return this.closed;
+  }
+}

@@ -1,0 +1,52 @@
+// What queues, caches and the other features need from a client.
+
+import type { Method, Operations } from "../generated/api";
+
+/** The longest `wait_ms` or deadline of one request. A longer wait takes several requests. */
+export const WAIT_MAX_MS = 600_000;
+
+export type Fields<M extends Method> = Operations[M]["request"];
+export type Response<M extends Method> = Operations[M]["response"];
+
+/** The options that every call accepts. */
+export interface CallOptions {
+  /** Cancels the call. It then rejects with the code `cancelled`. */
+  signal?: AbortSignal | undefined;
+  /** The time limit of the call, in addition to any wait. Default: the client's `deadlineMs`. */
+  deadlineMs?: number | undefined;
+}
+
+export interface RequestOptions<R> extends CallOptions {
+  /** Receives a successful response that arrives after an abort, the deadline or `close`. */
+  undo?: ((response: R) => void) | undefined;
+  /**
+   * The request does not keep the process alive, and is still accepted while the client closes.
+   * Closing the client and exiting the process wait up to a second for it.
+   */
+  background?: boolean | undefined;
+  /** Sends no read position, so the read reflects the acknowledged writes of all clients. */
+  linearizable?: boolean | undefined;
+}
+
+export interface Core {
+  readonly name: string;
+  /** The default deadline of a call. */
+  readonly deadlineMs: number;
+  /** Aborted when the client starts to close. */
+  readonly closing: AbortSignal;
+
+  /**
+   * Sends a request and retries it until the deadline, which `fields.wait_ms` extends.
+   * Never throws synchronously.
+   */
+  request<M extends Method>(
+    method: M, fields: Fields<M>, options?: RequestOptions<Response<M>>): Promise<Response<M>>;
+
+  /** Waits, and keeps the process alive meanwhile. Rejects with `cancelled` or `closed`. */
+  sleep(ms: number, signal?: AbortSignal): Promise<void>;
+}
+
+/** A rejection handler for background work whose failure a timeout in the cluster makes up for. */
+export function ignore(): void {
+  return undefined;
+}

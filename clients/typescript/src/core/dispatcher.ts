@@ -1,0 +1,344 @@
+// Runs calls: numbers them, retries them until their deadline, and reports honest outcomes.
+
+import { setImmediate as nextIteration, setTimeout as delay } from "node:timers/promises";
+import {
+  abortError, closedError, problemError, problemText, RukunError, withUnknownOutcome,
+} from "../errors";
+import type { Method, Problem } from "../generated/api";
+import type { Connection } from "../net/connection";
+import { onAbort, wait } from "./abort";
+import { Call } from "./call";
+import { Alarm, now } from "./clock";
+import { CallHandler, Cluster } from "./cluster";
+import { Core, Fields, ignore, RequestOptions, Response, WAIT_MAX_MS } from "./core";
+import { ProcessAnchor } from "./lifetime";
+import type { Settings } from "./options";
+import { Positions } from "./positions";
+
+const CALLS_MAX = 65536;
+const RETRY_FIRST_MS = 10;
+const RETRY_MAX_MS = 500;
+/** After this many attempts, two nodes that name each other as the leader get a backoff too. */
+const REDIRECTS_MAX = 4;
+/** Deadlines are checked by a scan of all calls, at most this often. */
+const DEADLINE_RESOLUTION_MS = 5;
+/** How long closing the client waits for background calls. */
+const DRAIN_MS = 1000;
+const DRAIN_POLL_MS = 2;
+
+/** Exponential backoff with full jitter. */
+function backoffMs(call: Call): number {
+  return 1 + Math.random() * Math.min(RETRY_FIRST_MS * 2 ** call.attempts, RETRY_MAX_MS);
+}
+
+export class Dispatcher implements Core, CallHandler {
+  readonly name: string;
+  readonly deadlineMs: number;
+  readonly cluster: Cluster;
+  readonly anchor: ProcessAnchor;
+  private readonly closer = new AbortController();
+  readonly closing = this.closer.signal;
+  private state: "open" | "closing" | "closed" = "open";
+  private readonly positions = new Positions();
+  private readonly calls = new Set<Call>();
+  /** The calls that wait for a connection or for their next attempt. */
+  private readonly queued = new Set<Call>();
+  private readonly deadlines = new Alarm((time) => this.expire(time));
+  private readonly retries = new Alarm(() => this.onChange());
+  /** The request numbers whose idempotency records the cluster must keep. */
+  private readonly openSeqs = new Set<number>();
+  private lowestSeq = 1;
+  private nextSeq = 1;
+
+  constructor(readonly settings: Settings) {
+    this.name = settings.name;
+    this.deadlineMs = settings.deadlineMs;
+    this.cluster = new Cluster(settings, this);
+    this.anchor = new ProcessAnchor();
+  }
+
+  request<M extends Method>(
+    method: M, fields: Fields<M>, options?: RequestOptions<Response<M>>,
+  ): Promise<Response<M>> {
+    try {
+      return this.submit(this.prepare(method, fields, options));
+    } catch (error) {
+      return Promise.reject(error);
+    }
+  }
+
+  sleep(ms: number, signal?: AbortSignal): Promise<void> {
+    return wait(ms, signal, this.closing);
+  }
+
+  /** Creates a call without sending it. Throws if an argument is invalid. */
+  prepare<M extends Method>(
+    method: M, fields: Fields<M>, options: RequestOptions<Response<M>> = {},
+  ): Call<Response<M>> {
+    return new Call(method, fields, options, this.deadlineMs);
+  }
+
+  submit<R>(typed: Call<R>): Promise<R> {
+    const call = typed as Call;
+    const { signal } = call;
+    const isAborted = signal !== undefined && signal.aborted;
+    let error: RukunError | undefined;
+    if (this.state === "closed" || (this.state === "closing" && !call.isBackground)) {
+      error = closedError();
+    } else if (isAborted && call.lingerMs === 0) {
+      error = abortError(signal);
+    } else if (this.calls.size >= CALLS_MAX && !call.isBackground && call.lingerMs === 0) {
+      error = new RukunError("busy", `${CALLS_MAX} calls are in flight on this client; retry later`);
+    }
+    if (error) {
+      call.isResolved = true;
+      return Promise.reject(error);
+    }
+    return new Promise((resolve, reject) => {
+      typed.resolve = resolve;
+      call.reject = reject;
+      this.calls.add(call);
+      if (!call.isBackground) this.anchor.retain();
+      if (call.isWrite) this.assignSeq(call);
+      this.deadlines.set(call.deadlineAt);
+      if (signal && !isAborted) {
+        call.stopListening = onAbort(signal, () => this.abandon(call, abortError(signal)));
+      }
+      if (!this.send(call, call.startedAt)) this.enqueue(call, 0);
+      if (isAborted && this.calls.has(call)) this.abandon(call, abortError(signal));
+    });
+  }
+
+  /** The cluster rejects requests below this number, because every write reports it. */
+  get firstUnanswered(): number {
+    while (this.lowestSeq < this.nextSeq && !this.openSeqs.has(this.lowestSeq)) this.lowestSeq++;
+    return this.lowestSeq;
+  }
+
+  /** Lets the cluster discard the idempotency record of a call that has `keepsSeq`. */
+  forget(call: { seq: number }): void {
+    this.openSeqs.delete(call.seq);
+  }
+
+  /** Fails the calls that have a caller. Background calls are accepted until `close`. */
+  beginClosing(): void {
+    this.state = "closing";
+    for (const call of this.calls) {
+      if (!call.isBackground) this.abandon(call, closedError());
+    }
+    this.closer.abort(closedError());
+  }
+
+  get hasBackgroundWork(): boolean {
+    for (const call of this.calls) if (call.isBackground) return true;
+    return this.cluster.connections.some((connection) => connection.awaitsUndo);
+  }
+
+  /** Gives background calls a short time and fails the rest. Returns whether all have finished. */
+  async drain(): Promise<boolean> {
+    const until = now() + DRAIN_MS;
+    // The callers of failed calls get the chance to start their cleanup.
+    await nextIteration();
+    while (this.hasBackgroundWork && now() < until) await delay(DRAIN_POLL_MS);
+    if (!this.hasBackgroundWork) return true;
+    for (const call of this.calls) {
+      if (call.isBackground) this.abandon(call, closedError());
+    }
+    return false;
+  }
+
+  async close(): Promise<void> {
+    const isDrained = await this.drain();
+    this.state = "closed";
+    for (const call of this.calls) this.abandon(call, closedError());
+    for (const connection of this.cluster.connections) {
+      // This discards the idempotency records, and rejects requests that are still on their way.
+      if (isDrained && this.nextSeq > 1) connection.notify("close", { client: this.settings.id });
+      connection.flush();
+    }
+    await nextIteration();
+    this.deadlines.stop();
+    this.retries.stop();
+    this.anchor.stop();
+    await this.cluster.close();
+  }
+
+  onResponse(call: Call, problem: Problem | undefined, result: unknown, from: Connection): void {
+    if (problem) return this.onProblem(call, problem, from.node);
+    const { position } = result as { position?: unknown };
+    if (typeof position === "string") this.positions.merge(position);
+    call.isResolved = true;
+    this.end(call);
+    call.resolve(result);
+  }
+
+  onConnectionLost(call: Call, why: string): void {
+    call.lastFailure = `lost the connection to ${why}`;
+    this.enqueue(call, 0);
+  }
+
+  onUnauthorized(why: string): void {
+    for (const call of this.queued) this.fail(call, new RukunError("unauthorized", why));
+  }
+
+  onChange(): void {
+    if (this.queued.size === 0) return;
+    const time = now();
+    let next = Infinity;
+    for (const call of this.queued) {
+      if (call.retryAt > time) next = Math.min(next, call.retryAt);
+      else if (time >= call.deadlineAt) this.abandon(call, this.timeoutError(call, time));
+      else if (this.send(call, time)) this.queued.delete(call);
+      else next = Math.min(next, time + RETRY_FIRST_MS);
+    }
+    this.retries.set(next);
+  }
+
+  private assignSeq(call: Call): void {
+    if (call.seq > 0) this.openSeqs.delete(call.seq);
+    call.seq = this.nextSeq++;
+    this.openSeqs.add(call.seq);
+  }
+
+  /** Returns false if no connection is available. */
+  private send(call: Call, time: number): boolean {
+    const connection = this.cluster.route(call, time);
+    if (!connection) return false;
+    const error = connection.send(call, {
+      deadlineMs: Math.min(Math.max(Math.ceil(call.deadlineAt - time), 1), WAIT_MAX_MS),
+      // The fields `client` and `seq` of lock.cancel name its target. It is idempotent anyway.
+      seq: call.method === "lock.cancel" ? 0 : call.seq,
+      firstUnanswered: this.firstUnanswered,
+      position: call.sendsPosition && call.group !== undefined ?
+        this.positions.of(call.group) : undefined,
+      mayForward: call.mayForward,
+    }, time);
+    if (error) {
+      this.fail(call, error);
+    } else {
+      call.attempts++;
+      call.unsureCount++;
+      call.sentAt = time;
+    }
+    return true;
+  }
+
+  private enqueue(call: Call, retryAt: number): void {
+    call.retryAt = retryAt;
+    this.queued.add(call);
+    this.retries.set(retryAt || now() + RETRY_FIRST_MS);
+  }
+
+  private onProblem(call: Call, problem: Problem, node: string): void {
+    const { code } = problem;
+    const isUnknown = problem.outcome === "unknown" || code === "unknown_outcome";
+    if (!isUnknown) call.unsureCount--;
+    const time = now();
+    call.lastCode = code;
+    call.lastFailure = `${node}: ${problemText(problem)}`;
+    const retryAt = this.planRetry(call, problem, time);
+    if (retryAt === undefined) {
+      const { position } = problem as { position?: unknown };
+      if (typeof position === "string") this.positions.merge(position);
+      this.fail(call, problemError(problem, isUnknown ? "unknown" : "not_done", node));
+    } else if (retryAt > time || !this.send(call, time)) {
+      this.enqueue(call, retryAt);
+    }
+  }
+
+  /** Returns the time of the next attempt, or undefined if the error is final. */
+  private planRetry(call: Call, problem: Problem, time: number): number | undefined {
+    const retryAt = time + backoffMs(call);
+    switch (problem.code) {
+      case "not_leader":
+        if (call.group !== undefined && problem.leader !== undefined &&
+            this.cluster.redirect(call.group, problem.leader) && call.attempts < REDIRECTS_MAX) {
+          return time;
+        }
+        this.cluster.doubt(time + 2 * RETRY_FIRST_MS);
+        return retryAt;
+      case "unavailable":
+      case "dropped":
+      case "unknown_outcome":
+        this.cluster.doubt(time + RETRY_FIRST_MS);
+        return retryAt;
+      case "busy": {
+        if (!call.isThrottled) return retryAt;
+        // An attempt in flight at the deadline would make the outcome unknown, so the last one
+        // leaves early enough for its response to arrive.
+        const lastAt = call.deadlineAt - 2 * (time - call.sentAt) -
+          Math.min((call.deadlineAt - call.startedAt) / 4, RETRY_MAX_MS);
+        if (time >= lastAt) return undefined;
+        // Under the old number, the cluster could repeat its rejection.
+        this.assignSeq(call);
+        return Math.min(retryAt, lastAt);
+      }
+      case "cancelled":
+        // A node cancelled the wait because an earlier connection closed. It granted nothing.
+        if (!call.isWrite || !call.info.waits || call.attempts < 2) return undefined;
+        this.assignSeq(call);
+        call.unsureCount = 0;
+        call.lastCode = undefined;
+        return retryAt;
+      default:
+        return undefined;
+    }
+  }
+
+  private expire(time: number): void {
+    let next = Infinity;
+    for (const call of this.calls) {
+      if (call.deadlineAt <= time) this.abandon(call, this.timeoutError(call, time));
+      else next = Math.min(next, call.deadlineAt);
+    }
+    this.deadlines.set(Math.max(next, time + DEADLINE_RESOLUTION_MS));
+  }
+
+  private timeoutError(call: Call, time: number): RukunError {
+    const span = `${Math.round(time - call.startedAt)} ms`;
+    if (call.isWrite && call.attempts > 0 && !call.isThrottled) {
+      return new RukunError("unknown_outcome",
+        `no response within ${span}${call.lastFailure && `: ${call.lastFailure}`}`);
+    }
+    const isConnected = this.cluster.connections.length > 0;
+    const code = call.lastCode === "busy" ? "busy" : isConnected ? "unavailable" : "connect";
+    let why = call.lastFailure;
+    if (why === "" && call.connection) why = "the node did not respond";
+    if (why === "") {
+      const { lastFailure } = this.cluster;
+      why = `no node that can serve it is reachable${lastFailure ? `: ${lastFailure}` : ""}`;
+    }
+    return new RukunError(code, `timed out after ${span}: ${why}`);
+  }
+
+  /** Ends a call that has no response yet. */
+  private abandon(call: Call, error: RukunError): void {
+    if (call.lingerMs === 0 || call.isBackground) {
+      call.connection?.cancel(call);
+      return this.fail(call, error);
+    }
+    call.reject(withUnknownOutcome(error));
+    call.reject = call.resolve = ignore;
+    call.stopListening?.();
+    call.isBackground = true;
+    this.anchor.release();
+    call.deadlineAt = now() + call.lingerMs;
+    this.deadlines.set(call.deadlineAt);
+    this.retries.set(now());
+  }
+
+  private fail(call: Call, error: RukunError): void {
+    if (call.mayBeApplied(error.code)) withUnknownOutcome(error);
+    call.isResolved = error.outcome === "not_done";
+    this.queued.delete(call);
+    this.end(call);
+    call.reject(error);
+  }
+
+  private end(call: Call): void {
+    this.calls.delete(call);
+    call.stopListening?.();
+    if (call.seq > 0 && !call.keepsSeq) this.openSeqs.delete(call.seq);
+    if (!call.isBackground) this.anchor.release();
+  }
+}

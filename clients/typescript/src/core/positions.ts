@@ -1,0 +1,37 @@
+// Tracks the read position, a session consistency token of the form HISTORY:GROUP=INDEX,...
+
+const GROUP_MAX = 256;
+const ZERO = "0".charCodeAt(0);
+const EQUALS = "=".charCodeAt(0);
+const COMMA = ",".charCodeAt(0);
+
+/** The newest state that the client has seen of each group. Later reads are never older. */
+export class Positions {
+  /** The history, with its colon. */
+  private prefix = "";
+  private readonly indexes = new Float64Array(GROUP_MAX + 1);
+
+  merge(position: string): void {
+    const start = position.indexOf(":") + 1;
+    if (start === 0) return;
+    if (start !== this.prefix.length || !position.startsWith(this.prefix)) {
+      // The cluster was restored or replaced, so the old indexes mean nothing.
+      this.prefix = position.slice(0, start);
+      this.indexes.fill(0);
+    }
+    let group = 0;
+    let number = 0;
+    for (let at = start; at <= position.length; at++) {
+      const code = at < position.length ? position.charCodeAt(at) : COMMA;
+      if (code === EQUALS) group = number;
+      else if (code === COMMA && number > this.indexes[group]) this.indexes[group] = number;
+      number = code === EQUALS || code === COMMA ? 0 : number * 10 + code - ZERO;
+    }
+  }
+
+  /** The position to send with a read of this group, if the client has seen the group. */
+  of(group: number): string | undefined {
+    const index = this.indexes[group];
+    return index > 0 ? `${this.prefix}${group}=${index}` : undefined;
+  }
+}
