@@ -1,0 +1,241 @@
+package rukun
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"rukun.invalid/rukun/api"
+	"rukun.invalid/rukun/internal/cluster"
+	"rukun.invalid/rukun/internal/msgpack"
+	"rukun.invalid/rukun/internal/slot"
+	"rukun.invalid/rukun/internal/transport"
+)
+
+const (
+	// maxWait is the longest wait_ms to ask for. It leaves room below the longest deadline_ms.
+	maxWait = maxDeadline - 30*time.Second
+	// largeRequestSize is the size from which a request must not delay keepalives.
+	largeRequestSize = 64 << 10
+	requeueTimeout   = 2 * time.Second
+)
+
+// Call sends any operation, with the routing and retries of all other methods. It decodes the
+// result into response, which is a pointer to the operation's response type, a pointer to a map,
+// or nil. The field wait_ms extends the client's deadline.
+//
+// A lock that is acquired with Call is not kept alive or watched, and stays held if the call is
+// cancelled just after the grant.
+func (c *Client) Call(ctx context.Context, request api.Request, response any) error {
+	return c.invoke(ctx, request, response, callOptions{})
+}
+
+// CallMethod is like Call, for an operation that is given by name, such as "queue.stats".
+func (c *Client) CallMethod(ctx context.Context, method string, fields map[string]any, response any) error {
+	return c.invoke(ctx, namedRequest{method, fields}, response, callOptions{})
+}
+
+type namedRequest struct {
+	method string
+	fields map[string]any
+}
+
+func (r namedRequest) Method() string { return r.method }
+
+type callOptions struct {
+	// timeout replaces the client's deadline.
+	timeout time.Duration
+	// undo gets a result that arrives after the caller has given up. It runs as a background task.
+	undo func(ctx context.Context, result []byte)
+	// final can stop the retries of a transient rejection.
+	final func(*Error) bool
+	// counted marks the release of a hold that the cluster has counted separately.
+	counted bool
+}
+
+func (c *Client) invoke(ctx context.Context, request api.Request, response any, options callOptions) error {
+	k, err := c.newCall(ctx, request, options)
+	if err != nil {
+		return err
+	}
+	defer k.finish()
+	if err := k.run(ctx, response); err != nil {
+		return err
+	}
+	return nil
+}
+
+// call is a request with the state of its retries. One goroutine uses it at a time.
+type call struct {
+	client  *Client
+	options callOptions
+	request transport.Request
+	target  cluster.Target
+	isWrite bool          // repeating it as a new request could repeat its effect
+	wait    time.Duration // wait_ms, which shrinks with each retry
+	given   commonFields  // the common fields that the caller has set
+	id      *requestID    // nil unless the client numbers the request
+	change  *grantChange  // nil unless the request can change a grant
+
+	started, deadline time.Time
+	sent              time.Time // of the latest attempt
+	attempts          int
+	unsure            int    // attempts that no node has reported as not done
+	inFlight          bool   // an attempt was pending when the call ended
+	rejection         *Error // the latest transient rejection
+	trouble           string // what happened to the latest failed attempt
+}
+
+type commonFields struct{ requestID, deadline, position, forward bool }
+
+// newCall encodes a request and gives it a request ID. The call must be finished.
+func (c *Client) newCall(ctx context.Context, request api.Request, options callOptions) (*call, *Error) {
+	if request == nil {
+		return nil, newError(ErrInvalid, "the request is nil")
+	}
+	method := request.Method()
+	operation, known := api.Operations[method]
+	if !known {
+		return nil, newError(ErrNotFound, "unknown operation %.80q; see api.Operations", method)
+	}
+	k := &call{client: c, options: options, request: transport.Request{Method: method}}
+	k.isWrite = operation.Effect.IsWrite() || method == api.LimitTakeRequest{}.Method()
+	if options.timeout == 0 {
+		k.options.timeout = c.config.deadline
+	}
+	if options.undo == nil && method == (api.QueueConsumeRequest{}).Method() {
+		k.options.undo = c.requeueUnclaimed
+	}
+	if err := k.encode(request, &operation); errors.Is(err, msgpack.ErrTooLarge) {
+		return nil, newError(ErrTooLarge, "%s: %v; send less at once", method, err)
+	} else if err != nil {
+		return nil, newError(ErrInvalid, "%s: %v", method, err)
+	}
+	if ctx.Err() != nil {
+		return nil, contextError(ctx)
+	}
+	if err := c.enter(c.isBackground(ctx)); err != nil {
+		return nil, err
+	}
+	if k.isWrite && !k.given.requestID {
+		k.id = c.sequence.next()
+	}
+	k.change = c.locks.announce(k)
+	return k, nil
+}
+
+// finish gives up the request ID, after which the cluster may forget the response.
+func (k *call) finish() {
+	if k.change != nil {
+		k.client.locks.endChange(k)
+	}
+	if k.id != nil {
+		k.client.sequence.close(k.id)
+	}
+	k.client.leave()
+}
+
+// encode also reads the fields that affect routing, so that typed and named requests behave alike.
+func (k *call) encode(request api.Request, operation *api.Operation) error {
+	var source any = request
+	if named, isNamed := request.(namedRequest); isNamed {
+		source = named.fields
+	}
+	data, count, err := msgpack.AppendFields(make([]byte, 0, 160), source)
+	if err != nil {
+		return err
+	}
+	kept := transport.Fields{Data: data[:0]}
+	for decoder := msgpack.NewDecoder(data); count > 0; count-- {
+		entry := decoder.Rest()
+		key, err := decoder.Text()
+		if err != nil {
+			return err
+		}
+		value, err := decoder.Raw()
+		if err != nil {
+			return err
+		}
+		if k.inspect(operation, key, value) {
+			kept.Data = append(kept.Data, entry[:len(entry)-len(decoder.Rest())]...)
+			kept.Count++
+		}
+	}
+	k.request.Fields = kept
+	k.target.Locks = operation.Route == api.RouteZero
+	k.target.Large, k.target.Waits = len(data) >= largeRequestSize, k.request.Waits
+	return nil
+}
+
+// inspect returns false for a field that is added to each attempt instead.
+func (k *call) inspect(operation *api.Operation, key, value []byte) bool {
+	if depth, _ := msgpack.Depth(value); depth > k.request.Depth {
+		k.request.Depth = depth
+	}
+	switch string(key) {
+	case "wait_ms":
+		if ms, err := msgpack.NewDecoder(value).Uint(); err == nil && ms > 0 && ms <= uint64(millis(maxDeadline)) {
+			k.wait, k.request.Waits = fromMillis(int64(ms)), true
+			return false
+		}
+	case "fill_ms":
+		k.request.Waits = true
+	case "client", "seq", "first_unanswered": // in lock.cancel, they name the request to cancel
+		k.given.requestID = true
+	case "deadline_ms":
+		k.given.deadline = true
+	case "position":
+		k.given.position = true
+	case "forward":
+		k.given.forward = true
+	}
+	for _, field := range operation.RouteFields {
+		if field == string(key) {
+			k.addSlots(operation.Route, value)
+		}
+	}
+	return true
+}
+
+// addSlots adds the slots of a string or a list of strings. The node rejects any other value.
+func (k *call) addSlots(route api.Route, value []byte) {
+	decoder := msgpack.NewDecoder(value)
+	count, err := decoder.ArrayHeader()
+	if err != nil {
+		decoder, count = msgpack.NewDecoder(value), 1
+	}
+	for ; count > 0; count-- {
+		name, err := decoder.Text()
+		switch {
+		case err != nil:
+			return
+		case route == api.RouteTopic:
+			k.target.Slots = append(k.target.Slots, slot.OfTopic(name))
+		case route != api.RouteID:
+			k.target.Slots = append(k.target.Slots, slot.OfName(name))
+		default:
+			number, valid := slot.OfID(name)
+			if !valid {
+				k.target.Slots = nil
+				return
+			}
+			k.target.Slots = append(k.target.Slots, number)
+		}
+	}
+}
+
+// requeueUnclaimed makes the messages of a consume whose caller has gone available at once.
+func (c *Client) requeueUnclaimed(ctx context.Context, result []byte) {
+	var response api.QueueConsumeResponse
+	if msgpack.Unmarshal(result, &response) != nil || len(response.Messages) == 0 {
+		return
+	}
+	ids := make([]string, len(response.Messages))
+	for i := range ids {
+		ids[i] = response.Messages[i].ID
+	}
+	// Older nodes lack queue.return. If the nack fails too, the visibility timeout requeues them.
+	if c.invoke(ctx, api.QueueReturnRequest{IDs: ids}, nil, callOptions{timeout: requeueTimeout}) != nil {
+		_ = c.invoke(ctx, api.QueueNackRequest{IDs: ids, DelayMs: api.Ptr[int64](0)}, nil, callOptions{timeout: requeueTimeout})
+	}
+}

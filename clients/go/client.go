@@ -1,0 +1,255 @@
+package rukun
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"strings"
+	"sync"
+	"time"
+
+	"rukun.invalid/rukun/internal/cluster"
+	"rukun.invalid/rukun/internal/transport"
+)
+
+// Version is the version of this package.
+const Version = "0.2.0"
+
+const (
+	closeTimeout     = time.Second
+	maxCallsInFlight = 65536
+)
+
+// Client is a connection to a cluster. It is safe for concurrent use.
+type Client struct {
+	config    config
+	id        string // the client ID of request IDs
+	cluster   *cluster.Cluster
+	sequence  sequence
+	positions positions
+	locks     *lockTable
+
+	closing        chan struct{} // closed when Close starts
+	closeOnce      sync.Once
+	backgroundCtx  context.Context
+	stopBackground context.CancelFunc
+	goroutines     sync.WaitGroup
+
+	mu     sync.Mutex
+	active int           // calls and background tasks
+	idle   chan struct{} // gets a signal when active drops to zero
+	closed bool          // no more goroutines may start
+}
+
+// Connect returns a client once a node has described the cluster. It keeps trying unreachable
+// endpoints until ctx ends or the client's deadline passes. It fails at once if a node rejects the
+// token, or if the TLS settings fit no endpoint. ctx does not affect the returned client.
+func Connect(ctx context.Context, options ...Option) (*Client, error) {
+	config, err := newConfig(options)
+	if err != nil {
+		return nil, err
+	}
+	endpoints, credentials, err := config.network()
+	if err != nil {
+		return nil, err
+	}
+	var id [8]byte
+	if _, err := rand.Read(id[:]); err != nil {
+		return nil, newError(ErrIO, "cannot generate a client ID: %v", err)
+	}
+	c := &Client{
+		config: config, id: "c" + hex.EncodeToString(id[:]),
+		closing: make(chan struct{}), idle: make(chan struct{}, 1),
+	}
+	c.backgroundCtx, c.stopBackground = context.WithCancel(context.WithValue(context.Background(), backgroundKey{}, c))
+	c.locks = newLockTable(c)
+	c.cluster = cluster.New(transport.Dialer{
+		Name: config.name, Token: config.token, Credentials: credentials, OnEvent: c.locks.handleEvent,
+	}, endpoints)
+	if err := c.discover(ctx); err != nil {
+		c.Close()
+		return nil, err
+	}
+	return c, nil
+}
+
+func (c *Client) discover(ctx context.Context) error {
+	if ctx.Err() != nil {
+		return contextError(ctx)
+	}
+	started := time.Now()
+	limited, cancel := context.WithTimeout(ctx, c.config.deadline)
+	defer cancel()
+	failure, final := c.cluster.Discover(limited)
+	switch {
+	case failure == nil:
+		return nil
+	case failure.Kind == transport.Unauthorized:
+		return unauthorizedError(failure)
+	case failure.Kind == transport.Incompatible:
+		return newError(ErrProtocol, "%s", failure.Reason)
+	case final:
+		return newError(ErrConnect, "%s", failure.Reason)
+	case ctx.Err() == context.Canceled:
+		return contextError(ctx)
+	}
+	err := newError(ErrConnect, "cannot connect within %d ms: %s", time.Since(started).Milliseconds(), failure.Reason)
+	err.cause = ctx.Err()
+	return err
+}
+
+func unauthorizedError(failure *transport.Failure) *Error {
+	if strings.Contains(failure.Reason, "RUKUN_TOKEN") {
+		return newError(ErrUnauthorized, "%s", failure.Reason)
+	}
+	return newError(ErrUnauthorized, "%s; set RUKUN_TOKEN to a valid token", failure.Reason)
+}
+
+// Close ends the calls in flight with ErrClosed, and releases the locks of the client's session.
+// It waits up to a second for the cluster to confirm that. Close can be called more than once,
+// and always returns nil: whatever it cannot release expires by itself.
+func (c *Client) Close() error {
+	c.closeOnce.Do(func() {
+		c.mu.Lock()
+		close(c.closing)
+		c.mu.Unlock()
+		c.locks.close()
+		// After this notification, the nodes would reject the requests that are still in flight.
+		if c.drain() && c.sequence.isUsed() {
+			var fields transport.Fields
+			fields.AddString("client", c.id)
+			c.cluster.Notify("close", fields)
+		}
+		c.stopBackground()
+		c.cluster.Close()
+		c.goroutines.Wait()
+	})
+	return nil
+}
+
+// drain waits for the calls and background tasks, and reports whether they all ended in time.
+func (c *Client) drain() bool {
+	timer := time.NewTimer(closeTimeout)
+	defer timer.Stop()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for timedOut := false; c.active > 0 && !timedOut; {
+		c.mu.Unlock()
+		select {
+		case <-c.idle:
+		case <-timer.C:
+			timedOut = true
+		}
+		c.mu.Lock()
+	}
+	c.closed = true
+	return c.active == 0
+}
+
+func (c *Client) isClosing() bool {
+	select {
+	case <-c.closing:
+		return true
+	default:
+		return false
+	}
+}
+
+// backgroundKey marks the context of the client's own tasks, whose calls go on during Close.
+type backgroundKey struct{}
+
+func (c *Client) isBackground(ctx context.Context) bool { return ctx.Value(backgroundKey{}) == c }
+
+// enter registers work that Close has to wait for. Each success needs one call of leave.
+func (c *Client) enter(background bool) *Error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case c.closed || !background && c.isClosing():
+		return closedError()
+	case !background && c.active >= maxCallsInFlight:
+		return newError(ErrBusy, "%d requests are in flight on this client; retry later", maxCallsInFlight)
+	}
+	c.active++
+	return nil
+}
+
+func (c *Client) leave() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.active--; c.active == 0 && c.isClosing() {
+		select {
+		case c.idle <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// spawn runs a task in a goroutine that Close waits for, and returns false if it is too late for
+// that. The task must return when c.closing is closed.
+func (c *Client) spawn(task func()) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.closed {
+		return false
+	}
+	c.goroutines.Add(1)
+	go func() {
+		defer c.goroutines.Done()
+		task()
+	}()
+	return true
+}
+
+// background runs a cleanup task in a goroutine, and returns false if the client is closed. Close
+// gives the task a second before it cancels ctx.
+func (c *Client) background(task func(ctx context.Context)) bool {
+	if c.enter(true) != nil {
+		return false
+	}
+	return c.spawn(func() {
+		defer c.leave()
+		task(c.backgroundCtx)
+	})
+}
+
+// sleep returns an error if ctx ends or the client closes first.
+func (c *Client) sleep(ctx context.Context, duration time.Duration) error {
+	timer := time.NewTimer(duration)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+		return nil
+	case <-ctx.Done():
+		return contextError(ctx)
+	case <-c.closing:
+		return closedError()
+	}
+}
+
+// millis rounds up, so that a short positive duration does not become zero.
+func millis(duration time.Duration) int64 {
+	whole := duration.Milliseconds()
+	if duration%time.Millisecond > 0 {
+		whole++
+	}
+	return whole
+}
+
+func fromMillis(count int64) time.Duration { return time.Duration(count) * time.Millisecond }
+
+func minDuration(a, b time.Duration) time.Duration {
+	if a < b {
+		return a
+	}
+	return b
+}
+
+// withoutCancel returns a context that has the values of ctx and never ends.
+func withoutCancel(ctx context.Context) context.Context { return detachedContext{ctx} }
+
+type detachedContext struct{ context.Context }
+
+func (detachedContext) Deadline() (time.Time, bool) { return time.Time{}, false }
+func (detachedContext) Done() <-chan struct{}       { return nil }
+func (detachedContext) Err() error                  { return nil }

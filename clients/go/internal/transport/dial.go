@@ -1,0 +1,169 @@
+package transport
+
+import (
+	"context"
+	"crypto/tls"
+	"net"
+	"time"
+
+	"rukun.invalid/rukun/api"
+	"rukun.invalid/rukun/internal/msgpack"
+)
+
+const (
+	connectTimeout      = time.Second
+	quickConnectTimeout = 250 * time.Millisecond // while the name has more addresses to try
+	handshakeTimeout    = time.Second
+)
+
+var (
+	errNoCluster = &Failure{NotReady,
+		"a node responds, but has not bootstrapped or joined a cluster yet; run rukun doctor"}
+	errNoDocument = &Failure{WrongProtocol, "the response is not a Rukun cluster document"}
+)
+
+// Dialer opens connections for one client.
+type Dialer struct {
+	Name, Token string
+	Credentials *Credentials // nil for plaintext
+	// OnEvent gets each encoded event in the connection's goroutine. An error closes the connection.
+	OnEvent func(conn *Conn, event []byte) error
+	// OnClose is called when a connection has closed, before its pending requests end.
+	OnClose func(*Conn, *Failure)
+	// LookupHost resolves a name. If nil, the system's resolver does.
+	LookupHost func(ctx context.Context, host string) ([]string, error)
+}
+
+// Dial connects to an RPC port and returns the node's view of the cluster. If quick is set, it
+// spends little time on an unresponsive address while the name has others.
+func (d *Dialer) Dial(ctx context.Context, address string, quick bool) (*Conn, *api.ClusterInfoResponse, *Failure) {
+	var conn *Conn
+	var info *api.ClusterInfoResponse
+	failure := d.eachAddress(ctx, address, quick, func(socket *net.TCPConn, stream net.Conn) (failure *Failure) {
+		conn = startConn(socket, stream, d)
+		if info, failure = d.hello(ctx, conn); failure != nil {
+			conn.Close()
+		}
+		return failure
+	})
+	if failure != nil {
+		return nil, nil, failure
+	}
+	return conn, info, nil
+}
+
+// eachAddress connects to the addresses of a name until use, which owns the socket, succeeds.
+// Otherwise it returns the most informative failure.
+func (d *Dialer) eachAddress(ctx context.Context, address string, quick bool,
+	use func(*net.TCPConn, net.Conn) *Failure) *Failure {
+	host, port, err := net.SplitHostPort(address)
+	if err != nil {
+		return dialFailure(err)
+	}
+	lookup := d.LookupHost
+	if lookup == nil {
+		lookup = net.DefaultResolver.LookupHost
+	}
+	ips, err := lookup(ctx, host)
+	if err != nil {
+		return &Failure{Unreachable, "cannot resolve the name: " + err.Error()}
+	}
+	best, mayRecover := &Failure{Unreachable, "the name has no address"}, false
+	for i, ip := range ips {
+		timeout := connectTimeout
+		if quick && i < len(ips)-1 {
+			timeout = quickConnectTimeout
+		}
+		socket, stream, failure := d.connect(ctx, host, net.JoinHostPort(ip, port), timeout)
+		if failure == nil {
+			if failure = use(socket, stream); failure == nil {
+				return nil
+			}
+		}
+		if failure.Kind >= best.Kind {
+			best = failure
+		}
+		// "localhost" also resolves to ::1, where a node usually does not listen.
+		mayRecover = mayRecover || failure.Kind < TLSMismatch && ip != "::1"
+	}
+	if best.Kind == TLSMismatch && mayRecover {
+		return &Failure{NotReady, best.Reason}
+	}
+	return best
+}
+
+func (d *Dialer) connect(ctx context.Context, host, address string, timeout time.Duration) (*net.TCPConn, net.Conn, *Failure) {
+	plain, err := (&net.Dialer{Timeout: timeout}).DialContext(ctx, "tcp", address)
+	if err != nil {
+		return nil, nil, dialFailure(err)
+	}
+	socket := plain.(*net.TCPConn)
+	limitRetransmission(socket)
+	if d.Credentials == nil {
+		return socket, socket, nil
+	}
+	stream := tls.Client(socket, d.Credentials.configFor(host))
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
+	defer cancel()
+	if err := stream.HandshakeContext(ctx); err != nil {
+		socket.Close()
+		return nil, nil, streamFailure(err)
+	}
+	return socket, stream, nil
+}
+
+func (d *Dialer) hello(ctx context.Context, conn *Conn) (*api.ClusterInfoResponse, *Failure) {
+	request := Request{Method: "hello", Waits: true} // nothing, not even a ping, may precede its response
+	request.Fields.AddInt("protocol", 1)
+	request.Fields.AddString("client", d.Name)
+	if d.Token != "" {
+		request.Fields.AddString("token", d.Token)
+	}
+	replies := make(chan Reply, 1)
+	if _, err := conn.Send(&request, func(reply Reply) { replies <- reply }); err != nil {
+		return nil, conn.fail(streamFailure(err))
+	}
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
+	defer cancel()
+	var reply Reply
+	select {
+	case reply = <-replies:
+	case <-ctx.Done():
+		reply.Err = ctx.Err()
+	}
+	if reply.Err != nil {
+		return nil, streamFailure(reply.Err)
+	}
+	if reply.Problem != nil {
+		kinds := map[string]FailureKind{"unauthorized": Unauthorized, "protocol": Incompatible}
+		kind, isFinal := kinds[reply.Problem.Code]
+		if !isFinal {
+			kind = NotReady
+		}
+		return nil, &Failure{kind, describe(reply.Problem)}
+	}
+	var features struct {
+		Node         string `msgpack:"node"`
+		Events       bool   `msgpack:"events"`
+		MessageBytes int    `msgpack:"message_bytes"`
+		MessageDepth int    `msgpack:"message_depth"`
+	}
+	features.MessageBytes, features.MessageDepth = conn.maxSize, conn.maxDepth
+	if msgpack.Unmarshal(reply.Result, &features) != nil {
+		return nil, errNoDocument
+	}
+	conn.node, conn.hasEvents = features.Node, features.Events
+	conn.maxSize, conn.maxDepth = features.MessageBytes, features.MessageDepth
+	return decodeCluster(reply.Result)
+}
+
+func decodeCluster(document []byte) (*api.ClusterInfoResponse, *Failure) {
+	var info api.ClusterInfoResponse
+	if msgpack.Lookup(document, "cluster") == nil || msgpack.Unmarshal(document, &info) != nil {
+		return nil, errNoDocument
+	}
+	if info.Cluster == "" {
+		return nil, errNoCluster
+	}
+	return &info, nil
+}

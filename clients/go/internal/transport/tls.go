@@ -1,0 +1,113 @@
+package transport
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+
+	"rukun.invalid/rukun/internal/secret"
+)
+
+// Credentials provides the TLS configuration of each new connection.
+type Credentials struct {
+	base          *tls.Config
+	ca, cert, key string // paths; empty if not set
+
+	mu      sync.Mutex
+	current *tls.Config
+}
+
+// NewCredentials returns credentials that add the given PEM files to base, which may be nil.
+func NewCredentials(base *tls.Config, ca, cert, key string) (*Credentials, error) {
+	if cert == "" && key != "" {
+		return nil, errors.New("cert: required when key is set; check RUKUN_CERT and RUKUN_KEY")
+	}
+	if key == "" {
+		key = cert
+	}
+	if base == nil {
+		base = &tls.Config{MinVersion: tls.VersionTLS12}
+	}
+	c := &Credentials{base: base.Clone(), ca: expandPath(ca), cert: expandPath(cert), key: expandPath(key)}
+	var err error
+	if c.current, err = c.load(); err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+// expandPath does what a shell would have done with a path from an environment file.
+func expandPath(path string) string {
+	trimmed := secret.TrimQuotes(path)
+	if _, err := os.Stat(path); err == nil || trimmed == "" {
+		return path
+	}
+	if home, err := os.UserHomeDir(); err == nil && strings.HasPrefix(trimmed, "~/") {
+		return filepath.Join(home, trimmed[2:])
+	}
+	return trimmed
+}
+
+// readPEM reads a file. Its errors never repeat a key that was given in place of a path.
+func readPEM(option, path, variables string) ([]byte, error) {
+	if strings.Contains(path, "-----BEGIN") {
+		return nil, fmt.Errorf("%s: expected the path of a PEM file, got its contents; check %s", option, variables)
+	}
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %.200s: %w; check %s", option, path, errors.Unwrap(err), variables)
+	}
+	return data, nil
+}
+
+func (c *Credentials) load() (*tls.Config, error) {
+	config := c.base.Clone()
+	if c.ca != "" {
+		authorities, err := readPEM("ca", c.ca, "RUKUN_CA")
+		if err != nil {
+			return nil, err
+		}
+		config.RootCAs = x509.NewCertPool()
+		if !config.RootCAs.AppendCertsFromPEM(authorities) {
+			return nil, fmt.Errorf("ca: %s: the file has no PEM certificate; check RUKUN_CA", c.ca)
+		}
+	}
+	if c.cert == "" {
+		return config, nil
+	}
+	const variables = "RUKUN_CERT and RUKUN_KEY"
+	cert, err := readPEM("cert", c.cert, variables)
+	if err != nil {
+		return nil, err
+	}
+	key, err := readPEM("key", c.key, variables)
+	if err != nil {
+		return nil, err
+	}
+	pair, err := tls.X509KeyPair(cert, key)
+	if err != nil {
+		return nil, fmt.Errorf("cert: %s with key %s: %w; check %s", c.cert, c.key, err, variables)
+	}
+	config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
+	return config, nil
+}
+
+// configFor reads the files again. While they are invalid, such as halfway through a rotation,
+// it uses their last valid contents.
+func (c *Credentials) configFor(host string) *tls.Config {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if config, err := c.load(); err == nil {
+		c.current = config
+	}
+	config := c.current.Clone()
+	if config.ServerName == "" {
+		config.ServerName, _, _ = strings.Cut(host, "%") // an IPv6 zone is not part of the name
+	}
+	return config
+}
