@@ -20,7 +20,6 @@ def test_the_generated_files_are_current() -> None:
     assert result.returncode == 0, result.stderr
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("source, old, new, message", [
     ("docs/api_spec.yaml", "lock_delay_ms:", "lock_pause_ms:",
      "clients/go/api/types_gen.go is out of date; run clients/generator/generate"),
