@@ -16,7 +16,8 @@ from tree import Finding, Tree
 OLDER = "tests/check/unlinted.txt"
 DATA = ("tests/released/api/rukun-0.1.0.h",)  # a copy of what was released
 #: What CMake passes to single files.
-OWN_FLAGS = {"tests/unit/api/test_wide_fields.c": ("-Itests/unit/api/wide",)}
+OWN_FLAGS = {"tests/unit/api/test_wide_fields.c": ("-Itests/unit/api/wide",),
+             "tests/conformance/drivers/lua/read_input.c": ("-I/usr/include/lua5.4",)}
 LINE = re.compile(r"^(?P<path>[^:\s]+):(?P<line>\d+):(?:\d+:)?\s*(?P<text>.*)$")
 PACKAGES = {"flake8": "flake8", "mypy": "mypy", "shellcheck": "shellcheck",
             "luacheck": "lua-check", "clang-tidy-14": "clang-tidy-14"}

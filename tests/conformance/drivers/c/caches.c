@@ -1,0 +1,69 @@
+/* caches.c - caches and counters. */
+#include "driver.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+static rukun_status cache_put(struct command *command)
+{
+    rukun_put_opts opts;
+    rukun_put_opts_init(&opts);
+    opts.ttl_ms = number_of(command, "ttl_ms", 0);
+    opts.if_version = number_of(command, "if_version", 0);
+    opts.if_absent = flag_of(command, "if_absent");
+    opts.fence = number_of(command, "fence", 0);
+    rukun_message value = message_of(field_of(command, "value"));
+    uint64_t version = 0;
+    rukun_status status =
+        rukun_cache_put(command->client, text_of(command, "cache"), text_of(command, "key"),
+                        &value, &opts, &version, &command->err);
+    result_set(command, "version", json_integer(version));
+    return status;
+}
+
+static rukun_status cache_get(struct command *command)
+{
+    rukun_value *value = NULL;
+    rukun_status status =
+        rukun_cache_get(&value, command->client, text_of(command, "cache"),
+                        text_of(command, "key"), &command->err);
+    result_set(command, "found", json_boolean(value != NULL));
+    if (value == NULL) return status;
+    size_t size = 0;
+    const void *data = rukun_value_data(value, &size);
+    result_set(command, "value", value_new(data, size, rukun_value_encoding(value)));
+    result_set(command, "version", json_integer(rukun_value_version(value)));
+    rukun_value_free(value);
+    return status;
+}
+
+static rukun_status cache_delete(struct command *command)
+{
+    int deleted = 0;
+    rukun_status status =
+        rukun_cache_delete(command->client, text_of(command, "cache"),
+                           text_of(command, "key"), 0, &deleted, &command->err);
+    result_set(command, "deleted", json_boolean(deleted));
+    return status;
+}
+
+static rukun_status cache_add(struct command *command)
+{
+    int64_t delta = strtoll(message_of(field_of(command, "delta")).data, NULL, 10), sum = 0;
+    rukun_status status =
+        rukun_cache_add(command->client, text_of(command, "cache"), text_of(command, "key"),
+                        delta, 0, 0, &sum, &command->err);
+    char text[24];
+    (void)snprintf(text, sizeof(text), "%" PRId64, sum);
+    result_set(command, "value", value_new(text, strlen(text), RUKUN_JSON));
+    return status;
+}
+
+const struct operation cache_operations[] = {
+    {"cache.put", cache_put},
+    {"cache.get", cache_get},
+    {"cache.delete", cache_delete},
+    {"cache.add", cache_add},
+    {NULL, NULL},
+};

@@ -1,0 +1,64 @@
+/* driver.h - the conformance driver for librukun. The protocol is in ../../README.md.
+ *
+ * Each command runs in its own thread and uses the blocking API. Commands are never freed,
+ * because later commands refer to the clients, locks and deliveries that they created. */
+#ifndef RUKUN_CONFORMANCE_DRIVER_H
+#define RUKUN_CONFORMANCE_DRIVER_H
+
+#include <jansson.h>
+#include <rukun.h>
+#include <stdatomic.h>
+#include <stdbool.h>
+
+enum { LIST_MAX = 1024 }; /* of a list in a request; above every limit of librukun */
+
+struct command {
+    struct command *previous;
+    json_int_t id;
+    json_t *request;
+    json_t *result;
+    rukun_error err;
+    atomic_bool is_cancelled;
+    /* What the command created, or else what its handles refer to. */
+    rukun_client *client;
+    rukun_lock *lock;
+    const char *job; /* a delivery ID */
+    atomic_bool is_lost;
+};
+
+/* A table of operations ends with a NULL name. */
+struct operation {
+    const char *name;
+    rukun_status (*run)(struct command *command);
+};
+
+extern const struct operation client_operations[], lock_operations[], queue_operations[],
+    schedule_operations[], cache_operations[];
+
+/* main.c */
+
+/* Exits after a failure of the driver itself. */
+_Noreturn void die(const char *what, const char *value);
+/* The command whose ID is in this field of the request; NULL if the field is absent. */
+struct command *command_find(const json_t *request, const char *field);
+/* rukun_options.interrupted: whether the calling thread's command was cancelled. */
+int is_interrupted(void *context);
+void send_event(const struct command *command, json_t *event);
+/* Sets a field of the result, and takes over the reference to `value`. */
+void result_set(struct command *command, const char *field, json_t *value);
+
+/* fields.c: an absent field is NULL, false or the fallback. */
+
+const char *text_of(const struct command *command, const char *field);
+bool flag_of(const struct command *command, const char *field);
+uint64_t number_of(const struct command *command, const char *field, uint64_t fallback);
+json_t *field_of(const struct command *command, const char *field);
+/* A list, or an object, of at most LIST_MAX items. */
+json_t *items_of(const struct command *command, const char *field);
+/* The message for a protocol value. It is valid as long as `value`. */
+rukun_message message_of(json_t *value);
+json_t *value_new(const void *data, size_t size, rukun_encoding encoding);
+
+/* queues.c: the client that received the delivery. */
+rukun_client *job_client(const char *id);
+#endif

@@ -1,0 +1,250 @@
+/* queues.c - publishing, consuming, settling jobs, and subscriptions. */
+#include "driver.h"
+
+#include <stdlib.h>
+
+struct job {
+    struct job *previous;
+    const char *id;
+    rukun_client *client;
+    rukun_keepalive *keepalive; /* NULL without that option */
+};
+
+static struct job *_Atomic newest;
+
+static const struct job *job_find(const char *id)
+{
+    for (const struct job *job = newest; job != NULL; job = job->previous)
+        if (strcmp(job->id, id) == 0) return job;
+    die("unknown job", id);
+}
+
+rukun_client *job_client(const char *id)
+{
+    return job_find(id)->client;
+}
+
+static void job_keep(rukun_client *client, rukun_deliveries *deliveries, size_t index)
+{
+    struct job *job = malloc(sizeof(*job));
+    if (job == NULL) die("out of memory", "job");
+    *job = (struct job){newest, rukun_delivery_id(deliveries, index), client,
+                        rukun_delivery_keepalive(deliveries, index)};
+    while (!atomic_compare_exchange_weak(&newest, &job->previous, job))
+        continue;
+}
+
+static json_t *job_describe(const rukun_deliveries *deliveries, size_t index)
+{
+    json_t *headers = json_object();
+    const char *name;
+    for (size_t at = 0; (name = rukun_delivery_header_name(deliveries, index, at)); at++) {
+        const char *value = rukun_delivery_header_value(deliveries, index, at);
+        (void)json_object_set_new(headers, name, json_string(value));
+    }
+    size_t size = 0;
+    const void *data = rukun_delivery_data(deliveries, index, &size);
+    json_t *job = json_pack("{s:o}", "headers", headers);
+    const char *texts[][2] = {
+        {"id", rukun_delivery_id(deliveries, index)},
+        {"message_id", rukun_delivery_message_id(deliveries, index)},
+        {"topic", rukun_delivery_topic(deliveries, index)},
+        {"tenant", rukun_delivery_tenant(deliveries, index)},
+    };
+    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
+        if (texts[i][1] != NULL)
+            (void)json_object_set_new(job, texts[i][0], json_string(texts[i][1]));
+    (void)json_object_set_new(job, "attempt",
+                              json_integer(rukun_delivery_attempt(deliveries, index)));
+    (void)json_object_set_new(
+        job, "data", value_new(data, size, rukun_delivery_encoding(deliveries, index)));
+    return job;
+}
+
+static rukun_status queue_publish(struct command *command)
+{
+    rukun_header headers[LIST_MAX + 1] = {0}, *header = headers;
+    json_t *given = items_of(command, "headers"), *value;
+    const char *name;
+    json_object_foreach(given, name, value)
+    {
+        *header++ = (rukun_header){name, json_string_value(value)};
+    }
+    rukun_publish_opts opts;
+    rukun_publish_opts_init(&opts);
+    opts.publish_id = text_of(command, "publish_id");
+    opts.delay_ms = number_of(command, "delay_ms", 0);
+    opts.priority = (int)json_integer_value(field_of(command, "priority"));
+    opts.group = text_of(command, "group");
+    opts.tenant = text_of(command, "tenant");
+    opts.headers = given != NULL ? headers : NULL;
+    opts.unique = text_of(command, "unique");
+    opts.fence = number_of(command, "fence", 0);
+    rukun_message message = message_of(field_of(command, "data"));
+    char id[RUKUN_ID_SIZE];
+    rukun_status status = rukun_queue_publish(command->client, text_of(command, "topic"),
+                                              &message, &opts, id, &command->err);
+    if (status == RUKUN_OK) result_set(command, "message_id", json_string(id));
+    return status;
+}
+
+static rukun_status queue_publish_many(struct command *command)
+{
+    rukun_message messages[LIST_MAX];
+    char ids[LIST_MAX * RUKUN_ID_SIZE];
+    const json_t *items = items_of(command, "items");
+    size_t count = json_array_size(items);
+    for (size_t i = 0; i < count; i++)
+        messages[i] = message_of(json_array_get(items, i));
+    rukun_status status =
+        rukun_queue_publish_many(command->client, text_of(command, "topic"), messages,
+                                 count, NULL, ids, &command->err);
+    if (status != RUKUN_OK) return status;
+    json_t *list = json_array();
+    for (size_t i = 0; i < count; i++)
+        (void)json_array_append_new(list, json_string(ids + i * RUKUN_ID_SIZE));
+    result_set(command, "message_ids", list);
+    return RUKUN_OK;
+}
+
+static rukun_status queue_take(struct command *command)
+{
+    const char *topics[LIST_MAX + 1] = {0};
+    const json_t *given = items_of(command, "topics");
+    for (size_t i = 0; i < json_array_size(given); i++)
+        topics[i] = json_string_value(json_array_get(given, i));
+    rukun_consume_opts opts;
+    rukun_consume_opts_init(&opts);
+    opts.topics = given != NULL ? topics : NULL;
+    opts.wait_ms = number_of(command, "wait_ms", RUKUN_WAIT_FOREVER);
+    opts.max = (uint32_t)number_of(command, "max", opts.max);
+    opts.visibility_ms = number_of(command, "visibility_ms", 0);
+    opts.keepalive = flag_of(command, "keepalive");
+    rukun_deliveries *deliveries = NULL;
+    rukun_status status = rukun_queue_consume(
+        &deliveries, command->client, text_of(command, "topic"), &opts, &command->err);
+    if (status != RUKUN_OK) return status;
+    json_t *jobs = json_array();
+    for (size_t i = 0; i < rukun_deliveries_count(deliveries); i++) {
+        job_keep(command->client, deliveries, i);
+        (void)json_array_append_new(jobs, job_describe(deliveries, i));
+    }
+    result_set(command, "jobs", jobs);
+    return RUKUN_OK;
+}
+
+static rukun_status job_ack(struct command *command)
+{
+    const json_t *items = items_of(command, "publish");
+    if (items == NULL) return rukun_queue_ack(command->client, command->job, &command->err);
+    rukun_follow_up follow_ups[LIST_MAX];
+    for (size_t i = 0; i < json_array_size(items); i++) {
+        const json_t *item = json_array_get(items, i);
+        follow_ups[i] = (rukun_follow_up){json_string_value(json_object_get(item, "topic")),
+                                          message_of(json_object_get(item, "data")), NULL};
+    }
+    return rukun_queue_ack_publish(command->client, command->job, NULL, follow_ups,
+                                   json_array_size(items), &command->err);
+}
+
+static rukun_status job_nack(struct command *command)
+{
+    uint64_t delay_ms = number_of(command, "delay_ms", RUKUN_WAIT_FOREVER);
+    const char *reason = text_of(command, "reason");
+    if (reason == NULL)
+        return rukun_queue_nack(command->client, command->job, delay_ms, &command->err);
+    return rukun_queue_fail(command->client, command->job, delay_ms, reason, &command->err);
+}
+
+static rukun_status job_reject(struct command *command)
+{
+    return rukun_queue_reject(command->client, command->job, text_of(command, "reason"),
+                              &command->err);
+}
+
+static rukun_status job_release(struct command *command)
+{
+    return rukun_queue_return(command->client, command->job, &command->err);
+}
+
+static rukun_status job_extend(struct command *command)
+{
+    return rukun_queue_extend(command->client, command->job,
+                              number_of(command, "visibility_ms", 0), &command->err);
+}
+
+static rukun_status job_state(struct command *command)
+{
+    const rukun_keepalive *keepalive = job_find(command->job)->keepalive;
+    bool is_lost = keepalive != NULL && rukun_keepalive_check(keepalive, NULL) != RUKUN_OK;
+    result_set(command, "lost", json_boolean(is_lost));
+    return RUKUN_OK;
+}
+
+static rukun_status queue_redrive(struct command *command)
+{
+    uint64_t moved = 0;
+    rukun_status status = rukun_queue_redrive(command->client, text_of(command, "topic"),
+                                              NULL, &moved, &command->err);
+    result_set(command, "moved", json_integer(moved));
+    return status;
+}
+
+static rukun_status queue_subscribe(struct command *command)
+{
+    char *filter = json_dumps(field_of(command, "filter"), 0);
+    rukun_status status =
+        rukun_queue_subscribe(command->client, text_of(command, "topic"),
+                              text_of(command, "to"), filter, &command->err);
+    free(filter);
+    return status;
+}
+
+static rukun_status queue_unsubscribe(struct command *command)
+{
+    int deleted = 0;
+    rukun_status status =
+        rukun_queue_unsubscribe(command->client, text_of(command, "topic"),
+                                text_of(command, "to"), &deleted, &command->err);
+    result_set(command, "deleted", json_boolean(deleted));
+    return status;
+}
+
+static rukun_status queue_subscriptions(struct command *command)
+{
+    json_t *topics = json_array();
+    result_set(command, "to", topics);
+    rukun_list_opts opts;
+    rukun_list_opts_init(&opts);
+    rukun_list *page = NULL;
+    do {
+        rukun_list *previous = page; /* it owns opts.after */
+        rukun_status status = rukun_queue_subscriptions(
+            &page, command->client, text_of(command, "topic"), &opts, &command->err);
+        rukun_list_free(previous);
+        if (status != RUKUN_OK) return status;
+        for (size_t i = 0; i < rukun_list_count(page); i++)
+            (void)json_array_append_new(topics,
+                                        json_string(rukun_list_subscription(page, i)->to));
+        opts.after = rukun_list_after(page);
+    } while (opts.after != NULL);
+    rukun_list_free(page);
+    return RUKUN_OK;
+}
+
+const struct operation queue_operations[] = {
+    {"queue.publish", queue_publish},
+    {"queue.publish_many", queue_publish_many},
+    {"queue.take", queue_take},
+    {"job.ack", job_ack},
+    {"job.nack", job_nack},
+    {"job.reject", job_reject},
+    {"job.release", job_release},
+    {"job.extend", job_extend},
+    {"job.state", job_state},
+    {"queue.redrive", queue_redrive},
+    {"queue.subscribe", queue_subscribe},
+    {"queue.unsubscribe", queue_unsubscribe},
+    {"queue.subscriptions", queue_subscriptions},
+    {NULL, NULL},
+};

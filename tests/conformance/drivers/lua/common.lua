@@ -1,0 +1,185 @@
+-- The commands for the API that `rukun` and `rukun.resty` have in common.
+
+local json = require "rukun.json"
+local protocol = require "protocol"
+
+local check, decode, encode = protocol.check, protocol.decode, protocol.encode
+local seconds, milliseconds = protocol.seconds, protocol.milliseconds
+
+local operations, clients, locks, jobs = {}, {}, {}, {}
+local common = { operations = operations, clients = clients, locks = locks, jobs = jobs }
+
+function operations.call(command)
+    local fields = assert(json.decode(command.fields))
+    return { response = json.encode((check(clients[command.client]:call(command.method, fields)))) }
+end
+
+-- locks ----------------------------------------------------------------------------------
+
+function common.lock_options(command)
+    return {
+        wait = seconds(command.wait_ms), lease = seconds(command.lease_ms), owner = command.owner,
+        max_hold = seconds(command.max_hold_ms), priority = command.priority,
+        shared = command.shared,
+    }
+end
+
+--- Takes the results of an acquire. Keeps the lock, and returns the command's result.
+function common.granted(command, ...)
+    local lock = check(...)
+    locks[command.id] = lock
+    return { fence = lock.fence, owner = lock.owner }
+end
+
+operations["lock.release"] = function(command) check(locks[command.lock]:release()) end
+
+operations["lock.extend"] = function(command)
+    check(locks[command.lock]:extend(seconds(command.lease_ms)))
+end
+
+operations["lock.state"] = function(command)
+    local lock = locks[command.lock]
+    return { held = lock:check() == true, left_ms = math.floor(lock:left() * 1000) }
+end
+
+-- queues ---------------------------------------------------------------------------------
+
+function common.queue_of(command)
+    local client = clients[command.client]
+    return command.topics and client:queues(command.topics) or client:queue(command.topic)
+end
+local queue_of = common.queue_of
+
+--- Keeps the job, and returns its description.
+function common.received(job)
+    jobs[job.id] = job
+    return { id = job.id, message_id = job.message_id, attempt = job.attempt, topic = job.topic,
+             data = encode(job.data), headers = job.headers, tenant = job.tenant }
+end
+
+operations["queue.publish"] = function(command)
+    local data, raw = decode(command.data)
+    return { message_id = check(queue_of(command):publish(data, {
+        raw = raw, id = command.publish_id, delay = seconds(command.delay_ms),
+        priority = command.priority, group = command.group, tenant = command.tenant,
+        headers = command.headers, unique = command.unique, fence = command.fence,
+    })) }
+end
+
+operations["queue.take"] = function(command)
+    local taken = check(queue_of(command):take({
+        wait = seconds(command.wait_ms, math.huge), max = command.max,
+        visibility = seconds(command.visibility_ms), keepalive = command.keepalive or nil,
+    }))
+    for i, job in ipairs(taken) do taken[i] = common.received(job) end
+    return { jobs = taken }
+end
+
+operations["job.ack"] = function(command)
+    for _, item in ipairs(command.publish or {}) do item.data, item.raw = decode(item.data) end
+    check(jobs[command.job]:ack(nil, { publish = command.publish }))
+end
+
+operations["job.nack"] = function(command)
+    check(jobs[command.job]:nack(seconds(command.delay_ms), command.reason))
+end
+
+operations["job.reject"] = function(command) check(jobs[command.job]:reject(command.reason)) end
+
+operations["job.release"] = function(command) check(jobs[command.job]:release()) end
+
+operations["job.extend"] = function(command)
+    check(jobs[command.job]:extend(seconds(command.visibility_ms)))
+end
+
+operations["queue.redrive"] = function(command)
+    return { moved = check(queue_of(command):redrive()).count }
+end
+
+operations["queue.subscribe"] = function(command)
+    check(queue_of(command):subscribe(command.to, command.filter))
+end
+
+operations["queue.unsubscribe"] = function(command)
+    return { deleted = check(queue_of(command):unsubscribe(command.to)) }
+end
+
+operations["queue.subscriptions"] = function(command)
+    local topics = {}
+    for i, item in ipairs((check(queue_of(command):subscriptions()))) do topics[i] = item.to end
+    return { to = topics }
+end
+
+-- schedules and rate limiters ------------------------------------------------------------
+
+local function schedule_of(command) return clients[command.client]:schedule(command.name) end
+
+operations["schedule.set"] = function(command)
+    local data, raw = decode(command.data)
+    local _, next_at = check(schedule_of(command):set({
+        topic = command.topic, data = data, raw = raw, every = seconds(command.every_ms),
+        cron = command.cron, timezone = command.timezone,
+    }))
+    return { next_at_ms = milliseconds(next_at or 0) }
+end
+
+operations["schedule.pause"] = function(command) check(schedule_of(command):pause()) end
+
+operations["schedule.resume"] = function(command) check(schedule_of(command):resume()) end
+
+operations["schedule.run"] = function(command) check(schedule_of(command):run()) end
+
+operations["schedule.delete"] = function(command)
+    return { deleted = check(schedule_of(command):delete()) }
+end
+
+operations["schedule.list"] = function(command)
+    local schedules = {}
+    for i, item in ipairs((check(clients[command.client]:schedules(command.prefix)))) do
+        schedules[i] = { name = item.name, paused = item.paused == true }
+    end
+    return { schedules = schedules }
+end
+
+local function take_tokens(command, wait)
+    local limiter = clients[command.client]:limiter(command.name, {
+        rate = command.rate, per = seconds(command.per_ms), burst = command.burst })
+    local allowed, details = check(limiter:take({ cost = command.cost, wait = wait }))
+    return { allowed = allowed, remaining = details.remaining,
+             retry_after_ms = milliseconds(details.retry_after) }
+end
+
+operations["limit.take"] = function(command) return take_tokens(command, nil) end
+
+operations["limit.wait"] = function(command)
+    return take_tokens(command, seconds(command.wait_ms, math.huge))
+end
+
+-- caches ---------------------------------------------------------------------------------
+
+local function cache_of(command) return clients[command.client]:cache(command.cache) end
+
+operations["cache.put"] = function(command)
+    local value, raw = decode(command.value)
+    return { version = check(cache_of(command):put(command.key, value, {
+        raw = raw, ttl = seconds(command.ttl_ms), if_version = command.if_version,
+        if_absent = command.if_absent, fence = command.fence,
+    })) }
+end
+
+operations["cache.get"] = function(command)
+    local value, version = check(cache_of(command):get(command.key))
+    if value == nil then return { found = false } end
+    return { found = true, value = encode(value), version = version }
+end
+
+operations["cache.delete"] = function(command)
+    return { deleted = check(cache_of(command):delete(command.key)) }
+end
+
+operations["cache.add"] = function(command)
+    local delta = decode(command.delta)
+    return { value = encode(check(cache_of(command):add(command.key, delta))) }
+end
+
+return common

@@ -1,0 +1,23 @@
+"""The Lua SDK in Lua 5.4. Each command is a task of rukun.async."""
+
+import pathlib
+import subprocess
+
+from rukun_cluster import BUILD
+
+PROTOCOL = "rpc"
+LACKS = {
+    "uint64": "Lua integers are signed",
+    "worker_concurrency": "queue:run handles one job at a time",
+}
+
+
+def build(directory: pathlib.Path) -> tuple[list[str], dict[str, str]]:
+    here, sdk = pathlib.Path(__file__).parent, BUILD / "bindings/lua"
+    flags = subprocess.check_output(["pkg-config", "--cflags", "lua5.4"], text=True).split()
+    subprocess.run(["gcc", "-Wall", "-Wextra", "-Werror", "-shared", "-fPIC", *flags,
+                    here / "read_input.c", "-o", directory / "read_input.so"], check=True)
+    return ["lua5.4", str(here / "main.lua")], {
+        "LUA_PATH": f"{here}/?.lua;{sdk}/?.lua;{sdk}/?/init.lua",
+        "LUA_CPATH": f"{directory}/?.so;{sdk}/?.so",
+    }

@@ -1,0 +1,200 @@
+-- The conformance driver for the Lua SDK. Each command is a task of one rukun.async loop.
+
+local common = require "common"
+local protocol = require "protocol"
+local read_input = require "read_input"
+local rukun = require "rukun"
+
+local check, decode, encode = protocol.check, protocol.decode, protocol.encode
+local seconds = protocol.seconds
+local operations, clients, locks = common.operations, common.clients, common.locks
+
+local TICK_MS = 10
+
+local loop = assert(require("rukun.async").loop())
+local running = {} -- commands by ID
+local sleeping = {} -- coroutines that continue at the next tick
+local lost = {} -- the locks whose on_lost was called
+
+-- Lets the other tasks run until is_ready returns a value, and returns that value.
+local function wait_until(command, is_ready)
+    while true do
+        local value = is_ready()
+        if value then return value end
+        if command.is_cancelled then protocol.fail("cancelled", "the command was cancelled") end
+        sleeping[#sleeping + 1] = coroutine.running()
+        coroutine.yield()
+    end
+end
+
+-- The body of a callback: writes the event, and waits for the `resume` message.
+local function call_harness(command, event)
+    command.resume = nil
+    protocol.send_event(command, event)
+    return wait_until(command, function() return command.resume end)
+end
+
+function operations.connect(command)
+    clients[command.id] = check(rukun.connect({
+        endpoints = command.endpoints, token = command.token, name = command.name,
+        ca = command.ca, cert = command.cert, key = command.key,
+        deadline = seconds(command.deadline_ms), session_ttl = seconds(command.session_ttl_ms),
+    }))
+end
+
+function operations.close(command) clients[command.client]:close() end
+
+-- locks and elections --------------------------------------------------------------------
+
+local function on_lost(lock) lost[lock] = true end
+
+local function lock_options(command)
+    local options = common.lock_options(command)
+    options.reentrant, options.on_lost = command.reentrant, on_lost
+    return options
+end
+
+operations["lock.acquire"] = function(command)
+    local client = clients[command.client]
+    return common.granted(command, client:lock(command.name, lock_options(command)))
+end
+
+operations["lock.semaphore"] = function(command)
+    local client, options = clients[command.client], lock_options(command)
+    return common.granted(command, client:semaphore(command.name, command.limit, options))
+end
+
+operations["lock.many"] = function(command)
+    local options = lock_options(command)
+    options.shared = command.shared_names
+    return common.granted(command, clients[command.client]:locks(command.names, options))
+end
+
+operations["lock.upgrade"] = function(command)
+    local lock = locks[command.lock]
+    check(lock:upgrade(seconds(command.wait_ms)))
+    return { fence = lock.fence }
+end
+
+operations["lock.wait_lost"] = function(command)
+    local lock = locks[command.lock]
+    wait_until(command, function()
+        lock:check() -- on_lost runs only after a call into the SDK
+        return lost[lock]
+    end)
+end
+
+local function election_of(command) return clients[command.client]:election(command.election) end
+
+operations["election.campaign"] = function(command)
+    local options = { wait = seconds(command.wait_ms), on_lost = on_lost }
+    return common.granted(command, election_of(command):campaign(command.value, options))
+end
+
+operations["election.resign"] = function(command) check(locks[command.lock]:resign(command.to)) end
+
+operations["election.leader"] = function(command)
+    local value, fence, code, details = election_of(command):leader()
+    if code == "not_found" then return { found = false } end
+    check(value, fence, code, details)
+    return { found = true, value = value, fence = fence }
+end
+
+-- A waiting observer would block the other tasks, so this one polls.
+operations["election.observe"] = function(command)
+    local next_leader = election_of(command):observe(0)
+    wait_until(command, function()
+        local value, fence, code, details = next_leader()
+        if code == "wait_timeout" then return end
+        check(value, fence, code, details)
+        protocol.send_event(command, { value = value, fence = fence })
+    end)
+end
+
+-- queues and caches ----------------------------------------------------------------------
+
+operations["queue.publish_many"] = function(command)
+    local items, raw = {}, nil
+    for i, item in ipairs(command.items) do items[i], raw = decode(item) end
+    return { message_ids = check(common.queue_of(command):publish_many(items, { raw = raw })) }
+end
+
+operations["queue.consume"] = function(command)
+    local jobs = {}
+    for job, message, code, details in common.queue_of(command):consume({ max = command.max }) do
+        check(job or nil, message, code, details)
+        jobs[#jobs + 1] = common.received(job)
+        check(job:ack())
+        if #jobs == command.count then break end
+    end
+    return { jobs = jobs }
+end
+
+-- queue:run stops when its handler returns false, or when its wait for a job is cancelled. The
+-- driver wraps queue:take so that `stop` cancels only that wait, and never an ack.
+operations["queue.run"] = function(command)
+    local queue = common.queue_of(command)
+    local take = queue.take
+    function queue.take(...)
+        if command.is_stopped then return nil, "the worker was stopped", "cancelled" end
+        command.is_idle = true
+        local jobs, message, code, details = take(...)
+        command.is_idle = false
+        return jobs, message, code, details
+    end
+    local ok, message, code, details = queue:run(function(job)
+        local resume = call_harness(command, common.received(job))
+        if resume.fail then error(resume.fail, 0) end
+        return not command.is_stopped
+    end, { visibility = seconds(command.visibility_ms) })
+    if not (command.is_stopped and code == "cancelled") then check(ok, message, code, details) end
+end
+
+operations["job.state"] = function(command)
+    return { lost = not common.jobs[command.job]:check() }
+end
+
+operations["cache.fill"] = function(command)
+    local read = clients[command.client]:cache(command.cache):memoize(function()
+        local resume = call_harness(command, {})
+        if resume.fail then protocol.fail("callback", resume.fail) end
+        return (decode(resume.value))
+    end, { name = "fill", ttl = seconds(command.ttl_ms) })
+    return { value = encode(check(read(command.key))) }
+end
+
+-- the main loop --------------------------------------------------------------------------
+
+local controls = {}
+
+function controls.cancel(command)
+    command.is_cancelled = true
+    command.task:cancel()
+end
+
+function controls.resume(command, message) command.resume = message end
+
+function controls.stop(command)
+    command.is_stopped = true
+    if command.is_idle then command.task:cancel() end
+end
+
+local feed = protocol.reader(function(line)
+    if not line.id then
+        if running[line.target] then controls[line.op](running[line.target], line) end
+        return
+    end
+    running[line.id] = line
+    line.task = loop:spawn(function()
+        protocol.run(operations, line)
+        running[line.id] = nil
+    end)
+end)
+
+for chunk in function() return read_input(loop:descriptor(), sleeping[1] and TICK_MS or -1) end do
+    feed(chunk)
+    loop:step()
+    local woken = sleeping
+    sleeping = {}
+    for _, thread in ipairs(woken) do assert(coroutine.resume(thread)) end
+end

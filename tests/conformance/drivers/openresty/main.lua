@@ -1,0 +1,57 @@
+-- The conformance driver for rukun.resty. It runs in a timer, where cosockets are available.
+
+local common = require "common"
+local ffi = require "ffi"
+local protocol = require "protocol"
+local resty = require "rukun.resty"
+
+local operations, clients = common.operations, common.clients
+
+local POLL_SECONDS = 0.002
+
+function operations.connect(command)
+    clients[command.id] = resty.new({
+        endpoints = command.endpoints, token = command.token,
+        deadline = protocol.seconds(command.deadline_ms),
+        server_name = "localhost", -- nginx cannot verify an IP address
+    })
+end
+
+function operations.close() end -- nginx owns the connections
+
+operations["lock.acquire"] = function(command)
+    local options = common.lock_options(command)
+    options.limit = command.limit
+    return common.granted(command, clients[command.client]:lock(command.name, options))
+end
+
+operations["lock.semaphore"] = operations["lock.acquire"]
+
+ffi.cdef [[
+    struct pollfd { int fd; short events; short revents; };
+    int poll(struct pollfd *fds, unsigned long count, int timeout_ms);
+    long read(int fd, void *buffer, size_t size);
+]]
+
+local STDIN, POLLIN, BUFFER_BYTES = 0, 1, 65536
+local stdin = ffi.new("struct pollfd", STDIN, POLLIN)
+local buffer = ffi.new("char[?]", BUFFER_BYTES)
+
+-- The next chunk of stdin, or nil at its end. nginx cannot wait for a pipe, so this polls.
+local function read_input()
+    while ffi.C.poll(stdin, 1, 0) <= 0 do ngx.sleep(POLL_SECONDS) end
+    local size = ffi.C.read(STDIN, buffer, BUFFER_BYTES)
+    return size > 0 and ffi.string(buffer, size) or nil
+end
+
+local feed = protocol.reader(function(line)
+    if line.id then ngx.thread.spawn(protocol.run, operations, line) end
+end)
+
+return function()
+    local ok, problem = pcall(function()
+        for chunk in read_input do feed(chunk) end
+    end)
+    if not ok then ngx.log(ngx.ERR, problem) end
+    os.exit(ok and 0 or 1)
+end
