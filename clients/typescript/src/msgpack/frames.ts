@@ -4,7 +4,12 @@ import { decodeValidated } from "./decode";
 
 /** The stream is malformed or exceeds a limit. The reader cannot be used afterwards. */
 export class FrameError extends Error {
-  constructor(readonly reason: "malformed" | "too_deep" | "too_large", message: string) {
+  /** @param head With `too_large`, the first bytes of the object. */
+  constructor(
+    readonly reason: "malformed" | "too_deep" | "too_large",
+    message: string,
+    readonly head = new Uint8Array(),
+  ) {
     super(message);
     this.name = "FrameError";
   }
@@ -114,7 +119,8 @@ export class FrameReader {
         this.owed += children;
       }
       if (at - start + this.owed > this.bytesMax) {
-        throw new FrameError("too_large", `message exceeds the limit of ${this.bytesMax} bytes`);
+        throw new FrameError("too_large", `message exceeds the limit of ${this.bytesMax} bytes`,
+          Uint8Array.from(input.subarray(start, start + 16)));
       }
       while (remaining.length > 1 && remaining[remaining.length - 1] === 0) remaining.pop();
     }

@@ -25,6 +25,11 @@ const BACKLOG_MS = 3000;
 /** The array of the message and the array of its parameters. */
 const ENVELOPE_DEPTH = 2;
 
+/** Any running node responds to `lock.info` with these fields at once. */
+const PING = { resource: "-", consistency: "local" };
+/** The ID of `hello` is a newline, so an HTTP port rejects it at once instead of waiting for one. */
+const FIRST_ID = 0x0a;
+
 export const FROZEN = "the node stopped responding";
 
 export type Responder = (problem: Problem | undefined, result: unknown) => void;
@@ -71,7 +76,8 @@ export class Connection {
   /** Cancelled calls. The node may have completed them before it read the cancellation. */
   private readonly cancelled = new Map<number, Call>();
   private readonly watchdog = new Alarm((time) => this.watch(time));
-  private nextId = 1;
+  private nextId = FIRST_ID;
+  private isConfirming = false;
   private isFlushScheduled = false;
   private bytesMax = 64 * 1024 * 1024;
   private depthMax = 64;
@@ -154,15 +160,15 @@ export class Connection {
   /** Tells the node that the caller has left. A late result goes to the call's `undo`. */
   cancel(call: Call): void {
     this.notify("cancel", call.rpcId);
-    this.expect(false, now());
-    this.detach(call);
     this.cancelled.set(call.rpcId, call);
+    if (!this.isConfirming) this.confirmCancellations();
+    this.detach(call);
   }
 
   /** Closes the connection unless the node shows soon that it is running. */
   ping(): void {
     if (this.pingedAt !== undefined) return;
-    this.ask("lock.info", { resource: "-", consistency: "local" }, ignore);
+    this.ask("lock.info", PING, ignore);
     this.flush();
     this.pingedAt = now();
     this.handler?.onSilence();
@@ -189,7 +195,7 @@ export class Connection {
 
   /** The number of responses that are due at once. */
   private get dueCount(): number {
-    return this.calls.size - this.waitCount + this.questions.size + this.cancelled.size;
+    return this.calls.size - this.waitCount + this.questions.size;
   }
 
   /** Called for each new request before it is recorded. Silence counts once a response is due. */
@@ -199,6 +205,20 @@ export class Connection {
       this.watchdog.set(time + (isWait ? PING_AFTER_WAITS_MS : PING_AFTER_MS));
     }
     this.scheduleFlush();
+  }
+
+  /** A cancelled request gets no response. A later ping shows that none is on its way either. */
+  private confirmCancellations(): void {
+    const ids = [...this.cancelled.keys()];
+    this.isConfirming = ids.length > 0;
+    if (!this.isConfirming) return;
+    this.ask("lock.info", PING, () => {
+      for (const id of ids) {
+        this.cancelled.delete(id);
+        this.sizes.delete(id);
+      }
+      this.confirmCancellations();
+    });
   }
 
   private scheduleFlush(): void {
@@ -237,7 +257,7 @@ export class Connection {
     } catch (error) {
       if (!(error instanceof FrameError)) throw error;
       const isTooLarge = error.reason === "too_large" && this.handler !== undefined;
-      const call = isTooLarge ? this.calls.get(responseId((error as FrameError & { head?: Uint8Array }).head ?? chunk)) : undefined;
+      const call = isTooLarge ? this.calls.get(responseId(error.head)) : undefined;
       if (!call) return this.malformed();
       const detail = "response exceeds 64 MiB; request fewer items at once";
       const outcome = call.isWrite ? "unknown" : "not_done";
