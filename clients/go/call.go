@@ -114,7 +114,10 @@ func (c *Client) newCall(ctx context.Context, request api.Request, options callO
 	if ctx.Err() != nil {
 		return nil, contextError(ctx)
 	}
-	if err := c.enter(c.isBackground(ctx)); err != nil {
+	background := c.isBackground(ctx)
+	// Rejecting a release would leave the lock to the session forever.
+	limited := !background && method != api.LockReleaseRequest{}.Method()
+	if err := c.enter(background, limited); err != nil {
 		return nil, err
 	}
 	if k.isWrite && !k.given.requestID {
@@ -227,12 +230,18 @@ func (k *call) addSlots(route api.Route, value []byte) {
 // requeueUnclaimed makes the messages of a consume whose caller has gone available at once.
 func (c *Client) requeueUnclaimed(ctx context.Context, result []byte) {
 	var response api.QueueConsumeResponse
-	if msgpack.Unmarshal(result, &response) != nil || len(response.Messages) == 0 {
+	if msgpack.Unmarshal(result, &response) != nil {
 		return
 	}
-	ids := make([]string, len(response.Messages))
-	for i := range ids {
-		ids[i] = response.Messages[i].ID
+	var ids []string
+	for i := range response.Messages {
+		ids = append(ids, response.Messages[i].ID)
+	}
+	if len(ids) == 0 && response.ID != "" { // a consume without max
+		ids = []string{response.ID}
+	}
+	if len(ids) == 0 {
+		return
 	}
 	// Older nodes lack queue.return. If the nack fails too, the visibility timeout requeues them.
 	if c.invoke(ctx, api.QueueReturnRequest{IDs: ids}, nil, callOptions{timeout: requeueTimeout}) != nil {

@@ -74,8 +74,8 @@ func isResultOfApply(code Code) bool {
 }
 
 func (k *call) retry(limits *callLimits) ([]byte, *Error) {
-	for {
-		route := k.client.cluster.Route(&k.target, k.started)
+	for waitingSince := k.started; ; {
+		route := k.client.cluster.Route(&k.target, waitingSince)
 		delay := cluster.RefreshInterval
 		if route.Rejection != nil {
 			return nil, unauthorizedError(route.Rejection)
@@ -88,6 +88,7 @@ func (k *call) retry(limits *callLimits) ([]byte, *Error) {
 			if delay, err = k.retryDelay(limits.ctx, &route, reply); err != nil {
 				return nil, err
 			}
+			waitingSince = time.Now()
 		}
 		if err := k.pause(limits, delay, route.Changed); err != nil {
 			return nil, err

@@ -161,13 +161,13 @@ type backgroundKey struct{}
 func (c *Client) isBackground(ctx context.Context) bool { return ctx.Value(backgroundKey{}) == c }
 
 // enter registers work that Close has to wait for. Each success needs one call of leave.
-func (c *Client) enter(background bool) *Error {
+func (c *Client) enter(background, limited bool) *Error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
 	case c.closed || !background && c.isClosing():
 		return closedError()
-	case !background && c.active >= maxCallsInFlight:
+	case limited && c.active >= maxCallsInFlight:
 		return newError(ErrBusy, "%d requests are in flight on this client; retry later", maxCallsInFlight)
 	}
 	c.active++
@@ -204,7 +204,7 @@ func (c *Client) spawn(task func()) bool {
 // background runs a cleanup task in a goroutine, and returns false if the client is closed. Close
 // gives the task a second before it cancels ctx.
 func (c *Client) background(task func(ctx context.Context)) bool {
-	if c.enter(true) != nil {
+	if c.enter(true, false) != nil {
 		return false
 	}
 	return c.spawn(func() {

@@ -157,16 +157,8 @@ func (l *Lock) end() time.Duration { return minDuration(l.leaseEnd(), l.holdUnti
 // If the lock is lost and work returns nil or context.Canceled, Run returns ErrLockLost.
 func (l *Lock) Run(ctx context.Context, work func(context.Context) error) (err error) {
 	defer func() {
-		lost := l.Err()
-		wasReleased := l.State() == StateReleased
-		releaseErr := l.Release(withoutCancel(ctx))
-		switch {
-		case wasReleased || err != nil && !errors.Is(err, context.Canceled):
-		case lost != nil:
-			err = lost
-		case codeOf(releaseErr) == ErrNotOwner:
-			err = newError(ErrLockLost, "lock %s was lost before its release", l.names[0])
-		case err == nil:
+		releaseErr := l.releaseAfterWork(ctx)
+		if err == nil || errors.Is(err, context.Canceled) && codeOf(releaseErr) == ErrLockLost {
 			err = releaseErr
 		}
 	}()
@@ -184,6 +176,24 @@ func (l *Lock) Run(ctx context.Context, work func(context.Context) error) (err e
 		}
 	}()
 	return work(workContext{merged, held, cancel})
+}
+
+func (l *Lock) releaseAfterWork(ctx context.Context) error {
+	switch l.State() {
+	case StateReleased:
+		return nil
+	case StateLost: // the cluster may be unreachable, so do not wait for it
+		defer l.releaseInBackground()
+		return l.Err()
+	}
+	err := l.Release(ctx)
+	switch {
+	case codeOf(err) == ErrNotOwner:
+		return newError(ErrLockLost, "lock %s was lost before its release", l.names[0])
+	case ctx.Err() != nil && errors.Is(err, ctx.Err()):
+		return nil // the release continues in the background
+	}
+	return err
 }
 
 // withValues adds the holder identity of a lock's context to another context.

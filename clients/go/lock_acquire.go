@@ -107,13 +107,25 @@ func (c *Client) acquire(ctx context.Context, o *lockOptions, names []string) (*
 		request.WaitMs, isLastWait = nextWait(o.wait, started)
 		switch err := l.request(ctx, request, overtaken < maxOvertaken); {
 		case err == nil:
-			return l, nil
+			return l.ifSessionAlive()
 		case err == errOvertaken:
 			overtaken++
 		case isLastWait || codeOf(err) != ErrWaitTimeout || ctx.Err() != nil:
 			return nil, err
 		}
 	}
+}
+
+// ifSessionAlive rejects a grant that ends with its session, such as one that arrived during a pause.
+func (l *Lock) ifSessionAlive() (*Lock, error) {
+	if l.session == nil || l.Err() == nil || l.session.ctx.Err() == nil {
+		return l, nil
+	}
+	l.table.remove(l)
+	if l.table.client.isClosing() {
+		return nil, withUnknownOutcome(closedError())
+	}
+	return nil, withUnknownOutcome(newError(ErrSessionExpired, "the session ended while lock %s was being acquired", l.names[0]))
 }
 
 // nextWait returns the wait_ms of the next request. A long wait takes several requests.

@@ -38,11 +38,11 @@ type Route struct {
 
 	// Without Conn:
 	Changed   <-chan struct{}    // is closed when another try is worthwhile
-	Rejection *transport.Failure // is set if a node has rejected the token since the call started
+	Rejection *transport.Failure // is set if a node has rejected the token while the call waited
 }
 
 // Route selects a connection, or starts to open a suitable one.
-func (c *Cluster) Route(target *Target, started time.Time) Route {
+func (c *Cluster) Route(target *Target, waitingSince time.Time) Route {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	route := Route{Group: c.topology.groupOf(target)}
@@ -58,9 +58,12 @@ func (c *Cluster) Route(target *Target, started time.Time) Route {
 	default:
 		route.Conn = l.conn
 	}
+	if route.Conn != nil && route.Conn.Node() != l.conn.Node() {
+		route.Forward = true // a load balancer has sent the further connection to another node
+	}
 	if route.Conn == nil {
 		route.Changed = c.changed
-		if c.rejectedAt.After(started) {
+		if c.rejectedAt.After(waitingSince) {
 			route.Rejection = c.rejection
 		}
 	}
@@ -72,12 +75,15 @@ func (c *Cluster) Route(target *Target, started time.Time) Route {
 func (c *Cluster) LockLeader() (*transport.Conn, <-chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	leader, known := c.topology.nodes[c.topology.groups[LockGroup].leader]
+	name := c.topology.groups[LockGroup].leader
+	leader, known := c.topology.nodes[name]
 	if !known {
 		return nil, c.changed
 	}
 	l := c.linkTo(leader.rpc)
-	c.connect(l)
+	if c.connect(l); l.conn == nil || l.conn.Node() != name {
+		return nil, c.changed
+	}
 	return l.conn, c.changed
 }
 
@@ -85,12 +91,13 @@ func (c *Cluster) selectNode(group int) (l *link, forward bool) {
 	if group == AnyGroup {
 		return c.anyConnected(), true
 	}
-	leader, known := c.topology.nodes[c.topology.groups[group].leader]
+	name := c.topology.groups[group].leader
+	leader, known := c.topology.nodes[name]
 	if !known {
 		return nil, false
 	}
 	if l = c.linkTo(leader.rpc); l.conn != nil {
-		return l, false
+		return l, l.conn.Node() != name // the advertised address can be a load balancer's
 	}
 	c.connect(l)
 	c.Refresh()
