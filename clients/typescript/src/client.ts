@@ -1,5 +1,6 @@
 // The client, and the function that connects it.
 
+import { Cache } from "./cache/cache";
 import { wait } from "./core/abort";
 import { CALL_OPTIONS, checkOptions, invalid } from "./core/arguments";
 import type { CallOptions, Core, Fields, Response } from "./core/core";
@@ -7,7 +8,11 @@ import { Dispatcher } from "./core/dispatcher";
 import { beforeExit } from "./core/lifetime";
 import { ConnectOptions, readSettings } from "./core/options";
 import { RukunError } from "./errors";
-import type { ClusterInfoResponse, LockInfoHolder, Method } from "./generated/api";
+import type {
+  ClusterInfoResponse, LockInfoHolder, Method, Quota, Schedule as ScheduleRecord, Subscription,
+} from "./generated/api";
+import { Limiter, LimiterSettings } from "./limiter";
+import { ListOptions, listQuotas, listSchedules, listSubscriptions } from "./listing";
 import { Acquisition } from "./locks/acquire";
 import { Election } from "./locks/election";
 import { Lock } from "./locks/lock";
@@ -15,6 +20,10 @@ import { Locks } from "./locks/locks";
 import type { LockOptions, LockTarget } from "./locks/options";
 import { withLock } from "./locks/scoped";
 import { defaultEndpoints } from "./net/endpoints";
+import { Consumer, ConsumerOptions } from "./queue/consumer";
+import { Queue } from "./queue/queue";
+import { QuotaLimits, setQuota } from "./quota";
+import { Schedule } from "./schedule";
 
 /** The client sets these fields itself. */
 const RESERVED_FIELDS = ["client", "seq", "first_unanswered", "deadline_ms", "forward"];
@@ -108,6 +117,56 @@ export class Client {
   /** Returns a leader election. Sends no request. */
   election(name: string): Election {
     return new Election(this.locks, name);
+  }
+
+  /** Returns the queue of a topic, whose messages have the type `T`. Sends no request. */
+  queue<T = unknown>(topic: string): Queue<T> {
+    return new Queue(this.core, topic);
+  }
+
+  /** Returns a consumer of up to 64 topics. Sends no request. */
+  queues<T = unknown>(topics: readonly string[], options: ConsumerOptions = {}): Consumer<T> {
+    return new Consumer(this.core, topics, options);
+  }
+
+  /** Yields the subscriptions of all topics. */
+  subscriptions(options: CallOptions = {}): AsyncIterableIterator<Subscription> {
+    return listSubscriptions(this.core, undefined, options);
+  }
+
+  /** Returns the schedule of that name, which `set` creates. Sends no request. */
+  schedule(name: string): Schedule {
+    return new Schedule(this.core, name);
+  }
+
+  /** Yields the definitions and states of schedules. */
+  schedules(options: ListOptions = {}): AsyncIterableIterator<ScheduleRecord> {
+    return listSchedules(this.core, options);
+  }
+
+  /** Returns a rate limiter. Sends no request. */
+  limiter(name: string, settings: LimiterSettings): Limiter {
+    return new Limiter(this.core, name, settings);
+  }
+
+  /** Returns a cache, whose values have the type `T`. Sends no request. */
+  cache<T = unknown>(name = "default"): Cache<T> {
+    return new Cache(this.core, name);
+  }
+
+  /** Limits what all topics, caches and locks whose names start with `prefix` hold. */
+  setQuota(prefix: string, limits: QuotaLimits): Promise<void> {
+    return setQuota(this.core, prefix, limits);
+  }
+
+  /** Returns whether the quota existed. */
+  async deleteQuota(prefix: string, options: CallOptions = {}): Promise<boolean> {
+    return (await this.call("quota.delete", { prefix }, options)).deleted;
+  }
+
+  /** Yields the quotas and their current usage. */
+  quotas(options: ListOptions = {}): AsyncIterableIterator<Quota> {
+    return listQuotas(this.core, options);
   }
 
   /** Returns the nodes of the cluster and the leaders of its groups. */

@@ -1,5 +1,10 @@
 // The public API of the package.
 
+export { Cache } from "./cache/cache";
+export type {
+  AddOptions, CacheEntry, CacheSettings, DeleteOptions, ExpiryOptions, InvalidateOptions, PutOptions,
+} from "./cache/cache";
+export type { FillOptions } from "./cache/fill";
 export { Client, connect } from "./client";
 export type { CallOptions } from "./core/core";
 export type { ConnectOptions } from "./core/options";
@@ -7,10 +12,29 @@ export { isRukunError, RukunError } from "./errors";
 export type { ErrorDetails, Outcome } from "./errors";
 export type { Method, Operations } from "./generated/api";
 export type { ErrorCode } from "./generated/errors";
+export { Limiter } from "./limiter";
+export type {
+  Decision, LimiterAcquireOptions, LimiterSettings, LimiterTakeOptions,
+} from "./limiter";
+export type { ListOptions } from "./listing";
 export { Election, Leadership } from "./locks/election";
 export type { CampaignOptions, Leader, ResignOptions } from "./locks/election";
 export { Lock } from "./locks/lock";
 export type { LockState } from "./locks/lock";
 export type { LockOptions, LockResource, LockTarget, WaitOptions } from "./locks/options";
+export { Extension } from "./msgpack/decode";
+export type { PeekOptions, RedriveOptions } from "./queue/browse";
+export { Consumer } from "./queue/consumer";
+export type { ConsumerOptions, RunOptions, RunResult, TakeOptions } from "./queue/consumer";
+export { Job } from "./queue/job";
+export type { AckOptions, NackOptions, RejectOptions } from "./queue/job";
+export type { FollowUp, PublishManyOptions, PublishOptions } from "./queue/publish";
+export { Queue } from "./queue/queue";
+export type {
+  HeaderCondition, PurgeOptions, QueueSettings, SubscribeOptions, TenantsOptions,
+} from "./queue/queue";
+export type { QuotaLimits } from "./quota";
+export { Schedule } from "./schedule";
+export type { ScheduleOptions } from "./schedule";
 import type * as api from "./generated/api";
 export type { api };

@@ -8,6 +8,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 
+import { Client, connect } from "./client";
+import type { ConnectOptions } from "./core/options";
+
 const START_TIMEOUT_MS = 30_000;
 /** Another process can take a port between choosing it and starting the node. */
 const START_ATTEMPTS = 3;
@@ -102,6 +105,11 @@ export class TestNode {
   /** The value for `endpoints` or `RUKUN_ENDPOINTS`. It selects plaintext even if a CA is set. */
   get endpoint(): string {
     return `tcp://${this.rpc}`;
+  }
+
+  /** Returns a new client of this node, whatever the `RUKUN_*` variables say. */
+  connect(options: ConnectOptions = {}): Promise<Client> {
+    return connect({ endpoints: this.endpoint, token: "", ...options });
   }
 
   /** Restarts the node without data, at the same addresses. Open clients reconnect. */

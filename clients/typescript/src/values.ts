@@ -2,6 +2,8 @@
 
 import { isAnyArrayBuffer } from "node:util/types";
 
+import { RukunError } from "./errors";
+import { decodeValidated } from "./msgpack/decode";
 import { encode, Encoded } from "./msgpack/encode";
 
 const VALUE_DEPTH_MAX = 64;
@@ -11,9 +13,19 @@ const VALUE_DEPTH_MAX = 64;
  * A Uint8Array or ArrayBuffer is stored as raw bytes. Anything else must have a JSON form.
  *
  * @param name What error messages call the value.
- * @throws TypeError or RangeError
+ * @throws RukunError with the code `invalid`.
  */
 export function encodeValue(value: unknown, name: string): Encoded {
-  return encode(isAnyArrayBuffer(value) ? new Uint8Array(value) : value,
-    { name, depthMax: VALUE_DEPTH_MAX, nestedBytes: false });
+  try {
+    return encode(isAnyArrayBuffer(value) ? new Uint8Array(value) : value,
+      { name, depthMax: VALUE_DEPTH_MAX, nestedBytes: false });
+  } catch (error) {
+    if (!(error instanceof TypeError || error instanceof RangeError)) throw error;
+    throw new RukunError("invalid", error.message, { field: name, cause: error });
+  }
+}
+
+/** Returns the value as a later read will return it. */
+export function decodeValue({ bytes }: Encoded): unknown {
+  return decodeValidated(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length), 0);
 }

@@ -34,6 +34,8 @@ export interface Core {
   readonly deadlineMs: number;
   /** Aborted when the client starts to close. */
   readonly closing: AbortSignal;
+  /** Keeps the process alive while it has been retained more often than released. */
+  readonly anchor: { retain(): void; release(): void };
 
   /**
    * Sends a request and retries it until the deadline, which `fields.wait_ms` extends.

@@ -1,0 +1,47 @@
+// Converts the arguments of queues, caches and schedules to request fields. The node checks their
+// ranges, so that each limit is defined in one place.
+
+import { CALL_OPTIONS, checkOptions, invalid, milliseconds } from "./core/arguments";
+import { CallOptions } from "./core/core";
+
+/** The names that `checkOptions` accepts: these, `signal` and `deadlineMs`. */
+export function optionNames<T extends CallOptions>(...names: (keyof T & string)[]): Set<string> {
+  return new Set([...names, ...CALL_OPTIONS]);
+}
+
+/** Validates the options of a method that has none of its own. */
+export function callOptions(options: CallOptions): CallOptions {
+  checkOptions(options, CALL_OPTIONS);
+  return options;
+}
+
+export function optionalMs(name: string, value: number | undefined): number | undefined {
+  return value === undefined ? undefined : milliseconds(name, value, 0, Number.MAX_SAFE_INTEGER);
+}
+
+/** Validates a time limit, which may be Infinity. */
+export function waitMs(name: string, value: number | undefined, fallback: number): number {
+  return value === undefined ? fallback : milliseconds(name, value, 0, Infinity);
+}
+
+export function positiveInteger(name: string, value: number): number {
+  if (Number.isSafeInteger(value) && value >= 1) return value;
+  throw invalid(name, `expected an integer of at least 1, got ${String(value)}`);
+}
+
+/** Without its name, some operations would apply to all topics, or to the default cache. */
+export function requiredName(name: string, value: string): string {
+  if (typeof value === "string" && value !== "") return value;
+  throw invalid(name, `expected a non-empty string, got ${value === "" ? '""' : typeof value}`);
+}
+
+/** A string is iterable too, but nobody means its characters. */
+export function list<T>(name: string, items: Iterable<T>): T[] {
+  if (typeof items === "object" && items !== null && Symbol.iterator in items &&
+      !ArrayBuffer.isView(items)) return [...items];
+  throw invalid(name, `expected an array, got ${ArrayBuffer.isView(items) ? "bytes" : typeof items}`);
+}
+
+export function requireFunction(name: string, value: unknown): void {
+  if (typeof value !== "function") throw invalid(name, `expected a function, got ${typeof value}`);
+}

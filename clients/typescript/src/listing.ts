@@ -1,0 +1,55 @@
+// Follows the cursors of paginated operations.
+
+import { checkOptions } from "./core/arguments";
+import { CallOptions, Core } from "./core/core";
+import { callOptions, optionNames } from "./fields";
+import { Quota, Schedule, Subscription } from "./generated/api";
+
+const PAGE_MAX = 1000;
+
+export interface ListOptions extends CallOptions {
+  /** Lists only the names that start with this text. */
+  prefix?: string | undefined;
+}
+
+const LIST_OPTIONS = optionNames<ListOptions>("prefix");
+
+/** @internal Yields the items of all pages. */
+export async function* pages<Page extends { after?: string }, Item>(
+  fetch: (cursor: { limit: number; after?: string }) => Promise<Page>,
+  items: (page: Page) => Item[],
+): AsyncIterableIterator<Item> {
+  let after: string | undefined;
+  do {
+    const page = await fetch({ limit: PAGE_MAX, after });
+    yield* items(page);
+    after = page.after;
+  } while (after);
+}
+
+/** @internal */
+export function listSubscriptions(core: Core, topic: string | undefined,
+  options: CallOptions): AsyncIterableIterator<Subscription> {
+  return pages(
+    (cursor) => core.request("queue.subscriptions", { topic, ...cursor }, callOptions(options)),
+    (page) => page.subscriptions);
+}
+
+function prefixOf(options: ListOptions): string | undefined {
+  checkOptions(options, LIST_OPTIONS);
+  return options.prefix || undefined;
+}
+
+/** @internal */
+export function listSchedules(core: Core, options: ListOptions): AsyncIterableIterator<Schedule> {
+  return pages(
+    (cursor) => core.request("schedule.list", { prefix: prefixOf(options), ...cursor }, options),
+    (page) => page.schedules);
+}
+
+/** @internal */
+export function listQuotas(core: Core, options: ListOptions): AsyncIterableIterator<Quota> {
+  return pages(
+    (cursor) => core.request("quota.list", { prefix: prefixOf(options), ...cursor }, options),
+    (page) => page.quotas);
+}

@@ -1,0 +1,136 @@
+// The three ways to receive jobs, for one topic or several: take, consume and run.
+
+import { checkOptions, checkSignal, invalid } from "../core/arguments";
+import { CallOptions, Core } from "../core/core";
+import {
+  list, optionNames, positiveInteger, requiredName, requireFunction, waitMs,
+} from "../fields";
+import { JobIterator } from "./iterator";
+import { checkVisibility, Job } from "./job";
+import { Poll, Source } from "./source";
+import { Worker } from "./worker";
+
+export interface TakeOptions extends CallOptions {
+  /** The most jobs to receive with one request: 1 (default) to 1,000. */
+  max?: number | undefined;
+  /** How long to wait for a message. Default: 0 for `take`, and Infinity for `consume`. */
+  waitMs?: number | undefined;
+  /** How long a job is hidden from other consumers. Default: the topic's visibility timeout. */
+  visibilityMs?: number | undefined;
+  /** Extends each job in the background until it is settled or lost. See `job.signal`. */
+  keepalive?: boolean | undefined;
+}
+
+export interface RunOptions<T = unknown> extends CallOptions {
+  /** Stops the worker gracefully: it takes no more jobs, and waits for the running handlers. */
+  signal?: AbortSignal | undefined;
+  /** The most handlers that run at once. Default: 8. */
+  concurrency?: number | undefined;
+  /** The time until the jobs of a dead worker are redelivered. Default: that of the topic. */
+  visibilityMs?: number | undefined;
+  /**
+   * How long a stopping worker waits for its handlers. It then requeues their jobs and aborts each
+   * `job.signal`. Default: Infinity.
+   */
+  shutdownTimeoutMs?: number | undefined;
+  /**
+   * Receives the errors of handlers and acks with their job, and those of polls without one. If it
+   * throws, the worker stops and `run` rejects. Default: `console.error`.
+   */
+  onError?: ((error: unknown, job?: Job<T>) => unknown) | undefined;
+}
+
+export interface RunResult {
+  /** The number of jobs that were still running at the shutdown timeout. */
+  unfinished: number;
+}
+
+export interface ConsumerOptions {
+  /** `strict` (default) uses a topic only if those before it have no ready message. */
+  order?: "strict" | "round_robin" | undefined;
+  /** The name that `queue.consumers` and `queue.job` show. Default: the client's name. */
+  consumer?: string | undefined;
+}
+
+const TOPICS_MAX = 64;
+const TAKE_OPTIONS = optionNames<TakeOptions>("max", "waitMs", "visibilityMs", "keepalive");
+const RUN_OPTIONS = optionNames<RunOptions>(
+  "concurrency", "visibilityMs", "shutdownTimeoutMs", "onError");
+const CONSUMER_OPTIONS = new Set<keyof ConsumerOptions>(["order", "consumer"]);
+
+function visibilityOf({ visibilityMs }: { visibilityMs?: number }): number | undefined {
+  return visibilityMs === undefined ? undefined : checkVisibility(visibilityMs);
+}
+
+function pollOf(options: TakeOptions, defaultWaitMs: number): Poll {
+  checkOptions(options, TAKE_OPTIONS);
+  checkSignal(options.signal);
+  return {
+    max: positiveInteger("max", options.max ?? 1),
+    waitMs: waitMs("waitMs", options.waitMs, defaultWaitMs),
+    visibilityMs: visibilityOf(options),
+    keepalive: options.keepalive ?? false,
+    stop: options.signal,
+  };
+}
+
+/** Receives messages from up to 64 topics with one long poll. `T` is the type of their data. */
+export class Consumer<T = unknown> {
+  /** @internal */
+  protected readonly source: Source<T>;
+
+  /** @internal */
+  constructor(core: Core, topics: Iterable<string>, options: ConsumerOptions) {
+    checkOptions(options, CONSUMER_OPTIONS);
+    const names = [...new Set(list("topics", topics))].map((name) => requiredName("topic", name));
+    if (names.length < 1 || names.length > TOPICS_MAX) {
+      throw invalid("topics", `got ${names.length}; pass 1 to ${TOPICS_MAX}`);
+    }
+    this.source = new Source(core, names, options.order, options.consumer);
+  }
+
+  get topics(): readonly string[] {
+    return this.source.topics;
+  }
+
+  /** Returns up to `max` jobs, or none after `waitMs`. The caller must settle them. */
+  async take(options: TakeOptions = {}): Promise<Job<T>[]> {
+    return await this.source.take(pollOf(options, 0), options);
+  }
+
+  /**
+   * Yields jobs until none has arrived for `waitMs`. An abort makes the loop throw.
+   *
+   * A job that is not settled when its iteration ends is nacked, unless `job.keep()` was called.
+   * When the loop ends, jobs that were received but not yet yielded are released.
+   */
+  consume(options: TakeOptions = {}): AsyncIterableIterator<Job<T>> {
+    return new JobIterator(this.source, pollOf(options, Infinity), options.deadlineMs);
+  }
+
+  /**
+   * Runs a worker, which passes each job to the handler as `job.process` does and keeps the job
+   * alive meanwhile. It retries during an outage. It resolves once `signal` is aborted or the client
+   * is closed, and the running handlers have finished.
+   */
+  async run(handler: (job: Job<T>) => unknown, options: RunOptions<T> = {}): Promise<RunResult> {
+    checkOptions(options, RUN_OPTIONS);
+    checkSignal(options.signal);
+    const onError = options.onError ?? ((error: unknown, job?: Job<T>): void => {
+      console.error("rukun: %s:", job === undefined ? `cannot consume from ${this.topics.join(", ")}`
+        : `job ${job.messageId} of ${job.topic} failed`, error);
+    });
+    requireFunction("handler", handler);
+    requireFunction("onError", onError);
+    const worker = new Worker(this.source, {
+      handler,
+      onError,
+      concurrency: positiveInteger("concurrency", options.concurrency ?? 8),
+      visibilityMs: visibilityOf(options),
+      shutdownTimeoutMs: waitMs("shutdownTimeoutMs", options.shutdownTimeoutMs, Infinity),
+      signal: options.signal,
+      deadlineMs: options.deadlineMs,
+    });
+    return { unfinished: await worker.run() };
+  }
+}

@@ -1,0 +1,256 @@
+// One delivery of a message, and the ways to settle it.
+
+import { checkOptions, milliseconds } from "../core/arguments";
+import { CallOptions, Core } from "../core/core";
+import { isRukunError, RukunError } from "../errors";
+import { callOptions, optionalMs, optionNames, requireFunction } from "../fields";
+import { Delivery } from "../generated/api";
+import { encodeValue } from "../values";
+import { Keepalive, Loss } from "./keepalive";
+import { FollowUp, followUpFields } from "./publish";
+import { reasonText } from "./reason";
+import { cleanUp, nack, requeue } from "./requeue";
+
+export interface AckOptions extends CallOptions {
+  /** What `queue.job` returns as the result, if the topic has `keepMs` set. */
+  result?: unknown;
+  /** Messages that are published if and only if the ack is accepted. */
+  publish?: FollowUp | readonly FollowUp[] | undefined;
+}
+
+export interface RejectOptions extends CallOptions {
+  /** A text or an error, which is recorded with its stack. It is cut to 1 KiB. */
+  reason?: unknown;
+}
+
+export interface NackOptions extends RejectOptions {
+  /** The time until the redelivery. Default: the topic's backoff. */
+  delayMs?: number | undefined;
+}
+
+const ACK_OPTIONS = optionNames<AckOptions>("result", "publish");
+const REJECT_OPTIONS = optionNames<RejectOptions>("reason");
+const NACK_OPTIONS = optionNames<NackOptions>("reason", "delayMs");
+const VISIBILITY_MIN_MS = 100;
+const VISIBILITY_MAX_MS = 86_400_000;
+const LOSSES: Record<Loss, string> = {
+  stale_delivery: "the message was redelivered or requeued",
+  gone: "the message no longer exists",
+  closed: "the client is closed",
+};
+
+/** @internal Keepalives compute with this value, so the node's check would come too late. */
+export function checkVisibility(visibilityMs: number): number {
+  return milliseconds("visibilityMs", visibilityMs, VISIBILITY_MIN_MS, VISIBILITY_MAX_MS);
+}
+
+/** One delivery of a message. Unless it is settled in time, the message is redelivered. */
+export class Job<T = unknown> {
+  /** The delivery ID. */
+  readonly id: string;
+  /** The ID that `publish` returned. It is the same for every delivery. */
+  readonly messageId: string;
+  readonly topic: string;
+  /** The published value. Its type is not checked at run time. */
+  readonly data: T;
+  /** The delivery number, starting at 1. */
+  readonly attempt: number;
+  readonly priority: number;
+  readonly group: string | undefined;
+  readonly tenant: string | undefined;
+  readonly headers: Readonly<Record<string, string>>;
+
+  /** @internal */
+  keepalive: Keepalive | undefined;
+  private settled = false;
+  private settlementsInFlight = 0;
+  private isKept = false;
+  private loss: RukunError | undefined;
+  private controller: AbortController | undefined;
+
+  /** @internal `stop` is the signal of the call, loop or worker that received the job. */
+  constructor(private readonly core: Core, delivery: Delivery, topic: string,
+    private readonly stop: AbortSignal | undefined) {
+    this.id = delivery.id;
+    this.messageId = delivery.message_id;
+    this.topic = delivery.topic ?? topic;
+    this.data = delivery.message as T;
+    this.attempt = delivery.attempt;
+    this.priority = delivery.priority ?? 0;
+    this.group = delivery.group;
+    this.tenant = delivery.tenant;
+    this.headers = delivery.headers ?? {};
+  }
+
+  /** Whether an ack, nack, reject or release has succeeded. */
+  get isSettled(): boolean {
+    return this.settled;
+  }
+
+  /**
+   * Aborts when a keepalive or `extend` finds that the job is lost, and when its worker reaches the
+   * shutdown timeout. The reason is a RukunError.
+   */
+  get signal(): AbortSignal {
+    if (this.controller === undefined) {
+      this.controller = new AbortController();
+      if (this.loss !== undefined) this.controller.abort(this.loss);
+    }
+    return this.controller.signal;
+  }
+
+  /** Whether `signal` is aborted. */
+  get isLost(): boolean {
+    return this.loss !== undefined;
+  }
+
+  /** Throws the reason of `signal` if the job is lost. It sends no request. */
+  check(): void {
+    if (this.loss !== undefined) throw this.loss;
+  }
+
+  /** Completes the message. Rejects with `stale_delivery` if it has been redelivered. */
+  async ack(options: AckOptions = {}): Promise<void> {
+    checkOptions(options, ACK_OPTIONS);
+    const value = options.result === undefined ? undefined : encodeValue(options.result, "result");
+    const publish = followUpFields(options.publish);
+    await this.settle(this.core.request("queue.ack", { id: this.id, value, publish }, options));
+  }
+
+  /** Counts a failure. The message is retried, or dead-lettered after its last delivery. */
+  async nack(options: NackOptions = {}): Promise<void> {
+    checkOptions(options, NACK_OPTIONS);
+    await this.settle(nack(this.core, {
+      id: this.id,
+      delay_ms: optionalMs("delayMs", options.delayMs),
+      reason: reasonText(options.reason),
+    }, options));
+  }
+
+  /** Moves the message to the dead-letter queue without a retry. */
+  async reject(options: RejectOptions = {}): Promise<void> {
+    checkOptions(options, REJECT_OPTIONS);
+    await this.settle(
+      nack(this.core, { id: this.id, dead: true, reason: reasonText(options.reason) }, options));
+  }
+
+  /** Requeues the message immediately. This counts neither as a delivery nor as a failure. */
+  async release(options: CallOptions = {}): Promise<void> {
+    await this.settle(requeue(this.core, { id: this.id }, callOptions(options)));
+  }
+
+  /** Restarts the visibility timeout with this duration. A keepalive renews it from then on. */
+  async extend(visibilityMs: number, options: CallOptions = {}): Promise<void> {
+    const fields = { id: this.id, visibility_ms: checkVisibility(visibilityMs) };
+    callOptions(options);
+    this.keepalive?.setVisibility(fields.visibility_ms);
+    try {
+      await this.core.request("queue.extend", fields, options);
+    } catch (error) {
+      if (isRukunError(error) && (error.code === "stale_delivery" || error.code === "gone")) {
+        this.lose(error.code);
+      }
+      throw error;
+    }
+  }
+
+  /** Records a value of up to 4 KiB for `queue.job`, if the topic has `keepMs` set. */
+  async progress(value: unknown, options: CallOptions = {}): Promise<void> {
+    await this.core.request("queue.progress",
+      { id: this.id, value: encodeValue(value, "value") }, callOptions(options));
+  }
+
+  /**
+   * Calls the handler, and acks the job unless the handler has settled it. If the handler throws,
+   * this nacks the job with the error as its reason, and throws the error again.
+   */
+  async process<R>(handler: (job: Job<T>) => R | Promise<R>): Promise<R> {
+    requireFunction("handler", handler);
+    this.isKept = true;
+    let result: R;
+    try {
+      result = await handler(this);
+    } catch (error) {
+      if (this.isOpen) {
+        await this.giveUp(this.isStopError(error) ? undefined : { reason: reasonText(error) });
+      }
+      throw error;
+    }
+    if (this.isOpen) await this.ack();
+    return result;
+  }
+
+  /** Lets the job outlive its iteration of a `consume` loop. The caller must settle it. */
+  keep(): this {
+    this.isKept = true;
+    return this;
+  }
+
+  /** Stops extending the job. Unless it is settled, it is redelivered after its timeout. */
+  stopKeepalive(): void {
+    this.keepalive?.stop();
+  }
+
+  /** What `JSON.stringify` and `console.log` show. */
+  toJSON(): Pick<Job<T>, "id" | "messageId" | "topic" | "attempt" | "headers" | "data"> {
+    const { id, messageId, topic, attempt, headers, data } = this;
+    return { id, messageId, topic, attempt, headers, data };
+  }
+
+  /** @internal */
+  [Symbol.for("nodejs.util.inspect.custom")](): unknown {
+    return this.toJSON();
+  }
+
+  /** @internal Whether the job is neither settled nor being settled. */
+  get isOpen(): boolean {
+    return !this.settled && this.settlementsInFlight === 0;
+  }
+
+  /** @internal Whether the loop that yielded the job has to requeue it. */
+  get isUnclaimed(): boolean {
+    return this.isOpen && !this.isKept;
+  }
+
+  /** @internal Nacks the job with the failure, or releases it without one. Never rejects. */
+  giveUp(failure: { delay_ms?: number; reason?: string } | undefined): Promise<void> {
+    const { core, id } = this;
+    return cleanUp(core, (options) => this.settle(
+      failure ? nack(core, { id, ...failure }, options) : requeue(core, { id }, options)));
+  }
+
+  /** @internal */
+  lose(loss: Loss): void {
+    if (this.isOpen) this.abort(loss, LOSSES[loss]);
+  }
+
+  /** @internal Takes the job away from its holder. The caller requeues it. */
+  abandon(why: string): void {
+    this.settled = true;
+    this.abort("cancelled", why);
+  }
+
+  private abort(code: Loss | "cancelled", why: string): void {
+    this.stopKeepalive();
+    this.loss ??= new RukunError(code, `delivery ${this.id} is lost: ${why}; stop working on it`);
+    this.controller?.abort(this.loss);
+  }
+
+  /** @internal A handler that is interrupted by its consumer's own signal has not failed. */
+  isStopError(error: unknown): boolean {
+    return this.stop?.aborted === true &&
+      (error === this.stop.reason || (error as Error | undefined)?.name === "AbortError");
+  }
+
+  /** The keepalive stops even if the request fails, so that the message is redelivered. */
+  private async settle(request: Promise<unknown>): Promise<void> {
+    this.stopKeepalive();
+    this.settlementsInFlight++;
+    try {
+      await request;
+      this.settled = true;
+    } finally {
+      this.settlementsInFlight--;
+    }
+  }
+}

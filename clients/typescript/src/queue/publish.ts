@@ -1,0 +1,127 @@
+// The options of outgoing messages, and their request fields.
+
+import { checkOptions, invalid } from "../core/arguments";
+import { CallOptions } from "../core/core";
+import { list, optionalMs, optionNames } from "../fields";
+import type * as api from "../generated/api";
+import { encodeValue } from "../values";
+
+/** The options that all outgoing messages have, including those of schedules. */
+export interface MessageOptions {
+  /** The messages of one group are delivered one at a time, in order. */
+  group?: string | undefined;
+  /** 0 (default) to 9. Higher priorities are delivered first. */
+  priority?: number | undefined;
+  /** Within a priority, tenants take turns. */
+  tenant?: string | undefined;
+  /** The message is discarded after this time. Default: the topic's TTL. */
+  ttlMs?: number | undefined;
+  /** Metadata that is delivered as `job.headers`. */
+  headers?: Readonly<Record<string, string>> | undefined;
+}
+
+export interface DeliveryOptions extends MessageOptions {
+  /** Within the topic's deduplication window, a repeat returns the ID of the first message. */
+  id?: string | undefined;
+  /** The message is not delivered before this time has passed. */
+  delayMs?: number | undefined;
+  /** The message is not delivered before this date, or Unix time in milliseconds. */
+  deliverAt?: Date | number | undefined;
+}
+
+export interface UniqueOptions {
+  /** The topic has one message with this key at a time. A duplicate returns that message's ID. */
+  unique?: string | undefined;
+  /** How long the key is reserved: until the ack (default), the first delivery, or `dedupMs`. */
+  uniqueUntil?: "acked" | "queued" | "window" | undefined;
+}
+
+export interface FenceOptions {
+  /** A lock's fencing token. The write fails with `stale_fence` if a higher one has been seen. */
+  fence?: number | undefined;
+  /** The name under which fencing tokens are compared, usually that of the lock. */
+  fenceName?: string | undefined;
+}
+
+export interface PublishOptions extends DeliveryOptions, UniqueOptions, FenceOptions, CallOptions {}
+
+export interface PublishManyOptions extends DeliveryOptions, FenceOptions, CallOptions {
+  /** One deduplication ID per message, instead of `id` for the whole batch. */
+  ids?: readonly string[] | undefined;
+}
+
+/** A message that is published if and only if an ack is accepted. */
+export interface FollowUp extends DeliveryOptions, UniqueOptions {
+  topic: string;
+  data: unknown;
+}
+
+/** @internal */
+export const MESSAGE_OPTIONS = ["group", "priority", "tenant", "ttlMs", "headers"] as const;
+const DELIVERY_OPTIONS = [...MESSAGE_OPTIONS, "id", "delayMs", "deliverAt"] as const;
+const PUBLISH_OPTIONS = optionNames<PublishOptions>(
+  ...DELIVERY_OPTIONS, "unique", "uniqueUntil", "fence", "fenceName");
+const PUBLISH_MANY_OPTIONS = optionNames<PublishManyOptions>(
+  ...DELIVERY_OPTIONS, "ids", "fence", "fenceName");
+const FOLLOW_UP_FIELDS = new Set<keyof FollowUp>(
+  [...DELIVERY_OPTIONS, "unique", "uniqueUntil", "topic", "data"]);
+
+function message(data: unknown, name: string, options: DeliveryOptions & UniqueOptions): api.Message {
+  const { deliverAt, unique } = options;
+  return {
+    data: encodeValue(data, name),
+    publish_id: options.id,
+    unique: unique === undefined ? undefined : { key: unique, scope: options.uniqueUntil ?? "acked" },
+    delay_ms: optionalMs("delayMs", options.delayMs),
+    deliver_at: optionalMs("deliverAt", deliverAt?.valueOf()),
+    priority: options.priority,
+    group: options.group,
+    tenant: options.tenant,
+    ttl_ms: optionalMs("ttlMs", options.ttlMs),
+    headers: options.headers,
+  };
+}
+
+/** @internal */
+export function publishRequest(topic: string, data: unknown,
+  options: PublishOptions): api.QueuePublishRequest {
+  checkOptions(options, PUBLISH_OPTIONS);
+  const request = message(data, "data", options) as api.QueuePublishRequest;
+  request.topic = topic;
+  request.fence = options.fence;
+  request.fence_name = options.fenceName;
+  return request;
+}
+
+/** Derives a message's ID from that of its batch, in the same way as the other SDKs. */
+function batchMemberId(id: string | undefined, index: number): string | undefined {
+  return id === undefined || index === 0 ? id : `${id}\x1f${index}`;
+}
+
+/** @internal */
+export function publishManyRequest(topic: string, data: Iterable<unknown>,
+  options: PublishManyOptions): api.QueuePublishRequest {
+  checkOptions(options, PUBLISH_MANY_OPTIONS);
+  const items = list("data", data);
+  const ids = options.ids === undefined ? undefined : list("ids", options.ids);
+  if (ids && options.id !== undefined) throw invalid("ids", "pass either id or ids, not both");
+  if (ids && ids.length !== items.length) {
+    throw invalid("ids", `got ${ids.length} for ${items.length} messages; pass one per message`);
+  }
+  const messages = items.map((item, i) => {
+    const fields = message(item, `data[${i}]`, options);
+    fields.publish_id = ids ? ids[i] : batchMemberId(options.id, i);
+    return fields;
+  });
+  return { topic, messages, fence: options.fence, fence_name: options.fenceName };
+}
+
+/** @internal */
+export function followUpFields(
+  followUps: FollowUp | readonly FollowUp[] | undefined): api.FollowUp[] | undefined {
+  const items = [followUps ?? []].flat();
+  return items.length === 0 ? undefined : items.map((item, i) => {
+    checkOptions(item, FOLLOW_UP_FIELDS);
+    return { topic: item.topic, ...message(item.data, `publish[${i}].data`, item) };
+  });
+}

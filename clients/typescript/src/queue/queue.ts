@@ -1,0 +1,198 @@
+// The operations on one topic.
+
+import { checkOptions } from "../core/arguments";
+import { CallOptions, Core } from "../core/core";
+import { callOptions, optionalMs, optionNames } from "../fields";
+import type * as api from "../generated/api";
+import { listSubscriptions, pages } from "../listing";
+import { peek, PeekOptions, redrive, RedriveOptions } from "./browse";
+import { Consumer } from "./consumer";
+import { PublishManyOptions, publishManyRequest, PublishOptions, publishRequest } from "./publish";
+
+/** Omitted settings keep their values. For the limits, 0 means no limit. */
+export interface QueueSettings extends CallOptions {
+  /** The time until an unacknowledged message is redelivered. */
+  visibilityMs?: number | undefined;
+  /** A message that fails after this many deliveries is dead-lettered. */
+  deliveriesMax?: number | undefined;
+  /** The delay after the first nack. It doubles with each failure, up to `retryMaxMs`. */
+  retryMs?: number | undefined;
+  retryMaxMs?: number | undefined;
+  /** The deduplication window of publish IDs. */
+  dedupMs?: number | undefined;
+  /** The TTL of messages that have none of their own. */
+  ttlMs?: number | undefined;
+  /** A publish that would exceed this number of messages, or `bytesMax`, fails with `busy`. */
+  messagesMax?: number | undefined;
+  bytesMax?: number | undefined;
+  /** How long `queue.job` reports a finished job. Progress and results require this. */
+  keepMs?: number | undefined;
+  /** Where dead letters go. An empty string restores `<topic>/dead`. */
+  deadTopic?: string | undefined;
+  /** The limit on unacknowledged jobs, across all consumers. */
+  inFlightMax?: number | undefined;
+  /** The limit on deliveries per second, across all consumers. */
+  rateMax?: number | undefined;
+  tenantInFlightMax?: number | undefined;
+  tenantRateMax?: number | undefined;
+}
+
+export interface PurgeOptions extends CallOptions {
+  /** Purges the topic's dead-letter queue instead. */
+  dead?: boolean | undefined;
+}
+
+export interface TenantsOptions extends CallOptions {
+  /** 1 to 1,000. Default: 100. */
+  limit?: number | undefined;
+}
+
+/** A value, one of several values, or a test of a header. */
+export type HeaderCondition = string | readonly string[] | { equals: string }
+  | { one_of: readonly string[] } | { prefix: string } | { exists: boolean };
+
+export interface SubscribeOptions extends CallOptions {
+  /** A message is copied if its headers meet all of these conditions. */
+  filter?: Readonly<Record<string, HeaderCondition>> | undefined;
+}
+
+const SETTINGS = optionNames<QueueSettings>("visibilityMs", "deliveriesMax", "retryMs",
+  "retryMaxMs", "dedupMs", "ttlMs", "messagesMax", "bytesMax", "keepMs", "deadTopic", "inFlightMax",
+  "rateMax", "tenantInFlightMax", "tenantRateMax");
+const PURGE_OPTIONS = optionNames<PurgeOptions>("dead");
+const TENANTS_OPTIONS = optionNames<TenantsOptions>("limit");
+const SUBSCRIBE_OPTIONS = optionNames<SubscribeOptions>("filter");
+
+/** The queue of one topic. `T` is the type of its messages, which is not checked at run time. */
+export class Queue<T = unknown> extends Consumer<T> {
+  readonly topic: string;
+
+  /** @internal */
+  constructor(private readonly core: Core, topic: string) {
+    super(core, [topic], {});
+    this.topic = topic;
+  }
+
+  /**
+   * Stores a message durably and returns its ID. If the outcome of an error is `unknown`, it is
+   * safe to publish again with the same `id`.
+   */
+  async publish(data: T, options: PublishOptions = {}): Promise<string> {
+    const request = publishRequest(this.topic, data, options);
+    return (await this.core.request("queue.publish", request, options)).id as string;
+  }
+
+  /** Stores 1 to 1,000 messages in order, all or none, and returns their IDs. */
+  async publishMany(data: Iterable<T>, options: PublishManyOptions = {}): Promise<string[]> {
+    const request = publishManyRequest(this.topic, data, options);
+    return (await this.core.request("queue.publish", request, options)).ids as string[];
+  }
+
+  /** Changes the topic's settings, and creates the topic if necessary. */
+  async configure(settings: QueueSettings): Promise<void> {
+    checkOptions(settings, SETTINGS);
+    await this.core.request("queue.configure", {
+      topic: this.topic,
+      visibility_ms: optionalMs("visibilityMs", settings.visibilityMs),
+      deliveries_max: settings.deliveriesMax,
+      retry_ms: optionalMs("retryMs", settings.retryMs),
+      retry_max_ms: optionalMs("retryMaxMs", settings.retryMaxMs),
+      dedup_ms: optionalMs("dedupMs", settings.dedupMs),
+      ttl_ms: optionalMs("ttlMs", settings.ttlMs),
+      messages_max: settings.messagesMax,
+      bytes_max: settings.bytesMax,
+      keep_ms: optionalMs("keepMs", settings.keepMs),
+      dead_topic: settings.deadTopic,
+      in_flight_max: settings.inFlightMax,
+      rate_max: settings.rateMax,
+      tenant_in_flight_max: settings.tenantInFlightMax,
+      tenant_rate_max: settings.tenantRateMax,
+    }, settings);
+    this.source.forgetVisibility();
+  }
+
+  /** Returns the topic's message counts and settings. */
+  async info(options: CallOptions = {}): Promise<api.QueueInfoResponse> {
+    return await this.core.request("queue.info", { topic: this.topic }, callOptions(options));
+  }
+
+  /** Returns the topic's counters. */
+  async stats(options: CallOptions = {}): Promise<api.QueueStatsResponse> {
+    return await this.core.request("queue.stats", { topic: this.topic }, callOptions(options));
+  }
+
+  /** Stops delivery. Publishing and acknowledging still work. */
+  async pause(options: CallOptions = {}): Promise<void> {
+    await this.core.request("queue.pause", { topic: this.topic }, callOptions(options));
+  }
+
+  async resume(options: CallOptions = {}): Promise<void> {
+    await this.core.request("queue.resume", { topic: this.topic }, callOptions(options));
+  }
+
+  /** Deletes all messages, or all dead letters, and returns their number. */
+  async purge(options: PurgeOptions = {}): Promise<number> {
+    checkOptions(options, PURGE_OPTIONS);
+    const fields = { topic: this.topic, dead: options.dead };
+    return (await this.core.request("queue.purge", fields, options)).count;
+  }
+
+  /** Yields the messages in publish order, without delivering them. */
+  peek(options: PeekOptions = {}): AsyncIterableIterator<api.QueuePeekMessage> {
+    return peek(this.core, this.topic, options);
+  }
+
+  /**
+   * Returns the state of a message. With the setting `keepMs`, this includes its progress and
+   * result, and is available after the job has ended.
+   */
+  async job(messageId: string, options: CallOptions = {}): Promise<api.QueueJobResponse> {
+    return await this.core.request("queue.job", { id: messageId }, callOptions(options));
+  }
+
+  /** Requeues the dead letters that exist now, and returns their number. */
+  redrive(options: RedriveOptions = {}): Promise<number> {
+    return redrive(this.core, this.topic, options);
+  }
+
+  /**
+   * Copies each new message of this topic to the topic `to`. Subscribing again replaces the filter.
+   * While this topic has subscriptions, it stores no new messages itself.
+   */
+  async subscribe(to: string, options: SubscribeOptions = {}): Promise<void> {
+    checkOptions(options, SUBSCRIBE_OPTIONS);
+    const fields = { topic: this.topic, to, filter: options.filter };
+    await this.core.request("queue.subscribe", fields, options);
+  }
+
+  /** Returns whether the subscription existed. */
+  async unsubscribe(to: string, options: CallOptions = {}): Promise<boolean> {
+    const fields = { topic: this.topic, to };
+    return (await this.core.request("queue.unsubscribe", fields, callOptions(options))).deleted;
+  }
+
+  subscriptions(options: CallOptions = {}): AsyncIterableIterator<api.Subscription> {
+    return listSubscriptions(this.core, this.topic, options);
+  }
+
+  /** Yields, for each destination, the messages that the cluster has yet to move there. */
+  outbox(options: CallOptions = {}): AsyncIterableIterator<api.Outbox> {
+    return pages(
+      (cursor) =>
+        this.core.request("queue.outbox", { topic: this.topic, ...cursor }, callOptions(options)),
+      (page) => page.outboxes);
+  }
+
+  /** Returns the tenants with the most messages. */
+  async tenants(options: TenantsOptions = {}): Promise<api.Tenant[]> {
+    checkOptions(options, TENANTS_OPTIONS);
+    const fields = { topic: this.topic, limit: options.limit };
+    return (await this.core.request("queue.tenants", fields, options)).tenants;
+  }
+
+  /** Returns the consumers that are waiting or have polled recently. */
+  async consumers(options: CallOptions = {}): Promise<api.Consumer[]> {
+    const fields = { topic: this.topic };
+    return (await this.core.request("queue.consumers", fields, callOptions(options))).consumers;
+  }
+}

@@ -1,0 +1,103 @@
+// Receives jobs from one or several topics. The iterator and the worker build on this.
+
+import { now } from "../core/clock";
+import { CallOptions, Core, ignore } from "../core/core";
+import { isRukunError } from "../errors";
+import { QueueConsumeRequest, QueueConsumeResponse } from "../generated/api";
+import { Job } from "./job";
+import { Keepalives } from "./keepalive";
+import { cleanUp, requeue } from "./requeue";
+
+/** The most messages or IDs in one request. */
+export const BATCH_MAX = 1000;
+/** The visibility timeout of a new topic. */
+const VISIBILITY_DEFAULT_MS = 30_000;
+const VISIBILITY_CACHE_MS = 10_000;
+/** Longer waits take several requests. */
+const POLL_MAX_MS = 300_000;
+
+/** Validated options of a consume. */
+export interface Poll {
+  max: number;
+  waitMs: number;
+  visibilityMs: number | undefined;
+  keepalive: boolean;
+  /** The user's signal, which jobs use to recognize an interrupted handler. */
+  stop: AbortSignal | undefined;
+}
+
+export class Source<T> {
+  private knownVisibilityMs = VISIBILITY_DEFAULT_MS;
+  private visibilityExpiresAt = -Infinity;
+
+  constructor(readonly core: Core, readonly topics: readonly string[],
+    private readonly order?: QueueConsumeRequest["order"], private readonly consumer?: string) {}
+
+  /** The shortest visibility timeout of the topics, cached for a few seconds. */
+  async visibilityMs(call: CallOptions): Promise<number> {
+    if (now() >= this.visibilityExpiresAt) {
+      const timeouts = await Promise.all(this.topics.map(async (topic) => {
+        try {
+          return (await this.core.request("queue.info", { topic }, call)).visibility_ms;
+        } catch (error) {
+          if (isRukunError(error, "not_found")) return VISIBILITY_DEFAULT_MS;
+          throw error;
+        }
+      }));
+      this.knownVisibilityMs = Math.min(...timeouts);
+      this.visibilityExpiresAt = now() + VISIBILITY_CACHE_MS;
+    }
+    return this.knownVisibilityMs;
+  }
+
+  forgetVisibility(): void {
+    this.visibilityExpiresAt = -Infinity;
+  }
+
+  /** Deliveries that arrive after the call has been aborted are requeued. */
+  async take(poll: Poll, call: CallOptions): Promise<Job<T>[]> {
+    const { core, topics } = this;
+    const until = now() + poll.waitMs;
+    const options = { signal: call.signal, deadlineMs: call.deadlineMs, undo: this.undo };
+    for (;;) {
+      const visibilityMs = poll.visibilityMs ??
+        (poll.keepalive ? await this.visibilityMs(call) : undefined);
+      const requestedAt = now();
+      const leftMs = Math.max(Math.ceil(until - requestedAt), 0);
+      const { messages = [] } = await core.request("queue.consume", {
+        topic: topics.length === 1 ? topics[0] : undefined,
+        topics: topics.length === 1 ? undefined : topics,
+        order: topics.length === 1 ? undefined : this.order,
+        consumer: this.consumer ?? core.name,
+        max: poll.max,
+        wait_ms: Math.min(leftMs, POLL_MAX_MS) || undefined,
+        visibility_ms: visibilityMs,
+      }, options);
+      if (messages.length === 0 && leftMs > POLL_MAX_MS) continue;
+      return messages.map((delivery) => {
+        const job = new Job<T>(core, delivery, topics[0], poll.stop);
+        if (poll.keepalive && visibilityMs !== undefined) {
+          job.keepalive = Keepalives.of(core).start(job, visibilityMs, requestedAt);
+        }
+        return job;
+      });
+    }
+  }
+
+  /** Requeues jobs without counting them as deliveries. Never rejects. */
+  requeue(jobs: Job<T>[]): Promise<unknown> {
+    for (const job of jobs) job.stopKeepalive();
+    const { core } = this;
+    const requests = [];
+    for (let at = 0; at < jobs.length; at += BATCH_MAX) {
+      const ids = jobs.slice(at, at + BATCH_MAX).map(({ id }) => id);
+      requests.push(cleanUp(core, (options) => requeue(core, { ids }, options)));
+    }
+    return Promise.all(requests);
+  }
+
+  private readonly undo = ({ messages = [] }: QueueConsumeResponse): void => {
+    if (messages.length === 0) return;
+    requeue(this.core, { ids: messages.map(({ id }) => id) }, { background: true }).catch(ignore);
+  };
+}
