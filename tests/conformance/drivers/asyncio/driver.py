@@ -1,0 +1,15 @@
+"""The driver for `rukun.aio`. It shares its commands with the blocking Python driver."""
+
+import pathlib
+import sys
+
+from rukun_cluster import BUILD
+
+PROTOCOL = "rpc"
+LACKS: dict[str, str] = {}
+
+
+def build(_: pathlib.Path) -> tuple[list[str], dict[str, str]]:
+    main = pathlib.Path(__file__).with_name("tasks_main.py")
+    path = f"{BUILD / 'bindings/python'}:{main.parents[1] / 'python'}"
+    return [sys.executable, "-B", str(main)], {"PYTHONPATH": path}

@@ -1,0 +1,83 @@
+"""Runs each command in its own task with `rukun.aio`."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import json
+import sys
+from typing import Any
+
+import rukun.aio
+from sdk_commands import Commands, Fields, encode, options, resumed, write
+
+
+class TaskCommands(Commands):
+    open_client = staticmethod(rukun.aio.connect)
+    new_event = asyncio.Event
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._tasks: dict[int, asyncio.Task[None]] = {}
+        self._stops: dict[int, asyncio.Event] = {}
+        self._callbacks: dict[tuple[int, str | None], asyncio.Future[Fields]] = {}
+
+    def receive(self, message: Fields) -> None:
+        if "id" in message:
+            self._stops[message["id"]] = asyncio.Event()
+            self._tasks[message["id"]] = asyncio.create_task(self._run(message))
+        elif (task := self._tasks.get(message["target"])) is None:
+            return
+        elif message["op"] == "cancel":
+            asyncio.get_running_loop().call_soon(task.cancel)  # after the task has started
+        elif message["op"] == "stop":
+            self._stops[message["target"]].set()
+        else:
+            self._callbacks.pop((message["target"], message.get("job"))).set_result(message)
+
+    async def _run(self, command: Fields) -> None:
+        write(**await self.execute(command))
+        del self._tasks[command["id"]]
+
+    async def _callback(self, command: Fields, event: Fields) -> Any:
+        message = self._callbacks[command["id"], event.get("id")] = asyncio.Future()
+        write(id=command["id"], event=event)
+        return resumed(await message)
+
+    async def election_observe(self, command: Fields) -> None:
+        async for leader in self.election(command).observe():
+            write(id=command["id"], event=leader._asdict())
+
+    async def queue_consume(self, command: Fields) -> Fields:
+        jobs = []
+        iterator = self.queue(command).consume(**options(command, "max"))
+        async with contextlib.aclosing(iterator):
+            async for job in iterator:
+                async with job:
+                    jobs.append(self.job_fields(job))
+                if len(jobs) == command["count"]:
+                    break
+        return {"jobs": jobs}
+
+    async def queue_run(self, command: Fields) -> None:
+        async def handle(job: rukun.aio.Job) -> None:
+            await self._callback(command, self.job_fields(job))
+        await self.queue(command).run(handle, stop=self._stops[command["id"]],
+                                      **options(command, "concurrency", "visibility_ms"))
+
+    async def cache_fill(self, command: Fields) -> Fields:
+        async def compute() -> Any:
+            return await self._callback(command, {})
+        return {"value": encode(await self.memoized(command, compute)())}
+
+
+async def main() -> None:
+    commands, reader = TaskCommands(), asyncio.StreamReader(limit=4 << 20)
+    await asyncio.get_running_loop().connect_read_pipe(
+        lambda: asyncio.StreamReaderProtocol(reader), sys.stdin)
+    async for line in reader:
+        commands.receive(json.loads(line))
+
+
+if __name__ == "__main__":
+    asyncio.run(main())

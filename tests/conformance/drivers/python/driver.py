@@ -1,0 +1,14 @@
+"""The driver for the blocking Python SDK."""
+
+import pathlib
+import sys
+
+from rukun_cluster import BUILD
+
+PROTOCOL = "rpc"
+LACKS: dict[str, str] = {}
+
+
+def build(_: pathlib.Path) -> tuple[list[str], dict[str, str]]:
+    main = pathlib.Path(__file__).with_name("threads_main.py")
+    return [sys.executable, "-B", str(main)], {"PYTHONPATH": str(BUILD / "bindings/python")}

@@ -1,0 +1,294 @@
+"""The commands that are the same for `rukun` and `rukun.aio`, apart from `await`.
+
+A method's name is its `op` with an underscore. With the blocking SDK, no coroutine ever yields."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import inspect
+import json
+import sys
+import threading
+import traceback
+from collections.abc import Callable
+from typing import Any
+
+import rukun
+
+Fields = dict[str, Any]
+_OUTPUT = threading.Lock()
+
+
+class CallbackError(Exception):
+    """The failure that a `resume` asked for."""
+
+
+def write(**message: Any) -> None:
+    with _OUTPUT:
+        sys.stdout.write(json.dumps(message) + "\n")
+        sys.stdout.flush()
+
+
+def decode(value: Fields) -> Any:
+    return bytes.fromhex(value["bytes"]) if "bytes" in value else json.loads(value["json"])
+
+
+def encode(value: Any) -> Fields:
+    return {"bytes": value.hex()} if isinstance(value, bytes) else {"json": json.dumps(value)}
+
+
+def options(command: Fields, *names: str) -> Fields:
+    """The named fields as keyword arguments. `wait_ms` becomes `wait` in seconds, for example."""
+    return {name.removesuffix("_ms"): command[name] / 1000 if name.endswith("_ms")
+            else command[name] for name in names if name in command}
+
+
+def resumed(message: Fields) -> Any:
+    """What a callback returns after this `resume`."""
+    if "fail" in message:
+        raise CallbackError(message["fail"])
+    return decode(message["value"]) if "value" in message else None
+
+
+async def done(result: Any) -> Any:
+    return await result if inspect.isawaitable(result) else result
+
+
+def error_fields(error: BaseException) -> Fields:
+    if isinstance(error, rukun.Error):
+        return {"code": error.code, "outcome": error.outcome, "retryable": error.retryable,
+                "message": str(error)}
+    if isinstance(error, asyncio.CancelledError):
+        code = "cancelled"
+    elif isinstance(error, CallbackError):
+        code = "callback"
+    elif isinstance(error, (TypeError, ValueError)):
+        code = "invalid"
+    else:
+        code = "driver"
+        traceback.print_exception(error)
+    return {"code": code, "outcome": "not_done", "retryable": False, "message": repr(error)}
+
+
+class Commands:
+    """A subclass adds the commands that iterate or take a callback."""
+
+    open_client: Callable[..., Any]
+    new_event: Callable[[], Any]
+
+    def __init__(self) -> None:
+        self.clients: dict[int, Any] = {}
+        self.locks: dict[int, Any] = {}
+        self.losses: dict[int, Any] = {}
+        self.jobs: dict[str, Any] = {}
+
+    async def execute(self, command: Fields) -> Fields:
+        """Returns the response."""
+        try:
+            result = await getattr(self, command["op"].replace(".", "_"))(command)
+        except (Exception, asyncio.CancelledError) as error:
+            return {"id": command["id"], "error": error_fields(error)}
+        return {"id": command["id"], "result": result or {}}
+
+    def client(self, command: Fields) -> Any:
+        return self.clients[command["client"]]
+
+    async def connect(self, command: Fields) -> None:
+        self.clients[command["id"]] = await done(self.open_client(**options(
+            command, "endpoints", "token", "ca", "cert", "key", "name", "deadline_ms",
+            "session_ttl_ms")))
+
+    async def close(self, command: Fields) -> None:
+        await done(self.client(command).close())
+
+    async def call(self, command: Fields) -> Fields:
+        return {"response": json.dumps(await done(
+            self.client(command).call(command["method"], **json.loads(command["fields"]))))}
+
+    # Locks and elections
+
+    def _lock_options(self, command: Fields, *names: str) -> Fields:
+        lost = self.losses[command["id"]] = self.new_event()
+        return {"on_lost": lambda _: lost.set(), **options(
+            command, "wait_ms", "lease_ms", "owner", "max_hold_ms", "priority", *names)}
+
+    async def _held(self, command: Fields, acquiring: Any) -> Fields:
+        lock = self.locks[command["id"]] = await done(acquiring)
+        return {"fence": lock.fence, "owner": lock.owner}
+
+    async def lock_acquire(self, command: Fields) -> Fields:
+        return await self._held(command, self.client(command).lock(
+            command["name"], **self._lock_options(command, "shared", "reentrant")).acquire())
+
+    async def lock_semaphore(self, command: Fields) -> Fields:
+        return await self._held(command, self.client(command).semaphore(
+            command["name"], command["limit"], **self._lock_options(command)).acquire())
+
+    async def lock_many(self, command: Fields) -> Fields:
+        return await self._held(command, self.client(command).locks(
+            *command["names"], shared=command.get("shared_names", ()),
+            **self._lock_options(command)).acquire())
+
+    async def lock_release(self, command: Fields) -> None:
+        await done(self.locks[command["lock"]].release())
+
+    async def lock_extend(self, command: Fields) -> None:
+        await done(self.locks[command["lock"]].extend(**options(command, "lease_ms")))
+
+    async def lock_upgrade(self, command: Fields) -> Fields:
+        lock = self.locks[command["lock"]]
+        await done(lock.upgrade(**options(command, "wait_ms")))
+        return {"fence": lock.fence}
+
+    async def lock_state(self, command: Fields) -> Fields:
+        lock, is_held = self.locks[command["lock"]], False
+        with contextlib.suppress(rukun.Error):
+            lock.check()
+            is_held = True
+        return {"held": is_held, "left_ms": int(lock.left * 1000)}
+
+    async def lock_wait_lost(self, command: Fields) -> None:
+        await done(self.losses[command["lock"]].wait())
+
+    def election(self, command: Fields) -> Any:
+        return self.client(command).election(command["election"])
+
+    async def election_campaign(self, command: Fields) -> Fields:
+        return await self._held(command, self.election(command).campaign(
+            command["value"], **self._lock_options(command)))
+
+    async def election_resign(self, command: Fields) -> None:
+        await done(self.locks[command["lock"]].resign(command.get("to")))
+
+    async def election_leader(self, command: Fields) -> Fields:
+        leader = await done(self.election(command).leader())
+        return {"found": False} if leader is None else {"found": True, **leader._asdict()}
+
+    # Queues
+
+    def queue(self, command: Fields) -> Any:
+        client = self.client(command)
+        return client.queue(command["topic"]) if "topic" in command else client.queues(
+            *command["topics"])
+
+    def job_fields(self, job: Any) -> Fields:
+        self.jobs[job.id] = job
+        return {"id": job.id, "message_id": job.message_id, "attempt": job.attempt,
+                "data": encode(job.data), "topic": job.topic, "headers": job.headers,
+                "tenant": job.tenant}
+
+    async def queue_publish(self, command: Fields) -> Fields:
+        return {"message_id": await done(self.queue(command).publish(
+            decode(command["data"]), id=command.get("publish_id"), **options(
+                command, "delay_ms", "priority", "group", "tenant", "headers", "unique", "fence")))}
+
+    async def queue_publish_many(self, command: Fields) -> Fields:
+        return {"message_ids": await done(
+            self.queue(command).publish_many(map(decode, command["items"])))}
+
+    async def queue_take(self, command: Fields) -> Fields:
+        jobs = await done(self.queue(command).take(**{"wait": None} | options(
+            command, "wait_ms", "max", "visibility_ms", "keepalive")))
+        return {"jobs": [self.job_fields(job) for job in jobs]}
+
+    async def job_ack(self, command: Fields) -> None:
+        messages = [rukun.Message(item["topic"], decode(item["data"]))
+                    for item in command.get("publish", ())]
+        await done(self.jobs[command["job"]].ack(publish=messages or None))
+
+    async def job_nack(self, command: Fields) -> None:
+        await done(self.jobs[command["job"]].nack(**options(command, "delay_ms", "reason")))
+
+    async def job_reject(self, command: Fields) -> None:
+        await done(self.jobs[command["job"]].reject(command["reason"]))
+
+    async def job_release(self, command: Fields) -> None:
+        await done(self.jobs[command["job"]].release())
+
+    async def job_extend(self, command: Fields) -> None:
+        await done(self.jobs[command["job"]].extend(**options(command, "visibility_ms")))
+
+    async def job_state(self, command: Fields) -> Fields:
+        return {"lost": self.jobs[command["job"]].is_lost}
+
+    async def queue_redrive(self, command: Fields) -> Fields:
+        return {"moved": await done(self.queue(command).redrive())}
+
+    async def queue_subscribe(self, command: Fields) -> None:
+        await done(self.queue(command).subscribe(**options(command, "to", "filter")))
+
+    async def queue_unsubscribe(self, command: Fields) -> Fields:
+        return {"deleted": await done(self.queue(command).unsubscribe(command["to"]))}
+
+    async def queue_subscriptions(self, command: Fields) -> Fields:
+        return {"to": [line["to"] for line in await done(self.queue(command).subscriptions())]}
+
+    # Schedules and rate limiters
+
+    def _schedule(self, command: Fields) -> Any:
+        return self.client(command).schedule(command["name"])
+
+    async def schedule_set(self, command: Fields) -> Fields:
+        next_at = await done(self._schedule(command).set(
+            command["topic"], decode(command["data"]),
+            **options(command, "every_ms", "cron", "timezone")))
+        return {"next_at_ms": round(next_at.timestamp() * 1000)}
+
+    async def schedule_pause(self, command: Fields) -> None:
+        await done(self._schedule(command).pause())
+
+    async def schedule_resume(self, command: Fields) -> None:
+        await done(self._schedule(command).resume())
+
+    async def schedule_run(self, command: Fields) -> None:
+        await done(self._schedule(command).run())
+
+    async def schedule_delete(self, command: Fields) -> Fields:
+        return {"deleted": await done(self._schedule(command).delete())}
+
+    async def schedule_list(self, command: Fields) -> Fields:
+        lines = await done(self.client(command).schedules(command["prefix"]))
+        return {"schedules": [{"name": line["name"], "paused": line["paused"]} for line in lines]}
+
+    def _limiter(self, command: Fields) -> Any:
+        return self.client(command).limiter(**options(command, "name", "rate", "per_ms", "burst"))
+
+    async def limit_take(self, command: Fields) -> Fields:
+        decision = await done(self._limiter(command).take(**options(command, "cost")))
+        return {"allowed": decision.allowed, "remaining": decision.remaining,
+                "retry_after_ms": round(decision.retry_after * 1000)}
+
+    async def limit_wait(self, command: Fields) -> Fields:
+        try:
+            await done(self._limiter(command).acquire(**options(command, "cost", "wait_ms")))
+        except rukun.RateLimited:
+            return {"allowed": False}
+        return {"allowed": True}
+
+    # Caches
+
+    def cache(self, command: Fields) -> Any:
+        return self.client(command).cache(command["cache"])
+
+    def memoized(self, command: Fields, function: Callable[[], Any]) -> Any:
+        return self.cache(command).memoize(name="fill", key=lambda: command["key"],
+                                           **options(command, "ttl_ms"))(function)
+
+    async def cache_put(self, command: Fields) -> Fields:
+        return {"version": await done(self.cache(command).put(
+            command["key"], decode(command["value"]),
+            **options(command, "ttl_ms", "if_version", "if_absent", "fence")))}
+
+    async def cache_get(self, command: Fields) -> Fields:
+        entry = await done(self.cache(command).entry(command["key"]))
+        if entry is None:
+            return {"found": False}
+        return {"found": True, "value": encode(entry.value), "version": entry.version}
+
+    async def cache_delete(self, command: Fields) -> Fields:
+        return {"deleted": await done(self.cache(command).delete(command["key"]))}
+
+    async def cache_add(self, command: Fields) -> Fields:
+        return {"value": encode(await done(
+            self.cache(command).add(command["key"], decode(command["delta"]))))}

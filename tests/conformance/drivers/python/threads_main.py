@@ -1,0 +1,90 @@
+"""Runs each command in its own thread with the blocking SDK."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import queue
+import sys
+import threading
+from typing import Any
+
+import rukun
+from sdk_commands import Commands, Fields, encode, options, resumed, write
+
+
+class ThreadCommands(Commands):
+    open_client = rukun.Client
+    new_event = threading.Event
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._running: dict[int, Fields] = {}
+        self._lock_clients: dict[int, int] = {}
+        self._stops: dict[int, threading.Event] = {}
+        self._callbacks: dict[tuple[int, str | None], queue.SimpleQueue[Fields]] = {}
+
+    def receive(self, message: Fields) -> None:
+        if "id" in message:
+            self._running[message["id"]] = message
+            self._stops[message["id"]] = threading.Event()
+            if "client" in message:
+                self._lock_clients[message["id"]] = message["client"]
+            threading.Thread(target=self._run, args=(message,), daemon=True).start()
+        elif (target := self._running.get(message["target"])) is not None:
+            callback = self._callbacks.get((target["id"], message.get("job")))
+            if callback is not None:
+                callback.put(message)
+            elif message["op"] == "stop":
+                self._stops[target["id"]].set()
+            else:
+                self.clients[self._lock_clients[target.get("lock", target["id"])]].interrupt()
+
+    def _run(self, command: Fields) -> None:
+        try:
+            self.execute(command).send(None)
+        except StopIteration as finished:
+            del self._running[command["id"]]
+            write(**finished.value)
+
+    def _callback(self, command: Fields, event: Fields) -> Any:
+        key = command["id"], event.get("id")
+        messages = self._callbacks[key] = queue.SimpleQueue()
+        write(id=command["id"], event=event)
+        message = messages.get()
+        del self._callbacks[key]
+        if message["op"] == "cancel":
+            raise rukun.Cancelled("the function was interrupted")
+        return resumed(message)
+
+    async def election_observe(self, command: Fields) -> None:
+        for leader in self.election(command).observe():
+            write(id=command["id"], event=leader._asdict())
+
+    async def queue_consume(self, command: Fields) -> Fields:
+        jobs = []
+        with contextlib.closing(self.queue(command).consume(**options(command, "max"))) as loop:
+            for job in loop:
+                with job:
+                    jobs.append(self.job_fields(job))
+                if len(jobs) == command["count"]:
+                    break
+        return {"jobs": jobs}
+
+    async def queue_run(self, command: Fields) -> None:
+        self.queue(command).run(lambda job: self._callback(command, self.job_fields(job)),
+                                stop=self._stops[command["id"]],
+                                **options(command, "concurrency", "visibility_ms"))
+
+    async def cache_fill(self, command: Fields) -> Fields:
+        return {"value": encode(self.memoized(command, lambda: self._callback(command, {}))())}
+
+
+def main() -> None:
+    commands = ThreadCommands()
+    for line in sys.stdin:
+        commands.receive(json.loads(line))
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,1 @@
+"""Runs the conformance scenarios: driver processes, clusters and faults."""

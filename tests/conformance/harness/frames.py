@@ -1,0 +1,71 @@
+"""Splits a proxied connection into requests and responses, for RPC and HTTP."""
+
+from __future__ import annotations
+
+import asyncio
+import dataclasses
+import json
+import re
+from collections.abc import AsyncIterator
+
+import msgpack
+
+from .drivers import Fields
+
+
+@dataclasses.dataclass
+class Frame:
+    """`key` pairs a response with its request. It is None for a notification."""
+
+    data: bytes
+    key: int | None
+    method: str = ""
+    fields: Fields = dataclasses.field(default_factory=dict)
+    is_error: bool = False
+
+
+class RpcFraming:
+    @staticmethod
+    async def read(reader: asyncio.StreamReader) -> AsyncIterator[Frame]:
+        unpacker = msgpack.Unpacker(strict_map_key=False, unicode_errors="replace")
+        buffer, offset = bytearray(), 0
+        while chunk := await reader.read(1 << 18):
+            buffer += chunk
+            unpacker.feed(chunk)
+            for kind, *rest in unpacker:
+                size, offset = unpacker.tell() - offset, unpacker.tell()
+                data = bytes(buffer[:size])
+                del buffer[:size]
+                if kind == 0:
+                    yield Frame(data, rest[0], rest[1], rest[2][0] if rest[2] else {})
+                elif kind == 1:
+                    yield Frame(data, rest[0], "", rest[1] or rest[2], rest[1] is not None)
+                else:
+                    yield Frame(data, None, rest[0])
+
+    @staticmethod
+    def error(request: Frame, problem: Fields) -> bytes:
+        return bytes(msgpack.packb([1, request.key, problem, None]))
+
+
+class HttpFraming:
+    """Handles what the SDKs send: one request at a time, with JSON bodies of known length."""
+
+    @staticmethod
+    async def read(reader: asyncio.StreamReader) -> AsyncIterator[Frame]:
+        while True:
+            head = await reader.readuntil(b"\r\n\r\n")
+            length = re.search(rb"(?i)\ncontent-length: *(\d+)", head)
+            body = await reader.readexactly(int(length[1]) if length else 0)
+            fields = json.loads(body) if body.startswith(b"{") else {}
+            first, second = head.decode().split()[:2]
+            if first.startswith("HTTP/"):
+                yield Frame(head + body, 0, "", fields, int(second) >= 400)
+            else:
+                yield Frame(head + body, 0, second.strip("/").replace("/", "."), fields)
+
+    @staticmethod
+    def error(_: Frame, problem: Fields) -> bytes:
+        body = json.dumps(problem)
+        return (f"HTTP/1.1 {problem['status']} Error\r\nContent-Type: application/problem+json\r\n"
+                f"Content-Length: {len(body)}\r\n\r\n{body}").encode()

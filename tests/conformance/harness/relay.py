@@ -1,0 +1,77 @@
+"""The event loop and the listeners that the client proxy and the peer links share."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import functools
+import ssl
+import threading
+from collections.abc import Awaitable, Callable, Coroutine
+from typing import Any, TypeVar
+
+T = TypeVar("T")
+Stream = tuple[asyncio.StreamReader, asyncio.StreamWriter]
+
+
+@functools.cache
+def loop() -> asyncio.AbstractEventLoop:
+    created = asyncio.new_event_loop()
+    threading.Thread(target=created.run_forever, name="relay", daemon=True).start()
+    return created
+
+
+def run(coroutine: Coroutine[Any, Any, T]) -> T:
+    return asyncio.run_coroutine_threadsafe(coroutine, loop()).result()
+
+
+def run_function(function: Callable[[], object]) -> None:
+    async def call() -> None:
+        function()
+    run(call())
+
+
+async def until_first_ends(*coroutines: Coroutine[Any, Any, None]) -> None:
+    tasks = [asyncio.ensure_future(coroutine) for coroutine in coroutines]
+    try:
+        done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+        for task in done:
+            with contextlib.suppress(OSError, EOFError):
+                task.result()
+    finally:
+        for task in tasks:
+            task.cancel()
+
+
+class Listener:
+    """Accepts connections on loopback, connects each to `target`, and lets `serve` relay them."""
+
+    def __init__(self, target: str, serve: Callable[[Stream, Stream], Awaitable[None]],
+                 server_context: ssl.SSLContext | None = None,
+                 client_context: ssl.SSLContext | None = None):
+        self._target = target
+        self._serve = serve
+        self._client_context = client_context
+        self._tasks: set[asyncio.Task[None]] = set()
+        self._server = run(asyncio.start_server(self._accept, "127.0.0.1", 0, ssl=server_context))
+        self.address = f"127.0.0.1:{self._server.sockets[0].getsockname()[1]}"
+
+    def _accept(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        task = asyncio.ensure_future(self._relay((reader, writer)))
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+        task.add_done_callback(lambda _: writer.close())
+
+    async def _relay(self, inbound: Stream) -> None:
+        host, port = self._target.split(":")
+        with contextlib.suppress(OSError):
+            outbound = await asyncio.open_connection(host, int(port), ssl=self._client_context)
+            with contextlib.closing(outbound[1]):
+                await self._serve(inbound, outbound)
+
+    def disconnect(self) -> None:
+        run_function(lambda: [task.cancel() for task in self._tasks])
+
+    def close(self) -> None:
+        run_function(self._server.close)
+        self.disconnect()

@@ -1,0 +1,76 @@
+"""Builds the drivers on first use, and runs a scenario for several of them at once."""
+
+from __future__ import annotations
+
+import concurrent.futures
+import dataclasses
+import functools
+import pathlib
+from collections.abc import Callable, Sequence
+
+from .deployment import Certificates, Deployment
+from .drivers import Driver, Launch, Process
+from .group import Group
+from .sdk import Sdk
+
+
+@dataclasses.dataclass
+class Outcome:
+    error: BaseException | None = None
+    log: str = ""
+
+
+class Runner:
+    """Keeps one process per driver for all scenarios."""
+
+    def __init__(self, directory: pathlib.Path, certificates: Certificates):
+        self._directory = directory
+        self._environment = {"CONFORMANCE_CA": certificates.ca}
+        self._builds: dict[str, concurrent.futures.Future[Launch]] = {}
+        self._processes: dict[str, Process] = {}
+
+    def launch(self, driver: Driver) -> Launch:
+        """Raises the build's error every time."""
+        if driver.name not in self._builds:
+            build = self._builds[driver.name] = concurrent.futures.Future()
+            (self._directory / driver.name).mkdir()
+            try:
+                build.set_result(driver.build(self._directory / driver.name))
+            except Exception as error:
+                build.set_exception(error)
+        return self._builds[driver.name].result()
+
+    def sdk(self, driver: Driver, deployment: Deployment, group: Group) -> Sdk:
+        launch = self.launch(driver)
+        if driver.name not in self._processes:
+            self._processes[driver.name] = Process(launch, self._environment)
+        return Sdk(driver, launch, self._processes[driver.name], deployment, group)
+
+    def run(self, scenario: Callable[[Sdk], object], drivers: Sequence[Driver],
+            deployment: Deployment) -> dict[str, Outcome]:
+        run_one = functools.partial(self._run_one, scenario, deployment, Group(len(drivers)))
+        with concurrent.futures.ThreadPoolExecutor(len(drivers)) as pool:
+            outcomes = list(pool.map(run_one, drivers))
+        deployment.heal()
+        return {driver.name: outcome for driver, outcome in zip(drivers, outcomes)}
+
+    def _run_one(self, scenario: Callable[[Sdk], object], deployment: Deployment, group: Group,
+                 driver: Driver) -> Outcome:
+        outcome, sdk = Outcome(), None
+        try:
+            sdk = self.sdk(driver, deployment, group)
+            scenario(sdk)
+        except BaseException as error:
+            outcome.error = error
+        group.leave()
+        if sdk is not None:
+            outcome.log = sdk.close()
+            if not sdk.process.is_running:
+                outcome.error = outcome.error or RuntimeError("the driver has exited")
+            if outcome.error is not None:  # its commands may still be running
+                self._processes.pop(driver.name).close()
+        return outcome
+
+    def close(self) -> None:
+        while self._processes:
+            self._processes.popitem()[1].close()
