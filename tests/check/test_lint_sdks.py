@@ -35,7 +35,7 @@ def test_typescript(tmp_path: pathlib.Path) -> None:
         "sdk/tsconfig.json": json.dumps({
             "extends": str(ROOT / "clients/typescript/tsconfig.base.json"),
             "compilerOptions": {"types": []}}),
-        "sdk/good.ts": "export class A {\n  constructor(private a?: A) {}\n  b = () => this.a?.a;\n}\n",
+        "sdk/good.ts": "export class A {\n constructor(private a?: A) {}\n b = () => this.a;\n}\n",
         "sdk/strict.ts": "\nexport const same = (a) => a;\n",
         "sdk/loose.ts": "interface A {\n  a: number;\n}\n\nexport const f = (x: A) => x.a == 1;\n",
         "stray.ts": "export {};\n",
