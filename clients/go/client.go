@@ -22,12 +22,13 @@ const (
 
 // Client is a connection to a cluster. It is safe for concurrent use.
 type Client struct {
-	config    config
-	id        string // the client ID of request IDs
-	cluster   *cluster.Cluster
-	sequence  sequence
-	positions positions
-	locks     *lockTable
+	config     config
+	id         string // the client ID of request IDs
+	cluster    *cluster.Cluster
+	sequence   sequence
+	positions  positions
+	locks      *lockTable
+	keepalives keepalives
 
 	closing        chan struct{} // closed when Close starts
 	closeOnce      sync.Once

@@ -1,6 +1,7 @@
 package rukun
 
 import (
+	"context"
 	"crypto/tls"
 	"fmt"
 	"os"
@@ -31,6 +32,7 @@ type config struct {
 	sessionTTL    time.Duration
 	name          string
 	sessionName   string // also has the process and the host
+	injectHeaders func(context.Context, map[string]string)
 }
 
 // WithEndpoints sets the addresses of one or more nodes, such as "10.0.0.1:7500", "tls://node-1:7500"

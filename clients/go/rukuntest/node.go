@@ -6,6 +6,7 @@
 package rukuntest
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -18,6 +19,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"rukun.invalid/rukun"
 )
 
 const (
@@ -77,7 +80,21 @@ func NewNode(flags ...string) (*Node, error) {
 // Endpoint returns the endpoint to connect to. It selects plaintext even if RUKUN_CA is set.
 func (n *Node) Endpoint() string { return "tcp://" + n.RPC }
 
-// Reset restarts the node without data, at the same addresses. Open clients reconnect.
+// Client returns a new client of the node, which is closed at the end of the test. It ignores the
+// RUKUN_ENDPOINTS, RUKUN_TOKEN and RUKUN_CA variables.
+func (n *Node) Client(t testing.TB, options ...rukun.Option) *rukun.Client {
+	t.Helper()
+	defaults := []rukun.Option{rukun.WithEndpoints(n.Endpoint()), rukun.WithToken("")}
+	client, err := rukun.Connect(context.Background(), append(defaults, options...)...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = client.Close() })
+	return client
+}
+
+// Reset restarts the node without data, at the same addresses. Open clients reconnect. After
+// Close, it starts the node again.
 func (n *Node) Reset() error {
 	n.kill()
 	return n.start()
@@ -98,7 +115,10 @@ func (n *Node) kill() {
 
 func (n *Node) start() error {
 	data, logPath := filepath.Join(n.directory, "data"), filepath.Join(n.directory, "log")
-	if err := os.RemoveAll(data); err != nil {
+	if err := os.RemoveAll(n.directory); err != nil {
+		return err
+	}
+	if err := os.Mkdir(n.directory, 0o700); err != nil {
 		return err
 	}
 	log, err := os.Create(logPath)

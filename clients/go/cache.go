@@ -1,0 +1,266 @@
+package rukun
+
+import (
+	"context"
+	"errors"
+	"sort"
+	"strconv"
+	"sync"
+	"time"
+
+	"rukun.invalid/rukun/api"
+)
+
+// The writes of PutMany that are in flight together share an fsync.
+const (
+	putWindow      = 256
+	putWindowBytes = 8 << 20
+)
+
+// Cache is a named cache in the cluster. It is safe for concurrent use. A client never reads a
+// value that is older than one that it has written or read.
+type Cache struct {
+	client *Client
+	name   string
+}
+
+// Cache returns the cache with this name, or the default cache for "". It sends no request.
+func (c *Client) Cache(name string) *Cache {
+	if name == "" {
+		name = "default"
+	}
+	return &Cache{c, name}
+}
+
+// Name returns the name of the cache.
+func (c *Cache) Name() string { return c.name }
+
+// Entry is the result of reading a key.
+type Entry struct {
+	// Found reports whether the key has an entry. If not, the other fields are zero.
+	Found bool
+	Value Value
+	// Version increases with every write.
+	Version int64
+	// Stale reports whether the entry's soft TTL has expired.
+	Stale bool
+}
+
+// Get decodes the value of key into the variable that target points to, and reports whether the
+// key has a value. A missing key is not an error, and leaves the variable unchanged.
+func (c *Cache) Get(ctx context.Context, key string, target any) (bool, error) {
+	entry, err := c.Entry(ctx, key)
+	if !entry.Found {
+		return false, err
+	}
+	return true, decodeEntry(key, entry.Value, target)
+}
+
+func decodeEntry(key string, value Value, target any) error {
+	if err := value.Decode(target); err != nil {
+		return newError(ErrInvalid, "key %q: %v", key, err)
+	}
+	return nil
+}
+
+// Entry returns the value of key with its version.
+func (c *Cache) Entry(ctx context.Context, key string) (Entry, error) {
+	response, err := fetch[api.CacheGetResponse](ctx, c.client, &api.CacheGetRequest{Cache: c.name, Key: key})
+	return Entry{response.Found, response.Value, response.Version, response.Stale}, err
+}
+
+// GetMany reads up to 1,000 keys, and returns the entries that exist.
+func (c *Cache) GetMany(ctx context.Context, keys ...string) (map[string]Entry, error) {
+	entries := map[string]Entry{}
+	if len(keys) == 0 {
+		return entries, nil
+	}
+	response, err := fetch[api.CacheGetResponse](ctx, c.client, &api.CacheGetRequest{Cache: c.name, Keys: keys})
+	if err != nil {
+		return nil, err
+	}
+	for _, entry := range response.Entries {
+		if entry.Found {
+			entries[entry.Key] = Entry{true, entry.Value, entry.Version, entry.Stale}
+		}
+	}
+	return entries, nil
+}
+
+// PutOptions modify Cache.Put and Cache.PutMany.
+type PutOptions struct {
+	// TTL is the lifetime of the entry. Default: the cache's TTL.
+	TTL time.Duration
+	// SoftTTL is the time until the entry becomes stale.
+	SoftTTL time.Duration
+	// IfVersion fails the put with ErrVersionMismatch unless the entry has this version. Version 0
+	// requires that the entry does not exist.
+	IfVersion *int64
+	// IfAbsent fails the put with ErrExists if the entry exists.
+	IfAbsent bool
+	// Fence is the fencing token of a lock. The put fails with ErrStaleFence if a higher one was
+	// seen for the key, or under the same FenceName.
+	Fence     int64
+	FenceName string
+}
+
+// Put stores a value and returns its version. value is a []byte, or any value that encoding/json
+// accepts.
+func (c *Cache) Put(ctx context.Context, key string, value any, options ...PutOptions) (int64, error) {
+	o, err := only(options)
+	if err != nil {
+		return 0, err
+	}
+	encoded, err := encodeValue("value", value)
+	if err != nil {
+		return 0, err
+	}
+	response, err := fetch[api.CachePutResponse](ctx, c.client, &api.CachePutRequest{
+		Cache: c.name, Key: key, Value: encoded, TTLMs: millis(o.TTL), SoftTTLMs: millis(o.SoftTTL),
+		IfVersion: o.IfVersion, IfAbsent: o.IfAbsent, Fence: o.Fence, FenceName: o.FenceName,
+	})
+	return response.Version, err
+}
+
+// PutMany stores any number of entries with pipelined requests, and returns the version of each
+// entry that it has stored. It is not atomic. If a write fails, PutMany returns that error, with
+// an unknown outcome if other entries may have been stored.
+func (c *Cache) PutMany(ctx context.Context, entries map[string]any, options ...PutOptions) (map[string]int64, error) {
+	o, err := only(options)
+	if err != nil {
+		return nil, err
+	}
+	puts := make([]pendingPut, 0, len(entries))
+	for key, value := range entries {
+		encoded, err := encodeValue("key "+strconv.Quote(key), value)
+		if err != nil {
+			return nil, err
+		}
+		puts = append(puts, pendingPut{key: key, value: encoded})
+	}
+	sort.Slice(puts, func(i, j int) bool { return puts[i].key < puts[j].key })
+
+	versions := make(map[string]int64, len(puts))
+	for isUnknown := false; len(puts) > 0; {
+		count := c.putWindow(ctx, puts, o)
+		for _, put := range puts[:count] {
+			if put.err == nil {
+				versions[put.key] = put.version
+			} else if err == nil {
+				err = put.err
+			}
+			isUnknown = isUnknown || put.err == nil || errors.Is(put.err, ErrUnknownOutcome)
+		}
+		if err != nil && isUnknown {
+			return versions, withUnknownOutcome(err)
+		}
+		if err != nil {
+			return versions, err
+		}
+		puts = puts[count:]
+	}
+	return versions, nil
+}
+
+type pendingPut struct {
+	key     string
+	value   Value
+	version int64
+	err     error
+}
+
+// putWindow completes the first of the puts concurrently, and returns their number.
+func (c *Cache) putWindow(ctx context.Context, puts []pendingPut, o PutOptions) (count int) {
+	var wg sync.WaitGroup
+	for size := 0; count < len(puts) && count < putWindow && size < putWindowBytes; count++ {
+		put := &puts[count]
+		size += len(put.value.RawMsgpack())
+		wg.Add(1)
+		go func() {
+			defer wg.Done()
+			put.version, put.err = c.Put(ctx, put.key, put.value, o)
+		}()
+	}
+	wg.Wait()
+	return count
+}
+
+// Delete removes a key and reports whether it existed.
+func (c *Cache) Delete(ctx context.Context, key string) (bool, error) {
+	response, err := fetch[api.CacheDeleteResponse](ctx, c.client,
+		&api.CacheDeleteRequest{Cache: c.name, Key: key})
+	return response.Deleted, err
+}
+
+// DeleteVersion is Delete, but fails with ErrVersionMismatch unless the entry has this version.
+func (c *Cache) DeleteVersion(ctx context.Context, key string, version int64) (bool, error) {
+	response, err := fetch[api.CacheDeleteResponse](ctx, c.client,
+		&api.CacheDeleteRequest{Cache: c.name, Key: key, IfVersion: &version})
+	return response.Deleted, err
+}
+
+// DeleteMany removes up to 1,000 keys and returns how many existed. It is not atomic.
+func (c *Cache) DeleteMany(ctx context.Context, keys ...string) (int, error) {
+	if len(keys) == 0 {
+		return 0, nil
+	}
+	response, err := fetch[api.CacheDeleteResponse](ctx, c.client,
+		&api.CacheDeleteRequest{Cache: c.name, Keys: keys})
+	deleted := 0
+	for _, result := range response.Results {
+		if result.Deleted {
+			deleted++
+		}
+		if result.Code != "" && err == nil {
+			err = withUnknownOutcome(newError(Code(result.Code),
+				"cannot delete key %q; other keys may have been deleted", result.Key))
+		}
+	}
+	return deleted, err
+}
+
+// AddOptions apply when Cache.Add creates the counter.
+type AddOptions struct {
+	// Initial is the value before delta is added.
+	Initial int64
+	// TTL is the lifetime of the counter. Default: the cache's TTL.
+	TTL time.Duration
+}
+
+// Add atomically adds delta to a counter and returns the new value.
+func (c *Cache) Add(ctx context.Context, key string, delta int64, options ...AddOptions) (int64, error) {
+	o, err := only(options)
+	if err != nil {
+		return 0, err
+	}
+	response, err := fetch[api.CacheAddResponse](ctx, c.client, &api.CacheAddRequest{
+		Cache: c.name, Key: key, Delta: delta, Initial: o.Initial, TTLMs: millis(o.TTL),
+	})
+	return response.Value, err
+}
+
+// Touch sets the TTL of an entry, counted from now, and reports whether the entry exists.
+func (c *Cache) Touch(ctx context.Context, key string, ttl time.Duration) (bool, error) {
+	response, err := fetch[api.CacheTouchResponse](ctx, c.client,
+		&api.CacheTouchRequest{Cache: c.name, Key: key, TTLMs: millis(ttl)})
+	return response.Touched, err
+}
+
+// Invalidate removes the entries whose keys start with prefix, and returns their number. An empty
+// prefix removes all entries.
+func (c *Cache) Invalidate(ctx context.Context, prefix string) (int64, error) {
+	response, err := fetch[api.CacheInvalidateResponse](ctx, c.client,
+		&api.CacheInvalidateRequest{Cache: c.name, Prefix: prefix})
+	return response.Count, err
+}
+
+// Stats returns the counters of the cache.
+func (c *Cache) Stats(ctx context.Context) (api.CacheStatsResponse, error) {
+	return fetch[api.CacheStatsResponse](ctx, c.client, &api.CacheStatsRequest{Cache: c.name})
+}
+
+// Configure changes the given settings and keeps the others. settings.Cache is ignored.
+func (c *Cache) Configure(ctx context.Context, settings api.CacheConfigureRequest) error {
+	settings.Cache = c.name
+	return c.client.Call(ctx, &settings, nil)
+}

@@ -1,0 +1,156 @@
+package rukun
+
+import (
+	"context"
+	"time"
+
+	"rukun.invalid/rukun/api"
+	"rukun.invalid/rukun/internal/msgpack"
+)
+
+const (
+	// fillTriesMax limits how often a value is computed while its key keeps being invalidated.
+	fillTriesMax = 4
+	// The range of the time that one caller may compute before the next one starts as well.
+	fillTimeMin, fillTimeMax = 10 * time.Second, time.Minute
+)
+
+// FillOptions modify Cache.Fill.
+type FillOptions struct {
+	// TTL is how long a computed value is fresh. Default: the cache's TTL.
+	TTL time.Duration
+	// Stale is the time after TTL during which callers get the old value while one of them
+	// refreshes it. It requires TTL.
+	Stale time.Duration
+	// Wait is how long to wait for another caller's result before computing the value too.
+	// Default: 30 seconds.
+	Wait time.Duration
+	// OnError, if set, receives an error of the cache, and Fill then returns the computed value
+	// without caching it. By default, Fill returns the error.
+	OnError func(error)
+}
+
+// Fill decodes the value of key into the variable that target points to. On a miss, one caller in
+// the cluster runs compute and stores its result, while the others wait. If compute fails or
+// panics, only that caller gets the error, and the next one runs its own compute.
+//
+// If the key is written, deleted or invalidated while compute runs, the result is discarded and
+// Fill starts again. After 4 tries, it returns the last result without caching it.
+func (c *Cache) Fill(ctx context.Context, key string, target any,
+	compute func(ctx context.Context) (any, error), options ...FillOptions) error {
+	o, err := only(options)
+	switch {
+	case err != nil:
+		return err
+	case compute == nil:
+		return newError(ErrInvalid, "compute is nil; pass a function")
+	case o.TTL < 0 || o.Stale < 0 || o.TTL+o.Stale < 0 || o.TTL == 0 && o.Stale > 0:
+		return newError(ErrOutOfBounds, "TTL %s with Stale %s is not valid; set a positive TTL of "+
+			"at most 365 days", o.TTL, o.Stale)
+	case o.Wait == 0:
+		o.Wait = 30 * time.Second
+	}
+	f := fill{cache: c, key: key, options: o, compute: compute}
+	err = f.get(ctx)
+	if err != nil && o.OnError != nil && !f.computeFailed && ctx.Err() == nil {
+		o.OnError(err)
+		if err = nil; !f.value.Exists() {
+			err = f.run(ctx)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return decodeEntry(key, f.value, target)
+}
+
+// fill is one call of Cache.Fill.
+type fill struct {
+	cache         *Cache
+	key           string
+	options       FillOptions
+	compute       func(context.Context) (any, error)
+	computeFailed bool
+	token         string // A fill token that this call must use or release.
+	value         Value
+}
+
+// get sets f.value.
+func (f *fill) get(ctx context.Context) error {
+	// A plain read is cheaper than a request for a fill token.
+	entry, err := f.cache.Entry(ctx, f.key)
+	if err != nil || entry.Found && !entry.Stale {
+		f.value = entry.Value
+		return err
+	}
+	defer func() {
+		if token := f.token; token != "" {
+			f.cache.client.background(func(ctx context.Context) { f.release(ctx, token) })
+		}
+	}()
+	for try := 0; try < fillTriesMax; try++ {
+		response, err := f.waitForTurn(ctx)
+		if err != nil {
+			return err
+		}
+		f.token = response.FillToken
+		if f.token == "" && response.Found {
+			f.value = response.Value
+			return nil
+		}
+		// Without a token, the wait has timed out and the result cannot be stored safely.
+		if err := f.run(ctx); err != nil || f.token == "" {
+			return err
+		}
+		if err := f.store(ctx); codeOf(err) != ErrVoidToken {
+			return err
+		}
+	}
+	return nil
+}
+
+// waitForTurn releases the previous token. The response has a value, a token, both or neither.
+func (f *fill) waitForTurn(ctx context.Context) (response api.CacheGetResponse, err error) {
+	fillTime := minDuration(f.options.Wait, fillTimeMax)
+	if fillTime < fillTimeMin {
+		fillTime = fillTimeMin
+	}
+	request := api.CacheGetRequest{Cache: f.cache.name, Key: f.key, FillToken: f.token,
+		FillMs: millis(fillTime), WaitMs: waitMillis(f.options.Wait)}
+	undo := func(ctx context.Context, result []byte) {
+		var late api.CacheGetResponse
+		if msgpack.Unmarshal(result, &late) == nil && late.FillToken != "" {
+			f.release(ctx, late.FillToken)
+		}
+	}
+	err = f.cache.client.invoke(ctx, &request, &response, callOptions{undo: undo})
+	return response, err
+}
+
+// run computes f.value.
+func (f *fill) run(ctx context.Context) error {
+	result, err := f.compute(ctx)
+	if err == nil {
+		f.value, err = encodeValue("the computed value", result)
+	}
+	f.computeFailed = err != nil
+	return err
+}
+
+func (f *fill) store(ctx context.Context) error {
+	request := api.CachePutRequest{Cache: f.cache.name, Key: f.key, Value: f.value,
+		FillToken: f.token, TTLMs: millis(f.options.TTL + f.options.Stale)}
+	if f.options.Stale > 0 {
+		request.SoftTTLMs = millis(f.options.TTL)
+	}
+	err := f.cache.client.Call(ctx, &request, nil)
+	if err == nil {
+		f.token = ""
+	}
+	return err
+}
+
+// release passes a token to the next waiter. If that fails, the token expires.
+func (f *fill) release(ctx context.Context, token string) {
+	_ = f.cache.client.Call(ctx, &api.CacheGetRequest{Cache: f.cache.name, Key: f.key, FillToken: token}, nil)
+}

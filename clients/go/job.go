@@ -1,0 +1,217 @@
+package rukun
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"rukun.invalid/rukun/api"
+)
+
+const reasonBytesMax = 1024
+
+// Job is one delivery of a message. Settle it with Ack, Nack, Reject or Release, or it is
+// redelivered after its visibility timeout. Its methods are safe for concurrent use.
+type Job struct {
+	// ID identifies this delivery.
+	ID string
+	// MessageID is the ID that Publish returned. It is the same for every delivery.
+	MessageID string
+	// Attempt is the number of this delivery, starting at 1.
+	Attempt int
+	// Data is the message body.
+	Data Value
+
+	Topic    string
+	Headers  map[string]string
+	Group    string
+	Tenant   string
+	Priority int
+
+	client    *Client
+	ctx       context.Context
+	keepalive *keepalive // nil if there is none.
+	kept      atomic.Bool
+	settled   atomic.Bool
+	settleErr atomic.Pointer[error] // Of the last attempt to settle that failed.
+}
+
+func newJob(c *Client, ctx context.Context, d *api.Delivery, topic string) *Job {
+	if d.Topic != "" {
+		topic = d.Topic
+	}
+	return &Job{ID: d.ID, MessageID: d.MessageID, Attempt: int(d.Attempt), Data: d.Message,
+		Topic: topic, Headers: d.Headers, Group: d.Group, Tenant: d.Tenant, Priority: int(d.Priority),
+		client: c, ctx: ctx}
+}
+
+// String identifies the job in logs.
+func (j *Job) String() string {
+	return fmt.Sprintf("job %s of %q, attempt %d", j.MessageID, j.Topic, j.Attempt)
+}
+
+// AckOptions modify Job.Ack.
+type AckOptions struct {
+	// Result is returned by Queue.Job if the topic has KeepMs set.
+	Result any
+	// Publish lists follow-up messages, which are published if and only if the ack is accepted.
+	Publish []Message
+}
+
+// Ack completes the message. It fails with ErrStaleDelivery if the message was redelivered.
+func (j *Job) Ack(ctx context.Context, options ...AckOptions) error {
+	request := api.QueueAckRequest{ID: j.ID}
+	o, err := only(options)
+	if err == nil && o.Result != nil {
+		request.Value, err = encodeValue("Result", o.Result)
+	}
+	if err == nil {
+		request.Publish, err = j.client.newFollowUps(ctx, o.Publish)
+	}
+	if err != nil {
+		return j.record(err)
+	}
+	j.StopKeepalive()
+	return j.record(j.client.Call(ctx, &request, nil))
+}
+
+// Nack counts a failure. The message is redelivered after the topic's backoff, or dead-lettered
+// after its last delivery. The reason can be nil. Its first 1,024 bytes are stored with the
+// message, and anyone who can read the topic can read them.
+func (j *Job) Nack(ctx context.Context, reason error) error {
+	return j.nack(ctx, api.QueueNackRequest{Reason: formatReason(reason)})
+}
+
+// NackAfter is Nack with a delay instead of the topic's backoff.
+func (j *Job) NackAfter(ctx context.Context, delay time.Duration, reason error) error {
+	return j.nack(ctx, api.QueueNackRequest{DelayMs: api.Ptr(millis(delay)), Reason: formatReason(reason)})
+}
+
+// Reject moves the message to the dead-letter queue without a retry. The reason is as in Nack.
+func (j *Job) Reject(ctx context.Context, reason error) error {
+	return j.nack(ctx, api.QueueNackRequest{Dead: true, Reason: formatReason(reason)})
+}
+
+func (j *Job) nack(ctx context.Context, request api.QueueNackRequest) error {
+	request.ID = j.ID
+	j.StopKeepalive()
+	return j.record(j.client.Call(ctx, &request, nil))
+}
+
+// Release requeues the message immediately, without counting a failure. If ctx has ended, Release
+// returns an error with an unknown outcome and continues in the background.
+func (j *Job) Release(ctx context.Context) error {
+	j.StopKeepalive()
+	c, id := j.client, j.ID
+	err := c.returnDelivery(ctx, id)
+	if err != nil && ctx.Err() != nil {
+		c.background(func(ctx context.Context) { _ = c.returnDelivery(ctx, id) })
+		err = withUnknownOutcome(err)
+	}
+	return j.record(err)
+}
+
+// returnDelivery falls back to a nack, because older nodes do not have queue.return, and a cluster
+// with an older member reports it as unavailable.
+func (c *Client) returnDelivery(ctx context.Context, id string) error {
+	options := callOptions{timeout: minDuration(c.config.deadline, requeueTimeout)}
+	first := c.invoke(ctx, &api.QueueReturnRequest{ID: id}, nil, options)
+	switch codeOf(first) {
+	case ErrNotFound, ErrInvalid, ErrMethodNotAllowed, ErrUnavailable, ErrUnsupported:
+		err := c.Call(ctx, &api.QueueNackRequest{ID: id, DelayMs: new(int64)}, nil)
+		if err != nil && errors.Is(first, ErrUnknownOutcome) {
+			return withUnknownOutcome(err)
+		}
+		return err
+	}
+	return first
+}
+
+// releaseAll ignores errors, because the visibility timeout also requeues a job.
+func (c *Client) releaseAll(ctx context.Context, jobs []*Job) {
+	var wg sync.WaitGroup
+	for _, job := range jobs {
+		wg.Add(1)
+		go func(job *Job) {
+			defer wg.Done()
+			_ = job.Release(ctx)
+		}(job)
+	}
+	wg.Wait()
+}
+
+// record notes the result of an attempt to settle the job.
+func (j *Job) record(err error) error {
+	if err == nil {
+		j.settled.Store(true)
+	} else {
+		j.settleErr.Store(&err)
+	}
+	return err
+}
+
+// Extend restarts the visibility timeout with a new length, which a keepalive then continues with.
+func (j *Job) Extend(ctx context.Context, visibility time.Duration) error {
+	if j.keepalive != nil && visibility >= visibilityMin && visibility <= visibilityMax {
+		j.client.keepalives.setVisibility(j.keepalive, visibility)
+	}
+	return j.client.Call(ctx, &api.QueueExtendRequest{ID: j.ID, VisibilityMs: millis(visibility)}, nil)
+}
+
+// Progress stores a value of up to 4 KiB for Queue.Job, if the topic has KeepMs set. It does not
+// extend the job.
+func (j *Job) Progress(ctx context.Context, progress any) error {
+	value, err := encodeValue("progress", progress)
+	if err != nil {
+		return err
+	}
+	return j.client.Call(ctx, &api.QueueProgressRequest{ID: j.ID, Value: value}, nil)
+}
+
+// Context returns a context that is cancelled if the job's keepalive finds that the job is lost.
+// For a job without a keepalive, that never happens.
+func (j *Job) Context() context.Context { return j.ctx }
+
+// Err says why the job is lost: ErrStaleDelivery if the message was redelivered, ErrGone if it was
+// removed, or ErrClosed. It sends no request, and is always nil for a job without a keepalive.
+func (j *Job) Err() error {
+	if j.keepalive == nil {
+		return nil
+	}
+	return j.client.keepalives.loss(j.keepalive)
+}
+
+// StopKeepalive stops extending the job. Unless it is settled, it is redelivered after its
+// visibility timeout.
+func (j *Job) StopKeepalive() {
+	if j.keepalive != nil {
+		j.client.keepalives.stop(j.keepalive)
+	}
+}
+
+// Keep tells the Jobs iterator that the caller settles this job later, for example in another
+// goroutine. It has no effect on a worker, which settles a job when its handler returns.
+func (j *Job) Keep() { j.kept.Store(true) }
+
+func isLoss(err error) bool {
+	code := codeOf(err)
+	return code == ErrStaleDelivery || code == ErrGone
+}
+
+// formatReason returns text that a node accepts, whatever the error's length or content.
+func formatReason(reason error) string {
+	if reason == nil {
+		return ""
+	}
+	// Unlike a call of Error, Sprint survives a nil pointer inside the interface.
+	text := strings.ToValidUTF8(maskSecrets(fmt.Sprint(reason)), "\uFFFD")
+	text = strings.ReplaceAll(text, "\x00", `\x00`)
+	if len(text) > reasonBytesMax {
+		text = strings.ToValidUTF8(text[:reasonBytesMax-3], "") + "..."
+	}
+	return text
+}

@@ -1,0 +1,197 @@
+package rukun
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"time"
+
+	"rukun.invalid/rukun/api"
+)
+
+// UniqueScope says how long the key in PublishOptions.Unique stays reserved.
+type UniqueScope string
+
+const (
+	// UntilAcked reserves the key until the message is acked, removed or dead-lettered.
+	UntilAcked UniqueScope = "acked"
+	// UntilDelivered reserves the key until the first delivery.
+	UntilDelivered UniqueScope = "queued"
+	// UntilWindowEnds reserves the key for the topic's deduplication window.
+	UntilWindowEnds UniqueScope = "window"
+)
+
+// PublishOptions are the optional properties of a message.
+type PublishOptions struct {
+	// ID deduplicates. Within the topic's deduplication window, another publish with this ID
+	// stores nothing and returns the ID of the first message.
+	ID string
+	// Unique is a key of which the topic holds one message at a time. A duplicate stores nothing
+	// and returns the ID of the existing message.
+	Unique string
+	// UniqueScope defaults to UntilAcked.
+	UniqueScope UniqueScope
+	// Group names messages that are delivered one at a time, in order.
+	Group string
+	// Priority is 0 to 9. The highest is delivered first.
+	Priority int
+	// Tenant names messages that take turns with those of other tenants, within a priority.
+	Tenant string
+	// Delay postpones the delivery. It is ignored if DeliverAt is set.
+	Delay time.Duration
+	// DeliverAt is the earliest time of delivery.
+	DeliverAt time.Time
+	// TTL discards the message after this time. Default: the topic's TTL.
+	TTL time.Duration
+	// Headers are delivered with the message.
+	Headers map[string]string
+	// Fence is the fencing token of a lock. The publish fails with ErrStaleFence if the topic has
+	// seen a higher one under the same FenceName.
+	Fence     int64
+	FenceName string
+}
+
+// Message is a message with its own options, for Queue.PublishMessages and AckOptions.
+type Message struct {
+	// Topic is the destination. Queue.PublishMessages does not need it.
+	Topic   string
+	Data    any
+	Options PublishOptions
+}
+
+// WithHeaderInjector calls inject for each message that the client publishes. The headers that it
+// adds, such as a trace context, travel with the message. PublishOptions.Headers take precedence.
+func WithHeaderInjector(inject func(ctx context.Context, headers map[string]string)) Option {
+	return func(c *config) { c.injectHeaders = inject }
+}
+
+// Publish stores a message durably and returns its ID. data is a []byte, or any value that
+// encoding/json accepts.
+//
+// If the outcome of an error is unknown, publishing again is safe only with PublishOptions.ID.
+func (q *Queue) Publish(ctx context.Context, data any, options ...PublishOptions) (string, error) {
+	o, err := only(options)
+	if err != nil {
+		return "", err
+	}
+	m, err := q.client.newMessage(ctx, "data", data, o)
+	if err != nil {
+		return "", err
+	}
+	var response api.QueuePublishResponse
+	err = q.client.Call(ctx, &api.QueuePublishRequest{
+		Topic: q.topic, Data: m.Data, PublishID: m.PublishID, Unique: m.Unique, DelayMs: m.DelayMs,
+		DeliverAt: m.DeliverAt, Priority: m.Priority, Group: m.Group, TTLMs: m.TTLMs,
+		Headers: m.Headers, Tenant: m.Tenant, Fence: o.Fence, FenceName: o.FenceName,
+	}, &response)
+	return response.ID, err
+}
+
+// PublishMany stores 1 to 1,000 messages in order, all or none, and returns their IDs. The options
+// apply to each message, and PublishOptions.ID deduplicates the whole batch.
+func (q *Queue) PublishMany(ctx context.Context, data []any, options ...PublishOptions) ([]string, error) {
+	o, err := only(options)
+	if err != nil {
+		return nil, err
+	}
+	if o.Unique != "" {
+		return nil, newError(ErrInvalid, "the unique key %q would drop all messages but the first; "+
+			"use PublishMessages to give each its own", o.Unique)
+	}
+	if err := checkBatch(len(data)); err != nil {
+		return nil, err
+	}
+	messages := make([]Message, len(data))
+	for i := range data {
+		messages[i] = Message{Data: data[i], Options: o}
+		if i > 0 && o.ID != "" {
+			// Every SDK derives these IDs in the same way, so any of them can repeat the batch.
+			messages[i].Options.ID = o.ID + "\x1f" + strconv.Itoa(i)
+		}
+	}
+	return q.PublishMessages(ctx, messages)
+}
+
+// PublishMessages is PublishMany with separate options for each message. A fencing token covers
+// the whole batch, so all messages must have the same one.
+func (q *Queue) PublishMessages(ctx context.Context, messages []Message) ([]string, error) {
+	if err := checkBatch(len(messages)); err != nil {
+		return nil, err
+	}
+	first := messages[0].Options
+	request := api.QueuePublishRequest{Topic: q.topic, Fence: first.Fence, FenceName: first.FenceName}
+	for i, message := range messages {
+		name := fmt.Sprintf("messages[%d]", i)
+		if message.Topic != "" && message.Topic != q.topic {
+			return nil, newError(ErrInvalid, "%s: topic %q differs from the queue's topic %q; "+
+				"publish it separately", name, message.Topic, q.topic)
+		}
+		if message.Options.Fence != first.Fence || message.Options.FenceName != first.FenceName {
+			return nil, newError(ErrInvalid, "%s: all messages of a batch need the same Fence and "+
+				"FenceName", name)
+		}
+		m, err := q.client.newMessage(ctx, name, message.Data, message.Options)
+		if err != nil {
+			return nil, err
+		}
+		request.Messages = append(request.Messages, m)
+	}
+	var response api.QueuePublishResponse
+	err := q.client.Call(ctx, &request, &response)
+	return response.IDs, err
+}
+
+func checkBatch(count int) error {
+	if count < 1 || count > batchMax {
+		return newError(ErrOutOfBounds, "messages: got %d; pass 1 to %d", count, batchMax)
+	}
+	return nil
+}
+
+func (c *Client) newMessage(ctx context.Context, name string, data any, o PublishOptions) (api.Message, error) {
+	value, err := encodeValue(name, data)
+	if err != nil {
+		return api.Message{}, err
+	}
+	m := api.Message{
+		Data: value, PublishID: o.ID, DelayMs: millis(o.Delay), Priority: int64(o.Priority),
+		Group: o.Group, TTLMs: nonZero(millis(o.TTL)), Headers: o.Headers, Tenant: o.Tenant,
+	}
+	if o.Unique != "" {
+		m.Unique = &api.Unique{Key: o.Unique, Scope: string(o.UniqueScope)}
+		if o.UniqueScope == "" {
+			m.Unique.Scope = string(UntilAcked)
+		}
+	}
+	if !o.DeliverAt.IsZero() {
+		m.DeliverAt = o.DeliverAt.Add(time.Millisecond - 1).UnixMilli()
+	}
+	if inject := c.config.injectHeaders; inject != nil {
+		m.Headers = map[string]string{}
+		inject(ctx, m.Headers)
+		for name, value := range o.Headers {
+			m.Headers[name] = value
+		}
+	}
+	return m, nil
+}
+
+func (c *Client) newFollowUps(ctx context.Context, messages []Message) ([]api.FollowUp, error) {
+	var followUps []api.FollowUp
+	for i, message := range messages {
+		name := fmt.Sprintf("Publish[%d]", i)
+		if message.Options.Fence != 0 {
+			return nil, newError(ErrInvalid, "%s: a follow-up message cannot have a Fence; remove it", name)
+		}
+		m, err := c.newMessage(ctx, name, message.Data, message.Options)
+		if err != nil {
+			return nil, err
+		}
+		followUps = append(followUps, api.FollowUp{
+			Topic: message.Topic, Data: m.Data, PublishID: m.PublishID, Unique: m.Unique,
+			DelayMs: m.DelayMs, DeliverAt: m.DeliverAt, Priority: m.Priority, Group: m.Group,
+			TTLMs: m.TTLMs, Headers: m.Headers, Tenant: m.Tenant,
+		})
+	}
+	return followUps, nil
+}
