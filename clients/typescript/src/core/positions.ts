@@ -25,7 +25,7 @@ export class Positions {
       const code = at < position.length ? position.charCodeAt(at) : COMMA;
       if (code === EQUALS) group = number;
       else if (code === COMMA && number > this.indexes[group]) this.indexes[group] = number;
-      number = code === EQUALS || code === COMMA ? 0 : number * 10 + code - ZERO;
+      number = code === EQUALS || code === COMMA ? 0 : number * 10 + (code - ZERO);
     }
   }
 
