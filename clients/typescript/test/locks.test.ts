@@ -35,8 +35,9 @@ describe("locks", () => {
   }
 
   it("withLock returns the result or the error of its work, and releases either way", async () => {
+    const failure = new Error("the work failed");
     assert.equal(await client.withLock("work", (lock) => lock.state), "safe");
-    await assert.rejects(client.withLock("work", { waitMs: 0 }, () => Promise.reject("no")), /no/);
+    await assert.rejects(client.withLock("work", { waitMs: 0 }, () => Promise.reject(failure)), failure);
     await client.withLock("work", { waitMs: 0 }, (lock) => lock.release());
     assert.deepEqual(await client.holders("work"), []);
   });

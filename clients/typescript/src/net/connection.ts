@@ -10,7 +10,7 @@ import { problemText, RukunError } from "../errors";
 import type { Problem } from "../generated/api";
 import { FrameError, FrameReader } from "../msgpack/frames";
 import { Batch, CommonFields } from "./batch";
-import { describeSocketError, DialError } from "./dialer";
+import { describeSocketError, DialError, reset } from "./dialer";
 import { TLS_REQUIRED } from "./tls";
 
 /** The silence after which the node is pinged: in general, and if all calls are long polls. */
@@ -185,9 +185,9 @@ export class Connection {
     if (this.isClosed) return;
     this.isClosed = true;
     this.watchdog.stop();
-    // A reset discards unsent requests. They must not reach the node long after their retries.
-    if (why === FROZEN && !(this.socket instanceof TLSSocket)) this.socket.resetAndDestroy?.();
-    this.socket.destroy();
+    // Unsent requests must not reach the node long after their retries, when a partition ends.
+    if (why === FROZEN) reset(this.socket);
+    else this.socket.destroy();
     const calls = [...this.calls.values()];
     for (const call of calls) this.detach(call);
     this.handler?.onClose(why, calls);

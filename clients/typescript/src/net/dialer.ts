@@ -39,6 +39,15 @@ export function describeSocketError(error: NodeJS.ErrnoException & { reason?: st
   return error.reason === undefined ? error.message : `TLS: ${error.reason}`;
 }
 
+/** The TCP socket beneath each socket. */
+const transports = new WeakMap<Socket, Socket>();
+
+/** Closes a socket and discards its unsent data. Node 18.2 and earlier can only close it. */
+export function reset(socket: Socket): void {
+  transports.get(socket)?.resetAndDestroy?.();
+  socket.destroy();
+}
+
 async function resolveHost(host: string): Promise<string[]> {
   if (isIP(host)) return [host];
   return (await lookup(host, { all: true })).map(({ address }) => address);
@@ -57,7 +66,8 @@ function summarize(failures: Map<string, DialError>): DialError {
 
 /** Owns all sockets of a client. They do not keep the process alive. */
 export class Dialer {
-  private readonly sockets = new Set<Socket>();
+  /** The open TCP sockets, each with its TLS socket or itself. */
+  private readonly sockets = new Map<Socket, Socket>();
   private isClosed = false;
 
   constructor(
@@ -94,22 +104,27 @@ export class Dialer {
   /** Resolves when all sockets are closed. */
   async close(): Promise<void> {
     this.isClosed = true;
-    await Promise.all([...this.sockets].map((socket) =>
-      new Promise((resolve) => socket.once("close", resolve).destroy())));
+    await Promise.all([...this.sockets].map(([tcp, socket]) => new Promise((resolve) => {
+      tcp.once("close", resolve);
+      socket.destroy();
+    })));
   }
 
   private open(host: string, ip: string, port: number): Socket {
-    const socket = this.credentials === undefined ? connectTcp({ host: ip, port }) : connectTls({
-      host: ip,
-      port,
+    const tcp = connectTcp({ host: ip, port }).setNoDelay(true).unref();
+    const socket = this.credentials === undefined ? tcp : connectTls({
+      socket: tcp,
       servername: isIP(host) ? undefined : host,
       secureContext: this.credentials.context(),
       rejectUnauthorized: true,
       checkServerIdentity: (_, certificate) =>
         checkServerIdentity(host.replace(/%.*/, ""), certificate),
     });
-    this.sockets.add(socket);
-    return socket.once("close", () => this.sockets.delete(socket)).setNoDelay(true).unref();
+    transports.set(socket, tcp);
+    // On Node 18, a TLS socket never reports that it has closed after a reset. The TCP socket does.
+    this.sockets.set(tcp, socket);
+    tcp.once("close", () => this.sockets.delete(tcp));
+    return socket;
   }
 
   private attempt<T>(socket: Socket, connectMs: number, handshake: Handshake<T>): Promise<T> {
