@@ -1,0 +1,40 @@
+package main
+
+import (
+	"context"
+	"fmt"
+
+	"rukun.invalid/rukun"
+)
+
+var cacheHandlers = map[string]handler{
+	"cache.put": func(ctx context.Context, c *command) (fields, error) {
+		version, err := c.cache().Put(ctx, c.Key, c.Value.native, rukun.PutOptions{
+			TTL: c.TTLMs.duration(), IfVersion: c.IfVersion, IfAbsent: c.IfAbsent, Fence: c.Fence})
+		return fields{"version": version}, err
+	},
+	"cache.get": func(ctx context.Context, c *command) (fields, error) {
+		entry, err := c.cache().Entry(ctx, c.Key)
+		if !entry.Found {
+			return fields{"found": false}, err
+		}
+		return fields{"found": true, "value": valueFields(entry.Value), "version": entry.Version}, err
+	},
+	"cache.delete": func(ctx context.Context, c *command) (fields, error) {
+		deleted, err := c.cache().Delete(ctx, c.Key)
+		return fields{"deleted": deleted}, err
+	},
+	"cache.add": func(ctx context.Context, c *command) (fields, error) {
+		sum, err := c.cache().Add(ctx, c.Key, c.Delta.native.(int64))
+		return fields{"value": fields{"json": fmt.Sprint(sum)}}, err
+	},
+	"cache.fill": func(ctx context.Context, c *command) (fields, error) {
+		var filled rukun.Value
+		err := c.cache().Fill(ctx, c.Key, &filled, func(ctx context.Context) (any, error) {
+			return c.callback(ctx, "", fields{})
+		}, rukun.FillOptions{TTL: c.TTLMs.duration()})
+		return fields{"value": valueFields(filled)}, err
+	},
+}
+
+func (c *command) cache() *rukun.Cache { return c.client().Cache(c.Cache) }

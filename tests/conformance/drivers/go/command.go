@@ -1,0 +1,130 @@
+package main
+
+import (
+	"encoding/hex"
+	"encoding/json"
+	"strconv"
+	"strings"
+	"time"
+
+	"rukun.invalid/rukun"
+)
+
+// command has the fields of all commands and control messages. It uses a pointer where an absent
+// field differs from zero.
+type command struct {
+	ID, Target, Client, Lock int
+	Op, Job, Name, Key       string
+	Fail                     *string
+	Value                    value
+	WaitMs                   *millis `json:"wait_ms"`
+	TTLMs                    millis  `json:"ttl_ms"`
+	Priority                 int
+	Fence                    int64
+	To                       *string
+
+	Endpoints, Token, CA, Cert *string
+	DeadlineMs                 millis `json:"deadline_ms"`
+	SessionTTLMs               millis `json:"session_ttl_ms"`
+	Method, Fields             string
+
+	Owner, Election   string
+	Shared, Reentrant bool
+	Limit             int
+	Names             []string
+	SharedNames       []string `json:"shared_names"`
+	LeaseMs           millis   `json:"lease_ms"`
+	MaxHoldMs         millis   `json:"max_hold_ms"`
+
+	Topic, Group, Tenant, Unique, Reason string
+	Topics                               []string
+	Data                                 value
+	Items                                []value
+	Headers                              map[string]string
+	Filter                               rukun.Filter
+	PublishID                            string `json:"publish_id"`
+	DelayMs                              millis `json:"delay_ms"`
+	VisibilityMs                         millis `json:"visibility_ms"`
+	Max, Count, Concurrency              int
+	Keepalive                            bool
+	Publish                              []struct {
+		Topic string
+		Data  value
+	}
+
+	Cron, Timezone, Prefix string
+	EveryMs                millis `json:"every_ms"`
+	PerMs                  millis `json:"per_ms"`
+	Rate, Burst            int64
+	Cost                   *int64
+
+	Cache     string
+	Delta     value
+	IfVersion *int64 `json:"if_version"`
+	IfAbsent  bool   `json:"if_absent"`
+}
+
+func (c *command) client() *rukun.Client { return clients.get(c.Client) }
+
+type millis int64
+
+func (m millis) duration() time.Duration { return time.Duration(m) * time.Millisecond }
+
+// value is a user value as an application would pass it to the SDK.
+type value struct{ native any }
+
+// UnmarshalJSON reads {"json": TEXT}, {"bytes": HEX}, or the plain string of a campaign.
+func (v *value) UnmarshalJSON(data []byte) error {
+	if data[0] == '"' {
+		return json.Unmarshal(data, &v.native)
+	}
+	var form struct{ JSON, Bytes *string }
+	err := json.Unmarshal(data, &form)
+	switch {
+	case err != nil:
+	case form.Bytes != nil:
+		v.native, err = hex.DecodeString(*form.Bytes)
+	default:
+		v.native, err = parseJSON(*form.JSON)
+	}
+	return err
+}
+
+// parseJSON keeps 64-bit integers exact.
+func parseJSON(text string) (any, error) {
+	decoder := json.NewDecoder(strings.NewReader(text))
+	decoder.UseNumber()
+	var parsed any
+	err := decoder.Decode(&parsed)
+	return withNativeNumbers(parsed), err
+}
+
+func withNativeNumbers(parsed any) any {
+	switch typed := parsed.(type) {
+	case []any:
+		for i, item := range typed {
+			typed[i] = withNativeNumbers(item)
+		}
+	case map[string]any:
+		for key, item := range typed {
+			typed[key] = withNativeNumbers(item)
+		}
+	case json.Number:
+		if signed, err := typed.Int64(); err == nil {
+			return signed
+		}
+		if unsigned, err := strconv.ParseUint(typed.String(), 10, 64); err == nil {
+			return unsigned
+		}
+		float, _ := typed.Float64() // infinite if it is out of range
+		return float
+	}
+	return parsed
+}
+
+func valueFields(v rukun.Value) fields {
+	if data, ok := v.Bytes(); ok {
+		return fields{"bytes": hex.EncodeToString(data)}
+	}
+	return fields{"json": v.String()}
+}

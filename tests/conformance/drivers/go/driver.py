@@ -1,0 +1,14 @@
+"""The driver for the Go SDK. It exits at the first data race, which fails the scenario."""
+
+import pathlib
+import subprocess
+
+PROTOCOL = "rpc"
+LACKS: dict[str, str] = {}
+
+
+def build(directory: pathlib.Path) -> tuple[list[str], dict[str, str]]:
+    program = str(directory / "driver")
+    subprocess.run(["go", "build", "-race", "-buildvcs=false", "-o", program],
+                   cwd=pathlib.Path(__file__).parent, check=True)
+    return [program], {"GORACE": "halt_on_error=1 atexit_sleep_ms=0"}

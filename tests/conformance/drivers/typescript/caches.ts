@@ -1,0 +1,34 @@
+// The commands for caches.
+
+import type { Handlers } from "./command";
+import { decode, encode, Value } from "./values";
+
+export const cacheHandlers: Handlers = {
+  async "cache.put"(c, { client, signal }) {
+    const version = await client.cache(c.cache).put(c.key, decode(c.value as Value), {
+      ttlMs: c.ttl_ms, ifVersion: c.if_version, ifAbsent: c.if_absent, fence: c.fence, signal,
+    });
+    return { version };
+  },
+
+  async "cache.get"({ cache, key }, { client, signal }) {
+    const entry = await client.cache(cache).entry(key, { signal });
+    if (entry === undefined) return { found: false };
+    return { found: true, value: encode(entry.value), version: entry.version };
+  },
+
+  async "cache.delete"({ cache, key }, { client, signal }) {
+    return { deleted: await client.cache(cache).delete(key, { signal }) };
+  },
+
+  async "cache.add"({ cache, key, delta }, { client, signal }) {
+    const sum = await client.cache(cache).add(key, decode(delta) as number | bigint, { signal });
+    return { value: encode(sum) };
+  },
+
+  async "cache.fill"(c, task) {
+    const compute = () => task.unlessCancelled(task.callback({}));
+    const options = { ttlMs: c.ttl_ms, signal: task.signal };
+    return { value: encode(await task.client.cache(c.cache).getOrFill(c.key, compute, options)) };
+  },
+};

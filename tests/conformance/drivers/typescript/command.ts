@@ -1,0 +1,92 @@
+// The commands of the driver protocol, and a command that is running.
+
+import type { Client } from "rukun";
+import { decode, Value } from "./values";
+
+/** The fields of all commands. One that is not optional here is present where it is needed. */
+export interface Command {
+  id: number; op: string; client: number; name: string;
+  endpoints?: string; token?: string; ca?: string; cert?: string; key: string;
+  deadline_ms?: number; session_ttl_ms?: number;
+  method: string; fields: string;
+  lock: number; names: string[]; shared_names?: string[]; election: string; to: string;
+  shared?: boolean; reentrant?: boolean; owner?: string; limit?: number; priority?: number;
+  wait_ms?: number; lease_ms?: number; max_hold_ms?: number;
+  topic: string; topics?: string[]; data: Value; items: Value[]; publish_id?: string;
+  delay_ms?: number; group?: string; tenant?: string; headers?: Record<string, string>;
+  unique?: string; fence?: number; filter?: Record<string, string>;
+  max?: number; count: number; concurrency: number; visibility_ms: number; keepalive?: boolean;
+  job: string; reason?: string; publish?: { topic: string; data: Value }[];
+  every_ms?: number; cron?: string; timezone?: string; prefix: string;
+  rate: number; per_ms: number; burst?: number; cost?: number;
+  cache: string; value: Value | string; delta: Value;
+  ttl_ms: number; if_version?: number; if_absent?: boolean;
+}
+
+export interface Control {
+  op: "cancel" | "resume" | "stop";
+  target: number;
+  job?: string;
+  value?: Value;
+  fail?: string;
+}
+
+export type Handlers = Record<string, (command: Command, task: Task) => Promise<object | void>>;
+
+/** The failure that a `resume` asked for. */
+export class CallbackError extends Error {}
+
+export const clients = new Map<number, Client>();
+
+export function lookUp<K, V>(handles: ReadonlyMap<K, V>, key: K): V {
+  const found = handles.get(key);
+  if (found === undefined) throw new Error(`unknown handle or command ${key}`);
+  return found;
+}
+
+export function write(message: object): void {
+  process.stdout.write(JSON.stringify(message) + "\n");
+}
+
+/** A command that is running. */
+export class Task {
+  private readonly controller = new AbortController();
+  private readonly callbacks = new Map<string | undefined, (message: Control) => void>();
+  readonly signal = this.controller.signal;
+
+  constructor(private readonly command: Command) {}
+
+  get client(): Client {
+    return lookUp(clients, this.command.client);
+  }
+
+  /** An abort also stops a worker gracefully. */
+  control(message: Control): void {
+    if (message.op === "resume") this.callbacks.get(message.job)?.(message);
+    else this.controller.abort();
+  }
+
+  emit(event: object): void {
+    write({ id: this.command.id, event });
+  }
+
+  /** Writes an event, and returns what the matching `resume` asks for. */
+  async callback(event: object, job?: string): Promise<unknown> {
+    const { fail, value } = await new Promise<Control>((resolve) => {
+      this.callbacks.set(job, resolve);
+      this.emit(event);
+    });
+    if (fail !== undefined) throw new CallbackError(fail);
+    return value && decode(value);
+  }
+
+  /** Rejects if the command is cancelled first. */
+  unlessCancelled<T>(promise: Promise<T>): Promise<T> {
+    const { signal } = this;
+    return new Promise((resolve, reject) => {
+      if (signal.aborted) reject(signal.reason);
+      signal.addEventListener("abort", () => reject(signal.reason));
+      promise.then(resolve, reject);
+    });
+  }
+}

@@ -1,0 +1,15 @@
+"""The driver for the TypeScript SDK. An unhandled rejection ends it and fails the scenario."""
+
+import pathlib
+import subprocess
+
+from rukun_cluster import ROOT
+
+PROTOCOL = "rpc"
+LACKS = {"whole_floats": "JavaScript has one number type, so 1.0 is 1"}
+
+
+def build(_: pathlib.Path) -> tuple[list[str], dict[str, str]]:
+    """The output stays in the repository, where Node can resolve "rukun"."""
+    subprocess.run([ROOT / "tests/sdk/build-typescript", pathlib.Path(__file__).parent], check=True)
+    return ["node", str(ROOT / "build/conformance-typescript/main.js")], {}
