@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { getEventListeners } from "node:events";
 import { describe, it } from "node:test";
+import { inspect } from "node:util";
 import { Client, connect, isRukunError } from "../src";
 import type { Core } from "../src/core/core";
 import { Dialer, DialError } from "../src/net/dialer";
@@ -99,6 +100,23 @@ describe("calls", { concurrency: true }, () => {
     n2.handlers["cache.put"] = ({ reply }) => reply({ ok: true });
     await (await n2.connect(t)).call("cache.put", PUT);
     assert.equal(n2.received("cache.put")[0].fields.forward, undefined);
+  });
+
+  it("allows forwarding if the leader's address leads to another node", async (t) => {
+    const [, n2] = await FakeNode.start(t, 2);
+    n2.members = { n1: n2.address, n2: n2.address };
+    n2.handlers["cache.put"] = ({ reply }) => reply({ ok: true });
+    await (await n2.connect(t)).call("cache.put", PUT);
+    assert.equal(n2.received("cache.put")[0].fields.forward, undefined);
+  });
+
+  it("keeps the token out of logs", async (t) => {
+    const [node] = await FakeNode.start(t, 1);
+    const client = await node.connect(t, { token: "app.hidden" });
+    node.handlers["lock.acquire"] = ({ reply }) => reply({ fence: 1, lease_ms: 10_000 });
+    const objects = [client, client.queue("q"), client.election("e"), await client.lock("a")];
+    assert.equal(node.received("hello")[0].fields.token, "app.hidden");
+    assert.doesNotMatch(inspect(objects, { depth: null }) + JSON.stringify(objects), /hidden/);
   });
 
   it("leaves a frozen node, even if each call gives up before a ping is due", async (t) => {

@@ -170,7 +170,11 @@ export class Cluster implements LinkOwner {
     const leader = this.topology.leaderOf(group);
     if (!leader) return undefined;
     const link = this.linkTo(leader.rpc);
-    if (link.connection) return link;
+    if (link.connection) {
+      // Behind a load balancer, the leader's address can lead to another node.
+      call.mayForward = link.connection.node !== leader.name;
+      return link;
+    }
     link.connect(time);
     if (!leader.isUp || time - (link.downSince ?? time) <= FORWARD_AFTER_MS) return undefined;
     // The other nodes can reach the leader although this client cannot, as behind NAT.

@@ -12,6 +12,7 @@ import { Alarm, now } from "./clock";
 import { CallHandler, Cluster } from "./cluster";
 import { Core, Fields, ignore, RequestOptions, Response, WAIT_MAX_MS } from "./core";
 import { ProcessAnchor } from "./lifetime";
+import { Opaque } from "./opaque";
 import type { Settings } from "./options";
 import { Positions } from "./positions";
 
@@ -31,7 +32,7 @@ function backoffMs(call: Call): number {
   return 1 + Math.random() * Math.min(RETRY_FIRST_MS * 2 ** call.attempts, RETRY_MAX_MS);
 }
 
-export class Dispatcher implements Core, CallHandler {
+export class Dispatcher extends Opaque implements Core, CallHandler {
   readonly name: string;
   readonly deadlineMs: number;
   readonly cluster: Cluster;
@@ -51,6 +52,7 @@ export class Dispatcher implements Core, CallHandler {
   private nextSeq = 1;
 
   constructor(readonly settings: Settings) {
+    super();
     this.name = settings.name;
     this.deadlineMs = settings.deadlineMs;
     this.cluster = new Cluster(settings, this);

@@ -4,6 +4,7 @@ import type { Call } from "../core/call";
 import { now } from "../core/clock";
 import { CallOptions, Fields, ignore, RequestOptions, Response } from "../core/core";
 import type { Dispatcher } from "../core/dispatcher";
+import { Opaque } from "../core/opaque";
 import { isRukunError } from "../errors";
 import type { LockAcquireRequest, LockReleaseRequest, Method } from "../generated/api";
 import { grantKey, Hold } from "./hold";
@@ -28,7 +29,7 @@ export function grantOf(hold: Hold): LockReleaseRequest {
   };
 }
 
-export class Locks {
+export class Locks extends Opaque {
   readonly ledger = new Ledger();
   readonly owners: Owners;
   readonly sessions: Sessions;
@@ -37,6 +38,7 @@ export class Locks {
   readonly cleanupMs: number;
 
   constructor(readonly dispatcher: Dispatcher) {
+    super();
     const { name, id, deadlineMs, sessionTtlMs } = dispatcher.settings;
     this.cleanupMs = deadlineMs + sessionTtlMs;
     this.owners = new Owners(`${name}/${id}`);
