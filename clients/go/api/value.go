@@ -16,8 +16,8 @@ type Value struct {
 }
 
 // NewValue encodes v. A []byte is stored as bytes. Everything else follows the rules of
-// encoding/json, except that a float stays a float even if it is a whole number, and that a string
-// with invalid UTF-8 is an error.
+// encoding/json, except that a float stays a float even if it is a whole number, and that invalid
+// UTF-8 or a NUL byte in a map key is an error.
 func NewValue(v any) (Value, error) {
 	if value, ok := v.(Value); ok && value.Exists() {
 		return value, nil

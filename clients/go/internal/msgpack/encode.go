@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"sort"
 	"strconv"
+	"strings"
 	"unicode/utf8"
 )
 
@@ -180,6 +181,13 @@ func (e *encoder) text(v string) error {
 	return nil
 }
 
+func (e *encoder) key(v string) error {
+	if strings.IndexByte(v, 0) >= 0 {
+		return fmt.Errorf("map key %.40q has a NUL byte, which a node cannot convert to JSON", v)
+	}
+	return e.text(v)
+}
+
 func (e *encoder) binary(v []byte) error {
 	if err := e.reserve(len(v)); err != nil {
 		return err
@@ -290,7 +298,7 @@ func (e *encoder) object(v map[string]any) error {
 	sort.Strings(keys)
 	e.out = AppendMapHeader(e.out, len(keys))
 	for _, key := range keys {
-		if err := e.text(key); err != nil {
+		if err := e.key(key); err != nil {
 			return err
 		}
 		if err := e.dynamic(v[key]); err != nil {
@@ -324,7 +332,7 @@ func (e *encoder) mapping(v reflect.Value, p *plan) error {
 	sort.Slice(entries, func(i, j int) bool { return entries[i].key < entries[j].key })
 	e.out = AppendMapHeader(e.out, len(entries))
 	for _, each := range entries {
-		if err := e.text(each.key); err != nil {
+		if err := e.key(each.key); err != nil {
 			return err
 		}
 		if err := e.value(each.value, p.elem); err != nil {

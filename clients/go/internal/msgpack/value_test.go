@@ -73,6 +73,7 @@ func TestValuesWithoutJSONFormAreRejected(t *testing.T) {
 		"-Inf":                     float32(math.Inf(-1)),
 		`Name: string "\xff" is`:   struct{ Name string }{"\xff"},
 		`string "\xed\xa0\x80"`:    map[string]int{"\xed\xa0\x80": 1},
+		"has a NUL byte":           map[string]any{"a\x00": 1},
 		"type chan int":            make(chan int),
 		"key of type float64":      map[float64]int{1: 1},
 		"does not fit in 64 bits":  new(big.Int).Lsh(big.NewInt(1), 64),
