@@ -64,8 +64,8 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
         items = {parameters(item)["sdk"].name: item for item in pyfuncitem.session.items
                  if is_same_scenario(pyfuncitem, item) and not item.get_closest_marker("skip")}
         fixtures: dict[str, Any] = pyfuncitem.funcargs
-        scenario = functools.partial(pyfuncitem.function, **{
-            name: fixtures[name] for name in inspect.signature(pyfuncitem.function).parameters
+        scenario = functools.partial(pyfuncitem.obj, **{
+            name: fixtures[name] for name in inspect.signature(pyfuncitem.obj).parameters
             if name != "sdk"})
         outcomes = fixtures["sdk"](scenario, [DRIVERS[name] for name in items])
         for name, item in items.items():

@@ -22,10 +22,10 @@ from rukun_cluster import SLOW
 
 DIRECTORY = pathlib.Path(__file__).resolve().parents[1] / "drivers"
 #: Seconds after which a wait counts as a hang.
-PATIENCE = 40.0
+PATIENCE = float(os.environ.get("RUKUN_TEST_PATIENCE", 40))
 
 CAPABILITIES = frozenset("""
-    rpc sessions eager_connect environment client_certificates frozen_detection cancel
+    rpc sessions eager_connect environment client_certificates frozen_detection cancel cancel_outcome
     loss_notification shared upgrade semaphores multi_locks reentrant max_hold elections observe
     publish_many consume keepalive worker worker_concurrency fill int64 uint64 whole_floats
 """.split())

@@ -110,6 +110,15 @@ class Proxy:
     def exchanges(self, method: str) -> list[Exchange]:
         return [exchange for exchange in list(self._exchanges) if exchange.method == method]
 
+    def fill_tokens(self) -> set[str]:
+        """The fill tokens that the SDK was granted."""
+        return {it.response["fill_token"] for it in self.exchanges("cache.get")
+                if it.response and "fill_token" in it.response}
+
+    def has_returned_fill_token(self) -> bool:
+        return any(it.request.get("fill_token") in self.fill_tokens()
+                   for it in self.exchanges("cache.get"))
+
     def freeze(self, *nodes: Node) -> None:
         """Stops all traffic with these nodes, or with all. The connections stay open."""
         relay.run_function(lambda: [self._flowing[node].clear() for node in nodes or self._flowing])

@@ -11,7 +11,7 @@ from typing import Any, TypeVar
 from rukun_cluster import SLOW, Node, wait_until
 
 from .deployment import Deployment
-from .drivers import Command, Driver, Fields, Launch, Process, encode
+from .drivers import Command, Driver, Fields, Launch, Process, SdkError, encode
 from .group import Group
 from .proxy import Proxy
 
@@ -175,7 +175,23 @@ class Sdk:
         command.result()
         return Client(command.process, client=command.id)
 
-    def wait(self, condition: Callable[[], T], what: str) -> T:
+    def lock_in_new_session(self, client: Client, name: str) -> Lock:
+        """The first call after a session has ended may report that."""
+        try:
+            return client.lock(name)
+        except SdkError as error:
+            assert error.code == "session_expired", error
+        return client.lock(name)
+
+    def start_waiting_fill(self, proxy: Proxy | None = None, **fields: Any) -> Command:
+        """Starts a `cache.fill` in a new client, and returns once it has asked for a fill token."""
+        own = proxy or self.proxy()
+        command = self.connect(own).start("cache.fill", **fields)
+        self.wait(lambda: any("fill_ms" in it.request for it in own.exchanges("cache.get")),
+                  "the request for a fill token")
+        return command
+
+    def wait(self, condition: Callable[[], T | None], what: str) -> T:
         result: T = wait_until(condition, self.process.patience / SLOW, what, pause=0.03)
         return result
 

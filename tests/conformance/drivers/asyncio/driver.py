@@ -6,7 +6,7 @@ import sys
 from rukun_cluster import BUILD
 
 PROTOCOL = "rpc"
-LACKS: dict[str, str] = {}
+LACKS = {"cancel_outcome": "a cancelled task gets asyncio's own CancelledError"}
 
 
 def build(_: pathlib.Path) -> tuple[list[str], dict[str, str]]:

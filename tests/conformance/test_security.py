@@ -1,0 +1,116 @@
+"""Tokens and TLS. These nodes are secure whatever RUKUN_TEST_SECURE says."""
+
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+from authority import Authority
+from harness.deployment import Certificates, Deployment
+from harness.drivers import SdkError
+from harness.sdk import LONG_MS, Client, Sdk
+
+needs = pytest.mark.needs
+
+
+@pytest.fixture(scope="module")
+def deployment(certificates: Certificates) -> Iterator[Deployment]:
+    with Deployment(certificates, size=1, is_secure=True) as node:
+        yield node
+
+
+@pytest.fixture(scope="module")
+def other_ca(tmp_path_factory: pytest.TempPathFactory) -> str:
+    return str(Authority(tmp_path_factory.mktemp("other") / "ca", "another CA").ca)
+
+
+def rejection(sdk: Sdk, **options: Any) -> SdkError:
+    """An SDK that connects eagerly must report the error without waiting for its deadline."""
+    if sdk.has("eager_connect"):
+        error = sdk.start_connect(deadline_ms=LONG_MS, **options).error()
+    else:
+        error = sdk.connect(deadline_ms=500, **options).start(
+            "cache.get", cache=sdk.name("cache"), key="k").error()
+    assert error.outcome == "not_done" or not sdk.has("eager_connect"), error
+    return error
+
+
+def client_with_role(sdk: Sdk, role: str) -> tuple[Client, str]:
+    """Also returns the name of its token."""
+    name = sdk.name(role).replace("/", "-")
+    token = sdk.admin("token.create", name=name, role=role)["token"]
+    return sdk.connect(token=token), name
+
+
+@pytest.mark.parametrize("token", [None, "app." + "wrong" * 10], ids=["missing", "wrong"])
+def test_a_bad_token_is_rejected(sdk: Sdk, token: str | None) -> None:
+    error = rejection(sdk, token=token)
+    assert error.code == "unauthorized" and "wrongwrong" not in error.message
+
+
+def test_a_role_limits_the_operations(sdk: Sdk) -> None:
+    (client, _), name = client_with_role(sdk, "observer"), sdk.name("name")
+    assert client.fails("cache.put", cache=name, key="k", value=1) == "forbidden"
+    assert client.fails("lock.acquire", name=name) == "forbidden"
+    assert not client.do("cache.get", cache=name, key="k")["found"]
+
+
+def test_a_revoked_token_stops_working(sdk: Sdk) -> None:
+    (client, token_name), name = client_with_role(sdk, "app"), sdk.name("cache")
+    client.do("cache.put", cache=name, key="k", value=1)
+    sdk.admin("token.revoke", name=token_name)
+    assert client.fails("cache.get", cache=name, key="k") == "unauthorized"
+
+
+def test_a_certificate_of_another_ca_is_rejected(sdk: Sdk, other_ca: str) -> None:
+    process = None if sdk.has("environment") else sdk.spawn(CONFORMANCE_CA=other_ca)
+    error = rejection(sdk, process=process, ca=other_ca)
+    assert error.code == "connect" and "certificate" in error.message
+
+
+@needs("eager_connect")
+def test_plaintext_to_a_tls_port(sdk: Sdk) -> None:
+    error = rejection(sdk, endpoints=sdk.endpoint(sdk.deployment.nodes[0].rpc, is_tls=False))
+    assert error.code == "connect" and "the port requires TLS" in error.message
+
+
+class TestPlaintextNode:
+    @pytest.fixture(scope="class")
+    def deployment(self, certificates: Certificates) -> Iterator[Deployment]:
+        with Deployment(certificates, size=1, is_secure=False) as node:
+            yield node
+
+    @needs("eager_connect")
+    def test_tls_does_not_fall_back_to_plaintext(self, sdk: Sdk) -> None:
+        error = rejection(sdk, endpoints=sdk.deployment.nodes[0].rpc,
+                          ca=sdk.deployment.certificates.ca)
+        assert error.code == "connect" and "the port does not use TLS" in error.message
+
+
+class TestWrongHost:
+    @pytest.fixture(scope="class")
+    def deployment(self, certificates: Certificates) -> Iterator[Deployment]:
+        flags = certificates.authority.sign("n1", "DNS:n1").flags
+        node = Deployment(certificates, size=1, is_secure=False, flags=[*flags, "--tls", "prefer"])
+        with node:
+            yield node
+
+    def test_a_certificate_for_another_host_is_rejected(self, sdk: Sdk) -> None:
+        address = getattr(sdk.deployment.nodes[0], sdk.driver.protocol)
+        error = rejection(sdk, endpoints=sdk.endpoint(address, is_tls=True),
+                          ca=sdk.deployment.certificates.ca)
+        assert error.code == "connect" and "certificate" in error.message
+
+
+class TestMutualTls:
+    @pytest.fixture(scope="class")
+    def deployment(self, certificates: Certificates) -> Iterator[Deployment]:
+        flags = ["--tls-client-auth", "required"]
+        with Deployment(certificates, size=1, is_secure=True, flags=flags) as node:
+            yield node
+
+    @needs("client_certificates")
+    def test_a_client_certificate_is_required(self, sdk: Sdk) -> None:
+        error = rejection(sdk)
+        assert error.code == "connect" and "client certificate" in error.message
+        own = sdk.together(lambda: sdk.deployment.certificates.authority.client("application"))
+        assert sdk.connect(cert=str(own.cert), key=str(own.key)).lock(sdk.name("lock")).is_held

@@ -1,0 +1,106 @@
+"""Keepalive of deliveries, and the worker."""
+
+import time
+
+import pytest
+from harness.proxy import Reject
+from harness.sdk import LONG_MS, Job, Sdk, scaled
+
+needs = pytest.mark.needs
+VISIBILITY_MS = scaled(2000)
+
+
+def publish(sdk: Sdk, count: int, **settings: int) -> str:
+    topic = sdk.name("topic")
+    sdk.admin("queue.configure", topic=topic, retry_ms=LONG_MS, retry_max_ms=LONG_MS, **settings)
+    sdk.admin("queue.publish", topic=topic, messages=[{"data": n} for n in range(count)])
+    return topic
+
+
+@needs("keepalive")
+def test_a_keepalive_outlasts_the_visibility_timeout(sdk: Sdk) -> None:
+    """The job without a keepalive is taken later, so its expiry proves that the time has passed."""
+    proxy, topic = sdk.proxy(), publish(sdk, 2, visibility_ms=VISIBILITY_MS)
+    proxy.script("queue.extend", Reject("unavailable"))
+    client = sdk.connect(proxy)
+    kept, plain = client.take(topic, keepalive=True), client.take(topic)
+    sdk.wait(lambda: sdk.admin("queue.job", id=plain.message_id)["failures"], "the expiry")
+    assert sdk.admin("queue.job", id=kept.message_id)["failures"] == 0 and not kept.is_lost
+    kept.do("job.ack")
+
+
+@needs("keepalive")
+def test_a_keepalive_ends_with_its_job(sdk: Sdk) -> None:
+    proxy, topic = sdk.proxy(), publish(sdk, 7)
+    client = sdk.connect(proxy)
+    held, stale, deleted, *settled = client.jobs(client.start(
+        "queue.take", topic=topic, max=7, keepalive=True, visibility_ms=VISIBILITY_MS))
+    settled[0].do("job.ack")
+    settled[1].do("job.nack", delay_ms=LONG_MS)
+    settled[2].do("job.reject", reason="never")
+    settled[3].do("job.release")
+    sdk.admin("queue.nack", id=stale.id, delay_ms=0)
+    sdk.admin("queue.delete", id=deleted.id)
+    sdk.wait(lambda: stale.is_lost and deleted.is_lost, "the holder learns of the losses")
+    assert not any(job.is_lost for job in (held, *settled))
+    seen = len(proxy.exchanges("queue.extend"))
+    request = sdk.wait(lambda: proxy.exchanges("queue.extend")[seen:], "an extension")[0].request
+    assert request.get("ids", [request.get("id")]) == [held.id]
+
+
+@needs("worker")
+def test_a_worker_acks_on_return_and_nacks_on_failure(sdk: Sdk) -> None:
+    topic = publish(sdk, 2)
+    worker = sdk.connect().start("queue.run", topic=topic, concurrency=1)
+    failing = Job(sdk.process, worker.event())
+    worker.control("resume", job=failing.id, fail="no paper")
+    worker.control("resume", job=worker.event()["id"])
+    sdk.wait_for_stats(topic, acked=1, failed=1, delayed=1)
+    assert "no paper" in sdk.admin("queue.job", id=failing.message_id)["reason"]
+    worker.control("stop")
+    worker.result()
+
+
+@needs("worker", "worker_concurrency")
+def test_a_worker_takes_only_as_many_jobs_as_it_can_run(sdk: Sdk) -> None:
+    topic = publish(sdk, 5)
+    worker = sdk.connect().start("queue.run", topic=topic, concurrency=3)
+    running = [worker.event() for _ in range(3)]
+    sdk.wait_for_stats(topic, in_flight=3, ready=2)
+    worker.control("resume", job=running.pop()["id"])
+    running.append(worker.event())
+    sdk.wait_for_stats(topic, in_flight=3, ready=1, acked=1)
+    worker.control("resume", job=running.pop()["id"])
+    for job in (*running, worker.event()):
+        worker.control("resume", job=job["id"])
+    worker.control("stop")
+    worker.result()
+    sdk.wait_for_stats(topic, acked=5, failed=0)
+
+
+@needs("worker")
+def test_a_stopping_worker_keeps_and_finishes_its_running_job(sdk: Sdk) -> None:
+    topic = publish(sdk, 2)
+    worker = sdk.connect().start("queue.run", topic=topic, concurrency=1,
+                                 visibility_ms=VISIBILITY_MS)
+    job = worker.event()
+    worker.control("stop")
+    time.sleep(1.3 * VISIBILITY_MS / 1000)  # the handler outlasts the timeout
+    assert not worker.finished.is_set()
+    worker.control("resume", job=job["id"])
+    worker.result()
+    sdk.wait_for_stats(topic, acked=1, ready=1, in_flight=0, failed=0)
+
+
+@needs("worker")
+def test_a_worker_survives_a_lost_connection(sdk: Sdk) -> None:
+    proxy, topic = sdk.proxy(), sdk.name("topic")
+    worker = sdk.connect(proxy).start("queue.run", topic=topic, concurrency=1,
+                                      visibility_ms=scaled(10_000))
+    sdk.wait(lambda: proxy.exchanges("queue.consume"), "the long poll")
+    proxy.disconnect()
+    sdk.admin("queue.publish", topic=topic, data=1)
+    worker.control("resume", job=worker.event()["id"])
+    sdk.wait_for_stats(topic, acked=1)
+    worker.control("stop")
+    worker.result()
