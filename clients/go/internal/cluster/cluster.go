@@ -151,7 +151,7 @@ func (c *Cluster) ask(l *link) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		l.asking = false
-		if decoded {
+		if decoded && info.Cluster == c.topology.id {
 			c.merge(&info)
 		}
 	})

@@ -95,6 +95,10 @@ func (c *Cluster) finishAttempt(l *link, conn *transport.Conn, info *api.Cluster
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	l.connecting = false
+	// Behind NAT, an advertised address can lead anywhere. Only an endpoint may replace the cluster.
+	if failure == nil && !l.isEndpoint && info.Cluster != c.topology.id {
+		failure = &transport.Failure{Kind: transport.NotReady, Reason: "the node belongs to another cluster"}
+	}
 	if failure == nil && !c.merge(info) {
 		failure = &transport.Failure{Kind: transport.NotReady, Reason: "the node sent an invalid cluster document"}
 	}
