@@ -28,7 +28,8 @@ var limiterHandlers = map[string]handler{
 }
 
 func (c *command) limiter() *rukun.Limiter {
-	return c.client().Limiter(c.Name, rukun.Limit{Rate: c.Rate, Per: c.PerMs.duration(), Burst: c.Burst})
+	limit := rukun.Limit{Rate: c.Rate, Per: c.PerMs.duration(), Burst: c.Burst}
+	return c.client().Limiter(c.Name, limit)
 }
 
 func (c *command) cost() int64 {

@@ -33,7 +33,8 @@ var queueHandlers = map[string]handler{
 	"job.ack": func(ctx context.Context, c *command) (fields, error) {
 		var options rukun.AckOptions
 		for _, item := range c.Publish {
-			options.Publish = append(options.Publish, rukun.Message{Topic: item.Topic, Data: item.Data.native})
+			message := rukun.Message{Topic: item.Topic, Data: item.Data.native}
+			options.Publish = append(options.Publish, message)
 		}
 		return nil, c.job().Ack(ctx, options)
 	},

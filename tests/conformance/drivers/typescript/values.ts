@@ -4,7 +4,7 @@ import { randomUUID } from "node:crypto";
 
 export type Value = { json: string } | { bytes: string };
 
-// JSON.parse and JSON.stringify cannot handle a bigint, so it passes through them as a marked string.
+// JSON.parse and JSON.stringify cannot handle a bigint, so it passes as a marked string.
 const MARK = randomUUID();
 const MARKED = new RegExp(`"${MARK}(-?\\d+)"`, "g");
 const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
