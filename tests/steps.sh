@@ -14,32 +14,36 @@ export TSAN_OPTIONS=${TSAN_OPTIONS:-halt_on_error=1:second_deadlock_stack=1:supp
 # needs what they have built.
 steps() {
     cat <<EOT
-check      300   always
-rules      60    always
-release    900   always
-symbols    60    always
-clang      1500  always  beside
-tsan       900   always  beside
-mutants    900   always  beside
-released   1500  always  beside
-bindings   450   always
-cli        180   always
-cluster    1200  always
-redis      600   always
-engines    300   always
-sqs        300   always
-sanitized  600   always  join
-planted    3600  all
-long       3600  all
-slow       14400 all
-allengines 3600  all
-sqsall     7200  all
-sqsclients 3600  all
-fuzz       14400 all
-docker     1800  all
-packages   3600  all
-frameworks 5400  all
-kubernetes 900   all
+check          450   always
+rules          60    always
+release        900   always
+symbols        60    always
+clang          1500  always  beside
+tsan           900   always  beside
+mutants        900   always  beside
+released       1500  always  beside
+bindings       450   always
+sdks           600   always
+conformance    600   always
+cli            180   always
+cluster        1200  always
+redis          600   always
+engines        300   always
+sqs            300   always
+sanitized      600   always  join
+planted        3600  all
+long           3600  all
+slow           14400 all
+allengines     3600  all
+sdksall        2400  all
+conformanceall 7200  all
+sqsall         7200  all
+sqsclients     3600  all
+fuzz           14400 all
+docker         1800  all
+packages       3600  all
+frameworks     5400  all
+kubernetes     900   all
 EOT
 }
 
@@ -155,6 +159,8 @@ step_planted() {
 }
 
 step_bindings() { run_parts 3 bindings tests/bindings/test_*.py -- -m 'not slow'; }
+step_sdks() { run_parts 2 sdks tests/sdk/test_*.py -- -m 'not slow'; }
+step_sdksall() { run_pytest tests/sdk -m slow; }
 step_cli() { run_pytest tests/cli -m 'not slow'; }
 step_cluster() { run_parts 3 cluster tests/cluster/test_*.py -- -m 'not slow'; }
 
@@ -218,6 +224,27 @@ step_allengines() {
     done
     ((${#failed[@]} == 0)) || {
         say "failed engines: ${failed[*]}"
+        return 1
+    }
+}
+
+# OpenResty needs the packages of --all.
+step_conformance() {
+    RUKUN_TEST_DRIVERS=c,python,asyncio,lua,go,typescript run_pytest tests/conformance -m 'not slow'
+}
+
+# Every scenario with every driver: on both engines, with and without TLS and tokens.
+step_conformanceall() {
+    local kind secure failed=()
+    for kind in embedded redis; do
+        for secure in '' 1; do
+            printf -- '-- %s\n' "$kind${secure:+ with TLS and tokens}"
+            RUKUN_TEST_ENGINE=$kind RUKUN_TEST_SECURE=$secure run_pytest tests/conformance ||
+                failed+=("$kind${secure:+-secure}")
+        done
+    done
+    ((${#failed[@]} == 0)) || {
+        say "failed: ${failed[*]}"
         return 1
     }
 }
@@ -296,7 +323,7 @@ try_step() {
     124 | 137) verdict="FAILED: timed out after $limit s" ;;
     *) verdict=FAILED ;;
     esac
-    printf '%-10s %s (%s s)\n' "$name" "$verdict" $((SECONDS - began)) >"$log/$name.verdict"
+    printf '%-14s %s (%s s)\n' "$name" "$verdict" $((SECONDS - began)) >"$log/$name.verdict"
 }
 
 # The steps that were begun beside the others: their process, also that of their session.
@@ -375,11 +402,11 @@ cmd_test() {
     end_beside
     local summary
     summary=$(for name in "${picked[@]}"; do
-        cat "$log/$name.verdict" 2>/dev/null || printf '%-10s FAILED: did not finish\n' "$name"
+        cat "$log/$name.verdict" 2>/dev/null || printf '%-14s FAILED: did not finish\n' "$name"
     done)
     printf '\n== results\n%s\n' "$summary"
     # The counts that ctest and pytest closed with, for a log that is read from its end.
-    (cd "$log" && for name in release clang tsan bindings cluster redis engines sqs; do
+    (cd "$log" && for name in release clang tsan bindings sdks conformance cluster redis engines sqs; do
         [[ " ${picked[*]} " == *" $name "* && -e $name.log ]] || continue
         grep -hE 'tests passed|[0-9]+ (passed|failed)' "$name.log" | tail -n 1 | sed "s/^/$name: /" || true
     done)

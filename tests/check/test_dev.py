@@ -262,7 +262,7 @@ def test_steps_run_beside_others_and_count_as_much(steps):
 @pytest.mark.parametrize("wanted", [[], ["more"]])
 def test_a_step_that_fails_beside_others_fails_all(steps, code, verdict, wanted):
     done = steps(code, *wanted)
-    assert f"\nmore       {verdict} (" in done.stdout and "\nmore\n" in done.stdout
+    assert f"\nmore           {verdict} (" in done.stdout and "\nmore\n" in done.stdout
     assert done.returncode == (code == 1) and ("tests: FAILED" in done.stdout) == (code == 1)
 
 
