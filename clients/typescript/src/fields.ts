@@ -39,7 +39,8 @@ export function requiredName(name: string, value: string): string {
 export function list<T>(name: string, items: Iterable<T>): T[] {
   if (typeof items === "object" && items !== null && Symbol.iterator in items &&
       !ArrayBuffer.isView(items)) return [...items];
-  throw invalid(name, `expected an array, got ${ArrayBuffer.isView(items) ? "bytes" : typeof items}`);
+  const type = ArrayBuffer.isView(items) ? "bytes" : typeof items;
+  throw invalid(name, `expected an array, got ${type}`);
 }
 
 export function requireFunction(name: string, value: unknown): void {

@@ -2,7 +2,8 @@
 
 export { Cache } from "./cache/cache";
 export type {
-  AddOptions, CacheEntry, CacheSettings, DeleteOptions, ExpiryOptions, InvalidateOptions, PutOptions,
+  AddOptions, CacheEntry, CacheSettings, DeleteOptions, ExpiryOptions, InvalidateOptions,
+  PutOptions,
 } from "./cache/cache";
 export type { FillOptions } from "./cache/fill";
 export { Client, connect } from "./client";

@@ -1,4 +1,4 @@
-// A real node for the tests of programs that use Rukun: `import { startNode } from "rukun/testing"`.
+// The entry point "rukun/testing": a real node for the tests of programs that use Rukun.
 
 import { ChildProcess, spawn } from "node:child_process";
 import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from "node:fs";

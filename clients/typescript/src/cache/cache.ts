@@ -146,7 +146,8 @@ export class Cache<T = unknown> {
     }
     const pairs = Symbol.iterator in entries
       ? [...entries as Iterable<readonly [string, T]>] : Object.entries(entries);
-    const encoded = new Map(pairs.map(([key, value]) => [key, encodeValue(value, `entries.${key}`)]));
+    const encoded = new Map(
+      pairs.map(([key, value]) => [key, encodeValue(value, `entries.${key}`)]));
     const versions = new Map<string, number>();
     for (const window of windows(encoded)) {
       const errors: unknown[] = [];

@@ -110,15 +110,16 @@ export class Consumer<T = unknown> {
 
   /**
    * Runs a worker, which passes each job to the handler as `job.process` does and keeps the job
-   * alive meanwhile. It retries during an outage. It resolves once `signal` is aborted or the client
-   * is closed, and the running handlers have finished.
+   * alive meanwhile. It retries during an outage. It resolves once `signal` is aborted or the
+   * client is closed, and the running handlers have finished.
    */
   async run(handler: (job: Job<T>) => unknown, options: RunOptions<T> = {}): Promise<RunResult> {
     checkOptions(options, RUN_OPTIONS);
     checkSignal(options.signal);
     const onError = options.onError ?? ((error: unknown, job?: Job<T>): void => {
-      console.error("rukun: %s:", job === undefined ? `cannot consume from ${this.topics.join(", ")}`
-        : `job ${job.messageId} of ${job.topic} failed`, error);
+      const what = job === undefined ? `cannot consume from ${this.topics.join(", ")}`
+        : `job ${job.messageId} of ${job.topic} failed`;
+      console.error("rukun: %s:", what, error);
     });
     requireFunction("handler", handler);
     requireFunction("onError", onError);

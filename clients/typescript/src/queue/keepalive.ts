@@ -155,9 +155,9 @@ export class Keepalives {
     members.forEach((keepalive, i) => {
       if (!this.active.has(keepalive)) return;
       const code = response === undefined ? "unknown_outcome" : response.results?.[i]?.code;
+      const dueAt = dueAfter(sentAt, Math.min(visibilityMs, keepalive.visibilityMs));
       if (code === "stale_delivery" || code === "gone") this.lose(keepalive, code);
-      else if (code !== undefined) this.schedule(keepalive, retryAt);
-      else this.schedule(keepalive, dueAfter(sentAt, Math.min(visibilityMs, keepalive.visibilityMs)));
+      else this.schedule(keepalive, code === undefined ? dueAt : retryAt);
     });
   }
 }

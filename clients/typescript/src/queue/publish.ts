@@ -66,12 +66,13 @@ const PUBLISH_MANY_OPTIONS = optionNames<PublishManyOptions>(
 const FOLLOW_UP_FIELDS = new Set<keyof FollowUp>(
   [...DELIVERY_OPTIONS, "unique", "uniqueUntil", "topic", "data"]);
 
-function message(data: unknown, name: string, options: DeliveryOptions & UniqueOptions): api.Message {
-  const { deliverAt, unique } = options;
+function message(data: unknown, name: string,
+  options: DeliveryOptions & UniqueOptions): api.Message {
+  const { deliverAt, unique, uniqueUntil = "acked" } = options;
   return {
     data: encodeValue(data, name),
     publish_id: options.id,
-    unique: unique === undefined ? undefined : { key: unique, scope: options.uniqueUntil ?? "acked" },
+    unique: unique === undefined ? undefined : { key: unique, scope: uniqueUntil },
     delay_ms: optionalMs("delayMs", options.delayMs),
     deliver_at: optionalMs("deliverAt", deliverAt?.valueOf()),
     priority: options.priority,

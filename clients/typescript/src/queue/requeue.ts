@@ -49,7 +49,8 @@ export async function requeue(core: Core, fields: QueueReturnRequest,
  * Runs a nack or return that the SDK sends by itself. Closing the client waits for the request
  * instead of cancelling it. Never rejects: after a failure, the visibility timeout takes over.
  */
-export async function cleanUp(core: Core, send: (options: Options) => Promise<void>): Promise<void> {
+export async function cleanUp(core: Core,
+  send: (options: Options) => Promise<void>): Promise<void> {
   core.anchor.retain(); // The caller may be awaiting this, so the process is not out of work.
   await send({ background: true }).catch(ignore);
   core.anchor.release();
