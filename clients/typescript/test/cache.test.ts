@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 
-import { gate, until, useNode } from "./fixture";
+import { failRequests, gate, until, useNode } from "./fixture";
 
 describe("caches", () => {
   const fixture = useNode();
@@ -60,17 +60,21 @@ describe("caches", () => {
     assert.equal(await cache.getOrFill("k", () => 1, options), 1);
   });
 
-  it("strands no token, whenever the abort comes", prompt, async () => {
-    const cache = fixture.client.cache("aborts");
-    for (let turns = 0; turns < 40; turns++) {
-      const controller = new AbortController();
-      const ended = assert.rejects(cache.getOrFill(`k${turns}`, () => new Promise(() => {}),
-        { ...options, signal: controller.signal }), { code: "cancelled" });
-      for (let i = 0; i < turns; i++) await nextTurn();
-      controller.abort();
-      await ended;
-      assert.equal(await cache.getOrFill(`k${turns}`, () => turns, options), turns);
-    }
+  it("passes on a token that arrives after the abort", prompt, async () => {
+    const client = await fixture.node.connect();
+    const cache = client.cache("aborts");
+    const controller = new AbortController();
+    const sent = failRequests(client, "cache.get", []);
+    const ended = assert.rejects(
+      cache.getOrFill("k", () => new Promise(() => {}), { ...options, signal: controller.signal }),
+      { code: "cancelled" });
+    while (sent.length < 2) await nextTurn();
+    // Blocks the event loop, so that the node responds and the client does not read it yet.
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 50);
+    controller.abort();
+    await ended;
+    assert.equal(await cache.getOrFill("k", () => 1, options), 1);
+    await client.close();
   });
 
   it("runs the function again after an invalidation, up to four times", prompt, async () => {

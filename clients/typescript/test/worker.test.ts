@@ -77,10 +77,10 @@ describe("worker", () => {
       return finish.opened;
     }, { signal: stop.signal, shutdownTimeoutMs: 10, onError });
     assert.deepEqual([result, jobs[0].signal.aborted], [{ unfinished: 1 }, true]);
+    const acks = failRequests(fixture.client, "queue.ack", []);
     finish.open();
-    await finish.opened;
-    assert.equal((await queue.take())[0].messageId, jobs[0].messageId, "a late return must not ack");
-    assert.deepEqual(await counts(queue), [0, 1, 0]);
+    assert.deepEqual(await counts(queue), [1, 0, 0]);
+    assert.deepEqual(acks, [], "a handler that returns late must not ack");
   });
 
   it("rejects if its first poll is invalid, or if onError throws", async () => {
