@@ -2,11 +2,13 @@ package rukun
 
 import (
 	"context"
-	"math/rand"
 	"time"
 
 	"rukun.invalid/rukun/api"
+	"rukun.invalid/rukun/internal/cluster"
 )
+
+const maxJitter = 10 * time.Millisecond
 
 // Limit is the rate of a Limiter. All users of a limiter should pass the same one.
 type Limit struct {
@@ -62,7 +64,8 @@ func (l *Limiter) Wait(ctx context.Context, cost int64) (Decision, error) {
 			return decision, err
 		}
 		// The jitter keeps the waiter with the lowest latency from winning every time.
-		pause := minDuration(decision.RetryAfter, time.Hour) + time.Duration(1+rand.Intn(10))*time.Millisecond
+		jitter := cluster.Backoff(0, maxJitter, maxJitter)
+		pause := minDuration(decision.RetryAfter, time.Hour) + time.Millisecond + jitter
 		if deadline, ok := ctx.Deadline(); ok {
 			if left := time.Until(deadline); left <= pause || left <= decision.RetryAfter {
 				denial := newError(ErrBusy, "rate limit %q is reached; retry in %s or wait longer",
