@@ -9,19 +9,15 @@ import io
 import json
 import pathlib
 import subprocess
-import sys
 from typing import Any, Iterator
 
 import msgpack
 import pytest
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / "tests" / "cluster"))
-
-import test_openapi as scenarios  # noqa: E402
-from openapi import TOKEN, Api, admin_flags  # noqa: E402
-from openapi_samples import Sample, forms  # noqa: E402
-from rukun_cluster import MSGPACK, Answer, Cluster, Node, RpcError, wait_until  # noqa: E402
+import test_openapi as scenarios
+from openapi import TOKEN, Api, admin_flags
+from openapi_samples import Sample, forms
+from rukun_cluster import MSGPACK, ROOT, Answer, Cluster, Node, RpcError, wait_until
 
 pytestmark = pytest.mark.slow
 
