@@ -88,7 +88,7 @@ rk_copied(rukun_python python/rukun ${python_folder}/rukun
     __init__.py _rukun.pyi _typing.py aio/__init__.py aio/cache.py aio/calls.py aio/election.py
     callers.py connecting.py grants.py
     aio/lock.py aio/queue.py cache.py client.py election.py errors.py greenlets.py lock.py
-    failures.py paging.py runner.py termination.py
+    failures.py paging.py pauses.py runner.py termination.py
     losses.py near.py process.py queue.py serializers.py testing.py
     aio/memoize.py batches.py memoize.py memoize_keys.py values.py py.typed
     aio/limiter.py aio/schedule.py commands.py filters.py limiter.py messages.py queues.py

@@ -114,6 +114,7 @@ class Client:
         self._process = process.current()
         self._pointer = _rukun.client_open(self._options) if connect else None
         self._is_closed = False
+        self._interrupts = 0
         self._near: dict[str, NearCache] = {}
         _open.add(self)
 
@@ -157,6 +158,7 @@ class Client:
 
     def interrupt(self) -> None:
         """Ends every call that waits now, in any thread, with Cancelled."""
+        self._interrupts += 1
         _rukun.client_interrupt(self._handle())
 
     def lock(self, name: str, *, wait: Duration | None = None, shared: bool = False,

@@ -8,7 +8,7 @@ import time
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from . import errors, values
+from . import errors, pauses, values
 from .values import Duration
 
 if TYPE_CHECKING:
@@ -53,7 +53,8 @@ class Limiter:
         wait: None waits forever. Raises RateLimited as soon as the wait cannot be enough."""
         until = self._until(wait)
         while not (decision := self.take(cost)):
-            time.sleep(self._pause(decision, until))
+            for seconds in pauses.slices(self._client, self._pause(decision, until)):
+                time.sleep(seconds)
         return decision
 
     @staticmethod

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 
 from .. import limiter as _limiter
+from .. import pauses
 from ..values import Duration
 from .calls import Calls
 
@@ -27,7 +28,8 @@ class Limiter:
     async def acquire(self, cost: int = 1, *, wait: Duration | None = None) -> _limiter.Decision:
         until = self._inner._until(wait)
         while not (decision := await self.take(cost)):
-            await asyncio.sleep(self._inner._pause(decision, until))
+            for seconds in pauses.slices(self._calls.client, self._inner._pause(decision, until)):
+                await asyncio.sleep(seconds)
         return decision
 
     def __repr__(self) -> str:

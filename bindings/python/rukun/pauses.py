@@ -1,0 +1,27 @@
+"""Pauses between the requests of one call, which end like a request that waits."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Generator
+from typing import TYPE_CHECKING
+
+from . import _rukun, errors
+
+if TYPE_CHECKING:
+    from .client import Client
+
+#: Polling needs no lock, so a signal handler can call `Client.interrupt`.
+_SLICE_SECONDS = 0.05
+
+
+def slices(client: Client, seconds: float) -> Generator[float, None, None]:
+    """Yields how long to sleep until `seconds` have passed. Raises Closed or Cancelled if the
+    client is closed or interrupted meanwhile."""
+    until, interrupts = time.monotonic() + seconds, client._interrupts
+    while (left := until - time.monotonic()) > 0:
+        yield min(left, _SLICE_SECONDS)
+        if client._is_closed:
+            raise errors.make(_rukun.ECLOSED, "the client is closed")
+        if client._interrupts != interrupts:
+            raise errors.make(_rukun.ECANCELLED, "cancelled by the caller")
