@@ -21,7 +21,7 @@ pytest.register_assert_rewrite("harness")
 import engines  # noqa: E402
 from engines import pytest_sessionfinish, pytest_terminal_summary  # noqa: E402,F401
 from harness.deployment import Certificates, Deployment  # noqa: E402
-from harness.drivers import CAPABILITIES, Driver, selected_drivers  # noqa: E402
+from harness.drivers import CAPABILITIES, selected_drivers  # noqa: E402
 from harness.runner import Outcome, Runner  # noqa: E402
 
 DRIVERS = selected_drivers()
@@ -81,11 +81,6 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
 def sdk(runner: Runner, deployment: Deployment) -> Callable[..., dict[str, Outcome]]:
     """For `pytest_pyfunc_call`, which passes the scenario an `Sdk` instead."""
     return functools.partial(runner.run, deployment=deployment)
-
-
-@pytest.fixture(scope="session")
-def drivers() -> dict[str, Driver]:
-    return DRIVERS
 
 
 @pytest.fixture(scope="session")

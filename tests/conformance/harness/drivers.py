@@ -118,12 +118,17 @@ class Command:
             return error
         raise AssertionError(f"{self.op} did not fail: {result}")
 
-    def event(self) -> Fields:
+    def poll_event(self, seconds: float) -> Fields | None:
         try:
-            event = self.events.get(timeout=self.process.patience)
+            event = self.events.get(timeout=seconds)
         except queue.Empty:
-            raise AssertionError(f"{self.op} wrote no event") from None
+            return None
         assert event is not None, f"{self.op} finished without an event: {self.response}"
+        return event
+
+    def event(self) -> Fields:
+        event = self.poll_event(self.process.patience)
+        assert event is not None, f"{self.op} wrote no event"
         return event
 
     def control(self, op: str, **fields: Any) -> None:
