@@ -58,11 +58,12 @@ def test_a_grant_in_flight_is_released(sdk: Sdk, op: str) -> None:
 def test_a_request_that_arrives_after_its_cancellation_holds_nothing(sdk: Sdk) -> None:
     proxy, hold, name = sdk.proxy(), HoldRequest(), sdk.name("lock")
     proxy.script("lock.acquire", hold)
-    acquire = sdk.connect(proxy).start("lock.acquire", name=name)
+    client = sdk.connect(proxy)
+    acquire = client.start("lock.acquire", name=name)
     hold.wait()
     cancel(acquire)
     hold.release()
-    sdk.wait(lambda: any(it.response for it in proxy.exchanges("lock.acquire")), "the response")
+    client.lock(sdk.name("other")).release()  # follows the late request through the log
     sdk.wait(lambda: sdk.holders(name) == [], "the lock is free")
 
 

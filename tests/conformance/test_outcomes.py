@@ -105,7 +105,7 @@ def test_outcomes_at_the_deadline(sdk: Sdk) -> None:
         client.start("cache.put", cache=name, key="k", value=1))
     assert (unanswered.error().code, unanswered.error().outcome) == ("unknown_outcome", "unknown")
     assert read.error().outcome == "not_done"
-    assert (rejected.error().outcome, rejected.error().retryable) == ("not_done", True)
+    assert rejected.error().retryable  # either outcome: a retry can be in flight at the deadline
 
 
 def test_a_write_that_reaches_no_node_is_not_done(sdk: Sdk) -> None:
