@@ -8,10 +8,11 @@ set(client_sources
     src/util/holds.c src/util/platform.c src/util/process.c src/util/released.c
     src/net/channel.c src/net/endpoint.c src/net/envelope.c src/net/fetch.c src/net/here.c
     src/net/http.c
-    src/by_id.c src/cache.c src/call.c src/client.c src/drive.c src/failure.c src/io.c
-    src/keepalive.c src/latch.c src/learn.c src/leases.c src/link.c src/lookup.c src/lost.c
-    src/mismatch.c src/near.c src/near_stream.c src/near_table.c src/options.c src/queue.c
-    src/route.c src/send.c src/session.c src/settle.c src/told.c src/topology.c src/watch.c
+    src/by_id.c src/cache.c src/call.c src/client.c src/drive.c src/failure.c src/fills.c
+    src/io.c src/keepalive.c src/latch.c src/learn.c src/leases.c src/link.c src/lookup.c
+    src/lost.c src/mismatch.c src/near.c src/near_stream.c src/near_table.c src/options.c
+    src/queue.c src/route.c src/send.c src/session.c src/settle.c src/told.c src/topology.c
+    src/watch.c
     src/jobs/limit.c src/jobs/list.c src/jobs/redrive.c src/jobs/request.c src/jobs/schedule.c
     src/jobs/topic.c
     src/lock/acquire.c src/lock/election.c src/lock/extend.c src/lock/holders.c src/lock/lock.c

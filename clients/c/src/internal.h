@@ -315,6 +315,8 @@ struct rukun_client {
     uint64_t next_rpc_id;
     uint64_t *left; /* ids of consumes without a caller, whose answers may still come: as
                      * by_id, so that there is room for all that were under way */
+    struct rk_list fills; /* see fills.c */
+    uint32_t fill_count;
     uint64_t refresh_ms; /* when to ask for the cluster again; UINT64_MAX: not wanted */
     struct rk_told told;
     struct rk_near_stream near;
@@ -454,6 +456,14 @@ struct rk_call *rk_by_id_find(const struct rukun_client *client, uint64_t id);
 /* Whether this was a consume for which nobody waits any more: true once. */
 bool rk_by_id_take_left(struct rukun_client *client, uint64_t id);
 void rk_call_detach(struct rk_call *call); /* from its link's books */
+
+/* fills.c. (io) Remembers a cancelled cache.get that asked for a fill token. Without
+ * memory, or after too many others, it is forgotten and its token expires. */
+void rk_fills_abandon(const struct rk_call *call);
+/* Handles a response whose call has ended. */
+void rk_fills_respond(struct rukun_client *client, uint64_t rpc_id, bool is_problem,
+                      struct rk_slice body);
+void rk_fills_fini(struct rukun_client *client);
 
 /* watch.c */
 void rk_watch_heard(struct rk_link *link, uint64_t now);

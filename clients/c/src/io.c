@@ -284,6 +284,7 @@ void *rk_io_main(void *context)
     struct rukun_client *client = context;
     rk_thread_name("rukun-io");
     rk_heap_init(&client->deadlines, deadline_before);
+    rk_list_init(&client->fills);
     client->refresh_ms = 0;
     struct event_config *config = event_config_new();
     if (config != NULL) {
@@ -319,6 +320,7 @@ fail:
     if (client->base != NULL) event_base_free(client->base);
     rk_heap_fini(&client->deadlines);
     rk_buf_fini(&client->told.after);
+    rk_fills_fini(client);
     rk_free(client->by_id);
     rk_free(client->left);
     client->by_id = NULL;

@@ -315,6 +315,7 @@ static bool take_message(struct rk_link *link, struct rk_slice message)
     if (call == NULL || call->via != link) { /* given up meanwhile */
         if (rk_by_id_take_left(client, id) && !is_problem)
             (void)rk_queue_hand_back(client, body, NULL, NULL);
+        rk_fills_respond(client, id, is_problem, body);
         return true;
     }
     rk_call_detach(call);
