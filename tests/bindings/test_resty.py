@@ -112,6 +112,14 @@ def test_page(nginx, page):
         pytest.fail(nginx.log()[-2000:])
 
 
+def test_the_list_of_reads_matches_the_operations_table():
+    source = (ROOT / "bindings/lua/rukun/resty_calls.lua").read_text()
+    listed = set(re.search(r"for operation in \(\[\[(.*?)\]\]", source, re.DOTALL)[1].split())
+    table = (ROOT / "clients/typescript/src/generated/api.ts").read_text()
+    reads = set(re.findall(r'"([\w.]+)": \{\s+effect: "read"', table))
+    assert listed == reads | {"queue.consumers"}  # its effect is "leader", but it changes nothing
+
+
 def test_the_example_in_the_guide(nginx):
     assert nginx.get("report").startswith("queued ")
 

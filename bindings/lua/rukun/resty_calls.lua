@@ -214,6 +214,16 @@ local results_of_apply = {
     stale_fence = true, void_token = true, paused = true,
 }
 
+-- The operations that change nothing, so their outcome is never unknown.
+local reads = {}
+for operation in ([[
+    audit.list cache.find cache.get cache.history cache.list cache.stats cache.top cluster.info
+    lock.check lock.graph lock.info lock.list lock.top queue.consumers queue.find queue.history
+    queue.info queue.job queue.list queue.outbox queue.peek queue.stats queue.subscriptions
+    queue.table queue.tenants queue.top quota.list role.list schedule.list session.list
+    token.access_key token.list
+]]):gmatch("%S+") do reads[operation] = true end
+
 local function failure(message, code, details)
     details.outcome = details.outcome or "not_done"
     return nil, message, code, details
@@ -290,6 +300,10 @@ function Calls:change(operation, name, fields, wait_ms)
     local change = leases.begin(operation, fields, identity, seq, ends)
     local answer, message, code, details = travel(self, operation, name, body, ends)
     settle(identity, seq)
+    if details and reads[operation] then
+        details.outcome = "not_done"
+        if code == "unknown_outcome" then code = "unavailable" end
+    end
     if change and (answer or details.outcome ~= "unknown") then leases.resolve(change) end
     if details then details.request_id = seq end
     return answer, message, code, details, change
