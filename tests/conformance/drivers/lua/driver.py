@@ -9,6 +9,7 @@ PROTOCOL = "rpc"
 LACKS = {
     "uint64": "Lua integers are signed",
     "worker_concurrency": "queue:run handles one job at a time",
+    "concurrent_resign": "resigning in favor of a successor blocks the other tasks",
 }
 
 
