@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 from harness.drivers import Command, encode
-from harness.proxy import HoldRequest, HoldResponse
+from harness.proxy import HoldInTransit, HoldRequest, HoldResponse
 from harness.sdk import LONG_MS, Lock, Sdk
 
 needs = pytest.mark.needs
@@ -123,7 +123,7 @@ class TestConsumer:
         sdk.wait_for_stats(fields["topic"], failed=0)
 
     def test_messages_in_flight_are_requeued(self, sdk: Sdk, op: str) -> None:
-        proxy, hold, fields = sdk.proxy(), HoldResponse(), self.fields(sdk, op)
+        proxy, hold, fields = sdk.proxy(), HoldInTransit(), self.fields(sdk, op)
         sdk.admin("queue.publish", topic=fields["topic"], messages=[{"data": 1}, {"data": 2}])
         proxy.script("queue.consume", hold)
         consume = sdk.connect(proxy).start(op, **fields, max=2)
@@ -162,7 +162,7 @@ class TestFill:
 
     @pytest.mark.parametrize("moment", ["token in flight", "computing"])
     def test_the_fill_token_is_given_up(self, sdk: Sdk, moment: str) -> None:
-        proxy, hold = sdk.proxy(), HoldResponse(lambda fields: "fill_token" in fields)
+        proxy, hold = sdk.proxy(), HoldInTransit(lambda fields: "fill_token" in fields)
         proxy.script("cache.get", hold)
         fill = sdk.connect(proxy).start("cache.fill", cache=sdk.name("c"), key="k", ttl_ms=LONG_MS)
         hold.wait()

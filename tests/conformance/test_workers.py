@@ -23,7 +23,8 @@ def test_a_keepalive_outlasts_the_visibility_timeout(sdk: Sdk) -> None:
     proxy, topic = sdk.proxy(), publish(sdk, 2, visibility_ms=VISIBILITY_MS)
     proxy.script("queue.extend", Reject("unavailable"))
     client = sdk.connect(proxy)
-    kept, plain = client.take(topic, keepalive=True), client.take(topic)
+    kept = client.take(topic, keepalive=True, visibility_ms=VISIBILITY_MS)
+    plain = client.take(topic)
     sdk.wait(lambda: sdk.admin("queue.job", id=plain.message_id)["failures"], "the expiry")
     assert sdk.admin("queue.job", id=kept.message_id)["failures"] == 0 and not kept.is_lost
     kept.do("job.ack")
@@ -80,9 +81,8 @@ def test_a_worker_takes_only_as_many_jobs_as_it_can_run(sdk: Sdk) -> None:
 
 @needs("worker")
 def test_a_stopping_worker_keeps_and_finishes_its_running_job(sdk: Sdk) -> None:
-    topic = publish(sdk, 2)
-    worker = sdk.connect().start("queue.run", topic=topic, concurrency=1,
-                                 visibility_ms=VISIBILITY_MS)
+    topic = publish(sdk, 2, visibility_ms=VISIBILITY_MS)
+    worker = sdk.connect().start("queue.run", topic=topic, concurrency=1)
     job = worker.event()
     worker.control("stop")
     time.sleep(1.3 * VISIBILITY_MS / 1000)  # the handler outlasts the timeout

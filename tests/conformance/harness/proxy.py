@@ -80,7 +80,11 @@ class HoldRequest(Hold):
 
 
 class HoldResponse(Hold):
-    """Delays successful responses."""
+    """Delays successful responses, as a slow operation would."""
+
+
+class HoldInTransit(HoldResponse):
+    """Also delays what follows on the same connection, as a slow network would."""
 
 
 class Proxy:
@@ -170,6 +174,7 @@ class Proxy:
                 forward(frame, server, step)
 
         async def responses() -> None:
+            blocker: Step | None = None
             async for frame in framing.read(server[0]):
                 await self._flowing[node].wait()
                 for real, own in self._addresses.items():
@@ -182,6 +187,8 @@ class Proxy:
                                           (DropResponse, HoldResponse))
                 if isinstance(step, DropResponse):
                     return
-                forward(frame, client, step)
+                if isinstance(step, HoldInTransit):
+                    blocker = step
+                forward(frame, client, blocker if blocker and blocker.times else step)
 
         await relay.until_first_ends(requests(), responses())

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import json
 import secrets
 from collections.abc import Callable, Sequence
@@ -223,9 +222,9 @@ class Sdk:
             proxy.thaw()
         closing = [self.process.start("close", client=command.id) for command in self._clients
                    if command.process is self.process and "result" in command.response]
+        for command in closing:
+            command.finished.wait(self.process.patience)
         for proxy in self._proxies:
-            with contextlib.suppress(AssertionError):
-                self.wait(lambda: all(command.finished.is_set() for command in closing), "close")
             proxy.close()
         log = "".join(process.take_log() for process in [self.process, *self._processes])
         for process in self._processes:
