@@ -18,7 +18,7 @@ const VALUE_DEPTH_MAX = 64;
 export function encodeValue(value: unknown, name: string): Encoded {
   try {
     return encode(isAnyArrayBuffer(value) ? new Uint8Array(value) : value,
-      { name, depthMax: VALUE_DEPTH_MAX, nestedBytes: false });
+      { name, depthMax: VALUE_DEPTH_MAX, jsonOnly: true });
   } catch (error) {
     if (!(error instanceof TypeError || error instanceof RangeError)) throw error;
     throw new RukunError("invalid", error.message, { field: name, cause: error });

@@ -188,21 +188,24 @@ test("a value that other SDKs could not read is rejected with its path", () => {
   const circular: Record<string, unknown> = {};
   circular.self = circular;
   const cases: [unknown, RegExp][] = [
-    [undefined, /^TypeError: data: is undefined/],
-    [{ a: [1, NaN] }, /^TypeError: data\.a\[1\]: NaN/],
-    [-Infinity, /^TypeError: data: -Infinity/],
-    [[2n ** 64n], /^RangeError: data\[0\]: integer/],
-    [-(2n ** 63n) - 1n, /^RangeError: data: integer/],
-    ["😀".slice(0, 1), /^TypeError: data: .*lone surrogate/],
+    [undefined, /^data: is undefined/],
+    [{ a: [1, NaN] }, /^data\.a\[1\]: NaN/],
+    [-Infinity, /^data: -Infinity/],
+    [[2n ** 64n], /^data\[0\]: integer/],
+    [-(2n ** 63n) - 1n, /^data: integer/],
+    ["😀".slice(0, 1), /^data: .*lone surrogate/],
     [{ ["\udc00" + "x".repeat(40)]: 1 }, /lone surrogate/],
-    [{ file: Buffer.from("x") }, /^TypeError: data\.file: bytes inside/],
-    [{ at: new Date(NaN) }, /^RangeError: data\.at: .*invalid Date/],
+    [{ "a\0b": 1 }, /key cannot contain a NUL/],
+    [{ file: Buffer.from("x") }, /^data\.file: bytes inside/],
+    [{ at: new Date(NaN) }, /^data\.at: .*invalid Date/],
     [new Map(), /type Map/], [[new Set()], /type Set/], [new Float32Array(1), /type Float32Array/],
     [{ user: Promise.resolve() }, /type Promise/], [new Error("x"), /type Error/],
     [{ f: () => 1 }, /a function/], [Symbol("s"), /a symbol/],
-    [nested(65), /^RangeError: .*deeper than 64/], [circular, /circular/],
+    [nested(65), /deeper than 64/], [circular, /circular/],
   ];
-  for (const [value, message] of cases) assert.throws(() => stored(value), message);
+  for (const [value, message] of cases) {
+    assert.throws(() => stored(value), { code: "invalid", message });
+  }
   assert.deepEqual(stored(nested(64)), nested(64));
 });
 

@@ -95,11 +95,11 @@ describe("worker", () => {
     const client = await fixture.node.connect();
     const queue = fixture.queue();
     await queue.publish(1);
-    failRequests(client, "queue.consume", ["unavailable", undefined, "forbidden"]);
+    const polls = failRequests(client, "queue.consume", ["unavailable", undefined, "forbidden"]);
     const codes: string[] = [];
     const running = client.queue(queue.topic)
       .run(() => {}, { onError: (error) => codes.push((error as RukunError).code) });
-    await untilPolling(queue);
+    await until(() => polls.length === 4);
     await untilCounts(queue, [0, 0, 0]);
     await client.close();
     assert.deepEqual([await running, codes], [{ unfinished: 0 }, ["unavailable", "forbidden"]]);

@@ -12,8 +12,8 @@ export interface EncodeOptions {
   depthMax?: number;
   /** The maximum size of the output. Default: 64 MiB. */
   bytesMax?: number;
-  /** Whether a Uint8Array is allowed inside an array or a map. Default: true. */
-  nestedBytes?: boolean;
+  /** Rejects what a node cannot convert to JSON: nested bytes, and keys that contain NUL. */
+  jsonOnly?: boolean;
   /** What error messages call the input. Default: "value". */
   name?: string;
 }
@@ -59,12 +59,12 @@ class Encoder {
   deepest = 0;
   private readonly depthMax: number;
   private readonly bytesMax: number;
-  private readonly nestedBytes: boolean;
+  private readonly jsonOnly: boolean;
 
   constructor(public buffer: Buffer, options: EncodeOptions) {
     this.depthMax = options.depthMax ?? 72;
     this.bytesMax = options.bytesMax ?? 64 * 1024 * 1024;
-    this.nestedBytes = options.nestedBytes ?? true;
+    this.jsonOnly = options.jsonOnly ?? false;
   }
 
   value(value: unknown, depth: number): void {
@@ -190,7 +190,7 @@ class Encoder {
       this.reach(depth + value.depth);
       this.raw(value.bytes);
     } else if (isBytes(value)) {
-      if (depth > 0 && !this.nestedBytes) {
+      if (depth > 0 && this.jsonOnly) {
         throw new Rejection(TypeError, "bytes inside an object or array have no JSON form; " +
           "use base64, or send the bytes as the whole value");
       }
@@ -236,6 +236,9 @@ class Encoder {
         const key = keys[i];
         const item = applyToJSON(fields[key], key);
         if (item === undefined) continue;
+        if (this.jsonOnly && key.includes("\0")) {
+          throw new Rejection(TypeError, "a key cannot contain a NUL character");
+        }
         this.string(key);
         this.value(item, depth);
         count++;
