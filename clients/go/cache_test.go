@@ -93,7 +93,9 @@ func TestManyEntries(t *testing.T) {
 		entries[strconv.Itoa(i)] = i
 	}
 	versions := ok(cache.PutMany(ctx, entries))
-	equal(t, ok(cache.Stats(ctx)).Entries, 300)
+	must(t, cache.Configure(ctx, api.CacheConfigureRequest{Policy: "lru"}))
+	stats := ok(cache.Stats(ctx))
+	equal(t, []any{stats.Entries, stats.Policy}, []any{int64(300), "lru"})
 	found := ok(cache.GetMany(ctx, "99", "absent"))
 	equal(t, []any{len(found), found["99"].Value.String(), found["99"].Version}, []any{1, "99", versions["99"]})
 	equal(t, ok(cache.DeleteMany(ctx, "1", "2", "absent")), 2)

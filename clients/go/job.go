@@ -99,7 +99,28 @@ func (j *Job) Reject(ctx context.Context, reason error) error {
 func (j *Job) nack(ctx context.Context, request api.QueueNackRequest) error {
 	request.ID = j.ID
 	j.StopKeepalive()
-	return j.record(j.client.Call(ctx, &request, nil))
+	// An older node rejects the reason as an unknown field. During a rolling upgrade, a newer node
+	// reports the operation as unavailable. The nack matters more than its reason.
+	dropReason := false
+	first := j.client.invoke(ctx, &request, nil, callOptions{final: func(err *Error) bool {
+		isTooNew := err.Code == ErrUnavailable && strings.HasPrefix(err.Detail, request.Method()+": ")
+		dropReason = request.Reason != "" && (isTooNew || err.Code == ErrInvalid)
+		return dropReason
+	}})
+	if !dropReason {
+		return j.record(first)
+	}
+	request.Reason = ""
+	return j.record(j.client.nackInstead(ctx, first, &request))
+}
+
+// nackInstead sends a nack in place of a request that has failed with the error first.
+func (c *Client) nackInstead(ctx context.Context, first error, request *api.QueueNackRequest) error {
+	err := c.Call(ctx, request, nil)
+	if errors.Is(first, ErrUnknownOutcome) {
+		return withUnknownOutcome(err)
+	}
+	return err
 }
 
 // Release requeues the message immediately, without counting a failure. If ctx has ended, Release
@@ -122,11 +143,7 @@ func (c *Client) returnDelivery(ctx context.Context, id string) error {
 	first := c.invoke(ctx, &api.QueueReturnRequest{ID: id}, nil, options)
 	switch codeOf(first) {
 	case ErrNotFound, ErrInvalid, ErrMethodNotAllowed, ErrUnavailable, ErrUnsupported:
-		err := c.Call(ctx, &api.QueueNackRequest{ID: id, DelayMs: new(int64)}, nil)
-		if err != nil && errors.Is(first, ErrUnknownOutcome) {
-			return withUnknownOutcome(err)
-		}
-		return err
+		return c.nackInstead(ctx, first, &api.QueueNackRequest{ID: id, DelayMs: new(int64)})
 	}
 	return first
 }

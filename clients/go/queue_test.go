@@ -147,6 +147,22 @@ func TestSeveralTopicsTakeTurns(t *testing.T) {
 	equal(t, ok(first.Job(ctx, jobs[0].ID)).Consumer, "both")
 }
 
+func TestOutboxShowsCopiesForAFullSubscriber(t *testing.T) {
+	ctx, client, source := newQueue(t)
+	full := client.Queue(uniqueName(t))
+	must(t, full.Configure(ctx, api.QueueConfigureRequest{MessagesMax: api.Ptr[int64](1)}))
+	ok(full.Publish(ctx, 1))
+	must(t, source.Subscribe(ctx, full.Topic(), nil))
+	ok(source.Publish(ctx, 2))
+	outbox := ok(source.Outbox(ctx))[0]
+	equal(t, []any{outbox.To, outbox.Count}, []any{full.Topic(), int64(1)})
+	destinations := map[string]string{}
+	for _, subscription := range ok(client.Subscriptions(ctx)) {
+		destinations[subscription.Topic] = subscription.To
+	}
+	equal(t, destinations[source.Topic()], full.Topic())
+}
+
 func TestPausedTopicKeepsItsConsumerWaiting(t *testing.T) {
 	ctx, _, queue := newQueue(t, 1)
 	must(t, queue.Pause(ctx))

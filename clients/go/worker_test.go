@@ -174,3 +174,51 @@ func TestWorkerOutlastsAnOutageAndEndsWithItsClient(t *testing.T) {
 	must(t, client.Close())
 	wantError(t, receive(t, result), rukun.ErrClosed)
 }
+
+// takeScripted returns a job from a fake node.
+func takeScripted(t *testing.T, f *fakeCluster, options rukun.TakeOptions) *rukun.Job {
+	queue := f.connect().Queue("jobs")
+	var jobs []*rukun.Job
+	taken := inBackground(func() (err error) {
+		jobs, err = queue.Take(testContext(t), options)
+		return err
+	})
+	f.expect("queue.consume").respond(fields{"messages": []any{fields{"id": "d1", "message": 1}}})
+	must(t, receive(t, taken))
+	return jobs[0]
+}
+
+func TestSettlingFallsBackForOlderNodes(t *testing.T) {
+	t.Parallel()
+	ctx, f := testContext(t), newFakeCluster(t, 1)
+	job := takeScripted(t, f, rukun.TakeOptions{})
+	for _, code := range []string{"invalid", "unavailable"} {
+		done := inBackground(func() error { return job.Nack(ctx, errors.New("why")) })
+		first := f.expect("queue.nack")
+		first.send(1, first.id, fields{"code": code, "outcome": "not_done", "detail": "queue.nack: too new"}, nil)
+		second := f.expect("queue.nack")
+		second.respond(fields{})
+		must(t, receive(t, done))
+		equal(t, []any{first.fields["reason"], second.fields["reason"]}, []any{"why", nil})
+	}
+
+	done := inBackground(func() error { return job.Release(ctx) })
+	f.expect("queue.return").reject(rukun.ErrNotFound)
+	nack := f.expect("queue.nack")
+	nack.respond(fields{})
+	must(t, receive(t, done))
+	equal[any](t, nack.fields["delay_ms"], int64(0))
+}
+
+func TestKeepaliveRetriesEveryFailureExceptALoss(t *testing.T) {
+	t.Parallel()
+	f := newFakeCluster(t, 1)
+	job := takeScripted(t, f, rukun.TakeOptions{Keepalive: true, Visibility: 100 * time.Millisecond})
+	f.expect("queue.extend").reject(rukun.ErrForbidden)
+	f.expect("queue.extend").respond(fields{"results": []any{fields{"id": "d1", "code": "unavailable"}}})
+	last := f.expect("queue.extend")
+	must(t, job.Err())
+	last.respond(fields{"results": []any{fields{"id": "d1", "code": "stale_delivery"}}})
+	receive(t, job.Context().Done())
+	wantError(t, job.Err(), rukun.ErrStaleDelivery)
+}
