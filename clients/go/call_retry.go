@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"rukun.invalid/rukun/api"
+	"rukun.invalid/rukun/internal/clock"
 	"rukun.invalid/rukun/internal/cluster"
 	"rukun.invalid/rukun/internal/msgpack"
 	"rukun.invalid/rukun/internal/transport"
@@ -24,6 +25,9 @@ type callLimits struct {
 	ctx      context.Context
 	closing  <-chan struct{} // nil for a background call
 	deadline <-chan time.Time
+	// retryUntil is the deadline of a write by package clock. Timers stop during a suspend, and a
+	// retry that comes after the idempotency record has expired would apply the write again.
+	retryUntil time.Duration
 }
 
 // run sends the request until it has a final response or the time is up. It can be repeated after
@@ -33,7 +37,10 @@ func (k *call) run(ctx context.Context, response any) *Error {
 	k.deadline = k.started.Add(k.wait + k.options.timeout)
 	timer := time.NewTimer(k.wait + k.options.timeout)
 	defer timer.Stop()
-	limits := callLimits{ctx: ctx, deadline: timer.C}
+	limits := callLimits{ctx: ctx, deadline: timer.C, retryUntil: forever}
+	if k.isWrite {
+		limits.retryUntil = clock.Now() + k.wait + k.options.timeout
+	}
 	if !k.client.isBackground(ctx) {
 		limits.closing = k.client.closing
 	}
@@ -107,7 +114,8 @@ func (k *call) pause(limits *callLimits, delay time.Duration, changed <-chan str
 	case <-limits.deadline:
 		return k.interruption(limits)
 	}
-	if limits.ctx.Err() != nil || limits.closing != nil && k.client.isClosing() || !time.Now().Before(k.deadline) {
+	if limits.ctx.Err() != nil || limits.closing != nil && k.client.isClosing() ||
+		!time.Now().Before(k.deadline) || clock.Now() >= limits.retryUntil {
 		return k.interruption(limits)
 	}
 	return nil
