@@ -78,4 +78,4 @@ def assert_first_program_ran(node: Node) -> None:
     with node.connect() as rpc:
         assert not rpc.call("lock.info", resource="orders/42")["holders"]
         (message,) = rpc.call("queue.consume", topic="mail", max=10)["messages"]
-        assert message["data"] == {"to": "ada"}
+        assert message["message"] == {"to": "ada"}

@@ -13,7 +13,8 @@ from rukun_cluster import ROOT, Node
 
 SDK = ROOT / "clients/go"
 MODULE = "rukun.invalid/rukun"
-EXAMPLES = examples_of("go", PROGRAMS, "README.md", "docs/clients/go.md")
+PAGES = [PROGRAMS, "README.md", "docs/clients/go.md"]
+EXAMPLES = examples_of("go", *PAGES)
 FUZZ_TARGETS = sorted((name, str(path.parent.relative_to(SDK))) for path in SDK.rglob("*_test.go")
                       for name in re.findall(r"^func (Fuzz\w+)", path.read_text(), re.MULTILINE))
 #: The packages that an example can use without importing them.
@@ -102,7 +103,7 @@ def test_example(example: Example, binary: pathlib.Path, node_for: Callable[[str
 
 
 def test_each_page_has_examples() -> None:
-    assert len({example.page for example in EXAMPLES}) == 3
+    assert {example.page for example in EXAMPLES} == set(PAGES)
 
 
 def test_the_module_has_no_dependencies(application: pathlib.Path) -> None:

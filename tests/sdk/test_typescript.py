@@ -15,7 +15,8 @@ from rukun_cluster import ROOT, Node
 SDK = ROOT / "clients/typescript"
 BUILD_TYPESCRIPT = ROOT / "tests/sdk/build-typescript"
 NODE_TYPES = ROOT / "node_modules/@types"
-EXAMPLES = examples_of("ts", PROGRAMS, "README.md", "docs/clients/typescript.md")
+PAGES = [PROGRAMS, "README.md", "clients/typescript/README.md", "docs/clients/typescript.md"]
+EXAMPLES = examples_of("ts", *PAGES)
 IMPORT = re.compile(r'^import [^;]*?"([^"]+)";', re.MULTILINE)
 TSC = ["tsc", "--strict", "--target", "es2022", "--pretty", "false"]
 BEFORE_FRAGMENT = (
@@ -80,14 +81,14 @@ def test_example(example: Example, compiled: pathlib.Path, node_for: Callable[[s
 
 
 def test_each_page_has_examples() -> None:
-    assert len({example.page for example in EXAMPLES}) == 3
+    assert {example.page for example in EXAMPLES} == set(PAGES)
 
 
 def test_the_package_has_only_its_own_compiled_code(project: pathlib.Path) -> None:
     modules = project / "node_modules"
     assert [path.name for path in modules.glob("[!.]*")] == ["rukun"]
     assert sorted(path.name for path in (modules / "rukun").iterdir()) == [
-        "LICENSE", "dist", "package.json"]
+        "LICENSE", "README.md", "dist", "package.json"]
     assert (modules / "rukun/LICENSE").read_text() == (ROOT / "LICENSE").read_text()
     assert {path.suffix for path in modules.glob("rukun/dist/**/*") if path.is_file()} == {
         ".js", ".ts"}
