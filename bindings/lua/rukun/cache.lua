@@ -18,7 +18,8 @@ function Cache:get(key)
     else
         found, message, code, details = core.cache_get(self.client.handle, self.name, key)
     end
-    if found == nil then return nil, message, code, details end
+    if message then return nil, message, code, details end
+    if found == nil then return nil, nil, nil end
     local value, problem, problem_code = values.decode(core.value_data(found),
                                                        core.value_encoding(found))
     if value == nil then return nil, problem, problem_code end
