@@ -106,7 +106,8 @@ def test_an_upgrade_in_flight_ends_with_the_release(sdk: Sdk) -> None:
     sdk.wait(lambda: sdk.holders(name) == [], "the exclusive grant is released")
 
 
-@pytest.mark.parametrize("op", ["queue.take", pytest.param("queue.consume", marks=needs("consume"))])
+@pytest.mark.parametrize("op", ["queue.take",
+                                pytest.param("queue.consume", marks=needs("consume"))])
 class TestConsumer:
     @staticmethod
     def fields(sdk: Sdk, op: str) -> dict[str, Any]:

@@ -36,7 +36,8 @@ def test_a_leader_chooses_its_successor(sdk: Sdk) -> None:
 
 def test_every_sdk_sees_the_same_leader(sdk: Sdk) -> None:
     client, election = sdk.connect(), sdk.together(lambda: sdk.name("election"))
-    campaign = client.start("election.campaign", election=election, value=sdk.driver.name, wait_ms=0)
+    campaign = client.start("election.campaign", election=election, value=sdk.driver.name,
+                            wait_ms=0)
     sdk.wait(campaign.finished.is_set, "the campaign ends")
     winners = sdk.together(dict[str, int])
     if "result" in campaign.response:

@@ -9,6 +9,7 @@ from harness.sdk import LONG_MS, Lock, Sdk, scaled
 
 needs = pytest.mark.needs
 TTL_MS = scaled(2000)
+LIMITS = ["lease_ms", pytest.param("max_hold_ms", marks=needs("max_hold"))]
 
 
 def short_lock(sdk: Sdk) -> tuple[dict[str, int], dict[str, int]]:
@@ -104,7 +105,7 @@ def test_a_paused_holder_knows_as_soon_as_it_resumes(sdk: Sdk) -> None:
     assert sdk.lock_in_new_session(client, sdk.name("again")).is_held
 
 
-@pytest.mark.parametrize("limit", ["lease_ms", pytest.param("max_hold_ms", marks=needs("max_hold"))])
+@pytest.mark.parametrize("limit", LIMITS)
 def test_a_lock_ends_at_its_own_limit(sdk: Sdk, limit: str) -> None:
     client, name = sdk.connect(), sdk.name("lock")
     lock = client.lock(name, **{limit: scaled(500)})
@@ -114,7 +115,7 @@ def test_a_lock_ends_at_its_own_limit(sdk: Sdk, limit: str) -> None:
     expect_loss(sdk, lock)
 
 
-@pytest.mark.parametrize("limit", ["lease_ms", pytest.param("max_hold_ms", marks=needs("max_hold"))])
+@pytest.mark.parametrize("limit", LIMITS)
 def test_a_late_response_adds_no_time(sdk: Sdk, limit: str) -> None:
     proxy, name, hold = sdk.proxy(), sdk.name("lock"), HoldResponse()
     proxy.script("lock.acquire", hold)

@@ -25,10 +25,10 @@ DIRECTORY = pathlib.Path(__file__).resolve().parents[1] / "drivers"
 PATIENCE = float(os.environ.get("RUKUN_TEST_PATIENCE", 40))
 
 CAPABILITIES = frozenset("""
-    rpc sessions eager_connect environment client_certificates frozen_detection cancel cancel_outcome
-    loss_notification shared upgrade semaphores multi_locks reentrant max_hold elections observe
-    concurrent_resign
-    publish_many consume keepalive worker worker_concurrency fill int64 uint64 whole_floats
+    rpc sessions eager_connect environment client_certificates frozen_detection cancel
+    cancel_outcome loss_notification shared upgrade semaphores multi_locks reentrant max_hold
+    elections observe concurrent_resign publish_many consume keepalive worker worker_concurrency
+    fill int64 uint64 whole_floats
 """.split())
 
 Fields = dict[str, Any]
