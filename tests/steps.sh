@@ -212,6 +212,7 @@ step_engines() {
     run_engine redis -m 'not slow' --deselect tests/cluster/test_api_errors.py \
         --deselect tests/cluster/test_client.py --deselect tests/bindings/test_python_cluster.py \
         --deselect tests/bindings/test_smoke.py::test_c_leaks_nothing
+    RUKUN_TEST_ENGINE=redis step_conformance -k 'test_locks.py or test_queues.py or test_caches.py'
 }
 
 # All kinds, although one fails: a Sentinel group fails over meanwhile, slots of a Cluster move.
@@ -230,7 +231,8 @@ step_allengines() {
 
 # OpenResty needs the packages of --all.
 step_conformance() {
-    RUKUN_TEST_DRIVERS=c,python,asyncio,lua,go,typescript run_pytest tests/conformance -m 'not slow'
+    RUKUN_TEST_DRIVERS=c,python,asyncio,lua,go,typescript \
+        run_pytest tests/conformance -m 'not slow' "$@"
 }
 
 # Every scenario with every driver: on both engines, with and without TLS and tokens.

@@ -1,4 +1,4 @@
-/* The same steps as smoke.py and smoke.lua, line for line. Arguments: endpoints, a suffix
+/* Uses locks, queues and caches, for the leak check. Arguments: endpoints, a suffix
  * for names, so that runs do not meet. Built as an application would be: cc smoke.c -lrukun
  */
 #include <rukun.h>

@@ -1,12 +1,12 @@
-"""`not_done` means that no attempt and no part of a call had an effect."""
+"""`not_done` means that no attempt and no part of a call had an effect.
 
-import asyncio
+tests/conformance/test_outcomes.py has the cases that apply to every SDK."""
+
 import socket
 import time
 
 import pytest
 import rukun
-import rukun.aio
 from fake_node import SILENCE, Problem
 
 
@@ -28,47 +28,6 @@ def error_of(call, *arguments, **options):
     with pytest.raises(rukun.Error) as raised:
         call(*arguments, **options)
     return raised.value.code, raised.value.outcome
-
-
-UNKNOWN = Problem("unknown_outcome", 504, outcome="unknown")
-PARTLY_DONE = Problem("unavailable", 503, outcome="unknown")
-
-
-@pytest.mark.parametrize(
-    "first, last, outcome",
-    [
-        ("drop", "forbidden", "unknown"),
-        (UNKNOWN, "full", "unknown"),
-        (PARTLY_DONE, "unauthorized", "unknown"),
-        (Problem("unavailable", 503), "full", "not_done"),
-        ("drop", "version_mismatch", "not_done"),  # the result of every attempt
-    ],
-)
-def test_a_rejected_retry(client, node, first, last, outcome):
-    async def put():
-        async with await rukun.aio.connect(node.address) as other:
-            await other.cache().put("k", 1)
-
-    for call in (lambda: client.cache().put("k", 1), lambda: asyncio.run(put())):
-        node.answers["cache.put"] = in_turn(node, first, Problem(last))
-        assert error_of(call) == (last, outcome)
-
-
-def test_a_read_never_has_an_effect(client, node):
-    node.answers["cache.get"] = in_turn(node, "drop", Problem("forbidden", 403))
-    assert error_of(client.cache().get, "k") == ("forbidden", "not_done")
-
-
-def test_a_write_in_flight_when_the_client_closes(node):
-    async def publish():
-        client = await rukun.aio.connect(node.address)
-        call = asyncio.ensure_future(client.queue("t").publish(1))
-        await asyncio.to_thread(node.wait_asked, "queue.publish")
-        await client.close()
-        await call
-
-    node.answers["queue.publish"] = SILENCE
-    assert error_of(asyncio.run, publish()) == ("closed", "unknown")
 
 
 @pytest.mark.parametrize("response", ["no map", {"ok": True, "id": "x" * 100}])

@@ -48,14 +48,6 @@ def test_threads_exclude_each_other(client, name):
     assert len(fences) == 20 and fences == sorted(set(fences))
 
 
-def test_shared_locks_share(client, name):
-    with client.lock(name, shared=True), client.lock(name, shared=True, wait=0):
-        with pytest.raises(rukun.LockHeld):
-            client.lock(name, wait=0).acquire()
-    with client.lock(name, wait=5):
-        pass
-
-
 def test_deadlock_is_found(client, name):
     first, second = client.lock(name + "/1", owner="a"), client.lock(name + "/2", owner="b")
     first.acquire()
@@ -494,23 +486,3 @@ def test_a_lost_lock_is_known_while_no_node_answers(name):
                 assert again.fence > fence
             with pytest.raises(rukun.Error):
                 lock.release()
-
-
-def test_calls_go_on_when_a_leader_dies(name):
-    from rukun_cluster import Cluster
-    with Cluster() as nodes:
-        nodes.wait_ready()
-        with rukun.Client(nodes.nodes[0].rpc, deadline=20) as client:
-            cache = client.cache()
-            lock = client.lock(name).acquire()
-            keys = [f"{name}/{n}" for n in range(40)]
-            for key in keys:
-                cache.put(key, 1)
-            nodes.leader(0).kill()
-            for key in keys:
-                assert cache.get(key) == 1
-                cache.put(key, 2)
-            lock.check()  # the session is kept alive at the new leader
-            lock.release()
-            with client.lock(name, wait=5):
-                pass

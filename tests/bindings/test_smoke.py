@@ -1,15 +1,13 @@
-"""The same steps in C, Python and Lua against a real cluster say the same."""
+"""C applications against a real cluster: memory leaks, and the structs of a release."""
 
 import os
 import pathlib
 import shutil
 import subprocess
-import sys
 import uuid
 
 import pytest
 from binding_paths import BUILD, ROOT
-from test_lua_layer import ENVIRONMENT as LUA_ENVIRONMENT
 
 HERE = pathlib.Path(__file__).resolve().parent
 
@@ -63,11 +61,6 @@ def smoke_program(tmp_path_factory):
     return program
 
 
-def test_c(cluster, smoke_program):
-    environment = dict(os.environ, LD_LIBRARY_PATH=str(BUILD / "clients/c"))
-    assert run([smoke_program, endpoints(cluster), uuid.uuid4().hex], environment) == EXPECTED
-
-
 @pytest.mark.skipif(shutil.which("valgrind") is None, reason="no valgrind here")
 def test_c_leaks_nothing(cluster, smoke_program):
     environment = dict(os.environ, LD_LIBRARY_PATH=str(BUILD / "clients/c"))
@@ -81,47 +74,3 @@ def test_a_program_of_the_release_has_its_structs_to_itself(cluster, tmp_path):
          "-L", BUILD / "clients/c", "-lrukun"])
     environment = dict(os.environ, LD_LIBRARY_PATH=str(BUILD / "clients/c"))
     assert "1 delivered, " in run([program, endpoints(cluster), uuid.uuid4().hex], environment)
-
-
-def python_environment():
-    return dict(os.environ, PYTHONPATH=str(BUILD / "bindings/python"))
-
-
-def test_python(cluster):
-    assert run([sys.executable, "-B", HERE / "smoke.py", endpoints(cluster), uuid.uuid4().hex],
-               python_environment()) == EXPECTED
-
-
-def test_lua(cluster):
-    assert run(["lua5.4", HERE / "smoke.lua", endpoints(cluster), uuid.uuid4().hex],
-               LUA_ENVIRONMENT) == EXPECTED
-
-
-@pytest.mark.parametrize("which", [0, 1, 2])
-def test_any_single_endpoint_is_enough(cluster, which):
-    run([sys.executable, "-B", HERE / "smoke.py", cluster.nodes[which].rpc, uuid.uuid4().hex],
-        python_environment())
-
-
-def test_http_endpoint(cluster):
-    run([sys.executable, "-B", HERE / "smoke.py", "http://" + cluster.nodes[1].http,
-         uuid.uuid4().hex], python_environment())
-
-
-def test_the_other_port_is_typed(cluster):
-    node = cluster.nodes[1]
-    for typed in (node.http, "http://" + node.rpc):
-        run([sys.executable, "-B", "-c", "import rukun, sys; rukun.Client(sys.argv[1], deadline=4)",
-             typed], python_environment())
-
-
-def test_all_where_nodes_do_not_forward(smoke_program):
-    from rukun_cluster import SPREAD, Cluster
-    with Cluster(flags=["--forward", "off", *SPREAD]) as nodes:
-        nodes.wait_ready()
-        environment = dict(os.environ, LD_LIBRARY_PATH=str(BUILD / "clients/c"))
-        for command, environment in (
-                ([smoke_program], environment),
-                ([sys.executable, "-B", HERE / "smoke.py"], python_environment()),
-                (["lua5.4", HERE / "smoke.lua"], LUA_ENVIRONMENT)):
-            assert run([*command, nodes.nodes[1].rpc, uuid.uuid4().hex], environment) == EXPECTED
