@@ -1,6 +1,7 @@
 // Safe time, loss detection and cleanup of locks, against a scripted node.
 
 import assert from "node:assert/strict";
+import { performance } from "node:perf_hooks";
 import { describe, it } from "node:test";
 import { Client, ConnectOptions } from "../src";
 import { block, FakeNode, TestContext, until } from "./fake-node";
@@ -91,7 +92,8 @@ describe("locks", { concurrency: true }, () => {
     const [node, client] = await granting(t);
     const lock = await client.lock("a", { leaseMs: 600_000 });
     node.handlers["lock.renew"] = undefined;
-    const shorter = client.call("lock.renew", { resource: "a", owner: lock.owner, lease_ms: 60_000 });
+    const shorter = client.call("lock.renew",
+      { resource: "a", owner: lock.owner, lease_ms: 60_000 });
     assert.ok(lock.leftMs <= 54_000);
     const longer = lock.extend(900_000);
     (await node.next("lock.renew", 1)).reply({ lease_ms: 900_000 });
@@ -178,4 +180,19 @@ it("a lock is lost right after a pause, before any timer has run", async (t) => 
     assert.deepEqual([lock.signal.aborted, leased.state, limited.leftMs], [true, "lost", 0]);
   }), { code: "lost" });
   assert.throws(() => limited.check(), /maxHoldMs elapsed/);
+});
+
+it("an endless wait continues after a request times out or outlasts its deadline", async (t) => {
+  const [node, client] = await granting(t);
+  node.handlers["lock.acquire"] = undefined;
+  node.handlers["lock.cancel"] = ({ reply }) => reply({ cancelled: true });
+  const acquiring = client.lock("a", { leaseMs: 60_000 });
+  (await node.next("lock.acquire", 0)).fail("wait_timeout");
+  const second = await node.next("lock.acquire", 1);
+  // The clock must not go back, so this is the last test of the file.
+  const realNow = performance.now.bind(performance);
+  performance.now = () => realNow() + 700_000;
+  (await node.next("lock.acquire", 2)).reply({ fence: 8, lease_ms: 60_000 });
+  assert.equal((await acquiring).fence, 8);
+  assert.equal(node.received("lock.cancel")[0].fields.seq, second.fields.seq);
 });

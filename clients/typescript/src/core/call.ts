@@ -5,6 +5,7 @@ import { Method, OperationInfo, operations } from "../generated/api";
 import type { ErrorCode } from "../generated/errors";
 import { encode, Encoded } from "../msgpack/encode";
 import type { Connection } from "../net/connection";
+import { decodeValue } from "../values";
 import { checkSignal, invalid, milliseconds } from "./arguments";
 import { now } from "./clock";
 import { ignore, RequestOptions, WAIT_MAX_MS } from "./core";
@@ -18,6 +19,14 @@ const FINAL_ERRORS: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   "session_expired", "version_mismatch", "stale_fence", "void_token", "paused",
 ]);
 
+function encodeFields(fields: unknown): Encoded {
+  try {
+    return encode(fields, ENCODING);
+  } catch (cause) {
+    throw new RukunError("invalid", (cause as Error).message, { cause });
+  }
+}
+
 export class Call<R = unknown> {
   readonly info: OperationInfo;
   /** Whether the request changes data, and so must not be applied twice. */
@@ -25,7 +34,8 @@ export class Call<R = unknown> {
   /** Whether the node may hold the response back until something happens. */
   readonly isWait: boolean;
   /** The fields as a msgpack map. */
-  readonly body: Encoded;
+  body: Encoded;
+  private readonly waitMs: number;
   readonly slots: readonly number[] | undefined;
   readonly sendsPosition: boolean;
   readonly signal: AbortSignal | undefined;
@@ -70,23 +80,31 @@ export class Call<R = unknown> {
     }
     const fields = request as Record<string, unknown>;
     this.info = operations[method];
-    this.body = encode(fields, ENCODING);
+    this.body = encodeFields(fields);
     const type = this.body.bytes[0];
     if (type >> 4 !== 0x8 && type !== 0xde) {
       throw invalid("fields", `expected an object with the fields of ${method}`);
     }
     // A rate limiter writes no log entry, but must charge a retry only once.
     this.isWrite = this.info.isWrite || method === "limit.take";
-    const waitMs = Math.min(Math.max(Number(fields.wait_ms ?? 0) || 0, 0), WAIT_MAX_MS);
-    this.isWait = waitMs > 0 || Boolean(fields.fill_ms);
+    this.waitMs = Math.min(Math.max(Number(fields.wait_ms ?? 0) || 0, 0), WAIT_MAX_MS);
+    this.isWait = this.waitMs > 0 || Boolean(fields.fill_ms);
     this.slots = slotsOf(this.info.route, fields);
     this.sendsPosition = !this.isWrite && !options.linearizable && fields.position === undefined;
     checkSignal(options.signal);
     this.signal = options.signal;
     this.undo = options.undo;
     this.isBackground = options.background === true;
-    this.deadlineAt = this.startedAt + waitMs + (options.deadlineMs === undefined ?
+    this.deadlineAt = this.startedAt + this.waitMs + (options.deadlineMs === undefined ?
       deadlineMs : milliseconds("deadlineMs", options.deadlineMs, 1, Infinity));
+  }
+
+  /** Makes the next attempt wait only for the rest of the time, so that it ends by the deadline. */
+  shortenWait(time: number): void {
+    if (this.waitMs === 0) return;
+    const fields = decodeValue(this.body) as object;
+    const leftMs = Math.max(Math.ceil(this.startedAt + this.waitMs - time), 1);
+    this.body = encode({ ...fields, wait_ms: leftMs });
   }
 
   /** Whether an attempt may have been applied, given that the call ends with this code. */

@@ -85,7 +85,8 @@ export class Cluster implements LinkOwner {
   route(call: Call, time: number): Connection | undefined {
     call.group = call.info.route === "zero" ? 0 : call.slots && this.topology.groupOf(call.slots);
     call.mayForward = call.group === undefined;
-    const link = call.group === undefined ? this.anyLink() : this.linkToLeader(call, call.group, time);
+    const link = call.group === undefined ?
+      this.anyLink() : this.linkToLeader(call, call.group, time);
     if (!link) this.doubt(time + REFRESH_URGENT_MS);
     return link?.connectionFor(call, time);
   }

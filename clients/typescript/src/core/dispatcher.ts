@@ -90,7 +90,7 @@ export class Dispatcher extends Opaque implements Core, CallHandler {
     } else if (isAborted && call.lingerMs === 0) {
       error = abortError(signal);
     } else if (this.calls.size >= CALLS_MAX && !call.isBackground && call.lingerMs === 0) {
-      error = new RukunError("busy", `${CALLS_MAX} calls are in flight on this client; retry later`);
+      error = new RukunError("busy", `this client has ${CALLS_MAX} calls in flight; retry later`);
     }
     if (error) {
       call.isResolved = true;
@@ -279,6 +279,7 @@ export class Dispatcher extends Opaque implements Core, CallHandler {
         // A node cancelled the wait because an earlier connection closed. It granted nothing.
         if (!call.isWrite || !call.info.waits || call.attempts < 2) return undefined;
         this.assignSeq(call);
+        call.shortenWait(time);
         call.unsureCount = 0;
         call.lastCode = undefined;
         return retryAt;

@@ -1,6 +1,7 @@
 // Tracks the read position, a session consistency token of the form HISTORY:GROUP=INDEX,...
 
 const GROUP_MAX = 256;
+const PREFIX_LENGTH_MAX = 17;
 const ZERO = "0".charCodeAt(0);
 const EQUALS = "=".charCodeAt(0);
 const COMMA = ",".charCodeAt(0);
@@ -13,7 +14,7 @@ export class Positions {
 
   merge(position: string): void {
     const start = position.indexOf(":") + 1;
-    if (start === 0) return;
+    if (start === 0 || start > PREFIX_LENGTH_MAX) return;
     if (start !== this.prefix.length || !position.startsWith(this.prefix)) {
       // The cluster was restored or replaced, so the old indexes mean nothing.
       this.prefix = position.slice(0, start);

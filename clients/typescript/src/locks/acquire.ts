@@ -1,9 +1,10 @@
-// Acquires a lock. An acquisition that fails leaves no grant behind, whatever became of its request.
+// Acquires a lock. A failed acquisition leaves no grant behind, whatever became of its request.
 
+import { wait } from "../core/abort";
 import { checkOptions, checkSignal, milliseconds } from "../core/arguments";
 import type { Call } from "../core/call";
 import { now } from "../core/clock";
-import { ignore, WAIT_MAX_MS } from "../core/core";
+import { WAIT_MAX_MS } from "../core/core";
 import { closedError, isRukunError, RukunError, withUnknownOutcome } from "../errors";
 import type { LockAcquireRequest, LockAcquireResponse } from "../generated/api";
 import { grantKey, Hold } from "./hold";
@@ -70,8 +71,8 @@ export class Acquisition {
         try {
           hold = this.granted(call, await dispatcher.submit(call), change);
         } catch (error) {
-          this.failed(call, error);
-          if (isRukunError(error, "wait_timeout") && leftMs > WAIT_MAX_MS) continue;
+          const cleanup = this.cleanUp(call, error);
+          if (leftMs > WAIT_MAX_MS && await this.canWaitAgain(error, cleanup)) continue;
           throw error;
         } finally {
           if (change) ledger.end(change);
@@ -147,12 +148,22 @@ export class Acquisition {
     }
   }
 
-  private failed(call: Call<LockAcquireResponse>, error: unknown): void {
+  /** Resolves with true once the failed request has certainly left no grant. Never rejects. */
+  private async cleanUp(call: Call<LockAcquireResponse>, error: unknown): Promise<boolean> {
     if (isRukunError(error, "session_expired")) {
       this.locks.sessions.end(this.session?.id, "its session expired");
     }
-    if (call.isResolved) this.locks.dispatcher.forget(call);
-    else this.undo(call).catch(ignore);
+    if (!call.isResolved) return this.undo(call).then(() => true, () => false);
+    this.locks.dispatcher.forget(call);
+    return true;
+  }
+
+  /** A request that an outage delayed starts its wait late, and can outlast its deadline. */
+  private async canWaitAgain(error: unknown, cleanup: Promise<boolean>): Promise<boolean> {
+    if (!isRukunError(error, "unknown_outcome")) return isRukunError(error, "wait_timeout");
+    await wait(Infinity, this.options.signal, this.locks.dispatcher.closing, cleanup)
+      .catch((interruption) => Promise.reject(withUnknownOutcome(interruption)));
+    return cleanup;
   }
 
   /** Cancels a request with an unknown outcome, and releases what it was granted. */

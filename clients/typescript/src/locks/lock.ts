@@ -157,7 +157,9 @@ export class Lock {
       locks.monitor.watch(hold, now());
     } catch (error) {
       if (call.isResolved) hold.isFenceUncertain = wasUncertain;
-      if (isRukunError(error, "not_owner") && hold.fence === fields.fence) ledger.lose(hold, REVOKED);
+      if (isRukunError(error, "not_owner") && hold.fence === fields.fence) {
+        ledger.lose(hold, REVOKED);
+      }
       throw error;
     } finally {
       ledger.end(change);

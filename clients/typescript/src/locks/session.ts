@@ -135,7 +135,9 @@ export class Sessions {
       session.safeUntil = Math.max(session.safeUntil, call.sentAt + safeMs(session.ttlMs));
       session.keepaliveAt = call.sentAt + periodMs;
     } catch (error) {
-      if (isRukunError(error, "session_expired")) return this.end(session.id, "its session expired");
+      if (isRukunError(error, "session_expired")) {
+        return this.end(session.id, "its session expired");
+      }
       session.keepaliveAt = now() + KEEPALIVE_RETRY_MS;
     }
     this.alarm.set(session.keepaliveAt);

@@ -27,7 +27,7 @@ const ENVELOPE_DEPTH = 2;
 
 /** Any running node responds to `lock.info` with these fields at once. */
 const PING = { resource: "-", consistency: "local" };
-/** The ID of `hello` is a newline, so an HTTP port rejects it at once instead of waiting for one. */
+/** The ID of `hello` is a newline, so an HTTP port rejects it without waiting for one. */
 const FIRST_ID = 0x0a;
 
 export const FROZEN = "the node stopped responding";

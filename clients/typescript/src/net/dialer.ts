@@ -152,7 +152,8 @@ export class Dialer {
       };
       socket.on("error", (error) => {
         const mismatch = socket instanceof TLSSocket ? explainMismatch(error, socket) : undefined;
-        fail(new DialError(mismatch ? "tls_mismatch" : kind, mismatch ?? describeSocketError(error)));
+        if (mismatch) fail(new DialError("tls_mismatch", mismatch));
+        else fail(new DialError(kind, describeSocketError(error)));
       });
       // The delay lets a handshake succeed whose response ends with the connection.
       socket.once("close", () => setImmediate(

@@ -85,7 +85,8 @@ export class Credentials {
 
 function certificateRemedy(code: string | undefined): string {
   switch (code) {
-    case "ERR_TLS_CERT_ALTNAME_INVALID": return "use a host from the certificate in RUKUN_ENDPOINTS";
+    case "ERR_TLS_CERT_ALTNAME_INVALID":
+      return "use a host from the certificate in RUKUN_ENDPOINTS";
     case "CERT_HAS_EXPIRED":
     case "CERT_NOT_YET_VALID": return "check the clock, or renew the certificate";
     default: return "set RUKUN_CA to the cluster's CA certificate";
