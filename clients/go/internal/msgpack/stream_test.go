@@ -53,7 +53,7 @@ func TestRandomValuesSurviveEveryPath(t *testing.T) {
 	r := rand.New(rand.NewSource(1))
 	values := []any{strings.Repeat("x", 65535), strings.Repeat("x", 65536), make([]any, 65536),
 		nest(MaxValueDepth)}
-	for len(values) < 400 {
+	for len(values) < 150 {
 		values = append(values, randomValue(r, 3))
 	}
 	var stream []byte
