@@ -243,7 +243,7 @@ export class Dispatcher extends Opaque implements Core, CallHandler {
       const { position } = problem as { position?: unknown };
       if (typeof position === "string") this.positions.merge(position);
       this.fail(call, problemError(problem, isUnknown ? "unknown" : "not_done", node));
-    } else if (retryAt > time || !this.send(call, time)) {
+    } else if (retryAt > time || time >= call.deadlineAt || !this.send(call, time)) {
       this.enqueue(call, retryAt);
     }
   }
