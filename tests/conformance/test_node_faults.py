@@ -109,3 +109,16 @@ class TestPartition:
 
     def test_the_leader_is_cut_off_from_its_peers(self, sdk: Sdk) -> None:
         survive(sdk, sdk.deployment.partition)
+
+    @needs("rpc")
+    def test_a_client_leaves_the_only_node_that_it_has_used(self, sdk: Sdk) -> None:
+        """That node still responds, but knows no leader."""
+        deployment = sdk.deployment
+        leader = sdk.together(deployment.lock_leader)
+        client = sdk.connect(endpoints=sdk.endpoints([leader]))
+        kept = client.lock(sdk.name("kept"))
+        sdk.together(lambda: deployment.partition(leader))
+        sdk.wait(lambda: deployment.lock_leader() is not leader, "a new leader")
+        assert client.lock(sdk.name("new")).fence > kept.fence
+        kept.release()
+        sdk.together(deployment.heal)

@@ -11,6 +11,20 @@ void rk_route_want_refresh(struct rukun_client *client, uint64_t at_ms)
     if (at_ms < client->refresh_ms) client->refresh_ms = at_ms;
 }
 
+static void connect_known(struct rukun_client *client, uint64_t now)
+{
+    for (uint32_t i = 0; i < client->link_count; i++)
+        if (client->links[i]->is_known) rk_link_connect(client->links[i], now);
+}
+
+/* A node that is cut off from its peers still responds, but never names the new leader. The
+ * client must therefore be able to ask nodes that it has not used so far. */
+static void seek_leader(struct rukun_client *client, uint64_t now, uint64_t refresh_ms)
+{
+    connect_known(client, now);
+    rk_route_want_refresh(client, refresh_ms);
+}
+
 /* Full jitter (Brooker, "Exponential backoff and jitter"). */
 static uint64_t backoff(struct rk_call *call)
 {
@@ -109,7 +123,7 @@ void rk_route_problem(struct rk_call *call, struct rk_slice body)
     case RK_ENOTLEADER: {
         note_refusal(call, &reply);
         bool is_news = rk_topology_hint(client, call->group, reply.leader);
-        if (!is_news) rk_route_want_refresh(client, now + RK_REFRESH_MS / 2);
+        if (!is_news) seek_leader(client, now, now + RK_REFRESH_MS / 2);
         rk_route_retry(call, is_news);
         break;
     }
@@ -117,7 +131,7 @@ void rk_route_problem(struct rk_call *call, struct rk_slice body)
     case RK_EDROPPED:
     case RK_EUNKNOWN:
         note_refusal(call, &reply);
-        rk_route_want_refresh(client, now);
+        seek_leader(client, now, now);
         rk_route_retry(call, false);
         break;
     case RK_EBUSY:
@@ -198,7 +212,7 @@ static struct rk_link *pick_node(struct rk_call *call, uint64_t now, bool *may_f
         call->group < RK_GROUPS_MAX ? client->topology.leaders[call->group] : "";
     const struct rk_node *node = rk_topology_node(client, leader);
     if (node == NULL) {
-        rk_route_want_refresh(client, now + RK_REFRESH_MS);
+        seek_leader(client, now, now + RK_REFRESH_MS);
         return NULL;
     }
     struct rk_link *link = rk_link_of(client, node->rpc);
@@ -280,7 +294,6 @@ void rk_route_refresh(struct rukun_client *client, uint64_t now)
         break;
     }
     if (is_member && client->topology.group_count != 0) return;
-    for (uint32_t i = 0; i < client->link_count; i++)
-        if (client->links[i]->is_known) rk_link_connect(client->links[i], now);
+    connect_known(client, now);
     if (!has_asked) rk_route_want_refresh(client, now + RK_REFRESH_MS);
 }
