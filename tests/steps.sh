@@ -202,6 +202,11 @@ run_engine() {
     )
 }
 
+# run_basic_conformance KIND: the SDKs' locks, queues and caches on that kind of engine.
+run_basic_conformance() {
+    RUKUN_TEST_ENGINE=$1 step_conformance -k 'test_locks.py or test_queues.py or test_caches.py'
+}
+
 # One kind, and of the suites what takes seconds.
 step_engines() {
     export RUKUN_READS=1000
@@ -212,7 +217,7 @@ step_engines() {
     run_engine redis -m 'not slow' --deselect tests/cluster/test_api_errors.py \
         --deselect tests/cluster/test_client.py --deselect tests/bindings/test_python_cluster.py \
         --deselect tests/bindings/test_smoke.py::test_c_leaks_nothing
-    RUKUN_TEST_ENGINE=redis step_conformance -k 'test_locks.py or test_queues.py or test_caches.py'
+    run_basic_conformance redis
 }
 
 # All kinds, although one fails: a Sentinel group fails over meanwhile, slots of a Cluster move.
@@ -222,6 +227,7 @@ step_allengines() {
         tests/cluster/test_{fairness,limits_faults}.py)
     for kind in redis redis-everysec redis-tls redis-sentinel redis-cluster; do
         run_engine "$kind" || failed+=("$kind")
+        run_basic_conformance "$kind" || failed+=("$kind-conformance")
     done
     ((${#failed[@]} == 0)) || {
         say "failed engines: ${failed[*]}"
