@@ -30,6 +30,10 @@ class Certificates:
         proxy = self.authority.node("proxy")
         self.server_context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         self.server_context.load_cert_chain(proxy.cert, proxy.key)
+        # Proxies skip verification to save CPU. The SDKs verify the proxy's certificate.
+        self.upstream_context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        self.upstream_context.check_hostname = False
+        self.upstream_context.verify_mode = ssl.CERT_NONE
         administrator = self.authority.client("administrator")
         self.client_context.load_cert_chain(administrator.cert, administrator.key)
 

@@ -30,6 +30,8 @@ class RpcFraming:
         unpacker = msgpack.Unpacker(strict_map_key=False, unicode_errors="replace")
         buffer, offset = bytearray(), 0
         while chunk := await reader.read(1 << 18):
+            if not buffer and not 0x93 <= chunk[0] <= 0x94:
+                return  # an SDK that gets no response may try HTTP on this port
             buffer += chunk
             unpacker.feed(chunk)
             for kind, *rest in unpacker:
@@ -54,7 +56,10 @@ class HttpFraming:
     @staticmethod
     async def read(reader: asyncio.StreamReader) -> AsyncIterator[Frame]:
         while True:
-            head = await reader.readuntil(b"\r\n\r\n")
+            head = await reader.readexactly(1)
+            if not head.isalpha():
+                return  # an SDK may try RPC on this port
+            head += await reader.readuntil(b"\r\n\r\n")
             length = re.search(rb"(?i)\ncontent-length: *(\d+)", head)
             body = await reader.readexactly(int(length[1]) if length else 0)
             fields = json.loads(body) if body.startswith(b"{") else {}

@@ -90,7 +90,7 @@ class HoldInTransit(HoldResponse):
 class Proxy:
     def __init__(self, deployment: Deployment):
         contexts = (deployment.certificates.server_context,
-                    deployment.certificates.client_context) if deployment.is_secure else ()
+                    deployment.certificates.upstream_context) if deployment.is_secure else ()
         self._listeners = {
             (node, protocol): Listener(getattr(node, protocol),
                                        functools.partial(self._serve, node, framing), *contexts)

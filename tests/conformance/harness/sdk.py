@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import secrets
+import threading
 from collections.abc import Callable, Sequence
 from typing import Any, TypeVar
 
@@ -18,6 +20,10 @@ T = TypeVar("T")
 
 #: A duration in milliseconds that no scenario outlasts.
 LONG_MS = 600_000
+
+#: One thread does the TLS handshakes of all proxies. If every SDK connected at once on a busy
+#: machine, the handshakes would time out, and their retries would keep the thread overloaded.
+_PROXIED_CONNECT = threading.Lock()
 
 
 def scaled(milliseconds: int) -> int:
@@ -170,9 +176,17 @@ class Sdk:
 
     def connect(self, proxy: Proxy | None = None, process: Process | None = None,
                 **options: Any) -> Client:
-        command = self.start_connect(proxy, process, **options)
-        command.result()
-        return Client(command.process, client=command.id)
+        def attempt() -> Client | None:
+            with _PROXIED_CONNECT if proxy else contextlib.nullcontext():
+                command = self.start_connect(proxy, process, **options)
+                try:
+                    command.result()
+                except SdkError as error:
+                    if error.code == "connect" and "deadline_ms" in options:
+                        return None  # the short deadline is meant for later calls
+                    raise
+            return Client(command.process, client=command.id)
+        return self.wait(attempt, "the client connects")
 
     def lock_in_new_session(self, client: Client, name: str) -> Lock:
         """The first call after a session has ended may report that."""
