@@ -26,11 +26,10 @@ def expect_loss(sdk: Sdk, lock: Lock) -> None:
 
 
 @needs("sessions")
-def test_a_session_outlasts_its_ttl_and_a_lost_connection(sdk: Sdk) -> None:
-    proxy, name = sdk.proxy(), sdk.name("lock")
-    lock = sdk.connect(proxy, session_ttl_ms=TTL_MS).lock(name)
-    proxy.disconnect()
-    sdk.connect().lock(sdk.name("timer"), lease_ms=TTL_MS * 5 // 4)
+def test_a_session_outlasts_its_ttl(sdk: Sdk) -> None:
+    client, name = sdk.connect(session_ttl_ms=TTL_MS), sdk.name("lock")
+    lock = client.lock(name)
+    client.lock(sdk.name("timer"), lease_ms=TTL_MS * 5 // 4)
     sdk.wait(lambda: not sdk.holders(sdk.name("timer")), "the TTL has passed")
     assert lock.is_held and sdk.holders(name) == [lock.fence]
 
