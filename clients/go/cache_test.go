@@ -86,6 +86,14 @@ func TestConditionalWrites(t *testing.T) {
 	eventually(t, "the counter expires", func() bool { return !ok(cache.Entry(ctx, "n")).Found })
 }
 
+func TestANegativeTTLDoesNotMeanTheDefault(t *testing.T) {
+	t.Parallel()
+	cache, ctx := newClient(t).Cache(""), testContext(t)
+	for _, ttl := range []time.Duration{-1, -999 * time.Microsecond, -time.Second} {
+		wantError(t, errorOf(cache.Put(ctx, uniqueName(t), 1, rukun.PutOptions{TTL: ttl})), rukun.ErrOutOfBounds)
+	}
+}
+
 func TestManyEntries(t *testing.T) {
 	ctx, _, cache := newCache(t)
 	entries := map[string]any{}

@@ -219,7 +219,9 @@ func (k *call) interruption(limits *callLimits) *Error {
 	case k.rejection != nil || k.inFlight:
 		code = ErrUnavailable
 	}
-	if reason == "" && k.inFlight {
+	if reason == "" && k.inFlight && k.wait > time.Since(k.started) {
+		reason = "it was still waiting at the context's deadline"
+	} else if reason == "" && k.inFlight {
 		reason = "the node did not respond"
 	} else if reason == "" {
 		reason = "no node that can serve it is reachable"

@@ -110,6 +110,18 @@ func TestErrorsMatchTheContextThatEndedTheCall(t *testing.T) {
 	wantError(t, client.Call(ctx, put, nil), context.DeadlineExceeded)
 }
 
+func TestALongPollThatOutlastsItsContextDoesNotBlameTheNode(t *testing.T) {
+	t.Parallel()
+	queue := newFakeCluster(t, 1).connect().Queue("a")
+	ctx, cancel := context.WithTimeout(testContext(t), 200*time.Millisecond)
+	defer cancel()
+	_, err := queue.Take(ctx, rukun.TakeOptions{Wait: rukun.Forever})
+	wantError(t, err, context.DeadlineExceeded)
+	if strings.Contains(err.Error(), "did not respond") {
+		t.Fatal(err)
+	}
+}
+
 func TestBusyIsRetriedAsANewRequest(t *testing.T) {
 	t.Parallel()
 	f := newFakeCluster(t, 1)

@@ -67,6 +67,7 @@ func Connect(ctx context.Context, options ...Option) (*Client, error) {
 	c.cluster = cluster.New(transport.Dialer{
 		Name: config.name, Token: config.token, Credentials: credentials, OnEvent: c.locks.handleEvent,
 	}, endpoints)
+	c.config.token = "" // otherwise a log statement that prints the client would reveal it
 	if err := c.discover(ctx); err != nil {
 		c.Close()
 		return nil, err
@@ -105,6 +106,9 @@ func unauthorizedError(failure *transport.Failure) *Error {
 	}
 	return newError(ErrUnauthorized, "%s; set RUKUN_TOKEN to a valid token", failure.Reason)
 }
+
+// String identifies the client in logs.
+func (c *Client) String() string { return "rukun client " + c.config.name }
 
 // Close ends the calls in flight with ErrClosed, and releases the locks of the client's session.
 // It waits up to a second for the cluster to confirm that. Close can be called more than once,
@@ -228,11 +232,13 @@ func (c *Client) sleep(ctx context.Context, duration time.Duration) error {
 	}
 }
 
-// millis rounds up, so that a short positive duration does not become zero.
+// millis rounds away from zero, because a request field that is zero selects its default.
 func millis(duration time.Duration) int64 {
 	whole := duration.Milliseconds()
-	if duration%time.Millisecond > 0 {
+	if rest := duration % time.Millisecond; rest > 0 {
 		whole++
+	} else if rest < 0 {
+		whole--
 	}
 	return whole
 }

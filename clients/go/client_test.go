@@ -3,6 +3,8 @@ package rukun_test
 import (
 	"context"
 	"crypto/tls"
+	"fmt"
+	"path/filepath"
 	"runtime"
 	"strings"
 	"testing"
@@ -20,6 +22,23 @@ func TestOptionsOverrideTheEnvironment(t *testing.T) {
 	wantError(t, errorOf(rukun.Connect(ctx)), rukun.ErrOutOfBounds)
 	must(t, ok(rukun.Connect(ctx, rukun.WithToken(""))).Close())
 	wantError(t, errorOf(rukun.Connect(ctx, rukun.WithToken(""), rukun.WithEndpoints())), rukun.ErrInvalid)
+}
+
+func TestANilTLSConfigDoesNotDisableTLS(t *testing.T) {
+	t.Setenv("RUKUN_CA", filepath.Join(t.TempDir(), "missing.pem"))
+	_, err := rukun.Connect(testContext(t), rukun.WithEndpoints(sharedNode(t).RPC), rukun.WithTLSConfig(nil))
+	wantError(t, err, rukun.ErrInvalid)
+	equal(t, strings.Contains(err.Error(), "missing.pem"), true)
+}
+
+func TestPrintingAClientDoesNotRevealItsToken(t *testing.T) {
+	t.Parallel()
+	client := newFakeCluster(t, 1).connect(rukun.WithToken("app.confidential"), rukun.WithName("importer"))
+	for _, verb := range []string{"%v", "%+v", "%#v", "%s"} {
+		if text := fmt.Sprintf(verb, client); strings.Contains(text, "confidential") || !strings.Contains(text, "importer") {
+			t.Errorf("%s prints %.200s", verb, text)
+		}
+	}
 }
 
 func TestConnectErrors(t *testing.T) {

@@ -139,13 +139,11 @@ func (l *Leadership) ResignTo(ctx context.Context, value string) error {
 
 func (l *Lock) transfer(ctx context.Context, successor string) error {
 	t := l.table
-	wasLive := ctx.Err() == nil
+	ctx, cancel := l.releaseContext(ctx)
+	defer cancel()
 	request, options, rejection := t.markReleased(l) // the successor may hold it once the request is sent
 	if rejection != nil {
 		return rejection
-	}
-	if wasLive && ctx.Err() != nil { // it derives from the lock's context
-		ctx = withoutCancel(ctx)
 	}
 	request.To = successor
 	err := t.client.invoke(ctx, request, nil, options)

@@ -99,6 +99,28 @@ func (c lockContext) Err() error {
 	return c.Context.Err()
 }
 
+// heldKey marks the contexts that end with a lock.
+type heldKey struct{ lock *Lock }
+
+func (c lockContext) Value(key any) any {
+	if key == (heldKey{c.lock}) {
+		return true
+	}
+	return c.Context.Value(key)
+}
+
+// releaseContext returns the context for a request that ends the lock. If that would cancel ctx,
+// only the deadline of ctx remains.
+func (l *Lock) releaseContext(ctx context.Context) (context.Context, context.CancelFunc) {
+	if ctx.Value(heldKey{l}) == nil || ctx.Err() != nil {
+		return ctx, func() {}
+	}
+	if deadline, has := ctx.Deadline(); has {
+		return context.WithDeadline(withoutCancel(ctx), deadline)
+	}
+	return withoutCancel(ctx), func() {}
+}
+
 // Remaining returns for how long the lock is certainly held if nothing renews it, or 0.
 // Like State and Err, it makes no network request.
 func (l *Lock) Remaining() time.Duration {
@@ -155,11 +177,12 @@ func (l *Lock) end() time.Duration { return minDuration(l.leaseEnd(), l.holdUnti
 // Run calls work and then releases the lock, even if work panics. The context of work ends when
 // ctx ends or the lock is lost. Run returns the error of work, or else that of the release.
 // If the lock is lost and work returns nil or context.Canceled, Run returns ErrLockLost.
+// Once work has started, the outcome of Run's own errors is unknown, because work may have had effects.
 func (l *Lock) Run(ctx context.Context, work func(context.Context) error) (err error) {
 	defer func() {
 		releaseErr := l.releaseAfterWork(ctx)
 		if err == nil || errors.Is(err, context.Canceled) && codeOf(releaseErr) == ErrLockLost {
-			err = releaseErr
+			err = withUnknownOutcome(releaseErr)
 		}
 	}()
 	if l.Err() != nil {
@@ -206,6 +229,10 @@ func (c withValues) Value(key any) any {
 	switch key.(type) {
 	case holderKey, reentryKey:
 		return c.held.Value(key)
+	case heldKey:
+		if value := c.held.Value(key); value != nil {
+			return value
+		}
 	}
 	return c.Context.Value(key)
 }
@@ -234,13 +261,11 @@ func (c workContext) Err() error {
 // background, so "defer lock.Release(ctx)" works with a cancelled context too.
 func (l *Lock) Release(ctx context.Context) error {
 	c := l.table.client
-	wasLive := ctx.Err() == nil
+	ctx, cancel := l.releaseContext(ctx)
+	defer cancel()
 	k, err := l.beginRelease(withoutCancel(ctx))
 	if err != nil {
 		return err
-	}
-	if wasLive && ctx.Err() != nil { // it derives from the lock's context
-		ctx = withoutCancel(ctx)
 	}
 	if ctx.Err() != nil {
 		err = contextError(ctx)

@@ -30,9 +30,16 @@ type eventStream struct {
 	// The epoch changes whenever events were missed. Grants up to unsureFence may have been lost then.
 	epoch       int
 	unsureFence int64
-	// early has the fencing tokens of recent losses that may have overtaken their grant's response.
-	early     [64]int64
+	// early has the recent losses, which may have overtaken their grant's response.
+	early     [64]lostGrant
 	nextEarly int
+}
+
+// lostGrant has the owner too, because a cluster that starts again without data can repeat a
+// fencing token.
+type lostGrant struct {
+	owner, session string
+	fence          int64
 }
 
 // event is an event, or the response to a subscription.
@@ -189,10 +196,10 @@ func (t *lockTable) noteLoss(e *event) {
 		}
 	}
 	s := &t.events
-	if oldest := s.early[s.nextEarly]; oldest > s.unsureFence {
+	if oldest := s.early[s.nextEarly].fence; oldest > s.unsureFence {
 		s.unsureFence = oldest
 	}
-	s.early[s.nextEarly] = e.Fence
+	s.early[s.nextEarly] = lostGrant{e.Owner, e.Session, e.Fence}
 	s.nextEarly = (s.nextEarly + 1) % len(s.early)
 }
 
@@ -210,8 +217,8 @@ func (t *lockTable) noteGap(fence int64) {
 // watch decides whether events can be relied on for a lock's current fencing token.
 func (t *lockTable) watch(l *Lock) {
 	s := &t.events
-	for _, fence := range &s.early {
-		if fence == l.fence {
+	for i := range s.early {
+		if lost := &s.early[i]; lost.fence == l.fence && lost.owner == l.owner && lost.session == l.sessionID() {
 			t.lose(l, reasonRevoked)
 		}
 	}

@@ -133,6 +133,11 @@ func WithHolder(ctx context.Context) context.Context {
 	return context.WithValue(ctx, holderKey{}, holder{lastOwnerNumber.Add(1), true})
 }
 
+// withoutHolder returns a context for work that runs in parallel with the holder of ctx.
+func withoutHolder(ctx context.Context) context.Context {
+	return context.WithValue(ctx, holderKey{}, nil)
+}
+
 // ownerPrefix is common to the owner names that the client generates.
 func (c *Client) ownerPrefix() string { return c.config.name + "/" + c.id }
 

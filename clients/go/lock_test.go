@@ -63,7 +63,7 @@ func TestWithLock(t *testing.T) {
 		<-held.Done()
 		return held.Err()
 	}, rukun.Wait(0))
-	wantError(t, err, rukun.ErrLockLost)
+	wantOutcome(t, err, rukun.ErrLockLost, rukun.OutcomeUnknown)
 }
 
 func TestReentryNeedsTheHoldersContext(t *testing.T) {
@@ -327,4 +327,46 @@ func TestLeadershipEndsBeforeATransferAndResumesIfThatIsRejected(t *testing.T) {
 	transfer.reject(rukun.ErrNotFound)
 	wantError(t, receive(t, done), rukun.ErrNotFound)
 	must(t, leadership.Context().Err())
+}
+
+func TestALossSparesAnotherGrantWithTheSameFence(t *testing.T) {
+	t.Parallel()
+	f := newFakeCluster(t, 1)
+	locks := startLock(testContext(t), f.connectForLocks())
+	acquire := f.expect("lock.acquire")
+	// A cluster that starts again without data, as after Node.Reset, can repeat fencing tokens.
+	acquire.event(fields{"kind": "lock.lost", "resource": "a", "owner": "an earlier owner", "fence": 7})
+	acquire.grant(7)
+	must(t, receive(t, locks).Err())
+}
+
+func TestAContextThatEndsWithTheLockCanReleaseIt(t *testing.T) {
+	t.Parallel()
+	client, ctx, name := newClient(t), testContext(t), uniqueName(t)
+	must(t, client.WithLock(ctx, name, func(held context.Context, lock *rukun.Lock) error {
+		child, cancel := context.WithTimeout(held, testTimeout)
+		defer cancel()
+		return lock.Release(child)
+	}))
+
+	election := client.Election(name)
+	leadership := ok(election.Campaign(ctx, "a"))
+	successor := inBackground(func() error { return errorOf(election.Campaign(ctx, "b")) })
+	awaitWaiters(t, client, leadership.Name(), 1)
+	must(t, leadership.Run(ctx, func(held context.Context) error {
+		child, cancel := context.WithTimeout(held, testTimeout)
+		defer cancel()
+		return leadership.ResignTo(child, "b")
+	}))
+	must(t, receive(t, successor))
+}
+
+func TestAReleaseKeepsTheDeadlineOfAContextThatEndsWithTheLock(t *testing.T) {
+	t.Parallel()
+	f := newFakeCluster(t, 1)
+	lock := f.lock(f.connectForLocks(), 7)
+	ctx, cancel := context.WithTimeout(lock.Context(), 100*time.Millisecond)
+	defer cancel()
+	wantError(t, lock.Release(ctx), context.DeadlineExceeded)
+	f.expect("lock.release").respond(fields{})
 }

@@ -55,9 +55,13 @@ func WithClientCert(certPath, keyPath string) Option {
 }
 
 // WithTLSConfig enables TLS with the given settings. It replaces RUKUN_CA, RUKUN_CERT and
-// RUKUN_KEY, and any earlier WithCA or WithClientCert.
+// RUKUN_KEY, and any earlier WithCA or WithClientCert. If settings is nil, it has no effect.
 func WithTLSConfig(settings *tls.Config) Option {
-	return func(c *config) { c.tls, c.ca, c.cert, c.key = settings, "", "", "" }
+	return func(c *config) {
+		if settings != nil {
+			c.tls, c.ca, c.cert, c.key = settings, "", "", ""
+		}
+	}
 }
 
 // WithDeadline sets the time limit of Connect and of each call, in addition to the time that the

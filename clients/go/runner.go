@@ -37,7 +37,7 @@ func newRunner(consumer *Consumer, handler Handler, options WorkerOptions) *runn
 }
 
 func (r *runner) run(ctx context.Context) error {
-	detached := withoutCancel(ctx)
+	detached := withoutHolder(withoutCancel(ctx))
 	err := r.poll(ctx, detached)
 	if shutdownErr := r.shutDown(detached); err == nil {
 		return shutdownErr

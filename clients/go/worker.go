@@ -20,7 +20,8 @@ var ErrShutdownTimeout = errors.New("rukun: jobs were still running at the shutd
 // panics, the job is nacked with that reason. A handler can also settle the job itself.
 //
 // ctx has the values of the worker's context. It is cancelled if the job is lost or the shutdown
-// timeout expires, but not when a graceful shutdown begins.
+// timeout expires, but not when a graceful shutdown begins. It has no lock holder, so handlers
+// exclude each other even if the worker runs under a lock or with a context from WithHolder.
 type Handler func(ctx context.Context, job *Job) error
 
 // WorkerOptions modify Consumer.Run and Client.NewWorker.

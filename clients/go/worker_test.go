@@ -83,6 +83,22 @@ func TestWorkerTakesOnlyWhatItCanRunAndFinishesIt(t *testing.T) {
 	equal(t, []int64{stats.Delivered, stats.Acked, stats.Ready}, []int64{3, 3, 2})
 }
 
+func TestHandlersDoNotShareTheLockHolderOfTheWorker(t *testing.T) {
+	ctx, client, queue := newQueue(t, 1, 2)
+	results := make(chan error, 2)
+	stop := startWorker(rukun.WithHolder(ctx), queue, rukun.WorkerOptions{}, func(ctx context.Context, job *rukun.Job) error {
+		results <- errorOf(client.TryLock(ctx, job.Topic, rukun.Reentrant()))
+		return nil
+	})
+	first, second := receive(t, results), receive(t, results)
+	must(t, receive(t, stop()))
+	if first != nil {
+		first, second = second, first
+	}
+	must(t, first)
+	wantError(t, second, rukun.ErrLockHeld)
+}
+
 func TestShutdownTimeoutRequeuesWithoutAFailure(t *testing.T) {
 	ctx, _, queue := newQueue(t, 1)
 	started, cancelled := make(chan struct{}), make(chan struct{})
