@@ -47,6 +47,8 @@ type Lock struct {
 	released                bool
 	lossReason              string
 	forgetAt                time.Duration // when the table drops it after a loss
+	checkAt                 time.Duration // its key in table.expiries
+	heapPosition            int           // its index there plus one, or 0
 }
 
 // Name returns the name of the lock. For LockAll, that is the first name.

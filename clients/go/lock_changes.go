@@ -112,7 +112,7 @@ func (t *lockTable) shortenLock(l *Lock, change *grantChange) {
 		t.lose(l, reasonOwnerReleased)
 	case l.session == nil && change.lease != forever:
 		l.safeUntil = minDuration(l.safeUntil, clock.Now()+safeTime(change.lease))
-		t.expireAt(l.safeUntil)
+		t.checkBy(l, l.safeUntil)
 	}
 }
 

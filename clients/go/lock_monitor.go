@@ -1,6 +1,7 @@
 package rukun
 
 import (
+	"container/heap"
 	"context"
 	"sync"
 	"time"
@@ -35,8 +36,8 @@ type eventStream struct {
 	nextEarly int
 }
 
-// lostGrant has the owner too, because a cluster that starts again without data can repeat a
-// fencing token.
+// lostGrant has the owner and session too, because a cluster that starts again without data can
+// repeat a fencing token.
 type lostGrant struct {
 	owner, session string
 	fence          int64
@@ -89,21 +90,77 @@ func (t *lockTable) monitor() {
 	}
 }
 
+// expiryHeap orders locks by when the monitor has to check them. A client can have many thousands
+// of leases that it lets expire, so the monitor must not visit all of them for each one.
+type expiryHeap []*Lock
+
+func (h expiryHeap) Len() int           { return len(h) }
+func (h expiryHeap) Less(i, j int) bool { return h[i].checkAt < h[j].checkAt }
+
+func (h expiryHeap) Swap(i, j int) {
+	h[i], h[j] = h[j], h[i]
+	h[i].heapPosition, h[j].heapPosition = i+1, j+1
+}
+
+func (h *expiryHeap) Push(item any) {
+	l := item.(*Lock)
+	*h = append(*h, l)
+	l.heapPosition = len(*h)
+}
+
+func (h *expiryHeap) Pop() any {
+	last := len(*h) - 1
+	l := (*h)[last]
+	(*h)[last], l.heapPosition = nil, 0
+	*h = (*h)[:last]
+	return l
+}
+
+// checkBy makes the monitor check a lock at the given time or earlier.
+func (t *lockTable) checkBy(l *Lock, when time.Duration) {
+	switch {
+	case l.heapPosition == 0:
+		l.checkAt = when
+		heap.Push(&t.expiries, l)
+	case when < l.checkAt:
+		l.checkAt = when
+		heap.Fix(&t.expiries, l.heapPosition-1)
+	}
+	t.expireAt(when)
+}
+
+func (t *lockTable) cancelCheck(l *Lock) {
+	if l.heapPosition != 0 {
+		heap.Remove(&t.expiries, l.heapPosition-1)
+	}
+}
+
+func (t *lockTable) expireAt(when time.Duration) {
+	if when < t.nextExpiry {
+		t.nextExpiry = when
+		signal(t.wakeMonitor)
+	}
+}
+
+// sweep ends the session and the locks whose time is up, and forgets the locks lost long ago.
 func (t *lockTable) sweep(now time.Duration) {
 	t.nextExpiry = forever
 	if s := t.session; s != nil && !t.expireSession(s, now) {
 		t.expireAt(s.safeUntil)
 	}
-	for l := range t.locks {
-		switch {
-		case l.ctx == nil || l.released: // an acquisition or a transfer is in progress
+	for len(t.expiries) > 0 && t.expiries[0].checkAt <= now {
+		switch l := heap.Pop(&t.expiries).(*Lock); {
+		case l.ctx == nil || l.released: // if an acquisition or a transfer goes on, resume adds it again
 		case t.isHeld(l, now):
-			t.expireAt(l.end())
+			t.checkBy(l, l.end())
 		case now < l.forgetAt:
-			t.expireAt(l.forgetAt)
+			t.checkBy(l, l.forgetAt)
 		default:
 			t.forget(l)
 		}
+	}
+	if len(t.expiries) > 0 {
+		t.expireAt(t.expiries[0].checkAt)
 	}
 }
 

@@ -38,7 +38,8 @@ type lockTable struct {
 	locks      map[*Lock]struct{}
 	grants     map[grantKey]*grant
 	unresolved []*grantChange // of finished calls that may still be applied
-	nextExpiry time.Duration  // no lock expires or is forgotten before this
+	expiries   expiryHeap
+	nextExpiry time.Duration // no lock expires or is forgotten before this
 	session    *session
 	opening    *sessionOpening
 	events     eventStream
@@ -132,16 +133,9 @@ func (t *lockTable) lose(l *Lock, reason string) {
 	}
 	l.lossReason = reason
 	l.forgetAt = clock.Now() + clockDrift(l.lease) + time.Minute
-	t.expireAt(l.forgetAt)
+	t.checkBy(l, l.forgetAt)
 	if l.cancel != nil {
 		l.cancel()
-	}
-}
-
-func (t *lockTable) expireAt(when time.Duration) {
-	if when < t.nextExpiry {
-		t.nextExpiry = when
-		signal(t.wakeMonitor)
 	}
 }
 
@@ -210,12 +204,13 @@ func (t *lockTable) resume(l *Lock) {
 	switch {
 	case l.lossReason != "":
 		l.cancel()
+		t.checkBy(l, l.forgetAt)
 	case t.client.isClosing():
 		t.lose(l, reasonClosed)
 	case l.session != nil && l.session.ctx.Err() != nil:
 		t.lose(l, reasonSessionEnded)
 	default:
-		t.expireAt(l.end())
+		t.checkBy(l, l.end())
 	}
 }
 
@@ -228,7 +223,7 @@ func (t *lockTable) confirmLease(l *Lock, change *grantChange, requested, lease 
 	defer t.mu.Unlock()
 	if t.isHeld(l, clock.Now()) {
 		l.safeUntil = requested + safeTime(minDuration(lease, change.rivalLease))
-		t.expireAt(l.safeUntil)
+		t.checkBy(l, l.safeUntil)
 	}
 }
 
@@ -264,6 +259,7 @@ func (t *lockTable) remove(l *Lock) {
 
 func (t *lockTable) forget(l *Lock) {
 	delete(t.locks, l)
+	t.cancelCheck(l)
 	for _, name := range l.names {
 		t.unlink(grantKey{l.owner, name}, l, nil)
 	}

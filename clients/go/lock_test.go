@@ -230,7 +230,8 @@ func TestALossThatOvertakesItsGrantIsNoticed(t *testing.T) {
 	f := newFakeCluster(t, 1)
 	locks := startLock(testContext(t), f.connectForLocks())
 	acquire := f.expect("lock.acquire")
-	acquire.event(fields{"kind": "lock.lost", "resource": "a", "owner": acquire.fields["owner"], "fence": 7})
+	acquire.event(fields{"kind": "lock.lost", "resource": "a", "owner": acquire.fields["owner"],
+		"session": acquire.fields["session"], "fence": 7})
 	acquire.grant(7)
 	wantError(t, receive(t, locks).Context().Err(), context.Canceled)
 }
@@ -335,7 +336,8 @@ func TestALossSparesAnotherGrantWithTheSameFence(t *testing.T) {
 	locks := startLock(testContext(t), f.connectForLocks())
 	acquire := f.expect("lock.acquire")
 	// A cluster that starts again without data, as after Node.Reset, can repeat fencing tokens.
-	acquire.event(fields{"kind": "lock.lost", "resource": "a", "owner": "an earlier owner", "fence": 7})
+	acquire.event(fields{"kind": "lock.lost", "resource": "a", "owner": acquire.fields["owner"],
+		"session": "an earlier session", "fence": 7})
 	acquire.grant(7)
 	must(t, receive(t, locks).Err())
 }
