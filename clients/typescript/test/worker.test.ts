@@ -54,6 +54,21 @@ describe("worker", () => {
     assert.equal((await queue.job(ids[1])).state, "dead");
   });
 
+  it("does not ack a job whose handler has caught the failure of a nack or an ack", async () => {
+    const attempts = [
+      (job: Job) => job.nack({ signal: AbortSignal.abort() }),
+      (job: Job) => job.ack({ publish: { topic: "next", data: NaN } }),
+    ];
+    for (const attempt of attempts) {
+      const queue = fixture.queue();
+      await queue.configure({ retryMs: 60_000 });
+      await queue.publish(1);
+      const [job] = await queue.take();
+      await assert.rejects(job.process(() => attempt(job).catch(String)), RukunError);
+      assert.deepEqual(await counts(queue), [0, 0, 1]);
+    }
+  });
+
   it("does not count a handler that its stop signal interrupts as failed", async () => {
     const queue = fixture.queue();
     const stop = new AbortController();

@@ -64,6 +64,7 @@ export class Job<T = unknown> {
   keepalive: Keepalive | undefined;
   private settled = false;
   private settlementsInFlight = 0;
+  private settleFailure: { error: unknown } | undefined;
   private isKept = false;
   private loss: RukunError | undefined;
   private controller: AbortController | undefined;
@@ -110,33 +111,40 @@ export class Job<T = unknown> {
   }
 
   /** Completes the message. Rejects with `stale_delivery` if it has been redelivered. */
-  async ack(options: AckOptions = {}): Promise<void> {
-    checkOptions(options, ACK_OPTIONS);
-    const value = options.result === undefined ? undefined : encodeValue(options.result, "result");
-    const publish = followUpFields(options.publish);
-    await this.settle(this.core.request("queue.ack", { id: this.id, value, publish }, options));
+  ack(options: AckOptions = {}): Promise<void> {
+    return this.settle(() => {
+      checkOptions(options, ACK_OPTIONS);
+      const { result } = options;
+      const value = result === undefined ? undefined : encodeValue(result, "result");
+      const publish = followUpFields(options.publish);
+      return this.core.request("queue.ack", { id: this.id, value, publish }, options);
+    });
   }
 
   /** Counts a failure. The message is retried, or dead-lettered after its last delivery. */
-  async nack(options: NackOptions = {}): Promise<void> {
-    checkOptions(options, NACK_OPTIONS);
-    await this.settle(nack(this.core, {
-      id: this.id,
-      delay_ms: optionalMs("delayMs", options.delayMs),
-      reason: reasonText(options.reason),
-    }, options));
+  nack(options: NackOptions = {}): Promise<void> {
+    return this.settle(() => {
+      checkOptions(options, NACK_OPTIONS);
+      return nack(this.core, {
+        id: this.id,
+        delay_ms: optionalMs("delayMs", options.delayMs),
+        reason: reasonText(options.reason),
+      }, options);
+    });
   }
 
   /** Moves the message to the dead-letter queue without a retry. */
-  async reject(options: RejectOptions = {}): Promise<void> {
-    checkOptions(options, REJECT_OPTIONS);
-    await this.settle(
-      nack(this.core, { id: this.id, dead: true, reason: reasonText(options.reason) }, options));
+  reject(options: RejectOptions = {}): Promise<void> {
+    return this.settle(() => {
+      checkOptions(options, REJECT_OPTIONS);
+      const reason = reasonText(options.reason);
+      return nack(this.core, { id: this.id, dead: true, reason }, options);
+    });
   }
 
   /** Requeues the message immediately. This counts neither as a delivery nor as a failure. */
-  async release(options: CallOptions = {}): Promise<void> {
-    await this.settle(requeue(this.core, { id: this.id }, callOptions(options)));
+  release(options: CallOptions = {}): Promise<void> {
+    return this.settle(() => requeue(this.core, { id: this.id }, callOptions(options)));
   }
 
   /** Restarts the visibility timeout with this duration. A keepalive renews it from then on. */
@@ -162,7 +170,8 @@ export class Job<T = unknown> {
 
   /**
    * Calls the handler, and acks the job unless the handler has settled it. If the handler throws,
-   * this nacks the job with the error as its reason, and throws the error again.
+   * this nacks the job with the error as its reason, and throws the error again. An ack, nack,
+   * reject or release that failed counts as such an error, even if the handler has caught it.
    */
   async process<R>(handler: (job: Job<T>) => R | Promise<R>): Promise<R> {
     requireFunction("handler", handler);
@@ -170,6 +179,8 @@ export class Job<T = unknown> {
     let result: R;
     try {
       result = await handler(this);
+      // A plain ack would lose a message that was to be retried, or the follow-ups of an ack.
+      if (this.isOpen && this.settleFailure) throw this.settleFailure.error;
     } catch (error) {
       if (this.isOpen) {
         await this.giveUp(this.isStopError(error) ? undefined : { reason: reasonText(error) });
@@ -215,7 +226,7 @@ export class Job<T = unknown> {
   /** @internal Nacks the job with the failure, or releases it without one. Never rejects. */
   giveUp(failure: { delay_ms?: number; reason?: string } | undefined): Promise<void> {
     const { core, id } = this;
-    return cleanUp(core, (options) => this.settle(
+    return cleanUp(core, (options) => this.settle(() =>
       failure ? nack(core, { id, ...failure }, options) : requeue(core, { id }, options)));
   }
 
@@ -243,12 +254,16 @@ export class Job<T = unknown> {
   }
 
   /** The keepalive stops even if the request fails, so that the message is redelivered. */
-  private async settle(request: Promise<unknown>): Promise<void> {
-    this.stopKeepalive();
+  private async settle(send: () => Promise<unknown>): Promise<void> {
     this.settlementsInFlight++;
     try {
+      const request = send();
+      this.stopKeepalive();
       await request;
       this.settled = true;
+    } catch (error) {
+      this.settleFailure = { error };
+      throw error;
     } finally {
       this.settlementsInFlight--;
     }
