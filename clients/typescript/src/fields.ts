@@ -1,7 +1,7 @@
 // Converts the arguments of queues, caches and schedules to request fields. The node checks their
 // ranges, so that each limit is defined in one place.
 
-import { CALL_OPTIONS, checkOptions, invalid, milliseconds } from "./core/arguments";
+import { CALL_OPTIONS, checkOptions, describe, invalid, milliseconds } from "./core/arguments";
 import { CallOptions } from "./core/core";
 
 /** The names that `checkOptions` accepts: these, `signal` and `deadlineMs`. */
@@ -26,7 +26,7 @@ export function waitMs(name: string, value: number | undefined, fallback: number
 
 export function positiveInteger(name: string, value: number): number {
   if (Number.isSafeInteger(value) && value >= 1) return value;
-  throw invalid(name, `expected an integer of at least 1, got ${String(value)}`);
+  throw invalid(name, `expected an integer of at least 1, got ${describe(value)}`);
 }
 
 /** Without its name, some operations would apply to all topics, or to the default cache. */

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { generateKeyPairSync } from "node:crypto";
 import { test } from "node:test";
 import { ConnectOptions } from "../src";
 import { readSettings } from "../src/core/options";
@@ -84,6 +85,8 @@ test("invalid options are rejected by name", () => {
     [{ sessionTtlMs: 10 }, "out_of_bounds", /sessionTtlMs: 10 is out of range \(1000 to/],
     [{ name: "é".repeat(64) }, "out_of_bounds", /name: has 128 bytes/],
     [{ token: "x".repeat(256) }, "out_of_bounds", /check RUKUN_TOKEN/],
+    [{ token: null }, "invalid", /token: expected a string, got null/],
+    [{ ca: Buffer.from("PEM") }, "invalid", /ca: expected a string, got bytes/],
     [{ signal: {} }, "invalid", /signal: expected an AbortSignal/],
   ];
   for (const [options, code, message] of cases) {
@@ -99,6 +102,13 @@ test("an unusable certificate is reported with its variable", () => {
   assert.throws(load("-----BEGIN CERTIFICATE-----\nAA==\n-----END CERTIFICATE-----"),
     /ca: the PEM text: .*check RUKUN_CA/);
   assert.throws(load(undefined, undefined, "key.pem"), /cert: required when key is set/);
+});
+
+test("a key in base64 is not quoted in the error", () => {
+  const { privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
+  const base64 = Buffer.from(privateKey.export({ type: "pkcs8", format: "pem" })).toString("base64");
+  assert.throws(() => new Credentials({ ca: undefined, cert: base64, key: undefined }),
+    { message: "cert: is neither an existing file nor PEM text; if it is base64, decode it" });
 });
 
 test("a token is masked in messages, but a hash is not", () => {

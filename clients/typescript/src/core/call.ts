@@ -80,7 +80,7 @@ export class Call<R = unknown> {
     }
     const fields = request as Record<string, unknown>;
     this.info = operations[method];
-    this.body = encodeFields(fields);
+    this.body = encodeFields(fields ?? null);
     const type = this.body.bytes[0];
     if (type >> 4 !== 0x8 && type !== 0xde) {
       throw invalid("fields", `expected an object with the fields of ${method}`);

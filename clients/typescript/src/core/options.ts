@@ -63,7 +63,9 @@ const TOKEN_SUFFIX = /[\s"'`]+$/;
 /** An empty option counts as "none", and still overrides the variable. */
 function given(name: string, option: unknown, variable: string | undefined): string | undefined {
   if (option !== undefined && typeof option !== "string") {
-    throw invalid(name, `expected a string, got a value of type ${typeof option}`);
+    // The message omits the value, which may be a secret.
+    throw invalid(name, ArrayBuffer.isView(option) ? "expected a string, got bytes; call toString()" :
+      `expected a string, got ${option === null ? "null" : `a value of type ${typeof option}`}`);
   }
   return (option ?? variable) || undefined;
 }

@@ -13,6 +13,9 @@ export const TLS_REQUIRED =
 const CLIENT_CERTIFICATE_ALERT = new RegExp("alert (certificate (required|expired|revoked)|" +
   "unknown ca|(bad|unsupported) certificate)");
 
+/** Such a value may be a key without its PEM header, so no message may quote it. */
+const BASE64_RUN = /[A-Za-z0-9+/]{64}/;
+
 function isPem(source: string): boolean {
   return source.includes("-----BEGIN");
 }
@@ -36,6 +39,9 @@ function blaming<T>(name: keyof TlsSources, source: string, action: () => T): T 
 
 function read(name: keyof TlsSources, source: string | undefined): string | undefined {
   if (source === undefined) return undefined;
+  if (!isPem(source) && BASE64_RUN.test(source) && !existsSync(resolvePath(source))) {
+    throw invalid(name, "is neither an existing file nor PEM text; if it is base64, decode it");
+  }
   return blaming(name, source, () => {
     const pem = isPem(source) ? source : readFileSync(resolvePath(source), "utf8");
     const wanted = name === "key" ? "PRIVATE KEY" : "CERTIFICATE";
