@@ -114,7 +114,14 @@ describe("locks", { concurrency: true }, () => {
       reply({ fence: 7, lease_ms: 10_000 });
     };
     await assert.rejects(client.withLock("a", () => assert.fail("ran without the lock")),
-      { code: "lost", message: /the cluster revoked it/ });
+      { code: "lost", outcome: "not_done", message: /the cluster revoked it/ });
+  });
+
+  it("keeps a lock whose fencing token an earlier cluster gave to a lost one", async (t) => {
+    const [node, client] = await granting(t);
+    node.emit({ kind: "lock.lost", fence: 7, resource: "a", owner: "earlier" });
+    await client.cluster();
+    assert.notEqual((await client.lock("a")).state, "lost");
   });
 
   it("resumes the event stream, and checks its locks after a gap", async (t) => {
@@ -191,7 +198,7 @@ it("an endless wait continues after a request times out or outlasts its deadline
   const second = await node.next("lock.acquire", 1);
   // The clock must not go back, so this is the last test of the file.
   const realNow = performance.now.bind(performance);
-  performance.now = () => realNow() + 700_000;
+  Object.defineProperty(performance, "now", { value: () => realNow() + 700_000 });
   (await node.next("lock.acquire", 2)).reply({ fence: 8, lease_ms: 60_000 });
   assert.equal((await acquiring).fence, 8);
   assert.equal(node.received("lock.cancel")[0].fields.seq, second.fields.seq);

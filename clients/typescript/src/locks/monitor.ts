@@ -22,6 +22,11 @@ interface Cursor {
   ordinal?: unknown;
 }
 
+/** A cluster that starts again without data, as in tests, can repeat a fencing token. */
+function lossKey(owner: string, fence: number): string {
+  return `${fence} ${owner}`;
+}
+
 export class Monitor implements EventHandler {
   private isStarted = false;
   private session: string | undefined;
@@ -32,8 +37,8 @@ export class Monitor implements EventHandler {
   private epoch = 1;
   /** The loss of a grant up to this fencing token may have been missed. */
   private unsureFence = 0;
-  /** The fencing tokens of grants that were lost before their response was processed. */
-  private readonly earlyLosses = new Set<number>();
+  /** The grants that were lost before their response was processed, with their fencing tokens. */
+  private readonly earlyLosses = new Map<string, number>();
   private readonly due = new Set<Hold>();
   private pollsInFlight = 0;
   private readonly periodMs: number;
@@ -66,7 +71,9 @@ export class Monitor implements EventHandler {
 
   /** Called whenever a hold gets a fencing token. */
   watch(hold: Hold, time: number): void {
-    if (this.earlyLosses.has(hold.fence)) return this.ledger.lose(hold, REVOKED);
+    if (this.earlyLosses.size > 0 && this.earlyLosses.has(lossKey(hold.owner, hold.fence))) {
+      return this.ledger.lose(hold, REVOKED);
+    }
     hold.epoch = hold.fence > this.unsureFence ? this.epoch : 0;
     this.alarm.set(time + this.periodMs);
   }
@@ -117,10 +124,10 @@ export class Monitor implements EventHandler {
       this.ledger.lose(hold, REVOKED);
     }
     if (isKnown) return;
-    this.earlyLosses.add(fence);
+    this.earlyLosses.set(lossKey(String(event.owner), fence), fence);
     if (this.earlyLosses.size <= EARLY_LOSSES_MAX) return;
-    const [oldest] = this.earlyLosses;
-    this.earlyLosses.delete(oldest);
+    const [[key, oldest]] = this.earlyLosses;
+    this.earlyLosses.delete(key);
     this.unsureFence = Math.max(this.unsureFence, oldest);
   }
 
