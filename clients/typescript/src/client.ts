@@ -90,7 +90,7 @@ export class Client {
 
   /**
    * Runs `work` while holding a lock, and returns its result. Rejects with the code `lost` if the
-   * lock was lost before `work` finished.
+   * lock was lost before `work` finished. The outcome is `unknown` if `work` had started.
    */
   withLock<T>(target: LockTarget, work: (lock: Lock) => T | PromiseLike<T>): Promise<T>;
   withLock<T>(

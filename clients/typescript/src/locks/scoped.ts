@@ -2,7 +2,7 @@
 
 import { now } from "../core/clock";
 import { ignore } from "../core/core";
-import { isRukunError } from "../errors";
+import { isRukunError, RukunError } from "../errors";
 import { Acquisition } from "./acquire";
 import type { Hold } from "./hold";
 import { Lock } from "./lock";
@@ -11,17 +11,22 @@ import { REVOKED } from "./monitor";
 import type { LockOptions, LockTarget } from "./options";
 import { inScope } from "./owners";
 
+/** The work has started, so it may have had effects. */
+function lostDuringWork({ message }: RukunError, cause?: unknown): RukunError {
+  return new RukunError("lost", message, { outcome: "unknown", cause });
+}
+
 /** Releases the hold, and rejects if it did not last until now. */
 function finish(locks: Locks, hold: Hold): Promise<void> | undefined {
   if (hold.isReleased) return undefined;
   if (locks.leftMs(hold, now()) === 0) {
     // The cluster may be unreachable, so the caller does not wait for it.
     locks.releaseInBackground(hold);
-    return Promise.reject(hold.loss);
+    return Promise.reject(lostDuringWork(hold.loss ?? hold.error("lost")));
   }
   return locks.release(hold, {}).catch((error) => {
     if (isRukunError(error, "not_owner") || isRukunError(error, "session_expired")) {
-      throw hold.error(`lost: ${REVOKED}`);
+      throw lostDuringWork(hold.error(`lost: ${REVOKED}`));
     }
     // The work is done and was protected. The release continues in the background.
     if (!isRukunError(error) || error.outcome !== "unknown") throw error;
@@ -37,13 +42,17 @@ export async function withLock<T>(
   // The work may wait for nothing but the lock's signal.
   anchor.retain();
   let result: T;
+  let hasStarted = false;
   try {
     locks.check(hold);
+    hasStarted = true;
     result = await inScope(acquisition.claim, work, new Lock(locks, hold));
   } catch (error) {
     await finish(locks, hold)?.catch(ignore);
     // Functions that were given the lock's signal wrap its reason in an AbortError.
-    throw hold.loss && (error as Error | undefined)?.cause === hold.loss ? hold.loss : error;
+    const { loss } = hold;
+    const isLoss = loss && (error === loss || (error as Error | undefined)?.cause === loss);
+    throw hasStarted && isLoss ? lostDuringWork(loss, error) : error;
   } finally {
     anchor.release();
   }
