@@ -6,10 +6,11 @@ import { get } from "node:http";
 import { AddressInfo, createServer, Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 
 import { Client, connect } from "./client";
+import { now } from "./core/clock";
 import type { ConnectOptions } from "./core/options";
+import { delay } from "./core/timers";
 
 const START_TIMEOUT_MS = 30_000;
 /** Another process can take a port between choosing it and starting the node. */
@@ -139,10 +140,10 @@ export class TestNode {
     (watchdog.stdin as Socket).unref();
     this.children.unshift(watchdog);
 
-    const deadline = performance.now() + START_TIMEOUT_MS;
-    while (!hasExited(server) && performance.now() < deadline) {
+    const deadline = now() + START_TIMEOUT_MS;
+    while (!hasExited(server) && now() < deadline) {
       if (await isReady(this.http) && !hasExited(server)) return;
-      await sleep(5);
+      await delay(5);
     }
     await this.stop();
     const log = readFileSync(logPath, "utf8").slice(-2000);

@@ -43,6 +43,36 @@ describe("locks", () => {
     assert.deepEqual(await client.holders("work"), []);
   });
 
+  it("withLock reports an unknown outcome if the lock is lost after its work started", async () => {
+    for (const end of [String, (lock: Lock) => lock.check()]) {
+      await assert.rejects(client.withLock("started", async (lock) => {
+        await Promise.all(
+          [once(lock.signal, "abort"), client.call("lock.break", { resource: "started" })]);
+        end(lock);
+      }), { code: "lost", outcome: "unknown" });
+    }
+  });
+
+  it("an error's stack names the function that awaited the call", async () => {
+    async function checkout(): Promise<void> {
+      await client.lock("stack", { waitMs: 0 });
+    }
+    await client.withLock("stack", () => assert.rejects(checkout(), { stack: /async checkout/ }));
+  });
+
+  it("works while a test has replaced the timers", async () => {
+    assert.equal(await run(`
+      for (const name of ["setTimeout", "setInterval", "setImmediate"]) {
+        globalThis[name] = require("node:timers")[name] = () => ({ ref() {}, unref() {} });
+        require("node:timers/promises")[name] = () => new Promise(() => {});
+      }
+      const client = await connect();
+      const lock = await client.lock("timers", { leaseMs: 300 });
+      await client.withLock("timers", () => console.log(lock.state));
+      await client.close();
+      console.log("closed");`), "lost\nclosed");
+  });
+
   it("withLock rejects with the loss that aborted its work", async () => {
     await assert.rejects(client.withLock("broken", async ({ signal }) => {
       await client.call("lock.break", { resource: "broken" });

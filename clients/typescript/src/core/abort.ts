@@ -1,6 +1,7 @@
 // Listens to abort signals and waits under them.
 
 import { abortError, closedError } from "../errors";
+import { clearTimeout, setTimeout } from "./timers";
 
 const TIMER_MAX_MS = 2 ** 31 - 1;
 

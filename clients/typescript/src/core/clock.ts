@@ -2,6 +2,7 @@
 
 import { uptime } from "node:os";
 import { performance } from "node:perf_hooks";
+import { clearTimeout, setImmediate, setTimeout } from "./timers";
 
 /** Above the resolution of the wall clock and of the uptime. */
 const SKEW_MS = 50;

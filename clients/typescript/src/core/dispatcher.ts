@@ -1,6 +1,5 @@
 // Runs calls: numbers them, retries them until their deadline, and reports honest outcomes.
 
-import { setImmediate as nextIteration, setTimeout as delay } from "node:timers/promises";
 import {
   abortError, closedError, problemError, problemText, RukunError, withUnknownOutcome,
 } from "../errors";
@@ -15,6 +14,7 @@ import { ProcessAnchor } from "./lifetime";
 import { Opaque } from "./opaque";
 import type { Settings } from "./options";
 import { Positions } from "./positions";
+import { delay, nextIteration } from "./timers";
 
 const CALLS_MAX = 65536;
 const RETRY_FIRST_MS = 10;
@@ -30,6 +30,17 @@ const DRAIN_POLL_MS = 2;
 /** Exponential backoff with full jitter. */
 function backoffMs(call: Call): number {
   return 1 + Math.random() * Math.min(RETRY_FIRST_MS * 2 ** call.attempts, RETRY_MAX_MS);
+}
+
+/**
+ * Replaces the stack of a socket or timer callback with the functions that await the call. V8 finds
+ * them once the call's promise follows this one, which takes one microtask.
+ */
+async function rejectAtCaller(error: RukunError): Promise<never> {
+  await Promise.resolve();
+  await Promise.resolve();
+  Error.captureStackTrace(error);
+  throw error;
 }
 
 export class Dispatcher extends Opaque implements Core, CallHandler {
@@ -96,9 +107,9 @@ export class Dispatcher extends Opaque implements Core, CallHandler {
       call.isResolved = true;
       return Promise.reject(error);
     }
-    return new Promise((resolve, reject) => {
+    return new Promise((resolve) => {
       typed.resolve = resolve;
-      call.reject = reject;
+      call.reject = (failure) => resolve(rejectAtCaller(failure));
       this.calls.add(call);
       if (!call.isBackground) this.anchor.retain();
       if (call.isWrite) this.assignSeq(call);

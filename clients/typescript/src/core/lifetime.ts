@@ -1,5 +1,7 @@
 // Decides when the process may exit. Sockets and timers never keep it alive, only unfinished work.
 
+import { clearInterval, setInterval } from "./timers";
+
 const NEVER_MS = 2 ** 31 - 1;
 
 /** Keeps the process alive while it has been retained more often than released. */

@@ -6,6 +6,7 @@ import type { Call } from "../core/call";
 import { Alarm, now } from "../core/clock";
 import { ignore } from "../core/core";
 import type { Settings } from "../core/options";
+import { nextTick } from "../core/timers";
 import { problemText, RukunError } from "../errors";
 import type { Problem } from "../generated/api";
 import { FrameError, FrameReader } from "../msgpack/frames";
@@ -225,7 +226,7 @@ export class Connection {
     if (this.isFlushScheduled) return;
     this.isFlushScheduled = true;
     // This runs after the pending promise callbacks, which may each start another call.
-    process.nextTick(flushConnection, this);
+    nextTick(flushConnection, this);
   }
 
   private watch(time: number): void {

@@ -3,6 +3,7 @@
 import { lookup } from "node:dns/promises";
 import { connect as connectTcp, isIP, Socket } from "node:net";
 import { checkServerIdentity, connect as connectTls, TLSSocket } from "node:tls";
+import { clearInterval, setImmediate, setInterval } from "../core/timers";
 import { splitAddress } from "./endpoints";
 import { Credentials, explainMismatch } from "./tls";
 

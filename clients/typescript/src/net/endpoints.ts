@@ -2,6 +2,7 @@
 
 import { connect, isIPv4, isIPv6 } from "node:net";
 import { invalid } from "../core/arguments";
+import { setImmediate } from "../core/timers";
 
 export type Protocol = "rpc" | "http";
 

@@ -3,6 +3,7 @@
 import { onAbort } from "../core/abort";
 import { now } from "../core/clock";
 import { Core } from "../core/core";
+import { clearTimeout, setTimeout } from "../core/timers";
 
 export type Loss = "stale_delivery" | "gone" | "closed";
 

@@ -2,6 +2,7 @@
 
 import { onAbort } from "../core/abort";
 import { ignore } from "../core/core";
+import { clearTimeout, setTimeout } from "../core/timers";
 import { isRukunError } from "../errors";
 import { Job } from "./job";
 import { BATCH_MAX, Source } from "./source";
