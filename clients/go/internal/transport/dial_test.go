@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/base64"
 	"encoding/pem"
 	"math/big"
 	"net"
@@ -133,6 +134,18 @@ func TestInvalidCredentialFiles(t *testing.T) {
 		_, err := NewCredentials(nil, paths[0], paths[1], paths[2])
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "BEGIN") {
 			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}
+
+func TestAnErrorDoesNotRepeatAKeyInBase64(t *testing.T) {
+	cert := newCertificate(t, time.Hour)
+	contents := must(os.ReadFile(cert))
+	block, _ := pem.Decode(contents)
+	for _, data := range [][]byte{contents, block.Bytes} {
+		key := base64.StdEncoding.EncodeToString(data)
+		if _, err := NewCredentials(nil, "", cert, key); err == nil || strings.Contains(err.Error(), key[:40]) {
+			t.Errorf("got %v", err)
 		}
 	}
 }

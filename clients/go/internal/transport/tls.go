@@ -1,8 +1,10 @@
 package transport
 
 import (
+	"bytes"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"os"
@@ -55,14 +57,22 @@ func expandPath(path string) string {
 
 // readPEM reads a file. Its errors never repeat a key that was given in place of a path.
 func readPEM(option, path, variables string) ([]byte, error) {
-	if strings.Contains(path, "-----BEGIN") {
+	data, err := os.ReadFile(path)
+	if err != nil && isContents(path) {
 		return nil, fmt.Errorf("%s: expected the path of a PEM file, got its contents; check %s", option, variables)
 	}
-	data, err := os.ReadFile(path)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %.200s: %w; check %s", option, path, errors.Unwrap(err), variables)
 	}
 	return data, nil
+}
+
+// isContents recognizes PEM text, and PEM or DER in base64, which is how secret stores export them.
+func isContents(text string) bool {
+	const derSequence, minKeySize = 0x30, 48
+	decoded, _ := base64.StdEncoding.DecodeString(text) // the part before an error is enough
+	return strings.Contains(text, "-----BEGIN") || bytes.Contains(decoded, []byte("-----BEGIN")) ||
+		len(decoded) >= minKeySize && decoded[0] == derSequence
 }
 
 func (c *Credentials) load() (*tls.Config, error) {
