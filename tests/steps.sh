@@ -211,7 +211,7 @@ run_basic_conformance() {
 step_engines() {
     export RUKUN_READS=1000
     local engine_suites=("${engine_suites[@]}" tests/cluster/test_{metrics,event_stream}.py
-        tests/cluster/test_{quotas,several_topics}.py
+        tests/cluster/test_{quotas,several_topics,abandoned_consumes}.py
         tests/cluster/test_{rights,isolation,tokens_in_use}.py
         tests/cluster/test_{openapi,trace,readable_messages,fairness}.py)
     run_engine redis -m 'not slow' --deselect tests/cluster/test_api_errors.py \

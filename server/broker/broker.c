@@ -95,17 +95,18 @@ void rk_broker_call(struct rk_broker *broker, uint64_t number,
     broker->io.call(broker->io.context, number, request);
 }
 
-void rk_broker_modules_drop(struct rk_broker *broker, uint64_t number)
+void rk_broker_modules_drop(struct rk_broker *broker, uint64_t number, bool is_cancelled)
 {
     for (size_t i = 0; modules[i] != NULL; i++)
-        if (modules[i]->dropped != NULL) modules[i]->dropped(broker->states[i], number);
+        if (modules[i]->dropped != NULL)
+            modules[i]->dropped(broker->states[i], number, is_cancelled);
 }
 
-void rk_broker_drop(struct rk_broker *broker, uint64_t number)
+void rk_broker_drop(struct rk_broker *broker, uint64_t number, bool is_cancelled)
 {
-    rk_broker_modules_drop(broker, number);
+    rk_broker_modules_drop(broker, number, is_cancelled);
     rk_broker_requests_drop(broker, number);
-    broker->io.drop(broker->io.context, number);
+    broker->io.drop(broker->io.context, number, is_cancelled);
 }
 
 /* The engines do not know which topics are SQS queues. SQS requires the suffix .fifo on

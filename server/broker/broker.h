@@ -16,7 +16,7 @@ struct rk_broker_io {
     /* Starts a request in the engine, which responds through rk_broker_reply, possibly
      * before this returns. The request is borrowed. */
     void (*call)(void *context, uint64_t number, const struct rk_request *request);
-    void (*drop)(void *context, uint64_t number);
+    void (*drop)(void *context, uint64_t number, bool is_cancelled);
     /* The response to a client's request. It must not call the broker. */
     void (*respond)(void *context, uint64_t number, const struct rk_reply *reply);
     /* Optional. */
@@ -50,8 +50,8 @@ void rk_broker_free(struct rk_broker *broker);
  * broker's own requests. io.respond is called once, possibly before this returns. */
 void rk_broker_call(struct rk_broker *broker, uint64_t number,
                     const struct rk_request *request);
-/* The client disconnected and needs no response. */
-void rk_broker_drop(struct rk_broker *broker, uint64_t number);
+/* The client cancelled the request or disconnected. See rk_host_drop. */
+void rk_broker_drop(struct rk_broker *broker, uint64_t number, bool is_cancelled);
 /* A response of the engine. The broker does not call the engine from within. */
 void rk_broker_reply(struct rk_broker *broker, uint64_t number,
                      const struct rk_reply *reply);

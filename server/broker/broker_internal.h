@@ -32,7 +32,7 @@ static inline bool rk_broker_is_own(uint64_t number)
 /* Shows a module's request to the modules' `admit` hooks. True: one of them took it. */
 bool rk_broker_offer(struct rk_broker *broker, uint64_t id,
                      const struct rk_request *request);
-void rk_broker_modules_drop(struct rk_broker *broker, uint64_t number);
+void rk_broker_modules_drop(struct rk_broker *broker, uint64_t number, bool is_cancelled);
 
 void rk_broker_requests_init(struct rk_broker *broker);
 void rk_broker_requests_fini(struct rk_broker *broker);

@@ -21,8 +21,9 @@ struct rk_broker_module {
     bool (*intercept)(void *state, uint64_t number, const struct rk_request *request);
     /* Any request of a client or a module is about to get this response. */
     void (*responded)(void *state, uint64_t number, const struct rk_reply *reply);
-    /* The client of any request disconnected, or a module cancelled its request. */
-    void (*dropped)(void *state, uint64_t number);
+    /* Any request of a client or a module was dropped. Unless it was cancelled, it may be
+     * retried under its request ID. */
+    void (*dropped)(void *state, uint64_t number, bool is_cancelled);
     /* Runs about twice per event loop iteration, once the cluster has RK_BROKER_VERSION.
      * Returns the latest rk_broker_now for the next tick, or UINT64_MAX. A tick follows
      * every callback and every applied entry anyway. */
@@ -69,8 +70,11 @@ RK_MUST_CHECK uint64_t rk_broker_send(struct rk_broker *broker,
 /* `done` is not called any more. A write may still take effect, but messages that a consume
  * took are returned. An ID that is 0 or finished is ignored. */
 void rk_broker_cancel(struct rk_broker *broker, uint64_t id);
+/* Like rk_broker_cancel, for a request with a request ID that may be retried. Messages that
+ * a consume took stay in flight, because the retry receives them. */
+void rk_broker_abandon(struct rk_broker *broker, uint64_t id);
 
-/* Returns deliveries that reached no consumer to their topics. */
+/* Requeues deliveries. No consumer may have them, or be able to get them by a retry. */
 void rk_broker_return(struct rk_broker *broker, const struct rk_delivery_out *messages,
                       uint32_t count);
 

@@ -84,6 +84,11 @@ static void consume_free(struct consume *consume)
     rk_free(consume);
 }
 
+static bool has_request_id(const struct consume *consume)
+{
+    return consume->request.client.size != 0;
+}
+
 static bool is_round_robin(const struct consume *consume)
 {
     return consume->request.order == RK_ORDER_ROUND_ROBIN;
@@ -168,11 +173,9 @@ static void finish(struct consume *consume)
         rk_broker_error(&reply, RK_OP_QUEUE_CONSUME, RK_ENOMEM, NULL, "out of memory");
         reply.outcome = RK_OUTCOME_UNKNOWN;
     }
-    /* Two attempts that ran at the same time can have taken more between them. */
-    if (reply.message_count > max) {
-        rk_broker_return(broker, reply.messages + max, reply.message_count - max);
-        reply.message_count = max;
-    }
+    /* Two attempts that ran at the same time can have taken more between them. The surplus
+     * stays in flight, because the other attempt may have delivered it. */
+    if (reply.message_count > max) reply.message_count = max;
     for (uint32_t i = 0; reply.status == RK_OK && i < consume->source_count; i++)
         if (consume->sources[i].position.index != 0)
             add_position(&reply, consume->sources[i].position);
@@ -240,7 +243,9 @@ static void on_taken(void *context, const struct rk_reply *reply)
         return;
     }
     if (reply->message_count > 0 && rk_reply_keep(&source->reply, reply) != RK_OK) {
-        rk_broker_return(consume->topics->broker, reply->messages, reply->message_count);
+        if (!has_request_id(consume))
+            rk_broker_return(consume->topics->broker, reply->messages,
+                             reply->message_count);
         rk_broker_error(&error, RK_OP_QUEUE_CONSUME, RK_ENOMEM, NULL, "out of memory");
         fail(consume, &error);
         return;
@@ -276,7 +281,7 @@ static void take(struct source *source, uint64_t max)
     request.details = original->details;
     request.consumer = original->consumer.size != 0 ? original->consumer : original->client;
     if (request.consumer.size != 0) RK_SET(&request, CONSUMER);
-    if (original->client.size != 0) {
+    if (has_request_id(consume)) {
         request.client = client_for(source, client);
         request.seq = original->seq;
         request.first_unanswered = original->first_unanswered;
@@ -311,7 +316,7 @@ static bool watch(struct source *source, uint64_t wait_ms)
     rk_request_init(&request, RK_OP_TOPIC_WATCH);
     request.wait_ms = wait_ms;
     RK_SET(&request, WAIT_MS);
-    if (wait_ms == 0 && original->client.size != 0) {
+    if (wait_ms == 0 && has_request_id(source->consume)) {
         request.target_client = client_for(source, client);
         request.target_seq = original->seq;
         RK_SET(&request, TARGET_CLIENT);
@@ -446,7 +451,7 @@ static bool intercept(void *state, uint64_t number, const struct rk_request *req
     return true;
 }
 
-static void dropped(void *state, uint64_t number)
+static void dropped(void *state, uint64_t number, bool is_cancelled)
 {
     struct topics *topics = state;
     struct rk_reply taken = {0};
@@ -454,9 +459,14 @@ static void dropped(void *state, uint64_t number)
         rk_map_find(&topics->consumes, rk_slice_of(&number, sizeof(number)));
     if (node == NULL) return;
     struct consume *consume = RK_CONTAINER(node, struct consume, node);
-    /* Without memory, the messages return when their visibility timeout expires. */
-    if (merge(&taken, consume) == RK_OK)
+    if (!is_cancelled && has_request_id(consume)) {
+        /* A retry receives the same messages, or has received them already. */
+        for (uint32_t i = 0; i < consume->source_count; i++)
+            rk_broker_abandon(topics->broker, consume->sources[i].request_id);
+    } else if (merge(&taken, consume) == RK_OK) {
+        /* Without memory, the messages return when their visibility timeout expires. */
         rk_broker_return(topics->broker, taken.messages, taken.message_count);
+    }
     consume_free(consume);
 }
 

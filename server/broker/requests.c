@@ -13,6 +13,7 @@ struct pending {
     void *context;
     bool is_started;
     bool is_cancelled;
+    bool may_be_retried; /* cancelled by rk_broker_abandon */
     bool is_admitted;    /* a module has passed it on */
     struct rk_buf bytes; /* until it is started */
 };
@@ -180,6 +181,13 @@ void rk_broker_cancel(struct rk_broker *broker, uint64_t id)
     rk_list_push_back(&broker->queued, &pending->link);
 }
 
+void rk_broker_abandon(struct rk_broker *broker, uint64_t id)
+{
+    struct pending *pending = find(broker, id);
+    if (pending != NULL) pending->may_be_retried = true;
+    rk_broker_cancel(broker, id);
+}
+
 void rk_broker_requests_drop(struct rk_broker *broker, uint64_t number)
 {
     rk_list_each_safe (link, &broker->queued) {
@@ -217,7 +225,8 @@ void rk_broker_requests_reply(struct rk_broker *broker, uint64_t id,
     pending_free(broker, pending);
     if (!copy.is_cancelled && copy.done != NULL) copy.done(copy.context, reply);
     /* The engine does the same for a consume that it was told to drop in time. */
-    if (copy.is_cancelled && copy.op == RK_OP_QUEUE_CONSUME && reply->status == RK_OK)
+    if (copy.is_cancelled && !copy.may_be_retried && copy.op == RK_OP_QUEUE_CONSUME &&
+        reply->status == RK_OK)
         rk_broker_return(broker, reply->messages, reply->message_count);
 }
 
@@ -260,9 +269,10 @@ bool rk_broker_requests_start(struct rk_broker *broker)
         struct pending *pending = RK_CONTAINER(batch.next, struct pending, link);
         uint64_t number = pending->number;
         if (pending->is_cancelled) {
+            bool is_final = !pending->may_be_retried;
             pending_free(broker, pending);
-            rk_broker_modules_drop(broker, number);
-            broker->io.drop(broker->io.context, number);
+            rk_broker_modules_drop(broker, number, is_final);
+            broker->io.drop(broker->io.context, number, is_final);
         } else {
             start(broker, pending);
         }

@@ -196,9 +196,10 @@ void rk_host_link_down(struct rk_host *host, const char *name, enum rk_host_link
  * among live calls, not 0. The request is borrowed. Answered through io->reply, perhaps
  * already within this call. Bulk cache calls are split over groups here. */
 void rk_host_call(struct rk_host *host, uint64_t call, const struct rk_request *request);
-/* The client went away: waits are cancelled through the log, hand-outs returned. No answer.
- */
-void rk_host_drop(struct rk_host *host, uint64_t call);
+/* The client cancelled the request or disconnected, and gets no response. Waits are
+ * cancelled through the log. Deliveries are requeued, unless the client disconnected from a
+ * consume with a request ID: a retry on any node can receive the same deliveries. */
+void rk_host_drop(struct rk_host *host, uint64_t call, bool is_cancelled);
 
 /* The client with this id closes and will ask for nothing any more: what is remembered of
  * its requests can go. */

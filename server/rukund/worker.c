@@ -384,10 +384,10 @@ static void call_engine(void *context, uint64_t number, const struct rk_request 
     worker->engine.ops->call(&worker->engine, number, request);
 }
 
-static void drop_call(void *context, uint64_t number)
+static void drop_call(void *context, uint64_t number, bool is_cancelled)
 {
     struct rk_worker *worker = context;
-    worker->engine.ops->drop(&worker->engine, number);
+    worker->engine.ops->drop(&worker->engine, number, is_cancelled);
 }
 
 static void respond(void *context, uint64_t number, const struct rk_reply *reply)

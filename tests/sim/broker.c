@@ -9,10 +9,10 @@ static void call(void *context, uint64_t number, const struct rk_request *reques
     rk_host_call(node->host, number, request);
 }
 
-static void drop(void *context, uint64_t number)
+static void drop(void *context, uint64_t number, bool is_cancelled)
 {
     const struct sim_node *node = context;
-    rk_host_drop(node->host, number);
+    rk_host_drop(node->host, number, is_cancelled);
 }
 
 static void respond(void *context, uint64_t number, const struct rk_reply *reply)

@@ -148,7 +148,7 @@ static void drop_call(struct sim *sim, struct sim_node *node, void *context,
     (void)sim;
     (void)context;
     sim_node_touch(node);
-    rk_broker_drop(node->broker, number);
+    rk_broker_drop(node->broker, number, false);
 }
 
 static void timed_out(struct sim *sim, struct sim_node *node, void *context,

@@ -32,7 +32,7 @@ struct sim_op {
     struct sim_node *only; /* where alone it is asked, and waited for; NULL: anywhere */
     bool is_patient;       /* the node has to see to its answer: it is not asked again */
     bool is_lost;          /* anonymous, and nobody knows what became of it */
-    bool was_asked_twice;  /* or its connection was dropped: deliveries may go back */
+    bool was_asked_twice;  /* it has more than one attempt */
     uint64_t start_us, give_up_us;
     uint32_t attempt_count; /* all ever made */
     struct sim_attempt attempts[SIM_ATTEMPTS_MAX];

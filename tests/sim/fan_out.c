@@ -258,9 +258,8 @@ static void delivered(struct sim_op *op, const struct rk_delivery_out *out,
     sim_say(sim, "%s: item %s of tenant %u in %s, attempt %u", op->client->name, text,
             item->tenant, leaf_names[held->leaf], out->attempt);
     check_order(sim, held->item, held->leaf);
-    /* A tenth is for clock drift. A delivery whose connection was dropped is returned. */
-    if (!op->was_asked_twice)
-        copy->quiet_us = op->start_us + op->request.visibility_ms * 900;
+    /* A tenth is for clock drift. */
+    copy->quiet_us = op->start_us + op->request.visibility_ms * 900;
     check_limits(sim, item->tenant, held->leaf);
 }
 

@@ -123,10 +123,8 @@ static void delivered(struct sim_client *client, struct sim_op *op,
     if (is_latest) {
         message->latest_us = sim->now_us;
         message->latest_attempt = out->attempt;
-        /* A tenth for clocks that differ. What was dropped on its way may go back at once.
-         */
-        message->quiet_us =
-            op->was_asked_twice ? 0 : op->start_us + op->request.visibility_ms * 900;
+        /* A tenth for clocks that differ. */
+        message->quiet_us = op->start_us + op->request.visibility_ms * 900;
         delivery->quiet_us = message->quiet_us;
     }
     RK_ASSERT(out->id.size < sizeof(delivery->id));

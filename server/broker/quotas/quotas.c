@@ -259,8 +259,9 @@ static void responded(void *state, uint64_t number, const struct rk_reply *reply
     rk_quotas_write_ended(state, number, reply);
 }
 
-static void dropped(void *state, uint64_t number)
+static void dropped(void *state, uint64_t number, bool is_cancelled)
 {
+    (void)is_cancelled;
     rk_quotas_write_ended(state, number, NULL);
     rk_quotas_api_drop(state, number);
 }

@@ -291,8 +291,9 @@ static bool intercept(void *state, uint64_t number, const struct rk_request *req
     return true;
 }
 
-static void dropped(void *state, uint64_t number)
+static void dropped(void *state, uint64_t number, bool is_cancelled)
 {
+    (void)is_cancelled;
     struct calls *calls = state;
     struct rk_map_node *node =
         rk_map_find(&calls->by_number, rk_slice_of(&number, sizeof(number)));

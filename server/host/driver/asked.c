@@ -13,9 +13,9 @@ void rk_host_call(struct rk_host *host, uint64_t number, const struct rk_request
     if (!host->loop.is_dead) rk_node_call(host->node, number, request);
 }
 
-void rk_host_drop(struct rk_host *host, uint64_t number)
+void rk_host_drop(struct rk_host *host, uint64_t number, bool is_cancelled)
 {
-    if (!host->loop.is_dead) rk_node_drop(host->node, number);
+    if (!host->loop.is_dead) rk_node_drop(host->node, number, is_cancelled);
 }
 
 void rk_host_client_closed(struct rk_host *host, struct rk_slice client)

@@ -263,20 +263,14 @@ void rk_node_reply_receive(struct rk_node *node, struct rk_member *from,
     rk_call_answer(call, &reply);
 }
 
+/* FORWARD_DROP: u64 id, u8 keeps deliveries. Older nodes do not send the last field. */
 void rk_node_forget(struct rk_node *node, struct rk_call *call)
 {
     struct rk_buf *out =
         rk_node_section(node, call->target, RK_LINK_BULK, RK_SECTION_FORWARD_DROP);
     rk_buf_u64(out, rk_call_id(call));
+    rk_buf_u8(out, call->keeps_deliveries);
     rk_node_section_end(node, call->target, RK_LINK_BULK);
-}
-
-/* This node waits for it now. */
-static void adopt(const struct rk_node *node, struct rk_call *call)
-{
-    call->origin = NULL;
-    call->home = node->loop->number;
-    rk_list_remove(&call->origin_link);
 }
 
 /* What was passed on may still be done: this node undoes it, as for a client of its own. */
@@ -286,7 +280,9 @@ static void leave(struct rk_node *node, struct rk_call *call)
         rk_call_free(call);
         return;
     }
-    adopt(node, call);
+    call->origin = NULL;
+    call->home = node->loop->number;
+    rk_list_remove(&call->origin_link);
     rk_call_drop(call);
 }
 
@@ -305,16 +301,15 @@ void rk_node_forget_receive(struct rk_node *node, struct rk_member *from,
     }
     struct rk_call *call = rk_shard_taken(node->shard, from->number, id);
     if (call == NULL || call->origin != from || call->state == RK_CALL_PROPOSED) return;
+    call->keeps_deliveries = rk_reader_left(&in) > 0 && rk_read_u8(&in) != 0;
     refuse(node, from, (struct forward_id){id, call->origin_send}, REFUSED);
     leave(node, call);
 }
 
+/* An unreachable origin may still be running. It can then get the response to a consume by
+ * another route, even if the client gave no request ID. */
 void rk_node_orphan(struct rk_node *node, struct rk_call *call)
 {
-    if (call->op == RK_OP_QUEUE_CONSUME && call->state == RK_CALL_PROPOSED) {
-        adopt(node, call);
-        call->is_dropped = true;
-    } else {
-        leave(node, call); /* a wait without a call is cancelled */
-    }
+    call->keeps_deliveries = true;
+    leave(node, call); /* a wait without a call is cancelled */
 }

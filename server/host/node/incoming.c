@@ -69,10 +69,11 @@ void rk_node_call(struct rk_node *node, uint64_t number, const struct rk_request
         rk_group_take(node->groups[id].of, number, request, deadline_ms);
 }
 
-void rk_node_drop(struct rk_node *node, uint64_t number)
+void rk_node_drop(struct rk_node *node, uint64_t number, bool is_cancelled)
 {
     struct rk_call *call = rk_shard_leave(node->shard, number);
     if (call == NULL) return;
+    call->keeps_deliveries = !is_cancelled && call->lane == NULL;
     if (call->state == RK_CALL_GATHER)
         rk_node_gather_drop(call);
     else

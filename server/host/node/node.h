@@ -89,7 +89,7 @@ void rk_node_link_up(struct rk_node *node, const char *name, enum rk_host_link l
 void rk_node_link_down(struct rk_node *node, const char *name, enum rk_host_link link,
                        bool is_refused);
 void rk_node_call(struct rk_node *node, uint64_t number, const struct rk_request *request);
-void rk_node_drop(struct rk_node *node, uint64_t number);
+void rk_node_drop(struct rk_node *node, uint64_t number, bool is_cancelled);
 void rk_node_set_level(struct rk_node *node, enum rk_host_room room,
                        enum rk_host_level level);
 void rk_node_set_figures(struct rk_node *node, const uint64_t figures[RK_FIGURE_COUNT]);

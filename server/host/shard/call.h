@@ -89,6 +89,8 @@ struct rk_call {
     bool is_relayed;  /* of another node, which this one only passes on */
     bool was_relayed; /* by way of another node: it may reach a leader late */
     bool in_map;
+    /* A dropped consume whose deliveries a retry may receive, so they stay in flight. */
+    bool keeps_deliveries;
     uint8_t key[RK_CLIENT_NAME_MAX + 8]; /* client, seq */
     uint8_t number_key[16];              /* number; or origin_id, home */
     struct rk_buf request;               /* rk_request_encode form */

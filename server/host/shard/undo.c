@@ -4,7 +4,7 @@ enum { LOOKS_MAX = 500 }; /* at waits, in a tick */
 
 /* Calls whose clients went away. What has not reached the log is forgotten; what may have
  * is undone: a wait is cancelled through the log, a grant nobody can learn of is released,
- * deliveries are handed back uncounted. */
+ * deliveries that no retry can receive are handed back uncounted. */
 
 static void internal(struct rk_group *group, struct rk_request *request)
 {
@@ -76,7 +76,8 @@ void rk_call_undo(struct rk_call *call, const struct rk_reply *reply)
     struct rk_request request;
     bool is_grant = call->op == RK_OP_LOCK_ACQUIRE && reply->granted &&
                     call->lane != NULL; /* with an id of its own the client may ask again */
-    bool is_delivery = call->op == RK_OP_QUEUE_CONSUME && reply->message_count > 0;
+    bool is_delivery = call->op == RK_OP_QUEUE_CONSUME && reply->message_count > 0 &&
+                       !call->keeps_deliveries;
     if (reply->status != RK_OK || (!is_grant && !is_delivery)) return;
     struct rk_arena arena;
     rk_arena_init(&arena);

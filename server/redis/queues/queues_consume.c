@@ -197,7 +197,8 @@ static void found(struct rk_ask *call, const struct redisReply *reply, uint64_t 
     struct rk_store *store = call->store;
     struct rk_reply out;
     enum rk_status status = deliveries_read(call, reply, &out);
-    if (status == RK_OK && call->is_dropped) hand_back(call, &out);
+    if (status == RK_OK && call->is_dropped && !call->keeps_deliveries)
+        hand_back(call, &out);
     rk_topic_changed(store, topic);
     topic->holds++;
     if (status == RK_OK)

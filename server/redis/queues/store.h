@@ -85,8 +85,9 @@ void rk_store_free(struct rk_store *store);
  * calls, not 0. */
 void rk_store_call(struct rk_store *store, uint64_t number,
                    const struct rk_request *request);
-/* The client went away: no answer. What was handed out to it goes back uncounted. */
-void rk_store_drop(struct rk_store *store, uint64_t number);
+/* Like rk_host_drop: there is no response, and deliveries that no retry can receive are
+ * requeued uncounted. */
+void rk_store_drop(struct rk_store *store, uint64_t number, bool is_cancelled);
 
 /* To be called from rk_redis_io.server: a master that is another one than before, or was
  * started anew, may have lost what this node remembers of it. */

@@ -487,7 +487,7 @@ void rk_store_call(struct rk_store *store, uint64_t number,
     rk_ask_begin(call);
 }
 
-void rk_store_drop(struct rk_store *store, uint64_t number)
+void rk_store_drop(struct rk_store *store, uint64_t number, bool is_cancelled)
 {
     uint8_t key[8];
     rk_put_u64(key, number);
@@ -497,5 +497,6 @@ void rk_store_drop(struct rk_store *store, uint64_t number)
     rk_map_remove(&store->calls, node);
     call->number = 0;
     call->is_dropped = true;
+    call->keeps_deliveries = !is_cancelled && call->lane == 0;
     if (rk_list_is_linked(&call->link) || rk_queues_dropped(call)) rk_ask_free(call);
 }

@@ -72,7 +72,8 @@ struct rk_ask {
     bool is_write;
     bool awaits_replicas; /* a write, or a read whose result must survive a failover */
     bool is_dropped;
-    bool is_sent; /* a script of it was sent at least once */
+    bool keeps_deliveries; /* dropped, but a retry may receive its deliveries */
+    bool is_sent;          /* a script of it was sent at least once */
     uint64_t
         listed; /* number under which its topic was entered into the list; 0: it was not */
     uint8_t begins; /* anew */

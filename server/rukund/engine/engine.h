@@ -36,8 +36,8 @@ struct rk_engine_ops {
      * number, possibly before this function returns. */
     void (*call)(struct rk_engine *engine, uint64_t number,
                  const struct rk_request *request);
-    /* The client disconnected and needs no response. */
-    void (*drop)(struct rk_engine *engine, uint64_t number);
+    /* The client cancelled the request or disconnected. See rk_host_drop. */
+    void (*drop)(struct rk_engine *engine, uint64_t number, bool is_cancelled);
     /* One line on the durability of an acknowledged write. */
     void (*print_durability)(struct rk_engine *engine, struct rk_buf *out);
     /* Adds the largest topics and caches after rk_figures_begin, at most max of each. */

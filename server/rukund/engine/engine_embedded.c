@@ -10,10 +10,10 @@ static void call(struct rk_engine *engine, uint64_t number,
     rk_host_call(engine->host, number, request);
 }
 
-static void drop(struct rk_engine *engine, uint64_t number)
+static void drop(struct rk_engine *engine, uint64_t number, bool is_cancelled)
 {
     rk_reactor_touch(engine->reactor);
-    rk_host_drop(engine->host, number);
+    rk_host_drop(engine->host, number, is_cancelled);
 }
 
 static void print_durability(struct rk_engine *engine, struct rk_buf *out)

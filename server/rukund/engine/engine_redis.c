@@ -329,12 +329,12 @@ static void call(struct rk_engine *base, uint64_t number, const struct rk_reques
     }
 }
 
-static void drop(struct rk_engine *base, uint64_t number)
+static void drop(struct rk_engine *base, uint64_t number, bool is_cancelled)
 {
     rk_reactor_touch(base->reactor);
     rk_redis_caches_drop(redis_of(base)->caches, number);
-    rk_store_drop(redis_of(base)->store, number);
-    rk_host_drop(base->host, number);
+    rk_store_drop(redis_of(base)->store, number, is_cancelled);
+    rk_host_drop(base->host, number, is_cancelled);
 }
 
 /* Why calls on data are not served, "": they are. */

@@ -136,7 +136,7 @@ static void abandon(struct rpc_connection *connection, struct rk_slice params)
     rk_list_each_safe (link, &connection->calls) {
         struct rpc_call *call = RK_CONTAINER(link, struct rpc_call, link);
         if (call->is_notification || call->id != id) continue;
-        rk_calls_drop(connection->rpc->services->calls, &call->call);
+        rk_calls_cancel(connection->rpc->services->calls, &call->call);
         end_call(call);
         return;
     }

@@ -279,7 +279,7 @@ void rk_calls_start(struct rk_calls *calls, struct rk_call *call,
         rk_calls_submit(calls, call->number, request);
 }
 
-void rk_calls_drop(struct rk_calls *calls, struct rk_call *call)
+static void drop(struct rk_calls *calls, struct rk_call *call, bool is_cancelled)
 {
     const struct rk_services *services = calls->services;
     if (call->number == 0) return;
@@ -292,7 +292,17 @@ void rk_calls_drop(struct rk_calls *calls, struct rk_call *call)
     remove_call(calls, call);
     rk_access_leave(call);
     services->metrics->dropped++;
-    rk_broker_drop(services->broker, number);
+    rk_broker_drop(services->broker, number, is_cancelled);
+}
+
+void rk_calls_drop(struct rk_calls *calls, struct rk_call *call)
+{
+    drop(calls, call, false);
+}
+
+void rk_calls_cancel(struct rk_calls *calls, struct rk_call *call)
+{
+    drop(calls, call, true);
 }
 
 void rk_calls_tell(struct rk_calls *calls, const struct rk_request *request)
@@ -336,7 +346,7 @@ void rk_calls_turn_away(struct rk_calls *calls)
         if (call == NULL || call->held != NULL) continue;
         uint64_t number = call->number;
         abort_call(calls, call, "was removed from the cluster; use another node");
-        rk_broker_drop(calls->services->broker, number);
+        rk_broker_drop(calls->services->broker, number, false);
     }
 }
 

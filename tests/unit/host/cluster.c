@@ -564,7 +564,14 @@ uint64_t cluster_call(struct cluster *cluster, uint32_t node, enum rk_op op,
 void cluster_drop(struct cluster *cluster, uint32_t node, uint64_t call)
 {
     turn_enter(&cluster->nodes[node]);
-    rk_host_drop(cluster->nodes[node].host, call);
+    rk_host_drop(cluster->nodes[node].host, call, false);
+    turn_leave(&cluster->nodes[node]);
+}
+
+void cluster_cancel(struct cluster *cluster, uint32_t node, uint64_t call)
+{
+    turn_enter(&cluster->nodes[node]);
+    rk_host_drop(cluster->nodes[node].host, call, true);
     turn_leave(&cluster->nodes[node]);
 }
 

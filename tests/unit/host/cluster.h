@@ -136,7 +136,9 @@ struct rk_request *cluster_request(struct cluster *cluster, enum rk_op op,
                                    const char *json);
 uint64_t cluster_send(struct cluster *cluster, uint32_t node,
                       const struct rk_request *request);
+/* The client disconnects, or cancels the request. */
 void cluster_drop(struct cluster *cluster, uint32_t node, uint64_t call);
+void cluster_cancel(struct cluster *cluster, uint32_t node, uint64_t call);
 bool cluster_has_answer(const struct cluster *cluster, uint64_t call);
 /* Runs until the call is answered; fails after max_ms. */
 const struct rk_reply *cluster_answer(struct cluster *cluster, uint64_t call,
