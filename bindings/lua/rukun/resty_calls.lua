@@ -238,14 +238,15 @@ local function take_problem(answer, address, is_lost)
 end
 
 -- The answer of the first node that can give one; a problem document is one, too.
-local function travel(self, operation, name, body, ends)
+-- next_body returns the body of each attempt.
+local function travel(self, operation, name, next_body, ends)
     local path = "POST /" .. operation:gsub("%.", "/") .. " HTTP/1.1\r\n"
     local hops, is_forwarding, is_lost, problem = 0, not name, false, "no node responded"
     while true do
         ngx.update_time() -- socket timeouts count from the time that nginx has cached
         local left_ms = math.floor((ends - now()) * 1000)
         if left_ms <= 0 then break end
-        local address = choose(self, name)
+        local address, body = choose(self, name), next_body()
         local head = table.concat({
             path, self.head, "Content-Length: ", #body, "\r\nRukun-Deadline-Ms: ", left_ms, "\r\n",
             is_forwarding and "" or "Rukun-Forward: off\r\n" })
@@ -284,11 +285,24 @@ local function travel(self, operation, name, body, ends)
         outcome = is_lost and "unknown" or "not_done", retryable = true })
 end
 
+-- Never 0, because a lock would then fail with held instead of wait_timeout.
+local function wait_left_ms(wait_ms, started)
+    return math.max(wait_ms - math.floor((now() - started) * 1000), 1)
+end
+
+-- Whether a node cancelled this wait because an earlier connection closed. It granted nothing.
+local function is_broken_wait(operation, code, details)
+    return code == "cancelled" and details.outcome == "unknown"
+        and (operation == "lock.acquire" or operation == "queue.consume")
+end
+
 --- Like call, and returns as a fifth value the request's change: see rukun.resty_leases.
-function Calls:change(operation, name, fields, wait_ms)
+--- ends_at: the deadline, if this request continues an earlier one.
+function Calls:change(operation, name, fields, wait_ms, ends_at)
     local request = {}
     for key, value in pairs(fields) do request[key] = value end
-    local ends = now() + (self.deadline_ms + (wait_ms or 0)) / 1000
+    local started, waits = now(), type(fields.wait_ms) == "number" and fields.wait_ms > 0
+    local ends = ends_at or started + (self.deadline_ms + (wait_ms or 0)) / 1000
     local identity = identity_of(self)
     local seq = number(identity, ends)
     request.client, request.seq, request.first_unanswered = identity.id, seq, identity.first
@@ -298,8 +312,18 @@ function Calls:change(operation, name, fields, wait_ms)
         error(why, 4)
     end
     local change = leases.begin(operation, fields, identity, seq, ends)
-    local answer, message, code, details = travel(self, operation, name, body, ends)
+    local function next_body() -- A retry that waited in full again would outlast the deadline.
+        if not waits then return body end
+        request.wait_ms = wait_left_ms(fields.wait_ms, started)
+        return request.wait_ms == fields.wait_ms and body or json.encode(request)
+    end
+    local answer, message, code, details = travel(self, operation, name, next_body, ends)
     settle(identity, seq)
+    if waits and is_broken_wait(operation, code, details) then
+        if change then leases.resolve(change) end
+        request.wait_ms = wait_left_ms(fields.wait_ms, started)
+        return self:change(operation, name, request, wait_ms, ends)
+    end
     if details and reads[operation] then
         details.outcome = "not_done"
         if code == "unknown_outcome" then code = "unavailable" end

@@ -72,6 +72,16 @@ static enum rk_status fields_fill(struct rk_call *call, const struct rk_request 
     return status == RK_OK ? RK_OK : explain(request, status, err);
 }
 
+static enum rk_status fields_fill_without_wait(struct rk_call *call,
+                                               const struct rk_request *request,
+                                               rukun_error *err)
+{
+    struct rk_request rest = *request;
+    rest.wait_ms = 0;
+    RK_UNSET(&rest, WAIT_MS);
+    return fields_fill(call, &rest, err);
+}
+
 static _Thread_local uint64_t thread_deadline_ms; /* 0: the client's counts */
 
 uint64_t rukun_deadline_use(uint64_t deadline_ms)
@@ -129,7 +139,9 @@ enum rk_status rk_call_new(struct rk_call **out, struct rukun_client *client,
     call->is_wait = request->wait_ms > 0 || request->fill_ms > 0;
     call->started_ms = rk_now_ms();
     call->deadline_ms = deadline_of(client, call->started_ms, wait_ms);
-    status = fields_fill(call, request, err);
+    call->wait_ms = request->wait_ms;
+    status = call->wait_ms > 0 ? fields_fill_without_wait(call, request, err)
+                               : fields_fill(call, request, err);
     if (status != RK_OK) {
         rk_call_free(call);
         return status;

@@ -144,7 +144,7 @@ static enum rk_status endpoints_take(struct rukun_client *client, const char *te
         said[endpoint.tls] = true;
         struct rk_link *link = NULL;
         if (!endpoint.is_http) link = rk_link_of(client, endpoint.address);
-        if (link != NULL) link->is_known = true;
+        if (link != NULL) link->is_known = link->is_endpoint = true;
         if (link == NULL && !rk_learn_add(client, endpoint.address))
             return rk_error_set(err, RK_ENOMEM, "out of memory");
     }

@@ -100,6 +100,7 @@ struct rk_call {
     uint32_t exact_count;
     uint32_t depth; /* of the map that they are in */
     uint64_t started_ms;
+    uint64_t wait_ms; /* from started_ms. Not in fields: each attempt sends what is left */
     uint64_t deadline_ms;     /* monotonic; UINT64_MAX: none */
     uint64_t denied_until_ms; /* a limit.take is repeated after a denial until then */
     /* (io) */
@@ -164,9 +165,12 @@ struct rk_link {
     struct rk_mismatch mismatch;
     uint64_t quiet_ms;   /* since when the node owes an answer and says nothing */
     uint64_t pinged_ms;  /* when it was asked whether it is there; 0: not since then */
+    bool is_suspect;     /* a call was abandoned, and the node has been silent since */
     size_t pending_size; /* bytes not yet sent or confirmed at the last look */
     bool has_greeted;    /* a hello has left on this connection */
     bool is_known;       /* named by the newest cluster document or by the options */
+    bool is_endpoint;    /* named by the options */
+    bool was_member;     /* the address has led to the client's cluster */
     bool has_asked;      /* a cluster.info of ours is under way on it */
     bool has_json;       /* the node knows "<name>_json" */
     bool has_events;     /* and tells of events */
@@ -322,6 +326,7 @@ struct rukun_client {
     struct rk_near_stream near;
     struct rk_learner *learners[RK_ENDPOINTS_MAX];
     uint32_t learner_count;
+    bool has_met_other_cluster; /* since the last document that was accepted */
     uint32_t call_count;
     bool is_pump_wanted;
 };
@@ -418,7 +423,8 @@ bool rk_route_is_held_back(const struct rk_call *call);
 /* The token is refused: what waits for a node waits for nothing. */
 void rk_route_end_all(struct rukun_client *client, const char *why);
 
-/* learn.c: endpoints that speak HTTP, asked for /cluster until the cluster is known. */
+/* learn.c: endpoints that speak HTTP, asked for /cluster until the cluster is known, and
+ * again if it may have been replaced. */
 struct rk_learner;
 /* False: no memory, or RK_ENDPOINTS_MAX of them. Once more is fine. */
 bool rk_learn_add(struct rukun_client *client, const char *address);
@@ -482,14 +488,13 @@ void rk_lost_tick(struct rukun_client *client, uint64_t now);
 uint64_t rk_lost_next(struct rukun_client *client);
 
 /* topology.c */
-/* A cluster document in JSON. RK_EPROTO: not one. */
+/* An endpoint's cluster document in JSON. RK_EPROTO: not one. */
 enum rk_status rk_topology_take(struct rukun_client *client, struct rk_slice json);
-enum rk_status rk_topology_take_msgpack(struct rukun_client *client,
-                                        struct rk_slice document);
+/* The same from a link. RK_EDENIED: the node is not part of the client's cluster. */
+enum rk_status rk_topology_take_msgpack(struct rk_link *from, struct rk_slice document);
 /* As the answer to a hello, which also tells the bounds of the node; those that an older
  * one does not tell stay as they are. */
-enum rk_status rk_topology_take_hello(struct rukun_client *client, struct rk_slice document,
-                                      struct rk_link_bounds *bounds);
+enum rk_status rk_topology_take_hello(struct rk_link *from, struct rk_slice document);
 /* (lock) The group of a request; UINT32_MAX: any node, or not known yet. */
 uint32_t rk_topology_group(const struct rukun_client *client,
                            const struct rk_request *request, const struct rk_op_info *info);

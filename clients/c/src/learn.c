@@ -1,5 +1,5 @@
 /* learn.c - endpoints that speak HTTP: asked for /cluster, which names the RPC ports, until
- * the cluster is known. */
+ * the cluster is known, and again if it may have been replaced. */
 #include "internal.h"
 
 #include <jansson.h>
@@ -81,7 +81,7 @@ static void on_fetched(void *context, const struct rk_fetch_result *result)
     if (code == 0 && (client->trust != NULL || result->was_connected)) {
         /* The port does not speak HTTP, so it may be the node's RPC port. */
         struct rk_link *link = rk_link_of(client, learner->address);
-        if (link != NULL) link->is_known = true;
+        if (link != NULL) link->is_known = link->is_endpoint = true;
     }
     learner->is_asking = false;
     if (code != 200) {
@@ -172,14 +172,25 @@ static void learner_tick(struct rk_learner *learner, uint64_t now)
     if (learner->next != NULL) ask(learner);
 }
 
+/* A node of another cluster may mean a restore, which only an endpoint can confirm. */
+static bool is_needed(const struct rukun_client *client)
+{
+    if (client->topology.group_count == 0) return true;
+    if (!client->has_met_other_cluster) return false;
+    for (uint32_t i = 0; i < client->link_count; i++)
+        if (client->links[i]->state == RK_LINK_READY) return false;
+    return true;
+}
+
 void rk_learn_tick(struct rukun_client *client, uint64_t now)
 {
-    if (client->topology.group_count != 0) {
-        rk_learn_stop(client);
-        return;
+    bool is_active = is_needed(client);
+    for (uint32_t i = 0; i < client->learner_count; i++) {
+        if (is_active)
+            learner_tick(client->learners[i], now);
+        else
+            reset(client->learners[i]);
     }
-    for (uint32_t i = 0; i < client->learner_count; i++)
-        learner_tick(client->learners[i], now);
 }
 
 void rk_learn_stop(struct rukun_client *client)

@@ -19,6 +19,8 @@
  * forgotten that the same was asked elsewhere. */
 #define SILENT_MS 30000
 
+static const char OTHER_CLUSTER[] = "the node does not belong to this client's cluster";
+
 static void connect_next(struct rk_link *link, const char *why);
 
 /* --- life of a link */
@@ -98,6 +100,7 @@ void rk_link_close(struct rk_link *link, const char *why)
     link->state = RK_LINK_IDLE;
     link->has_asked = false;
     link->pinged_ms = 0;
+    link->is_suspect = false;
     rk_told_closed(link);
     uint64_t now = rk_now_ms();
     if (was_ready) link->failures = 0;
@@ -194,19 +197,27 @@ static void hello_answered(struct rk_link *link, bool is_problem, struct rk_slic
     link->has_events = rk_unpack_is_true_at(&hello.data, "events");
     link->has_changes = link->has_events || rk_unpack_is_true_at(&hello.data, "changes");
     msgpack_unpacked_destroy(&hello);
+    if (status == RK_OK) status = rk_topology_take_hello(link, body);
+    if (status != RK_OK) {
+        /* Another address of the same name may belong to a node of the cluster. */
+        connect_next(link, status == RK_EDENIED
+                               ? OTHER_CLUSTER
+                               : "the handshake response has no cluster document");
+        return;
+    }
     link->state = RK_LINK_READY;
     link->down_ms = 0;
     bufferevent_set_timeouts(link->stream, NULL, NULL);
     client->is_pump_wanted = true;
-    /* Another address of the same name may belong to a node that has joined its cluster. */
-    if (status != RK_OK || rk_topology_take_hello(client, body, &link->bounds) != RK_OK)
-        connect_next(link, "the handshake response has no cluster document");
 }
 
 static void cluster_answered(struct rk_link *link, bool is_problem, struct rk_slice body)
 {
     link->has_asked = false;
-    if (!is_problem && rk_topology_take_msgpack(link->client, body) != RK_OK)
+    enum rk_status status = is_problem ? RK_OK : rk_topology_take_msgpack(link, body);
+    if (status == RK_EDENIED)
+        rk_link_close(link, OTHER_CLUSTER);
+    else if (status != RK_OK)
         rk_link_close(link, "the cluster.info response has no cluster document");
 }
 

@@ -65,6 +65,14 @@ bool rk_link_takes(struct rk_link *link, struct rk_call *call, size_t size)
     return false;
 }
 
+/* A retry that waited in full again would outlast the deadline. The result is rounded up,
+ * and is never 0, because a lock would then fail with held instead of wait_timeout. */
+static uint64_t wait_left_ms(const struct rk_call *call, uint64_t now)
+{
+    uint64_t waited_ms = now > call->started_ms ? now - call->started_ms - 1 : 0;
+    return waited_ms < call->wait_ms ? call->wait_ms - waited_ms : 1;
+}
+
 static void pack_call_fields(struct rk_buf *out, struct rk_call *call, uint64_t now,
                              bool may_forward)
 {
@@ -89,10 +97,15 @@ static void pack_call_fields(struct rk_buf *out, struct rk_call *call, uint64_t 
     bool has_session = call->lock != NULL;
     rk_pack_map(out, (is_exact ? call->exact_count : call->field_count) + 1 +
                          (has_session ? 1 : 0) + (has_number ? 3 : 0) +
-                         (has_position ? 1 : 0) + (may_forward ? 0 : 1));
+                         (has_position ? 1 : 0) + (may_forward ? 0 : 1) +
+                         (call->wait_ms > 0 ? 1 : 0));
     rk_buf_append_slice(out, rk_buf_slice(is_exact ? &call->exact : &call->fields));
     rk_pack_string(out, "deadline_ms");
     rk_envelope_uint(out, left);
+    if (call->wait_ms > 0) {
+        rk_pack_string(out, "wait_ms");
+        rk_envelope_uint(out, wait_left_ms(call, now));
+    }
     if (has_session) {
         rk_pack_string(out, "session");
         rk_pack_string(out, call->lock->session);
@@ -133,8 +146,9 @@ void rk_link_send(struct rk_link *link, struct rk_call *call, bool may_forward)
     }
     uint64_t now = rk_now_ms();
     /* Silence counts from when something is due. */
-    if (link->sent_count == 0 || (link->sent_count == link->wait_count && !call->is_wait))
-        link->quiet_ms = now;
+    bool is_first_due =
+        link->sent_count == 0 || (link->sent_count == link->wait_count && !call->is_wait);
+    if (is_first_due && !link->is_suspect) link->quiet_ms = now;
     call->via = link;
     link->sent_count++;
     if (call->is_wait) link->wait_count++;
@@ -166,6 +180,7 @@ void rk_link_abandon(struct rk_call *call)
 {
     struct rk_link *link = call->via;
     if (link == NULL) return;
+    link->is_suspect = true;
     struct rk_buf out;
     rk_buf_init(&out);
     rk_envelope_notification(&out, "cancel");

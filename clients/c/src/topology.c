@@ -112,8 +112,29 @@ static void take_bounds(struct rk_link_bounds *out, const json_t *document)
     if (depth > 0 && depth <= UINT32_MAX) out->message_depth = (uint32_t)depth;
 }
 
+static bool has_address(const json_t *nodes, const char *rpc)
+{
+    for (size_t i = 0; i < json_array_size(nodes); i++)
+        if (strcmp(text_of(json_array_get(nodes, i), "rpc"), rpc) == 0) return true;
+    return false;
+}
+
+/* A restore creates a new cluster, which the client must follow. But an advertised address
+ * can lead anywhere, for example behind NAT or after it was reassigned. The new cluster
+ * must therefore respond at an endpoint, or have taken over all the old addresses. */
+static bool may_replace_cluster(const struct rk_link *from, const json_t *document)
+{
+    const struct rk_topology *topology = &from->client->topology;
+    if (from->is_endpoint || topology->group_count == 0) return true;
+    for (uint32_t i = 0; i < topology->node_count; i++)
+        if (!has_address(json_object_get(document, "nodes"), topology->nodes[i].rpc))
+            return false;
+    return from->was_member;
+}
+
+/* from is NULL for an HTTP endpoint. */
 static enum rk_status take(struct rukun_client *client, struct rk_slice text,
-                           struct rk_link_bounds *bounds)
+                           struct rk_link *from, struct rk_link_bounds *bounds)
 {
     json_t *document = json_loadb((const char *)text.data, text.size, 0, NULL);
     if (document == NULL) return RK_EPROTO;
@@ -122,6 +143,11 @@ static enum rk_status take(struct rukun_client *client, struct rk_slice text,
     static const struct rk_topology empty;
     struct rk_topology next = client->topology;
     if (strcmp(next.cluster, cluster) != 0) {
+        if (from != NULL && !may_replace_cluster(from, document)) {
+            client->has_met_other_cluster = true;
+            json_decref(document);
+            return RK_EDENIED;
+        }
         next = empty;
         (void)snprintf(next.cluster, sizeof(next.cluster), "%s", cluster);
     }
@@ -142,6 +168,8 @@ static enum rk_status take(struct rukun_client *client, struct rk_slice text,
         return RK_OK;
     }
     next.version++;
+    client->has_met_other_cluster = false;
+    if (from != NULL) from->was_member = true;
     pthread_mutex_lock(&client->lock);
     client->topology = next;
     pthread_cond_broadcast(&client->changed);
@@ -153,26 +181,30 @@ static enum rk_status take(struct rukun_client *client, struct rk_slice text,
 
 enum rk_status rk_topology_take(struct rukun_client *client, struct rk_slice json)
 {
-    return take(client, json, NULL);
+    return take(client, json, NULL, NULL);
 }
 
-enum rk_status rk_topology_take_msgpack(struct rukun_client *client,
-                                        struct rk_slice document)
-{
-    return rk_topology_take_hello(client, document, NULL);
-}
-
-enum rk_status rk_topology_take_hello(struct rukun_client *client, struct rk_slice document,
-                                      struct rk_link_bounds *bounds)
+static enum rk_status take_msgpack(struct rk_link *from, struct rk_slice document,
+                                   struct rk_link_bounds *bounds)
 {
     struct rk_arena arena;
     rk_arena_init(&arena);
     struct rk_value json;
     struct rk_value in = {document, RK_ENCODING_MSGPACK};
     enum rk_status status = rk_value_convert(&json, in, RK_ENCODING_JSON, &arena);
-    if (status == RK_OK) status = take(client, json.bytes, bounds);
+    if (status == RK_OK) status = take(from->client, json.bytes, from, bounds);
     rk_arena_fini(&arena);
     return status;
+}
+
+enum rk_status rk_topology_take_msgpack(struct rk_link *from, struct rk_slice document)
+{
+    return take_msgpack(from, document, NULL);
+}
+
+enum rk_status rk_topology_take_hello(struct rk_link *from, struct rk_slice document)
+{
+    return take_msgpack(from, document, &from->bounds);
 }
 
 bool rk_topology_hint(struct rukun_client *client, uint32_t group, struct rk_slice leader)

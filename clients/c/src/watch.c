@@ -41,17 +41,19 @@ static void ask(struct rk_link *link, uint64_t now)
 
 static uint64_t due(const struct rk_link *link)
 {
-    if (link->state != RK_LINK_READY || rk_list_is_empty(&link->sent) ||
-        link->sent_count >= WAITS_MAX)
-        return UINT64_MAX;
+    if (link->state != RK_LINK_READY || link->sent_count >= WAITS_MAX) return UINT64_MAX;
+    /* The check outlives an abandoned call, or short deadlines would keep preventing it. */
+    if (rk_list_is_empty(&link->sent) && !link->is_suspect) return UINT64_MAX;
     if (link->pinged_ms != 0) return link->pinged_ms + SILENT_MS;
-    return link->quiet_ms + (link->sent_count > link->wait_count ? ASK_MS : ASK_WAIT_MS);
+    bool is_urgent = link->is_suspect || link->sent_count > link->wait_count;
+    return link->quiet_ms + (is_urgent ? ASK_MS : ASK_WAIT_MS);
 }
 
 void rk_watch_heard(struct rk_link *link, uint64_t now)
 {
     link->quiet_ms = now;
     link->pinged_ms = 0;
+    link->is_suspect = false;
 }
 
 void rk_watch_tick(struct rukun_client *client, uint64_t now)

@@ -57,13 +57,15 @@ test("the report of a lagging node does not replace newer leaders and members", 
     slots: [],
   });
   const topology = new Topology();
-  topology.update(report("c1", 2, "b", ["b", "c"]));
-  topology.update(report("c1", 1, "a", ["a", "b"]));
-  topology.update(report("c1", 2, "", ["b", "c"]));
+  const update = (document: unknown): string | undefined =>
+    topology.update(document, { isEndpoint: true, wasMember: false });
+  update(report("c1", 2, "b", ["b", "c"]));
+  update(report("c1", 1, "a", ["a", "b"]));
+  update(report("c1", 2, "", ["b", "c"]));
   assert.deepEqual([topology.leaderOf(0)?.name, ...topology.members.keys()], ["b", "b", "c"]);
-  topology.update(report("c2", 1, "a", ["a"]));
+  update(report("c2", 1, "a", ["a"]));
   assert.equal(topology.leaderOf(0)?.name, "a");
-  assert.match(topology.update({ cluster: "", nodes: [] }) ?? "", /has not bootstrapped/);
-  assert.match(topology.update({ ...report("c3", 1, "a", ["a"]), slots: [null] }) ?? "", /not a/);
-  assert.match(topology.update("<html>") ?? "", /not a Rukun cluster document/);
+  assert.match(update({ cluster: "", nodes: [] }) ?? "", /has not bootstrapped/);
+  assert.match(update({ ...report("c3", 1, "a", ["a"]), slots: [null] }) ?? "", /not a/);
+  assert.match(update("<html>") ?? "", /not a Rukun cluster document/);
 });

@@ -134,6 +134,18 @@ class Proxy:
         for listener in self._listeners.values():
             listener.disconnect()
 
+    def redirect(self, targets: dict[Node, Node]) -> None:
+        """Lets other nodes, which use no TLS, take over the addresses of these nodes."""
+        def switch() -> None:
+            for (node, protocol), listener in self._listeners.items():
+                if node in targets:
+                    target = getattr(targets[node], protocol)
+                    assert len(target) == len(listener.address)
+                    self._addresses[target.encode()] = listener.address.encode()
+                    listener.redirect(target)
+        relay.run_function(switch)
+        self.disconnect()
+
     def close(self, *nodes: Node) -> None:
         """Closes the ports of these nodes, or of all, and their connections."""
         for (node, _), listener in self._listeners.items():

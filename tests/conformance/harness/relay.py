@@ -69,6 +69,10 @@ class Listener:
             with contextlib.closing(outbound[1]):
                 await self._serve(inbound, outbound)
 
+    def redirect(self, target: str) -> None:
+        """Relays new connections to this plaintext port."""
+        self._target, self._client_context = target, None
+
     def disconnect(self) -> None:
         run_function(lambda: [task.cancel() for task in self._tasks])
 

@@ -13,6 +13,7 @@ type link struct {
 	address      string
 	isEndpoint   bool
 	isAdvertised bool
+	wasMember    bool // the address has led to the client's cluster
 	isRPC        bool // the address is known to be an RPC port
 	useHTTP      bool // the next attempt fetches the cluster document instead of connecting
 
@@ -95,8 +96,7 @@ func (c *Cluster) finishAttempt(l *link, conn *transport.Conn, info *api.Cluster
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	l.connecting = false
-	// Behind NAT, an advertised address can lead anywhere. Only an endpoint may replace the cluster.
-	if failure == nil && !l.isEndpoint && info.Cluster != c.topology.id {
+	if failure == nil && info.Cluster != c.topology.id && !c.mayReplaceCluster(l, info) {
 		failure = &transport.Failure{Kind: transport.NotReady, Reason: "the node belongs to another cluster"}
 	}
 	if failure == nil && !c.merge(info) {
@@ -106,6 +106,7 @@ func (c *Cluster) finishAttempt(l *link, conn *transport.Conn, info *api.Cluster
 		c.linkFailed(l, failure)
 		return false
 	}
+	l.wasMember = true
 	if conn == nil {
 		l.retryAt = time.Now().Add(time.Second)
 		return false
@@ -115,6 +116,24 @@ func (c *Cluster) finishAttempt(l *link, conn *transport.Conn, info *api.Cluster
 	}
 	l.conn, l.isRPC, l.failures, l.downSince = conn, true, 0, time.Time{}
 	return true
+}
+
+// mayReplaceCluster reports whether the client should follow another cluster, as after a restore.
+// An advertised address can lead anywhere, for example behind NAT or after it was reassigned.
+func (c *Cluster) mayReplaceCluster(l *link, info *api.ClusterInfoResponse) bool {
+	if l.isEndpoint {
+		return true
+	}
+	addresses := map[string]bool{}
+	for _, n := range info.Nodes {
+		addresses[n.RPC] = true
+	}
+	for _, n := range c.topology.nodes {
+		if !addresses[n.rpc] {
+			return false
+		}
+	}
+	return l.wasMember
 }
 
 func (c *Cluster) connClosed(conn *transport.Conn, failure *transport.Failure) {

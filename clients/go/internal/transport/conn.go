@@ -192,8 +192,15 @@ func (c *Conn) notify(method string, parameter []byte) {
 
 // Abandon cancels a request and discards its response.
 func (c *Conn) Abandon(id uint64) {
-	if c.take(id) != nil {
-		c.notify("cancel", msgpack.AppendUint(nil, id))
+	if c.take(id) == nil {
+		return
+	}
+	c.notify("cancel", msgpack.AppendUint(nil, id))
+	// Without this, a series of short waits would never lead to a ping.
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.closed {
+		c.expectResponse(false)
 	}
 }
 

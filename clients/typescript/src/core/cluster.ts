@@ -97,9 +97,10 @@ export class Cluster implements LinkOwner {
     this.refresher.set(time);
   }
 
-  onDocument(document: unknown): string | undefined {
-    const problem = this.topology.update(document);
+  onDocument(document: unknown, from: Link): string | undefined {
+    const problem = this.topology.update(document, from);
     if (problem !== undefined || this.isClosed) return problem;
+    from.wasMember = true;
     const advertised = new Set([...this.topology.members.values()].map(({ rpc }) => rpc));
     for (const address of advertised) this.linkTo(address).protocol = "rpc";
     for (const [address, link] of this.links) {
@@ -203,9 +204,8 @@ export class Cluster implements LinkOwner {
     this.refresher.set(time + (this.topology.isKnown ? REFRESH_PERIOD_MS : REFRESH_URGENT_MS));
     this.rotation++;
     const ready = this.readyLinks();
-    const connection = ready.map((link) => link.connection)
-      .find((candidate) => candidate && !this.asking.has(candidate));
-    if (connection) this.askForTopology(connection);
+    const idle = ready.find(({ connection }) => connection && !this.asking.has(connection));
+    if (idle?.connection) this.askForTopology(idle, idle.connection);
     // A partitioned node reports an old topology, so in doubt the client connects to all nodes.
     const hasMember = ready.some((link) => this.isMember(link));
     for (const link of this.links.values()) {
@@ -214,12 +214,12 @@ export class Cluster implements LinkOwner {
     this.isInDoubt = false;
   }
 
-  private askForTopology(connection: Connection): void {
+  private askForTopology(link: Link, connection: Connection): void {
     this.asking.add(connection);
     connection.ask("cluster.info", {}, (problem, document) => {
       this.asking.delete(connection);
       if (problem) return;
-      const why = this.onDocument(document);
+      const why = this.onDocument(document, link);
       if (why === undefined) this.changed();
       else connection.close(why);
     });

@@ -217,6 +217,7 @@ export class Dispatcher extends Opaque implements Core, CallHandler {
   private send(call: Call, time: number): boolean {
     const connection = this.cluster.route(call, time);
     if (!connection) return false;
+    if (time > call.startedAt) call.shortenWait(time);
     const error = connection.send(call, {
       deadlineMs: Math.min(Math.max(Math.ceil(call.deadlineAt - time), 1), WAIT_MAX_MS),
       // The fields `client` and `seq` of lock.cancel name its target. It is idempotent anyway.
@@ -290,7 +291,6 @@ export class Dispatcher extends Opaque implements Core, CallHandler {
         // A node cancelled the wait because an earlier connection closed. It granted nothing.
         if (!call.isWrite || !call.info.waits || call.attempts < 2) return undefined;
         this.assignSeq(call);
-        call.shortenWait(time);
         call.unsureCount = 0;
         call.lastCode = undefined;
         return retryAt;

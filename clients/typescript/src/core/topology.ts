@@ -12,6 +12,12 @@ export interface Member {
   isUp: boolean;
 }
 
+/** The address that a cluster document came from. */
+export interface Source {
+  isEndpoint: boolean;
+  wasMember: boolean;
+}
+
 function isIndex(value: unknown, min: number, max: number): boolean {
   return Number.isInteger(value) && (value as number) >= min && (value as number) <= max;
 }
@@ -36,7 +42,7 @@ export class Topology {
   }
 
   /** Merges the response of a node. Returns undefined, or why the response is unusable. */
-  update(response: unknown): string | undefined {
+  update(response: unknown, from: Source): string | undefined {
     const document = (response ?? {}) as ClusterInfoResponse;
     if (!document.cluster && Array.isArray(document.nodes)) {
       return "a node responds, but has not bootstrapped or joined a cluster yet; run rukun doctor";
@@ -48,6 +54,13 @@ export class Topology {
     const nodes = document.nodes.filter((node) => node?.name && String(node.rpc).includes(":"));
     if (nodes.length === 0) return "the cluster document has no RPC addresses";
     if (document.cluster !== this.cluster) {
+      // A restore creates a new cluster, which the client must follow. But an advertised address
+      // can lead anywhere, for example behind NAT or after it was reassigned.
+      const hasAllAddresses = [...this.members.values()]
+        .every(({ rpc }) => nodes.some((node) => node.rpc === rpc));
+      if (!from.isEndpoint && !(from.wasMember && hasAllAddresses)) {
+        return "the node belongs to another cluster";
+      }
       this.cluster = document.cluster;
       this.membersVersion = 0;
       this.groups = [];

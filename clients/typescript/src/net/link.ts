@@ -26,7 +26,7 @@ export interface LinkOwner {
   readonly settings: Settings;
   readonly dialer: Dialer;
   /** Returns undefined, or why the cluster document is unusable. */
-  onDocument(document: unknown): string | undefined;
+  onDocument(document: unknown, from: Link): string | undefined;
   onDialed(link: Link, failure: DialError | undefined): void;
   onDisconnected(link: Link, why: string, calls: Call[]): void;
   onResponse(call: Call, problem: Problem | undefined, result: unknown, from: Connection): void;
@@ -41,6 +41,8 @@ export class Link {
   protocol: Protocol = "rpc";
   /** Whether the user gave this address. It can then lead to an RPC or an HTTP port. */
   isEndpoint = false;
+  /** Whether this address has led to the client's cluster. */
+  wasMember = false;
   private isDialing = false;
   private isClosed = false;
   private hasSpokenRpc = false;
@@ -102,7 +104,7 @@ export class Link {
       new Connection(socket, settings, this === this.main?.large) : undefined;
     const document = await (connection?.hello() ??
       fetchCluster(socket, this.address, settings.token));
-    const problem = this.owner.onDocument(document);
+    const problem = this.owner.onDocument(document, this);
     if (problem !== undefined) throw new DialError("unreachable", problem);
     return connection;
   }

@@ -1,0 +1,146 @@
+"""What a client does with its waits, its nodes and its cluster when connections fail."""
+
+import time
+from collections.abc import Iterator
+
+import pytest
+from harness.deployment import Certificates, Deployment
+from harness.drivers import Command, SdkError
+from harness.proxy import Proxy, Reject
+from harness.sdk import LONG_MS, Client, Lock, Sdk, scaled
+from rukun_cluster import Node
+
+needs = pytest.mark.needs
+WAITS = ("lock.acquire", "queue.consume")
+
+
+def start_waits(sdk: Sdk, client: Client, **options: int) -> tuple[Lock, Command, Command]:
+    """Returns a lock of another client, a wait for that lock, and a wait for a job."""
+    name = sdk.name("name")
+    held = sdk.connect().lock(name, lease_ms=LONG_MS)
+    return (held, client.start("lock.acquire", name=name, **options),
+            client.start("queue.take", topic=name, **options))
+
+
+def interrupt_waits(sdk: Sdk, proxy: Proxy, fault: str, duration_ms: int) -> None:
+    """Disconnects the waits after this time, or keeps them from the cluster for this time."""
+    outage = [Reject("unavailable", times=float("inf")) for _ in WAITS]
+    if fault == "outage":
+        for method, step in zip(WAITS, outage):
+            proxy.script(method, step)
+        proxy.disconnect()
+    time.sleep(duration_ms / 1000)  # The scenarios are about the time that has passed.
+    if fault == "disconnect":
+        proxy.disconnect()
+    for step in outage:
+        step.times = 0
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("fault", ["disconnect", "outage"])
+def test_an_interrupted_wait_times_out_normally(sdk: Sdk, fault: str) -> None:
+    """A wait that started again in full would outlast the deadline."""
+    proxy = sdk.proxy()
+    client = sdk.connect(proxy, deadline_ms=scaled(2000))
+    _, lock, take = start_waits(sdk, client, wait_ms=scaled(5000))
+    sdk.wait(lambda: all(map(proxy.exchanges, WAITS)), "both requests")
+    interrupt_waits(sdk, proxy, fault, scaled(3000))
+    error = lock.error()
+    assert (error.code, error.outcome) == ("wait_timeout", "not_done")
+    assert client.jobs(take) == []
+
+
+@needs("rpc")
+def test_an_endless_wait_is_resent_with_the_remaining_time(sdk: Sdk) -> None:
+    """It consists of requests that each take minutes, and have their own deadlines."""
+    proxy = sdk.proxy()
+    client = sdk.connect(proxy)
+    held, lock, take = start_waits(sdk, client)
+    sdk.wait(lambda: all(map(proxy.exchanges, WAITS)), "both requests")
+    interrupt_waits(sdk, proxy, "disconnect", 300)
+
+    def is_shortened(method: str) -> bool:
+        waits = [exchange.request["wait_ms"] for exchange in proxy.exchanges(method)]
+        return bool(waits[-1] <= waits[0] - 250)
+    sdk.wait(lambda: all(map(is_shortened, WAITS)), "both requests ask for the remaining time")
+    held.release()
+    client.publish(sdk.name("name"), "job")
+    assert Lock(lock).fence > held.fence
+    assert [job.data for job in client.jobs(take)] == ["job"]
+
+
+@needs("frozen_detection")
+@pytest.mark.slow
+@pytest.mark.parametrize("wait_ms", [0, 50])
+def test_calls_with_short_deadlines_leave_a_frozen_node(sdk: Sdk, wait_ms: int) -> None:
+    """Each call ends before the silence is long enough for a ping."""
+    proxy = sdk.proxy()
+
+    def connect() -> Client | None:
+        try:
+            return sdk.connect(proxy, deadline_ms=250)
+        except SdkError:
+            return None
+    client = sdk.wait(connect, "a connection within the deadline")
+
+    def succeeds() -> bool:
+        try:
+            return "fence" in client.call("lock.acquire", resource=sdk.name("lock"), owner="me",
+                                          lease_ms=LONG_MS, wait_ms=wait_ms)
+        except SdkError:
+            return False
+    sdk.wait(succeeds, "a response from the leader")
+    proxy.freeze(sdk.deployment.lock_leader())
+    sdk.wait(succeeds, "a response through another node")
+
+
+@pytest.fixture(scope="module")
+def other(certificates: Certificates) -> Iterator[Deployment]:
+    """Another cluster. A restore also creates a cluster with a new ID."""
+    with Deployment(certificates, is_secure=False) as nodes:
+        yield nodes
+
+
+def leader_and_follower(deployment: Deployment) -> tuple[Node, Node]:
+    leader = deployment.lock_leader()
+    return leader, next(node for node in deployment.nodes if node is not leader)
+
+
+def locks_in(cluster: Deployment, client: Client, name: str) -> bool:
+    """Acquires a lock, and returns whether this cluster has granted it."""
+    client.lock(name, lease_ms=LONG_MS)
+    return bool(cluster.call("lock.info", resource=name)["holders"])
+
+
+@needs("rpc")
+@pytest.mark.parametrize("was_used", [False, True], ids=["from_the_start", "reassigned"])
+def test_an_advertised_address_leads_to_another_cluster(sdk: Sdk, other: Deployment,
+                                                        was_used: bool) -> None:
+    proxy = sdk.proxy()
+    leader, follower = leader_and_follower(sdk.deployment)
+    if not was_used:
+        proxy.redirect({leader: other.lock_leader()})
+    client = sdk.connect(endpoints=sdk.endpoints([follower], proxy))
+    assert locks_in(sdk.deployment, client, sdk.name("first"))
+    proxy.redirect({leader: other.lock_leader()})
+    assert locks_in(sdk.deployment, client, sdk.name("second"))
+
+
+@needs("rpc")
+@pytest.mark.slow
+@pytest.mark.parametrize("protocol", ["rpc", "http"])
+@pytest.mark.parametrize("restored", ["all_nodes", "only_the_endpoint", "all_but_the_endpoint"])
+def test_a_client_follows_a_restored_cluster(sdk: Sdk, other: Deployment, protocol: str,
+                                             restored: str) -> None:
+    proxy, nodes = sdk.proxy(), sdk.deployment.nodes
+    _, endpoint = leader_and_follower(sdk.deployment)
+    client = sdk.connect(endpoints=sdk.endpoint(proxy.address(endpoint, protocol), protocol))
+    assert locks_in(sdk.deployment, client, sdk.name("before"))
+    if restored == "only_the_endpoint":
+        proxy.close(*(node for node in nodes if node is not endpoint))
+        proxy.redirect({endpoint: other.lock_leader()})
+    else:
+        if restored == "all_but_the_endpoint":
+            proxy.close(endpoint)
+        proxy.redirect(dict(zip(nodes, other.nodes)))
+    assert locks_in(other, client, sdk.name("after"))
