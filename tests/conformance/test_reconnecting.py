@@ -1,5 +1,6 @@
 """What a client does with its waits, its nodes and its cluster when connections fail."""
 
+import threading
 import time
 from collections.abc import Iterator
 
@@ -12,6 +13,7 @@ from rukun_cluster import Node
 
 needs = pytest.mark.needs
 WAITS = ("lock.acquire", "queue.consume")
+CONNECTING = threading.Lock()
 
 
 def start_waits(sdk: Sdk, client: Client, **options: int) -> tuple[Lock, Command, Command]:
@@ -71,17 +73,19 @@ def test_an_endless_wait_is_resent_with_the_remaining_time(sdk: Sdk) -> None:
 
 @needs("frozen_detection")
 @pytest.mark.slow
-@pytest.mark.parametrize("wait_ms", [0, 50])
+@pytest.mark.parametrize("wait_ms", [0, 20])
 def test_calls_with_short_deadlines_leave_a_frozen_node(sdk: Sdk, wait_ms: int) -> None:
     """Each call ends before the silence is long enough for a ping."""
-    proxy = sdk.proxy()
+    proxy, leader = sdk.proxy(), sdk.deployment.lock_leader()
 
     def connect() -> Client | None:
         try:
-            return sdk.connect(proxy, deadline_ms=250)
+            return sdk.connect(endpoints=sdk.endpoints([leader], proxy), deadline_ms=300)
         except SdkError:
             return None
-    client = sdk.wait(connect, "a connection within the deadline")
+    with CONNECTING:  # Concurrent TLS handshakes in the proxies would miss the deadline.
+        client = sdk.wait(connect, "a connection within the deadline")
+    sdk.together(lambda: None)
 
     def succeeds() -> bool:
         try:
@@ -90,7 +94,7 @@ def test_calls_with_short_deadlines_leave_a_frozen_node(sdk: Sdk, wait_ms: int) 
         except SdkError:
             return False
     sdk.wait(succeeds, "a response from the leader")
-    proxy.freeze(sdk.deployment.lock_leader())
+    proxy.freeze(leader)
     sdk.wait(succeeds, "a response through another node")
 
 
