@@ -52,8 +52,10 @@ def commands(tree: Tree) -> Iterator[list[str]]:
     # mypy rejects two modules with one name, so each project's setup.py gets its own run.
     # Those files expect no stubs for setuptools, which some machines have installed.
     setups = [path for path in sources if os.path.basename(path) == "setup.py"]
-    others = [path for path in sources if path not in setups]
-    for group in (others, *(["--no-site-packages", path] for path in setups)):
+    # The SDK generator's script has the same name as that of the Helm chart.
+    generator = [path for path in sources if path.startswith("clients/generator/")]
+    others = [path for path in sources if path not in setups + generator]
+    for group in (others, generator, *(["--no-site-packages", path] for path in setups)):
         if group:
             yield ["mypy", "--strict", "--no-error-summary", "--no-color-output",
                    "--cache-dir=/dev/null", "--follow-imports=silent", *group]
