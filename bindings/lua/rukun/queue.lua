@@ -49,6 +49,7 @@ function Job:ack(result, options)
     local ok, message, code, details
     local follow_ups = shared.follow_ups(options, follow_up)
     if follow_ups then
+        self.may_ack = false
         ok, message, code, details = core.queue_ack_publish(
             self.client.handle, self.id, result ~= nil and values.encode(result) or nil, follow_ups)
     elseif result == nil then
@@ -70,6 +71,7 @@ end
 --- Gives the message back, ready after `delay` seconds; nil: the topic's backoff.
 --- reason: any text or error value; queue:job, the CLI and the web UI show its first 1024 bytes.
 function Job:nack(delay, reason)
+    self.may_ack = false
     local ok, message, code, details = core.queue_fail(
         self.client.handle, self.id, values.wait(delay, "delay"), failures.reason(reason))
     if ok then self.is_settled = true end
@@ -79,6 +81,7 @@ end
 --- It can never be done: a dead letter at once. The reason stays with the message as its header
 --- "rukun-reason".
 function Job:reject(reason)
+    self.may_ack = false
     local ok, message, code, details = core.queue_reject(self.client.handle, self.id, reason)
     if ok then self.is_settled = true end
     return ok, message, code, details
@@ -87,6 +90,7 @@ end
 --- Gives the message back as if it had not been handed out: it counts neither as a delivery nor
 --- as a failure.
 function Job:release()
+    self.may_ack = false
     local ok, message, code, details = core.queue_return(self.client.handle, self.id)
     if ok then self.is_settled = true end
     return ok, message, code, details
@@ -110,11 +114,17 @@ function Job:stop_keepalive()
     if self.keepalive then core.keepalive_stop(self.keepalive) end
 end
 
+-- A plain ack after a failed nack, or a failed ack with follow-ups, would lose messages.
+local function finish(job)
+    if job.may_ack then return job:ack() end
+    return job:nack(nil, "the handler returned after its attempt to settle the job had failed")
+end
+
 function Job:__close(problem)
     if self.is_settled then return end
     local ok, message
     if problem == nil then
-        ok, message = self:ack()
+        ok, message = finish(self)
     else
         ok, message = self:nack(nil, problem)
     end
@@ -151,6 +161,7 @@ local function new_job(client, deliveries, index)
         data = data,
         failure = message, -- data is nil: it could not be read
         is_settled = false,
+        may_ack = true,
     }, Job)
 end
 
@@ -291,7 +302,7 @@ function Queue:run(handle, options)
         for _, job in ipairs(jobs or {}) do
             local ok, result, reason = failures.call(handle, job)
             if ok and not job.is_settled then
-                job:ack()
+                finish(job)
             elseif not ok then
                 if not job.is_settled then job:nack(nil, reason) end
                 if options.on_error then options.on_error(result, job) end

@@ -27,6 +27,7 @@ State = Literal["ready", "delayed", "in_flight"]
 #: Where the topic's own visibility timeout cannot be read.
 _VISIBILITY_DEFAULT = 30.0
 _VISIBILITY_CACHE_SECONDS = 10.0
+SETTLING_FAILED = "the handler returned after its attempt to settle the job had failed"
 _UNSETTLED = "the consumer's loop continued or ended without settling the job"
 
 
@@ -66,6 +67,7 @@ class Job:
         self._received = received
         self._data: Any = ...
         self._is_kept = False
+        self._may_ack = True  # False once the application has tried anything but a plain ack
         self._process = process.current()  # that settles it implicitly
         self.is_settled = False
 
@@ -84,6 +86,7 @@ class Job:
             what has a JSON form.
         publish: follow-up messages, which are published if and only if the ack is accepted."""
         if publish is not None:
+            self._may_ack = False
             _rukun.queue_ack_publish(self._client._handle(), self.id,
                                      *ack_arguments(self._client._codec, result, publish))
         elif result is None:
@@ -104,6 +107,7 @@ class Job:
 
         reason: any text, or an exception, which is recorded with a short traceback. It is cut
             to 1024 bytes. `Queue.job`, `Queue.peek`, the CLI and the web UI show it."""
+        self._may_ack = False
         _rukun.queue_fail(self._client._handle(), self.id,
                           values.wait_milliseconds(delay, "delay"), failures.reason_of(reason))
         self.is_settled = True
@@ -111,12 +115,14 @@ class Job:
     def reject(self, reason: str | BaseException | None = None) -> None:
         """It can never be done: a dead letter at once. The reason, as of `nack`, stays
         with the message as its header "rukun-reason"; `Queue.peek(dead=True)` shows it."""
+        self._may_ack = False
         _rukun.queue_reject(self._client._handle(), self.id, failures.reason_of(reason))
         self.is_settled = True
 
     def release(self) -> None:
         """Gives the message back as if it had not been handed out: it counts neither as a
         delivery nor as a failure."""
+        self._may_ack = False
         _rukun.queue_return(self._client._handle(), self.id)
         self.is_settled = True
 
@@ -189,11 +195,13 @@ class Job:
                  trace: types.TracebackType | None) -> None:
         if self.is_settled or self._is_inherited:
             return
-        if error is None:
+        if error is None and self._may_ack:
             self.ack()
             return
         try:
-            if isinstance(error, Exception):
+            if error is None:
+                self.nack(reason=SETTLING_FAILED)
+            elif isinstance(error, Exception):
                 self.nack(reason=error)
             else:
                 self.release()

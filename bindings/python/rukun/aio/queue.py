@@ -70,6 +70,7 @@ class Job:
                   publish: Message | Iterable[Message] | None = None) -> None:
         codec = self._calls.client._codec
         if publish is not None:
+            self._inner._may_ack = False
             await self._calls.run(_rukun.queue_ack_publish_start, await self._handle(), self.id,
                                   *ack_arguments(codec, result, publish))
         elif result is not None:
@@ -84,11 +85,13 @@ class Job:
 
     async def nack(self, delay: Duration | None = None,
                    reason: str | BaseException | None = None) -> None:
+        self._inner._may_ack = False
         await self._calls.run(_rukun.queue_fail_start, await self._handle(), self.id,
                               values.wait_milliseconds(delay, "delay"), failures.reason_of(reason))
         self._inner.is_settled = True
 
     async def reject(self, reason: str | BaseException | None = None) -> None:
+        self._inner._may_ack = False
         await self._calls.call("queue.nack", id=self.id, dead=True,
                                **values.options(reason=failures.reason_of(reason)))
         self._inner.is_settled = True
@@ -106,6 +109,7 @@ class Job:
         self._inner.is_settled = True
 
     async def release(self) -> None:
+        self._inner._may_ack = False
         task = asyncio.ensure_future(self._return())
         try:
             await asyncio.shield(task)
@@ -167,6 +171,9 @@ class Job:
                         error: BaseException | None,
                         trace: types.TracebackType | None) -> None:
         if self.is_settled or self._inner._is_inherited:
+            return
+        if error is None and not self._inner._may_ack:
+            await self._leave(None, _queue.SETTLING_FAILED)
             return
         if error is None:
             await self._calls.finish(_rukun.queue_ack_start, await self._handle(), self.id)
