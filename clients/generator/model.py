@@ -11,7 +11,7 @@ import pathlib
 import re
 from typing import Any, Iterator
 
-import yaml
+import yaml  # type: ignore[import]
 
 Schema = dict[str, Any]
 
@@ -144,7 +144,7 @@ def zero_is_distinct(schema: Schema) -> bool:
 
 
 def describe(schema: Schema) -> str:
-    text = schema["description"]
+    text: str = schema["description"]
     if "enum" in schema and "Default:" not in text and "default" in schema:
         return f"{text} Default: `{schema['default']}`."
     if schema.get("type") == "integer" and "default" in schema:
@@ -171,7 +171,7 @@ class Model:
                              "codes; regenerate docs/api_spec.yaml first")
 
     def _problem_codes(self) -> list[str]:
-        return self._schemas["Problem"]["properties"]["code"]["enum"]
+        return list(self._schemas["Problem"]["properties"]["code"]["enum"])
 
     def _read_operations(self, spec: Schema, table: pathlib.Path) -> list[Operation]:
         text = table.read_text()

@@ -52,10 +52,11 @@ def commands(tree: Tree) -> Iterator[list[str]]:
     # mypy rejects two modules with one name, so each project's setup.py gets its own run.
     # Those files expect no stubs for setuptools, which some machines have installed.
     setups = [path for path in sources if os.path.basename(path) == "setup.py"]
-    # The SDK generator's script has the same name as that of the Helm chart.
+    # The SDK generator expects none for PyYAML, and its script is named like the Helm chart's.
     generator = [path for path in sources if path.startswith("clients/generator/")]
     others = [path for path in sources if path not in setups + generator]
-    for group in (others, generator, *(["--no-site-packages", path] for path in setups)):
+    apart = [paths for paths in (generator, *([path] for path in setups)) if paths]
+    for group in (others, *(["--no-site-packages", *paths] for paths in apart)):
         if group:
             yield ["mypy", "--strict", "--no-error-summary", "--no-color-output",
                    "--cache-dir=/dev/null", "--follow-imports=silent", *group]
