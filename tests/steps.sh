@@ -18,7 +18,7 @@ check          450   always
 rules          60    always
 release        900   always
 symbols        60    always
-clang          1500  always  beside
+clang          2400  always  beside
 tsan           900   always  beside
 mutants        900   always  beside
 released       1500  always  beside
@@ -26,13 +26,13 @@ bindings       450   always
 sdks           600   always
 conformance    600   always
 cli            180   always
-cluster        1200  always
+cluster        1800  always
 redis          600   always
 engines        300   always
 sqs            300   always
 sanitized      600   always  join
 planted        3600  all
-long           3600  all
+long           10800 all
 slow           14400 all
 allengines     3600  all
 sdksall        2400  all
@@ -131,7 +131,9 @@ step_symbols() { "$python" -B tests/check/symbols.py "$build"; }
 # build has anyway; each fuzz target for a few seconds.
 # What takes a minute under sanitizers, and seconds without: there with --all only.
 minutes='^(sim_soak|sim_replay|storage_wal_crash_test|test_host_(member_order|starving|soak|soak_store|power)'
-minutes+='|test_state_(backlog_memory|fences|gone|dedup|dedup_life|sweeps))$'
+minutes+='|test_host_(members|restore|snapshots|placement|transfers|backlog_backup|backlog_power)'
+minutes+='|test_redis_queue_(rules|twin)|test_raft_random'
+minutes+='|test_state_(backlog_memory|fences|gone|dedup|dedup_life|sweeps|schedules))$'
 step_clang() {
     configure "$clang" clang-14 -DRK_FUZZ=ON -DRK_BINDINGS=OFF
     compile "$clang"

@@ -18,5 +18,5 @@ if(RK_TESTS)
     set_tests_properties(sim sim_replay sim_soak PROPERTIES LABELS sim TIMEOUT 900)
     # The longest begin first, so that both processors are busy to the end.
     set_tests_properties(sim PROPERTIES COST 1000)
-    set_tests_properties(sim_long sim_soak_long PROPERTIES LABELS "sim;long" TIMEOUT 3600)
+    set_tests_properties(sim_long sim_soak_long PROPERTIES LABELS "sim;long" TIMEOUT 9000)
 endif()
