@@ -89,10 +89,7 @@ void sim_run(struct sim *sim)
     sim_faults_heal(sim);
     sim->is_healed = true;
     sim->healed_us = sim->now_us;
-    /* A follower that could not fetch a segment tries again after 3 s, and the quorum may
-     * depend on it. */
-    uint64_t refetch_ms = config->backlog.is_on ? 3000 : 0;
-    settle(sim, 10 * (uint64_t)config->election_ms + refetch_ms, "healing");
+    settle(sim, 10 * (uint64_t)config->election_ms, "healing");
     sim_say(sim, "settled");
     /* These cut a node off, which could have the only valid copy of a segment. */
     if (config->days == 0 && !sim_segment_faults_corrupt(sim)) {

@@ -10,6 +10,7 @@
 enum {
     RETRY_MS = 3000,          /* between passes in which a fetch failed */
     RETRY_BLOCKING_MS = 1000, /* the same for segments that block a request */
+    RETRY_CATCH_UP_MS = 250,  /* the same for a snapshot: the quorum may need this node */
     STRANDED_MS = 1000,       /* an entry waits this long before a snapshot is requested */
     ASK_AGAIN_MS = 500,
     REPORT_MS = 5000, /* gives peers time to connect or to send a snapshot */
@@ -89,7 +90,7 @@ void rk_files_fetch_failed(struct rk_files *files, const struct rk_segment_id *i
     uint64_t now = rk_loop_now(files->loop);
     struct rk_backlog_want want, lost;
     if (!want_find(&want, backlog, id)) return;
-    repair->all.due_ms = now + RETRY_MS;
+    repair->all.due_ms = now + (want.is_live ? RETRY_MS : RETRY_CATCH_UP_MS);
     if (want.is_blocking) repair->blocking.due_ms = now + RETRY_BLOCKING_MS;
     if (!want.is_live) return;
     if (want_find(&lost, backlog, &repair->lost) && lost.is_live &&
