@@ -3,6 +3,7 @@
 import contextlib
 import gc
 import os
+import time
 import signal
 
 import pytest
@@ -86,6 +87,23 @@ def test_expired_task_is_revoked(place, tmp_path):
         result.get(timeout=30)
 
 
+def fill_memory(queue, node):
+    """Only messages in flight stay in memory. A first rejection can be transient, because the node
+    frees memory afterwards."""
+    for size in 500_000, 1000:
+        rejections = 0
+        while rejections < 20:
+            try:
+                queue.publish(os.urandom(size))
+            except rukun.Full:
+                rejections += 1
+                time.sleep(0.1)
+            else:
+                rejections = 0
+                node.post("/queue/consume", {"topic": queue.topic, "visibility_ms": 600000},
+                          MSGPACK)
+
+
 def test_new_worker_drains_a_full_cluster(tmp_path):
     with Cluster(1, flags=["--memory-bytes", str(64 << 20)]) as cluster, \
             contextlib.ExitStack() as stack:
@@ -93,13 +111,7 @@ def test_new_worker_drains_a_full_cluster(tmp_path):
         shop = Shop(place, tmp_path)
         shop.start("neighbor", "-Q", "other", "-P", "solo")
         shop.send("waiting")
-        for size in 500_000, 1000:
-            with pytest.raises(rukun.Full):
-                while True:
-                    place.client.queue("backlog").publish(os.urandom(size))
-                    # Only messages in flight stay in memory.
-                    cluster["n1"].post("/queue/consume",
-                                       {"topic": "backlog", "visibility_ms": 600000}, MSGPACK)
+        fill_memory(place.client.queue("backlog"), cluster["n1"])
         for send in lambda: shop.send("rejected"), lambda: shop.app.control.revoke("id"):
             with pytest.raises(OperationalError, match="memory limit"):
                 send()
