@@ -95,6 +95,32 @@ def test_a_handler_that_does_not_raise_lets_the_call_go_on(node):
     assert finish(process)[1] == "interrupted\n"
 
 
+def test_a_fill_token_that_arrives_during_ctrl_c_is_released(node):
+    def grant(_):
+        process.send_signal(signal.SIGINT)
+        assert process.stdout.readline() == "handling\n"
+        return {"found": False, "fill_token": "t1"}
+    node.answers["cache.get"] = grant
+    process = run_script("""
+        import os, rukun, signal, time
+        def handle(*_):
+            print("handling", flush=True)
+            time.sleep(0.3)  # the response arrives before the call is cancelled
+            raise KeyboardInterrupt
+        signal.signal(signal.SIGINT, handle)
+        client = rukun.Client(os.environ["NODE"], deadline=60)
+        try:
+            client.call("cache.get", key="k", fill_ms=60000)
+        except KeyboardInterrupt:
+            signal.pause()
+        """, node)
+    try:
+        assert node.wait_asked("cache.get", 2)[1]["fill_token"] == "t1"
+    finally:
+        process.kill()
+        finish(process)
+
+
 def test_ctrl_c_stops_run_after_the_job_at_hand(node):
     handed = []
 

@@ -246,13 +246,16 @@ static bool resume(struct rk_call *call)
     return true;
 }
 
-/* Nobody waits any more: messages that came at the last moment are for others. */
+/* Ends a cancelled call. Messages or a fill token that arrived meanwhile are released. */
 static void left_done(struct rk_call *call, void *context)
 {
     (void)context;
     if (resume(call)) return;
-    if (call->op == RK_OP_QUEUE_CONSUME && call->status == RK_OK && !call->is_problem)
-        (void)rk_queue_hand_back(call->client, rk_buf_slice(&call->body), NULL, NULL);
+    if (call->status == RK_OK && !call->is_problem) {
+        if (call->op == RK_OP_QUEUE_CONSUME)
+            (void)rk_queue_hand_back(call->client, rk_buf_slice(&call->body), NULL, NULL);
+        if (rk_call_is_fill(call)) rk_fills_release(call);
+    }
     rk_call_free(call);
 }
 
@@ -269,8 +272,8 @@ static enum rk_status run(struct rk_call *call, rukun_error *err)
     rk_call_submit(call);
     if (is_driving) rk_drive_run(client, &waiter);
     pthread_mutex_lock(&client->lock);
-    bool is_taken =
-        rk_latch_wait(&waiter, client, interrupts, call->op == RK_OP_QUEUE_CONSUME);
+    bool is_undoable = call->op == RK_OP_QUEUE_CONSUME || rk_call_is_fill(call);
+    bool is_taken = rk_latch_wait(&waiter, client, interrupts, is_undoable);
     rk_drive_end(client);
     bool is_done = waiter.is_done;
     if (!is_taken) { /* the I/O thread frees it */

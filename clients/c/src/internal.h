@@ -359,9 +359,9 @@ void rk_call_again(struct rk_call *call);
 void rk_latch_open(struct rk_latch *waiter, struct rukun_client *client);
 /* (lock) Until the end, or for a while. */
 void rk_latch_sleep(struct rk_latch *waiter, struct rukun_client *client);
-/* (lock) False: interrupted before the end, where is_left also after it. */
+/* (lock) False if the call is interrupted before its end or, if is_undoable, after it. */
 bool rk_latch_wait(struct rk_latch *waiter, struct rukun_client *client,
-                   uint64_t interrupts, bool is_left);
+                   uint64_t interrupts, bool is_undoable);
 /* Submits, waits, decodes into *reply (memory in arena and call). Takes the call: on an
  * error it is freed, or left to the I/O thread. On RK_OK free it after the reply was used.
  */
@@ -463,9 +463,14 @@ struct rk_call *rk_by_id_find(const struct rukun_client *client, uint64_t id);
 bool rk_by_id_take_left(struct rukun_client *client, uint64_t id);
 void rk_call_detach(struct rk_call *call); /* from its link's books */
 
-/* fills.c. (io) Remembers a cancelled cache.get that asked for a fill token. Without
- * memory, or after too many others, it is forgotten and its token expires. */
+/* fills.c */
+/* Whether the response may contain a fill token. */
+bool rk_call_is_fill(const struct rk_call *call);
+/* (io) Remembers a cancelled fill that has no response yet. Without memory, or after too
+ * many others, it is forgotten and its token expires. */
 void rk_fills_abandon(const struct rk_call *call);
+/* Releases the token of a cancelled fill that already has its response. */
+void rk_fills_release(const struct rk_call *call);
 /* Handles a response whose call has ended. */
 void rk_fills_respond(struct rukun_client *client, uint64_t rpc_id, bool is_problem,
                       struct rk_slice body);

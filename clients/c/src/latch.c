@@ -10,7 +10,7 @@ void rk_latch_sleep(struct rk_latch *waiter, struct rukun_client *client)
 }
 
 bool rk_latch_wait(struct rk_latch *waiter, struct rukun_client *client,
-                   uint64_t interrupts, bool is_left)
+                   uint64_t interrupts, bool is_undoable)
 {
     while (!waiter->is_done) {
         if (client->interrupts != interrupts) return false;
@@ -19,7 +19,7 @@ bool rk_latch_wait(struct rk_latch *waiter, struct rukun_client *client,
         pthread_mutex_unlock(&client->lock);
         int is_interrupted = client->interrupted(client->interrupted_context);
         pthread_mutex_lock(&client->lock);
-        if (is_interrupted && (!waiter->is_done || is_left)) return false;
+        if (is_interrupted && (!waiter->is_done || is_undoable)) return false;
     }
     return true;
 }

@@ -190,7 +190,7 @@ void rk_link_abandon(struct rk_call *call)
     rk_buf_fini(&out);
     if (call->op == RK_OP_QUEUE_CONSUME)
         call->client->left[call->rpc_id & (call->client->by_id_size - 1)] = call->rpc_id;
-    if (call->op == RK_OP_CACHE_GET && call->is_wait) rk_fills_abandon(call);
+    if (rk_call_is_fill(call)) rk_fills_abandon(call);
     rk_call_detach(call);
 }
 
