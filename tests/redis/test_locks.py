@@ -256,48 +256,43 @@ def test_scripts_and_stalls(cluster, store):
     assert regresses(cluster) == 0
 
 
-def addresses(store, lines, node):
-    """From where the node talks, or talked: as Redis lists it, and as it gave its name."""
-    name = f"rukund-{node.name}"
-    listed = {line.split("addr=")[1].split()[0] for line in store("CLIENT", "LIST").splitlines()
-              if f"name={name} " in line}
-    named = {line.split("]")[0].split()[-1] for line in lines
-             if "SETNAME" in line.upper() and f'"{name}"' in line}
-    return listed | named
+def lock_scripts(lines):
+    """The term and the commands of each run of the lock script in MONITOR's output."""
+    runs, commands = [], []
+    for line in lines:
+        source, words = line.split("]")[0].split()[-1], line.split('] "', 1)[1].split('" "')
+        if source == "lua":
+            commands.append(words[0])
+            continue
+        commands = []
+        if words[0].startswith("EVAL") and words[3:4] == ["rukun:{lock}:meta"]:
+            runs.append((int(words[11]), commands))
+    return runs
 
 
 def test_a_leader_that_slept_writes_nothing(cluster, store):
+    """Frames that arrived during the pause count as contact with a majority, so the old leader
+    may send a batch before it reads the new term. Redis must reject that batch."""
     fence_of(acquire(cluster["n1"], "a", "alice", lease_ms=1000))
     old = cluster.leader()
+    old_term = int(meta(store)["term"])
     old.pause()
     other = others(cluster, old)[0]
-    paused_at = time.monotonic()
     wait_until(lambda: acquire(other, "b", "bob").status == 200, what="another one leads")
-    # A successor is elected sooner, but a leader stops writing only after a whole election
-    # timeout (1 s) without a majority. Until then, Redis rejects its writes by their term.
-    wait_until(lambda: time.monotonic() - paused_at > 1.1, what="the election timeout")
-    before = meta(store)
     with store.connect() as monitor:
         monitor("MONITOR")
-        lines = []
-        known = addresses(store, lines, old)
-        assert known, "it was connected"
         old.resume()
         assert holds(old, "b", "bob"), "it serves calls, by its successor"
+        fence_of(acquire(old, "c", "carol"))
         time.sleep(1.5)
-        known |= addresses(store, lines, old)
         store("ECHO", "end-of-it")
+        lines = []
         while not lines or "end-of-it" not in lines[-1]:
             lines.append(monitor.read())
-    # Connections that it made meanwhile are its own as well, those that ended, too.
-    known |= addresses(store, lines, old)
-    assert any("{lock}" in line and '"EVAL' in line.upper() for line in lines), \
-        "its successor looks after the locks"
-    asked = [line for line in lines
-             if line.split("]")[0].split()[-1] in known and "{lock}" in line]
-    assert asked == [], "the old leader asked for locks"
-    after = meta(store)
-    assert after["term"] == before["term"]
+    runs = lock_scripts(lines)
+    assert any(term > old_term and "HSET" in commands for term, commands in runs)
+    assert [commands for term, commands in runs if term <= old_term] in ([], [["HMGET"]])
+    assert int(meta(store)["term"]) > old_term
 
 
 def test_a_full_redis_takes_what_frees(cluster, store):

@@ -5,8 +5,8 @@
 
 /* While it serves: calls gather while a batch is out, are applied together when it is
  * stored, and what they changed is the next batch. Nothing is sent, and no answer leaves,
- * unless a majority was heard within an election timeout: a leader that slept through its
- * successor's election finds out before it does anything. */
+ * unless a majority was heard within an election timeout. Safety does not depend on that:
+ * the store rejects the batch of a deposed leader by its term. */
 
 bool rk_keeper_owns(const struct rk_group *group, enum rk_op op)
 {
