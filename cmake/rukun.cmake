@@ -45,6 +45,16 @@ function(rk_library name)
     target_include_directories(${name} PUBLIC ${PROJECT_SOURCE_DIR}/core)
 endfunction()
 
+# rk_link_quickly(NAME): links a test program with lld if it is installed. The default linker
+# needs a quarter of the build time for the several hundred test programs.
+function(rk_link_quickly name)
+    include(CheckLinkerFlag)
+    check_linker_flag(C -fuse-ld=lld RK_HAS_LLD)
+    if(RK_HAS_LLD)
+        target_link_options(${name} PRIVATE -fuse-ld=lld)
+    endif()
+endfunction()
+
 # rk_test_code(NAME): a program or library of tests that runs for moments. Optimizing it takes the
 # compiler longer than it saves, and a fuzzer has nothing to find in it. GCC cannot tell what is
 # not initialized without optimizing; clang can.
@@ -74,6 +84,7 @@ function(rk_test name)
     pkg_check_modules(CMOCKA REQUIRED IMPORTED_TARGET cmocka)
     add_executable(${name} ${arg_SOURCES})
     rk_test_code(${name})
+    rk_link_quickly(${name})
     target_link_libraries(${name} PRIVATE rk_flags ${arg_DEPENDS} PkgConfig::CMOCKA)
     if(RK_MUTANTS)
         target_sources(${name} PRIVATE ${PROJECT_SOURCE_DIR}/tests/unit/mutant.c)

@@ -17,6 +17,7 @@ target_link_options(rk_flags INTERFACE -fsanitize=address,undefined)
 function(rk_fuzz name)
     cmake_parse_arguments(arg "" "" "SOURCES;DEPENDS" ${ARGN})
     add_executable(fuzz_${name} fuzz_${name}.c ${arg_SOURCES})
+    rk_link_quickly(fuzz_${name})
     target_link_options(fuzz_${name} PRIVATE -fsanitize=fuzzer)
     target_link_libraries(fuzz_${name} PRIVATE rk_flags ${arg_DEPENDS})
     add_test(NAME fuzz_${name}
