@@ -145,12 +145,15 @@ uint64_t rk_backlog_arrivals(const struct rk_backlog *backlog, uint32_t group)
     return backlog->groups[group].arrivals;
 }
 
+static void claim_release(struct rk_backlog *backlog, struct page *page)
+{
+    use_set(backlog, page, page->state == LOADED ? RK_PAGE_IDLE : RK_PAGE_AHEAD);
+}
+
 static void reservation_release(struct rk_backlog *backlog)
 {
-    rk_list_each_safe (link, &backlog->cache.pages[RK_PAGE_QUERY]) {
-        struct page *page = RK_CONTAINER(link, struct page, link);
-        use_set(backlog, page, page->state == LOADED ? RK_PAGE_IDLE : RK_PAGE_AHEAD);
-    }
+    rk_list_each_safe (link, &backlog->cache.pages[RK_PAGE_QUERY])
+        claim_release(backlog, RK_CONTAINER(link, struct page, link));
 }
 
 static void owner_end(struct rk_backlog *backlog)
@@ -207,6 +210,15 @@ static const uint8_t *hit(struct rk_backlog *backlog, struct page *page,
     return page->bytes;
 }
 
+/* A repair has put the segment in memory, so the entry will not use the page it waited for.
+ * Until its claim is released, that page can keep other entries' pages from loading. */
+static void entry_claim_release(struct rk_backlog *backlog, const struct rk_page_id *id)
+{
+    if (backlog->cache.bytes[RK_PAGE_ENTRY] == 0) return;
+    struct page *page = page_find(&backlog->cache, id);
+    if (page != NULL && page->use == RK_PAGE_ENTRY) claim_release(backlog, page);
+}
+
 const uint8_t *rk_pages_get(void *context, const struct rk_page_id *id)
 {
     struct rk_backlog_group *group = context;
@@ -214,7 +226,10 @@ const uint8_t *rk_pages_get(void *context, const struct rk_page_id *id)
     struct rk_page_cache *cache = &backlog->cache;
     struct rk_copy *segment = rk_copy_find(backlog, &id->segment);
     RK_ASSERT(segment != NULL);
-    if (segment->image != NULL) return segment->image + id->offset;
+    if (segment->image != NULL) {
+        if (cache->query == 0) entry_claim_release(backlog, id);
+        return segment->image + id->offset;
+    }
     enum rk_page_use use = claim(backlog);
     struct page *page = page_find(cache, id);
     if (page != NULL && page->state == LOADED) return hit(backlog, page, use);

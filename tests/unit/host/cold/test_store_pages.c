@@ -1,6 +1,8 @@
 /* The page cache: progress with any size of cache, limited memory, and read-ahead. */
 #include "store_rig.h"
 
+#include "base/blob.h"
+
 enum { LARGE = 64 * RIG_PAGE };
 
 static struct rk_segment_id open_with_segment(uint64_t cache_bytes, uint32_t size)
@@ -169,6 +171,27 @@ static void a_corrupt_page_spares_its_neighbors(void **state)
     assert_false(rig_page(&id, 2));
 }
 
+static void a_repair_releases_the_page_that_an_entry_waited_for(void **state)
+{
+    (void)state;
+    struct rk_segment_id id = open_with_segment(1, RIG_SIZE),
+                         other = rig_create(2, 1, RIG_SIZE);
+    rig_run(0);
+    assert_int_equal(rk_memfs_flip(rig.disk, rig_path(&id), 0, 0), RK_OK);
+    prefetch(&id, 0, 1);
+    assert_false(rig_page(&id, 3));
+    rig_run(0);
+
+    uint8_t *image = rig_image(&id);
+    assert_int_equal(rk_backlog_put(rig.backlog, &id, image), RK_OK);
+    rk_blob_drop(image);
+    assert_true(rig_page(&id, 3));
+
+    assert_false(rig_page(&other, 0));
+    rig_run(0);
+    assert_true(rig_page(&other, 0));
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_teardown(name, rig_close)
@@ -180,6 +203,7 @@ int main(void)
         TEST(competing_queries_complete_with_a_tiny_cache),
         TEST(a_stuck_query_does_not_hold_up_others),
         TEST(a_corrupt_page_spares_its_neighbors),
+        TEST(a_repair_releases_the_page_that_an_entry_waited_for),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
