@@ -17,10 +17,12 @@ if(RK_TESTS)
         add_test(NAME sim_refetch_${seed} COMMAND sim --seed ${seed})
         set_tests_properties(sim_refetch_${seed} PROPERTIES LABELS sim TIMEOUT 180)
     endforeach()
+    # A cluster.replace takes effect after the operator has given up on it.
+    add_test(NAME sim_late_replace COMMAND sim --seed 3807)
     add_test(NAME sim_soak COMMAND sim --days 2)
     add_test(NAME sim_soak_long COMMAND sim --days 21 --seeds 1-3)
     add_test(NAME sim_long COMMAND sim --seeds 1001-21000)
-    set_tests_properties(sim sim_replay sim_soak PROPERTIES LABELS sim TIMEOUT 900)
+    set_tests_properties(sim sim_replay sim_late_replace sim_soak PROPERTIES LABELS sim TIMEOUT 900)
     # The longest begin first, so that both processors are busy to the end.
     set_tests_properties(sim PROPERTIES COST 1000)
     set_tests_properties(sim_long sim_soak_long PROPERTIES LABELS "sim;long" TIMEOUT 9000)

@@ -9,12 +9,18 @@
 
 #include <inttypes.h>
 
-enum { VOTERS_MIN = 3 };
+enum {
+    VOTERS_MIN = 3,
+    LATE_US =
+        10000000, /* longer than a node keeps a request that its client has given up */
+};
 
 static void done(struct sim_client *client, struct sim_op *op, enum op_outcome outcome,
                  const struct rk_reply *reply)
 {
     (void)op;
+    if (outcome == OP_UNKNOWN)
+        client->sim->operator_until_us = client->sim->now_us + LATE_US;
     if (outcome == OP_ANSWERED && reply->status == RK_OK)
         client->sim->counts.member_calls++;
 }
@@ -132,6 +138,7 @@ void sim_operator_next(struct sim_client *client)
 
 bool sim_operator_is_done(struct sim *sim)
 {
+    if (sim->now_us < sim->operator_until_us) return false;
     for (uint32_t i = 0; i < sim->config.slots; i++)
         if (sim->nodes[i].is_lost) return false;
     return sim->clients[sim->config.clients].op == NULL && sim_members_are_settled(sim);

@@ -300,8 +300,9 @@ struct sim {
     uint32_t cut[SIM_NODES_MAX][SIM_NODES_MAX]; /* how many faults cut this direction */
     struct sim_history histories[SIM_GROUPS_MAX];
     uint64_t applied_most[SIM_GROUPS_MAX];
-    uint64_t placement_epoch; /* the highest that any node has reached */
-    struct sim_echo *echoes;  /* NULL: the seed has none */
+    uint64_t placement_epoch;   /* the highest that any node has reached */
+    uint64_t operator_until_us; /* an unanswered request may take effect until then */
+    struct sim_echo *echoes;    /* NULL: the seed has none */
     struct rk_arena arena;
     struct rk_host_peer peers[SIM_NODES_MAX];
     struct sim_members members;
