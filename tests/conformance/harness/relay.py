@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import functools
 import ssl
 import threading
 from collections.abc import Awaitable, Callable, Coroutine
@@ -13,16 +12,13 @@ from typing import Any, TypeVar
 T = TypeVar("T")
 Stream = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 
-
-@functools.cache
-def loop() -> asyncio.AbstractEventLoop:
-    created = asyncio.new_event_loop()
-    threading.Thread(target=created.run_forever, name="relay", daemon=True).start()
-    return created
+# Started on import, because the threads of a scenario would race to start it on first use.
+_LOOP = asyncio.new_event_loop()
+threading.Thread(target=_LOOP.run_forever, name="relay", daemon=True).start()
 
 
 def run(coroutine: Coroutine[Any, Any, T]) -> T:
-    return asyncio.run_coroutine_threadsafe(coroutine, loop()).result()
+    return asyncio.run_coroutine_threadsafe(coroutine, _LOOP).result()
 
 
 def run_function(function: Callable[[], object]) -> None:
