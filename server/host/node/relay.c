@@ -40,19 +40,24 @@ bool rk_node_passes_on(const struct rk_node_group *group, const struct rk_member
            is_reached(leader) && rk_member_is_up(group->node, leader);
 }
 
+/* A member that is being removed comes last. It may have stopped receiving the group's log
+ * without knowing it, and would keep a read waiting until its deadline. */
 struct rk_member *rk_node_relay(const struct rk_node_group *group, uint32_t turn)
 {
     struct rk_node *node = group->node;
+    struct rk_member *leaving = NULL;
     struct rk_loop *loop = group->loop;
     if (alone_ms(group) < loop->election_timeout_ms) return NULL;
     for (uint32_t i = 0; i < node->member_count; i++) {
         struct rk_member *member = node->members[(turn + i) % node->member_count];
-        if (member != node->self && member != rk_node_leader(group->node, group->of) &&
-            is_reached(member) && member->machine_version >= RELAY_VERSION &&
-            rk_member_is_up(node, member))
-            return member;
+        if (member == node->self || member == rk_node_leader(group->node, group->of) ||
+            !is_reached(member) || member->machine_version < RELAY_VERSION ||
+            !rk_member_is_up(node, member))
+            continue;
+        if (member->wish != RK_MEMBER_LEAVING) return member;
+        if (leaving == NULL) leaving = member;
     }
-    return NULL;
+    return leaving;
 }
 
 /* A majority was lost while this node led, and was not heard since. */
