@@ -40,7 +40,8 @@ static void look(struct sim_node *node)
     struct rk_storage_error error = {""};
     enum rk_reserve_level level = RK_RESERVE_OK;
     bool has_more;
-    if (sim->now_us < node->disk_stuck_until_us) return;
+    node->is_space_unknown = sim->now_us < node->disk_stuck_until_us;
+    if (node->is_space_unknown) return;
     if (!node->has_reserve) {
         enum rk_status status = rk_reserve_open(&node->reserve, rk_memfs_fs(node->disk),
                                                 "data", sim->config.reserve_bytes, &error);

@@ -186,6 +186,7 @@ struct sim_node {
     bool is_refused;        /* the log met a full disk since the last look */
     bool is_full, was_full; /* as told to the host; also before the last turn */
     bool is_limited;        /* its disk has little room, by our doing */
+    bool is_space_unknown;  /* its disk was stuck at the last check of free space */
     uint64_t capacity;      /* then, in all */
     uint64_t heard_us[SIM_NODES_MAX];
     uint64_t unpaused_us;

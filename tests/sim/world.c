@@ -167,9 +167,11 @@ static void fall(struct sim *sim, struct sim_node *node, void *context, uint64_t
 void sim_node_fall(struct sim_node *node, enum rk_status status, const char *text)
 {
     if (node->has_fallen) return;
-    /* Its reserve is used up, too, by what could not be refused. */
-    bool is_full = status == RK_EFULL && node->is_limited && node->is_full &&
-                   node->reserve.level == RK_RESERVE_CRITICAL;
+    /* A full disk may stop a node only if writes that cannot be rejected have used up the
+     * reserve, or if the disk filled while it was stuck. */
+    bool is_exhausted = node->is_full && node->reserve.level == RK_RESERVE_CRITICAL;
+    bool is_full =
+        status == RK_EFULL && node->is_limited && (is_exhausted || node->is_space_unknown);
     if (!node->may_fail && !is_full)
         sim_fail(node->sim, "%s can not go on: %s: %s", node->name, rk_status_text(status),
                  text);
