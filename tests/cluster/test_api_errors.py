@@ -1,5 +1,6 @@
 """Input that is wrong: a problem document that names the field, and the node stays up."""
 
+import contextlib
 import json
 import shutil
 import socket
@@ -527,12 +528,20 @@ def test_metrics(cluster, node):
         return sum(float(line.rsplit(" ", 1)[1]) for line in text.splitlines()
                    if line.startswith("rukun_requests_total{") and 'op="cache.touch"' in line)
 
-    before = touches()
-    at.post("/cache/touch", {"k": "a", "ttl_ms": 1000})
+    def attempts(touch):
+        """Repeats a touch that a Redis failover has interrupted."""
+        for count in range(1, 10):
+            with contextlib.suppress(RpcError):
+                if touch():
+                    return count
+        pytest.fail("no touch succeeded")
+
+    expected = touches()
+    expected += attempts(lambda: at.post("/cache/touch", {"k": "a", "ttl_ms": 1000}).status == 200)
     with at.connect() as rpc:
-        rpc.call("cache.touch", key="a", ttl_ms=1000)
+        expected += attempts(lambda: rpc.call("cache.touch", key="a", ttl_ms=1000))
         text = at.get("/metrics").body
-    assert touches() == before + 2
+    assert touches() == expected
     assert b'rukun_requests_total{protocol="http",op="cache.touch",code="ok"}' in text
     assert b'rukun_requests_total{protocol="rpc",op="cache.touch",code="ok"}' in text
     assert b"rukun_rpc_connections 1" in text
