@@ -480,6 +480,7 @@ void rk_node_about_receive(struct rk_node *node, struct rk_member *from,
         return;
     }
     from->is_told = true;
+    from->table_version = table_version;
     from->is_damaged = (flags & NODE_DAMAGED) != 0;
     rk_member_levels_take(from, &in);
     rk_member_figures_take(from, &in);

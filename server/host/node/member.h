@@ -83,9 +83,10 @@ struct rk_member {
     uint8_t odd_protocol;     /* another version of peer frames that it speaks; 0: none */
     uint64_t gone_ms;  /* boot time since which the table does not have it; 0: it has */
     uint64_t table_ms; /* boot time at which it was last sent the table */
-    uint8_t wish;      /* enum rk_member_wish */
-    bool is_told;      /* it told its addresses itself */
-    bool is_damaged;   /* its data failed a checksum, as it says: it does not lead */
+    uint64_t table_version; /* of the member table that it last reported */
+    uint8_t wish;           /* enum rk_member_wish */
+    bool is_told;           /* it told its addresses itself */
+    bool is_damaged;        /* its data failed a checksum, as it says: it does not lead */
     uint8_t levels[RK_ROOM_COUNT]; /* enum rk_host_level, as it says */
     uint64_t bounds[RK_ROOM_COUNT];
     uint64_t figures[RK_FIGURE_COUNT]; /* likewise */

@@ -212,6 +212,18 @@ static bool wish_remove(const struct rk_node_group *group, struct rk_member_tabl
     return false;
 }
 
+/* A leader with an outdated table would add a node back that has been removed. The group
+ * could then depend on a voter that the other members no longer talk to. */
+static bool is_table_outdated(const struct rk_node *node)
+{
+    for (uint32_t i = 0; i < node->member_count; i++) {
+        const struct rk_member *member = node->members[i];
+        if (member->table_version > node->table_version && rk_member_is_up(node, member))
+            return true;
+    }
+    return false;
+}
+
 static void group_reconcile(struct rk_node_group *group, struct rk_member_table *table)
 {
     struct rk_node *node = group->node;
@@ -233,6 +245,7 @@ static void group_reconcile(struct rk_node_group *group, struct rk_member_table 
     if (status.transferee != RK_RAFT_NONE) return;
     /* Who leaves hands over; are all voters to leave, it first makes one that stays. */
     if (is_leaving(table, loop->number) && rk_node_step_aside(node, group->of)) return;
+    if (is_table_outdated(node)) return;
     if (!wish_promote(group, table, &status, &change) &&
         !wish_learn(group, table, &change) &&
         !wish_remove(group, table, &status, &conf->learners, &change) &&
