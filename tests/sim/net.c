@@ -9,7 +9,7 @@ struct packet {
     struct rk_list link;
     struct sim_conn *conn;
     uint64_t epoch;
-    uint64_t to_life;
+    uint64_t due_us; /* 0: it was delayed past the frames of a pause */
     size_t size;
     uint8_t bytes[];
 };
@@ -54,9 +54,15 @@ static uint64_t stall_limit_us(const struct sim *sim)
 static void deliver(struct sim *sim, struct sim_node *node, void *context, uint64_t number)
 {
     struct packet *packet = context;
-    (void)node;
     (void)number;
     struct sim_conn *conn = packet->conn;
+    /* A new frame must not overtake those that arrived while the receiver was paused. */
+    if (packet->due_us > node->unpaused_us && sim->now_us <= node->caught_up_us) {
+        packet->due_us = 0;
+        sim_after(sim, node->caught_up_us - sim->now_us, node, deliver, packet, 0)->drop =
+            free;
+        return;
+    }
     if (packet->epoch < conn->receiver_from) {
         sim->counts.frames_lost++;
         free(packet);
@@ -81,7 +87,7 @@ static void arrive(struct sim *sim, struct sim_conn *conn, struct packet *packet
 {
     uint64_t at = sim->now_us + delay;
     if (at <= conn->arrival_us) at = conn->arrival_us + 1;
-    conn->arrival_us = at;
+    conn->arrival_us = packet->due_us = at;
     sim_after(sim, at - sim->now_us, receiver(sim, conn), deliver, packet, 0)->drop = free;
 }
 

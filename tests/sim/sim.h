@@ -190,6 +190,7 @@ struct sim_node {
     uint64_t capacity;      /* then, in all */
     uint64_t heard_us[SIM_NODES_MAX];
     uint64_t unpaused_us;
+    uint64_t caught_up_us; /* when the last event from its pause runs */
     enum sim_armed armed;
     struct sim_group_view views[SIM_GROUPS_MAX];
     struct sim_question questions[SIM_GROUPS_MAX];

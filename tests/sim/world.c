@@ -482,6 +482,7 @@ void sim_node_resume(struct sim_node *node)
         event->time_us = sim->now_us + delay;
         event->order = ++sim->orders;
         RK_ASSERT(rk_heap_push(&sim->events, &event->heap) == RK_OK);
+        node->caught_up_us = event->time_us;
         if (!is_at_once) delay += sim_below(sim, 400);
     }
     sim_node_touch(node);
