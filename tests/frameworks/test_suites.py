@@ -23,6 +23,8 @@ REDIS_INTERNALS = ["test_task_redis_result_backend", "test_redis_subscribed_chan
                    "test_chord_on_error"]
 # It publishes a property that has no JSON form, which only AMQP transports ignore.
 AMQP_ONLY = "test_chord_header_id_duplicated_on_rabbitmq_msg_duplication"
+# It resets its flag after it has sent the task, and fails if the worker was faster.
+RACY = "test_replaced_task_nesting_level_0"
 
 
 def begin(folder, environment, *command, cwd):
@@ -113,7 +115,7 @@ def test_celery(folder, environment, redis, results):
         "PYTHONPATH": f"{folder}/known:{environment['PYTHONPATH']}"},
         "-m", "pytest", "-v", "-p", "celery.contrib.pytest",
         *(f"t/integration/test_{name}.py" for name in CELERY_FILES),
-        "-k", " and ".join(f"not {name}" for name in (SLOW, AMQP_ONLY, *REDIS_INTERNALS)),
+        "-k", " and ".join(f"not {name}" for name in (SLOW, AMQP_ONLY, RACY, *REDIS_INTERNALS)),
         cwd=folder / f"celery-{VERSIONS['celery']}")
         for kind, broker, backend, port in (
             ("rukun", cluster, f"redis-like+{cluster}", results),
