@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 enum { NAMES_TRIED = 100000, BRIDGE_EVERY = 4, BRIDGE_TIMEOUTS = 8, FREEZE_TIMEOUTS = 10 };
+enum { RESEND_US = 3000000 }; /* of a forwarded request that got no response */
 
 static void answered(struct sim_client *client, struct sim_op *op, enum op_outcome outcome,
                      const struct rk_reply *reply)
@@ -205,7 +206,7 @@ static void outlived(struct sim_client *client, struct sim_op *op, enum op_outco
                  outcome == OP_ANSWERED ? reply->text : "not answered");
     if (op->request.op == RK_OP_CACHE_GET &&
         !(reply->found && rk_slice_is_equal(reply->value.bytes, op->keys[0])))
-        sim_fail(client->sim, "%s woke up and answers what was before", op->only->name);
+        sim_fail(client->sim, "a leader that was frozen returns a stale value");
     client->has_progress = true;
 }
 
@@ -230,11 +231,26 @@ static void frozen_ask(struct sim *sim, uint32_t group, struct sim_node *at,
     op_send(op);
 }
 
+static bool has_outdated_table(struct sim *sim)
+{
+    for (uint32_t i = 0; i < sim->config.slots; i++)
+        if (sim_members_has(sim, &sim->nodes[i]) &&
+            sim->nodes[i].table_version < sim->members.version)
+            return true;
+    return false;
+}
+
 static void frozen_await(struct sim *sim, uint32_t group, const char *what)
 {
+    struct sim_client *client = probe_of(sim, group);
     uint64_t end_us =
         sim->now_us + 1000 * FREEZE_TIMEOUTS * (uint64_t)sim->config.election_ms;
-    while (!probe_of(sim, group)->has_progress) {
+    /* A member drops the requests of a node that is not in its table yet. */
+    if (has_outdated_table(sim)) end_us += RESEND_US;
+    while (!client->has_progress) {
+        /* A node that the operator has removed meanwhile no longer serves requests. */
+        if (client->op->only != NULL && !sim_members_has(sim, client->op->only))
+            client->op->only = NULL;
         if (sim->now_us > end_us) sim_fail(sim, "%s", what);
         sim_run_until(sim, sim->now_us + 10000);
     }
