@@ -9,11 +9,9 @@
 
 #include <inttypes.h>
 
-enum {
-    VOTERS_MIN = 3,
-    LATE_US =
-        10000000, /* longer than a node keeps a request that its client has given up */
-};
+enum { VOTERS_MIN = 3 };
+/* Longer than a node keeps a request that its client has given up. */
+enum { LATE_US = 10000000 };
 
 static void done(struct sim_client *client, struct sim_op *op, enum op_outcome outcome,
                  const struct rk_reply *reply)
