@@ -87,7 +87,7 @@ static enum rk_status folders_make(struct rk_host *host, const char *data, char 
     if (status != RK_OK)
         return fail(error, status,
                     "data: cannot lock the directory; check that the path is a directory, "
-                    "not a file");
+                    "not a file, and that its disk has free space and no I/O errors");
     status = rk_fs_make_dir(host->fs, host->snapshot_dir);
     if (status != RK_OK)
         return fail(error, status, "data: cannot create the snapshot directory");
