@@ -123,9 +123,11 @@ static void outlook_add_memory(struct rk_memory_outlook *out,
     uint64_t end = share(limit, INTAKE_PERCENT);
     uint64_t free_bytes = used < end ? end - used : 0;
     if (out->limit_bytes == 0 || limit < out->limit_bytes) out->limit_bytes = limit;
-    if (percent_of(member) > out->used_percent)
-        out->used_percent = (uint32_t)percent_of(member);
-    if (free_bytes >= out->free_bytes) return;
+    bool is_fullest = percent_of(member) > out->used_percent;
+    if (is_fullest) out->used_percent = (uint32_t)percent_of(member);
+    /* Above INTAKE_PERCENT all members have 0 free bytes. */
+    if (free_bytes > out->free_bytes || (free_bytes == out->free_bytes && !is_fullest))
+        return;
     out->free_bytes = free_bytes;
     out->node = member->name;
     out->node_limit_bytes = limit;

@@ -95,6 +95,23 @@ static void test_draining_works_while_publishes_are_rejected(void **state)
     traffic_drain("t", 0, COUNT);
 }
 
+static void test_a_rejection_names_the_fullest_node(void **state)
+{
+    (void)state;
+    traffic.other_bytes = LIMIT / 100 * 70;
+    traffic_run(200);
+    while (traffic_answer(consume_call("t", 0))->status == RK_OK) {
+    }
+    for (uint32_t node = 0; node < 3; node++) {
+        char named[32];
+        (void)snprintf(named, sizeof(named), "node n%u has", node + 1);
+        traffic.extra_bytes[node] = LIMIT / 100 * 3;
+        traffic_run(200);
+        check_rejection(traffic_answer(consume_call("t", 0)), named);
+        traffic.extra_bytes[node] = 0;
+    }
+}
+
 /* The client never says that it has received a response, so all are kept. */
 static void test_records_of_consumes_cannot_exhaust_the_memory(void **state)
 {
@@ -163,6 +180,7 @@ int main(void)
         TEST(test_consumers_that_do_not_ack_are_rejected),
         TEST(test_long_polls_are_limited_too),
         TEST(test_draining_works_while_publishes_are_rejected),
+        TEST(test_a_rejection_names_the_fullest_node),
         TEST(test_records_of_consumes_cannot_exhaust_the_memory),
         TEST(test_a_small_redrive_needs_little_memory),
         TEST(test_a_redrive_loop_is_rejected),

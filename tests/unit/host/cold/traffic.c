@@ -17,7 +17,7 @@ static struct rk_machine *machine_of(uint32_t node, uint32_t group)
 static void measure(uint32_t node)
 {
     struct rk_host *host = traffic.cluster->nodes[node].host;
-    uint64_t used = traffic.other_bytes;
+    uint64_t used = traffic.other_bytes + traffic.extra_bytes[node];
     if (host == NULL || traffic.limit_bytes == 0 || machine_of(node, 0) == NULL) return;
     for (uint32_t group = 0; group <= traffic.cluster->groups; group++)
         used += rk_machine_bytes(machine_of(node, group));

@@ -18,6 +18,7 @@ struct traffic {
     uint64_t limit_bytes; /* the memory limit of every node; 0: none */
     uint64_t other_bytes; /* memory that is in use besides the machines */
     uint64_t peak_bytes;  /* the most that a node has used */
+    uint64_t extra_bytes[CLUSTER_NODES_MAX]; /* like other_bytes, for one node */
     uint64_t disk_free_bytes;
     enum rk_host_level levels[CLUSTER_NODES_MAX];
 };
