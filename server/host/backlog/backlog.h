@@ -42,6 +42,10 @@ uint64_t rk_backlog_arrivals(const struct rk_backlog *backlog, uint32_t group);
 void rk_backlog_query_begin(struct rk_backlog *backlog, uint64_t query);
 void rk_backlog_query_end(struct rk_backlog *backlog, bool is_page_missing);
 
+/* While memory is short the page cache is a quarter of its size. A full cache would take
+ * the memory that locks and consumes still need after publishes have stopped. */
+void rk_backlog_set_memory_short(struct rk_backlog *backlog, bool is_short);
+
 /* Backpressure: too many bytes wait for the disk, so do not apply or propose a spill now.
  * loop->has_more is set when this ends. Never true while writes fail, because consumes and
  * acks must continue then. */

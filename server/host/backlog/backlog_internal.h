@@ -68,6 +68,7 @@ struct rk_page_cache {
     uint64_t bytes[RK_PAGE_USES];       /* including pages that are not loaded yet */
     struct rk_list urgent, ahead;       /* pages to be loaded */
     uint64_t limit_bytes, loaded_bytes;
+    bool is_memory_short;   /* the limit is reduced */
     uint64_t query;         /* whose attempt is running; 0: entries are */
     uint64_t owner;         /* the query that may reserve pages; 0: none */
     uint64_t owner_ms;      /* boot time of its last progress */

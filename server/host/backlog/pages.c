@@ -11,6 +11,7 @@ enum {
     JOB_BYTES = 1 << 20, /* after these a job takes no further page */
     HOLD_MS = 2000,      /* a page that nobody comes for becomes idle */
     IDLE_MS = 30000,     /* an idle page is freed */
+    SHORT_DIVISOR = 4,   /* of the limit, while memory is short */
 };
 
 enum page_state { QUEUED, LOADING, LOADED, FAILED };
@@ -116,10 +117,20 @@ void rk_pages_fini(struct rk_page_cache *cache)
     rk_map_fini(&cache->map);
 }
 
+void rk_backlog_set_memory_short(struct rk_backlog *backlog, bool is_short)
+{
+    backlog->cache.is_memory_short = is_short;
+}
+
+static uint64_t limit_of(const struct rk_page_cache *cache)
+{
+    return cache->is_memory_short ? cache->limit_bytes / SHORT_DIVISOR : cache->limit_bytes;
+}
+
 static void evict(struct rk_page_cache *cache)
 {
     rk_list_each_safe (link, &cache->pages[RK_PAGE_IDLE]) {
-        if (cache->loaded_bytes <= cache->limit_bytes) return;
+        if (cache->loaded_bytes <= limit_of(cache)) return;
         page_free(cache, RK_CONTAINER(link, struct page, link));
     }
 }
@@ -198,7 +209,7 @@ static enum rk_page_use claim(struct rk_backlog *backlog)
 static bool may_read_ahead(const struct rk_page_cache *cache, const struct rk_page_id *id)
 {
     return cache->bytes[RK_PAGE_AHEAD] == 0 ||
-           cache->bytes[RK_PAGE_AHEAD] + cost_of(id) <= cache->limit_bytes / 2;
+           cache->bytes[RK_PAGE_AHEAD] + cost_of(id) <= limit_of(cache) / 2;
 }
 
 static const uint8_t *hit(struct rk_backlog *backlog, struct page *page,
@@ -302,7 +313,7 @@ static bool may_load(const struct rk_page_cache *cache, const struct page *page)
         const struct page *other = RK_CONTAINER(link, struct page, link);
         if (other->state == LOADING || other->state == LOADED) held += cost_of(&other->id);
     }
-    return held == 0 || held + cost_of(&page->id) <= cache->limit_bytes / 2;
+    return held == 0 || held + cost_of(&page->id) <= limit_of(cache) / 2;
 }
 
 static bool is_adjacent(const struct rk_page_id *first, const struct rk_page_id *second)

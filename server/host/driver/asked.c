@@ -65,7 +65,8 @@ void rk_host_disk_level_update(struct rk_host *host)
 void rk_host_set_level(struct rk_host *host, enum rk_host_room room,
                        enum rk_host_level level)
 {
-    if (room != RK_ROOM_DISK) {
+    if (room == RK_ROOM_MEMORY) {
+        rk_backlog_set_memory_short(host->loop.backlog, level >= RK_LEVEL_HIGH);
         rk_node_set_level(host->node, room, level);
         return;
     }

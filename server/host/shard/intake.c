@@ -2,7 +2,8 @@
  *
  * Messages in flight or in an outbox are never cold, so consuming or redriving a backlog
  * can fill the memory. A leader limits what the requests in its log may still bring in, and
- * rejects further ones when memory is short. Consumers that ack always make progress. */
+ * rejects further ones when memory is short. Consumers that ack still make progress, unless
+ * the shortage is severe (see may_trickle). */
 #include "host/shard/shard_internal.h"
 
 #include "base/slot.h"

@@ -165,6 +165,35 @@ static void test_a_full_disk_takes_spills_only_in_a_shortage(void **state)
     traffic_drain("t", 0, 150);
 }
 
+static uint64_t cache_bytes_per_node(void)
+{
+    return traffic_metrics().backlog_cache_bytes / traffic.cluster->count;
+}
+
+static void test_the_page_cache_shrinks_while_memory_is_short(void **state)
+{
+    (void)state;
+    enum { LIMIT = 16 * MIB, CACHE = MIB, PART = 1500 };
+    traffic_open((struct cluster_options){.groups = 1,
+                                          .hot_bytes = SEGMENT,
+                                          .spill_bytes = SEGMENT,
+                                          .page_cache_bytes = CACHE},
+                 LIMIT);
+    traffic_publish("t", 0, 4 * PART);
+    traffic_drain("t", 0, PART);
+    assert_in_range(cache_bytes_per_node(), CACHE / 4 * 3, CACHE);
+
+    traffic.other_bytes = LIMIT / 100 * 80;
+    traffic_run(3000); /* pages that were read ahead stay for two seconds */
+    assert_in_range(cache_bytes_per_node(), 1, CACHE / 4);
+    traffic_drain("t", PART, PART);
+    assert_in_range(cache_bytes_per_node(), 1, CACHE / 4);
+
+    traffic.other_bytes = 0;
+    traffic_drain("t", 2 * PART, PART);
+    assert_in_range(cache_bytes_per_node(), CACHE / 4 * 3, CACHE);
+}
+
 enum { SPARSE_COUNT = 2000, KEPT_EVERY = 10 };
 
 static struct rk_slice ids[SPARSE_COUNT];
@@ -275,6 +304,7 @@ int main(void)
         TEST(test_a_backlog_spills_after_an_upgrade),
         TEST(test_the_budget_follows_memory_use),
         TEST(test_a_full_disk_takes_spills_only_in_a_shortage),
+        TEST(test_the_page_cache_shrinks_while_memory_is_short),
         TEST(test_an_idle_group_is_compacted),
         TEST(test_compaction_needs_memory_but_no_disk_space),
         TEST(test_a_corrupt_segment_is_not_compacted),
