@@ -138,8 +138,8 @@ static uint64_t stored_to(const struct rk_entry_log *log)
     return place_end(place_of(log, log->place_count - 1)) - 1;
 }
 
-/* The place of an index that has one. */
-static const struct place *place_find(const struct rk_entry_log *log, uint64_t index)
+/* The position of the first place that ends after index; place_count if there is none. */
+static uint32_t place_search(const struct rk_entry_log *log, uint64_t index)
 {
     uint32_t low = log->place_at;
     uint32_t high = log->place_count;
@@ -150,8 +150,15 @@ static const struct place *place_find(const struct rk_entry_log *log, uint64_t i
         else
             high = middle;
     }
-    RK_ASSERT(low < log->place_count && place_of(log, low)->run.first <= index);
-    return place_of(log, low);
+    return low;
+}
+
+/* The place of an index that has one. */
+static const struct place *place_find(const struct rk_entry_log *log, uint64_t index)
+{
+    uint32_t at = place_search(log, index);
+    RK_ASSERT(at < log->place_count && place_of(log, at)->run.first <= index);
+    return place_of(log, at);
 }
 
 static uint64_t term_at(const struct rk_entry_log *log, uint64_t index)
@@ -178,6 +185,12 @@ uint64_t rk_entry_log_last_term(const struct rk_entry_log *log)
 uint64_t rk_entry_log_bytes(const struct rk_entry_log *log)
 {
     return log->place_bytes + log->unstored_bytes;
+}
+
+uint64_t rk_entry_log_index_bytes(const struct rk_entry_log *log, uint64_t lo, uint64_t hi)
+{
+    RK_ASSERT(lo <= hi);
+    return (uint64_t)(place_search(log, hi) - place_search(log, lo)) * sizeof(struct place);
 }
 
 size_t rk_entry_log_cached_bytes(const struct rk_entry_log *log)

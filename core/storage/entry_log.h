@@ -35,6 +35,8 @@ RK_MUST_CHECK enum rk_status rk_entry_log_term(const struct rk_entry_log *log,
                                                uint64_t *out, uint64_t index);
 /* Encoded bytes of all entries that are not compacted, cached or not. */
 uint64_t rk_entry_log_bytes(const struct rk_entry_log *log);
+/* Memory that records where the entries lo .. hi - 1 are on disk. lo <= hi (asserted). */
+uint64_t rk_entry_log_index_bytes(const struct rk_entry_log *log, uint64_t lo, uint64_t hi);
 /* Bytes of entries in memory. */
 size_t rk_entry_log_cached_bytes(const struct rk_entry_log *log);
 

@@ -67,6 +67,7 @@ void rk_host_set_level(struct rk_host *host, enum rk_host_room room,
 {
     if (room == RK_ROOM_MEMORY) {
         rk_backlog_set_memory_short(host->loop.backlog, level >= RK_LEVEL_HIGH);
+        rk_files_set_memory_short(host->files, level >= RK_LEVEL_HIGH);
         rk_node_set_level(host->node, room, level);
         return;
     }

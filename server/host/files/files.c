@@ -24,6 +24,7 @@ enum rk_status rk_files_new(struct rk_files **out, struct rk_loop *loop,
     files->fs = options->fs;
     (void)snprintf(files->snapshot_dir, sizeof(files->snapshot_dir), "%s", dir);
     files->snapshot_bytes = options->snapshot_bytes;
+    files->memory_bytes = options->bounds[RK_ROOM_MEMORY];
     files->side_bytes = options->side_bytes != 0 ? options->side_bytes : SIDE_BYTES;
     files->slice_bytes = options->slice_bytes != 0 ? options->slice_bytes : SLICE_BYTES;
     files->verify_ms = options->verify_ms;
@@ -190,6 +191,11 @@ void rk_files_snapshot_wish(struct rk_files *files, struct rk_group *of, uint64_
 void rk_files_log_is_over(struct rk_files *files, uint32_t group, uint64_t index)
 {
     rk_files_wish(files, &files->groups[group], index);
+}
+
+void rk_files_set_memory_short(struct rk_files *files, bool is_short)
+{
+    files->is_memory_short = is_short;
 }
 
 void rk_files_run(struct rk_files *files)

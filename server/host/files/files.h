@@ -12,8 +12,8 @@
 
 struct rk_files;
 
-/* Takes snapshot_bytes, side_bytes, slice_bytes, verify_ms, has_slices and fs. dir: of the
- * snapshots; copied. */
+/* Takes snapshot_bytes, side_bytes, slice_bytes, verify_ms, has_slices, fs and the memory
+ * limit. dir: of the snapshots; copied. */
 enum rk_status rk_files_new(struct rk_files **out, struct rk_loop *loop,
                             struct rk_shard *shard, struct rk_node *node,
                             const struct rk_host_options *options, const char *dir);
@@ -45,6 +45,8 @@ bool rk_files_have_more(const struct rk_files *files);
 void rk_files_written(struct rk_files *files, const struct rk_wal_batch *batch);
 /* See struct rk_wal_space. */
 void rk_files_log_is_over(struct rk_files *files, uint32_t group, uint64_t index);
+/* While memory is short, snapshots are taken early to keep the log's index small. */
+void rk_files_set_memory_short(struct rk_files *files, bool is_short);
 
 /* --- what shard and node leave ------------------------------------------------------- */
 

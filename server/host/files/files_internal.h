@@ -249,6 +249,8 @@ struct rk_files {
     struct rk_fs *fs;
     char snapshot_dir[RK_FS_PATH_MAX];
     uint64_t snapshot_bytes, side_bytes, slice_bytes, verify_ms;
+    uint64_t memory_bytes; /* the node's limit; 0: none */
+    bool is_memory_short;
     bool has_slices;  /* see rk_host_slice */
     char damage[256]; /* what of the data failed a checksum; "": nothing */
 

@@ -16,6 +16,7 @@ enum {
     RETRY_MS = 10000,
     BEGIN_RETRY_MS = 1000,
     HOLD_SIZE = 64 << 20, /* of log, kept for slow followers above what it may grow by */
+    INDEX_SHARE = 64,     /* of the memory limit, for the log's index in a shortage */
 };
 
 /* --- taking -------------------------------------------------------------------------- */
@@ -397,6 +398,31 @@ void rk_files_wish(struct rk_files *files, struct rk_files_group *group, uint64_
     }
 }
 
+/* Writes that add no data are accepted while memory is short, but each of them extends the
+ * log's in-memory index. If the index of the entries since the last snapshots exceeds its
+ * share, the group with the largest part is compacted. A quarter of its entries stays for
+ * followers that lag a little. */
+static void index_limit_enforce(struct rk_files *files)
+{
+    struct rk_files_group *largest = NULL;
+    uint64_t largest_bytes = 0, total_bytes = 0;
+    if (!files->is_memory_short || files->memory_bytes == 0 || files->wish != NULL) return;
+    for (uint32_t id = 0; id <= files->loop->group_count; id++) {
+        struct rk_files_group *group = &files->groups[id];
+        uint64_t applied = rk_machine_index(rk_group_machine(group->of));
+        if (applied <= group->mark_index) continue;
+        uint64_t bytes = rk_entry_log_index_bytes(rk_group_log(group->of),
+                                                  group->mark_index + 1, applied + 1);
+        total_bytes += bytes;
+        if (bytes <= largest_bytes) continue;
+        largest = group;
+        largest_bytes = bytes;
+    }
+    if (largest == NULL || total_bytes <= files->memory_bytes / INDEX_SHARE) return;
+    uint64_t applied = rk_machine_index(rk_group_machine(largest->of));
+    rk_files_wish(files, largest, applied - (applied - largest->mark_index) / 4);
+}
+
 static struct rk_files_group *due_by_log(struct rk_files *files)
 {
     struct rk_loop *loop = files->loop;
@@ -472,6 +498,7 @@ static void begin_next(struct rk_files *files)
     struct rk_files_group *group = rk_files_backup_wanted(files);
     uint64_t index = 0;
     if (group != NULL && !may_begin(group)) group = NULL;
+    index_limit_enforce(files);
     bool needs_snapshot =
         files->wish != NULL &&
         (files->wish_index == 0 || files->wish_index > files->wish->mark_index);

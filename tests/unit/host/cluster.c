@@ -191,6 +191,7 @@ struct cluster *cluster_new(struct cluster_options options)
     cluster->spill_bytes = options.spill_bytes;
     cluster->page_cache_bytes = options.page_cache_bytes;
     cluster->backlog_slack_bytes = options.backlog_slack_bytes;
+    cluster->memory_bytes = options.memory_bytes;
     cluster->last = &cluster->first;
     cluster->now_ms = 1000;
     cluster->disk_ms = 2;
@@ -303,6 +304,7 @@ enum rk_status cluster_try_start(struct cluster *cluster, uint32_t at, char *err
         .spill_bytes = cluster->spill_bytes,
         .page_cache_bytes = cluster->page_cache_bytes,
         .backlog_slack_bytes = cluster->backlog_slack_bytes,
+        .bounds[RK_ROOM_MEMORY] = cluster->memory_bytes,
         .placement = node->placement,
         .machine_version = node->machine_version,
         .has_store = cluster->store != NULL,

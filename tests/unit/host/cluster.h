@@ -78,6 +78,7 @@ struct cluster {
     uint64_t calls;
     uint64_t snapshot_bytes, side_bytes, slice_bytes, segment_bytes, verify_ms;
     uint64_t hot_bytes, spill_bytes, page_cache_bytes, backlog_slack_bytes;
+    uint64_t memory_bytes;
     uint32_t groups;
     enum rk_placement_setting placement; /* of new nodes */
     bool has_slices;                     /* of nodes that start */
@@ -99,6 +100,7 @@ struct cluster_options {
     uint32_t nodes, groups;
     uint64_t snapshot_bytes, side_bytes, slice_bytes, segment_bytes, verify_ms;
     uint64_t hot_bytes, spill_bytes, page_cache_bytes, backlog_slack_bytes;
+    uint64_t memory_bytes;
     bool has_store;   /* also where built with CLUSTER_STORE */
     uint32_t hold_ms; /* how long grants are held back when it lost some */
     bool is_adaptive; /* RK_PLACEMENT_AUTO instead of RK_PLACEMENT_SPREAD */

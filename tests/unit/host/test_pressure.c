@@ -364,6 +364,54 @@ static void test_what_workers_leave_behind_ends_before_the_memory(void **state)
         assert_int_equal(dead->messages[i].headers.count, i % 2 == 0);
 }
 
+/* Each write is a batch of its own, so each extends the log's index. */
+static void write_without_adding_data(uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        char resource[16];
+        snprintf(resource, sizeof(resource), "r%u", i % 12);
+        assert_int_equal(acquire(resource), RK_OK);
+    }
+}
+
+static uint64_t log_entries(uint32_t node)
+{
+    struct rk_host_status status;
+    uint64_t count = 0;
+    rk_host_status(cluster->nodes[node].host, &status);
+    for (uint32_t id = 0; id <= cluster->groups; id++)
+        count += status.groups[id].last_index + 1 - status.groups[id].first_index;
+    return count;
+}
+
+static void test_the_log_stays_short_while_memory_is_short(void **state)
+{
+    (void)state;
+    enum { WRITES = 2000, SHARE_ENTRIES = 300 }; /* whose index fills 1/64 of the limit */
+    cluster = cluster_new(
+        (struct cluster_options){.nodes = 3, .groups = 3, .memory_bytes = 1 << 20});
+    cluster_settle(cluster, 5000);
+    set_level(0, RK_ROOM_MEMORY, RK_LEVEL_HIGH);
+    for (uint32_t done = 0; done < WRITES; done += 100) {
+        write_without_adding_data(100);
+        assert_in_range(log_entries(0), SHARE_ENTRIES / 8, 2 * SHARE_ENTRIES);
+    }
+    assert_in_range(rk_host_metrics(cluster->nodes[0].host)->snapshots, 1, WRITES / 100);
+    assert_true(log_entries(1) >= WRITES);
+    assert_int_equal(rk_host_metrics(cluster->nodes[1].host)->snapshots, 0);
+
+    set_level(1, RK_ROOM_MEMORY, RK_LEVEL_HIGH);
+    cluster_run(cluster, 500);
+    assert_true(log_entries(1) < WRITES / 2);
+    assert_int_equal(rk_host_metrics(cluster->nodes[0].host)->snapshot_bytes_sent, 0);
+
+    cluster_kill(cluster, 0, RK_MEMFS_CRASH_LOSE_ALL);
+    cluster_start(cluster, 0);
+    cluster_settle(cluster, 5000);
+    cluster_run(cluster, 500);
+    cluster_check_equal(cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -384,6 +432,7 @@ int main(void)
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(
             test_a_cache_does_not_grow_into_the_last_free_memory, setup, teardown),
+        cmocka_unit_test_teardown(test_the_log_stays_short_while_memory_is_short, teardown),
         cmocka_unit_test(test_levels_do_not_flap),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
