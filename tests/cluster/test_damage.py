@@ -100,6 +100,13 @@ def snapshot(node):
     return path, path.stat().st_size // 2, "offset "
 
 
+def force_snapshot(node):
+    """Writes more than --snapshot-bytes at once. The workload alone may take long to get there."""
+    entry = {"cache": "filler", "key": "k", "value": "v" * 70000}
+    wait_until(lambda: node.post("/cache/put", entry).status == 200, 20, "a large write")
+    wait_until(lambda: list(node.data.glob("snap/*.snap")), 20, "a snapshot")
+
+
 def rukun(cluster, *words, at):
     done = subprocess.run([RUKUN, *words], text=True, capture_output=True, timeout=120 * SLOW,
                           env={**os.environ, "RUKUN_ENDPOINTS": at.rpc}, check=False)
@@ -160,7 +167,7 @@ def test_flipped_byte_in_a_snapshot(fresh):
     cluster = fresh(flags=["--snapshot-bytes", "65536"]).wait_ready()
     with faults.Run(cluster, SEED) as run:
         node = cluster["n3"]
-        wait_until(lambda: list(node.data.glob("snap/*.snap")), 20, "a snapshot")
+        force_snapshot(node)
         run.note(f"SIGTERM {node.name}")
         node.stop()
         refused(run, node, snapshot)
@@ -173,7 +180,7 @@ def test_a_node_that_runs_reads_its_snapshots_back(fresh):
     cluster = fresh(flags=["--snapshot-bytes", "65536", "--verify-seconds", "2"]).wait_ready()
     with faults.Run(cluster, SEED) as run:
         node = run.leader()
-        wait_until(lambda: list(node.data.glob("snap/*.snap")), 20, "a snapshot")
+        force_snapshot(node)
         wait_until(lambda: node.metric("rukun_snapshots_verified_total") > 0, 10, "read back")
         assert node.metric("rukun_data_damaged") == 0
 

@@ -7,24 +7,28 @@ import time
 import pytest
 
 import faults
+import mounts
 from rukun_cluster import SLOW, SPREAD, wait_until
 
 TIMEOUT = 1.0  # the election timeout, as by default
 
 
 @pytest.fixture
-def net():
-    """Makes clusters in network namespaces, with the leaders where they are wanted."""
+def net(tmp_path):
+    """Makes clusters in network namespaces, with the leaders where they are wanted. The data is on
+    a tmpfs, because a stall of the shared disk would look like an effect of the broken link."""
     faults.need_network()
-    made = []
+    mounts.need_mounts()
+    with contextlib.ExitStack() as stack:
 
-    def make(flags=(), **options):
-        made.append(faults.NetCluster(flags=[*flags, *SPREAD], **options))
-        return settled(made[-1].wait_ready())
+        def make(flags=(), **options):
+            disk = mounts.Mount(tmp_path / "cluster", "tmpfs", 1024)
+            stack.callback(disk.remove)
+            cluster = faults.NetCluster(flags=[*flags, *SPREAD], folder=disk.path, **options)
+            stack.callback(cluster.close)
+            return settled(cluster.wait_ready())
 
-    yield make
-    for nodes in made:
-        nodes.close()
+        yield make
 
 
 def view(node):
@@ -70,7 +74,7 @@ def watch(nodes, seconds, before, servants=()):
                 assert answer.status == 200, answer
                 worst = max(worst, time.monotonic() - start)
     print(f"{next(calls)} calls, worst {worst * 1000:.0f} ms")
-    assert worst < 0.5 * SLOW
+    assert worst < TIMEOUT * SLOW, "a request waited for a whole election timeout"
 
 
 def all_but(cluster, *nodes):
