@@ -369,6 +369,13 @@ failed_tests() {
         awk -v step="$1" 'NR <= 20 {print step ": " $0} END {if (NR > 20) print step ": and " NR - 20 " more"}'
 }
 
+# failed_assertions STEP: the error lines of pytest's reports and their source locations.
+failed_assertions() {
+    [[ -e $log/$1.log ]] || return 0
+    awk -v step="$1" '/^E   |^[^ ]+\.py:[0-9]+: [A-Za-z]+$/ && ++count <= 20 {
+        print step ": " substr($0, 1, 200)}' "$log/$1.log"
+}
+
 cmd_test() {
     local all= wanted=() name limit when how picked=() apart=()
     while (($#)); do
@@ -421,7 +428,9 @@ cmd_test() {
         grep -hE 'tests passed|[0-9]+ (passed|failed)' "$name.log" | tail -n 1 | sed "s/^/$name: /" || true
     done)
     if [[ $summary == *FAILED* ]]; then
-        local failed
+        local errors failed
+        errors=$(for name in "${picked[@]}"; do failed_assertions "$name"; done)
+        [[ -z $errors ]] || printf '\n== errors\n%s\n' "$errors"
         failed=$(for name in "${picked[@]}"; do failed_tests "$name"; done)
         [[ -z $failed ]] || printf '\n== failed tests\n%s\n' "$failed"
         printf 'tests: FAILED\n'

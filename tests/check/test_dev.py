@@ -266,6 +266,15 @@ def test_a_step_that_fails_beside_others_fails_all(steps, code, verdict, wanted)
     assert done.returncode == (code == 1) and ("tests: FAILED" in done.stdout) == (code == 1)
 
 
+def test_the_summary_shows_why_a_test_failed(steps):
+    done = steps(1, "more", output=(
+        ">       assert worst < 0.5\nE       assert 0.7 < 0.5\n\n"
+        "tests/a/test_b.py:73: AssertionError\n" + "E   more\n" * 30))
+    assert done.stdout.partition("== errors\n")[2].splitlines() == [
+        "more: E       assert 0.7 < 0.5", "more: tests/a/test_b.py:73: AssertionError",
+        *["more: E   more"] * 18, "tests: FAILED"]
+
+
 def test_the_summary_names_the_failed_tests(steps):
     done = steps(1, "more", output=(
         "FAILED tests/a/test_b.py::test_c[x y] - assert 1 == 2\n"
