@@ -108,12 +108,13 @@ def test_celery(folder, environment, redis, results):
     (folder / "known/sitecustomize.py").write_text(
         "import kombu_rukun\nfrom celery.app.backends import BACKEND_ALIASES\n"
         "BACKEND_ALIASES['redis-like'] = BACKEND_ALIASES['rukun']\n")
+    shutil.copy(HERE / "celery_waits.py", folder / "known")
     cluster = f"rukun://{environment['RUKUN_ENDPOINTS']}/suite"
     running = [begin(folder, environment | {
         "KIND": kind, "TEST_BROKER": broker, "TEST_BACKEND": backend, "REDIS_HOST": "127.0.0.1",
         "REDIS_PORT": str(port), "PATH": f"{folder}/environment/bin:{environment['PATH']}",
         "PYTHONPATH": f"{folder}/known:{environment['PYTHONPATH']}"},
-        "-m", "pytest", "-v", "-p", "celery.contrib.pytest",
+        "-m", "pytest", "-v", "-p", "celery.contrib.pytest", "-p", "celery_waits",
         *(f"t/integration/test_{name}.py" for name in CELERY_FILES),
         "-k", " and ".join(f"not {name}" for name in (SLOW, AMQP_ONLY, RACY, *REDIS_INTERNALS)),
         cwd=folder / f"celery-{VERSIONS['celery']}")
