@@ -136,13 +136,16 @@ static uint64_t lowest_pointed(const struct rk_raft *raft)
 }
 
 /* The entry before the next one to apply or send, whose term an append needs. Older entries
- * are freed at once, so that their memory is reused while it is in the CPU cache. */
+ * are freed at once, so that their memory is reused while it is in the CPU cache. A peer
+ * that is down or needs a snapshot retains none: it gets them from the store later. */
 static uint64_t lowest_needed(const struct rk_raft *raft)
 {
     uint64_t lowest = raft->log.applied;
     for (uint32_t i = 0; raft->role == RK_RAFT_LEADER && i < raft->tracker.count; i++) {
         const struct rk_raft_peer *peer = &raft->tracker.peers[i];
-        if (peer->id != raft->id && peer->next <= lowest) lowest = peer->next - 1;
+        if (peer->id != raft->id && peer->state == RK_RAFT_REPLICATE &&
+            peer->next <= lowest)
+            lowest = peer->next - 1;
     }
     return lowest;
 }

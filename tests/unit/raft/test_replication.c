@@ -421,22 +421,32 @@ static size_t entries_in_memory(uint64_t id)
     return cluster_node(&cluster, id)->raft->log.count;
 }
 
+static void one_in_flight(struct rk_raft_options *options)
+{
+    options->max_inflight_messages = 1;
+}
+
 static void test_entries_stay_in_memory_until_sent_and_applied(void **state)
 {
     (void)state;
-    cluster_open(&cluster, 3, 3, NULL);
+    cluster_open(&cluster, 3, 3, one_in_flight);
     cluster_elect(&cluster, 1);
     struct node *leader = cluster_node(&cluster, 1);
     cluster_isolate(&cluster, 3, true);
-    rk_raft_report_unreachable(leader->raft, 3);
-    for (int i = 0; i < 50; i++)
-        assert_int_equal(cluster_propose(leader, "entry"), RK_OK);
-    cluster_tick(&cluster, 4);
+    for (int batch = 0; batch < 2; batch++) {
+        for (int i = 0; i < 25; i++)
+            assert_int_equal(cluster_propose(leader, "entry"), RK_OK);
+        cluster_tick(&cluster, 2);
+    }
     assert_int_equal(leader->applied, 51);
-    assert_int_equal(entries_in_memory(1), 51);
+    assert_in_range(entries_in_memory(1), 26, 51);
     assert_int_equal(entries_in_memory(2), 1);
+    rk_raft_report_unreachable(leader->raft, 3);
+    cluster_tick(&cluster, 2);
+    assert_int_equal(entries_in_memory(1), 1);
     cluster_isolate(&cluster, 3, false);
     cluster_tick(&cluster, 8);
+    assert_int_equal(cluster_node(&cluster, 3)->applied, 51);
     for (uint64_t id = 1; id <= 3; id++)
         assert_int_equal(entries_in_memory(id), 1);
     cluster_close(&cluster);
