@@ -59,6 +59,17 @@ def test_an_entry_is_a_hash_that_can_be_read(cluster, store):
     assert store("HGET", "cache:named%3A1:{plain}", "value") == "1"
 
 
+def test_the_local_cache_stays_within_a_quarter_of_the_memory_limit():
+    limit = 64 << 20
+    with Redis() as redis, Cluster(1, engine(redis, "--memory-bytes", str(limit))) as nodes:
+        node = nodes.wait_ready()["n1"]
+        wait_until(lambda: node.metric("rukun_lru_live") == 1, what="the local cache is in use")
+        for number in range(600):
+            call(node, "put", k=f"k{number}", v="v" * 50000)
+            call(node, "get", k=f"k{number}")
+        assert limit / 8 < node.metric("rukun_lru_bytes") <= limit / 4
+
+
 def test_a_put_is_published_and_other_nodes_drop_their_copies(cluster, store):
     node = cluster["n2"]
     call(cluster["n1"], "put", k="watched", v="old")

@@ -365,13 +365,14 @@ static bool is_store_full(struct rk_engine *base)
 static enum rk_status open_caches(struct rk_redis_engine *engine)
 {
     struct rk_engine *base = engine->base;
+    uint64_t lru_bytes = base->config->lru_bytes, lru_max = base->memory_bound / 4;
     struct rk_redis_caches_options options = {
         .struct_size = sizeof(options),
         .base = base->reactor->base,
         .redis = engine->redis,
         .prefix = engine->url.prefix,
         .node = base->config->name,
-        .lru_bytes = base->config->lru_bytes,
+        .lru_bytes = lru_bytes < lru_max ? lru_bytes : lru_max,
         /* The values are copied twice on their way to the client. */
         .get_bytes = base->memory_bound / 4,
         .wait = engine->url.wait,
