@@ -576,7 +576,10 @@ class Cluster(_Servers):
     def remove(self, server):
         """Removes a server that has no slots. It keeps running, and the caller closes it."""
         self.servers.remove(server)
-        self.manage("del-node", self.servers[0].address, self.id_of(server))
+        command = ("--cluster", "del-node", self.servers[0].address, self.id_of(server))
+        # A master that loses its last slot becomes a replica. While it loads the data of its new
+        # master, redis-cli cannot query it.
+        wait_until(lambda: self.cli(*command).returncode == 0, what="del-node succeeds")
 
     def cli(self, *args):
         return subprocess.run(["redis-cli", *args], capture_output=True, text=True, timeout=900)
