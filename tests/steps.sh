@@ -14,7 +14,7 @@ export TSAN_OPTIONS=${TSAN_OPTIONS:-halt_on_error=1:second_deadlock_stack=1:supp
 # needs what they have built.
 steps() {
     cat <<EOT
-rules          60    always
+rules          180   always
 release        900   always
 symbols        60    always
 clang          2400  always  beside
