@@ -193,7 +193,7 @@ step_sanitized() {
 engine_suites=(tests/cluster/test_{api,api_calls,api_errors,lost_locks,promises,client,digest}.py
     tests/bindings/test_{smoke,python_cluster}.py)
 
-# run_engine KIND [argument ...]; the kinds stand in tests/cluster/stores.py.
+# run_engine KIND [argument ...]; the kinds stand in tests/harness/stores.py.
 run_engine() {
     local kind=$1
     shift

@@ -20,7 +20,7 @@ import urllib.error
 import urllib.request
 from collections.abc import Callable
 
-from rukun_cluster import BUILD, free_ports, wait_until
+from harness.rukun_cluster import BUILD, free_ports, wait_until
 
 ZOOKEEPER = pathlib.Path("/usr/share/java/zookeeper.jar")
 AOF_ALWAYS = ("--appendonly", "yes", "--appendfsync", "always")

@@ -8,7 +8,7 @@ import subprocess
 import time
 
 import rival_servers as servers
-from rukun_cluster import BUILD, Cluster, wait_until
+from harness.rukun_cluster import BUILD, Cluster, wait_until
 
 PROGRAMS = BUILD / "tests" / "bench"
 CACHE_KEYS, VALUE = 10000, "v" * 128  # as in the generators

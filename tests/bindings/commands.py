@@ -6,8 +6,8 @@ import subprocess
 import sys
 import tempfile
 
-from binding_paths import BUILD
-from rukun_cluster import wait_until
+from harness.paths import BUILD
+from harness.rukun_cluster import wait_until
 
 
 class Command:

@@ -12,8 +12,8 @@ import time
 
 import pytest
 import rukun
-from binding_paths import BUILD
-from rukun_cluster import free_ports
+from harness.paths import BUILD
+from harness.rukun_cluster import free_ports
 
 HERE = os.path.dirname(__file__)
 

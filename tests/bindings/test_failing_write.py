@@ -5,8 +5,8 @@ import pathlib
 import subprocess
 import sys
 
-from binding_paths import BUILD
-from rukun_cluster import Cluster
+from harness.paths import BUILD
+from harness.rukun_cluster import Cluster
 
 PROGRAM = """
 import rukun, sys

@@ -6,8 +6,8 @@ import sys
 import textwrap
 
 import pytest
-from binding_paths import BUILD
-from rukun_cluster import Cluster
+from harness.paths import BUILD
+from harness.rukun_cluster import Cluster
 from test_lua_layer import ENVIRONMENT, HERE
 
 #: The C library's fork skips Python's hooks, as in uWSGI. _Fork skips those of C too.

@@ -6,7 +6,7 @@ import sys
 import textwrap
 
 import pytest
-from binding_paths import BUILD
+from harness.paths import BUILD
 
 pytest.importorskip("gevent", reason="gevent (Debian package python3-gevent) is not installed")
 

@@ -6,7 +6,7 @@ import shutil
 import subprocess
 
 import pytest
-from binding_paths import BUILD, ROOT
+from harness.paths import BUILD, ROOT
 
 PROGRAM = """
 #include <rukun.h>

@@ -3,9 +3,9 @@
 import subprocess
 
 import pytest
-from binding_paths import BUILD
+from harness.paths import BUILD
 from fake_node import Problem
-from rukun_cluster import SLOW, Cluster
+from harness.rukun_cluster import SLOW, Cluster
 from test_lua_layer import ENVIRONMENT, HERE
 
 CONNECT = 'local client = assert(require("rukun").connect())\n'

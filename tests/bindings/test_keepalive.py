@@ -9,9 +9,9 @@ import time
 import pytest
 import rukun
 import rukun.aio
-from authority import Authority
+from harness.authority import Authority
 from fake_node import SILENCE, Problem, deliver, delivery
-from rukun_cluster import Cluster, wait_until
+from harness.rukun_cluster import Cluster, wait_until
 from test_lua_layer import lua
 
 

@@ -7,8 +7,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import rukun
-from authority import Authority
-from rukun_cluster import Cluster, free_ports
+from harness.authority import Authority
+from harness.rukun_cluster import Cluster, free_ports
 
 TOKEN = f"root.{secrets.token_hex(32)}"
 DEADLINE = 20

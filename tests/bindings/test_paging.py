@@ -7,7 +7,7 @@ import sys
 import pytest
 import rukun
 import rukun.aio
-from binding_paths import BUILD
+from harness.paths import BUILD
 from fake_node import Problem
 from test_lua_layer import ENVIRONMENT
 

@@ -9,7 +9,7 @@ import uuid
 import pytest
 import rukun
 import rukun.aio
-from rukun_cluster import wait_until
+from harness.rukun_cluster import wait_until
 
 
 @pytest.fixture
@@ -461,7 +461,7 @@ def test_aio(endpoints, name):
 
 
 def test_a_lost_lock_is_known_while_no_node_answers(name):
-    from rukun_cluster import Cluster
+    from harness.rukun_cluster import Cluster
     with Cluster() as nodes:
         nodes.wait_ready()
         with rukun.Client([node.rpc for node in nodes], session_ttl=2, deadline=20) as client:

@@ -7,7 +7,7 @@ import uuid
 import pytest
 import rukun
 import rukun.aio
-from rukun_cluster import wait_until
+from harness.rukun_cluster import wait_until
 
 
 @pytest.fixture(scope="module")

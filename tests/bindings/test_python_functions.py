@@ -9,7 +9,7 @@ import rukun
 import rukun.aio
 from fake_node import Problem, delivery
 
-from rukun_cluster import wait_until
+from harness.rukun_cluster import wait_until
 
 
 @pytest.fixture

@@ -12,7 +12,7 @@ import pytest
 import rukun
 import rukun.aio
 from rukun import paging
-from rukun_cluster import Cluster, wait_until
+from harness.rukun_cluster import Cluster, wait_until
 
 PRICE = decimal.Decimal("9.90")
 

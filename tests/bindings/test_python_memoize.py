@@ -16,8 +16,8 @@ import uuid
 import pytest
 import rukun
 import rukun.aio
-from binding_paths import BUILD
-from rukun_cluster import Cluster
+from harness.paths import BUILD
+from harness.rukun_cluster import Cluster
 
 
 @pytest.fixture(scope="module")

@@ -16,10 +16,10 @@ import msgpack
 import pytest
 import rukun
 from commands import Command
-from postgres import Postgres
+from harness.postgres import Postgres
 from rukun.outbox import Outbox, checks
 from rukun.outbox.publisher import Publisher
-from rukun_cluster import Cluster, wait_until
+from harness.rukun_cluster import Cluster, wait_until
 
 outbox = Outbox()
 only_postgresql = pytest.mark.parametrize(

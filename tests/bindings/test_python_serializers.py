@@ -12,7 +12,7 @@ from uuid import UUID
 import pytest
 import rukun
 import rukun.aio
-from rukun_cluster import Cluster
+from harness.rukun_cluster import Cluster
 
 
 class Size(str, enum.Enum):

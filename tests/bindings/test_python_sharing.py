@@ -15,7 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 import rukun
 import rukun.aio
-from rukun_cluster import Cluster, wait_until
+from harness.rukun_cluster import Cluster, wait_until
 from test_lua_layer import ENVIRONMENT as LUA_ENVIRONMENT
 
 KINDS = {

@@ -15,11 +15,11 @@ import uuid
 
 import pytest
 import rukun
-from authority import Authority
-from binding_paths import ROOT
+from harness.authority import Authority
+from harness.paths import ROOT
 from commands import Command
 from rukun.worker import Worker
-from rukun_cluster import Cluster, wait_until
+from harness.rukun_cluster import Cluster, wait_until
 
 APP = """
 import asyncio, os, time

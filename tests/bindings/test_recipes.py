@@ -10,8 +10,8 @@ import uuid
 
 import pytest
 import rukun
-from binding_paths import BUILD, ROOT
-from rukun_cluster import Cluster, wait_until
+from harness.paths import BUILD, ROOT
+from harness.rukun_cluster import Cluster, wait_until
 
 ENVIRONMENT = os.environ | {"PYTHONPATH": str(BUILD / "bindings/python")}
 

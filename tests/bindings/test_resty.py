@@ -11,9 +11,9 @@ import urllib.error
 import urllib.request
 
 import pytest
-from authority import Authority
-from binding_paths import BUILD, ROOT
-from rukun_cluster import SPREAD, Cluster, free_ports, wait_until
+from harness.authority import Authority
+from harness.paths import BUILD, ROOT
+from harness.rukun_cluster import SPREAD, Cluster, free_ports, wait_until
 
 HERE = pathlib.Path(__file__).resolve().parent
 MODULES = pathlib.Path("/usr/lib/nginx/modules")

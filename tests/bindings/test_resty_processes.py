@@ -11,7 +11,7 @@ import threading
 import urllib.error
 
 import pytest
-from rukun_cluster import Cluster, wait_until
+from harness.rukun_cluster import Cluster, wait_until
 from test_resty import MODULES, Nginx, authority  # noqa: F401
 
 

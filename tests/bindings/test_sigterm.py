@@ -6,7 +6,7 @@ import subprocess
 import sys
 
 import pytest
-from binding_paths import BUILD
+from harness.paths import BUILD
 from fake_node import SILENCE, delivery
 
 PRELUDE = """

@@ -7,7 +7,7 @@ import subprocess
 import uuid
 
 import pytest
-from binding_paths import BUILD, ROOT
+from harness.paths import BUILD, ROOT
 
 HERE = pathlib.Path(__file__).resolve().parent
 

@@ -6,8 +6,8 @@ import sys
 
 import pytest
 import subinterpreters
-from binding_paths import BUILD
-from rukun_cluster import Cluster
+from harness.paths import BUILD
+from harness.rukun_cluster import Cluster
 
 
 @pytest.fixture(scope="module")

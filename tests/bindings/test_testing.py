@@ -6,7 +6,7 @@ import sys
 import time
 
 import rukun
-from binding_paths import BUILD
+from harness.paths import BUILD
 from rukun.testing import Node
 
 TESTS = """

@@ -6,8 +6,8 @@ import time
 
 import pytest
 import rukun
-from binding_paths import BUILD
-from rukun_cluster import Cluster, wait_until
+from harness.paths import BUILD
+from harness.rukun_cluster import Cluster, wait_until
 
 LUA = """
 local rukun = require "rukun"

@@ -7,9 +7,9 @@ import subprocess
 import types
 
 import pytest
-from authority import Authority
-from binding_paths import BUILD
-from rukun_cluster import Cluster, free_ports
+from harness.authority import Authority
+from harness.paths import BUILD
+from harness.rukun_cluster import Cluster, free_ports
 from test_tokens import lua, python, tool
 
 

@@ -6,8 +6,8 @@ import uuid
 
 import msgpack
 import pytest
-from binding_paths import BUILD
-from rukun_cluster import JSON, MSGPACK, Cluster
+from harness.paths import BUILD
+from harness.rukun_cluster import JSON, MSGPACK, Cluster
 from test_lua_layer import ENVIRONMENT, HERE
 
 import rukun

@@ -7,7 +7,7 @@ import venv
 import zipfile
 
 import pytest
-from binding_paths import BUILD, ROOT
+from harness.paths import BUILD, ROOT
 
 CLEAN = {name: value for name, value in os.environ.items()
          if name not in ("PYTHONPATH", "LD_LIBRARY_PATH", "PYTHONHOME", "VIRTUAL_ENV")}

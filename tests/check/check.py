@@ -13,16 +13,14 @@ import pathlib
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-
-import dependencies  # noqa: E402
-import headers  # noqa: E402
-import layers  # noqa: E402
-import links  # noqa: E402
-import lint  # noqa: E402
-import lint_sdks  # noqa: E402
-import style  # noqa: E402
-from tree import Tree  # noqa: E402
+import dependencies
+import headers
+import layers
+import links
+import lint
+import lint_sdks
+import style
+from tree import Tree
 
 RULES = {
     "layers": lambda tree: itertools.chain(

@@ -1,18 +1,15 @@
 """The rules themselves: each finds what it is for, in a small tree, and nothing else."""
 
 import pathlib
-import sys
 
 import pytest
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-
-import headers  # noqa: E402
-import layers  # noqa: E402
-import links  # noqa: E402
-import lint  # noqa: E402
-import style  # noqa: E402
-from tree import Tree, code_only  # noqa: E402
+import headers
+import layers
+import links
+import lint
+import style
+from tree import Tree, code_only
 
 
 @pytest.fixture

@@ -1,14 +1,9 @@
 """The rules against cycles between directories, and against large directories."""
 
-import pathlib
-import sys
-
 import pytest
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-
-import dependencies  # noqa: E402
-from tree import Tree  # noqa: E402
+import dependencies
+from tree import Tree
 
 HIGH = '#include "low/a.h"\nconst int rk_table[] = {1};\nint rk_high(int a,\n    int b)\n{\n}\n'
 

@@ -1,15 +1,7 @@
-import pathlib
-import sys
-
 import pytest
 
-HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE))
-sys.path.insert(0, str(HERE.parent / "cluster"))
-
-from engines import *  # noqa: E402,F401,F403
-from rukun_cluster import Cluster  # noqa: E402
-from shell import Shell  # noqa: E402
+from harness.rukun_cluster import Cluster
+from shell import Shell
 
 
 @pytest.fixture(scope="session")

@@ -13,7 +13,7 @@ import termios
 import time
 import uuid
 
-from rukun_cluster import BUILD, RUKUND, SLOW, wait_until
+from harness.rukun_cluster import BUILD, RUKUND, SLOW, wait_until
 
 TOOL = BUILD / "clients" / "cli" / "rukun"
 

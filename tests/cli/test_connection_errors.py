@@ -6,8 +6,8 @@ import signal
 import time
 
 import pytest
-from authority import Authority
-from rukun_cluster import SLOW, Cluster, wait_until
+from harness.authority import Authority
+from harness.rukun_cluster import SLOW, Cluster, wait_until
 from shell import Shell, Terminal
 
 TOKEN = f"root.{secrets.token_hex(32)}"

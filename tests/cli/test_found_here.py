@@ -4,7 +4,7 @@ import os
 import subprocess
 
 import pytest
-from rukun_cluster import BUILD
+from harness.rukun_cluster import BUILD
 
 # In a network of its own: whatever else listens on this machine is not there.
 NODES = """

@@ -3,7 +3,7 @@
 import pathlib
 import re
 
-from rukun_cluster import Cluster, wait_until
+from harness.rukun_cluster import Cluster, wait_until
 from shell import Shell
 
 GUIDE = pathlib.Path(__file__).resolve().parents[2] / "docs" / "clients" / "cli.md"

@@ -8,7 +8,7 @@ import subprocess
 import time
 
 import pytest
-from rukun_cluster import BUILD
+from harness.rukun_cluster import BUILD
 from shell import TOOL, Terminal, command_names
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))

@@ -8,7 +8,7 @@ import socket
 
 import msgpack
 import pytest
-from rukun_cluster import wait_until
+from harness.rukun_cluster import wait_until
 
 
 def say(shell, line):

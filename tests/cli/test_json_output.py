@@ -3,8 +3,8 @@
 import json
 
 import pytest
-from redis_server import Redis
-from rukun_cluster import ENGINE, Cluster, free_ports, wait_until
+from harness.redis_server import Redis
+from harness.rukun_cluster import ENGINE, Cluster, free_ports, wait_until
 from shell import Shell, command_names
 
 # These print a script and a manual page.

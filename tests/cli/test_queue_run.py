@@ -6,7 +6,7 @@ import subprocess
 import time
 
 import pytest
-from rukun_cluster import SLOW, wait_until
+from harness.rukun_cluster import SLOW, wait_until
 from shell import Terminal, finish
 
 ENDING = [signal.SIGHUP, signal.SIGINT, signal.SIGQUIT, signal.SIGTERM]

@@ -5,7 +5,7 @@ import re
 import shlex
 
 import pytest
-from rukun_cluster import ENGINE, Cluster, free_ports, wait_until
+from harness.rukun_cluster import ENGINE, Cluster, free_ports, wait_until
 from shell import Shell, Terminal, command_names
 
 WIDTH = 100

@@ -5,7 +5,7 @@ import unicodedata
 from datetime import datetime, timedelta, timezone
 
 import pytest
-from rukun_cluster import wait_until
+from harness.rukun_cluster import wait_until
 from shell import Terminal
 
 ONCE = ("rukun", "top", "--once", "--every", "0")

@@ -4,7 +4,7 @@ import json
 import time
 
 import pytest
-from rukun_cluster import Cluster
+from harness.rukun_cluster import Cluster
 from shell import Shell
 
 

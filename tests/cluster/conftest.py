@@ -1,12 +1,8 @@
-import pathlib
-import sys
+import contextlib
 
 import pytest
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-
-from engines import *  # noqa: E402,F401,F403
-from rukun_cluster import SPREAD, Cluster  # noqa: E402
+from harness.rukun_cluster import SPREAD, Cluster
 
 
 @pytest.fixture(scope="module")
@@ -20,12 +16,5 @@ def cluster():
 @pytest.fixture
 def fresh():
     """Makes clusters of a test's own: fresh(size=3, flags=[...])."""
-    made = []
-
-    def make(**options):
-        made.append(Cluster(**options))
-        return made[-1]
-
-    yield make
-    for nodes in made:
-        nodes.close()
+    with contextlib.ExitStack() as made:
+        yield lambda **options: made.enter_context(Cluster(**options))

@@ -4,7 +4,7 @@ import itertools
 import socket
 import time
 
-from rukun_cluster import SLOW, RpcError, wait_until
+from harness.rukun_cluster import SLOW, RpcError, wait_until
 from test_rights import admin, bearer, make_token
 
 _numbers = itertools.count(1)

@@ -7,7 +7,7 @@ from typing import Any
 import msgpack
 import pytest
 
-from rukun_cluster import Cluster, Node, Rpc, RpcError, wait_until
+from harness.rukun_cluster import Cluster, Node, Rpc, RpcError, wait_until
 from test_api_calls import unique
 
 LONG_MS = 600_000

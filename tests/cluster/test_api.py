@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from rukun_cluster import ENGINE, JSON, MSGPACK, RpcError, wait_until
+from harness.rukun_cluster import ENGINE, JSON, MSGPACK, RpcError, wait_until
 
 NODES = ["n1", "n2", "n3"]
 counter = itertools.count(1)

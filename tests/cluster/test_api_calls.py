@@ -7,7 +7,7 @@ import json
 import msgpack
 import pytest
 
-from rukun_cluster import ENGINE, JSON, MSGPACK, RAW, RpcError, wait_until
+from harness.rukun_cluster import ENGINE, JSON, MSGPACK, RAW, RpcError, wait_until
 
 NODES = ["n1", "n2", "n3"]
 counter = itertools.count(1)

@@ -11,7 +11,7 @@ import time
 import msgpack
 import pytest
 
-from rukun_cluster import JSON, MSGPACK, SLOW, RpcError, wait_until
+from harness.rukun_cluster import JSON, MSGPACK, SLOW, RpcError, wait_until
 
 NODES = ["n1", "n2", "n3"]
 

@@ -7,8 +7,8 @@ import threading
 
 import pytest
 
-from openapi import Api, admin_flags
-from rukun_cluster import JSON, Cluster, free_ports, wait_until
+from harness.openapi import Api, admin_flags
+from harness.rukun_cluster import JSON, Cluster, free_ports, wait_until
 
 REFERENCE = pathlib.Path(__file__).resolve().parents[2] / "docs" / "reference"
 EXAMPLE = re.compile(r"```http\nPOST /(\w+)/(\w+)\n(.*?)```\s+```json\n(.*?)```", re.DOTALL)

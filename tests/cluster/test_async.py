@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from rukun_cluster import BUILD, SLOW
+from harness.rukun_cluster import BUILD, SLOW
 
 ASYNC = BUILD / "tests" / "client" / "client_async"
 

@@ -6,8 +6,8 @@ import tempfile
 import time
 
 import pytest
-from backlog_load import Backlog, body, disk_bytes, leader, resident_bytes, segments
-from rukun_cluster import wait_until
+from harness.backlog_load import Backlog, body, disk_bytes, leader, resident_bytes, segments
+from harness.rukun_cluster import wait_until
 
 pytestmark = pytest.mark.embedded("messages are in Redis")
 

@@ -1,9 +1,9 @@
 """A backlog on a small file system: publishes are rejected, draining works and frees the space."""
 
-import mounts
+from harness import mounts
 import pytest
-from backlog_load import Backlog, body, leader, segments
-from rukun_cluster import RpcError, wait_until
+from harness.backlog_load import Backlog, body, leader, segments
+from harness.rukun_cluster import RpcError, wait_until
 
 pytestmark = [pytest.mark.embedded("messages are in Redis"), pytest.mark.slow]
 

@@ -4,18 +4,15 @@ The cluster requires TLS and tokens, and the requests go to a follower."""
 
 import collections
 import re
-import sys
 import time
 
 import pytest
-from backlog_load import body, leader
-from rukun_cluster import ROOT, RpcError, wait_until
+from harness.backlog_load import body, leader
+from harness.rukun_cluster import RpcError, wait_until
 
-sys.path.insert(0, str(ROOT / "tests" / "sqs"))
-
-from secure_cluster import SecureCluster  # noqa: E402
-from signing import ROOT_TOKEN  # noqa: E402
-from sqs_client import Client  # noqa: E402
+from harness.secure_cluster import SecureCluster
+from harness.signing import ROOT_TOKEN
+from harness.sqs_client import Client
 
 pytestmark = pytest.mark.embedded("messages are in Redis")
 

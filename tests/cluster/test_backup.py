@@ -7,10 +7,10 @@ import subprocess
 import threading
 import time
 
-import mounts
+from harness import mounts
 import pytest
 
-from rukun_cluster import BUILD, RUKUND, SLOW, wait_until
+from harness.rukun_cluster import BUILD, RUKUND, SLOW, wait_until
 
 RUKUN = BUILD / "clients" / "cli" / "rukun"
 
@@ -176,7 +176,7 @@ def test_restored_cluster_has_all_that_was_saved(fresh, tmp_path, size):
 @pytest.fixture(scope="module")
 def saved(tmp_path_factory):
     """A small backup, for what is refused."""
-    from rukun_cluster import Cluster
+    from harness.rukun_cluster import Cluster
     path = tmp_path_factory.mktemp("saved") / "backup"
     with Cluster(size=1, flags=["--groups", "2"]) as cluster:
         cluster.wait_ready()
@@ -272,8 +272,7 @@ def test_another_engine_has_no_backups(fresh, saved):
     other = fresh(size=1, flags=flags, start=False)
     prepare(other, saved)
     other.start()
-    assert other["n1"].process.wait(20 * SLOW) == 1
-    other["n1"].process = None
+    other["n1"].wait_exit(1)
     assert "only be restored with the embedded engine" in other["n1"].log_text()
 
 

@@ -7,10 +7,10 @@ import subprocess
 import types
 
 import pytest
-from cold_data import COUNT, FLAGS, ColdData, segment_files
+from harness.cold_data import COUNT, FLAGS, ColdData, segment_files
 from test_backup import rukun
 
-from rukun_cluster import RUKUND, SLOW, Cluster, wait_until
+from harness.rukun_cluster import RUKUND, SLOW, Cluster, wait_until
 
 pytestmark = pytest.mark.embedded("the backlog is on the nodes' disks")
 

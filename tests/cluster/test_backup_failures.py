@@ -8,11 +8,11 @@ import ssl
 import subprocess
 import threading
 
-import mounts
+from harness import mounts
 import pytest
 
-from authority import Authority
-from rukun_cluster import ROOT, SLOW, wait_until
+from harness.authority import Authority
+from harness.rukun_cluster import ROOT, SLOW, wait_until
 from test_backup import ok, rukun
 
 FLAGS = ["--groups", "1"]

@@ -5,12 +5,13 @@ import re
 import subprocess
 
 import pytest
-from rukun_cluster import BUILD, ROOT
+from harness.paths import script_environment
+from harness.rukun_cluster import BUILD, ROOT
 
 
 def bench(name: str, *options: str) -> str:
     done = subprocess.run([ROOT / "tests" / "bench" / name, *options], capture_output=True,
-                          text=True, timeout=120, check=False)
+                          text=True, timeout=120, check=False, env=script_environment())
     assert done.returncode == 0, done.stderr[-3000:]
     return done.stdout
 

@@ -3,16 +3,14 @@
 import json
 import pathlib
 import subprocess
-import sys
 from xml.etree import ElementTree
 
 import pytest
 
-from rukun_cluster import ROOT
+from harness.paths import script_environment
+from harness.rukun_cluster import ROOT
 
-sys.path.append(str(ROOT / "tests" / "bench"))
-
-import rival_report as report  # noqa: E402
+from bench import rival_report as report
 
 SVG = "{http://www.w3.org/2000/svg}"
 
@@ -65,7 +63,8 @@ def test_saved_results_are_rendered_and_errors_fail_the_command(tmp_path: pathli
     saved = tmp_path / "results.json"
     saved.write_text(json.dumps(RESULTS))
     done = subprocess.run([ROOT / "tests" / "bench" / "rivals", "--render", "--results", saved],
-                          capture_output=True, text=True, timeout=60, check=False)
+                          capture_output=True, text=True, timeout=60, check=False,
+                          env=script_environment())
     assert (done.returncode, done.stderr) == (1, "Queues: A & <B>: requests failed\n")
     assert done.stdout == report.table(RESULTS) + "\n"
     assert (tmp_path / "results.svg").read_text() == report.chart(RESULTS)

@@ -5,7 +5,7 @@ import subprocess
 import time
 
 import pytest
-from rukun_cluster import BUILD, Cluster, wait_until
+from harness.rukun_cluster import BUILD, Cluster, wait_until
 
 
 def check_accepts_when_ready(node):

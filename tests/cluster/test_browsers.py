@@ -7,8 +7,8 @@ import uuid
 
 import msgpack
 import pytest
-from browser import CHROMIUM, Browser
-from rukun_cluster import JSON, Cluster
+from harness.browser import CHROMIUM, Browser
+from harness.rukun_cluster import JSON, Cluster
 from test_rights import guard
 
 AGENT = {"User-Agent": "Mozilla/5.0 (X11; Linux x86_64; rv:128.0) Gecko/20100101 Firefox/128.0"}

@@ -9,8 +9,8 @@ import ssl
 
 import msgpack
 import pytest
-from authority import Authority
-from rukun_cluster import SLOW, RpcError, wait_until
+from harness.authority import Authority
+from harness.rukun_cluster import SLOW, RpcError, wait_until
 
 BOUND = 160 << 20
 LARGE = "v" * 1000000

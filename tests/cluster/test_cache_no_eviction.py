@@ -1,7 +1,7 @@
 """Caches with the policy "none" reject writes instead of evicting."""
 
 import pytest
-from rukun_cluster import Cluster, wait_until
+from harness.rukun_cluster import Cluster, wait_until
 from test_backup import ok, prepare, rukun
 
 GROUP_LIMIT = 64 << 10

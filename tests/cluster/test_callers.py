@@ -1,7 +1,7 @@
 """What /metrics tells of clients and tokens: bounded, each call once, and names stay text."""
 
 import pytest
-from rukun_cluster import Rpc, RpcError, wait_until
+from harness.rukun_cluster import Rpc, RpcError, wait_until
 from test_metrics import ODD, samples
 
 PARTS = "calls_total", "errors_total", "call_duration_seconds_count"

@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from rukun_cluster import BUILD, SLOW, SPREAD
+from harness.rukun_cluster import BUILD, SLOW, SPREAD
 
 STRESS = BUILD / "tests" / "client" / "client_stress"
 

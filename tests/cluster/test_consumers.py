@@ -6,7 +6,7 @@ import time
 
 import pytest
 import rukun
-from rukun_cluster import SPREAD, Cluster, wait_until
+from harness.rukun_cluster import SPREAD, Cluster, wait_until
 
 ADMIN = "root." + "7" * 40
 

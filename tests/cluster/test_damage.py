@@ -8,8 +8,8 @@ import subprocess
 
 import pytest
 
-import faults
-from rukun_cluster import BUILD, RUKUND, SLOW, wait_until
+from harness import faults
+from harness.rukun_cluster import BUILD, RUKUND, SLOW, wait_until
 
 RUKUN = BUILD / "clients" / "cli" / "rukun"
 SEED = int(os.environ.get("RUKUN_SEED", "1"))
@@ -139,7 +139,7 @@ def refused(run, node, place):
     flip(path, offset)
     said = len(node.log_text())
     node.start()
-    assert faults.wait_ended(node) == 1
+    node.wait_exit(1)
     said = node.log_text()[said:]
     assert str(path) in said and text in said, said
     assert "code=corrupt" in said and "the node's data is corrupt" in said, said
@@ -244,7 +244,7 @@ def test_a_leader_reads_a_damaged_log(fresh):
     for batch in some[20:60]:
         flip(batch.path, batch.offset + HEAD + batch.size // 2)
     late.start()
-    assert faults.wait_ended(leader) == 70
+    leader.wait_exit(70)
     said = leader.log_text()
     assert re.search(r"group \d+: entries starting at \d+, at offset \d+ of \S+\.wal: corrupt", said)
     assert f"rukun cluster replace {leader.name}" in said, said[-2000:]
@@ -252,4 +252,4 @@ def test_a_leader_reads_a_damaged_log(fresh):
     for key in keys:
         assert late.post("/cache/get", {"k": key})["value"] == "x" * 9000
     leader.start()
-    assert faults.wait_ended(leader) == 1
+    leader.wait_exit(1)

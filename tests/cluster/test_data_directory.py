@@ -8,10 +8,10 @@ import shutil
 import subprocess
 import tempfile
 
-import mounts
+from harness import mounts
 import pytest
 
-from rukun_cluster import ROOT, RUKUND, SLOW, wait_until
+from harness.rukun_cluster import ROOT, RUKUND, wait_until
 from test_backup import RUKUN, ok, rukun, saved, state  # noqa: F401
 
 SERVICE = 7400
@@ -38,8 +38,7 @@ def serve(node):
 def check_refused(node, path):
     before = sorted(node.data.glob("*"))
     node.start()
-    assert node.process.wait(20 * SLOW) == 1
-    node.process = None
+    node.wait_exit(1)
     assert re.search(f"cannot start as an empty node.*reason=\"{re.escape(str(path))}",
                      node.log_text())
     assert sorted(node.data.glob("*")) == before
@@ -98,8 +97,7 @@ def test_another_node_above_or_below_and_partial_data(node, backup):
 def test_a_missing_parent_directory_is_named(node):
     node.data = node.data / "missing" / "data"
     node.start()
-    assert node.process.wait(20 * SLOW) == 1
-    node.process = None
+    node.wait_exit(1)
     assert "the parent directory does not exist" in node.log_text()
 
 

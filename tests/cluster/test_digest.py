@@ -9,7 +9,7 @@ import sys
 import time
 
 import pytest
-from rukun_cluster import BUILD, ROOT, SLOW, wait_until
+from harness.rukun_cluster import BUILD, ROOT, SLOW, wait_until
 
 JOB = ROOT / "docs/examples/digest"
 FOLDER = os.environ.get("RUKUN_DIGEST_FOLDER", "/usr/share/doc")

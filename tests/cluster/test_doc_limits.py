@@ -6,7 +6,7 @@ import re
 
 import pytest
 
-from rukun_cluster import ROOT
+from harness.rukun_cluster import ROOT
 
 UNITS = {"KiB": 1 << 10, "MiB": 1 << 20, "s": 1000, "minute": 60_000, "hour": 3_600_000,
          "day": 86_400_000}

@@ -10,7 +10,7 @@ import subprocess
 
 import pytest
 
-from rukun_cluster import ROOT
+from harness.rukun_cluster import ROOT
 
 PAGES = ["concepts/locks", "concepts/queues", "concepts/caches", "concepts/fairness",
          "concepts/fan-out", "concepts/schedules", "clients/http",

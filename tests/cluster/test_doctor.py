@@ -5,8 +5,8 @@ import os
 import pathlib
 import subprocess
 
-import mounts
-from rukun_cluster import BUILD, SLOW, wait_until
+from harness import mounts
+from harness.rukun_cluster import BUILD, SLOW, wait_until
 
 TOOL = BUILD / "clients" / "cli" / "rukun"
 CLOCK = pathlib.Path(__file__).with_name("late_clock.c")

@@ -6,9 +6,9 @@ import secrets
 import subprocess
 
 import pytest
-from authority import Authority
-from redis_server import Redis
-from rukun_cluster import BUILD, SLOW, free_ports, wait_until
+from harness.authority import Authority
+from harness.redis_server import Redis
+from harness.rukun_cluster import BUILD, SLOW, free_ports, wait_until
 
 TOOL = BUILD / "clients" / "cli" / "rukun"
 DAY = 86400

@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 
-from rukun_cluster import BUILD, wait_until
+from harness.rukun_cluster import BUILD, wait_until
 from test_api_calls import unique
 
 

@@ -5,8 +5,8 @@ import http.client
 import json
 
 import pytest
-from rukun_cluster import Rpc, RpcError, wait_until
-from stores import ENGINE
+from harness.rukun_cluster import Rpc, RpcError, wait_until
+from harness.stores import ENGINE
 
 pytestmark = pytest.mark.skipif(ENGINE == "redis-cluster", reason="nodes do not tell there")
 

@@ -2,15 +2,13 @@
 lock its holder learns while leaders come and go."""
 
 import socket
-import sys
 import threading
 import time
 
 import pytest
-from rukun_cluster import BUILD, SLOW, Rpc, RpcError, wait_until
-from stores import ENGINE
+from harness.rukun_cluster import SLOW, Rpc, RpcError, wait_until
+from harness.stores import ENGINE
 
-sys.path.insert(0, str(BUILD / "bindings" / "python"))
 rukun = pytest.importorskip("rukun", reason="the Python binding is not built")
 
 tells = pytest.mark.skipif(ENGINE != "embedded", reason="locks in a store: nodes do not tell")

@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from rukun_cluster import wait_until
+from harness.rukun_cluster import wait_until
 from test_api_calls import unique
 
 LONG_MS = 600_000

@@ -5,7 +5,7 @@ import socket
 import time
 
 import pytest
-from rukun_cluster import JSON, MSGPACK, wait_until
+from harness.rukun_cluster import JSON, MSGPACK, wait_until
 from test_backup import ok, prepare
 
 counter = itertools.count()

@@ -10,9 +10,9 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-import faults
+from harness import faults
 import pytest
-from rukun_cluster import SPREAD, wait_until
+from harness.rukun_cluster import SPREAD, wait_until
 from test_backup import ok
 from test_fan_out import drained
 

@@ -6,8 +6,8 @@ import os
 
 import pytest
 
-import faults
-from rukun_cluster import SPREAD
+from harness import faults
+from harness.rukun_cluster import SPREAD
 
 SEED = int(os.environ.get("RUKUN_SEED", "1"))
 LONG = float(os.environ.get("RUKUN_SECONDS", "120"))

@@ -8,9 +8,9 @@ import subprocess
 
 import pytest
 
-import faults
-import mounts
-from rukun_cluster import Cluster, wait_until
+from harness import faults
+from harness import mounts
+from harness.rukun_cluster import Cluster, wait_until
 
 SEED = int(os.environ.get("RUKUN_SEED", "1"))
 LONG = float(os.environ.get("RUKUN_SECONDS", "120"))
@@ -108,7 +108,7 @@ def test_full_disk_then_kill(disks):
         cluster.disk(node).make_space()
         if not node.is_running:
             assert "space" in node.log_text(), node.log_text()[-1000:]
-            node.process = None
+            node.wait_exit(1, 70)
             node.start()
     cluster.wait_ready()
     for number in range(50):
@@ -149,8 +149,7 @@ def test_dead_disk_ends_the_node(disks):
             node = run.leader(group)
             run.note(f"disk of {node} dead")
             cluster.disk(node).shut_down()
-            code = faults.wait_ended(node)
-            assert code != 0, "it ended as if nothing had happened"
+            node.wait_exit(70)
             assert re.search(r"cannot write .* at offset \d+ of \S+\.wal: .*code=io",
                              node.log_text()), node.log_text()[-1000:]
             cluster.wait_ready()
@@ -182,7 +181,7 @@ def test_failed_sync_then_power_loss(tmp_path):
         node.resume()
         with pytest.raises((OSError, http.client.HTTPException)):
             node.post("/cache/put", {"k": "last", "v": value})
-        assert faults.wait_ended(node) == 70
+        node.wait_exit(70)
         assert "cannot write batch" in node.log_text()
         disk.give_back()
         node.start()
@@ -223,7 +222,7 @@ def ends_with(node, *texts):
     """Starts the node, which must end by itself, and say all of the texts."""
     size = len(node.log_text())
     node.start()
-    assert faults.wait_ended(node) != 0
+    node.wait_exit(1, 70)
     said = node.log_text()[size:]
     for text in texts:
         assert text in said, f"{text} is not in:\n{said}"

@@ -1,14 +1,12 @@
 """A node that freezes closes no connection: its calls go on at others all the same."""
 
-import sys
 import threading
 import time
 
 import pytest
 
-from rukun_cluster import BUILD, SLOW, wait_until
+from harness.rukun_cluster import SLOW, wait_until
 
-sys.path.insert(0, str(BUILD / "bindings" / "python"))
 rukun = pytest.importorskip("rukun", reason="the Python binding is not built")
 if not hasattr(rukun, "Client"):
     pytest.skip("the Python binding is not built", allow_module_level=True)

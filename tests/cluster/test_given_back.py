@@ -1,7 +1,7 @@
 """Deliveries that are given back with a reason, or as if they had not been: in both engines."""
 
 import pytest
-from rukun_cluster import wait_until
+from harness.rukun_cluster import wait_until
 from test_api_calls import unique
 
 

@@ -6,8 +6,8 @@ import random
 
 import pytest
 
-import history
-from history import MS
+from harness import history
+from harness.history import MS
 
 
 def at(kind, start, end, f, out="ok", **fields):

@@ -12,7 +12,7 @@ import urllib.parse
 import msgpack
 import pytest
 
-from rukun_cluster import JSON, MSGPACK, RAW, SLOW, Answer
+from harness.rukun_cluster import JSON, MSGPACK, RAW, SLOW, Answer
 
 counter = itertools.count(1)
 

@@ -17,9 +17,9 @@ import uuid
 
 import pytest
 
-from authority import Authority
-from rukun_cluster import SLOW, Answer, Cluster, wait_until
-from stores import ENGINE
+from harness.authority import Authority
+from harness.rukun_cluster import SLOW, Answer, Cluster, wait_until
+from harness.stores import ENGINE
 from test_backup import rukun
 
 PROGRAMS = pathlib.Path(__file__).resolve().parent / "http_clients"

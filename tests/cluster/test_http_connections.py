@@ -7,7 +7,7 @@ import socket
 
 import pytest
 
-from rukun_cluster import JSON, SLOW, Cluster, wait_until
+from harness.rukun_cluster import JSON, SLOW, Cluster, wait_until
 
 
 # Ways to write a request

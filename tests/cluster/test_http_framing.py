@@ -11,7 +11,7 @@ import urllib.parse
 
 import pytest
 
-from rukun_cluster import SLOW, Cluster, wait_until
+from harness.rukun_cluster import SLOW, Cluster, wait_until
 
 PUT = b"PUT /raw/cache/-/framing HTTP/1.1\r\nHost: x\r\n"
 CODING = b"Transfer-Encoding: chunked\r\n"

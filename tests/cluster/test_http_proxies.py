@@ -11,7 +11,7 @@ import threading
 import pytest
 
 import test_http_clients as scenarios
-from rukun_cluster import ROOT, Node, free_ports, wait_until
+from harness.rukun_cluster import ROOT, Node, free_ports, wait_until
 from test_http_clients import Curl, accepted, authority, name, node, request  # noqa: F401
 
 pytestmark = pytest.mark.slow

@@ -6,7 +6,7 @@ import socket
 import subprocess
 
 import pytest
-from rukun_cluster import BUILD, Cluster, wait_until
+from harness.rukun_cluster import BUILD, Cluster, wait_until
 
 
 def has_ipv6_loopback():

@@ -8,8 +8,8 @@ import socket
 import struct
 
 import pytest
-from rukun_cluster import SPREAD, Cluster, RpcError, wait_until
-from stores import ENGINE
+from harness.rukun_cluster import SPREAD, Cluster, RpcError, wait_until
+from harness.stores import ENGINE
 from tenants import Stream, Tenant
 from test_rights import FLAGS, admin, bearer, guard
 

@@ -1,7 +1,7 @@
 """Operations that direct messages to another topic need permission to publish there."""
 
 import pytest
-from rukun_cluster import Cluster, wait_until
+from harness.rukun_cluster import Cluster, wait_until
 from test_rights import FLAGS, admin, bearer, guard, make_token
 
 

@@ -1,6 +1,6 @@
 """Jobs that a topic remembers, over the wire and in Python."""
 
-from rukun_cluster import wait_until
+from harness.rukun_cluster import wait_until
 
 
 def keep(node, topic, keep_ms):

@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from rukun_cluster import MSGPACK, RpcError, wait_until
+from harness.rukun_cluster import MSGPACK, RpcError, wait_until
 
 SIZE = 900000
 COUNT = 30

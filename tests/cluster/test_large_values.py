@@ -6,7 +6,7 @@ import threading
 
 import pytest
 
-from rukun_cluster import JSON, MSGPACK, RpcError
+from harness.rukun_cluster import JSON, MSGPACK, RpcError
 
 LIST = list(range(60000))  # about 350 kB as JSON
 DEEP = {"a": [{"é": "\u0000x"}, 0.5, None, True, -7], "list": LIST}

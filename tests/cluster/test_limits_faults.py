@@ -14,8 +14,8 @@ import time
 
 import pytest
 
-import faults
-from rukun_cluster import SPREAD, free_ports, wait_until
+from harness import faults
+from harness.rukun_cluster import SPREAD, free_ports, wait_until
 from test_backup import ok, prepare, rukun
 
 RATE, BURST = 5, 100

@@ -6,9 +6,9 @@ import time
 
 import pytest
 
-import faults
-import mounts
-from rukun_cluster import SLOW, SPREAD, wait_until
+from harness import faults
+from harness import mounts
+from harness.rukun_cluster import SLOW, SPREAD, wait_until
 
 TIMEOUT = 1.0  # the election timeout, as by default
 

@@ -3,8 +3,8 @@
 import subprocess
 
 import pytest
-from cold_data import FLAGS, ok
-from rukun_cluster import MSGPACK, SLOW
+from harness.cold_data import FLAGS, ok
+from harness.rukun_cluster import MSGPACK, SLOW
 from test_doctor import TOOL
 
 pytestmark = pytest.mark.embedded("Redis keeps messages in its memory")

@@ -8,9 +8,8 @@ import time
 
 import pytest
 
-from rukun_cluster import BUILD, SLOW, wait_until
+from harness.rukun_cluster import BUILD, SLOW, wait_until
 
-sys.path.insert(0, str(BUILD / "bindings" / "python"))
 rukun = pytest.importorskip("rukun", reason="the Python binding is not built")
 if not hasattr(rukun, "Client"):
     pytest.skip("the Python binding is not built", allow_module_level=True)

@@ -1,7 +1,7 @@
 """A mistake in a membership command or in --engine does not stop or empty the cluster."""
 
 import pytest
-from rukun_cluster import SLOW, free_ports, wait_until
+from harness.rukun_cluster import free_ports, wait_until
 from test_doctor_outages import doctor
 
 EMBEDDED = ["--engine", "embedded"]
@@ -47,8 +47,7 @@ def test_a_member_does_not_start_with_the_other_engine(fresh, is_redis):
     serve(own)
     node.extra = other
     node.start()
-    assert node.process.wait(20 * SLOW) == 1
-    node.process = None
+    node.wait_exit(1)
     assert f"belongs to the {own[1]} engine" in node.log_text()
     serve(own)
 

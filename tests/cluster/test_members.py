@@ -8,8 +8,8 @@ import time
 
 import pytest
 
-import faults
-from rukun_cluster import BUILD, SLOW, SPREAD, free_ports, wait_until
+from harness import faults
+from harness.rukun_cluster import BUILD, SLOW, SPREAD, free_ports, wait_until
 
 RUKUN = BUILD / "clients" / "cli" / "rukun"
 SEED = int(os.environ.get("RUKUN_SEED", "1"))

@@ -9,7 +9,7 @@ import threading
 import time
 
 import pytest
-from rukun_cluster import SLOW, Cluster, wait_until
+from harness.rukun_cluster import SLOW, Cluster, wait_until
 
 pytestmark = pytest.mark.skipif(not shutil.which("prlimit"), reason="no prlimit")
 

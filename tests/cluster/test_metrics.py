@@ -5,7 +5,8 @@ import subprocess
 
 import pytest
 
-from rukun_cluster import ROOT, SLOW, wait_until
+from harness.paths import script_environment
+from harness.rukun_cluster import ROOT, SLOW, wait_until
 
 OPEN = "application/openmetrics-text; version=1.0.0; charset=utf-8"
 SAMPLE = re.compile(r'([a-z_]+)(?:\{((?:[a-z_]+="(?:[^"\\\n]|\\["\\n])*",?)*)\})? (\S+)')
@@ -126,7 +127,7 @@ def test_caches_and_locks_by_calls(cluster):
 def test_a_scrape_does_not_look_at_all_topics():
     """100,000 of them are told of within 50 ms, of which no turn of the loop takes 10."""
     done = subprocess.run([ROOT / "tests" / "bench" / "scrape"], capture_output=True, text=True,
-                          timeout=400 * SLOW, check=False)
+                          timeout=400 * SLOW, check=False, env=script_environment())
     assert done.returncode == 0, done.stderr[-3000:]
     assert done.stdout.startswith("100,000 topics")
     median, turn = (float(re.search(pattern, done.stdout)[1]) for pattern in (

@@ -5,8 +5,8 @@ import subprocess
 
 import pytest
 
-from rukun_cluster import ROOT, RUKUND, SPREAD, Cluster, wait_until
-from stores import ENGINE
+from harness.rukun_cluster import ROOT, RUKUND, SPREAD, Cluster, wait_until
+from harness.stores import ENGINE
 
 PAGE = (ROOT / "docs/reference/metrics.md").read_text()
 # name: (type, labels, description)

@@ -5,7 +5,7 @@ import os
 import subprocess
 
 import pytest
-from rukun_cluster import BUILD, RUKUND, Cluster, RpcError, wait_until
+from harness.rukun_cluster import BUILD, RUKUND, Cluster, RpcError, wait_until
 from test_rights import FLAGS, NAMED, admin, bearer, guard, make_token
 
 RUKUN = BUILD / "clients" / "cli" / "rukun"

@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 
-from rukun_cluster import ROOT, wait_until
+from harness.rukun_cluster import ROOT, wait_until
 
 RULES = ROOT / "docs" / "monitoring" / "alerts.yml"
 PROMTOOL = shutil.which("promtool")

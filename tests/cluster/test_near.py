@@ -10,10 +10,9 @@ import threading
 import time
 
 import pytest
-from rukun_cluster import BUILD, SLOW, wait_until
-from stores import ENGINE
+from harness.rukun_cluster import BUILD, SLOW, wait_until
+from harness.stores import ENGINE
 
-sys.path.insert(0, str(BUILD / "bindings" / "python"))
 rukun = pytest.importorskip("rukun", reason="the Python binding is not built")
 pytest.importorskip("rukun.aio")
 

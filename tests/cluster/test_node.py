@@ -11,7 +11,7 @@ import time
 
 import pytest
 
-from rukun_cluster import RUKUND, Cluster, RpcError, free_ports, wait_until
+from harness.rukun_cluster import RUKUND, Cluster, RpcError, free_ports, wait_until
 
 
 def run(*arguments, **options):

@@ -5,7 +5,7 @@ import pathlib
 import tarfile
 
 import pytest
-from rukun_cluster import ROOT
+from harness.rukun_cluster import ROOT
 from test_backup import ok, prepare, rukun
 
 STORED = ROOT / "tests" / "released" / "defects"

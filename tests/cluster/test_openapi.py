@@ -10,9 +10,9 @@ import threading
 import jsonschema
 import pytest
 
-from openapi import TOKEN, Api, admin_flags, is_valid, properties
-from openapi_samples import LONG_MS, Sample, forms
-from rukun_cluster import BUILD, ENGINE, JSON, MSGPACK, RAW, Cluster, free_ports, wait_until
+from harness.openapi import TOKEN, Api, admin_flags, is_valid, properties
+from harness.openapi_samples import LONG_MS, Sample, forms
+from harness.rukun_cluster import BUILD, ENGINE, JSON, MSGPACK, RAW, Cluster, free_ports, wait_until
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 # These change the cluster itself, so they need a sequence of their own.

@@ -8,7 +8,7 @@ import subprocess
 
 import pytest
 
-from openapi import TOKEN, admin_flags
+from harness.openapi import TOKEN, admin_flags
 
 pytestmark = pytest.mark.slow
 HERE = pathlib.Path(__file__).resolve().parent

@@ -11,10 +11,10 @@ import threading
 import time
 import urllib.parse
 
-import mounts
+from harness import mounts
 import pytest
-from browser import CHROMIUM, Browser
-from rukun_cluster import Rpc, wait_until
+from harness.browser import CHROMIUM, Browser
+from harness.rukun_cluster import Rpc, wait_until
 
 # What a name or a message may be, and what must not come of it.
 HOSTILE = [

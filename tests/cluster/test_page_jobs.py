@@ -5,8 +5,8 @@ import re
 import time
 
 import pytest
-from browser import CHROMIUM, Browser
-from rukun_cluster import SPREAD, Cluster, wait_until
+from harness.browser import CHROMIUM, Browser
+from harness.rukun_cluster import SPREAD, Cluster, wait_until
 from test_consumers import ADMIN, ok, post
 from test_page import view
 from test_page_login import WATCH, log_in

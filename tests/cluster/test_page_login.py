@@ -5,8 +5,8 @@ import os
 import pathlib
 
 import pytest
-from browser import CHROMIUM, Browser
-from stores import redis_server
+from harness.browser import CHROMIUM, Browser
+from harness.stores import redis_server
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(CHROMIUM is None, reason="no chromium")]
 

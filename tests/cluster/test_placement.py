@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 
-from rukun_cluster import BUILD, SPREAD, wait_until
+from harness.rukun_cluster import BUILD, SPREAD, wait_until
 
 RUKUN = BUILD / "clients" / "cli" / "rukun"
 

@@ -4,15 +4,13 @@ topics spread over nodes, and caches that stay within their bound."""
 import itertools
 import os
 import pathlib
-import sys
 import threading
 import time
 
 import pytest
 
-from rukun_cluster import BUILD, ENGINE, SPREAD, RpcError, wait_until
+from harness.rukun_cluster import ENGINE, SPREAD, RpcError, wait_until
 
-sys.path.insert(0, str(BUILD / "bindings" / "python"))
 rukun = pytest.importorskip("rukun", reason="the Python binding is not built")
 
 READS = int(os.environ.get("RUKUN_READS", "10000"))

@@ -2,7 +2,7 @@
 
 import pytest
 
-from rukun_cluster import RpcError, wait_until
+from harness.rukun_cluster import RpcError, wait_until
 from test_api_calls import unique
 
 

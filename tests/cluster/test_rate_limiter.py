@@ -4,7 +4,7 @@ import os
 
 import pytest
 
-from rukun_cluster import wait_until
+from harness.rukun_cluster import wait_until
 from test_api_calls import unique
 
 DAY_MS = 86_400_000

@@ -5,7 +5,7 @@ import json
 import msgpack
 import pytest
 
-from rukun_cluster import MSGPACK, wait_until
+from harness.rukun_cluster import MSGPACK, wait_until
 
 
 @pytest.fixture(scope="module")

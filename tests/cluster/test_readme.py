@@ -6,8 +6,8 @@ import subprocess
 
 import pytest
 
-from authority import Authority
-from rukun_cluster import ROOT
+from harness.authority import Authority
+from harness.rukun_cluster import ROOT
 
 README = (ROOT / "README.md").read_text()
 NEEDED = "PYTHONPATH"  # of `./dev env`, which `./dev test` sets

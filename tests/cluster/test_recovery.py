@@ -5,13 +5,14 @@ import http.client
 import json
 import os
 import re
+import signal
 import subprocess
 
 import pytest
 
-import rukun_cluster
-from rukun_cluster import BUILD, RUKUND, SLOW, wait_until
-from stores import redis_server
+from harness import rukun_cluster
+from harness.rukun_cluster import BUILD, RUKUND, SLOW, wait_until
+from harness.stores import redis_server
 from test_backup import ok, prepare, rukun
 
 FAULTY = BUILD / "tests" / "cluster" / "rukund"
@@ -37,8 +38,7 @@ def advice(node):
 
 
 def wait_dead(node):
-    node.process.wait(30 * SLOW)
-    node.process = None
+    node.wait_exit(70, -signal.SIGABRT, -signal.SIGSEGV, -signal.SIGKILL)
 
 
 def poison(node, kind, path="/queue/publish", **fields):

@@ -5,8 +5,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import rukun
-from rukun_cluster import SLOW, RpcError, wait_until
-from stores import ENGINE
+from harness.rukun_cluster import SLOW, RpcError, wait_until
+from harness.stores import ENGINE
 from test_event_stream import Stream
 
 

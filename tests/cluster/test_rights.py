@@ -9,8 +9,8 @@ import time
 
 import pytest
 import rukun
-from authority import Authority
-from rukun_cluster import ROOT, Cluster, Rpc, RpcError, wait_until
+from harness.authority import Authority
+from harness.rukun_cluster import ROOT, Cluster, Rpc, RpcError, wait_until
 
 FLAGS = ["--election-timeout-ms", "300", "--heartbeat-ms", "30"]
 

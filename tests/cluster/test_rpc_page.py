@@ -4,7 +4,7 @@ import re
 import subprocess
 import sys
 
-from rukun_cluster import ROOT
+from harness.rukun_cluster import ROOT
 
 
 def test_example(fresh):

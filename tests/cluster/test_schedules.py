@@ -8,9 +8,9 @@ import zoneinfo
 
 import pytest
 
-import faults
-from rukun_cluster import wait_until
-from stores import ENGINE, redis_server
+from harness import faults
+from harness.rukun_cluster import wait_until
+from harness.stores import ENGINE, redis_server
 from test_api_calls import unique
 from test_backup import ok, prepare, rukun
 

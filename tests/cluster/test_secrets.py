@@ -9,8 +9,8 @@ import signal
 import subprocess
 
 import pytest
-from authority import Authority
-from rukun_cluster import RUKUND, free_ports, wait_until
+from harness.authority import Authority
+from harness.rukun_cluster import RUKUND, free_ports, wait_until
 
 SECRETS = ("pa55word", "s3cret")
 

@@ -4,7 +4,7 @@ import os
 import re
 import subprocess
 
-from rukun_cluster import BUILD, ROOT
+from harness.rukun_cluster import BUILD, ROOT
 
 # A line that the page marks with "# fails: CODE" must fail with that error code.
 FAILS = re.compile(r"^(.*?) +# fails: (\w+)$", re.MULTILINE)

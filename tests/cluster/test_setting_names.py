@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 
-from rukun_cluster import ROOT, RUKUND
+from harness.rukun_cluster import ROOT, RUKUND
 
 PAGE = (ROOT / "docs/reference/configuration.md").read_text()
 # (standard name, value, released name, value)

@@ -6,8 +6,8 @@ import time
 
 import pytest
 
-from rukun_cluster import RpcError, wait_until
-from stores import ENGINE
+from harness.rukun_cluster import RpcError, wait_until
+from harness.stores import ENGINE
 from test_api_calls import unique
 
 

@@ -1,7 +1,7 @@
 """One slow disk slows nobody: a majority of the others is enough."""
 
-from slow_disk import HANGS_MS, SlowDisks
-from rukun_cluster import Cluster, wait_until
+from harness.slow_disk import HANGS_MS, SlowDisks
+from harness.rukun_cluster import Cluster, wait_until
 
 
 def led_by(cluster: Cluster, name: str) -> list[int]:

@@ -4,7 +4,7 @@ import os
 import threading
 import time
 
-from rukun_cluster import SLOW, SPREAD, RpcError, wait_until
+from harness.rukun_cluster import SLOW, SPREAD, RpcError, wait_until
 
 ROUNDS = 2
 

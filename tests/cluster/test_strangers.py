@@ -13,8 +13,8 @@ import subprocess
 import msgpack
 import pytest
 import rukun
-from authority import Authority
-from rukun_cluster import Cluster, wait_until
+from harness.authority import Authority
+from harness.rukun_cluster import Cluster, wait_until
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="a namespace needs root")
 

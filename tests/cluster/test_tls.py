@@ -13,8 +13,8 @@ import time
 import msgpack
 import pytest
 import rukun
-from authority import Authority
-from rukun_cluster import BUILD, Cluster, wait_until
+from harness.authority import Authority
+from harness.rukun_cluster import BUILD, Cluster, wait_until
 
 TOOL = BUILD / "clients" / "cli" / "rukun"
 

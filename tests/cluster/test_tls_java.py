@@ -4,8 +4,8 @@ import shutil
 import subprocess
 
 import pytest
-from authority import Authority
-from rukun_cluster import Cluster, wait_until
+from harness.authority import Authority
+from harness.rukun_cluster import Cluster, wait_until
 from test_tls import context_of, get
 
 pytestmark = [pytest.mark.slow,

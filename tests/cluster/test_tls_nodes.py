@@ -10,8 +10,9 @@ import threading
 
 import pytest
 import rukun
-from authority import Authority
-from rukun_cluster import BUILD, ROOT, RUKUND, Cluster, wait_until
+from harness.authority import Authority
+from harness.crashes import NodeProcess
+from harness.rukun_cluster import BUILD, ROOT, RUKUND, Cluster, wait_until
 
 TOOL = BUILD / "clients" / "cli" / "rukun"
 
@@ -126,8 +127,7 @@ def test_the_manual_for_three_machines(tmp_path):
             conf = tmp_path / f"n{number}.conf"
             conf.write_text(own.replace("0.0.0.0", f"127.7.4.{number}")
                             + f"data = {tmp_path}/n{number}\n")
-            with open(tmp_path / f"n{number}.log", "w") as log:
-                nodes.append(subprocess.Popen([RUKUND, "--config", conf], stderr=log))
+            nodes.append(NodeProcess([RUKUND, "--config", conf], tmp_path / f"n{number}.log"))
         # Who types this comes later than the last step of a birth, from which on there are tokens.
         wait_until(lambda: all("group 0: using machine version" in path.read_text()
                                for path in tmp_path.glob("n?.log")), what="the cluster is born")

@@ -8,8 +8,8 @@ import subprocess
 import msgpack
 import pytest
 import rukun
-from authority import Authority
-from rukun_cluster import BUILD, SLOW, Cluster, wait_until
+from harness.authority import Authority
+from harness.rukun_cluster import BUILD, SLOW, Cluster, wait_until
 
 TOOL = BUILD / "clients" / "cli" / "rukun"
 VERSIONS = (ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3)

@@ -9,7 +9,7 @@ import time
 
 import pytest
 import rukun
-from rukun_cluster import JSON, ROOT, Cluster, wait_until
+from harness.rukun_cluster import JSON, ROOT, Cluster, wait_until
 from test_rights import FLAGS, NAMED, admin, bearer, guard, make_token
 
 

@@ -5,7 +5,7 @@ import json
 
 import pytest
 
-from rukun_cluster import JSON, SLOW, Answer, wait_until
+from harness.rukun_cluster import JSON, SLOW, Answer, wait_until
 
 PARENT = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
 TRACE = {"traceparent": PARENT, "tracestate": "vendor=1"}

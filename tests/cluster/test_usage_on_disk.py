@@ -4,11 +4,11 @@ import json
 import re
 import subprocess
 
-import mounts
+from harness import mounts
 import pytest
-from browser import CHROMIUM, Browser
-from rukun_cluster import SLOW, Cluster, wait_until
-from stores import ENGINE
+from harness.browser import CHROMIUM, Browser
+from harness.rukun_cluster import SLOW, Cluster, wait_until
+from harness.stores import ENGINE
 from test_consumers import ADMIN, post
 from test_doctor import TOOL
 from test_page_jobs import fact, shows

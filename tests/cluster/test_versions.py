@@ -6,7 +6,7 @@ import struct
 import subprocess
 
 import pytest
-from rukun_cluster import BUILD, ROOT, SLOW, Cluster, wait_until
+from harness.rukun_cluster import BUILD, ROOT, SLOW, Cluster, wait_until
 
 FORGE = BUILD / "tests" / "golden" / "golden_forge"
 MACHINE = re.search(r"RK_MACHINE_VERSION = (\d+)",
@@ -50,14 +50,6 @@ def stopped():
         yield nodes
 
 
-def ended(node):
-    """Its exit code, once it has ended by itself."""
-    try:
-        return node.process.wait(20 * SLOW)
-    finally:
-        node.kill()
-
-
 @pytest.mark.parametrize("what", CASES)
 @pytest.mark.parametrize("group", [0, 1])
 def test_a_node_stops_at_what_it_does_not_know(stopped, tmp_path, what, group):
@@ -68,7 +60,7 @@ def test_a_node_stops_at_what_it_does_not_know(stopped, tmp_path, what, group):
     index = subprocess.run([FORGE, node.data, str(group), what], check=True,
                            capture_output=True, text=True).stdout.strip()
     node.start()
-    assert ended(node) not in (0, None)
+    node.wait_exit(1, 70)
     text = node.log_text()
     assert CASES[what].format(group=group, index=index, machine=MACHINE) in text, text[-2000:]
 

@@ -8,21 +8,15 @@ from __future__ import annotations
 import contextlib
 import functools
 import inspect
-import pathlib
 import sys
 from collections.abc import Callable, Iterator
 from typing import Any
 
 import pytest
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
-pytest.register_assert_rewrite("harness")
-
-import engines  # noqa: E402
-from engines import pytest_sessionfinish, pytest_terminal_summary  # noqa: E402,F401
-from harness.deployment import Certificates, Deployment  # noqa: E402
-from harness.drivers import CAPABILITIES, selected_drivers  # noqa: E402
-from harness.runner import Outcome, Runner  # noqa: E402
+from harness.conformance.deployment import Certificates, Deployment
+from harness.conformance.drivers import CAPABILITIES, selected_drivers
+from harness.conformance.runner import Outcome, Runner
 
 DRIVERS = selected_drivers()
 OUTCOME = pytest.StashKey[Outcome]()
@@ -42,7 +36,6 @@ def parameters(item: pytest.Item) -> dict[str, Any]:
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    engines.pytest_collection_modifyitems(items)
     for item in items:
         driver = parameters(item).get("sdk")
         for capability in (name for mark in item.iter_markers("needs") for name in mark.args):

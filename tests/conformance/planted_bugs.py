@@ -1,7 +1,6 @@
 """Runs a Python driver with a bug planted in its SDK: planted_bugs.py BUG DRIVER_SCRIPT."""
 
 import asyncio
-import os
 import runpy
 import sys
 from collections.abc import Callable
@@ -47,5 +46,4 @@ BUGS: dict[str, Callable[[], None]] = {
 
 if __name__ == "__main__":
     BUGS[sys.argv[1]]()
-    sys.path.insert(0, os.path.dirname(sys.argv[2]))
     runpy.run_path(sys.argv[2], run_name="__main__")

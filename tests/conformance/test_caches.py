@@ -1,8 +1,8 @@
 """Cache entries, read-your-writes and single-flight fills."""
 
 import pytest
-from harness.drivers import encode
-from harness.sdk import LONG_MS, Sdk
+from harness.conformance.drivers import encode
+from harness.conformance.sdk import LONG_MS, Sdk
 
 needs = pytest.mark.needs
 

@@ -5,9 +5,9 @@ The clients stay open and the TTLs are long, so only the SDK can clean up."""
 from typing import Any
 
 import pytest
-from harness.drivers import Command, encode
-from harness.proxy import HoldInTransit, HoldRequest, HoldResponse
-from harness.sdk import LONG_MS, Lock, Sdk
+from harness.conformance.drivers import Command, encode
+from harness.conformance.proxy import HoldInTransit, HoldRequest, HoldResponse
+from harness.conformance.sdk import LONG_MS, Lock, Sdk
 
 needs = pytest.mark.needs
 pytestmark = needs("cancel")

@@ -3,9 +3,9 @@
 from collections.abc import Iterator
 
 import pytest
-from harness.deployment import Certificates, Deployment
-from harness.sdk import LONG_MS, Client, Sdk
-from ports import free_ports
+from harness.conformance.deployment import Certificates, Deployment
+from harness.conformance.sdk import LONG_MS, Client, Sdk
+from harness.ports import free_ports
 
 needs = pytest.mark.needs
 

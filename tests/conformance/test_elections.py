@@ -1,7 +1,7 @@
 """Leader election."""
 
 import pytest
-from harness.sdk import Lock, Sdk
+from harness.conformance.sdk import Lock, Sdk
 
 pytestmark = pytest.mark.needs("elections")
 

@@ -4,8 +4,8 @@ import signal
 import time
 
 import pytest
-from harness.proxy import HoldRequest, HoldResponse
-from harness.sdk import LONG_MS, Lock, Sdk, scaled
+from harness.conformance.proxy import HoldRequest, HoldResponse
+from harness.conformance.sdk import LONG_MS, Lock, Sdk, scaled
 
 needs = pytest.mark.needs
 TTL_MS = scaled(2000)

@@ -1,7 +1,7 @@
 """Exclusive, shared, reentrant and multiple locks, semaphores and leases."""
 
 import pytest
-from harness.sdk import LONG_MS, Lock, Sdk
+from harness.conformance.sdk import LONG_MS, Lock, Sdk
 
 needs = pytest.mark.needs
 

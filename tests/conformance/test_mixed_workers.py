@@ -6,11 +6,11 @@ import signal
 import time
 from collections.abc import Iterator
 
-import history
+from harness import history
 import pytest
-from harness.deployment import Certificates, Deployment
-from harness.drivers import Command, Fields, SdkError
-from harness.sdk import Client, Lock, Sdk, scaled
+from harness.conformance.deployment import Certificates, Deployment
+from harness.conformance.drivers import Command, Fields, SdkError
+from harness.conformance.sdk import Client, Lock, Sdk, scaled
 
 LOSSES = ("lost", "not_owner", "session_expired")
 

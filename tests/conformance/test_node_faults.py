@@ -3,9 +3,9 @@
 from collections.abc import Callable, Iterator
 
 import pytest
-from harness.deployment import Certificates, Deployment
-from harness.sdk import LONG_MS, Lock, Sdk, scaled
-from rukun_cluster import Node
+from harness.conformance.deployment import Certificates, Deployment
+from harness.conformance.sdk import LONG_MS, Lock, Sdk, scaled
+from harness.rukun_cluster import Node
 
 needs = pytest.mark.needs
 NAMES = 6  # enough to have some in each data group

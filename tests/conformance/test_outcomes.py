@@ -1,8 +1,8 @@
 """A retried write is applied once, and `not_done` means that no attempt had an effect."""
 
 import pytest
-from harness.proxy import DropResponse, HoldRequest, HoldResponse, Reject
-from harness.sdk import LONG_MS, Lock, Sdk, scaled
+from harness.conformance.proxy import DropResponse, HoldRequest, HoldResponse, Reject
+from harness.conformance.sdk import LONG_MS, Lock, Sdk, scaled
 
 needs = pytest.mark.needs
 DEADLINE_MS = scaled(1500)

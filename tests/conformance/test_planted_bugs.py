@@ -18,10 +18,10 @@ import test_queues
 import test_schedules_and_limits
 import test_values
 import test_workers
-from harness.deployment import Certificates, Deployment
-from harness.drivers import Driver, Launch
-from harness.runner import Outcome, Runner
-from harness.sdk import Sdk
+from harness.conformance.deployment import Certificates, Deployment
+from harness.conformance.drivers import Driver, Launch
+from harness.conformance.runner import Outcome, Runner
+from harness.conformance.sdk import Sdk
 
 pytestmark = pytest.mark.slow
 Scenario = Callable[[Sdk], None]
@@ -54,7 +54,8 @@ def with_bug(name: str, bug: str) -> Driver:
     def build(directory: pathlib.Path) -> Launch:
         (*python, main), environment = driver.build(directory)
         planter = pathlib.Path(__file__).with_name("planted_bugs.py")
-        return [*python, str(planter), bug, main], environment
+        path = f"{pathlib.Path(main).parent}:{environment['PYTHONPATH']}"
+        return [*python, str(planter), bug, main], environment | {"PYTHONPATH": path}
     return dataclasses.replace(driver, name=re.sub(r"\W", "-", f"{name} {bug}"), build=build)
 
 

@@ -1,8 +1,8 @@
 """Publishing, consuming and settling messages."""
 
 import pytest
-from harness.drivers import encode
-from harness.sdk import LONG_MS, Sdk
+from harness.conformance.drivers import encode
+from harness.conformance.sdk import LONG_MS, Sdk
 
 needs = pytest.mark.needs
 

@@ -5,11 +5,11 @@ import time
 from collections.abc import Iterator
 
 import pytest
-from harness.deployment import Certificates, Deployment
-from harness.drivers import Command, SdkError
-from harness.proxy import Proxy, Reject
-from harness.sdk import LONG_MS, Client, Lock, Sdk, scaled
-from rukun_cluster import Node
+from harness.conformance.deployment import Certificates, Deployment
+from harness.conformance.drivers import Command, SdkError
+from harness.conformance.proxy import Proxy, Reject
+from harness.conformance.sdk import LONG_MS, Client, Lock, Sdk, scaled
+from harness.rukun_cluster import Node
 
 needs = pytest.mark.needs
 WAITS = ("lock.acquire", "queue.consume")

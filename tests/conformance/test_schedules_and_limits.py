@@ -3,7 +3,7 @@
 import datetime
 import time
 
-from harness.sdk import LONG_MS, Sdk
+from harness.conformance.sdk import LONG_MS, Sdk
 
 HOUR_MS = 3_600_000
 

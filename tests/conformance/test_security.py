@@ -4,10 +4,10 @@ from collections.abc import Iterator
 from typing import Any
 
 import pytest
-from authority import Authority
-from harness.deployment import Certificates, Deployment
-from harness.drivers import SdkError
-from harness.sdk import LONG_MS, Client, Sdk
+from harness.authority import Authority
+from harness.conformance.deployment import Certificates, Deployment
+from harness.conformance.drivers import SdkError
+from harness.conformance.sdk import LONG_MS, Client, Sdk
 
 needs = pytest.mark.needs
 

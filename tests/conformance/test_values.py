@@ -5,8 +5,8 @@ import json
 from typing import Any
 
 import pytest
-from harness.drivers import Fields
-from harness.sdk import Client, Sdk
+from harness.conformance.drivers import Fields
+from harness.conformance.sdk import Client, Sdk
 
 needs = pytest.mark.needs
 

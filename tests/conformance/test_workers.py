@@ -3,8 +3,8 @@
 import time
 
 import pytest
-from harness.proxy import Reject
-from harness.sdk import LONG_MS, Job, Sdk, scaled
+from harness.conformance.proxy import Reject
+from harness.conformance.sdk import LONG_MS, Job, Sdk, scaled
 
 needs = pytest.mark.needs
 VISIBILITY_MS = scaled(2000)

@@ -8,8 +8,8 @@ import tarfile
 
 import pytest
 from places import BUILD, HERE, ROOT, VERSIONS
-from redis_server import Redis
-from rukun_cluster import Cluster
+from harness.redis_server import Redis
+from harness.rukun_cluster import Cluster
 
 PACKAGES = ["pytest", "pytest-rerunfailures", "pytest-subtests", "pytest-timeout", "pydantic",
             "redis", "gevent", "eventlet", "msgpack", "django-tasks==0.12.0",

@@ -2,11 +2,8 @@
 
 import os
 import pathlib
-import sys
 
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 BUILD = pathlib.Path(os.environ.get("RUKUN_BUILD", ROOT / "build/release"))
 VERSIONS = {"django": "5.2.20", "kombu": "5.7.0", "celery": "5.7.0"}
-
-sys.path[:0] = [str(HERE.parent / "cluster"), str(HERE.parent / "redis")]

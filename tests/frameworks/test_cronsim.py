@@ -54,9 +54,10 @@ def cronsim(tmp_path_factory):
     target = tmp_path_factory.mktemp("cronsim")
     subprocess.run([sys.executable, "-m", "pip", "-q", "install", "--target", target,
                     f"cronsim=={VERSION}"], check=True)
-    sys.path.append(str(target))
     subprocess.run(["ninja", "-C", BUILD, "cron_times"], check=True)
-    return importlib.import_module("cronsim")
+    with pytest.MonkeyPatch.context() as patch:
+        patch.syspath_prepend(target)
+        return importlib.import_module("cronsim")
 
 
 def our_times(zone_file, cases):

@@ -8,9 +8,9 @@ import subprocess
 import uuid
 
 import pytest
-from authority import Authority
+from harness.authority import Authority
 from places import HERE, ROOT
-from rukun_cluster import Cluster, wait_until
+from harness.rukun_cluster import Cluster, wait_until
 
 pytestmark = pytest.mark.slow
 

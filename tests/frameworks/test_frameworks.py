@@ -7,9 +7,9 @@ import subprocess
 import time
 
 import pytest
-from authority import Authority
+from harness.authority import Authority
 from places import HERE
-from rukun_cluster import Cluster
+from harness.rukun_cluster import Cluster
 
 pytestmark = pytest.mark.slow
 

@@ -6,7 +6,7 @@ import uuid
 
 import pytest
 from places import HERE, ROOT, VERSIONS
-from postgres import Postgres
+from harness.postgres import Postgres
 
 pytestmark = pytest.mark.slow
 

@@ -9,10 +9,10 @@ import subprocess
 import uuid
 
 import pytest
-from authority import Authority
+from harness.authority import Authority
 from celery_processes import Command, read_notes
 from places import HERE, ROOT
-from rukun_cluster import Cluster, wait_until
+from harness.rukun_cluster import Cluster, wait_until
 
 pytestmark = pytest.mark.slow
 

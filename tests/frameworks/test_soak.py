@@ -14,7 +14,7 @@ import time
 import pytest
 from celery_processes import Command, read_notes
 from places import HERE
-from rukun_cluster import Cluster, wait_until
+from harness.rukun_cluster import Cluster, wait_until
 
 pytestmark = pytest.mark.slow
 

@@ -7,16 +7,13 @@ import os
 import re
 import socket
 import subprocess
-import sys
 import time
 import urllib.request
 
 import pytest
-from places import BUILD, ROOT
+from places import BUILD
 
-sys.path.insert(0, str(ROOT / "tests/bindings"))
-
-from subinterpreters import APPLICATION  # noqa: E402
+from bindings.subinterpreters import APPLICATION
 
 pytestmark = pytest.mark.slow
 

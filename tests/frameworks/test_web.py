@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 from places import BUILD, HERE, ROOT
-from rukun_cluster import Cluster
+from harness.rukun_cluster import Cluster
 
 pytestmark = pytest.mark.slow
 

@@ -14,7 +14,7 @@ import pytest
 import rukun
 from kombu import Exchange, Queue
 from kombu.exceptions import OperationalError
-from rukun_cluster import Cluster
+from harness.rukun_cluster import Cluster
 from transport_support import Inbox, Place, until
 
 pytest_plugins = ["transport_support"]

@@ -11,7 +11,7 @@ import rukun
 from celery.exceptions import TaskRevokedError
 from kombu.exceptions import OperationalError
 from kombu_rukun import Channel, envelope
-from rukun_cluster import MSGPACK, Cluster
+from harness.rukun_cluster import MSGPACK, Cluster
 from transport_support import Place, Shop, until
 
 pytest_plugins = ["transport_support"]

@@ -16,7 +16,7 @@ import kombu_rukun  # noqa: F401
 import pytest
 import rukun
 from celery import Celery
-from rukun_cluster import Cluster, wait_until
+from harness.rukun_cluster import Cluster, wait_until
 
 APPLICATION = """
 import ctypes, json, os, time

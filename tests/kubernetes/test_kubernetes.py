@@ -10,14 +10,13 @@ import sys
 import pytest
 import yaml
 
+from harness.authority import Authority
+from harness.pods import Counting, Kube
+from harness.rukun_cluster import wait_until
+
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 FOLDER = ROOT / "docker/kubernetes"
-sys.path[:0] = [str(HERE), str(ROOT / "tests/cluster")]
-
-from authority import Authority  # noqa: E402
-from pods import Counting, Kube  # noqa: E402
-from rukun_cluster import wait_until  # noqa: E402
 
 pytestmark = pytest.mark.slow
 

@@ -8,7 +8,7 @@ import subprocess
 
 import pytest
 import yaml
-from pods import BUILD, ROOT
+from harness.paths import BUILD, ROOT
 
 pytestmark = pytest.mark.slow
 

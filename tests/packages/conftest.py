@@ -2,15 +2,12 @@
 
 import pathlib
 import shutil
-import sys
 import tempfile
 
 import pytest
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-
-from procedures import blocks  # noqa: E402
-from roots import ROOT, SUITES, Root, interpreters, place_sources, run  # noqa: E402
+from procedures import blocks
+from roots import ROOT, SUITES, Root, interpreters, place_sources, run
 
 
 @pytest.fixture(scope="session", params=SUITES)

@@ -5,13 +5,10 @@ import os
 import pathlib
 import shutil
 import subprocess
-import sys
 import time
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / "tests/kubernetes"))
-
-from pods import holder, within  # noqa: E402
+from harness.paths import ROOT
+from harness.pods import holder, within
 
 SUITES = ["bookworm", "trixie"]
 JOBS = ROOT / "tests/packages/jobs"

@@ -7,7 +7,7 @@ import re
 import shutil
 import subprocess
 
-import pods
+from harness import pods
 import pytest
 from procedures import ADDRESSES, ADMIN, FIRST_NODES, Operator
 from roots import Machine, Network

@@ -4,16 +4,14 @@ import os
 import pathlib
 import shutil
 import subprocess
-import sys
 
 import pytest
 from roots import ROOT, place_sources
 
+from harness.rukun_cluster import Cluster
+
 HERE = pathlib.Path(__file__).resolve().parent
 ROCKSPEC = "bindings/lua/rukun-scm-1.rockspec"
-sys.path.insert(0, str(ROOT / "tests/cluster"))
-
-from rukun_cluster import Cluster  # noqa: E402
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(
     shutil.which("luarocks") is None, reason="luarocks is not installed")]

@@ -3,14 +3,11 @@
 import re
 import shutil
 import subprocess
-import sys
 
 import pytest
 from roots import JOBS, ROOT, place_sources, run
 
-sys.path.insert(0, str(ROOT / "tests/cluster"))
-
-from rukun_cluster import Cluster  # noqa: E402
+from harness.rukun_cluster import Cluster
 
 pytestmark = pytest.mark.slow
 

@@ -1,12 +1,7 @@
-import pathlib
-import sys
-
 import pytest
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-
-from probe import PROBE  # noqa: E402
-from redis_server import Redis, need_redis  # noqa: E402
+from probe import PROBE
+from harness.redis_server import Redis, need_redis
 
 
 @pytest.fixture(scope="session", autouse=True)

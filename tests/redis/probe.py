@@ -10,7 +10,7 @@ import subprocess
 import threading
 import time
 
-from redis_server import BUILD, SLOW, wait_until
+from harness.redis_server import BUILD, SLOW, wait_until
 
 PROBE = BUILD / "tests" / "redis" / "redis_probe"
 

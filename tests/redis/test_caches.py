@@ -2,19 +2,15 @@
 eyes, through Redis's own connection."""
 
 import json
-import pathlib
 import re
-import sys
 import threading
 import time
 
 import pytest
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
-
-import redis_server  # noqa: E402
-from redis_server import Redis, wait_until  # noqa: E402
-from rukun_cluster import Cluster  # noqa: E402
+from harness import redis_server
+from harness.redis_server import Redis, wait_until
+from harness.rukun_cluster import Cluster
 
 
 def engine(redis, *flags, query=""):

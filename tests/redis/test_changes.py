@@ -1,16 +1,12 @@
 """Events with the redis engine: nodes hear of changes from Redis, and know when they may have
 missed one."""
-import pathlib
-import sys
 
 import pytest
-from redis_server import Cluster as RedisCluster
-from redis_server import Redis, Sentinels, wait_until
+from harness.redis_server import Cluster as RedisCluster
+from harness.redis_server import Redis, Sentinels, wait_until
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
-
-from rukun_cluster import Cluster, Rpc, RpcError  # noqa: E402
-from stores import documented_rights  # noqa: E402
+from harness.rukun_cluster import Cluster, Rpc, RpcError
+from harness.stores import documented_rights
 
 
 def on(url, size=3):

@@ -2,7 +2,7 @@
 
 import pytest
 from probe import Probe, sleep
-from redis_server import Cluster, wait_until
+from harness.redis_server import Cluster, wait_until
 
 SCRIPT = "redis.call('INCR', KEYS[1]) return redis.call('GET', KEYS[1])"
 

@@ -1,21 +1,17 @@
 """What a Redis may be like: a user with few rights, an old version, no memory left, and a server
 that is started again while all its keys are looked through."""
 
-import pathlib
 import re
 import subprocess
-import sys
 import threading
 import time
 
 import pytest
-from redis_server import Redis, Tap, wait_until
+from harness.redis_server import Redis, Tap, wait_until
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path.append(str(ROOT / "tests" / "cluster"))
-
-from rukun_cluster import RUKUND, SLOW, Cluster  # noqa: E402
-from stores import documented_rights  # noqa: E402
+from harness.paths import ROOT
+from harness.rukun_cluster import RUKUND, SLOW, Cluster
+from harness.stores import documented_rights
 
 
 def ok(node, path, **fields):

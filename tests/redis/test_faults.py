@@ -6,21 +6,17 @@ Where it does lose something, histories of queues and caches end there and new o
 go on over it. RUKUN_SECONDS and RUKUN_SEED set the length of the slow runs and the dice."""
 
 import os
-import pathlib
-import sys
 import time
 
 import pytest
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
-
-import faults  # noqa: E402
-import history  # noqa: E402
-import load  # noqa: E402
-import redis_server  # noqa: E402
-import stores  # noqa: E402
-from redis_server import Redis, Sentinels, wait_until  # noqa: E402
-from rukun_cluster import Cluster  # noqa: E402
+from harness import faults
+from harness import history
+from harness import load
+from harness import redis_server
+from harness import stores
+from harness.redis_server import Redis, Sentinels, wait_until
+from harness.rukun_cluster import Cluster
 
 SEED = int(os.environ.get("RUKUN_SEED", "1"))
 LONG = float(os.environ.get("RUKUN_SECONDS", "60"))

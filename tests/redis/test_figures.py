@@ -1,19 +1,15 @@
 """What topics and caches hold, with the redis engine: counted by nodes, added up in Redis, and
 told as the embedded engine tells it."""
 import hashlib
-import pathlib
 import re
-import sys
 
 import pytest
-from redis_server import Cluster as RedisCluster
-from redis_server import Redis, wait_until
+from harness.redis_server import Cluster as RedisCluster
+from harness.redis_server import Redis, wait_until
 from script_bench import EPOCH_MS, Connection, RedisError, Topics, script
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
-
-from rukun_cluster import Cluster, Rpc  # noqa: E402
-from stores import documented_rights  # noqa: E402
+from harness.rukun_cluster import Cluster, Rpc
+from harness.stores import documented_rights
 
 
 @pytest.fixture(scope="module")

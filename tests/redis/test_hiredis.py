@@ -14,7 +14,7 @@ import tarfile
 
 import pytest
 
-from redis_server import ROOT
+from harness.redis_server import ROOT
 
 PACKAGE = "hiredis==3.4.2"  # holds hiredis 1.4.0
 PROGRAMS = ["test_redis_reply", "test_redis_redis", "test_redis_links", "test_redis_calls"]

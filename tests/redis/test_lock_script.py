@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 
-from redis_server import Cluster, Redis, RedisError
+from harness.redis_server import Cluster, Redis, RedisError
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 SCRIPT = (ROOT / "server/redis/lua/lock.lua").read_text()

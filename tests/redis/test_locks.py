@@ -1,21 +1,16 @@
 """Locks and sessions of three real nodes, kept in a real Redis that dies, forgets and stalls."""
 
 import os
-import pathlib
-import sys
 import threading
 import time
 
 import pytest
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / "tests" / "cluster"))
-
-import history  # noqa: E402
-import load  # noqa: E402
-import redis_server  # noqa: E402
-from redis_server import Redis, wait_until  # noqa: E402
-from rukun_cluster import Cluster, RpcError  # noqa: E402
+from harness import history
+from harness import load
+from harness import redis_server
+from harness.redis_server import Redis, wait_until
+from harness.rukun_cluster import Cluster, RpcError
 
 HOLD_MS = 3000
 

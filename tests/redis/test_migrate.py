@@ -1,36 +1,14 @@
 """Data of a cluster on one engine go to a cluster on the other, with the tool."""
-import os
-import pathlib
-import subprocess
-import sys
 import time
 
 import pytest
-from redis_server import Cluster as RedisCluster
-from redis_server import Redis, RedisError, wait_until
+from harness.migration import ok, rukun, url_of
+from harness.redis_server import Cluster as RedisCluster
+from harness.redis_server import Redis, RedisError, wait_until
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
+from harness.rukun_cluster import Cluster
 
-from rukun_cluster import BUILD, RUKUND, SLOW, Cluster  # noqa: E402
-
-RUKUN = BUILD / "clients" / "cli" / "rukun"
 HOUR = 3600000
-
-
-def rukun(*words, code=0, cluster=None):
-    environment = {**os.environ, "RUKUN_RUKUND": str(RUKUND)}
-    if cluster:
-        environment["RUKUN_ENDPOINTS"] = ",".join(node.rpc for node in cluster.running())
-    done = subprocess.run([RUKUN, *map(str, words)], text=True, capture_output=True,
-                          timeout=120 * SLOW, env=environment)
-    assert done.returncode == code, f"{words}: {done.returncode}\n{done.stdout}\n{done.stderr}"
-    return done.stdout + done.stderr
-
-
-def ok(node, path, **fields):
-    answer = node.post(path, fields)
-    assert answer.status == 200, f"{path} {fields}: {answer}"
-    return answer.data
 
 
 def fill(node):
@@ -138,10 +116,6 @@ def check_rules(node, foreign):
 def on_redis(redis, folder, prefix="m:", size=3):
     return Cluster(size, flags=["--engine", "redis", "--redis-url", url_of(redis, prefix)],
                    folder=folder)
-
-
-def url_of(redis, prefix="m:"):
-    return redis.url(query=f"prefix={prefix}")
 
 
 @pytest.fixture(scope="module")

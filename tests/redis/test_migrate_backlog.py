@@ -3,7 +3,7 @@ import json
 
 from test_migrate import Cluster, on_redis, rukun, url_of, wait_until
 
-from cold_data import FLAGS, ColdData, segment_files  # isort: skip
+from harness.cold_data import FLAGS, ColdData, segment_files  # isort: skip
 
 
 def test_messages_on_disk_go_to_redis_and_back(redis, tmp_path):

@@ -4,9 +4,10 @@ import subprocess
 import time
 
 import pytest
-from redis_server import Cluster as RedisCluster
-from redis_server import Redis, wait_until
-from test_migrate import HOUR, RUKUND, Cluster, ok, rukun, url_of
+from harness.redis_server import Cluster as RedisCluster
+from harness.redis_server import Redis, wait_until
+from harness.rukun_cluster import RUKUND
+from test_migrate import HOUR, Cluster, ok, rukun, url_of
 
 SOURCE, FULL = "ev{e}:nts", "fu{l}:l"
 WAITING = 300  # more than a page of the export

@@ -1,8 +1,9 @@
 """Running schedules move to Redis and back without losing or repeating a firing."""
 import subprocess
 
-from redis_server import Redis, wait_until
-from test_migrate import RUKUND, ok, rukun, url_of
+from harness.redis_server import Redis, wait_until
+from harness.rukun_cluster import RUKUND
+from test_migrate import ok, rukun, url_of
 from test_migrate_jobs import migrate, start
 
 EVERY_MS = 200

@@ -1,15 +1,11 @@
 """A Redis that can not save what it holds takes no writes (MISCONF): calls wait for it, or are
 refused as not done, and go on when it can again."""
-import pathlib
-import sys
 import threading
 
 import pytest
-from redis_server import Redis, RedisError, wait_until
+from harness.redis_server import Redis, RedisError, wait_until
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
-
-from rukun_cluster import Cluster  # noqa: E402
+from harness.rukun_cluster import Cluster
 
 PATIENT = {"Rukun-Deadline-Ms": "30000"}
 SHORT = {"Rukun-Deadline-Ms": "400"}

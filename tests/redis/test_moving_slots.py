@@ -1,16 +1,12 @@
 """Topics and caches while their slot moves from one master of a Cluster to another."""
-import pathlib
-import sys
 import threading
 import time
 
 import pytest
-from redis_server import Cluster, wait_until
+from harness.redis_server import Cluster, wait_until
 from script_bench import LUA, Connection, RedisError, Topics
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
-
-from rukun_cluster import Cluster as Nodes  # noqa: E402
+from harness.rukun_cluster import Cluster as Nodes
 
 
 @pytest.fixture(scope="module")

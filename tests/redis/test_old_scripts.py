@@ -3,7 +3,7 @@ import random
 import subprocess
 
 import pytest
-from redis_server import Redis
+from harness.redis_server import Redis
 from script_bench import ROOT, Connection, Refused, Topics
 
 RELEASE = "3c74fb4"

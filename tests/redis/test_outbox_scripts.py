@@ -3,7 +3,7 @@ their responses with those of the embedded engine."""
 import re
 
 import pytest
-from redis_server import Redis
+from harness.redis_server import Redis
 from script_bench import HISTORY, LUA, START_MS, Connection, RedisError, Topics, contents
 
 BODY = b"\x01\x011"  # JSON, one byte

@@ -1,13 +1,9 @@
 """What callers of a node are told when Redis dies or errs in the midst of their calls."""
 
-import pathlib
-import sys
 import threading
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
-
-from redis_server import Redis, wait_until  # noqa: E402
-from rukun_cluster import Cluster  # noqa: E402
+from harness.redis_server import Redis, wait_until
+from harness.rukun_cluster import Cluster
 
 WRITES = {
     "/cache/put": {"key": "k", "value": 1},

@@ -1,16 +1,12 @@
 """Publishes that take several round trips to Redis, because they create their topic."""
-import pathlib
 import socket
-import sys
 import threading
 
 import msgpack
 import pytest
-from redis_server import Redis, Tap
+from harness.redis_server import Redis, Tap
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
-
-from rukun_cluster import Cluster  # noqa: E402
+from harness.rukun_cluster import Cluster
 
 
 @pytest.fixture(scope="module")

@@ -1,18 +1,14 @@
 """Queues of real nodes on a real redis-server: waiting, leaving, and Redis going away."""
 import http.client
 import json
-import pathlib
-import sys
 import threading
 import time
 
 import pytest
-from redis_server import Redis, wait_until
+from harness.redis_server import Redis, wait_until
 from script_bench import Connection
 
-sys.path.append( str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
-
-from rukun_cluster import Cluster  # noqa: E402
+from harness.rukun_cluster import Cluster
 
 
 class Nodes:

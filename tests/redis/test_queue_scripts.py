@@ -3,7 +3,7 @@ with the embedded engine (tests/redis/twin.c) does not reach."""
 import random
 
 import pytest
-from redis_server import Redis
+from harness.redis_server import Redis
 from script_bench import EPOCH_MS, HISTORY, LUA, Connection, Refused, Topics, message_id
 
 

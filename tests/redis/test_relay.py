@@ -1,16 +1,12 @@
 """Outboxes and delivery limits of real nodes, where Redis makes a difference: waiters on other
 nodes, timers that nobody triggers, a full Redis and failovers."""
-import pathlib
-import sys
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from redis_server import Cluster as RedisCluster
-from redis_server import Redis, wait_until
+from harness.redis_server import Cluster as RedisCluster
+from harness.redis_server import Redis, wait_until
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
-
-from rukun_cluster import SLOW, SPREAD, Cluster  # noqa: E402
+from harness.rukun_cluster import SLOW, SPREAD, Cluster
 
 
 def on(url, folder):

@@ -5,21 +5,18 @@ import collections
 import contextlib
 import itertools
 import os
-import pathlib
 import re
 import subprocess
-import sys
 import threading
 import time
 
 import pytest
 import rukun
 from probe import Probe
-from redis_server import ROOT, Cluster, wait_until
+from harness.paths import script_environment
+from harness.redis_server import ROOT, Cluster, wait_until
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
-
-from rukun_cluster import Cluster as Nodes  # noqa: E402
+from harness.rukun_cluster import Cluster as Nodes
 
 GROUPS = 3
 BACKLOG_MAX = 600  # Producers are faster than consumers, and the backlog must drain in the end.
@@ -260,7 +257,7 @@ def test_a_large_backlog_moves_once_redis_accepts_its_size(stack, tmp_path):
 def test_the_benchmark_has_a_cost_for_each_master():
     text = subprocess.run([ROOT / "tests" / "bench" / "scaleout", "--backlog", "2000", "--masters",
                            "3", "--seconds", "0.3", "--move", "2000"], stdout=subprocess.PIPE,
-                          text=True, timeout=300, check=True).stdout
+                          text=True, timeout=300, check=True, env=script_environment()).stdout
     costs = r"[0-9.]+, [0-9.]+, [0-9.]+"
     rows = re.findall(rf"^\| [\w ]+ \| 3 \| {costs} \| {costs} \|$", text, re.MULTILINE)
     assert len(rows) == 3, text

@@ -2,7 +2,7 @@
 
 import pytest
 from probe import Probe, sleep
-from redis_server import Sentinels, wait_until
+from harness.redis_server import Sentinels, wait_until
 
 
 @pytest.fixture

@@ -6,7 +6,7 @@ import time
 
 import pytest
 from probe import Probe, sleep
-from redis_server import Redis, Tap, wait_until
+from harness.redis_server import Redis, Tap, wait_until
 
 SCRIPT = "redis.call('INCR', KEYS[1]) return {KEYS[1], ARGV[1], redis.call('GET', KEYS[1])}"
 

@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 from probe import PROBE, Probe
-from redis_server import Certificates, Connection, Redis, Sentinels
+from harness.redis_server import Certificates, Connection, Redis, Sentinels
 
 
 @pytest.fixture(scope="module")

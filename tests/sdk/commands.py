@@ -6,7 +6,7 @@ import re
 import shutil
 import subprocess
 
-from rukun_cluster import ROOT, RUKUND
+from harness.rukun_cluster import ROOT, RUKUND
 
 (VERSION,) = re.findall(r"project\(rukun VERSION (\S+)", (ROOT / "CMakeLists.txt").read_text())
 #: The shell's settings for Rukun belong to another cluster.

@@ -1,14 +1,10 @@
-import pathlib
-import sys
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
 from functools import cache
 
 import pytest
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
-
-from rukun_cluster import Cluster, Node  # noqa: E402
+from harness.rukun_cluster import Cluster, Node
 
 
 @pytest.fixture(scope="module")

@@ -7,7 +7,7 @@ import subprocess
 import tempfile
 
 from commands import ENVIRONMENT
-from rukun_cluster import ROOT, SLOW, Node, wait_until
+from harness.rukun_cluster import ROOT, SLOW, Node, wait_until
 
 #: The programs that show how the SDKs are meant to be used.
 PROGRAMS = "tests/sdk/README.md"

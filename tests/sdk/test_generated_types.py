@@ -14,10 +14,10 @@ from typing import Any, Iterator
 import msgpack
 import pytest
 
-import test_openapi as scenarios
-from openapi import TOKEN, Api, admin_flags
-from openapi_samples import Sample, forms
-from rukun_cluster import MSGPACK, ROOT, Answer, Cluster, Node, RpcError, wait_until
+from cluster import test_openapi as scenarios
+from harness.openapi import TOKEN, Api, admin_flags
+from harness.openapi_samples import Sample, forms
+from harness.rukun_cluster import MSGPACK, ROOT, Answer, Cluster, Node, RpcError, wait_until
 
 pytestmark = pytest.mark.slow
 

@@ -9,7 +9,7 @@ import pytest
 from commands import VERSION, copy_sdk, run
 from examples import (PROGRAMS, UNTIL_STOPPED, Example, assert_first_program_ran, examples_of,
                       run_example)
-from rukun_cluster import ROOT, Node
+from harness.rukun_cluster import ROOT, Node
 
 SDK = ROOT / "clients/go"
 MODULE = "rukun.invalid/rukun"

@@ -1,21 +1,15 @@
 """Fixtures of the SQS and SNS tests. All tests share one cluster, so use `name` for queues."""
 
+import contextlib
 import os
-import pathlib
-import sys
 import uuid
 
 import pytest
 
-HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE))
-sys.path.insert(0, str(HERE.parent / "cluster"))
-
-from engines import *  # noqa: E402,F401,F403
-from rukun_cluster import SPREAD  # noqa: E402
-from secure_cluster import SecureCluster  # noqa: E402
-from signing import secure_flags, start  # noqa: E402
-from sqs_client import Client, SqsCluster  # noqa: E402
+from harness.rukun_cluster import SPREAD
+from harness.secure_cluster import SecureCluster
+from harness.signing import secure_flags, start
+from harness.sqs_client import Client, SqsCluster
 
 
 @pytest.fixture(scope="session")
@@ -37,15 +31,8 @@ def secured(tmp_path_factory):
 @pytest.fixture
 def fresh():
     """Starts clusters for one test: fresh(size=1, flags=[...]).wait_ready()."""
-    made = []
-
-    def make(**options):
-        made.append(SqsCluster(**options))
-        return made[-1]
-
-    yield make
-    for nodes in made:
-        nodes.close()
+    with contextlib.ExitStack() as made:
+        yield lambda **options: made.enter_context(SqsCluster(**options))
 
 
 @pytest.fixture(params=["json", "query"])

@@ -9,10 +9,10 @@ import time
 import pytest
 from botocore.awsrequest import AWSRequest
 
-from authority import Authority
-from rukun_cluster import BUILD, ENGINE, RUKUND, SPREAD, Rpc, RpcError, wait_until
-from signing import (KEY, OTHER_KEY, ROOT_TOKEN, Signed, admin, make_token, native, pair_of,
-                     secure_flags, sign, start, write)
+from harness.authority import Authority
+from harness.rukun_cluster import BUILD, ENGINE, RUKUND, SPREAD, Rpc, RpcError, wait_until
+from harness.signing import (KEY, OTHER_KEY, ROOT_TOKEN, Signed, admin, make_token, native, pair_of,
+                             secure_flags, sign, start, write)
 
 MISMATCH, UNKNOWN = "SignatureDoesNotMatch", "InvalidClientTokenId"
 INCOMPLETE, UNSIGNED = "IncompleteSignature", "MissingAuthenticationToken"

@@ -4,11 +4,12 @@ import subprocess
 import time
 
 import pytest
-from browser import CHROMIUM, Browser
-from rukun_cluster import RUKUND, SLOW, wait_until
-from signing import ROOT_TOKEN
-from sqs_client import Client, SqsCluster
-from test_migrate import Redis, ok, rukun, url_of
+from harness.browser import CHROMIUM, Browser
+from harness.rukun_cluster import RUKUND, SLOW, wait_until
+from harness.signing import ROOT_TOKEN
+from harness.sqs_client import Client, SqsCluster
+from harness.migration import ok, rukun, url_of
+from harness.redis_server import Redis
 
 ATTRIBUTES = {"VisibilityTimeout": "77", "MessageRetentionPeriod": "3600", "DelaySeconds": "0",
               "MaximumMessageSize": "2048"}

@@ -4,7 +4,7 @@ import subprocess
 
 import pytest
 
-from aws_setup import aws_environment, examples
+from harness.aws_setup import aws_environment, examples
 
 
 @pytest.fixture

@@ -14,12 +14,12 @@ import botocore.exceptions
 import botocore.parsers
 import pytest
 
-import faults
-from aws_setup import load_balancer
-from redis_server import Redis
-from rukun_cluster import SPREAD, wait_until
-from sqs_client import SqsCluster
-from stores import ENGINE
+from harness import faults
+from harness.aws_setup import load_balancer
+from harness.redis_server import Redis
+from harness.rukun_cluster import SPREAD, wait_until
+from harness.sqs_client import SqsCluster
+from harness.stores import ENGINE
 
 GROUPS = ("a", "b", "c")
 Receipt = collections.namedtuple("Receipt", "began body id")

@@ -11,9 +11,9 @@ import uuid
 
 import pytest
 
-from rukun_cluster import MSGPACK, wait_until
-from signing import make_token, pair_of
-from sqs_client import Client, SqsError
+from harness.rukun_cluster import MSGPACK, wait_until
+from harness.signing import make_token, pair_of
+from harness.sqs_client import Client, SqsError
 
 TRACE = "Root=1-5759e988-bd862e3fe1be46a994272793;Parent=53995c3f42cd8ad8;Sampled=1"
 EVERYTHING = {"AttributeNames": ["All"], "MessageAttributeNames": ["All"]}

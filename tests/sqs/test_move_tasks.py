@@ -5,9 +5,9 @@ import time
 import pytest
 
 from queue_setup import ARN, NO_QUEUE, count_of, create, native, redrive
-from rukun_cluster import SPREAD, wait_until
-from signing import make_token, pair_of
-from sqs_client import Client
+from harness.rukun_cluster import SPREAD, wait_until
+from harness.signing import make_token, pair_of
+from harness.sqs_client import Client
 
 MOVED = "ApproximateNumberOfMessagesMoved"
 

@@ -6,8 +6,8 @@ import re
 
 import pytest
 
-from rukun_cluster import ROOT
-from signing import Signed, make_token, pair_of
+from harness.rukun_cluster import ROOT
+from harness.signing import Signed, make_token, pair_of
 
 QUEUE_ARN = "arn:aws:sqs:eu-west-1:000000000000:"
 TOPIC_ARN = "arn:aws:sns:eu-west-1:000000000000:"

@@ -9,8 +9,8 @@ import time
 import pytest
 
 from queue_setup import ARN, NO_QUEUE, attributes_of, count_of, create, native, redrive
-from rukun_cluster import SPREAD, wait_until
-from sqs_client import Client, SqsError
+from harness.rukun_cluster import SPREAD, wait_until
+from harness.sqs_client import Client, SqsError
 
 ALLOW = {"Effect": "Allow", "Principal": "*", "Action": "sqs:SendMessage"}
 

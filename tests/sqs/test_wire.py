@@ -9,9 +9,9 @@ import urllib.parse
 
 import pytest
 
-from authority import Authority
-from rukun_cluster import RUKUND, SLOW, wait_until
-from sqs_client import Client, SqsError
+from harness.authority import Authority
+from harness.rukun_cluster import RUKUND, SLOW, wait_until
+from harness.sqs_client import Client, SqsError
 
 MIB = 1 << 20
 LIST = b"Action=ListQueues&QueueNamePrefix=none"

@@ -8,14 +8,12 @@ import contextlib
 import http.client
 import lzma
 import pathlib
-import sys
 import tarfile
 import threading
 
-HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parents[1] / "cluster"))
+from harness.rukun_cluster import Cluster, wait_until
 
-from rukun_cluster import Cluster, wait_until  # noqa: E402
+HERE = pathlib.Path(__file__).resolve().parent
 
 DAY_MS = 86400000
 

@@ -6,7 +6,7 @@ import tarfile
 
 import pytest
 
-from rukun_cluster import BUILD
+from harness.rukun_cluster import BUILD
 
 SOURCES = {"moto": "5.2.5", "kombu": "5.7.0"}
 PACKAGES = ["pytest", "pytest-rerunfailures", "freezegun", "boto3", "pycurl", "celery==5.7.0",

@@ -5,9 +5,9 @@ import subprocess
 
 import pytest
 
-from aws_setup import aws_environment, load_balancer
-from rukun_cluster import wait_until
-from signing import admin, make_token, pair_of
+from harness.aws_setup import aws_environment, load_balancer
+from harness.rukun_cluster import wait_until
+from harness.signing import admin, make_token, pair_of
 
 pytestmark = pytest.mark.slow
 

@@ -7,7 +7,7 @@ from xml.etree import ElementTree
 import pytest
 
 import expected_failures
-from aws_setup import aws_environment, load_balancer
+from harness.aws_setup import aws_environment, load_balancer
 
 pytestmark = pytest.mark.slow
 

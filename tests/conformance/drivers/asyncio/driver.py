@@ -3,7 +3,7 @@
 import pathlib
 import sys
 
-from rukun_cluster import BUILD
+from harness.rukun_cluster import BUILD
 
 PROTOCOL = "rpc"
 LACKS = {"cancel_outcome": "a cancelled task gets asyncio's own CancelledError"}

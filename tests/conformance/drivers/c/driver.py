@@ -3,7 +3,7 @@
 import pathlib
 import subprocess
 
-from rukun_cluster import BUILD, ROOT
+from harness.rukun_cluster import BUILD, ROOT
 
 PROTOCOL = "rpc"
 LACKS = {

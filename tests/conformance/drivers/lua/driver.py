@@ -3,7 +3,7 @@
 import pathlib
 import subprocess
 
-from rukun_cluster import BUILD
+from harness.rukun_cluster import BUILD
 
 PROTOCOL = "rpc"
 LACKS = {

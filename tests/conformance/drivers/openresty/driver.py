@@ -3,7 +3,7 @@
 import pathlib
 import shutil
 
-from rukun_cluster import BUILD
+from harness.rukun_cluster import BUILD
 
 PROTOCOL = "http"
 LACKS = {

@@ -3,7 +3,7 @@
 import pathlib
 import subprocess
 
-from rukun_cluster import ROOT
+from harness.rukun_cluster import ROOT
 
 PROTOCOL = "rpc"
 LACKS = {"whole_floats": "JavaScript has one number type, so 1.0 is 1"}

@@ -12,13 +12,10 @@ import os
 import pathlib
 import random
 import re
-import sys
 import threading
 import time
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "redis"))
-
-import redis_server  # noqa: E402
+from harness import redis_server
 
 ENGINE = os.environ.get("RUKUN_TEST_ENGINE", "embedded")
 HAS_FAULTS = os.environ.get("RUKUN_TEST_FAULTS") == "1"
@@ -58,10 +55,6 @@ class Faults(threading.Thread):
         self.is_over.set()
         self.join()
 
-    def met(self, since):
-        """Whether a test that began then may rightly have failed by what happened."""
-        raise NotImplementedError
-
     def missing(self):
         """Kinds that should have happened, and did not."""
         raise NotImplementedError
@@ -69,33 +62,26 @@ class Faults(threading.Thread):
 
 class Failovers(Faults):
     """Another server becomes the master, by order and by kill -9 in turn. What was answered is
-    still there, but calls stand still meanwhile: a test that looks at the clock may notice."""
+    still there, but calls stand still meanwhile."""
 
     pause = 5.0
-    GRACE_S = 2.0  # calls that stood still go on at once, connections are made anew
 
     def __init__(self, deployment):
         self.is_order = True
-        self.begun, self.ended = 0.0, 0.0
         super().__init__(deployment)
 
     def once(self):
-        self.begun = time.monotonic()
         old = self.deployment.master()
         if self.is_order:
             self.deployment.order_failover()
         else:
             old.kill()
         self.deployment.wait_failover(old)
-        self.ended = time.monotonic()
         if not self.is_order:
             old.start()
         self.deployment.wait_whole()
         self.count("ordered" if self.is_order else "by kill -9")
         self.is_order = not self.is_order
-
-    def met(self, since):
-        return self.begun > self.ended or self.ended + self.GRACE_S > since
 
     def missing(self):
         return [kind for kind in ("ordered", "by kill -9") if kind not in self.counts]
@@ -139,9 +125,6 @@ class Moves(Faults):
         server = self.rng.choice(self.deployment.masters())
         keys = server("SCAN", 0, "MATCH", pattern, "COUNT", 5000)[1]
         return self.deployment.slot(self.rng.choice(sorted(keys))) if keys else None
-
-    def met(self, since):
-        return False
 
     def missing(self):
         return [kind for kind in self.KINDS if kind not in self.counts]

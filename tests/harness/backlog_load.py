@@ -18,7 +18,7 @@ import uuid
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from rukun_cluster import SLOW, Cluster, Node, Rpc, RpcError, wait_until
+from harness.rukun_cluster import SLOW, Cluster, Node, Rpc, RpcError, wait_until
 
 BACKLOG_VERSION = 10  # the first machine version that moves messages to disk
 NOISE = random.Random(1).randbytes(4 << 20)

@@ -7,7 +7,7 @@ import functools
 import os
 import pathlib
 
-from rukun_cluster import Cluster, Node
+from harness.rukun_cluster import Cluster, Node
 
 from .relay import Listener, Stream, until_first_ends
 

@@ -11,7 +11,7 @@ import re
 import threading
 from collections.abc import Callable
 
-from rukun_cluster import ROOT, SLOW, Node
+from harness.rukun_cluster import ROOT, SLOW, Node
 
 from . import relay
 from .deployment import Deployment

@@ -1,7 +1,7 @@
 """Valid requests for any operation, built from its schema and the names of its fields."""
 
-from openapi import properties
-from rukun_cluster import free_ports
+from harness.openapi import properties
+from harness.rukun_cluster import free_ports
 
 LONG_MS = 600000
 YEARLY = "0 0 1 1 *"

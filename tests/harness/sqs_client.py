@@ -16,7 +16,7 @@ import time
 import urllib.parse
 from xml.etree import ElementTree
 
-from rukun_cluster import SLOW, Cluster, free_ports, wait_until
+from harness.rukun_cluster import SLOW, Cluster, free_ports, wait_until
 
 DUMMY = ("test", "test")
 

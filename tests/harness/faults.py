@@ -16,10 +16,10 @@ import time
 
 import pytest
 
-import history
-import load
-from rukun_cluster import BUILD, SLOW, Cluster
-from stores import ENGINE
+from harness import history
+from harness import load
+from harness.rukun_cluster import BUILD, SLOW, Cluster
+from harness.stores import ENGINE
 
 HAS_CLIENT = (BUILD / "bindings" / "python" / "rukun").is_dir()  # not under sanitizers
 HISTORIES = os.environ.get("RUKUN_HISTORIES")  # a folder that keeps every run's history
@@ -264,14 +264,6 @@ def pause_majority(run):
     for node in nodes:
         node.resume()
     run.cluster.wait_ready()
-
-
-def wait_ended(node, timeout=15.0):
-    """Until the process ended by itself; its exit code. The fixture then takes it as stopped."""
-    code = load.wait_until(lambda: (node.process.poll(),) if node.process.poll() is not None
-                           else None, timeout, f"{node.name} ends")[0]
-    node.process = None
-    return code
 
 
 # Networks

@@ -7,11 +7,10 @@ way applications do, and say only what they saw."""
 import http.client
 import json
 import random
-import sys
 import threading
 import time
 
-from rukun_cluster import BUILD, SLOW, Rpc, RpcError, wait_until
+from harness.rukun_cluster import SLOW, Rpc, RpcError, wait_until
 
 MS = 1_000_000
 KEY_CALLS = 40  # calls on one key before it is left for a new one: short histories decide fast
@@ -477,7 +476,6 @@ class NearReader:
     """A client of the library with a near cache, which others do not write through."""
 
     def __init__(self, cluster, recorder, name, bound_ms=1000):
-        sys.path.insert(0, str(BUILD / "bindings" / "python"))
         import rukun  # pylint: disable=import-outside-toplevel
 
         self.name, self.recorder, self.bound_ms, self.error = name, recorder, bound_ms, rukun.Error

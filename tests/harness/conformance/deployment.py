@@ -10,8 +10,8 @@ import time
 from collections.abc import Sequence
 from typing import Any
 
-from authority import Authority
-from rukun_cluster import SLOW, SPREAD, Cluster, Node, Rpc, RpcError, wait_until
+from harness.authority import Authority
+from harness.rukun_cluster import SLOW, SPREAD, Cluster, Node, Rpc, RpcError, wait_until
 
 from .drivers import PATIENCE, Fields
 from .peer_links import PeerLinks

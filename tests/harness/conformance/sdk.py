@@ -9,7 +9,7 @@ import threading
 from collections.abc import Callable, Sequence
 from typing import Any, TypeVar
 
-from rukun_cluster import SLOW, Node, wait_until
+from harness.rukun_cluster import SLOW, Node, wait_until
 
 from .deployment import Deployment
 from .drivers import Command, Driver, Fields, Launch, Process, SdkError, encode

@@ -9,7 +9,7 @@ import urllib.parse
 import jsonschema
 import msgpack
 
-from rukun_cluster import JSON, SLOW, Answer
+from harness.rukun_cluster import JSON, SLOW, Answer
 
 TOKEN = "root." + "5a" * 32
 # Response headers of HTTP itself, which the document does not describe.

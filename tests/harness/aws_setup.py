@@ -6,7 +6,7 @@ import re
 import socket
 import subprocess
 
-from rukun_cluster import ROOT, free_ports, wait_until
+from harness.rukun_cluster import ROOT, free_ports, wait_until
 
 GUIDE = ROOT / "docs/clients/sqs.md"
 

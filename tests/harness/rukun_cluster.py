@@ -8,6 +8,7 @@ RUKUN_BUILD names the build folder (default build/release under the source tree)
 Everything a node prints on stderr goes to <folder>/<name>.log.
 """
 
+import contextlib
 import http.client
 import json
 import os
@@ -18,40 +19,26 @@ import signal
 import socket
 import subprocess
 import tempfile
-import time
 
 import msgpack
 
-from stores import ENGINE, Store  # first: it knows where `ports` is
-from ports import free_ports
+from harness.crashes import NodeProcess
+from harness.paths import BUILD, ROOT
+from harness.ports import free_ports
+from harness.stores import ENGINE, Store
+from harness.waiting import SLOW, wait_until
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-BUILD = pathlib.Path(os.environ.get("RUKUN_BUILD", ROOT / "build" / "release"))
 RUKUND = BUILD / "server" / "rukund" / "rukund"
 
 JSON = "application/json"
 MSGPACK = "application/vnd.msgpack"
 RAW = "application/octet-stream"
 
-# Sanitizers slow everything down; RUKUN_SLOW=4 makes all waits four times as long.
-SLOW = float(os.environ.get("RUKUN_SLOW", "1"))
 SPREAD = ["--leader-placement", "spread"]  # for tests that need leaders on every node
 
 # Tests bootstrap many clusters, so they skip the wait. A variable, unlike a flag, also suits
 # the binaries of earlier releases.
 os.environ.setdefault("RUKUND_BOOTSTRAP_WAIT_MS", "1")
-
-
-def wait_until(check, timeout=20.0, what="condition", pause=0.05):
-    """Calls check until it is true; returns its value."""
-    end = time.monotonic() + timeout * SLOW
-    while True:
-        value = check()
-        if value:
-            return value
-        if time.monotonic() > end:
-            raise AssertionError(f"not within {timeout * SLOW:.0f} s: {what}")
-        time.sleep(pause)
 
 
 class Answer:
@@ -175,14 +162,11 @@ class Node:
         command = [*self.prefix, str(self.program or RUKUND), "--name", self.name, "--data",
                    str(self.data), "--http", self.http, "--rpc", self.rpc, "--peer", self.peer,
                    "--peers", self.peers or self.cluster.peers, *self.cluster.flags, *self.extra]
-        with open(self.log, "ab") as log:
-            self.process = subprocess.Popen(command, stderr=log, stdout=log,
-                                            stdin=subprocess.DEVNULL,
-                                            preexec_fn=self._limit)
+        self.process = NodeProcess(command, self.log,
+                                   preexec_fn=self._limit if self.descriptors else None)
 
     def _limit(self):
-        if self.descriptors is not None:
-            resource.setrlimit(resource.RLIMIT_NOFILE, (self.descriptors, self.descriptors))
+        resource.setrlimit(resource.RLIMIT_NOFILE, (self.descriptors, self.descriptors))
 
     @property
     def is_running(self):
@@ -200,14 +184,21 @@ class Node:
         process, self.process = self.process, None
         if process is None:
             return None
-        if process.poll() is None:
-            process.send_signal(number)
+        process.send_signal(number)
         try:
             return process.wait(timeout * SLOW)
         except subprocess.TimeoutExpired:
             process.kill()
             process.wait()
             raise
+        finally:
+            process.verify()
+
+    def wait_exit(self, *codes, timeout=30.0):
+        """Waits until the node exits by itself with one of these statuses, and returns it."""
+        self.process.allow_exit(*codes)
+        self.process.wait(timeout * SLOW)
+        return self.end(signal.SIGKILL)
 
     def pause(self):
         self.process.send_signal(signal.SIGSTOP)
@@ -324,8 +315,7 @@ class Cluster:
     def start(self):
         for node in self.nodes:
             if not node.is_running:
-                node.process = None
-                node.start()
+                node.restart()
 
     def running(self):
         return [node for node in self.nodes if node.is_running]
@@ -366,18 +356,13 @@ class Cluster:
 
     def close(self):
         """Ends all; a node that crashed is an error of the test."""
-        crashed = [node.name for node in self.nodes
-                   if node.process is not None and node.process.poll() not in (None, 0)]
-        for node in self.nodes:
-            if node.is_running:
-                node.process.send_signal(signal.SIGCONT)
-            node.kill()
-        if self.redis is not None:
-            self.redis.close()
-        text = self.logs() if crashed else ""
-        if self.is_own_folder and not os.environ.get("RUKUN_KEEP"):
-            shutil.rmtree(self.folder, ignore_errors=True)
-        assert not crashed, f"ended by themselves: {crashed}\n{text}"
+        with contextlib.ExitStack() as steps:  # in reverse order, and all of them if one fails
+            if self.is_own_folder and not os.environ.get("RUKUN_KEEP"):
+                steps.callback(shutil.rmtree, self.folder, ignore_errors=True)
+            if self.redis is not None:
+                steps.callback(self.redis.close)
+            for node in self.nodes:
+                steps.callback(node.kill)
 
     def __enter__(self):
         return self

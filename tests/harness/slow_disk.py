@@ -3,7 +3,7 @@
 import pathlib
 import subprocess
 
-from rukun_cluster import Cluster, Node
+from harness.rukun_cluster import Cluster, Node
 
 HANGS_MS = 10**9
 

@@ -18,9 +18,10 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from rukun_cluster import SLOW
+from harness.paths import TESTS
+from harness.rukun_cluster import SLOW
 
-DIRECTORY = pathlib.Path(__file__).resolve().parents[1] / "drivers"
+DIRECTORY = TESTS / "conformance/drivers"
 #: Seconds after which a wait counts as a hang.
 PATIENCE = float(os.environ.get("RUKUN_TEST_PATIENCE", 40))
 

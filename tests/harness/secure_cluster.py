@@ -3,9 +3,9 @@ and act as its admin, unless a test gives them other credentials."""
 
 import ssl
 
-from authority import Authority
-from signing import ROOT_TOKEN, pair_of, secure_flags, start
-from sqs_client import Client, SqsCluster
+from harness.authority import Authority
+from harness.signing import ROOT_TOKEN, pair_of, secure_flags, start
+from harness.sqs_client import Client, SqsCluster
 
 
 def with_token(request):

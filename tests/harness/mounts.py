@@ -12,8 +12,8 @@ import time
 
 import pytest
 
-from faults import command
-from rukun_cluster import Cluster
+from harness.faults import command
+from harness.rukun_cluster import Cluster
 
 
 
@@ -170,6 +170,7 @@ def power_loss(run):
     cluster = run.cluster
     run.note("power lost")
     for node in cluster.nodes:
+        node.process.allow_exit(70)
         cluster.disk(node).shut_down()
     for node in cluster.nodes:
         node.kill()
@@ -191,7 +192,4 @@ def full_disk(run):
     run.sleep(2.5, 3.5)
     run.note(f"heal: space on the disk of {node}, {disk.free()} bytes were free")
     disk.make_space()
-    if not node.is_running:
-        node.process = None
-        node.start()
     run.cluster.wait_ready()

@@ -24,31 +24,15 @@ import time
 
 import pytest
 
-from ports import free_ports
-
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-BUILD = pathlib.Path(os.environ.get("RUKUN_BUILD", ROOT / "build" / "release"))
-
-# Sanitizers slow everything down; RUKUN_SLOW=4 makes all waits four times as long.
-SLOW = float(os.environ.get("RUKUN_SLOW", "1"))
+from harness.paths import BUILD, ROOT
+from harness.ports import free_ports
+from harness.waiting import SLOW, wait_until
 
 
 def need_redis():
     """Skips the test where there is no redis-server."""
     if shutil.which("redis-server") is None or shutil.which("redis-cli") is None:
         pytest.skip("redis-server is not installed: apt-get install redis-server")
-
-
-def wait_until(check, timeout=20.0, what="condition", pause=0.05):
-    """Calls check until it is true; returns its value."""
-    end = time.monotonic() + timeout * SLOW
-    while True:
-        value = check()
-        if value:
-            return value
-        if time.monotonic() > end:
-            raise AssertionError(f"not within {timeout * SLOW:.0f} s: {what}")
-        time.sleep(pause)
 
 
 class RedisError(Exception):

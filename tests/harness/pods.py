@@ -16,11 +16,9 @@ import tempfile
 import threading
 import time
 
-import names
+from harness import names
+from harness.paths import BUILD, TESTS
 
-HERE = pathlib.Path(__file__).resolve().parent
-ROOT = HERE.parents[1]
-BUILD = pathlib.Path(os.environ.get("RUKUN_BUILD", ROOT / "build" / "release"))
 PATH = f"{BUILD}/clients/cli:{BUILD}/server/rukund:{os.environ['PATH']}"
 API = 254  # the last part of its address
 PODS_MAX = 7
@@ -197,8 +195,9 @@ class Kube:
         self.state = self.folder / "replicas"
         self.scale(found["spec"]["replicas"])
         shown = authority.sign("api", f"IP:{self.api_address}")
-        self.api = subprocess.Popen(within(self.net, sys.executable, "-B", __file__,
-                                           self.api_address, self.state, shown.cert, shown.key))
+        self.api = subprocess.Popen(within(self.net, sys.executable, "-B", "-m", "harness.pods",
+                                           self.api_address, self.state, shown.cert, shown.key),
+                                    cwd=TESTS)
         self.pods = [Pod(self, number) for number in range(PODS_MAX)]
         self.client = Pod(self, PODS_MAX)  # somebody's program
         self.client.start(["sleep", "3600"])

@@ -1,0 +1,13 @@
+"""The source tree and the build under test. RUKUN_BUILD selects another build directory."""
+
+import os
+import pathlib
+
+TESTS = pathlib.Path(__file__).resolve().parents[1]
+ROOT = TESTS.parent
+BUILD = pathlib.Path(os.environ.get("RUKUN_BUILD", ROOT / "build" / "release"))
+
+
+def script_environment() -> dict[str, str]:
+    """The environment of a script that imports this package and the Python SDK."""
+    return os.environ | {"PYTHONPATH": f"{TESTS}:{BUILD}/bindings/python"}
