@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 enum { NAMES_TRIED = 100000, BRIDGE_EVERY = 4, BRIDGE_TIMEOUTS = 8, FREEZE_TIMEOUTS = 10 };
+enum { HANG_EVERY = 8 };
 enum { RESEND_US = 3000000 }; /* of a forwarded request that got no response */
 
 static void answered(struct sim_client *client, struct sim_op *op, enum op_outcome outcome,
@@ -275,4 +276,21 @@ void sim_freeze(struct sim *sim)
     sim_node_resume(former);
     frozen_ask(sim, group, former, RK_OP_CACHE_GET, round);
     frozen_await(sim, group, "a leader that was frozen does not answer");
+}
+
+/* --- disks that hang ----------------------------------------------------------------- */
+
+/* If only the leader's disk hangs, its host transfers the leadership, and a leader that is
+ * cut off loses its quorum. Rule 20 alone ends a leadership only if the followers respond
+ * but cannot commit, so all disks hang here. raft_check.c checks the rule. */
+void sim_hang_disks(struct sim *sim)
+{
+    if (sim->seed % HANG_EVERY != 1) return;
+    uint64_t election_us = 1000 * (uint64_t)sim->config.election_ms;
+    uint64_t end_us = sim->now_us + (SIM_STUCK_LEADER_TIMEOUTS + 1) * election_us;
+    sim->counts.hangs++;
+    sim_say(sim, "all disks hang");
+    for (uint32_t i = 0; i < sim->config.slots; i++)
+        sim->nodes[i].disk_stuck_until_us = end_us;
+    sim_run_until(sim, end_us);
 }

@@ -359,7 +359,8 @@ static void disk_check(struct sim_node *node, uint32_t id)
     uint64_t since = node->batch_us;
     if (node->batch == NULL || node->host->shard->groups[id]->writing == 0) return;
     if (node->unpaused_us > since) since = node->unpaused_us;
-    if (sim->now_us - since > 5000 * (uint64_t)sim->config.election_ms)
+    if (sim->now_us - since >
+        1000 * SIM_STUCK_LEADER_TIMEOUTS * (uint64_t)sim->config.election_ms)
         sim_fail(sim, "%s leads group %u while its disk does not answer", node->name, id);
 }
 

@@ -96,6 +96,7 @@ void sim_run(struct sim *sim)
         sim_bridge(sim);
         sim_freeze(sim);
     }
+    if (config->days == 0) sim_hang_disks(sim);
     sim_run_until(sim, sim->now_us + 200000);
     sim->is_draining = true;
     uint64_t end_us = sim->now_us + 40000000;

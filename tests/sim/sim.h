@@ -35,6 +35,9 @@ enum {
     SIM_ATTEMPTS_MAX = 8, /* calls under way for one operation */
 };
 
+/* Election timeouts within which a leader with a hung disk must step down. */
+enum { SIM_STUCK_LEADER_TIMEOUTS = 5 };
+
 struct sim;
 struct sim_node;
 
@@ -542,4 +545,6 @@ void sim_bridge(struct sim *sim);
 /* Leaders freeze, each while the one before wakes up: calls go on, none is answered by what
  * was before. */
 void sim_freeze(struct sim *sim);
+/* All disks hang for longer than a leader may wait for its own. */
+void sim_hang_disks(struct sim *sim);
 #endif
