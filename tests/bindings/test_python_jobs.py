@@ -113,12 +113,14 @@ def test_tenants_and_flow_control(client, name):
 def test_peek_by_state(client, name):
     queue = client.queue(name)
     queue.publish_many(["in_flight", "ready"])
+    # On Redis, published_at is exact only at up to one message per millisecond.
+    time.sleep(0.01)
     queue.publish("delayed", delay=3600)
     assert queue.take()[0].tenant is None
     for state in "ready", "in_flight", "delayed":
         [line] = queue.peek(state=state)
         assert line["message"] == state and abs(line["published_at"] / 1000 - time.time()) < 600
-    assert abs(line["due_at"] - line["published_at"] - 3_600_000) < 60_000
+    assert 3_600_000 <= line["due_at"] - line["published_at"] < 3_660_000
 
 
 def test_a_dead_topic_and_redrive(client, name):

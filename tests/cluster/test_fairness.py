@@ -111,6 +111,8 @@ def test_a_tenant_that_returns_starts_last(topic):
 
 def test_peek_filters_by_state_and_shows_times(topic):
     topic.publish("ab")
+    # On Redis, published_at is exact only at up to one message per millisecond.
+    time.sleep(0.01)
     topic.publish("c", delay_ms=LONG_MS)
     assert tenants_of(topic.consume(1)) == "a"
     for state, tenant in [("in_flight", "a"), ("ready", "b"), ("delayed", "c")]:
@@ -120,7 +122,7 @@ def test_peek_filters_by_state_and_shows_times(topic):
         if state == "ready":
             assert "due_at" not in line
         else:
-            assert abs(line["due_at"] - line["published_at"] - LONG_MS) < 60_000
+            assert LONG_MS <= line["due_at"] - line["published_at"] < LONG_MS + 60_000
 
 
 @pytest.mark.slow
