@@ -30,7 +30,7 @@ same(client:cluster().cluster, "fake", "cluster")
 
 -- Locks.
 do
-    local lock <close> = assert(client:lock("a", { wait = 5, priority = -3 }))
+    local lock <close> = assert(client:lock("a", { wait = 500, priority = -3 }))
     same(math.type(lock.fence), "integer", "fence")
     same(lock.fence, 9007199254740991, "the highest fence, exactly")
     same(lock:state(), "safe", "state")

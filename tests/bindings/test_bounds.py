@@ -7,6 +7,7 @@ import msgpack
 import pytest
 import rukun
 from fake_node import FakeNode, Problem
+from harness.hangs import NEVER, must_return
 
 
 def nested(levels):
@@ -40,10 +41,11 @@ class OldNode(FakeNode):
 
 def refused(call, *arguments):
     """The error, which is for good, certain and there before the deadline."""
-    began = time.monotonic()
+    def without_deadline():
+        with rukun.deadline(NEVER):
+            call(*arguments)
     with pytest.raises(rukun.Error) as caught:
-        call(*arguments)
-    assert time.monotonic() - began < 4
+        must_return(without_deadline)
     assert not caught.value.retryable and caught.value.outcome == "not_done"
     return caught.value
 

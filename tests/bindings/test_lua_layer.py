@@ -6,6 +6,7 @@ import signal
 import subprocess
 import time
 
+from harness.hangs import must_return
 from harness.paths import BUILD
 from fake_node import SILENCE, Problem, deliver, delivery
 
@@ -68,7 +69,7 @@ def test_layer(node):
     assert lua("layer.lua", node.address) == 'd1/1={"x":1} d2/1="x" d3/1="x"\ndone\n'
 
     fields = node.asked("lock.acquire")[0]
-    assert 3000 < fields["wait_ms"] <= 5000 and fields["priority"] == -3
+    assert 300_000 < fields["wait_ms"] <= 500_000 and fields["priority"] == -3
     released = [fields["resource"] for fields in node.asked("lock.release")]
     assert released.count("a") == 2 and "forgotten" not in released
     published = node.asked("queue.publish")
@@ -91,7 +92,7 @@ def test_ctrl_c_ends_a_call_that_waits(node):
     node.answers["lock.acquire"] = SILENCE
     script = """
         local rukun = require "rukun"
-        local client = assert(rukun.connect { endpoints = arg[1], deadline = 60 })
+        local client = assert(rukun.connect { endpoints = arg[1], deadline = 600 })
         print(pcall(function() return client:lock("a") end))
     """
     process = subprocess.Popen(["lua5.4", "-", node.address], env=ENVIRONMENT, text=True,
@@ -100,12 +101,10 @@ def test_ctrl_c_ends_a_call_that_waits(node):
     process.stdin.write(script)
     process.stdin.close()
     node.wait_asked("lock.acquire")
-    began = time.monotonic()
     process.send_signal(signal.SIGINT)
-    out = process.stdout.read()
+    out = must_return(process.stdout.read)
     assert process.wait(20) == 0
     assert "interrupted!" in out and out.startswith("false")
-    assert time.monotonic() - began < 5
     node.wait_asked("lock.cancel")
 
 

@@ -2,16 +2,15 @@
 
 import secrets
 import ssl
-import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import rukun
 from harness.authority import Authority
+from harness.hangs import NEVER, must_return
 from harness.rukun_cluster import Cluster, free_ports
 
 TOKEN = f"root.{secrets.token_hex(32)}"
-DEADLINE = 20
 
 
 @pytest.fixture(scope="module")
@@ -49,10 +48,8 @@ def plain():
 
 
 def failure(endpoints, kind=rukun.CannotConnect, **options):
-    started = time.monotonic()
     with pytest.raises(kind) as caught:
-        rukun.Client(endpoints, deadline=DEADLINE, **options)
-    assert time.monotonic() - started < DEADLINE / 4, caught.value
+        must_return(rukun.Client, endpoints, deadline=NEVER, **options)
     return str(caught.value)
 
 
@@ -104,7 +101,7 @@ def test_an_unreachable_endpoint_does_not_hide_the_cause(plain, authority):
 def test_a_node_that_is_restarting_with_tls_is_waited_for(plain, authority):
     with tls_cluster(authority) as cluster, ThreadPoolExecutor() as pool:
         opening = pool.submit(rukun.Client, [plain.rpc, cluster["n1"].rpc], ca=authority.ca,
-                              deadline=DEADLINE)
+                              deadline=NEVER)
         failure(plain.rpc, ca=authority.ca)  # Long enough to give up on the plaintext node.
         cluster.start()
         opening.result().close()

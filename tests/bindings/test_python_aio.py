@@ -9,6 +9,7 @@ import pytest
 import rukun
 import rukun.aio
 from fake_node import SILENCE, deliver, delivery
+from harness.hangs import NEVER, must_return
 
 
 def run(coroutine, seconds=20):
@@ -65,38 +66,33 @@ def test_the_loop_runs_while_calls_wait(node):
     node.answers["lock.acquire"] = SILENCE
 
     async def main():
-        async with await rukun.aio.connect(node.address, deadline=60) as client:
+        async with await rukun.aio.connect(node.address, deadline=NEVER) as client:
             waits = [asyncio.ensure_future(client.lock(f"l{i}").acquire()) for i in range(40)]
-            began = time.monotonic()
-            for _ in range(20):
-                await asyncio.sleep(0.01)
-            assert time.monotonic() - began < 3
+            await asyncio.to_thread(node.wait_asked, "lock.acquire", len(waits))
             assert not any(wait.done() for wait in waits)
             for wait in waits:
                 wait.cancel()
             results = await asyncio.gather(*waits, return_exceptions=True)
             assert all(isinstance(result, asyncio.CancelledError) for result in results)
-    run(main())
+    must_return(run, main())
 
 
 def test_cancelling_ends_the_call_and_only_that(node):
     node.answers["lock.acquire"] = SILENCE
 
     async def main():
-        async with await rukun.aio.connect(node.address, deadline=60) as client:
+        async with await rukun.aio.connect(node.address, deadline=NEVER) as client:
             first = asyncio.ensure_future(client.lock("a").acquire())
             second = asyncio.ensure_future(client.lock("b").acquire())
             await asyncio.to_thread(node.wait_asked, "lock.acquire", 2)
-            began = time.monotonic()
             first.cancel()
             with pytest.raises(asyncio.CancelledError):
                 await first
-            assert time.monotonic() - began < 2
-            await asyncio.sleep(0.2)
+            await asyncio.to_thread(node.wait_asked, "lock.cancel")
             assert not second.done()
             with pytest.raises(asyncio.TimeoutError):
                 await asyncio.wait_for(second, 0.1)
-    run(main())
+    must_return(run, main())
     node.wait_asked("lock.cancel", 2)
 
 
@@ -155,7 +151,10 @@ def test_run(node):
                     await asyncio.sleep(30)
             task = asyncio.ensure_future(client.queue("t").run(handle, concurrency=2,
                                                                visibility=0.3))
-            await asyncio.to_thread(node.wait_asked, "queue.extend", 2)
+            for operation, count in ("queue.extend", 2), ("queue.ack", 1), ("queue.nack", 1):
+                await asyncio.to_thread(node.wait_asked, operation, count)
+            while "d3" not in begun:
+                await asyncio.sleep(0.01)
             task.cancel()
             with pytest.raises(asyncio.CancelledError):
                 await task

@@ -9,7 +9,11 @@ import uuid
 import pytest
 import rukun
 import rukun.aio
-from harness.rukun_cluster import wait_until
+from harness.hangs import HANG, NEVER, must_return
+from harness.rukun_cluster import ENGINE, wait_until
+
+# Seconds, for what a client must keep alive. It cannot do that during a failover of Redis.
+LEASE = 15 if ENGINE == "redis-sentinel" else 3
 
 
 @pytest.fixture
@@ -19,7 +23,7 @@ def endpoints(cluster):
 
 @pytest.fixture
 def client(endpoints):
-    with rukun.Client(endpoints) as made:
+    with rukun.Client(endpoints, deadline=60, session_ttl=60) as made:
         yield made
 
 
@@ -56,20 +60,19 @@ def test_deadlock_is_found(client, name):
 
     def cross():
         try:
-            client.lock(name + "/2", owner="a", wait=20).acquire().release()
+            client.lock(name + "/2", owner="a", wait=NEVER).acquire().release()
         except rukun.Deadlock as error:
             ended.append(error)
         first.release()
     thread = threading.Thread(target=cross)
     thread.start()
-    began = time.monotonic()
     try:
-        client.lock(name + "/1", owner="b", wait=20).acquire().release()
+        must_return(client.lock(name + "/1", owner="b", wait=NEVER).acquire).release()
     except rukun.Deadlock as error:
         ended.append(error)
     second.release()
     thread.join()
-    assert len(ended) == 1 and time.monotonic() - began < 10
+    assert len(ended) == 1
     assert name in str(ended[0])
 
 
@@ -118,7 +121,7 @@ def test_tasks_that_lock_crosswise(raised, endpoints, name):
                 await asyncio.sleep(0.01)
             met.set()
             return sorted(await asyncio.gather(*tasks))
-    assert asyncio.run(asyncio.wait_for(main(), 15)) == ["both", "deadlock"]
+    assert asyncio.run(asyncio.wait_for(main(), HANG)) == ["both", "deadlock"]
 
 
 def test_tasks_exclude_each_other(endpoints, name):
@@ -138,7 +141,7 @@ def test_tasks_exclude_each_other(endpoints, name):
                 assert len(inside) == 1
                 inside.pop()
             await asyncio.gather(*(alone() for _ in range(5)))
-    asyncio.run(asyncio.wait_for(main(), 20))
+    asyncio.run(asyncio.wait_for(main(), HANG))
 
 
 def test_a_dead_process_leaves_its_lock(endpoints, client, name):
@@ -149,15 +152,16 @@ def test_a_dead_process_leaves_its_lock(endpoints, client, name):
     assert ready.wait(20)
     with pytest.raises(rukun.LockHeld):
         client.lock(name, wait=0).acquire()
+    (holder,) = client.call("lock.info", resource=name)["holders"]
+    assert client.call("session.keepalive", session=holder["session"])["ttl_ms"] == LEASE * 1000
     process.kill()
     process.join()
-    began = time.monotonic()
-    with client.lock(name, wait=20):
-        assert time.monotonic() - began < 8  # its session lived 2 s
+    with client.lock(name, wait=HANG) as lock:
+        assert lock.fence > holder["fence"]
 
 
 def hold(endpoints, name, ready):
-    client = rukun.Client(endpoints, session_ttl=2)
+    client = rukun.Client(endpoints, session_ttl=LEASE)
     lock = client.lock(name).acquire()
     ready.set()
     time.sleep(60)
@@ -248,11 +252,11 @@ def test_run(client, name):
         if job.data % 10 == 0 and job.attempt == 1:
             raise ValueError("first attempt")
         if job.data == 7:
-            time.sleep(1.5)  # longer than its visibility
+            time.sleep(LEASE + 0.5)  # longer than its visibility
         done.append(job.data)
         if len(done) == 50:
             stop.set()
-    queue.run(handle, concurrency=4, visibility=0.6, stop=stop)
+    queue.run(handle, concurrency=4, visibility=LEASE, stop=stop)
     assert sorted(done) == list(range(50))
 
 
@@ -284,13 +288,15 @@ def test_cancelled_workers_cost_nothing(endpoints, name, how):
                     work = asyncio.gather(*(consume() for _ in range(8)))
                 task = asyncio.ensure_future(asyncio.wait_for(work, 50) if how == "nested"
                                              else work)
-                await asyncio.wait_for(begun.wait(), 10)
+                await asyncio.wait_for(begun.wait(), 40)
                 task.cancel()
                 await asyncio.gather(task, return_exceptions=True)
                 await asyncio.sleep(0.3)
+                while (await queue.stats())["in_flight"]:
+                    await asyncio.sleep(0.05)
             stats = await queue.stats()
             assert attempts == [1, 2, 3] and stats["failed"] == 0 and stats["ready"] == 1
-    asyncio.run(main())
+    asyncio.run(asyncio.wait_for(main(), HANG))
 
 
 def test_memoize_over_processes(endpoints, client, name):
@@ -306,8 +312,7 @@ def test_memoize_over_processes(endpoints, client, name):
 def test_what_changes_while_it_computes_is_computed_again(endpoints, client, name, how, stale):
     cache, source, seen = client.cache(name), {"value": 0}, []
 
-    @cache.memoize(ttl=0.2 if stale else 60, stale=stale, name="read")
-    def read(_):
+    def load(_):
         value = source["value"]
         seen.append(value)
         if len(seen) == 1 + bool(stale):  # the writer is another process
@@ -318,8 +323,9 @@ def test_what_changes_while_it_computes_is_computed_again(endpoints, client, nam
                 else:
                     writer.cache(name).invalidate("re" if how == "prefix" else None)
         return value
+    read = cache.memoize(ttl=NEVER, stale=stale, name="read")(load)
     if stale:
-        assert read("a") == 0
+        assert cache.memoize(ttl=0.2, stale=stale, name="read")(load)("a") == 0
         time.sleep(0.3)
     assert read("a") == 1
     assert seen[-2:] == [0, 1]
@@ -340,8 +346,8 @@ def test_data_that_never_stand_still_are_not_kept(client, name):
 def test_who_fails_lets_the_next_one_compute(endpoints, client, name):
     begun, calls = threading.Event(), []
 
-    def read(cache):
-        @cache.memoize(ttl=60, name="read")
+    def read(cache, wait):
+        @cache.memoize(ttl=60, name="read", wait=wait)
         def function():
             calls.append(1)
             if len(calls) == 1:
@@ -353,18 +359,16 @@ def test_who_fails_lets_the_next_one_compute(endpoints, client, name):
     results = []
     with rukun.Client(endpoints) as other:
         def wait():
-            begun.wait(10)
-            results.append(read(other.cache(name)))
+            begun.wait(HANG)
+            results.append(read(other.cache(name), 30))
         threads = [threading.Thread(target=wait) for _ in range(3)]
         for thread in threads:
             thread.start()
-        began = time.monotonic()
         with pytest.raises(KeyError):
-            read(client.cache(name))
+            read(client.cache(name), 60)  # Its fill token outlasts the waits of the others.
         for thread in threads:
             thread.join()
     assert results == [b"value"] * 3 and len(calls) == 2
-    assert time.monotonic() - began < 5
 
 
 def test_aio_memoize_computes_again_and_ends_with_its_task(endpoints, name):
@@ -372,7 +376,7 @@ def test_aio_memoize_computes_again_and_ends_with_its_task(endpoints, name):
         async with await rukun.aio.connect(endpoints) as client:
             begun = []
 
-            @client.cache(name).memoize(ttl=60)
+            @client.cache(name).memoize(ttl=60, wait=60)  # also the TTL of a fill token
             async def read():
                 begun.append(1)
                 if len(begun) == 1:
@@ -380,9 +384,12 @@ def test_aio_memoize_computes_again_and_ends_with_its_task(endpoints, name):
                 if len(begun) == 2:
                     await read.forget()
                 return len(begun)
-            with pytest.raises(asyncio.TimeoutError):
-                await asyncio.wait_for(read(), 0.5)
-            assert await asyncio.wait_for(read(), 5) == 3 and await read() == 3
+            first = asyncio.ensure_future(read())
+            await asyncio.to_thread(wait_until, lambda: begun)
+            first.cancel()
+            with pytest.raises(asyncio.CancelledError):
+                await first
+            assert await asyncio.wait_for(read(), 30) == 3 and await read() == 3
     asyncio.run(main())
 
 
@@ -399,12 +406,10 @@ def compute(endpoints, name):
 
 def test_stale_values(client, name):
     cache = client.cache()
-    cache.put(name, 1, ttl=60, soft_ttl=0.2)
+    cache.put(name, 1, ttl=2 * NEVER, soft_ttl=NEVER)
     assert not cache.entry(name).is_stale
-    end = time.monotonic() + 5
-    while not cache.entry(name).is_stale:
-        assert time.monotonic() < end
-        time.sleep(0.05)
+    cache.put(name, 1, ttl=NEVER, soft_ttl=0.2)
+    wait_until(lambda: cache.entry(name).is_stale, what="the entry is stale")
     assert cache.get(name) == 1
 
 
@@ -455,7 +460,7 @@ def test_aio(endpoints, name):
                 waiting.cancel()
                 with pytest.raises(asyncio.CancelledError):
                     await waiting
-            async with client.lock(name, wait=2):
+            async with client.lock(name, wait=30):
                 pass
     asyncio.run(asyncio.wait_for(main(), 60))
 
@@ -464,25 +469,23 @@ def test_a_lost_lock_is_known_while_no_node_answers(name):
     from harness.rukun_cluster import Cluster
     with Cluster() as nodes:
         nodes.wait_ready()
-        with rukun.Client([node.rpc for node in nodes], session_ttl=2, deadline=20) as client:
+        with rukun.Client([node.rpc for node in nodes], session_ttl=LEASE,
+                          deadline=60) as client:
             lock = client.lock(name).acquire()
             fence = lock.fence
             for node in nodes:
                 node.pause()
             seen = []
-            end = time.monotonic() + 10
-            while lock.state != "lost":
-                if lock.state not in seen:
-                    seen.append(lock.state)
-                assert time.monotonic() < end
+            end = time.monotonic() + LEASE
+            while time.monotonic() < end:
+                seen.append(lock.state)
                 time.sleep(0.01)
-            assert seen[-1] == "jeopardy" and lock.left == 0
+            assert "jeopardy" in seen and lock.state == "lost" and lock.left == 0
             with pytest.raises(rukun.LockLost):
                 lock.check()
-            # Whoever works on with a lease of 2 s believes so for less than 2 s.
             for node in nodes:
                 node.resume()
-            with client.lock(name, wait=15) as again:
+            with client.lock(name, wait=HANG) as again:
                 assert again.fence > fence
             with pytest.raises(rukun.Error):
                 lock.release()

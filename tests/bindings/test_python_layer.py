@@ -133,11 +133,9 @@ def test_retry_after_is_seconds(node, client):
 
 
 def test_no_endpoint():
-    began = time.monotonic()
     with pytest.raises(rukun.CannotConnect) as caught:
         rukun.Client("127.0.0.1:1", deadline=0.3)
-    assert "127.0.0.1:1" in str(caught.value)
-    assert time.monotonic() - began < 3
+    assert "127.0.0.1:1" in str(caught.value) and "within 300 ms" in str(caught.value)
 
 
 def test_call_by_name(node, client):
@@ -164,7 +162,7 @@ def test_closed_client(node):
 
 def test_lock_as_context_manager(node, client):
     node.answers["lock.acquire"] = node.grant
-    lock = client.lock("a", wait=5, shared=True, priority=3, min_hold=1.5)
+    lock = client.lock("a", wait=500, shared=True, priority=3, min_hold=1.5)
     assert lock.state == "released" and lock.left == 0
     with lock as held:
         assert held is lock and lock.state == "safe" and 0 < lock.left <= 10
@@ -173,7 +171,7 @@ def test_lock_as_context_manager(node, client):
         with pytest.raises(rukun.Invalid):
             lock.acquire()
     fields = node.asked("lock.acquire")[0]
-    assert fields["resource"] == "a" and 3000 < fields["wait_ms"] <= 5000
+    assert fields["resource"] == "a" and 300_000 < fields["wait_ms"] <= 500_000
     assert fields["mode"] == "shared" and fields["priority"] == 3
     assert fields["min_hold_ms"] == 1500 and fields["session"] == "s1"
     released = node.asked("lock.release")[0]
@@ -215,10 +213,8 @@ def test_lease_of_its_own(node, client):
     lock = client.lock("a", lease=0.5).acquire()
     fields = node.asked("lock.acquire")[0]
     assert fields["lease_ms"] == 500 and "session" not in fields
-    end = time.monotonic() + 5
-    while lock.state != "lost":  # by this clock alone: the node says nothing
-        assert time.monotonic() < end
-        time.sleep(0.01)
+    time.sleep(0.5)
+    assert lock.state == "lost"  # by this clock alone: the node says nothing
     with pytest.raises(rukun.LockLost):
         lock.check()
 
@@ -410,9 +406,7 @@ def test_other_threads_run_while_a_call_waits(node, client):
     waiting = threading.Thread(target=wait)
     waiting.start()
     node.wait_asked("lock.acquire")
-    began = time.monotonic()
-    sum(range(100000))
-    assert time.monotonic() - began < 5 and waiting.is_alive()
+    assert waiting.is_alive()
     client.interrupt()
     waiting.join(10)
     assert not waiting.is_alive() and len(ended) == 1

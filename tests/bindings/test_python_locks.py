@@ -1,13 +1,13 @@
 """What Python asks of a node for each kind of lock, and when `on_lost` is called."""
 
 import threading
-import time
 
 import pytest
 import rukun
 from fake_node import SILENCE
 from test_python_lost import START, lost, wait_for
 from test_python_process import finish, run_script
+from harness.hangs import HANG, NEVER
 
 
 @pytest.fixture
@@ -124,15 +124,16 @@ def test_on_lost_without_a_network(grants):
     """Nobody can tell: the client's own clock does."""
     told = threading.Event()
     grants.answers["session.open"] = {"session": "s1", "ttl_ms": 1500}
-    with rukun.Client(grants.address, session_ttl=1.5, deadline=5) as client:
+    grants.answers["session.keepalive"] = {"ok": True, "ttl_ms": 1500}
+    with rukun.Client(grants.address, session_ttl=1.5, deadline=NEVER) as client:
         tied = client.lock("a", on_lost=lambda lock: told.set()).acquire()
         own = threading.Event()
         leased = client.lock("b", lease=0.7, on_lost=lambda lock: own.set()).acquire()
         for operation in ("session.keepalive", "lock.check"):
             grants.answers[operation] = SILENCE
-        began = time.monotonic()
-        assert own.wait(5) and told.wait(5)
-        assert time.monotonic() - began < 4 and tied.state == leased.state == "lost"
+        assert leased.left <= 0.7 and tied.left <= 1.5
+        assert own.wait(HANG) and told.wait(HANG)
+        assert tied.state == leased.state == "lost"
 
 
 def test_on_lost_after_a_fork(grants):

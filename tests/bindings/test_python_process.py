@@ -11,6 +11,7 @@ import time
 import pytest
 import rukun
 from fake_node import SILENCE
+from harness.hangs import NEVER
 
 
 def run_script(text, node, **options):
@@ -43,7 +44,7 @@ def test_ctrl_c_ends_a_call_that_waits(node, operation):
     node.answers[operation] = SILENCE
     process = run_script(f"""
         import os, rukun, time
-        client = rukun.Client(os.environ["NODE"], deadline=60)
+        client = rukun.Client(os.environ["NODE"], deadline={NEVER})
         try:
             {WAITS[operation]}
         except KeyboardInterrupt:
@@ -52,11 +53,9 @@ def test_ctrl_c_ends_a_call_that_waits(node, operation):
         print("alive", flush=True)
         """, node)
     node.wait_asked(operation)
-    began = time.monotonic()
     process.send_signal(signal.SIGINT)
     status, out, err = finish(process)
     assert (status, out) == (0, "interrupted\nalive\n"), err
-    assert time.monotonic() - began < 5
     if operation == "lock.acquire":
         assert node.asked("lock.cancel")
 
@@ -218,11 +217,10 @@ def test_renewals_go_on_while_the_interpreter_is_busy(node):
 def test_a_deadline_for_some_calls(node):
     node.answers |= {"cache.get": SILENCE, "cache.put": {"ok": True, "version": 1}}
     with rukun.Client(node.address, deadline=60) as client:
-        began = time.monotonic()
         with rukun.deadline(30), rukun.deadline(0.8):
             with pytest.raises(rukun.Error) as raised:
                 client.cache().get("k")
-        assert time.monotonic() - began < 20
+        assert node.wait_asked("cache.get")[0]["deadline_ms"] <= 800
         assert (raised.value.code, raised.value.outcome) == ("unavailable", "not_done")
         assert "the node did not respond" in str(raised.value)
         deadlines = []

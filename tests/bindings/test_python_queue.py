@@ -2,10 +2,13 @@
 
 import threading
 import time
+import types
 
 import pytest
 import rukun
 from fake_node import SILENCE, Problem, deliver, delivery
+from harness.hangs import NEVER, must_return
+from harness.waiting import wait_until
 
 
 @pytest.fixture
@@ -120,7 +123,15 @@ def test_stale_ack_is_heard_of(node, queue):
                 pass
 
 
-def test_jobs_of_a_batch_are_extended_as_their_turn_comes(node, queue):
+@pytest.fixture
+def clock(monkeypatch):
+    """The clock by which `consume` ages its jobs. Only the test advances `now`."""
+    fake = types.SimpleNamespace(now=time.monotonic(), monotonic=lambda: fake.now)
+    monkeypatch.setattr("rukun.queue.time", fake)
+    return fake
+
+
+def test_jobs_of_a_batch_are_extended_as_their_turn_comes(node, queue, clock):
     node.answers["queue.consume"] = deliver([delivery(1), delivery(2), delivery(3)])
 
     def extend(fields):
@@ -132,7 +143,7 @@ def test_jobs_of_a_batch_are_extended_as_their_turn_comes(node, queue):
     for job in queue.consume(wait=0, max=3, visibility=0.4):
         with job:
             seen.append(job.id)
-            time.sleep(0.2)
+            clock.now += 0.2
     assert seen == ["d1", "d2"]  # the third is someone else's by now, so it is not begun
     assert [fields["id"] for fields in node.asked("queue.extend")] == ["d2", "d3"]
 
@@ -149,7 +160,8 @@ def test_take_and_operations(node, queue):
     assert queue.info()["visibility_ms"] == 30000
 
 
-def test_run_handles_extends_and_stops_gracefully(node, queue):
+def test_run_handles_extends_and_stops_gracefully(node, queue, monkeypatch):
+    monkeypatch.setattr("rukun.runner.POLL_SECONDS", NEVER)
     ready = [delivery(i) for i in range(1, 5)]
     lock = threading.Lock()
 
@@ -164,13 +176,12 @@ def test_run_handles_extends_and_stops_gracefully(node, queue):
         if job.id == "d2":
             raise ValueError("no")
         if job.id == "d3":
-            time.sleep(0.5)  # longer than its visibility
+            wait_until(lambda: len(handled) == 2 and any(
+                "d3" in fields["ids"] for fields in node.asked("queue.extend")))
             stop.set()
             time.sleep(0.2)  # still finished
         handled.append(job.id)
-    began = time.monotonic()
-    queue.run(handle, concurrency=2, visibility=0.3, stop=stop)
-    assert time.monotonic() - began < 10
+    must_return(queue.run, handle, concurrency=2, visibility=0.3, stop=stop)
     assert sorted(handled) == ["d1", "d3", "d4"]
     assert sorted(fields["id"] for fields in node.asked("queue.ack")) == ["d1", "d3", "d4"]
     assert [fields["id"] for fields in node.asked("queue.nack")] == ["d2"]
@@ -192,7 +203,7 @@ def test_what_comes_after_the_caller_left_is_given_back(node, client, queue):
     assert fields["ids"] == ["d1", "d2"] and fields["delay_ms"] == 0
 
 
-def test_a_job_that_cannot_be_extended_is_given_back(node, queue):
+def test_a_job_that_cannot_be_extended_is_given_back(node, queue, clock):
     node.answers["queue.consume"] = deliver([delivery(1), delivery(2)])
 
     def extend(fields):
@@ -201,7 +212,7 @@ def test_a_job_that_cannot_be_extended_is_given_back(node, queue):
     with pytest.raises(rukun.Error):
         for job in queue.consume(wait=0, max=2, visibility=0.4):
             with job:
-                time.sleep(0.2)
+                clock.now += 0.2
     assert [fields["id"] for fields in node.asked("queue.ack")] == ["d1"]
     assert [fields["id"] for fields in node.asked("queue.nack")] == ["d2"]
 

@@ -2,16 +2,16 @@
 
 import os
 import subprocess
-import time
 
 import pytest
 import rukun
+from harness.hangs import NEVER, must_return
 from harness.paths import BUILD
 from harness.rukun_cluster import Cluster, wait_until
 
 LUA = """
 local rukun = require "rukun"
-local client, message, code = rukun.connect{endpoints = arg[1], token = arg[2], deadline = 5}
+local client, message, code = rukun.connect{endpoints = arg[1], token = arg[2], deadline = 600}
 if client then
     local done
     done, message, code = client:call("token.list", {})
@@ -36,6 +36,13 @@ def guarded():
         yield cluster
 
 
+def login_failures(cluster):
+    headers = {"Authorization": f"Bearer {cluster.root}"}
+    return sum(int(line.split()[1]) for node in cluster
+               for line in node.request("GET", "/metrics", headers=headers).body.splitlines()
+               if line.startswith(b"rukun_login_failures_total"))
+
+
 def tool(cluster, token):
     done = subprocess.run(
         [BUILD / "clients" / "cli" / "rukun", "token", "list", "--endpoints", cluster.endpoints],
@@ -45,7 +52,7 @@ def tool(cluster, token):
 
 def python(cluster, token):
     try:
-        with rukun.Client(cluster.endpoints, token=token, deadline=5) as client:
+        with rukun.Client(cluster.endpoints, token=token, deadline=NEVER) as client:
             client.call("token.list")
             return "ok"
     except rukun.Error as error:
@@ -64,27 +71,25 @@ def lua(cluster, token):
 
 @pytest.mark.parametrize("ask", [tool, python, lua])
 def test_the_same_words(guarded, ask):
-    began = time.monotonic()
-    wrong = ask(guarded, "root.wrong")
+    before = login_failures(guarded)
+    wrong = must_return(ask, guarded, "root.wrong")
+    assert 1 <= login_failures(guarded) - before <= len(guarded.nodes), "the client kept trying"
     assert wrong.startswith("unauthorized: ") and "invalid token: it is unknown" in wrong
-    missing = ask(guarded, "")
+    missing = must_return(ask, guarded, "")
     assert missing.startswith("unauthorized: ") and "authentication required" in missing
-    denied = ask(guarded, guarded.app)
+    denied = must_return(ask, guarded, guarded.app)
     assert denied == ('forbidden: token app has the role app, which lacks the rule '
                       '"token.list"; add the rule or use another token')
-    assert time.monotonic() - began < 5
 
 
 def test_a_revoked_token_is_told_soon(guarded):
     """Calls that wait for a node are over, too."""
     with rukun.Client(guarded.endpoints, token=guarded.root) as admin:
         token = admin.call("token.create", name="short", role="app")["token"]
-        client = rukun.Client(guarded.endpoints, token=token, deadline=10)
+        client = rukun.Client(guarded.endpoints, token=token, deadline=NEVER)
         client.cache().put("a", 1)
         admin.call("token.revoke", name="short")
-        began = time.monotonic()
         with pytest.raises(rukun.Unauthorized):
-            while time.monotonic() - began < 5:  # each node hears of it by itself
-                client.cache().get("a")
-        assert time.monotonic() - began < 5
+            # Each node learns of the revocation by itself.
+            wait_until(lambda: must_return(client.cache().get, "a") != 1, what="a rejection")
         client.close()

@@ -215,7 +215,7 @@ def test_rpc_notification(cluster):
     key = unique("key")
     with cluster["n3"].connect() as rpc:
         rpc.notify("cache.put", key=key, value=1)
-        wait_until(lambda: rpc.call("cache.get", key=key)["found"], 5, "the put is done")
+        wait_until(lambda: rpc.call("cache.get", key=key)["found"], what="the put is done")
 
 
 def test_rpc_hello(cluster):

@@ -5,7 +5,6 @@ import os
 import socket
 import subprocess
 import threading
-import time
 
 from harness import mounts
 import pytest
@@ -253,10 +252,9 @@ def test_a_slow_or_absent_reader_harms_nobody(fresh):
         # It reads no more. One at a time; the node goes on.
         answer = node.get("/snapshot")
         assert answer.status == 429 and "already" in answer["detail"]
-        began = time.monotonic()
         for i in range(100):
             ok(node, "/cache/put", k=f"k{i}", v=i)
-        assert time.monotonic() - began < 10 * SLOW
+        assert node.get("/snapshot").status == 429, "the writes waited for the backup to end"
     wait_until(lambda: node.get("/snapshot").status == 200, what="the next one is served")
     assert "the client disconnected" in node.log_text()
     assert node.metric("rukun_backups_total") == 1

@@ -3,10 +3,9 @@ lock its holder learns while leaders come and go."""
 
 import socket
 import threading
-import time
 
 import pytest
-from harness.rukun_cluster import SLOW, Rpc, RpcError, wait_until
+from harness.rukun_cluster import Rpc, RpcError, wait_until
 from harness.stores import ENGINE
 
 rukun = pytest.importorskip("rukun", reason="the Python binding is not built")
@@ -157,12 +156,10 @@ def test_losses_are_known_while_leaders_die(fresh):
 
 @tells
 def test_a_loss_is_known_within_a_round_trip(cluster):
-    with rukun.Client(endpoints(cluster)) as holder, rukun.Client(endpoints(cluster)) as other:
-        delays = []
-        for number in range(9):
+    """With this TTL the holder polls every 20 minutes, so only an event can inform it."""
+    with rukun.Client(endpoints(cluster), session_ttl=3600) as holder, \
+            rukun.Client(endpoints(cluster)) as other:
+        for _ in range(9):
             lock = holder.lock("quick").acquire()
             other.call("lock.break", resource="quick")
-            began = time.monotonic()
-            wait_until(lambda: is_lost(lock), 5, "lost", pause=0.0005)
-            delays.append(time.monotonic() - began)
-        assert sorted(delays)[4] < 1 * SLOW  # by questions it would be seconds
+            wait_until(lambda: is_lost(lock), what="lost", pause=0.005)

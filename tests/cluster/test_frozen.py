@@ -5,7 +5,8 @@ import time
 
 import pytest
 
-from harness.rukun_cluster import SLOW, wait_until
+from harness.hangs import HANG, NEVER, must_return
+from harness.rukun_cluster import wait_until
 
 rukun = pytest.importorskip("rukun", reason="the Python binding is not built")
 if not hasattr(rukun, "Client"):
@@ -15,37 +16,33 @@ if not hasattr(rukun, "Client"):
 def test_calls_leave_a_frozen_leader(fresh):
     """Calls under way, new ones, and waits; locks stay held."""
     cluster = fresh().wait_ready()
-    with rukun.Client([node.rpc for node in cluster], deadline=20) as client:
+    with rukun.Client([node.rpc for node in cluster], deadline=NEVER) as client:
         cache, queue = client.cache(), client.queue("work")
         held = client.lock("held", wait=5).acquire()
         taken = []
-        waiter = threading.Thread(target=lambda: taken.extend(queue.take(wait=20)))
+        waiter = threading.Thread(target=lambda: taken.extend(queue.take(wait=NEVER)))
         waiter.start()
         time.sleep(0.3)
         cluster.leader(0).pause()
-        longest = 0
-        for n in range(200):
-            began = time.monotonic()
+
+        def work(n):
             cache.put(f"k{n}", n)
             assert cache.get(f"k{n}") == n
             with client.lock(f"l{n}", wait=5):
                 pass
-            longest = max(longest, time.monotonic() - began)
-        assert longest < 4 * SLOW
+        must_return(lambda: [work(n) for n in range(200)])
         held.check()
         queue.publish("late")
-        waiter.join(5 * SLOW)
+        waiter.join(HANG)
         assert [job.data for job in taken] == ["late"]
 
 
 def test_a_client_begins_beside_a_frozen_node(fresh):
     cluster = fresh().wait_ready()
     cluster["n1"].pause()
-    began = time.monotonic()
-    with rukun.Client([node.rpc for node in cluster], deadline=20) as client:
+    with must_return(rukun.Client, [node.rpc for node in cluster], deadline=NEVER) as client:
         for n in range(20):
-            client.cache().put(f"k{n}", n)
-    assert time.monotonic() - began < 5 * SLOW
+            must_return(client.cache().put, f"k{n}", n)
 
 
 def test_what_nobody_can_do_is_refused_soon(fresh):
@@ -58,8 +55,6 @@ def test_what_nobody_can_do_is_refused_soon(fresh):
                "n3 knows that it is alone")
     for path, fields in (("/lock/acquire", {"resource": "a", "owner": "o", "wait_ms": 60000}),
                          ("/cache/get", {"key": "a"})):
-        began = time.monotonic()
-        answer = last.post(path, fields)
+        answer = last.post(path, fields, headers={"Rukun-Deadline-Ms": str(NEVER * 1000)})
         assert answer.status == 503 and answer.data["outcome"] == "not_done", answer
         assert answer.data["retryable"] and "no leader that node n3" in answer.data["detail"]
-        assert time.monotonic() - began < 5 * SLOW

@@ -61,20 +61,24 @@ def healed(cluster):
     cluster.heal()
 
 
+def post_without_resend(node, path, fields):
+    """A node forwards a request again if it has waited in vain for the response."""
+    before = node.metric("rukun_forwarded_requests_total")
+    answer = node.post(path, fields)
+    assert node.metric("rukun_forwarded_requests_total") <= before + 1, f"{path} was resent"
+    return answer
+
+
 def watch(nodes, seconds, before, servants=()):
     """The nodes see the same leaders and terms all the time, and the servants serve all groups."""
-    end, worst, calls = time.monotonic() + seconds * SLOW, 0, itertools.count()
+    end, calls = time.monotonic() + seconds * SLOW, itertools.count()
     while time.monotonic() < end:
         for node in nodes:
             assert view(node) == before, f"{node} is disturbed"
         for node in servants:
             for _ in range(9):
-                start = time.monotonic()
-                answer = node.post("/cache/put", {"k": f"k{next(calls)}", "v": 1})
+                answer = post_without_resend(node, "/cache/put", {"k": f"k{next(calls)}", "v": 1})
                 assert answer.status == 200, answer
-                worst = max(worst, time.monotonic() - start)
-    print(f"{next(calls)} calls, worst {worst * 1000:.0f} ms")
-    assert worst < TIMEOUT * SLOW, "a request waited for a whole election timeout"
 
 
 def all_but(cluster, *nodes):
@@ -120,16 +124,13 @@ def test_a_third_node_passes_calls_on(net, way):
     far, _ = all_but(cluster, leader)
     with healed(cluster):
         CUTS[way](cluster, far, leader)
-        began = time.monotonic()
         lock = {"resource": "a", "owner": "o", "lease_ms": 60000}
         fence = far.post("/lock/acquire", lock)["fence"]
-        assert time.monotonic() - began < 5 * SLOW
         for key in range(20):
             assert far.post("/cache/put", {"k": f"p{key}", "v": key}).status == 200
-            assert far.post("/cache/get", {"k": f"p{key}"})["value"] == key
+            assert post_without_resend(far, "/cache/get", {"k": f"p{key}"})["value"] == key
         assert far.post("/queue/publish", {"topic": "t", "data": 1}).status == 200
         assert far.post("/queue/consume", {"topic": "t", "wait_ms": 5000})["message"] == 1
-        assert time.monotonic() - began < 10 * SLOW
         # A wait is handed on, too, and ends with the client that gave it up.
         waits = {"resource": "a", "owner": "p", "wait_ms": 500}
         assert far.post("/lock/acquire", waits).status in (408, 409)

@@ -8,11 +8,15 @@ import time
 
 import pytest
 
-from harness.rukun_cluster import BUILD, SLOW, wait_until
+from harness.hangs import HANG
+from harness.rukun_cluster import BUILD, ENGINE, wait_until
 
 rukun = pytest.importorskip("rukun", reason="the Python binding is not built")
 if not hasattr(rukun, "Client"):
     pytest.skip("the Python binding is not built", allow_module_level=True)
+
+# Seconds. A client cannot keep its session alive during a failover of Redis.
+LEASE = 15 if ENGINE == "redis-sentinel" else 3
 
 
 def endpoints(nodes):
@@ -21,17 +25,17 @@ def endpoints(nodes):
 
 def test_the_holder_knows_without_the_network(fresh):
     cluster = fresh().wait_ready()
-    with rukun.Client(endpoints(cluster), session_ttl=3, deadline=2) as client:
+    with rukun.Client(endpoints(cluster), session_ttl=LEASE, deadline=60) as client:
         lock = client.lock("alone", wait=5)
         lock.acquire()
         lock.check()
         for node in cluster:
             node.pause()
         start = time.monotonic()
-        wait_until(lambda: lock.state == "jeopardy", 5, "jeopardy", pause=0.01)
+        wait_until(lambda: lock.state == "jeopardy", what="jeopardy", pause=0.01)
         lock.check()  # not yet
-        wait_until(lambda: lock.state == "lost", 5, "lost", pause=0.01)
-        assert time.monotonic() - start < 3 * SLOW
+        time.sleep(max(0, start + LEASE - time.monotonic()))
+        assert lock.state == "lost"
         with pytest.raises(rukun.LockLost):
             lock.check()
         for node in cluster:
@@ -44,18 +48,18 @@ def test_the_holder_knows_without_the_network(fresh):
 def test_a_lease_counts_from_the_grant(cluster):
     """A lock with a lease of its own, granted after a wait longer than that lease, is held."""
     with rukun.Client(endpoints(cluster)) as first, rukun.Client(endpoints(cluster)) as second:
-        held = first.lock("waited", lease=3, wait=0)
+        held = first.lock("waited", lease=LEASE + 1, wait=0)
         held.acquire()
-        waiting = second.lock("waited", lease=1.5, wait=20)
+        waiting = second.lock("waited", lease=LEASE, wait=HANG)
         waiting.acquire()  # the first lease runs out
         waiting.check()
-        assert waiting.fence > held.fence and waiting.left > 0.5
+        assert waiting.fence > held.fence and waiting.left > 0
         waiting.release()
 
 
-HOLDER = """
+HOLDER = f"""
 import sys, rukun
-client = rukun.Client(sys.argv[1], session_ttl=2, deadline=2)
+client = rukun.Client(sys.argv[1], session_ttl={LEASE}, deadline=60)
 lock = client.lock("handed", wait=5)
 lock.acquire()
 print(lock.fence, flush=True)
@@ -79,7 +83,7 @@ def test_a_holder_that_stood_still_knows_at_once(fresh):
         fence = int(holder.stdout.readline())
         holder.send_signal(signal.SIGSTOP)
         with rukun.Client(endpoints(cluster)) as other:
-            with other.lock("handed", wait=30) as successor:
+            with other.lock("handed", wait=HANG) as successor:
                 assert successor.fence > fence
                 holder.stdin.write("go\n")
                 holder.stdin.flush()

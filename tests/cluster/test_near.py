@@ -70,10 +70,11 @@ def test_own_writes_are_seen_at_once(cluster):
 def test_entries_end_in_time(cluster):
     with clients(cluster) as client:
         near = live(client.cache("ends", near=True))
+        began = time.monotonic()
         near.put("short", 1, ttl=1.5)
         near.put("soft", 1, ttl=60, soft_ttl=1.5)
-        assert near.get("short") == near.get("short") == 1
-        assert not near.entry("soft").is_stale
+        seen = near.get("short"), near.get("short"), near.entry("soft").is_stale
+        assert seen == (1, 1, False) or time.monotonic() - began > 1.4, "they ended early"
         wait_until(lambda: near.get("short") is None and near.entry("soft").is_stale, 20, "the end")
 
 
@@ -81,14 +82,14 @@ def test_entries_end_in_time(cluster):
 def test_silent_when_nobody_knows(fresh):
     """Two of three nodes stand still: what the third one has may be old."""
     cluster = fresh().wait_ready()
-    with clients(cluster, deadline=0.5) as client:
+    with clients(cluster) as client:
         near = live(client.cache("silent", near=rukun.Near(stale=0.5)))
         near.put("k", 1)
         assert near.get("k") == near.get("k") == 1
         for node in cluster.nodes[:2]:
             node.pause()
         paused = time.monotonic()
-        with pytest.raises(rukun.Error):
+        with pytest.raises(rukun.Error), rukun.deadline(0.5):
             while time.monotonic() < paused + 20:
                 near.get("k")
         assert not near.near_stats()["live"]

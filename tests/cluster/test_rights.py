@@ -10,6 +10,7 @@ import time
 import pytest
 import rukun
 from harness.authority import Authority
+from harness.hangs import NEVER
 from harness.rukun_cluster import ROOT, Cluster, Rpc, RpcError, wait_until
 
 FLAGS = ["--election-timeout-ms", "300", "--heartbeat-ms", "30"]
@@ -294,14 +295,14 @@ def test_revoked_at_once(guarded):
     token = make_token(guarded, "short", "app")
     rpc = node.connect(token=token)
     waiting = node.connect(token=token)
-    waiting.send("queue.consume", topic="never", wait_ms=60000)
+    consume = waiting.send("queue.consume", topic="never", wait_ms=NEVER * 1000)
     assert rpc.call("lock.check", resource="r", owner="o")["held"] is False
     admin(guarded, "token.revoke", name="short")
-    began = time.monotonic()
+    with pytest.raises((ConnectionError, RpcError)):
+        waiting.wait(consume)
     for connection in (rpc, waiting):
         with pytest.raises((ConnectionError, RpcError)):
             connection.call("lock.check", resource="r", owner="o")
-    assert time.monotonic() - began < 5
     assert node.post("/cluster/info", {}, headers=bearer(token)).status == 401
 
 

@@ -66,7 +66,7 @@ def context_of(authority, client=None):
 def call(node, authority, **options):
     """One call of a client; the error's text, or "" when all went well."""
     try:
-        with rukun.Client(f"tls://{node.rpc}", ca=authority.ca, deadline=0.5, **options) as client:
+        with rukun.Client(f"tls://{node.rpc}", ca=authority.ca, deadline=20, **options) as client:
             client.cache().put("key", 1)
         return ""
     except rukun.CannotConnect as error:
@@ -124,7 +124,7 @@ def test_plain_text_is_told_so(node):
         assert b"TLS only: use tls://" in sock.recv(1000)
     for endpoint in (f"tcp://{node.rpc}", f"http://{node.http}"):
         with pytest.raises(rukun.CannotConnect, match="the port requires TLS"):
-            rukun.Client(endpoint, deadline=0.5)
+            rukun.Client(endpoint, deadline=20)
     assert "the client sent plaintext" in node.log_text()
 
 
@@ -134,7 +134,7 @@ def test_tls_at_a_plain_port_is_told_so(authority):
         node = cluster["n1"]
         for endpoint in (f"tls://{node.rpc}", f"https://{node.http}"):
             with pytest.raises(rukun.CannotConnect, match="the port does not use TLS"):
-                rukun.Client(endpoint, ca=authority.ca, deadline=0.5)
+                rukun.Client(endpoint, ca=authority.ca, deadline=20)
 
 
 def test_clients_check_who_answers(node, authority, stranger):

@@ -69,7 +69,7 @@ def test_other_certificates_between_nodes(authority, tmp_path):
         cluster.start()
         wait_for_all(cluster, ca=public.ca)
         with pytest.raises(rukun.CannotConnect, match="certificate is not accepted"):
-            rukun.Client(endpoints(cluster), ca=authority.ca, deadline=0.5)
+            rukun.Client(endpoints(cluster), ca=authority.ca, deadline=20)
         n1 = cluster["n1"]
         assert what_is_said(n1.peer, authority, shown) == b""
         assert b"malformed" in what_is_said(n1.peer, authority, authority.node("n2"))

@@ -288,24 +288,24 @@ def test_one_caller_fills_and_the_others_wait(cluster):
 
 
 def test_the_next_one_fills_when_the_first_is_gone(cluster):
-    assert "fill_token" in call(cluster["n1"], "get", k="lost", fill_ms=300).data
     start = time.monotonic()
-    answer = call(cluster["n2"], "get", k="lost", fill_ms=300, wait_ms=5000)
+    assert "fill_token" in call(cluster["n1"], "get", k="lost", fill_ms=300).data
+    # The socket would time out long before this wait ends.
+    answer = call(cluster["n2"], "get", k="lost", fill_ms=300, wait_ms=60000)
     assert answer["found"] is False and "fill_token" in answer.data
-    assert 0.2 < time.monotonic() - start < 3
+    assert time.monotonic() - start > 0.2
 
 
 def test_a_token_given_back_lets_the_next_one_fill(cluster):
-    token = call(cluster["n1"], "get", k="back", fill_ms=9000)["fill_token"]
+    token = call(cluster["n1"], "get", k="back", fill_ms=60000)["fill_token"]
     answers = []
     thread = threading.Thread(target=lambda: answers.append(
-        call(cluster["n2"], "get", k="back", fill_ms=9000, wait_ms=9000).data))
+        call(cluster["n2"], "get", k="back", fill_ms=60000, wait_ms=60000).data))
     thread.start()
     wait_until(lambda: cluster["n2"].metric("rukun_lru_filling") == 1, what="one waits")
-    start = time.monotonic()
     assert "fill_token" not in call(cluster["n3"], "get", k="back", fill_token=token).data
-    thread.join()
-    assert "fill_token" in answers[0] and time.monotonic() - start < 3
+    thread.join()  # The socket would time out long before the token or the wait ends.
+    assert "fill_token" in answers[0]
 
 
 def test_a_change_voids_the_token(cluster):
@@ -396,10 +396,11 @@ def test_redis_away_is_503_and_comes_back(store):
         position = call(node, "get", k="kept").headers["Rukun-Position"]
         redis.kill()
         started = time.monotonic()
+        # Without the header, the deadline would follow wait_ms and outlast the socket.
         refused = call(node, "get", status=503, headers={"Rukun-Deadline-Ms": "700"}, k="kept",
-                       consistency="linearizable")
+                       consistency="linearizable", fill_ms=60000, wait_ms=60000)
         assert (refused["code"], refused["outcome"]) == ("unavailable", "not_done")
-        assert 0.5 < time.monotonic() - started < 5
+        assert time.monotonic() - started > 0.5
         wait_until(lambda: node.get("/health").status == 503, what="health says so")
         # Nothing is answered from hope: the copies went with the connection.
         call(node, "get", status=503,

@@ -77,9 +77,9 @@ def test_topics_tell_of_messages(nodes):
 def test_a_life_that_began_anew_is_told(nodes):
     with Rpc(nodes["n1"].rpc) as rpc:
         rpc.call("events", caches=["c"], stream=1)
-        version = rpc.call("cache.put", cache="c", key="t", value=1, ttl_ms=60000)["version"]
+        version = rpc.call("cache.put", cache="c", key="t", value=1, ttl_ms=6_000_000)["version"]
         got = rpc.call("cache.get", cache="c", key="t")
-        assert 50000 < got["ttl_ms"] <= 60000
+        assert 5_000_000 < got["ttl_ms"] <= 6_000_000
         rpc.call("cache.touch", cache="c", key="t", ttl_ms=1000)
         events = until(rpc, lambda event: event.get("key") == "t" and not event["stored"])
         assert events[-1]["version"] == version

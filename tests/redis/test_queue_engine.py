@@ -5,10 +5,14 @@ import threading
 import time
 
 import pytest
+from harness.hangs import NEVER
 from harness.redis_server import Redis, wait_until
 from script_bench import Connection
 
 from harness.rukun_cluster import Cluster
+
+# A node polls for a waiting consumer after 10 s. A shorter wait gets a message only by a wake-up.
+UNPOLLED_MS = 9500
 
 
 class Nodes:
@@ -55,12 +59,10 @@ def later(call):
     box = {}
 
     def run():
-        began = time.monotonic()
         try:
             box["value"] = call()
         except Exception as error:  # told by result()
             box["error"] = error
-        box["took"] = time.monotonic() - began
 
     thread = threading.Thread(target=run, daemon=True)
     thread.start()
@@ -70,7 +72,6 @@ def later(call):
         assert not thread.is_alive(), "no answer"
         if "error" in box:
             raise box["error"]
-        result.took = box["took"]
         return box["value"]
 
     thread.result = result
@@ -119,28 +120,28 @@ def test_names_with_marks(nodes):
 
 def test_a_publish_wakes_a_consumer_at_another_node(nodes):
     a, b = nodes.cluster["n1"], nodes.cluster["n2"]
-    waiting = later(lambda: consume(a, "wake", wait_ms=20000))
+    waiting = later(lambda: consume(a, "wake", wait_ms=UNPOLLED_MS))
     wait_parked(nodes, 1)
     publish(b, "wake", "hello")
     assert waiting.result()["message"] == "hello"
-    assert waiting.result.took < 5
 
 
 @pytest.mark.parametrize("how", ["delay", "visibility", "nack"])
 def test_what_becomes_due_wakes_a_consumer(nodes, how):
     a, b, topic = nodes.cluster["n1"], nodes.cluster["n2"], f"due-{how}"
+    began = time.monotonic()
     if how != "delay":
         publish(b, topic)
-        held = consume(b, topic, visibility_ms=700)
-    waiting = later(lambda: consume(a, topic, wait_ms=20000))
-    wait_parked(nodes, 1)
-    began = time.monotonic()
+        held = consume(b, topic, visibility_ms=700 if how == "visibility" else NEVER * 1000)
+    waiting = later(lambda: consume(a, topic, wait_ms=UNPOLLED_MS))
+    if how != "visibility":
+        wait_parked(nodes, 1)
     if how == "delay":
         publish(b, topic, delay_ms=700)
     if how == "nack":
         b.post("/queue/nack", {"id": held["id"], "delay_ms": 700})
     assert waiting.result()["message"] == 1
-    assert 0.3 < time.monotonic() - began < 5
+    assert time.monotonic() - began > 0.6
 
 
 @pytest.mark.sanitize
@@ -157,28 +158,18 @@ def test_who_waits_longest_is_served_first(nodes):
 
 
 def test_no_wake_is_lost(nodes):
-    """Consumers wait at all nodes while messages come in ones and twos: none lies for long."""
-    came, late, count = {}, [], 200
-
-    def consumer(node):
-        while len(came) < count:
-            answer = consume(node, "steady", wait_ms=2000)
-            if answer["message"] is not None:
-                came[answer["message"]] = time.monotonic()
-                node.post("/queue/ack", {"id": answer["id"]})
-
-    waiting = [later(lambda n=node: consumer(n)) for node in list(nodes.cluster) * 2]
-    for i in range(count):
-        node = list(nodes.cluster)[i % 3]
-        publish(node, "steady", i)
-        if i % 2:
-            sent = time.monotonic()
-            wait_until(lambda: i in came and i - 1 in came, what=f"message {i} is taken")
-            late.append(time.monotonic() - sent)
-    for thread in waiting:
-        thread.result()
-    # A look that only a timer brings about would take half a second or ten.
-    assert sorted(late)[len(late) * 9 // 10] < 0.4, late
+    """Pairs of messages race with consumers that start to wait at all nodes. Each consumer asks
+    once, so a lost wake-up leaves one of them without a message."""
+    for _ in range(33):
+        waiting = [later(lambda n=node: consume(n, "steady", wait_ms=UNPOLLED_MS,
+                                                visibility_ms=NEVER * 1000))
+                   for node in list(nodes.cluster) * 2]
+        for i in range(6):
+            publish(nodes.cluster.nodes[i % 3], "steady", i)
+            if i % 2:
+                wait_until(lambda: sum(not thread.is_alive() for thread in waiting) > i,
+                           what=f"message {i} is taken", pause=0.005)
+        assert {thread.result()["message"] for thread in waiting} == set(range(6))
 
 
 @pytest.mark.sanitize

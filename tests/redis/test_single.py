@@ -2,10 +2,10 @@
 
 import socket
 import threading
-import time
 
 import pytest
 from probe import Probe, sleep
+from harness.hangs import NEVER
 from harness.redis_server import Redis, Tap, wait_until
 
 SCRIPT = "redis.call('INCR', KEYS[1]) return {KEYS[1], ARGV[1], redis.call('GET', KEYS[1])}"
@@ -115,19 +115,17 @@ def test_deadlines(redis):
 
 
 def test_a_stuck_connection_is_given_up(redis):
-    with Probe(redis.url()) as probe:
+    with Probe(redis.url(query="timeout-ms=60000")) as probe:
         probe.wait_up()
-        with redis.connect() as other:
-            other.send("DEBUG", "SLEEP", "3")
-            sleep(0.1)
-            begun = time.monotonic()
+        redis.pause()
+        try:
             late = probe.start("SET", "k", "v", deadline=300)
-            longer = probe.start("GET", "k", deadline=8000, flags="r")
+            longer = probe.start("GET", "k", deadline=NEVER * 1000, flags="r")
             assert probe.result(late)["status"] == "unknown_outcome"
-            probe.wait_up(False, timeout=2.5)
-            assert time.monotonic() - begun < 2.5
-            assert probe.result(longer)["status"] == "ok"
-            other.read()
+            probe.wait_up(False, timeout=20)
+        finally:
+            redis.resume()
+        assert probe.result(longer)["status"] == "ok"
         assert probe.stats()["losses"] == 1
 
 

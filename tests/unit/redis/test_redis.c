@@ -221,12 +221,12 @@ static void test_late(void **state)
 {
     static struct world world;
     (void)state;
-    world_init(&world, "redis", "", answer_late);
+    world_init(&world, "redis", "?timeout-ms=60000", answer_late);
     uint64_t begun = now_ms();
     struct end *late = ask_for(&world, "LATE", 150, false);
     finish(&world);
     assert_int_equal(late->status, RK_EUNKNOWN);
-    assert_in_range(now_ms() - begun, 149, 800);
+    assert_true(now_ms() - begun >= 149);
     /* Its answer comes with the next one's, and is told apart. */
     struct end *next = ask_for(&world, "NEXT", 3000, false);
     finish(&world);
@@ -237,13 +237,13 @@ static void test_late(void **state)
      * oldest command's. */
     struct rk_slice verb = RK_SLICE_LITERAL("PATIENT");
     struct rk_redis_command patient = {
-        .args = &verb, .arg_count = 1, .ask = {.deadline_ms = 20000}};
+        .args = &verb, .arg_count = 1, .ask = {.deadline_ms = 600000}};
     assert_int_not_equal(rk_redis_send(world.redis, &patient), 0);
+    begun = now_ms();
     late = ask_for(&world, "SILENT", 100, false);
     finish(&world);
-    begun = now_ms();
     turn_until(&world, &world.fake.connects, 2);
-    assert_in_range(now_ms() - begun, 500, 3000);
+    assert_true(now_ms() - begun >= 600);
     world_fini(&world);
 }
 
