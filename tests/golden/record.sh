@@ -11,8 +11,8 @@ folder=$root/tests/golden/$version
 die() { printf 'record: %s\n' "$*" >&2; exit 1; }
 
 [[ $version =~ ^[0-9]+\.[0-9]+\.[0-9]+$ ]] || die "which version? $version is none"
-if git -C "$root" rev-parse -q --verify "refs/tags/v$version" >/dev/null; then
-    die "$version is released: what it recorded stays"
+if ! grep -qxF "## $version (unreleased)" "$root/CHANGELOG.md"; then
+    die "CHANGELOG.md does not list $version as unreleased, so its recordings must not change"
 fi
 [[ -d $build ]] || cmake -S "$root" -B "$build" -G Ninja
 ninja -C "$build" golden_record golden_test
