@@ -1,7 +1,7 @@
 rk_library(rk_broker
     SOURCES
         broker.c requests.c
-        backup.c definitions.c relay.c relay_trim.c repair.c routes.c
+        backup.c definitions.c redrive.c relay.c relay_trim.c repair.c routes.c
         schedules/backoff.c schedules/deliveries.c schedules/firings.c schedules/schedule_calls.c
         schedules/scheduler.c schedules/zones.c
         multi_topic.c quotas/admission.c quotas/costs.c quotas/quota_calls.c quotas/quotas.c

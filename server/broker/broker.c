@@ -133,6 +133,10 @@ void rk_broker_respond(struct rk_broker *broker, uint64_t number,
         if (modules[i]->responded != NULL)
             modules[i]->responded(broker->states[i], number, reply);
     if (!rk_broker_is_own(number)) {
+        for (size_t i = 0; modules[i] != NULL; i++)
+            if (modules[i]->intercept_response != NULL &&
+                modules[i]->intercept_response(broker->states[i], number, reply))
+                return;
         if (reply->op == RK_OP_QUEUE_INFO && reply->status == RK_OK)
             respond_info(broker, number, reply);
         else

@@ -7,6 +7,7 @@
 #define RK_BROKER_MODULE_H
 
 #include "broker/broker.h"
+#include "state/machine.h"
 
 enum { RK_BROKER_VERSION = 8 }; /* the first machine version with the broker's features */
 
@@ -21,6 +22,9 @@ struct rk_broker_module {
     bool (*intercept)(void *state, uint64_t number, const struct rk_request *request);
     /* Any request of a client or a module is about to get this response. */
     void (*responded)(void *state, uint64_t number, const struct rk_reply *reply);
+    /* Sees each response to a client, after `responded`. True: the module withholds it, and
+     * will call rk_broker_respond again. */
+    bool (*intercept_response)(void *state, uint64_t number, const struct rk_reply *reply);
     /* Any request of a client or a module was dropped. Unless it was cancelled, it may be
      * retried under its request ID. */
     void (*dropped)(void *state, uint64_t number, bool is_cancelled);
@@ -28,7 +32,7 @@ struct rk_broker_module {
      * Returns the latest rk_broker_now for the next tick, or UINT64_MAX. A tick follows
      * every callback and every applied entry anyway. */
     uint64_t (*tick)(void *state);
-    /* Like `intercept`, for each request of a module that stores data. */
+    /* Like `intercept`, for each request of a module that stores or redrives data. */
     bool (*admit)(void *state, uint64_t number, const struct rk_request *request);
     void (*metrics)(void *state, rk_broker_emit emit, void *context);
 };
@@ -78,12 +82,11 @@ void rk_broker_abandon(struct rk_broker *broker, uint64_t id);
 void rk_broker_return(struct rk_broker *broker, const struct rk_delivery_out *messages,
                       uint32_t count);
 
-/* A copy of a request with its ID, deadline and position. The decoded request borrows from
- * the bytes and the arena. RK_ENOMEM. */
-void rk_broker_request_encode(struct rk_buf *out, const struct rk_request *request);
-RK_MUST_CHECK enum rk_status rk_broker_request_decode(struct rk_request *out,
-                                                      struct rk_slice bytes,
-                                                      struct rk_arena *arena);
+/* The client ID for one part of a client's request, so that each part has its own
+ * idempotency record. The result points into `out`. */
+enum { RK_BROKER_CLIENT_SIZE = RK_CLIENT_NAME_MAX + 1 };
+struct rk_slice rk_broker_derive_client(char out[static RK_BROKER_CLIENT_SIZE],
+                                        struct rk_slice client, uint64_t part);
 
 /* A copy of a request with its ID, deadline and position. The decoded request borrows from
  * the bytes and the arena. RK_ENOMEM. */

@@ -15,16 +15,11 @@
 #include "base/hash.h"
 #include "base/list.h"
 #include "base/map.h"
-#include "state/machine.h"
-
-#include <inttypes.h>
-#include <stdio.h>
 
 enum {
     BATCH_BYTES = 1 << 20, /* no further topic is added to a response of this size */
     CURSORS = 4096,
     DEADLINE_MARGIN_MS = 10000, /* after wait_ms, as in the engines */
-    SUFFIX_SIZE = 17,           /* "~" and 16 hex digits */
 };
 
 /* Where the round-robin order continues for one list of topics. */
@@ -198,20 +193,11 @@ static void fail(struct consume *consume, const struct rk_reply *error)
     consume_free(consume);
 }
 
-/* A client ID that fits is kept whole. The IDs of a restricted token always fit, so no
- * choice of topic lets it produce the ID of another token. */
 static struct rk_slice client_for(const struct source *source,
-                                  char out[static RK_CLIENT_NAME_MAX + 1])
+                                  char out[static RK_BROKER_CLIENT_SIZE])
 {
-    struct rk_slice client = source->consume->request.client;
-    size_t size = client.size;
-    if (size + SUFFIX_SIZE <= RK_CLIENT_NAME_MAX)
-        memcpy(out, client.data, size);
-    else
-        size = (size_t)snprintf(out, RK_CLIENT_NAME_MAX, "%016" PRIx64 "%016" PRIx64,
-                                rk_hash_seeded(client, 1), rk_hash_seeded(client, 2));
-    (void)snprintf(out + size, SUFFIX_SIZE + 1, "~%016" PRIx64, rk_hash(source->topic));
-    return rk_slice_of(out, size + SUFFIX_SIZE);
+    return rk_broker_derive_client(out, source->consume->request.client,
+                                   rk_hash(source->topic));
 }
 
 /* False: the consume has failed and is freed. */
@@ -270,7 +256,7 @@ static void take(struct source *source, uint64_t max)
     struct consume *consume = source->consume;
     const struct rk_request *original = &consume->request;
     struct rk_request request;
-    char client[RK_CLIENT_NAME_MAX + 1];
+    char client[RK_BROKER_CLIENT_SIZE];
     rk_request_init(&request, RK_OP_QUEUE_CONSUME);
     request.is_bulk = true;
     request.max = max;
@@ -312,7 +298,7 @@ static bool watch(struct source *source, uint64_t wait_ms)
 {
     const struct rk_request *original = &source->consume->request;
     struct rk_request request;
-    char client[RK_CLIENT_NAME_MAX + 1];
+    char client[RK_BROKER_CLIENT_SIZE];
     rk_request_init(&request, RK_OP_TOPIC_WATCH);
     request.wait_ms = wait_ms;
     RK_SET(&request, WAIT_MS);

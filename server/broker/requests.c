@@ -3,6 +3,10 @@
 #include "broker/broker_internal.h"
 
 #include "base/alloc.h"
+#include "base/hash.h"
+
+#include <inttypes.h>
+#include <stdio.h>
 
 struct pending {
     struct rk_map_node node; /* in broker->requests, unless it is a client's */
@@ -17,6 +21,22 @@ struct pending {
     bool is_admitted;    /* a module has passed it on */
     struct rk_buf bytes; /* until it is started */
 };
+
+/* A client ID that fits is kept whole. The IDs of a restricted token always fit, so no
+ * choice of `part` lets it produce the ID of another token. */
+struct rk_slice rk_broker_derive_client(char out[static RK_BROKER_CLIENT_SIZE],
+                                        struct rk_slice client, uint64_t part)
+{
+    enum { SUFFIX_SIZE = 17 }; /* "~" and 16 hex digits */
+    size_t size = client.size;
+    if (size + SUFFIX_SIZE <= RK_CLIENT_NAME_MAX)
+        memcpy(out, client.data, size);
+    else
+        size = (size_t)snprintf(out, RK_CLIENT_NAME_MAX, "%016" PRIx64 "%016" PRIx64,
+                                rk_hash_seeded(client, 1), rk_hash_seeded(client, 2));
+    (void)snprintf(out + size, SUFFIX_SIZE + 1, "~%016" PRIx64, part);
+    return rk_slice_of(out, size + SUFFIX_SIZE);
+}
 
 /* The log form has no room for the fields that describe the call. */
 void rk_broker_request_encode(struct rk_buf *out, const struct rk_request *request)
@@ -237,8 +257,9 @@ static void start(struct rk_broker *broker, struct pending *pending)
     struct rk_buf bytes = pending->bytes;
     uint64_t number = pending->number;
     enum rk_op op = pending->op;
-    bool needs_admission = rk_broker_is_own(number) && !pending->is_admitted &&
-                           rk_op_info(op)->effect == RK_EFFECT_STORES;
+    bool needs_admission =
+        rk_broker_is_own(number) && !pending->is_admitted &&
+        (rk_op_info(op)->effect == RK_EFFECT_STORES || op == RK_OP_QUEUE_REDRIVE);
     rk_buf_init(&pending->bytes);
     pending->is_started = true;
     rk_list_remove(&pending->link);

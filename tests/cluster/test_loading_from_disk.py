@@ -4,7 +4,7 @@ import subprocess
 
 import pytest
 from harness.cold_data import FLAGS, ok
-from harness.rukun_cluster import MSGPACK, SLOW
+from harness.rukun_cluster import MSGPACK, SLOW, Node
 from test_doctor import TOOL
 
 pytestmark = pytest.mark.embedded("Redis keeps messages in its memory")
@@ -12,19 +12,54 @@ pytestmark = pytest.mark.embedded("Redis keeps messages in its memory")
 COUNT, SIZE = 100, 1_000_000
 
 
-def test_large_dead_letters(fresh):
-    node = fresh(size=1, flags=FLAGS).wait_ready()["n1"]
+def bury(node: Node, count: int = COUNT) -> list[str]:
+    """Fills the dead-letter queue of topic t with more than one log entry can load."""
+    ids = []
     with node.connect() as rpc:
-        for _ in range(COUNT):
-            rpc.call("queue.publish", topic="t", data=bytes(SIZE))
+        for _ in range(count):
+            ids.append(rpc.call("queue.publish", topic="t", data=bytes(SIZE))["id"])
             rpc.call("queue.nack", id=rpc.call("queue.consume", topic="t")["id"], dead=True)
-    first = ok(node, "/queue/redrive", topic="t")
-    assert first.get("more") and 0 < first["count"] < COUNT / 2
+    return ids
+
+
+def ready_and_dead(node: Node) -> tuple[int, int]:
+    info = ok(node, "/queue/info", topic="t")
+    return info["ready"], info["dead"]
+
+
+def test_one_redrive_moves_all_large_dead_letters(fresh):
+    node = fresh(size=1, flags=FLAGS).wait_ready()["n1"]
+    bury(node)
+    assert ok(node, "/queue/redrive", topic="t") == {"ok": True, "count": COUNT}
+    assert ready_and_dead(node) == (COUNT, 0)
+    assert ok(node, "/queue/redrive", topic="t") == {"ok": True, "count": 0}
+
+
+@pytest.mark.parametrize("field", ["limit", "ids"])
+def test_a_retried_redrive_moves_nothing_more(fresh, field):
+    cluster = fresh(size=2, flags=FLAGS).wait_ready()
+    node = cluster["n1"]
+    ids = bury(node, 60)
+    request = {"topic": "t", field: 45 if field == "limit" else ids[:45]}
+    for receiver in cluster.nodes:
+        response = receiver.post("/queue/redrive", request, headers={"Idempotency-Key": "k"})
+        assert response.data == {"ok": True, "count": 45}
+        assert ready_and_dead(node) == (45, 15)
     subprocess.run([TOOL, "queue", "redrive", "t", "--endpoints", node.rpc], check=True,
                    timeout=60 * SLOW)
-    info = ok(node, "/queue/info", topic="t")
-    assert (info["ready"], info["dead"]) == (COUNT, 0)
-    assert ok(node, "/queue/redrive", topic="t") == {"ok": True, "count": 0}
+    assert ready_and_dead(node) == (60, 0)
+
+
+def test_a_redrive_that_cannot_finish_fails_and_its_retry_continues(fresh):
+    node = fresh(size=1, flags=FLAGS).wait_ready()["n1"]
+    bury(node, 60)
+    ok(node, "/quota/set", prefix="{t}", objects_max=1)
+    request, key = {"topic": "t", "to": "{t}other"}, {"Idempotency-Key": "k"}
+    response = node.post("/queue/redrive", request, headers=key)
+    assert (response["code"], response["outcome"]) == ("full", "unknown")
+    assert 0 < ready_and_dead(node)[1] < 60
+    ok(node, "/quota/delete", prefix="{t}")
+    assert node.post("/queue/redrive", request, headers=key).data == {"ok": True, "count": 60}
 
 
 def test_consumes_with_idempotency_keys_leave_memory_for_others(fresh):
