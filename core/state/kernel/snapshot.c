@@ -331,6 +331,8 @@ static enum rk_status restore_meta(struct rk_machine *machine, struct rk_reader 
     uint8_t version = rk_read_u8(reader);
     if (version > RK_RECORD_VERSION) return RK_EUNSUPPORTED;
     uint64_t behaviour = rk_read_varint(reader);
+    /* A newer version may have more fields, which must not count as corruption. */
+    if (behaviour > machine->version_max) return RK_EUNSUPPORTED;
     uint64_t group = rk_read_varint(reader);
     machine->time_ms = rk_read_varint(reader);
     machine->history = rk_read_varint(reader);
@@ -347,7 +349,6 @@ static enum rk_status restore_meta(struct rk_machine *machine, struct rk_reader 
         has_floor != (machine->fence_floor != 0 || has_gone) || behaviour == 0 ||
         group != machine->group)
         return RK_EPROTO;
-    if (behaviour > machine->version_max) return RK_EUNSUPPORTED;
     machine->version = (uint32_t)behaviour;
     machine->is_restoring = true;
     rk_buf_append_slice(&machine->members, members);

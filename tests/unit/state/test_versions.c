@@ -69,6 +69,10 @@ static void test_a_snapshot_carries_the_version(void **state)
     assert_int_equal(rk_machine_restore_finish(same, 1), RK_OK);
     assert_int_equal(rk_machine_version(same), 2);
     assert_int_equal(rk_machine_restore(older, record), RK_EUNSUPPORTED);
+    rk_buf_reset(&entry);
+    rk_buf_append_slice(&entry, record);
+    rk_buf_append_slice(&entry, text("fields of the newer version"));
+    assert_int_equal(rk_machine_restore(older, rk_buf_slice(&entry)), RK_EUNSUPPORTED);
     rk_machine_explain_record(older, record, why);
     assert_string_equal(why, "machine version 2 is too new; this binary supports up to 1");
     rk_machine_explain_record(same, record, why);
