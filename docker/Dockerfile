@@ -27,7 +27,7 @@ RUN groupadd --system --gid 7400 rukun \
 LABEL org.opencontainers.image.title="rukun" \
       org.opencontainers.image.description="Distributed lock, queue and cache service" \
       org.opencontainers.image.licenses="Apache-2.0" \
-      org.opencontainers.image.version="0.2.0"
+      org.opencontainers.image.version="0.3.0"
 USER rukun
 WORKDIR /var/lib/rukun
 VOLUME /var/lib/rukun

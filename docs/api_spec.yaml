@@ -221,14 +221,14 @@ paths:
         content:
           application/json:
             schema:
-              "$ref": "#/components/schemas/lock.acquire.request"
+              "$ref": "#/components/schemas/lock.acquire"
             example:
               resource: "orders/42"
               owner: "worker-1"
               lease_ms: 60000
           application/vnd.msgpack:
             schema:
-              "$ref": "#/components/schemas/lock.acquire.request"
+              "$ref": "#/components/schemas/lock.acquire"
       responses:
         "200":
           description: "Success."
@@ -271,14 +271,14 @@ paths:
         content:
           application/json:
             schema:
-              "$ref": "#/components/schemas/lock.renew.request"
+              "$ref": "#/components/schemas/lock.renew"
             example:
               resource: "orders/42"
               owner: "worker-1"
               fence: 228114529517569
           application/vnd.msgpack:
             schema:
-              "$ref": "#/components/schemas/lock.renew.request"
+              "$ref": "#/components/schemas/lock.renew"
       responses:
         "200":
           description: "Success."
@@ -930,14 +930,14 @@ paths:
         content:
           application/json:
             schema:
-              "$ref": "#/components/schemas/queue.consume.request"
+              "$ref": "#/components/schemas/queue.consume"
             example:
               topic: "mail"
               consumer: "worker-1"
               wait_ms: 20000
           application/vnd.msgpack:
             schema:
-              "$ref": "#/components/schemas/queue.consume.request"
+              "$ref": "#/components/schemas/queue.consume"
       responses:
         "200":
           description: "Success."
@@ -949,7 +949,7 @@ paths:
           content:
             application/json:
               schema:
-                "$ref": "#/components/schemas/queue.consume.response"
+                "$ref": "#/components/schemas/queue.consume.reply"
               example:
                 id: "dag7rrqpt4kjmdof34ahagakfoytq"
                 message_id: "mag7rrqpt4kjmdof34ahahox4oi"
@@ -958,7 +958,7 @@ paths:
                 attempt: 1
             application/vnd.msgpack:
               schema:
-                "$ref": "#/components/schemas/queue.consume.response"
+                "$ref": "#/components/schemas/queue.consume.reply"
         default:
           "$ref": "#/components/responses/Problem"
   /queue/ack:
@@ -1143,7 +1143,7 @@ paths:
           content:
             application/json:
               schema:
-                "$ref": "#/components/schemas/queue.peek.response"
+                "$ref": "#/components/schemas/queue.peek.reply"
               example:
                 messages:
                   -
@@ -1156,7 +1156,7 @@ paths:
                     published_at: 1797784937282
             application/vnd.msgpack:
               schema:
-                "$ref": "#/components/schemas/queue.peek.response"
+                "$ref": "#/components/schemas/queue.peek.reply"
         default:
           "$ref": "#/components/responses/Problem"
   /queue/info:
@@ -2394,13 +2394,13 @@ paths:
         content:
           application/json:
             schema:
-              "$ref": "#/components/schemas/cache.get.request"
+              "$ref": "#/components/schemas/cache.get"
             example:
               cache: "users"
               key: "42"
           application/vnd.msgpack:
             schema:
-              "$ref": "#/components/schemas/cache.get.request"
+              "$ref": "#/components/schemas/cache.get"
       responses:
         "200":
           description: "Success."
@@ -3206,14 +3206,14 @@ paths:
           content:
             application/json:
               schema:
-                "$ref": "#/components/schemas/cluster.info.response"
+                "$ref": "#/components/schemas/cluster.info.reply"
               example:
                 cluster: "a787fe1a6ba2cf12c626ed6488c4a1b2"
                 history: "3d006a98538caa4b"
                 map_version: 1
                 engine: "embedded"
                 durability: "fsync on a majority"
-                version: "0.2.0"
+                version: "0.3.0"
                 members_version: 1
                 reconciled: true
                 placement: "together"
@@ -3254,7 +3254,7 @@ paths:
                     - 1
             application/vnd.msgpack:
               schema:
-                "$ref": "#/components/schemas/cluster.info.response"
+                "$ref": "#/components/schemas/cluster.info.reply"
         default:
           "$ref": "#/components/responses/Problem"
   /cluster/add:
@@ -3970,7 +3970,7 @@ paths:
           content:
             application/json:
               schema:
-                "$ref": "#/components/schemas/queue.find.response"
+                "$ref": "#/components/schemas/queue.find.reply"
               example:
                 topics:
                   -
@@ -3991,7 +3991,7 @@ paths:
                 matched: 1
             application/vnd.msgpack:
               schema:
-                "$ref": "#/components/schemas/queue.find.response"
+                "$ref": "#/components/schemas/queue.find.reply"
         default:
           "$ref": "#/components/responses/Problem"
   /cache/list:
@@ -4031,7 +4031,7 @@ paths:
           content:
             application/json:
               schema:
-                "$ref": "#/components/schemas/cache.list.response"
+                "$ref": "#/components/schemas/cache.list.reply"
               example:
                 caches:
                   -
@@ -4045,7 +4045,7 @@ paths:
                     expired: 0
             application/vnd.msgpack:
               schema:
-                "$ref": "#/components/schemas/cache.list.response"
+                "$ref": "#/components/schemas/cache.list.reply"
         default:
           "$ref": "#/components/responses/Problem"
   /cache/find:
@@ -4087,7 +4087,7 @@ paths:
           content:
             application/json:
               schema:
-                "$ref": "#/components/schemas/cache.find.response"
+                "$ref": "#/components/schemas/cache.find.reply"
               example:
                 keys:
                   -
@@ -4097,7 +4097,7 @@ paths:
                     ttl_ms: 598200
             application/vnd.msgpack:
               schema:
-                "$ref": "#/components/schemas/cache.find.response"
+                "$ref": "#/components/schemas/cache.find.reply"
         default:
           "$ref": "#/components/responses/Problem"
   "/raw/queue/{topic}":
@@ -5167,10 +5167,10 @@ paths:
           content:
             application/json:
               schema:
-                "$ref": "#/components/schemas/cluster.info.response"
+                "$ref": "#/components/schemas/cluster.info.reply"
             application/vnd.msgpack:
               schema:
-                "$ref": "#/components/schemas/cluster.info.response"
+                "$ref": "#/components/schemas/cluster.info.reply"
         default:
           "$ref": "#/components/responses/Problem"
   /raft/state:
@@ -5852,7 +5852,6 @@ components:
             - "exclusive"
             - "shared"
           description: "An exclusive lock has one holder, and a shared lock can have many. Not allowed with `resources`. Default: `exclusive`."
-          default: "exclusive"
         session:
           type: "string"
           minLength: 1
@@ -5864,14 +5863,13 @@ components:
           minimum: 100
           maximum: 86400000
           description: "The lock expires this many milliseconds after the grant unless it is renewed. Not allowed with `session`. Default: 30000."
-          default: 30000
         ttl_ms:
           description: "Alias of `lease_ms`, with the same type and limits."
         wait_ms:
           type: "integer"
           format: "int64"
           minimum: 0
-          maximum: 600000
+          maximum: 60000
           description: "Milliseconds to wait for the lock. 0 does not wait. Default: 0."
         min_hold_ms:
           type: "integer"
@@ -5946,7 +5944,7 @@ components:
       additionalProperties: false
       required:
         - "owner"
-      description: "Deprecated: use `lock.acquire.request`. This schema is inaccurate and is kept only for compatibility. No route uses it."
+      description: "Pass exactly one of `resource` and `resources`."
       allOf:
         -
           oneOf:
@@ -5956,7 +5954,6 @@ components:
             -
               required:
                 - "resources"
-      deprecated: true
     lock.acquire.reply:
       type: "object"
       properties:
@@ -6005,7 +6002,6 @@ components:
           minimum: 100
           maximum: 86400000
           description: "New length of the lease in milliseconds. Not allowed for a lock that belongs to a session. Default: the current length."
-          default: 30000
         ttl_ms:
           description: "Alias of `lease_ms`, with the same type and limits."
         client:
@@ -6042,8 +6038,6 @@ components:
       required:
         - "resource"
         - "owner"
-      deprecated: true
-      description: "Deprecated: use `lock.renew.request`. This schema is inaccurate and is kept only for compatibility. No route uses it."
     lock.renew.reply:
       type: "object"
       properties:
@@ -7084,12 +7078,11 @@ components:
           minimum: 1
           maximum: 1000
           description: "Return a batch of up to this many messages in `messages`. After its first message, a batch is limited to 1 MiB of bodies, or 4 MiB including headers. Without `max`, the response is a single message."
-          default: 1
         wait_ms:
           type: "integer"
           format: "int64"
           minimum: 0
-          maximum: 600000
+          maximum: 60000
           description: "Milliseconds to wait for a message (long polling). 0 does not wait. Default: 0."
         visibility_ms:
           type: "integer"
@@ -7097,7 +7090,6 @@ components:
           minimum: 100
           maximum: 86400000
           description: "Visibility timeout of this delivery in milliseconds. Default: the topic's `visibility_ms`."
-          default: 30000
         group_batch:
           type: "boolean"
           description: "With `max`, deliver several messages of an ordering group together, in order. It has no effect on a topic with delivery limits."
@@ -7137,7 +7129,7 @@ components:
           description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
-      description: "Deprecated: use `queue.consume.request`. This schema is inaccurate and is kept only for compatibility. No route uses it."
+      description: "Pass exactly one of `topic` and `topics`."
       allOf:
         -
           oneOf:
@@ -7147,7 +7139,6 @@ components:
             -
               required:
                 - "topics"
-      deprecated: true
     queue.consume.reply:
       type: "object"
       properties:
@@ -7252,7 +7243,6 @@ components:
               - "id"
               - "message_id"
               - "attempt"
-              - "message"
             allOf:
               -
                 oneOf:
@@ -7263,8 +7253,6 @@ components:
                     required:
                       - "message_base64"
           description: "The deliveries. With `max`, this is the only field of the response."
-      deprecated: true
-      description: "Deprecated: use `queue.consume.response`. This schema is inaccurate and is kept only for compatibility. No route uses it."
     queue.ack:
       type: "object"
       properties:
@@ -7809,7 +7797,6 @@ components:
               - "message_id"
               - "state"
               - "attempt"
-              - "message"
             allOf:
               -
                 oneOf:
@@ -7825,8 +7812,6 @@ components:
           description: "Cursor for the next page: pass it as `after`. Absent on the last page."
       required:
         - "messages"
-      deprecated: true
-      description: "Deprecated: use `queue.peek.response`. This schema is inaccurate and is kept only for compatibility. No route uses it."
     queue.info:
       type: "object"
       properties:
@@ -8624,7 +8609,7 @@ components:
           description: "Number of messages moved or made ready."
         more:
           type: "boolean"
-          description: "True if the request stopped early because it reached the limit on messages read from disk. Send it again to move the rest."
+          description: "True if the request stopped early because loading messages from disk took half of its `deadline_ms`. Send a new request to move the rest."
       required:
         - "ok"
         - "count"
@@ -9966,7 +9951,7 @@ components:
           type: "integer"
           format: "int64"
           minimum: 0
-          maximum: 600000
+          maximum: 60000
           description: "Milliseconds that this client needs to compute the value. After that, the next waiter gets a fill token. 0 is a plain read. Default: 0."
         fill_token:
           type: "string"
@@ -9977,7 +9962,7 @@ components:
           type: "integer"
           format: "int64"
           minimum: 0
-          maximum: 600000
+          maximum: 60000
           description: "With `fill_ms`: milliseconds to wait while another client fills a missing entry. Default: 0."
         client:
           type: "string"
@@ -10010,7 +9995,7 @@ components:
           description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
           default: true
       additionalProperties: false
-      description: "Deprecated: use `cache.get.request`. This schema is inaccurate and is kept only for compatibility. No route uses it."
+      description: "Pass exactly one of `key` and `keys`."
       allOf:
         -
           oneOf:
@@ -10023,7 +10008,6 @@ components:
             -
               required:
                 - "keys"
-      deprecated: true
     cache.get.reply:
       type: "object"
       properties:
@@ -12581,13 +12565,9 @@ components:
         after:
           type: "string"
           description: "Pass it as `after` to continue. Absent when the scan is done."
-        "": {}
       required:
         - "topics"
         - "matched"
-        - ""
-      deprecated: true
-      description: "Deprecated: use `queue.find.response`. This schema is inaccurate and is kept only for compatibility. No route uses it."
     FoundCache:
       type: "object"
       properties:
@@ -12642,12 +12622,8 @@ components:
         after:
           type: "string"
           description: "Pass it as `after` to continue. Absent when the scan is done."
-        "": {}
       required:
         - "caches"
-        - ""
-      deprecated: true
-      description: "Deprecated: use `cache.list.response`. This schema is inaccurate and is kept only for compatibility. No route uses it."
     FoundKey:
       type: "object"
       properties:
@@ -12681,12 +12657,8 @@ components:
         after:
           type: "string"
           description: "Pass it as `after` to continue. Absent when the scan is done."
-        "": {}
       required:
         - "keys"
-        - ""
-      deprecated: true
-      description: "Deprecated: use `cache.find.response`. This schema is inaccurate and is kept only for compatibility. No route uses it."
     QueueSample:
       type: "object"
       properties:
@@ -12953,7 +12925,6 @@ components:
             items:
               type: "integer"
           description: "The slot map, as [first slot, last slot, group]."
-        "": {}
       required:
         - "cluster"
         - "history"
@@ -12966,9 +12937,6 @@ components:
         - "nodes"
         - "groups"
         - "slots"
-        - ""
-      deprecated: true
-      description: "Deprecated: use `cluster.info.response`. This schema is inaccurate and is kept only for compatibility. No route uses it."
     RaftGroup:
       type: "object"
       properties:
@@ -13280,694 +13248,6 @@ components:
         - "ok"
         - "token"
         - "role"
-    lock.acquire.request:
-      type: "object"
-      properties:
-        resource:
-          type: "string"
-          minLength: 1
-          maxLength: 512
-          description: "Name of the lock."
-        resources:
-          type: "array"
-          minItems: 1
-          maxItems: 1000
-          items:
-            type: "object"
-            properties:
-              resource:
-                type: "string"
-                minLength: 1
-                maxLength: 512
-                description: "Name of the lock. Each name may appear once."
-              mode:
-                type: "string"
-                enum:
-                  - "exclusive"
-                  - "shared"
-                description: "Mode for this lock."
-                default: "exclusive"
-            additionalProperties: false
-            required:
-              - "resource"
-          description: "Locks to acquire together, under one fencing token. Either all are granted or none."
-        owner:
-          type: "string"
-          minLength: 1
-          maxLength: 512
-          description: "Name that identifies the holder. Requests with the same owner and session count as the same holder, so give each worker its own name."
-        mode:
-          type: "string"
-          enum:
-            - "exclusive"
-            - "shared"
-          description: "An exclusive lock has one holder, and a shared lock can have many. Not allowed with `resources`. Default: `exclusive`."
-        session:
-          type: "string"
-          minLength: 1
-          maxLength: 512
-          description: "Session ID. The lock is held until it is released or the session ends."
-        lease_ms:
-          type: "integer"
-          format: "int64"
-          minimum: 100
-          maximum: 86400000
-          description: "The lock expires this many milliseconds after the grant unless it is renewed. Not allowed with `session`. Default: 30000."
-        ttl_ms:
-          description: "Alias of `lease_ms`, with the same type and limits."
-        wait_ms:
-          type: "integer"
-          format: "int64"
-          minimum: 0
-          maximum: 60000
-          description: "Milliseconds to wait for the lock. 0 does not wait. Default: 0."
-        min_hold_ms:
-          type: "integer"
-          format: "int64"
-          minimum: 0
-          maximum: 604800000
-          description: "If the lock is released early, it stays unavailable until this many milliseconds after the grant. Default: 0."
-        max_hold_ms:
-          type: "integer"
-          format: "int64"
-          minimum: 0
-          maximum: 604800000
-          description: "The holder loses the lock this many milliseconds after the grant, even if it renews. 0 means no limit. Otherwise it must be at least `min_hold_ms`. Default: 0."
-        lock_delay_ms:
-          type: "integer"
-          format: "int64"
-          minimum: 0
-          maximum: 86400000
-          description: "Milliseconds for which the lock stays unavailable if the holder loses it without releasing it, for example when the lease expires. Default: 0."
-        priority:
-          type: "integer"
-          format: "int64"
-          minimum: -1000
-          maximum: 1000
-          description: "Deadlock priority: the waiter with the lowest value in a cycle gets the `deadlock` error. It does not change the order of waiters. Default: 0."
-        reentrant:
-          type: "boolean"
-          description: "If the owner already holds the lock, increment its hold count. Each acquire then needs its own release."
-          default: false
-        limit:
-          type: "integer"
-          format: "int64"
-          minimum: 1
-          maximum: 1000000
-          description: "Makes the lock a semaphore with this many permits. The latest request sets the number. Not allowed with shared mode or with several locks."
-        fence:
-          type: "integer"
-          format: "int64"
-          minimum: 1
-          maximum: 9007199254740991
-          description: "Succeed only if the owner still holds the lock with this fencing token, otherwise fail with `not_owner`. Use it to upgrade a shared lock safely."
-        client:
-          type: "string"
-          minLength: 1
-          maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
-        seq:
-          type: "integer"
-          format: "int64"
-          minimum: 1
-          maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
-        first_unanswered:
-          type: "integer"
-          format: "int64"
-          minimum: 0
-          maximum: 9007199254740991
-          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
-        deadline_ms:
-          type: "integer"
-          format: "int64"
-          minimum: 0
-          maximum: 600000
-          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
-        position:
-          type: "string"
-          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
-        forward:
-          type: "boolean"
-          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
-          default: true
-      additionalProperties: false
-      required:
-        - "owner"
-      description: "Pass exactly one of `resource` and `resources`."
-      allOf:
-        -
-          oneOf:
-            -
-              required:
-                - "resource"
-            -
-              required:
-                - "resources"
-    lock.renew.request:
-      type: "object"
-      properties:
-        resource:
-          type: "string"
-          minLength: 1
-          maxLength: 512
-          description: "Name of the lock."
-        owner:
-          type: "string"
-          minLength: 1
-          maxLength: 512
-          description: "Owner name that was passed to `lock.acquire`."
-        session:
-          type: "string"
-          minLength: 1
-          maxLength: 512
-          description: "Match only a lock that is held in this session."
-        fence:
-          type: "integer"
-          format: "int64"
-          minimum: 1
-          maximum: 9007199254740991
-          description: "Match only the grant with this fencing token."
-        lease_ms:
-          type: "integer"
-          format: "int64"
-          minimum: 100
-          maximum: 86400000
-          description: "New length of the lease in milliseconds. Not allowed for a lock that belongs to a session. Default: the current length."
-        ttl_ms:
-          description: "Alias of `lease_ms`, with the same type and limits."
-        client:
-          type: "string"
-          minLength: 1
-          maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
-        seq:
-          type: "integer"
-          format: "int64"
-          minimum: 1
-          maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
-        first_unanswered:
-          type: "integer"
-          format: "int64"
-          minimum: 0
-          maximum: 9007199254740991
-          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
-        deadline_ms:
-          type: "integer"
-          format: "int64"
-          minimum: 0
-          maximum: 600000
-          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
-        position:
-          type: "string"
-          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
-        forward:
-          type: "boolean"
-          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
-          default: true
-      additionalProperties: false
-      required:
-        - "resource"
-        - "owner"
-    queue.consume.request:
-      type: "object"
-      properties:
-        topic:
-          type: "string"
-          minLength: 1
-          maxLength: 512
-          description: "Name of the topic. Use `<topic>/dead` to consume its dead-letter queue."
-        topics:
-          type: "array"
-          minItems: 1
-          maxItems: 64
-          items:
-            type: "string"
-            minLength: 1
-            maxLength: 512
-          description: "Several topics to consume from in one request, instead of `topic`."
-        order:
-          type: "string"
-          enum:
-            - "strict"
-            - "round_robin"
-          description: "How `topics` are served. `strict`: a topic is used only if those before it have no ready message. `round_robin`: the topics take turns."
-          default: "strict"
-        consumer:
-          type: "string"
-          minLength: 1
-          maxLength: 512
-          description: "Name of the consumer, which `queue.job` reports. Default: the client ID."
-        max:
-          type: "integer"
-          format: "int64"
-          minimum: 1
-          maximum: 1000
-          description: "Return a batch of up to this many messages in `messages`. After its first message, a batch is limited to 1 MiB of bodies, or 4 MiB including headers. Without `max`, the response is a single message."
-        wait_ms:
-          type: "integer"
-          format: "int64"
-          minimum: 0
-          maximum: 60000
-          description: "Milliseconds to wait for a message (long polling). 0 does not wait. Default: 0."
-        visibility_ms:
-          type: "integer"
-          format: "int64"
-          minimum: 100
-          maximum: 86400000
-          description: "Visibility timeout of this delivery in milliseconds. Default: the topic's `visibility_ms`."
-        group_batch:
-          type: "boolean"
-          description: "With `max`, deliver several messages of an ordering group together, in order. It has no effect on a topic with delivery limits."
-          default: false
-        details:
-          type: "boolean"
-          description: "Add `published_at`, `first_delivered_at` and `deliveries` to each delivery."
-          default: false
-        client:
-          type: "string"
-          minLength: 1
-          maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
-        seq:
-          type: "integer"
-          format: "int64"
-          minimum: 1
-          maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
-        first_unanswered:
-          type: "integer"
-          format: "int64"
-          minimum: 0
-          maximum: 9007199254740991
-          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
-        deadline_ms:
-          type: "integer"
-          format: "int64"
-          minimum: 0
-          maximum: 600000
-          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
-        position:
-          type: "string"
-          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
-        forward:
-          type: "boolean"
-          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
-          default: true
-      additionalProperties: false
-      description: "Pass exactly one of `topic` and `topics`."
-      allOf:
-        -
-          oneOf:
-            -
-              required:
-                - "topic"
-            -
-              required:
-                - "topics"
-    cache.get.request:
-      type: "object"
-      properties:
-        key:
-          type: "string"
-          minLength: 1
-          maxLength: 512
-          description: "Key to read."
-        k:
-          description: "Alias of `key`, with the same type and limits."
-        keys:
-          type: "array"
-          minItems: 1
-          maxItems: 1000
-          items:
-            type: "string"
-            minLength: 1
-            maxLength: 512
-          description: "Keys to read in one request."
-        cache:
-          type: "string"
-          minLength: 1
-          maxLength: 512
-          description: "Name of the cache. Default: `default`."
-        consistency:
-          type: "string"
-          enum:
-            - "local"
-            - "linearizable"
-          description: "`linearizable` returns the latest acknowledged write. `local` reads the node's own copy, which can be out of date. Default: no older than `position`; linearizable without one."
-        fill_ms:
-          type: "integer"
-          format: "int64"
-          minimum: 0
-          maximum: 60000
-          description: "Milliseconds that this client needs to compute the value. After that, the next waiter gets a fill token. 0 is a plain read. Default: 0."
-        fill_token:
-          type: "string"
-          minLength: 1
-          maxLength: 512
-          description: "Releases this fill token without storing a value, so that the next waiter can fill the entry."
-        wait_ms:
-          type: "integer"
-          format: "int64"
-          minimum: 0
-          maximum: 60000
-          description: "With `fill_ms`: milliseconds to wait while another client fills a missing entry. Default: 0."
-        client:
-          type: "string"
-          minLength: 1
-          maxLength: 64
-          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
-        seq:
-          type: "integer"
-          format: "int64"
-          minimum: 1
-          maximum: 9007199254740991
-          description: "Sequence number of the request. The client counts from 1."
-        first_unanswered:
-          type: "integer"
-          format: "int64"
-          minimum: 0
-          maximum: 9007199254740991
-          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
-        deadline_ms:
-          type: "integer"
-          format: "int64"
-          minimum: 0
-          maximum: 600000
-          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
-        position:
-          type: "string"
-          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
-        forward:
-          type: "boolean"
-          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
-          default: true
-      additionalProperties: false
-      description: "Pass exactly one of `key` and `keys`."
-      allOf:
-        -
-          oneOf:
-            -
-              required:
-                - "key"
-            -
-              required:
-                - "k"
-            -
-              required:
-                - "keys"
-    queue.consume.response:
-      type: "object"
-      properties:
-        id:
-          type: "string"
-          description: "Delivery ID. Pass it to `queue.ack`, `queue.nack` or `queue.extend`."
-        message_id:
-          type: "string"
-          description: "Message ID. It is the same for every delivery."
-        message:
-          description: "Message body. It is null, and `id` is absent, if no message was delivered."
-        message_base64:
-          type: "string"
-          contentEncoding: "base64"
-          description: "Raw bytes in place of `message`. JSON only."
-        attempt:
-          type: "integer"
-          format: "int64"
-          description: "Delivery number, starting at 1."
-        priority:
-          type: "integer"
-          format: "int64"
-          description: "Priority of the message. Absent if 0."
-        group:
-          type: "string"
-          description: "Ordering group, if the message has one."
-        headers:
-          type: "object"
-          additionalProperties:
-            type: "string"
-          description: "Message headers, if there are any."
-        tenant:
-          type: "string"
-          description: "Tenant, if the message has one."
-        topic:
-          type: "string"
-          description: "Topic of the message. Present if the request had `topics`."
-        published_at:
-          type: "integer"
-          format: "int64"
-          description: "With `details`: Unix time of the publish in milliseconds."
-        first_delivered_at:
-          type: "integer"
-          format: "int64"
-          description: "With `details`: Unix time in milliseconds of the first delivery that asked for details."
-        deliveries:
-          type: "integer"
-          format: "int64"
-          description: "With `details`: deliveries that count toward `deliveries_max`, including this one."
-        messages:
-          type: "array"
-          items:
-            type: "object"
-            properties:
-              id:
-                type: "string"
-                description: "Delivery ID. Pass it to `queue.ack`, `queue.nack` or `queue.extend`."
-              message_id:
-                type: "string"
-                description: "Message ID. It is the same for every delivery."
-              message:
-                description: "Message body."
-              message_base64:
-                type: "string"
-                contentEncoding: "base64"
-                description: "Raw bytes in place of `message`. JSON only."
-              attempt:
-                type: "integer"
-                format: "int64"
-                description: "Delivery number, starting at 1."
-              priority:
-                type: "integer"
-                format: "int64"
-                description: "Priority of the message. Absent if 0."
-              group:
-                type: "string"
-                description: "Ordering group, if the message has one."
-              headers:
-                type: "object"
-                additionalProperties:
-                  type: "string"
-                description: "Message headers, if there are any."
-              tenant:
-                type: "string"
-                description: "Tenant, if the message has one."
-              topic:
-                type: "string"
-                description: "Topic of the message. Present if the request had `topics`."
-              published_at:
-                type: "integer"
-                format: "int64"
-                description: "With `details`: Unix time of the publish in milliseconds."
-              first_delivered_at:
-                type: "integer"
-                format: "int64"
-                description: "With `details`: Unix time in milliseconds of the first delivery that asked for details."
-              deliveries:
-                type: "integer"
-                format: "int64"
-                description: "With `details`: deliveries that count toward `deliveries_max`, including this one."
-            required:
-              - "id"
-              - "message_id"
-              - "attempt"
-            allOf:
-              -
-                oneOf:
-                  -
-                    required:
-                      - "message"
-                  -
-                    required:
-                      - "message_base64"
-          description: "The deliveries. With `max`, this is the only field of the response."
-    queue.peek.response:
-      type: "object"
-      properties:
-        messages:
-          type: "array"
-          items:
-            type: "object"
-            properties:
-              id:
-                type: "string"
-                description: "Same as `message_id`. It cannot be used to acknowledge the message."
-              message_id:
-                type: "string"
-                description: "Message ID."
-              message:
-                description: "Message body."
-              message_base64:
-                type: "string"
-                contentEncoding: "base64"
-                description: "Raw bytes in place of `message`. JSON only."
-              state:
-                type: "string"
-                description: "`ready`, `delayed`, `in_flight` or `dead`."
-              attempt:
-                type: "integer"
-                format: "int64"
-                description: "Number of deliveries so far."
-              priority:
-                type: "integer"
-                format: "int64"
-                description: "Priority of the message. Absent if 0."
-              group:
-                type: "string"
-                description: "Ordering group, if the message has one."
-              headers:
-                type: "object"
-                additionalProperties:
-                  type: "string"
-                description: "Message headers, if there are any."
-              tenant:
-                type: "string"
-                description: "Tenant, if the message has one."
-              published_at:
-                type: "integer"
-                format: "int64"
-                description: "Publish time in Unix milliseconds."
-              due_at:
-                type: "integer"
-                format: "int64"
-                description: "When the delay or the visibility timeout of the message expires, in Unix milliseconds. Absent for a ready message."
-            required:
-              - "message_id"
-              - "state"
-              - "attempt"
-            allOf:
-              -
-                oneOf:
-                  -
-                    required:
-                      - "message"
-                  -
-                    required:
-                      - "message_base64"
-          description: "The messages."
-        after:
-          type: "string"
-          description: "Cursor for the next page: pass it as `after`. Absent on the last page."
-      required:
-        - "messages"
-    cluster.info.response:
-      type: "object"
-      properties:
-        cluster:
-          type: "string"
-          description: "ID of the cluster; empty before bootstrap."
-        history:
-          type: "string"
-          description: "ID of the cluster's data; empty before bootstrap."
-        map_version:
-          type: "integer"
-          format: "int64"
-          description: "Version of the slot map."
-        engine:
-          type: "string"
-          description: "Storage engine: embedded or redis."
-        durability:
-          type: "string"
-          description: "Where a write is stored when it is acknowledged."
-        version:
-          type: "string"
-          description: "Software version of the responding node."
-        members_version:
-          type: "integer"
-          format: "int64"
-          description: "Version of the member table."
-        reconciled:
-          type: "boolean"
-          description: "Whether all membership changes are complete."
-        placement:
-          type: "string"
-          description: "Placement of the group leaders: together or spread."
-        placement_reason:
-          type: "string"
-          description: "Reason for the placement, as text for people."
-        nodes:
-          type: "array"
-          items:
-            "$ref": "#/components/schemas/ClusterNode"
-          description: "The members."
-        groups:
-          type: "array"
-          items:
-            "$ref": "#/components/schemas/ClusterGroup"
-          description: "The Raft groups."
-        slots:
-          type: "array"
-          items:
-            type: "array"
-            items:
-              type: "integer"
-          description: "The slot map, as [first slot, last slot, group]."
-      required:
-        - "cluster"
-        - "history"
-        - "map_version"
-        - "engine"
-        - "durability"
-        - "version"
-        - "members_version"
-        - "reconciled"
-        - "nodes"
-        - "groups"
-        - "slots"
-    queue.find.response:
-      type: "object"
-      properties:
-        topics:
-          type: "array"
-          items:
-            "$ref": "#/components/schemas/FoundTopic"
-          description: "The top matches in this part of the scan, in `sort` order."
-        matched:
-          type: "integer"
-          format: "int64"
-          description: "Number of topics that matched in this part of the scan."
-        after:
-          type: "string"
-          description: "Pass it as `after` to continue. Absent when the scan is done."
-      required:
-        - "topics"
-        - "matched"
-    cache.list.response:
-      type: "object"
-      properties:
-        caches:
-          type: "array"
-          items:
-            "$ref": "#/components/schemas/FoundCache"
-          description: "The caches, sorted by name."
-        after:
-          type: "string"
-          description: "Pass it as `after` to continue. Absent when the scan is done."
-      required:
-        - "caches"
-    cache.find.response:
-      type: "object"
-      properties:
-        keys:
-          type: "array"
-          items:
-            "$ref": "#/components/schemas/FoundKey"
-          description: "The matches in this part of the scan, unordered."
-        after:
-          type: "string"
-          description: "Pass it as `after` to continue. Absent when the scan is done."
-      required:
-        - "keys"
   parameters:
     Idempotency-Key:
       name: "Idempotency-Key"

@@ -201,7 +201,6 @@ class Model:
                          tuple(key for key in ROUTE_FIELDS[route] if key in own), "wait_ms" in own)
 
     def _body(self, message: Schema) -> Schema:
-        """Following the route's reference skips the deprecated schemas."""
         reference = message["content"]["application/vnd.msgpack"]["schema"]["$ref"]
         return self._schemas[reference.rpartition("/")[2]]
 

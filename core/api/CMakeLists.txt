@@ -20,7 +20,7 @@ rk_library(rk_api
         encoding/out.c encoding/real.c encoding/base64.c encoding/value.c
         encoding/request_read.c encoding/request_check.c encoding/request_write.c
         encoding/reply_read.c encoding/reply_write.c encoding/found.c encoding/filter.c
-        docs/schema.c docs/schema_documents.c docs/schema_released.c docs/schema_routes.c
+        docs/schema.c docs/schema_documents.c docs/schema_routes.c
         docs/schema_problem.c docs/operation_docs.c docs/markdown.c docs/print.c
         docs/print_errors.c docs/print_reference.c
     DEPENDS rk_base PkgConfig::JANSSON rk_msgpack m)

@@ -282,7 +282,7 @@ spec:
               app.kubernetes.io/instance: "rukun"
       containers:
         - name: rukund
-          image: "rukun:0.2.0"
+          image: "rukun:0.3.0"
           imagePullPolicy: IfNotPresent
           command: [sh, /etc/rukun/member/member, run]
           lifecycle:

@@ -42,12 +42,11 @@ def test_each_schema_is_valid_and_allows_its_default(api):
             assert "default" not in field or is_valid(field, field["default"]), name
 
 
-def test_nothing_refers_to_a_deprecated_schema(api):
+def test_every_schema_of_an_operation_is_used(api):
     text = (ROOT / "docs" / "api_spec.yaml").read_text()
-    deprecated = [name for name, schema in api.document["components"]["schemas"].items()
-                  if schema.get("deprecated")]
-    assert "lock.acquire" in deprecated and '"#/components/schemas/lock.release"' in text
-    assert [name for name in deprecated if f'"#/components/schemas/{name}"' in text] == []
+    names = [name for name in api.document["components"]["schemas"] if "." in name]
+    assert {"lock.acquire", "queue.consume.reply"} <= set(names)
+    assert [name for name in names if f'"#/components/schemas/{name}"' not in text] == []
 
 
 def test_each_path_that_the_node_serves_is_described(api):

@@ -2231,8 +2231,8 @@ type QueueRedriveResponse struct {
 	OK bool `msgpack:"ok"`
 	// Number of messages moved or made ready.
 	Count int64 `msgpack:"count"`
-	// True if the request stopped early because it reached the limit on messages read from disk. Send
-	// it again to move the rest.
+	// True if the request stopped early because loading messages from disk took half of its
+	// `deadline_ms`. Send a new request to move the rest.
 	More bool `msgpack:"more,omitempty"`
 	// Read position (a session consistency token). The client tracks it for you.
 	Position string `msgpack:"position,omitempty"`

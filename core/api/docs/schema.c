@@ -306,9 +306,7 @@ json_t *rk_schema_shape(const struct rk_shape *shape, enum rk_op op, const char 
 
 json_t *rk_schema_reference(const char *kind, const char *name)
 {
-    char current[RK_SCHEMA_NAME_SIZE];
-    rk_schema_current_name(current, name);
-    return json_pack("{s:s+++}", "$ref", "#/components/", kind, "/", current);
+    return json_pack("{s:s+++}", "$ref", "#/components/", kind, "/", name);
 }
 
 json_t *rk_schema_content(const char *name)
@@ -469,7 +467,6 @@ json_t *rk_schema_openapi(void)
     }
     json_decref(call);
     rk_schema_add_documents(schemas);
-    rk_schema_deprecate_released(schemas);
     rk_schema_add_routes(paths);
     return json_pack(
         "{s:s, s:{s:s, s:s, s:s}, s:[{s:[]}, {s:[]}, {}], s:o, s:{s:o, s:o, s:{s:o}, s:o}}",

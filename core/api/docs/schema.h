@@ -41,11 +41,6 @@ json_t *rk_schema_problem(void);
 
 /* schema_documents.c: adds the schemas of documents.def. */
 void rk_schema_add_documents(json_t *schemas);
-/* schema_released.c: the name under which routes refer to a schema. */
-enum { RK_SCHEMA_NAME_SIZE = 48 };
-void rk_schema_current_name(char out[RK_SCHEMA_NAME_SIZE], const char *name);
-/* Moves the corrected schemas to those names, once all schemas are there. */
-void rk_schema_deprecate_released(json_t *schemas);
 /* schema_routes.c: adds the routes that are not operations. */
 void rk_schema_add_routes(json_t *paths);
 #endif

@@ -4,7 +4,7 @@ replicas: 3
 
 image:
   name: rukun
-  tag: 0.2.0
+  tag: 0.3.0
   pullPolicy: IfNotPresent
 
 # Server settings without the leading "--", such as {log-format: json}.

@@ -110,7 +110,7 @@ static void test_every_field_has_a_description(void **state)
     json_object_foreach(json_object_get(json_object_get(root, "components"), "schemas"),
                         name, schema)
     {
-        if (json_object_get(schema, "deprecated") == NULL) check_descriptions(name, schema);
+        check_descriptions(name, schema);
     }
     json_decref(root);
 }

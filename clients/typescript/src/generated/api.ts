@@ -2357,8 +2357,8 @@ export interface QueueRedriveResponse {
   /** Number of messages moved or made ready. */
   count: number;
   /**
-   * True if the request stopped early because it reached the limit on messages read from disk. Send
-   * it again to move the rest.
+   * True if the request stopped early because loading messages from disk took half of its
+   * `deadline_ms`. Send a new request to move the rest.
    */
   more?: boolean;
   /** Read position (a session consistency token). The client tracks it for you. */
