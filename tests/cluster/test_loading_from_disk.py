@@ -1,6 +1,10 @@
 """Redrives and consumes that load more messages from disk than fit in memory."""
 
+import contextlib
+import http.client
+import json
 import subprocess
+import time
 
 import pytest
 from harness.cold_data import FLAGS, ok
@@ -60,6 +64,24 @@ def test_a_redrive_that_cannot_finish_fails_and_its_retry_continues(fresh):
     assert 0 < ready_and_dead(node)[1] < 60
     ok(node, "/quota/delete", prefix="{t}")
     assert node.post("/queue/redrive", request, headers=key).data == {"ok": True, "count": 60}
+
+
+@pytest.mark.slow
+def test_a_redrive_reports_more_after_half_of_its_deadline(fresh):
+    node, peer = fresh(size=2, flags=[*FLAGS, "--election-timeout-ms", "3000"]).wait_ready().nodes
+    bury(node, 60)
+    peer.pause()  # The first step cannot commit.
+    with contextlib.closing(http.client.HTTPConnection(node.http, timeout=60)) as connection:
+        connection.request("POST", "/queue/redrive", '{"topic": "t", "deadline_ms": 40000}')
+        for _ in range(2):  # The node has then read the request.
+            node.get("/health")
+        node.pause()
+        time.sleep(20.1)
+        peer.resume()
+        node.resume()
+        response = json.load(connection.getresponse())
+    assert response.get("more") and "repeat it until the count is 0" in node.log_text(), response
+    assert ready_and_dead(node) == (response["count"], 60 - response["count"])
 
 
 def test_consumes_with_idempotency_keys_leave_memory_for_others(fresh):
