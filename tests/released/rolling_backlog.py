@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """A backlog that was accepted before machine version 10 moves to disk after a rolling upgrade.
 
     rolling_backlog.py NEW_RUKUND TOOL [OLD_RUKUND]
@@ -12,11 +11,9 @@ import subprocess
 import sys
 import tarfile
 
-sys.dont_write_bytecode = True
-
-from kit import HERE, Checks, Cluster, ask, wait_until  # noqa: E402
-from rolling import replace  # noqa: E402
-from rolling_jobs import served  # noqa: E402
+from kit import HERE, Checks, Cluster, ask, wait_until
+from rolling import replace
+from rolling_jobs import served
 
 BACKLOG_VERSION = 10
 TOPIC = "backlog"

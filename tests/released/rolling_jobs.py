@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """The job features during a rolling upgrade from a version that lacks them, on both engines.
 
     rolling_jobs.py OLD_RUKUND NEW_RUKUND
@@ -10,11 +9,9 @@ import concurrent.futures
 import pathlib
 import sys
 
-sys.dont_write_bytecode = True
-
-from kit import Checks, Cluster, ask, call, wait_until  # noqa: E402
-from open_data import Redis  # noqa: E402
-from rolling import replace  # noqa: E402
+from kit import Checks, Cluster, ask, call, wait_until
+from open_data import Redis
+from rolling import replace
 
 JOB_VERSION = 8
 

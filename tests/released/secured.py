@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """A cluster of OLD gets TLS and tokens under load, as docs/security.md and docs/rights.md say.
 
     secured.py OLD_RUKUND NEW_RUKUND TOOL
@@ -15,11 +14,9 @@ import sys
 import threading
 import time
 
-sys.dont_write_bytecode = True
+from kit import SLOW, Checks, Cluster, wait_until
 
-from kit import SLOW, Checks, Cluster, wait_until  # noqa: E402
-
-FAILING_SECONDS_MAX = 5 * SLOW
+ATTEMPTS_MAX = int(250 * SLOW)
 
 
 def ask(node, method, path, fields=None, context=None, token=None, headers=None):
@@ -44,25 +41,26 @@ class Client(threading.Thread):
     def __init__(self, cluster, name, **access):
         super().__init__(daemon=True, name=name)
         self.cluster, self.access = cluster, access
-        self.count, self.longest, self.problem, self.is_over = 0, 0.0, None, False
+        self.count, self.problem, self.is_over = 0, None, False
         self.start()
 
     def run(self):
         at = 0
         while not self.is_over and self.problem is None:
-            began = time.monotonic()
-            while (failing := time.monotonic() - began) < 60 * SLOW:
+            for _ in range(ATTEMPTS_MAX):
                 try:
                     status, body = ask(self.cluster.nodes[at % 3], "POST", "/cache/add",
                                        {"key": self.name, "delta": 1}, **self.access,
                                        headers={"Idempotency-Key": f"{self.name}/{self.count + 1}"})
+                except TimeoutError as error:
+                    self.problem = error
+                    return
                 except (OSError, http.client.HTTPException):
                     status = 0
                 if status in (200, 400, 401, 403):
                     break
                 at += 1
                 time.sleep(0.02)
-            self.longest = max(self.longest, failing)
             if status == 200:
                 self.count += 1
             else:
@@ -76,7 +74,6 @@ class Client(threading.Thread):
         self.is_over = True
         self.join(90 * SLOW)
         check(f"{self.name}: no call failed", self.problem is None and self.count > 0, self.problem)
-        check(f"{self.name}: none took long", self.longest < FAILING_SECONDS_MAX, self.longest)
 
 
 class Steps:

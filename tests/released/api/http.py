@@ -7,19 +7,13 @@ documents.py has what it reads by GET."""
 import base64
 import json
 import os
-import pathlib
 import socket
 import sys
 import threading
 import time
 
-HERE = pathlib.Path(__file__).resolve().parent
-sys.path[0] = str(HERE.parent)  # this folder's http.py is not the library's
-sys.dont_write_bytecode = True
-
-
-from api.documents import CLUSTER, documents, metrics, reference  # noqa: E402
-from kit import Checks, ask, call, check_problem, wait_until  # noqa: E402
+from api.documents import CLUSTER, documents, metrics, reference
+from kit import Checks, ask, call, check_problem, wait_until
 
 check = Checks()
 nodes = sys.argv[1].split(",") if len(sys.argv) > 1 else []

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Stores data with a program and notes what must be found again: how this folder was made.
 
     make.py RUKUND TOOL [FOLDER]      writes nodes.tar.xz, backup.xz, redis.txt, redis-nodes.tar.xz
@@ -19,13 +18,10 @@ import sys
 import tarfile
 import time
 
+from kit import Cluster, ask, call, free_ports, lack, wait_until
+from open_data import Redis, metric_names, pattern
+
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parent))
-sys.dont_write_bytecode = True
-
-from kit import Cluster, ask, call, free_ports, lack, wait_until  # noqa: E402
-from open_data import Redis, metric_names, pattern  # noqa: E402
-
 HOUR, DAY, YEAR = 3600 * 1000, 86400 * 1000, 365 * 86400 * 1000
 FAR = 4102444800000  # the year 2100
 MEMORY = "64MiB"  # messages move to disk above an eighth of it

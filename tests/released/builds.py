@@ -1,0 +1,81 @@
+"""Locates the programs of a build, and builds earlier releases from the git history."""
+
+import fcntl
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+PYTHON = "/usr/bin/python3"  # The binding is built for Debian's interpreter.
+RELEASES = ("3c74fb4", "bb09a4f", "2f6f8116")  # oldest first
+CPUS = int(os.environ.get("RUKUN_JOBS") or len(os.sched_getaffinity(0)))
+
+
+class Build:
+    """A CMake build directory, as `./dev env` of its source tree describes it."""
+
+    def __init__(self, folder: str | pathlib.Path) -> None:
+        self.folder = pathlib.Path(folder).resolve()
+        cache = self.folder / "CMakeCache.txt"
+        if not cache.exists():
+            sys.exit(f"{self.folder} is not a CMake build directory")
+        (source,) = re.findall(r"CMAKE_HOME_DIRECTORY:\w+=(.*)", cache.read_text())
+        self.source = pathlib.Path(source)
+        # Another build on these paths could supply what this one lacks.
+        inherited = {name: value for name, value in os.environ.items()
+                     if name not in ("PYTHONPATH", "LUA_PATH", "LUA_CPATH")}
+        printed = subprocess.check_output(
+            ["bash", "-c", 'exports=$("$0" env 2>/dev/null) && eval "$exports" && env -0', self.source / "dev"],
+            text=True, env=inherited | {
+                "RUKUN_BUILD": str(self.folder), "RUKUN_RUN_DIR": str(self.folder / "none"),
+                "PYTHONDONTWRITEBYTECODE": "1"})
+        self.environment = dict(line.split("=", 1) for line in printed.split("\0") if line)
+        self.rukund = self._find("rukund", "PATH")
+        self.tool = self._find("rukun", "PATH")
+        self.library = self._find("librukun.so", "LD_LIBRARY_PATH")
+        self.include = self.environment["CPATH"].split(":")[0]
+        self.bindings = self.source / "bindings/python"
+
+    def _find(self, name: str, variable: str) -> pathlib.Path:
+        for folder in self.environment[variable].split(":"):
+            file = pathlib.Path(folder, name)
+            if self.folder in file.parents and file.is_file():
+                return file
+        sys.exit(f"{self.folder} has no {name}; build it first")
+
+
+def run_quietly(*command: str | pathlib.Path) -> None:
+    done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    if done.returncode != 0:
+        sys.exit(f"{done.stdout[-5000:]}\nfailed: {' '.join(map(str, command))}")
+
+
+def extract(release: str, folder: pathlib.Path, *paths: str) -> None:
+    """Writes the release's files, or only those under `paths`, to `folder`."""
+    archive = subprocess.run(["git", "-C", ROOT, "archive", release, *paths], stdout=subprocess.PIPE)
+    if archive.returncode != 0:
+        sys.exit(f"cannot read release {release} from git; use a clone with the full history")
+    subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
+
+
+def build_release(release: str) -> Build:
+    """Builds it in build/released-COMMIT. Without optimization, it compiles in half the time."""
+    source = ROOT / "build" / f"released-{release}"
+    folder = source / "build/release"
+    source.mkdir(parents=True, exist_ok=True)
+    with open(source / "state", "a+") as state:
+        fcntl.flock(state, fcntl.LOCK_EX)
+        state.seek(0)
+        if not state.read():
+            print(f"building {release}", flush=True)
+            extract(release, source)
+            launcher = ["-DCMAKE_C_COMPILER_LAUNCHER=ccache"] if shutil.which("ccache") else []
+            run_quietly("cmake", "-S", source, "-B", folder, "-G", "Ninja", *launcher,
+                        "-DCMAKE_C_COMPILER=gcc", f"-DPython3_EXECUTABLE={PYTHON}", "-DRK_TESTS=OFF",
+                        "-DRK_LTO=OFF", "-DCMAKE_C_FLAGS_RELWITHDEBINFO=-O0 -DNDEBUG")
+            run_quietly("cmake", "--build", folder, "-j", str(CPUS), "--target", "product")
+            state.write("built\n")
+    return Build(folder)

@@ -1,0 +1,53 @@
+"""The programs that were written against each release, as parts."""
+
+import pathlib
+from collections.abc import Iterator
+
+from builds import PYTHON, Build
+from kit import HERE
+from parts import Part
+
+Command = list[str | pathlib.Path]
+
+
+def python(script: str, *arguments: str | pathlib.Path) -> Command:
+    """With -P, api/http.py does not hide the standard library's module."""
+    return [PYTHON, "-P", HERE / script, *arguments]
+
+
+def c_program(source: str, *flags: str) -> Command:
+    return ["sh", "-c", '"$@" && exec ./use', "sh", "cc", "-Wall", "-pthread",
+            "-Werror=incompatible-pointer-types", "-Werror=implicit-function-declaration", *flags,
+            HERE / source, "-o", "use", "-lrukun"]
+
+
+def part(title: str, command: Command, sdks: Build, nodes: Build | None = None) -> Part:
+    """A command that can import the kit and the SDKs, with a cluster if `nodes` is given."""
+    paths = [HERE, HERE / "bb09a4f", HERE / "2f6f8116", sdks.environment["PYTHONPATH"]]
+    return Part(title, command, sdks.environment | {"PYTHONPATH": ":".join(map(str, paths))},
+                nodes and nodes.rukund)
+
+
+def of_3c74fb4(sdks: Build, nodes: Build) -> Iterator[Part]:
+    # The CLI leaves backups to a rukund, which must know the nodes' format.
+    path = f"{nodes.rukund.parent}:{sdks.environment['PATH']}"
+    yield part("tool", ["env", f"PATH={path}", HERE / "api/use.sh"], sdks, nodes)
+    yield part("python", python("api/use.py"), sdks, nodes)
+    yield part("lua", ["lua5.4", HERE / "api/use.lua"], sdks, nodes)
+    yield part("c", c_program("api/use.c", "-DRUKUN_HEADER=<rukun.h>"), sdks, nodes)
+
+
+def of_bb09a4f(sdks: Build, nodes: Build) -> Iterator[Part]:
+    yield part("bb09a4f/features",
+               python("bb09a4f/features.py", nodes.rukund, nodes.tool, sdks.bindings), sdks)
+    yield part("bb09a4f/lua", ["lua5.4", HERE / "bb09a4f/use.lua"], sdks, nodes)
+    yield part("bb09a4f/c", c_program("bb09a4f/use.c"), sdks, nodes)
+
+
+def of_2f6f8116(sdks: Build, nodes: Build) -> Iterator[Part]:
+    for name in "typescript", "go":
+        yield part(f"2f6f8116/{name}", python("2f6f8116/surface.py", name, sdks.source), sdks, nodes)
+    yield part("2f6f8116/lua", ["lua5.4", HERE / "2f6f8116/use.lua"], sdks, nodes)
+
+
+PROGRAMS = {"3c74fb4": of_3c74fb4, "bb09a4f": of_bb09a4f, "2f6f8116": of_2f6f8116}

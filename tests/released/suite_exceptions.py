@@ -1,0 +1,54 @@
+"""The tests of a release that `suites` does not require to pass. Paths are relative to tests/.
+
+A test that fails because a user's program would break does not belong here. Fix the product."""
+
+#: For every release.
+NOT_RUN = {
+    "bindings/test_install.py": "tests the packaging of its own source tree",
+    "bindings/test_wheel.py": "tests the packaging of its own source tree",
+    "sdk/test_generated_types.py": "compares generated files with its own OpenAPI document",
+    "conformance/test_planted_bugs.py": "tests the conformance suite by patching the SDK",
+    "frameworks/test_cronsim.py": "tests the server's cron library, not an SDK",
+    "frameworks/test_soak.py": "too long; the current suite runs it",
+    "frameworks/test_suites.py::test_celery": "too long; the current suite runs Celery's tests",
+}
+
+# The test reads the request that the SDK sends. Nodes of every release accept both forms.
+BATCHED_EXTEND = ("bindings/test_python_queue.py",
+                  '{fields["id"] for fields in node.asked("queue.extend")}',
+                  '{id for fields in node.asked("queue.extend") for id in fields["ids"]}')
+
+#: (file, old text, new text). An edit keeps the rest of a test in force.
+EDITS: dict[str, list[tuple[str, str, str]]] = {
+    "3c74fb4": [
+        BATCHED_EXTEND,
+        # The fake node accepts a field that the real nodes of this release reject.
+        ("bindings/fake_node.py", "            return document\n", """            return document
+        if operation == "cache.get" and "fill_token" in fields:
+            raise Problem("invalid", 400, field="fill_token")\n"""),
+        # A wrong result: Lua rounded 2^64 - 1 silently, and now reports an error.
+        ("bindings/layer_json.lua", r'{ "\xcf\xff\xff\xff\xff\xff\xff\xff\xff", 2.0 ^ 64 },', ""),
+    ],
+    "bb09a4f": [
+        BATCHED_EXTEND,
+        # Reworded messages.
+        ("bindings/test_bounds.py", '0000 in one"', '0000"'),
+        ("bindings/test_bounds.py", "deeper than 64 levels", "64 levels"),
+        ("bindings/test_python_process.py", "of another process>", "in another process>"),
+        ("bindings/test_tokens.py", "this token is not known", "invalid token"),
+        ("bindings/test_tokens.py", "a token is needed", "authentication required"),
+        ("bindings/test_tokens.py", " == ('forbidden: the token", ".startswith('forbidden: token"),
+        ("bindings/test_values_everywhere.py", " is an integer above 64 bits", " is an integer"),
+    ],
+    "2f6f8116": [],
+}
+
+#: These run, and must fail.
+EXPECTED_FAILURES: dict[str, dict[str, str]] = {
+    "3c74fb4": {
+        "bindings/test_python_layer.py::test_every_option_of_the_header_is_in_a_table":
+            "compares two source files, and does not know reserved struct members",
+    },
+    "bb09a4f": {},
+    "2f6f8116": {},
+}
