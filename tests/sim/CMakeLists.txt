@@ -2,7 +2,7 @@
 add_executable(sim main.c run.c world.c net.c messages.c disk.c faults.c raft_check.c matching.c
     bounds.c ballots.c members.c operator.c client.c locks.c queues.c caches.c probes.c soak.c
     programs.c streams.c broker.c fan_out.c schedules.c placement.c config.c backlog.c
-    segments.c segment_faults.c)
+    segments.c segment_faults.c situations.c)
 target_link_libraries(sim PRIVATE rk_flags rk_broker rk_host rk_memfs)
 if(RK_TESTS)
     # Under sanitizers a seed takes about ten times as long: fewer, and others.
@@ -12,13 +12,13 @@ if(RK_TESTS)
     endif()
     add_test(NAME sim COMMAND sim --seeds ${seeds})
     add_test(NAME sim_replay COMMAND sim --seeds 1-10 --repeat)
-    # Seeds with rare situations.
-    function(rk_sim_seed name seed)
-        add_test(NAME sim_${name} COMMAND sim --seed ${seed})
-        set_tests_properties(sim_${name} PROPERTIES LABELS sim TIMEOUT 180)
+    # Seeds with the rare situations of situations.def. Each fails if its situation does not occur.
+    function(rk_sim_seed situation seed)
+        add_test(NAME sim_${situation}_${seed} COMMAND sim --seed ${seed} --expect ${situation})
+        set_tests_properties(sim_${situation}_${seed} PROPERTIES LABELS sim TIMEOUT 180)
     endfunction()
     rk_sim_seed(quorum_needs_refetch 2183)
-    rk_sim_seed(quorum_needs_refetch_2 6558)
+    rk_sim_seed(quorum_needs_refetch 6558)
     rk_sim_seed(replace_after_timeout 3807)
     rk_sim_seed(relay_is_leaving 5596)
     rk_sim_seed(stuck_disk_fills 7099)

@@ -16,6 +16,7 @@ enum { SEED_SECONDS = 300 };
 struct options {
     uint64_t from, to;
     struct sim_config fixed;
+    enum sim_situation expected; /* SIM_SITUATIONS: none */
     bool is_verbose, must_repeat, goes_on, is_quiet;
 };
 
@@ -108,6 +109,8 @@ static void counts_add(struct sim_counts *sum, const struct sim_counts *one)
 #include "counts.def"
 #undef SIM_COUNT
 #undef SIM_COUNTS_WORK
+    for (int i = 0; i < SIM_SITUATIONS; i++)
+        sum->situations[i] += one->situations[i];
 }
 
 static uint64_t seed_run(uint64_t seed, const struct options *options,
@@ -155,12 +158,22 @@ __attribute__((noreturn)) static void usage(void)
 {
     fprintf(stderr, "usage: sim --seed N | --seeds A-B  [--time MS] [--nodes 3|5] "
                     "[--days N] [--backlog some|all|none] [--verbose] [--repeat] "
-                    "[--keep-going] "
+                    "[--keep-going] [--expect SITUATION] "
                     "[--without RULE]\nrules:");
     for (int i = 0; i < SIM_RULES; i++)
         fprintf(stderr, " %s", rules[i]);
+    fprintf(stderr, "\nsituations:");
+    for (int i = 0; i < SIM_SITUATIONS; i++)
+        fprintf(stderr, " %s", sim_situation_names[i]);
     fprintf(stderr, "\n");
     exit(2);
+}
+
+static enum sim_situation situation_of(const char *name)
+{
+    for (int i = 0; i < SIM_SITUATIONS; i++)
+        if (strcmp(sim_situation_names[i], name) == 0) return (enum sim_situation)i;
+    usage();
 }
 
 static void leave_out(const char *rule)
@@ -213,6 +226,10 @@ static void options_parse(struct options *options, int count, char **arguments)
             leave_out(value);
             continue;
         }
+        if (strcmp(name, "--expect") == 0) {
+            options->expected = situation_of(value);
+            continue;
+        }
         if (strcmp(name, "--backlog") == 0) {
             options->fixed.backlog_seeds = backlog_seeds_of(value);
             continue;
@@ -263,9 +280,27 @@ static bool apart(uint64_t seed, const struct options *options, struct sim_count
     return status == 0;
 }
 
+/* Runs the seeds until one of them reaches the expected situation. */
+static bool situation_find(const struct options *options)
+{
+    const char *name = sim_situation_names[options->expected];
+    struct sim_counts counts = {0};
+    for (uint64_t seed = options->from; seed <= options->to; seed++) {
+        (void)seed_run(seed, options, &counts);
+        if (counts.situations[options->expected] == 0) continue;
+        printf("sim: seed %" PRIu64 " reaches %s\n", seed, name);
+        return true;
+    }
+    fprintf(stderr,
+            "sim: FAILED: %s did not occur\n"
+            "sim: find another seed with: sim --seeds 1-100000 --expect %s\n",
+            name, name);
+    return false;
+}
+
 int main(int count, char **arguments)
 {
-    struct options options = {.from = 1, .to = 1};
+    struct options options = {.from = 1, .to = 1, .expected = SIM_SITUATIONS};
     struct sim_counts counts = {0};
     uint64_t failed = 0;
     options_parse(&options, count, arguments);
@@ -273,6 +308,7 @@ int main(int count, char **arguments)
     (void)signal(SIGABRT, on_signal);
     (void)signal(SIGSEGV, on_signal);
     (void)signal(SIGALRM, on_signal);
+    if (options.expected != SIM_SITUATIONS) return !situation_find(&options);
     for (uint64_t seed = options.from; seed <= options.to; seed++) {
         if (options.goes_on) {
             if (!apart(seed, &options, &counts)) failed++;

@@ -59,6 +59,7 @@ static void deliver(struct sim *sim, struct sim_node *node, void *context, uint6
     /* A new frame must not overtake those that arrived while the receiver was paused. */
     if (packet->due_us > node->unpaused_us && sim->now_us <= node->caught_up_us) {
         packet->due_us = 0;
+        sim_situations_delayed(sim, rk_slice_of(packet->bytes, packet->size));
         sim_after(sim, node->caught_up_us - sim->now_us, node, deliver, packet, 0)->drop =
             free;
         return;

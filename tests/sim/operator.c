@@ -134,10 +134,28 @@ void sim_operator_next(struct sim_client *client)
     if (!sim->is_healed && sim_faults_have_members(sim)) change(client);
 }
 
-bool sim_operator_is_done(struct sim *sim)
+/* During a replacement, the table has two rows with the same name. */
+static bool is_replacing(const struct sim *sim)
 {
-    if (sim->now_us < sim->operator_until_us) return false;
+    for (uint32_t i = 0; i < sim->members.row_count; i++)
+        for (uint32_t k = 0; k < i; k++)
+            if (sim->members.rows[i].slot == sim->members.rows[k].slot) return true;
+    return false;
+}
+
+static bool is_idle(struct sim *sim)
+{
     for (uint32_t i = 0; i < sim->config.slots; i++)
         if (sim->nodes[i].is_lost) return false;
     return sim->clients[sim->config.clients].op == NULL && sim_members_are_settled(sim);
+}
+
+bool sim_operator_is_done(struct sim *sim)
+{
+    if (sim->now_us >= sim->operator_until_us) return is_idle(sim);
+    if (is_idle(sim))
+        sim->was_operator_idle = true;
+    else if (sim->was_operator_idle && is_replacing(sim))
+        sim_situation_record(sim, SIM_REPLACE_AFTER_TIMEOUT);
+    return false;
 }

@@ -247,12 +247,15 @@ static void frozen_await(struct sim *sim, uint32_t group, const char *what)
     uint64_t end_us =
         sim->now_us + 1000 * FREEZE_TIMEOUTS * (uint64_t)sim->config.election_ms;
     /* A member drops the requests of a node that is not in its table yet. */
-    if (has_outdated_table(sim)) end_us += RESEND_US;
+    uint64_t resend_us = has_outdated_table(sim) ? RESEND_US : 0;
     while (!client->has_progress) {
         /* A node that the operator has removed meanwhile no longer serves requests. */
-        if (client->op->only != NULL && !sim_members_has(sim, client->op->only))
+        if (client->op->only != NULL && !sim_members_has(sim, client->op->only)) {
             client->op->only = NULL;
-        if (sim->now_us > end_us) sim_fail(sim, "%s", what);
+            sim_situation_record(sim, SIM_FROZEN_LEADER_IS_REMOVED);
+        }
+        if (sim->now_us > end_us + resend_us) sim_fail(sim, "%s", what);
+        if (sim->now_us > end_us) sim_situation_record(sim, SIM_RELAY_HAS_OLD_TABLE);
         sim_run_until(sim, sim->now_us + 10000);
     }
 }

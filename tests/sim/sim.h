@@ -50,6 +50,13 @@ enum sim_rule {
     SIM_RULES
 };
 
+enum sim_situation {
+#define SIM_SITUATION(name, text) SIM_##name,
+#include "situations.def"
+#undef SIM_SITUATION
+    SIM_SITUATIONS
+};
+
 enum sim_backlog_seeds { SIM_BACKLOG_SOME, SIM_BACKLOG_ALL, SIM_BACKLOG_NONE };
 
 /* Of a seed whose messages move to disk. */
@@ -278,6 +285,7 @@ struct sim_counts {
 #include "counts.def"
 #undef SIM_COUNT
 #undef SIM_COUNTS_WORK
+    uint64_t situations[SIM_SITUATIONS];
 };
 
 /* A section of a peer frame; body.data - 6 is where its head stands. */
@@ -307,6 +315,7 @@ struct sim {
     uint64_t applied_most[SIM_GROUPS_MAX];
     uint64_t placement_epoch;   /* the highest that any node has reached */
     uint64_t operator_until_us; /* an unanswered request may take effect until then */
+    bool was_operator_idle;     /* at the end of the run, before operator_until_us */
     struct sim_echo *echoes;    /* NULL: the seed has none */
     struct rk_arena arena;
     struct rk_host_peer peers[SIM_NODES_MAX];
@@ -536,6 +545,13 @@ void sim_placement_end(struct sim *sim);
 
 /* streams.c */
 void sim_streams_look(struct sim_node *node); /* after each flush */
+
+/* situations.c */
+extern const char *const sim_situation_names[SIM_SITUATIONS];
+void sim_situation_record(struct sim *sim, enum sim_situation situation);
+void sim_situations_flushed(const struct sim_node *node);
+/* The frame has to wait for those that arrived while its receiver was paused. */
+void sim_situations_delayed(struct sim *sim, struct rk_slice frame);
 
 /* probes.c */
 /* Asks once for a write of each group: they are all answered. */

@@ -177,6 +177,8 @@ void sim_node_fall(struct sim_node *node, enum rk_status status, const char *tex
                  text);
     sim_say(node->sim, "%s falls: %s", node->name, text);
     node->has_fallen = true;
+    if (!node->may_fail && !is_exhausted)
+        sim_situation_record(node->sim, SIM_STUCK_DISK_FILLS);
     if (node->may_fail)
         node->sim->counts.io_errors++;
     else
@@ -240,6 +242,7 @@ static void flush(struct sim *sim, struct sim_node *node, void *context, uint64_
     node->is_turn_open = false;
     if (node->has_fallen) return;
     sim_check_flushed(node);
+    sim_situations_flushed(node);
     sim_streams_look(node);
     sim_placement_look(node);
     sim_net_follow(node);
