@@ -69,7 +69,7 @@ set(lua_folder ${CMAKE_CURRENT_BINARY_DIR}/lua)
 rk_binding(rukun_lua lua ${lua_folder}/rukun)
 target_include_directories(rukun_lua PRIVATE ${RK_LUA_INCLUDE} ${LUA_INCLUDE_DIRS})
 rk_copied(rukun_lua lua/rukun ${lua_folder}/rukun
-    init.lua async.lua cache.lua calls.lua failures.lua jobs.lua
+    init.lua async.lua cache.lua calls.lua failures.lua held.lua jobs.lua
     json.lua msgpack.lua options.lua queue.lua resty.lua
     resty_calls.lua resty_leases.lua values.lua versions.lua)
 endif()
@@ -88,9 +88,9 @@ rk_copied(rukun_python python/rukun ${python_folder}/rukun
     __init__.py _rukun.pyi _typing.py aio/__init__.py aio/cache.py aio/calls.py aio/election.py
     callers.py connecting.py grants.py
     aio/lock.py aio/queue.py cache.py client.py election.py errors.py greenlets.py lock.py
-    failures.py paging.py pauses.py runner.py termination.py
-    losses.py near.py process.py queue.py serializers.py testing.py
-    aio/memoize.py batches.py memoize.py memoize_keys.py values.py py.typed
+    failures.py paging.py pauses.py restarts.py runner.py termination.py
+    losses.py near.py notices.py process.py queue.py serializers.py testing.py
+    aio/memoize.py batches.py memoize.py memoize_copies.py memoize_keys.py values.py py.typed
     aio/limiter.py aio/schedule.py commands.py filters.py limiter.py messages.py queues.py
     records.py schedule.py worker/__init__.py worker/__main__.py worker/loop.py
     outbox/__init__.py outbox/__main__.py outbox/checks.py outbox/drivers.py outbox/relay.py

@@ -31,6 +31,7 @@ build = {
             ["rukun.cache"] = "bindings/lua/rukun/cache.lua",
             ["rukun.calls"] = "bindings/lua/rukun/calls.lua",
             ["rukun.failures"] = "bindings/lua/rukun/failures.lua",
+            ["rukun.held"] = "bindings/lua/rukun/held.lua",
             ["rukun.jobs"] = "bindings/lua/rukun/jobs.lua",
             ["rukun.json"] = "bindings/lua/rukun/json.lua",
             ["rukun.msgpack"] = "bindings/lua/rukun/msgpack.lua",

@@ -2,11 +2,13 @@
 
 import contextlib
 import os
+import signal
 import subprocess
 import sys
 
 import pytest
 from harness.paths import BUILD
+from harness.rukun_cluster import wait_until
 from fake_node import SILENCE, delivery
 
 PRELUDE = """
@@ -84,6 +86,55 @@ def test_code_that_waits_for_stop_ends_too(node, script):
         assert process.stdout.readline() == "began\n"
         process.terminate()
         assert process.communicate("\n", timeout=30)[0] == "" and process.returncode == 0
+
+
+@pytest.mark.parametrize(("code", "script"), [(-signal.SIGTERM, """
+while True:
+    try:
+        run('work', stop=threading.Event())
+    except BaseException:
+        pass
+"""), (-signal.SIGTERM, """
+async def forever(topic):
+    while True:
+        await run_async(topic)
+async def main():
+    await asyncio.gather(forever('idle'), forever('work'))
+rukun.restarts.EXIT_SECONDS = 0
+asyncio.run(main())
+"""), (0, """
+def forever():
+    while True:
+        run('work')
+threading.Thread(target=forever).start()
+run('idle')
+""")], ids=["threads", "asyncio", "second thread"])
+def test_a_loop_around_run_ends_after_its_job(node, code, script):
+    with worker(node, script) as process:
+        assert process.stdout.readline() == "began\n"
+        if "idle" in script:
+            wait_until(lambda: any(it["topic"] == "idle" for it in node.asked("queue.consume")))
+        process.terminate()
+        assert "leave the loop" in process.communicate("\n", timeout=30)[0]
+        assert process.returncode == code
+    assert [fields["id"] for fields in node.asked("queue.ack")] == ["d1"]
+
+
+def test_a_program_that_continues_is_warned_and_can_run_another_topic(node):
+    script = """
+rukun.restarts.EXIT_SECONDS = 0
+run('idle')
+sys.stdin.readline()
+stop = threading.Event()
+run('work', lambda job: stop.set(), stop=stop)
+say('cleaned up')
+"""
+    with worker(node, script) as process:
+        node.wait_asked("queue.consume")
+        process.terminate()
+        assert "exit when run returns" in process.stdout.readline()
+        assert process.communicate("\n", timeout=30)[0] == "cleaned up\n"
+    assert [fields["id"] for fields in node.asked("queue.ack")] == ["d1"]
 
 
 OWN_HANDLER = "signal.signal(signal.SIGTERM, lambda *_: say('own')); "

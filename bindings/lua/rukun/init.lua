@@ -15,6 +15,7 @@
 -- "held" and the like. Wrong arguments raise. Durations are seconds.
 
 local core = require "rukun.calls"
+local held = require "rukun.held"
 local jobs = require "rukun.jobs"
 local json = require "rukun.json"
 local new_cache = require "rukun.cache"
@@ -41,23 +42,6 @@ local states = {
     [core.LOCK_SAFE] = "safe", [core.LOCK_JEOPARDY] = "jeopardy",
     [core.LOCK_LOST] = "lost", [core.LOCK_RELEASED] = "released",
 }
-
--- Keeps held locks and their clients alive, because collecting either would release the lock.
-local SWEEP_MIN = 64
-local held, sweep_in = {}, SWEEP_MIN
-
--- Forgets the locks that are no longer held. Leases expire without a release.
-local function sweep()
-    sweep_in = SWEEP_MIN
-    for lock in pairs(held) do
-        if lock:left() > 0 then sweep_in = sweep_in + 1 else held[lock] = nil end
-    end
-end
-
-local function keep(lock, client)
-    held[lock], sweep_in = client, sweep_in - 1
-    if sweep_in == 0 then sweep() end
-end
 
 -- Those that have an on_lost, and it.
 local watched = setmetatable({}, { __mode = "k" })
@@ -109,7 +93,7 @@ end
 
 --- Gives the lock back: true, or nil, message, code (not_owner: it was lost before).
 function Lock:release()
-    held[self] = nil
+    held.forget(self)
     return core.lock_release(self.handle)
 end
 
@@ -165,7 +149,7 @@ local function lock_options(given)
     }
 end
 
-local function new_lock(client, name, on_lost, handle, ...)
+local function new_lock(client, name, options, handle, ...)
     if not handle then return nil, ... end
     local lock = setmetatable({
         handle = handle,
@@ -173,9 +157,9 @@ local function new_lock(client, name, on_lost, handle, ...)
         owner = core.lock_owner(handle),
         fence = core.lock_fence(handle),
     }, Lock)
-    keep(lock, client)
-    if on_lost then
-        watched[lock], lock.process = on_lost, core.process_id()
+    held.keep(lock, client, options)
+    if options.on_lost then
+        watched[lock], lock.process = options.on_lost, core.process_id()
         if lock:state() == "lost" then tell_losses(seen + 1) end -- before it was known here
     end
     return lock
@@ -191,7 +175,8 @@ function Client:lock(name, options)
     options = values.check(options, lock_known)
     local given = lock_options(options)
     given.shared = options.shared
-    return new_lock(self, name, options.on_lost, core.lock_acquire(self.handle, name, given))
+    held.warn_of_former_reentry(self, name, options)
+    return new_lock(self, name, options, core.lock_acquire(self.handle, name, given))
 end
 
 --- Takes one of `limit` permits, as a lock that so many hold together. All who use it name the
@@ -201,7 +186,7 @@ function Client:semaphore(name, limit, options)
     if options.shared then error("a semaphore does not accept the shared option", 2) end
     local given = lock_options(options)
     given.limit = values.number(limit or 0, "limit")
-    return new_lock(self, name, options.on_lost, core.lock_acquire(self.handle, name, given))
+    return new_lock(self, name, options, core.lock_acquire(self.handle, name, given))
 end
 
 --- Takes several locks at once, all or none, in any order, under one fence: a list of names.
@@ -214,7 +199,7 @@ function Client:locks(names, options)
     for i = 1, values.length(shared, "shared") do
         resources[#resources + 1] = { shared[i], true }
     end
-    return new_lock(self, resources[1] and resources[1][1], options.on_lost,
+    return new_lock(self, resources[1] and resources[1][1], options,
                     core.lock_acquire_many(self.handle, resources, lock_options(options)))
 end
 
@@ -229,7 +214,7 @@ local campaign_known = values.set("wait", "priority", "on_lost")
 --- options: wait, priority, on_lost, as of client:lock.
 function Election:campaign(value, options)
     options = values.check(options, campaign_known)
-    return new_lock(self.client, self.name, options.on_lost, core.election_campaign(
+    return new_lock(self.client, self.name, options, core.election_campaign(
         self.client.handle, self.name, value, lock_options(options)))
 end
 
@@ -298,7 +283,7 @@ end
 --- Ends the session: its locks are free at once.
 function Client:close()
     core.client_close(self.handle)
-    sweep()
+    held.sweep()
 end
 
 Client.__close = Client.close

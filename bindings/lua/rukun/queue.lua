@@ -285,6 +285,13 @@ function Queue:consume(options)
     end
 end
 
+-- With a token that can neither read the topic's visibility timeout nor extend a job, a keepalive
+-- would only replace that timeout with the default. The ID in the probe matches no delivery.
+local function can_keep_alive(self)
+    return self.topics ~= nil or select(3, self:info()) ~= "forbidden" or select(3,
+        self.client:call("queue.extend", { id = "none", visibility_ms = 1000 })) ~= "forbidden"
+end
+
 --- Calls handle(job) for each message, one after the other. It returns when handle returned
 --- `false`, or with nil, message, code at a failure that trying again will not mend. An
 --- error in handle gives the message back with backoff; options.on_error(message, job) hears.
@@ -293,7 +300,8 @@ end
 function Queue:run(handle, options)
     values.callable(handle, "handle")
     options = options or {}
-    local take = { visibility = options.visibility, wait = 20, keepalive = true }
+    local take = { visibility = options.visibility, wait = 20,
+                   keepalive = options.visibility ~= nil or can_keep_alive(self) }
     while true do
         local jobs, message, code, details = self:take(take)
         if not jobs and not (type(details) == "table" and details.retryable) then

@@ -1,4 +1,4 @@
-"""Writes many cache entries with pipelined requests, instead of one round trip for each."""
+"""Reads and writes cache entries with pipelined requests, instead of one round trip for each."""
 
 from __future__ import annotations
 
@@ -76,3 +76,18 @@ def put_all(client: Any, cache: str, batch: Batch, options: dict[str, Any]) -> d
                     outcomes[started.pop(number)] = outcome
             batch.record(outcomes)
     return batch.versions()
+
+
+def get_all(client: Any, cache: str, keys: list[str]) -> dict[str, Any]:
+    """Returns librukun's value, or None, for each of a few keys."""
+    completions, found = _rukun.completions_new(), {}
+    started = {_rukun.cache_get_start(client, cache, key, completions): key for key in keys}
+    with selectors.DefaultSelector() as selector:
+        selector.register(_rukun.completions_fd(completions), selectors.EVENT_READ)
+        while started:
+            selector.select()
+            for number, outcome in _rukun.completions_take(completions):
+                if isinstance(outcome, BaseException):
+                    raise outcome
+                found[started.pop(number)] = outcome or None
+    return found

@@ -70,6 +70,12 @@ class Cache:
             return {key: entry.value for key, entry in found.items() if entry is not None}
         return {line["key"]: self._value_of(line) for line in lines if line["found"]}
 
+    def _entries(self, keys: list[str]) -> dict[str, Entry | None]:
+        if len(keys) == 1:
+            return {keys[0]: self.entry(keys[0])}
+        found = batches.get_all(self._client._handle(), self._name, keys)
+        return {key: self._entry(value) for key, value in found.items()}
+
     def _value_of(self, line: dict[str, Any]) -> Any:
         if "value_base64" in line:
             return base64.b64decode(line["value_base64"])
@@ -189,7 +195,7 @@ class Cache:
 
             @functools.wraps(function)
             def remembered(*arguments: P.args, **named: P.kwargs) -> R:
-                return memoize.Call(self, settings, keys.of(arguments, named),
+                return memoize.Call(self, settings, *settings.locate(keys, arguments, named),
                                     lambda: function(*arguments, **named)).result(on_error)
 
             def forget(*arguments: P.args, **named: P.kwargs) -> bool:

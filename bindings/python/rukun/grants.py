@@ -45,7 +45,8 @@ class Grant:
 
 
 class _Held:
-    """Keeps held locks and their clients alive, because freeing a handle releases its lock."""
+    """Keeps held locks and their clients alive, because freeing a handle releases its lock. It has
+    a stand-in for each lock object, so that the object notices when the program drops it."""
 
     def __init__(self) -> None:
         self.locks: dict[Grant, Lock] = {}
@@ -65,6 +66,15 @@ _held = process.Local(_Held)
 
 def held_through(client: Client) -> list[tuple[Grant, Lock]]:
     return [item for item in _held.get().locks.copy().items() if item[1]._client is client]
+
+
+def keep_dropped(grant: Grant, lock: Lock) -> bool:
+    """Replaces the stand-in with the dropped object. False if the grant needs no release."""
+    locks = _held.get().locks
+    if grant not in locks or grant.is_entered or not grant.is_held:
+        return False
+    locks[grant] = lock
+    return True
 
 
 def forget(grant: Grant) -> None:

@@ -58,6 +58,7 @@ def adapt() -> None:
         setattr(_rukun, name, greenlets.in_thread(getattr(_rukun, name)))
     _rukun.losses_wait = greenlets.in_thread(_rukun.losses_wait, ref=False)
     _rukun.cache_put_start = functools.partial(greenlets._under_deadline, _rukun.cache_put_start)
+    _rukun.cache_get_start = functools.partial(greenlets._under_deadline, _rukun.cache_get_start)
     _rukun.deadline_use = greenlets.deadline_use
     _rukun.cancel_use = greenlets.cancel_use
     _rukun.cancel = _Cancel

@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 import contextlib
+import copy
 import functools
 import inspect
 import math
+import sys
 import time
 import types
+import weakref
 from collections.abc import Callable, Generator
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from . import _rukun, errors, grants, greenlets, losses, process, values
+from . import _rukun, errors, grants, greenlets, losses, notices, process, values
 from ._typing import ParamSpec
 from .grants import Grant
 from .values import Duration
@@ -42,7 +45,9 @@ class Lock:
 
     Threads and greenlets exclude each other, whether they share one object or create one each.
     fence, check() and release() refer to the caller's own grant. As a decorator, the object
-    acquires the lock for each call. A held lock is never garbage collected."""
+    acquires the lock for each call. A lock whose object is dropped stays held, with a warning."""
+
+    _is_watched = False  # it has been acquired, and is not a stand-in
 
     def __init__(self, client: Client, name: str, wait: Duration | None,
                  options: dict[str, Any], resources: list[tuple[str, bool]] | None = None,
@@ -85,8 +90,28 @@ class Lock:
         except BaseException:
             self._grants.give_up(grant)
             raise
-        self._granted(grant, None if self._on_lost is None else self._report)
+        self._granted(grant, None if self._on_lost is None else self._reporter())
         return grant
+
+    def _stand_in(self) -> Lock:
+        """Returns an object with the same grants, which does not keep this one alive."""
+        stand_in = copy.copy(self)
+        stand_in._is_watched = False
+        return stand_in
+
+    def _reporter(self) -> Callable[[Grant], None]:
+        original, stand_in = weakref.ref(self), self._stand_in()
+        return lambda grant: (original() or stand_in)._report(grant)
+
+    def __del__(self, is_finalizing: Callable[[], bool] = sys.is_finalizing) -> None:
+        own = self._local.peek() if self._is_watched and not is_finalizing() else None
+        if own is not None and [grant for grant in own.all() if grants.keep_dropped(grant, self)]:
+            has_lease = "lease_ms" in self._options
+            notices.warn_once(
+                "rukun: lock %s was dropped without release() and stays held until %s; use a with "
+                "block, or keep a reference to hold it on purpose", self._name,
+                "its lease expires" if has_lease else "its client closes",
+                subject=None if has_lease else self._name)
 
     def _begin(self, may_nest: bool) -> Grant:
         grant = self._grants.begin()
@@ -97,7 +122,18 @@ class Lock:
                 for own in self._grants.of(grant.caller)):
             raise errors.make(_rukun.EINVAL, f"this object already holds {self._name}; create "
                                              "another one with client.lock()")
+        if self._is_reentrant and "owner" not in self._options and not is_shared:
+            self._warn_of_former_reentry(grant)
         return grant
+
+    def _warn_of_former_reentry(self, grant: Grant) -> None:
+        """Before 0.2.0, a reentrant lock belonged to a thread, or to the task that created it."""
+        for other, lock in grants.held_through(self._client):
+            if lock._is_reentrant and lock._name == self._name and other.is_held \
+                    and grant.caller.was_same_holder_as(other.caller):
+                notices.warn_once(
+                    "rukun: reentrant lock %s is held by another task or thread pool job, so this "
+                    "one cannot reenter it; pass the same owner= to share it", self._name)
 
     def _check_tasks(self, grant: Grant) -> None:
         """Tasks of one thread cannot exclude each other with blocking calls: the second one
@@ -106,7 +142,7 @@ class Lock:
         if not caller.is_task or self._options.get("shared") or "limit" in self._options:
             return
         for other, lock in grants.held_through(self._client):
-            is_same = lock is self or (self._is_reentrant and lock._name == self._name)
+            is_same = lock._local is self._local or (self._is_reentrant and lock._name == self._name)
             if is_same and other.is_held and other.caller is not caller and other.caller.is_task \
                     and other.caller.thread() is caller.thread() and not other.caller.is_finished:
                 raise errors.make(_rukun.EINVAL, f"another task of this thread holds {self._name}; "
@@ -143,7 +179,8 @@ class Lock:
             if not own.is_held and not own.is_entered:  # lost, and replaced by this grant
                 self._grants.end(own)
         self._process = process.current()
-        self._grants.add(grant, self)
+        self._grants.add(grant, self._stand_in())
+        self._is_watched = True
         if report is not None:
             losses.watch(grant, self._client, report)
 

@@ -8,7 +8,9 @@ import hashlib
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any
 
-from . import _rukun, errors, process, values
+from . import _rukun, errors, paging, process, values
+from .memoize_copies import READ, Copy
+from .memoize_keys import Arguments, Keys, Named
 from .values import Duration
 
 if TYPE_CHECKING:
@@ -40,6 +42,12 @@ class Settings:
                            "wait_ms": min(wait_ms, _WAIT_MS_MAX)}
         self._times = values.options(ttl_ms=ttl_ms + stale_ms,
                                      soft_ttl_ms=ttl_ms if stale_ms else None)
+
+    def locate(self, keys: Keys, arguments: Arguments, named: Named) -> tuple[str, Copy]:
+        """Returns the key and the copy of a call. SDKs with version 1 keys have no serializers,
+        and would misread a value that was written with one."""
+        key, is_plain = keys.of(arguments, named), self._cache._codec.serializer is None
+        return key, Copy(key, keys.former(key, arguments, named) if is_plain else None)
 
     def put_fields(self, value: Any) -> tuple[dict[str, Any], Any]:
         """Returns the fields of `cache.put`, and the value as a later read will return it."""
@@ -77,10 +85,12 @@ class Computation:
 class Call:
     """One call of a memoized function. `rukun.aio.memoize` has the same steps with `await`."""
 
-    def __init__(self, cache: Cache, settings: Settings, key: str, function: Callable[[], Any]):
+    def __init__(self, cache: Cache, settings: Settings, key: str, copy: Copy,
+                 function: Callable[[], Any]):
         self._cache = cache
         self._settings = settings
         self._key = key
+        self._copy = copy
         self._function = function
         self._computation = Computation()
 
@@ -101,7 +111,9 @@ class Call:
         return self._computation.result
 
     def _get(self) -> Any:
-        found = self._cache.entry(self._key)
+        found = paging.run(self._copy.read(), self._step)
+        if self._copy.outdated_version is not None:
+            return self._fill(if_version=self._copy.outdated_version)[1]
         if found is not None and not found.is_stale:
             return found.value
         token, value = NO_TOKEN, None
@@ -118,27 +130,36 @@ class Call:
                     return self._cache._value_of(response)
                 return self._settings.as_stored(self._compute())  # the wait timed out
             token = response["fill_token"]
-            is_stored, value = self._fill(token)
+            is_stored, value = self._fill(fill_token=token)
             if is_stored:
                 break
         return value
 
-    def _fill(self, token: str) -> tuple[bool, Any]:
+    def _fill(self, **condition: Any) -> tuple[bool, Any]:
         """Computes the value. It is not stored if the key has changed since the token was issued,
         because it may come from older data."""
-        holder = process.current()
+        holder, copy, unused = process.current(), self._copy, condition.get("fill_token")
         try:
+            paging.run(copy.begin(self._settings.get_fields["fill_ms"]), self._step)
             fields, value = self._settings.put_fields(self._compute())
-            try:
-                self._cache._call("cache.put", key=self._key, fill_token=token, **fields)
-            except errors.VoidToken:
-                return False, value
-        except BaseException:
+            is_stored = paging.run(copy.store(fields, condition), self._step)
+            if is_stored or copy.token is None:
+                unused = None
+            return is_stored, value
+        finally:
             if holder == process.current():  # not in a child that the function forked
-                with contextlib.suppress(errors.Error):  # the token also expires
-                    self._cache._call("cache.get", key=self._key, fill_token=token)
-            raise
-        return True, value
+                self._pass_on(copy.token, copy.key)
+                self._pass_on(unused, self._key)
+
+    def _step(self, operation: str, **fields: Any) -> dict[str, Any]:
+        if operation == READ:
+            return self._cache._entries(fields["keys"])
+        return self._cache._call(operation, **fields)
+
+    def _pass_on(self, token: str | None, key: str | None) -> None:
+        if token is not None:
+            with contextlib.suppress(errors.Error):  # the token also expires
+                self._cache._call("cache.get", key=key, fill_token=token)
 
     def _get_under_lock(self) -> Any:
         """Nodes of 0.1.0 give every caller a fill token, so a lock selects one caller."""

@@ -54,6 +54,15 @@ class Keys:
             arguments, named = bound.args, bound.kwargs
         return f"{self._title}/{_hash(self._text(arguments, named))}"
 
+    def former(self, key: str, arguments: Arguments, named: Named) -> str | None:
+        """Returns the version 1 key of the call with this key, if it has a different one."""
+        try:
+            digest = key.rpartition("/")[2] if self._key else _hash(self._text(arguments, named))
+        except _NO_JSON:
+            return None
+        former = f"{self._former_title}/{digest}"
+        return None if former == key else former
+
     def to_forget(self, arguments: Arguments, named: Named) -> list[str]:
         """Returns the key of a call, then the keys that earlier SDKs use for it. Processes with
         an earlier SDK can share the cache, and have one key for each way to write the call."""

@@ -24,6 +24,10 @@ class Local(Generic[T]):
         self._create = create
         self._values: dict[int, T] = {}
 
+    def peek(self) -> T | None:
+        """Returns the value if this process has created it."""
+        return self._values.get(current())
+
     def get(self) -> T:
         process = current()
         if process in self._values:

@@ -11,7 +11,7 @@ import types
 from collections.abc import Callable, Generator, Iterable, Mapping
 from typing import TYPE_CHECKING, Any, Literal
 
-from . import _rukun, errors, failures, filters, paging, process, records, values
+from . import _rukun, errors, failures, filters, paging, process, records, restarts, values
 from .messages import Message, ack_arguments, publish_options
 from .messages import carry as carry  # noqa: F401 (rukun.queue.carry is a released name)
 from .runner import Runner
@@ -309,13 +309,19 @@ class Consumer:
         """Calls handle(job) for each message, in `concurrency` threads, until `stop` is set,
         SIGTERM or Ctrl-C. Running handlers then finish, and other received jobs are requeued.
         SIGTERM is handled while a `run` is in the main thread, unless the application has its
-        own handler. It sets `stop`, and makes every `run` of the process return.
+        own handler. It sets `stop`, and makes every `run` of the process return. Calling `run`
+        for the same topic again then ends the process.
 
         While a handler works, the visibility of its job is extended. A normal return
         acknowledges, an exception gives the message back with backoff, and is logged and
         recorded as the reason."""
         seconds = None if visibility is None else values.seconds(visibility, "visibility")
-        Runner(self, handle, concurrency, seconds, stop).run()
+        if restarts.is_restart(self._label):
+            while restarts.is_draining():
+                time.sleep(restarts.POLL_SECONDS)
+            restarts.end(self._label)
+        with restarts.watching(self._label):
+            Runner(self, handle, concurrency, seconds, stop).run()
 
 
 class Queue(Consumer):

@@ -11,7 +11,7 @@ import time
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
-from . import _rukun, errors, termination, values
+from . import _rukun, errors, notices, termination, values
 
 if TYPE_CHECKING:
     from .queue import Consumer, Job
@@ -187,6 +187,9 @@ class Runner:
         except BaseException as error:
             if isinstance(error, (Exception, KeyboardInterrupt)) or job._is_inherited:
                 raise
+            if isinstance(error, SystemExit):
+                notices.warn_once("rukun: %s: sys.exit() in a handler fails only its job; to stop "
+                                  "the worker, pass stop= to run and set it", job.topic)
             # SystemExit or gevent.Timeout would silently end one thread after another.
             raise RuntimeError(f"the handler raised {error!r}") from error
         if inspect.iscoroutine(result):

@@ -34,9 +34,13 @@ def _on_sigterm(number: int, frame: types.FrameType | None) -> None:
         stop()
 
 
-def _install() -> bool:
+def has_other_handler() -> bool:
     is_installed = signal.getsignal(signal.SIGTERM) is _on_sigterm
-    if not is_installed and not _rukun.signal_is_default(int(signal.SIGTERM)):
+    return not is_installed and not _rukun.signal_is_default(int(signal.SIGTERM))
+
+
+def _install() -> bool:
+    if has_other_handler():
         return False
     try:
         signal.signal(signal.SIGTERM, _on_sigterm)

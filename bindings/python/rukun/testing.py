@@ -24,7 +24,7 @@ import types
 from collections.abc import Generator
 from typing import Any
 
-from . import errors
+from . import errors, notices
 from .client import Client
 
 _START_SECONDS = 10.0
@@ -49,6 +49,9 @@ def _find_program() -> str:
 
 def _node_environment() -> dict[str, str]:
     """The shell's settings for Rukun belong to another cluster."""
+    if ignored := sorted(name for name in os.environ if name.startswith("RUKUND_")):
+        notices.warn_once("rukun: the test node ignores %s; to configure it, set RUKUND to a "
+                          "script that runs rukund with more flags", ", ".join(ignored))
     inherited = {name: value for name, value in os.environ.items()
                  if not name.startswith(("RUKUN_", "RUKUND_")) and name != "NOTIFY_SOCKET"}
     return inherited | {"RUKUND_BOOTSTRAP_WAIT_MS": "1"}

@@ -53,6 +53,11 @@ class Cache:
             return {key: entry.value for key, entry in zip(wanted, found) if entry is not None}
         return {line["key"]: self._inner._value_of(line) for line in lines if line["found"]}
 
+    async def _entries(self, keys: list[str]) -> dict[str, _cache.Entry | None]:
+        if len(keys) == 1 or isinstance(self, NearCache):
+            return {key: await self.entry(key) for key in keys}
+        return dict(zip(keys, await asyncio.gather(*map(self.entry, keys))))
+
     async def put(self, key: str, value: Any, **options: Any) -> int:
         version: int = await self._calls.run(
             _rukun.cache_put_start, await self._handle(), self.name, key,
@@ -125,7 +130,7 @@ class Cache:
 
             @functools.wraps(function)
             async def remembered(*arguments: P.args, **named: P.kwargs) -> R:
-                value: R = await Call(self, settings, keys.of(arguments, named),
+                value: R = await Call(self, settings, *settings.locate(keys, arguments, named),
                                       lambda: function(*arguments, **named)).result(on_error)
                 return value
 

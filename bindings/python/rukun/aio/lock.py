@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+import copy
 import functools
 import inspect
 import types
+import weakref
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from typing import Any, TypeVar
 
@@ -57,9 +59,14 @@ class Lock:
         except BaseException:
             inner._grants.give_up(grant)
             raise
-        report = functools.partial(self._report, asyncio.get_running_loop())
-        inner._granted(grant, report if "on_lost" in inner._options else None)
+        inner._granted(grant, self._reporter() if "on_lost" in inner._options else None)
         return grant
+
+    def _reporter(self) -> Callable[[Grant], None]:
+        """Does not keep this object alive, so that the inner one notices when it is dropped."""
+        original, stand_in, loop = weakref.ref(self), copy.copy(self), asyncio.get_running_loop()
+        stand_in._inner = self._inner._stand_in()
+        return lambda grant: (original() or stand_in)._report(loop, grant)
 
     def _report(self, loop: asyncio.AbstractEventLoop, grant: Grant) -> None:
         """Runs in the thread that watches for losses."""

@@ -7,8 +7,9 @@ import contextlib
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
-from .. import _rukun, errors, process
+from .. import _rukun, errors, paging, process
 from ..memoize import NO_TOKEN, TRIES_MAX, Computation, OnError, Settings
+from ..memoize_copies import READ, Copy
 from .calls import awaited
 from .lock import Lock
 
@@ -23,10 +24,12 @@ _LINGER_SECONDS = 2.0
 class Call:
     """One call of a memoized function. See `rukun.memoize.Call`."""
 
-    def __init__(self, cache: Cache, settings: Settings, key: str, function: Callable[[], Any]):
+    def __init__(self, cache: Cache, settings: Settings, key: str, copy: Copy,
+                 function: Callable[[], Any]):
         self._cache = cache
         self._settings = settings
         self._key = key
+        self._copy = copy
         self._function = function
         self._computation = Computation()
         self._is_abandoned = False
@@ -50,7 +53,9 @@ class Call:
         return self._computation.result
 
     async def _get(self) -> Any:
-        found = await self._cache.entry(self._key)
+        found = await paging.run_async(self._copy.read(), self._step)
+        if self._copy.outdated_version is not None:
+            return (await self._fill(if_version=self._copy.outdated_version))[1]
         if found is not None and not found.is_stale:
             return found.value
         token, value = NO_TOKEN, None
@@ -66,7 +71,7 @@ class Call:
                     return self._cache._inner._value_of(response)
                 return self._settings.as_stored(await self._compute())  # the wait timed out
             token = response["fill_token"]
-            is_stored, value = await self._fill(token)
+            is_stored, value = await self._fill(fill_token=token)
             if is_stored:
                 break
         return value
@@ -81,7 +86,7 @@ class Call:
             if not request.done():
                 request.get_loop().call_later(_LINGER_SECONDS, request.cancel)
             elif not request.cancelled() and request.exception() is None:
-                self._pass_on(request.result().get("fill_token"))
+                self._pass_on(request.result().get("fill_token"), self._key)
             raise
 
     async def _request_fill(self, token: str) -> dict[str, Any]:
@@ -93,28 +98,33 @@ class Call:
                 return {}
             raise
         if self._is_abandoned:
-            self._pass_on(response.get("fill_token"))
+            self._pass_on(response.get("fill_token"), self._key)
         return response
 
-    async def _fill(self, token: str) -> tuple[bool, Any]:
-        holder = process.current()
+    async def _fill(self, **condition: Any) -> tuple[bool, Any]:
+        holder, copy, unused = process.current(), self._copy, condition.get("fill_token")
         try:
+            await paging.run_async(copy.begin(self._settings.get_fields["fill_ms"]), self._step)
             fields, value = self._settings.put_fields(await self._compute())
-            try:
-                await self._cache._call("cache.put", key=self._key, fill_token=token, **fields)
-            except errors.VoidToken:
-                return False, value
-        except BaseException:
+            is_stored = await paging.run_async(copy.store(fields, condition), self._step)
+            if is_stored or copy.token is None:
+                unused = None
+            return is_stored, value
+        finally:
             if holder == process.current():  # not in a child that the function forked
-                self._pass_on(token)
-            raise
-        return True, value
+                self._pass_on(copy.token, copy.key)
+                self._pass_on(unused, self._key)
 
-    def _pass_on(self, token: str | None) -> None:
+    async def _step(self, operation: str, **fields: Any) -> dict[str, Any]:
+        if operation == READ:
+            return await self._cache._entries(fields["keys"])
+        return await self._cache._call(operation, **fields)
+
+    def _pass_on(self, token: str | None, key: str | None) -> None:
         """Releases a token to the next caller. It does not wait, so that a cancellation is prompt
         even during an outage."""
         if token is not None:
-            self._cache._calls.send("cache.get", **self._fields(fill_token=token))
+            self._cache._calls.send("cache.get", **self._fields(fill_token=token) | {"key": key})
 
     def _fields(self, **fields: Any) -> dict[str, Any]:
         return self._cache._inner._fields(key=self._key, **fields)

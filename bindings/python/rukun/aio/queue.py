@@ -8,9 +8,10 @@ import types
 from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable
 from typing import Any
 
-from .. import _rukun, errors, failures, filters, paging, records, runner, termination, values
+from .. import _rukun, errors, failures, filters, paging, records, restarts, runner, termination
 from .. import queue as _queue
 from .. import queues as _queues
+from .. import values
 from ..messages import Message, ack_arguments, publish_options
 from ..values import Duration
 from .calls import Calls, awaited, until_over
@@ -275,7 +276,14 @@ class Consumer:
         returns. If its task is cancelled, they are cancelled too and their jobs are requeued."""
         runner.check_handler(handle, concurrency)
         seconds = None if visibility is None else values.seconds(visibility, "visibility")
-        await _Runner(self, handle, seconds, stop or asyncio.Event()).run(concurrency)
+        topic = self._inner._label
+        if restarts.is_restart(topic):
+            while restarts.is_draining():
+                await asyncio.sleep(restarts.POLL_SECONDS)
+            await asyncio.sleep(restarts.EXIT_SECONDS)  # another task may be cleaning up
+            restarts.end(topic)
+        with restarts.watching(topic):
+            await _Runner(self, handle, seconds, stop or asyncio.Event()).run(concurrency)
 
     async def _handle(self) -> Any:
         return await self._calls.handle()
