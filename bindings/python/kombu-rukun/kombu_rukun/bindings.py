@@ -4,7 +4,8 @@ A durable binding is a message in the topic `kombu.bindings.EXCHANGE`, which nob
 Unlike a cache, a topic needs no settings to keep its contents and no further permission.
 
 A temporary binding is a shared lock, so it disappears with its process. The lock's name,
-`kombu/EXCHANGE/KEY/PATTERN/QUEUE`, is also read and written by earlier versions."""
+`kombu/EXCHANGE/KEY/PATTERN/QUEUE`, is also read and written by earlier versions. A token
+without permission for the topic uses such locks for all its bindings, as those versions do."""
 
 from __future__ import annotations
 
@@ -12,12 +13,12 @@ import contextlib
 import hashlib
 import json
 import re
-from typing import NamedTuple
+from typing import Any, NamedTuple
 from urllib.parse import quote, unquote
 
 import rukun
 
-from .link import Link
+from .link import Link, if_permitted
 
 #: The pattern of a binding to a fanout exchange. A direct exchange has an empty pattern.
 MATCH_ALL = "^"
@@ -25,6 +26,8 @@ MATCH_ALL = "^"
 #: A regular expression comment. It marks a lock that only repeats a durable binding.
 _MIRROR = "(?#durable)"
 _TOPIC_PREFIX = "kombu.bindings."
+_DURABLE = "bindings that outlive their connection"
+_REMOVAL = "the removal of stored bindings"
 
 
 class Binding(NamedTuple):
@@ -54,13 +57,24 @@ class Bindings:
 
     def read(self, exchange: str) -> tuple[list[Binding], list[Binding]]:
         """The durable and the temporary bindings of an exchange."""
-        prefix = self._lock(exchange, "")
         messages, locks = self._link.read_lists(
             ("queue.peek", "messages", {"topic": self._topic(exchange)}),
-            ("lock.list", "locks", {"prefix": prefix}))
-        names = [lock["resource"][len(prefix):].split("/") for lock in locks]
-        held = [Binding(exchange, *map(unquote, name)) for name in names if len(name) == 3]
+            ("lock.list", "locks", {"prefix": self._lock(exchange, "")}))
         return ([Binding(*message["message"]) for message in messages],
+                self._parse(exchange, locks)[1])
+
+    def read_locks(self, exchange: str) -> tuple[list[Binding], list[Binding]]:
+        """Like `read`, but it finds a durable binding only while its queue has a consumer."""
+        locks, = self._link.read_lists(("lock.list", "locks", {"prefix": self._lock(exchange, "")}))
+        return self._parse(exchange, locks)
+
+    def _parse(self, exchange: str, locks: list[Any]) -> tuple[list[Binding], list[Binding]]:
+        """The mirrored and the temporary bindings."""
+        start = len(self._lock(exchange, ""))
+        names = [lock["resource"][start:].split("/") for lock in locks]
+        held = [Binding(exchange, *map(unquote, name)) for name in names if len(name) == 3]
+        return ([binding._replace(pattern=binding.pattern.removesuffix(_MIRROR))
+                 for binding in held if binding.pattern.endswith(_MIRROR)],
                 [binding for binding in held if not binding.pattern.endswith(_MIRROR)])
 
     def _stored(self, topics: list[str]) -> dict[Binding, str]:
@@ -70,7 +84,14 @@ class Bindings:
         return {Binding(*message["message"]): message["id"]
                 for messages in lists for message in messages}
 
-    def store(self, binding: Binding) -> None:
+    def store(self, binding: Binding) -> bool:
+        """Returns False if the token may not store it."""
+        with if_permitted(_DURABLE):
+            self._store(binding)
+            return True
+        return False
+
+    def _store(self, binding: Binding) -> None:
         topic = self._topic(binding.exchange)
         # Reading first lets a worker start when the cluster is too full to accept writes.
         if binding not in self._stored([topic]):
@@ -90,16 +111,19 @@ class Bindings:
         self._link.release(self._lock(*binding))
         self._link.release(self._mirror(binding))
 
+    @if_permitted(_REMOVAL)
     def delete(self, exchange: str, routing_key: str, queue: str) -> None:
         self._delete([id for binding, id in self._stored([self._topic(exchange)]).items()
                       if (binding.routing_key, binding.queue) == (routing_key, queue)])
 
+    @if_permitted(_REMOVAL)
     def delete_queue(self, queue: str) -> None:
         """Deletes the durable bindings of a queue, whichever process declared them."""
         topics, = self._link.read_lists(("queue.list", "topics", {"prefix": self._topic("")}))
         stored = self._stored([topic["topic"] for topic in topics if topic["messages"]])
         self._delete([id for binding, id in stored.items() if binding.queue == queue])
 
+    @if_permitted(_REMOVAL)
     def delete_exchange(self, exchange: str) -> None:
         self._link.call("queue.drop", topic=self._topic(exchange))
 

@@ -8,17 +8,18 @@ import re
 import time
 import uuid
 import warnings
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from typing import Any, NamedTuple
 
 import rukun
 from kombu.exceptions import OperationalError  # type: ignore[import]
 from kombu.transport import base, virtual  # type: ignore[import]
+from rukun import notices
 
 from . import calls, envelope
 from .bindings import MATCH_ALL, Binding
 from .broker import Broker
-from .link import CONNECTION_ERRORS, log
+from .link import CONNECTION_ERRORS, if_permitted, log, warn_forbidden
 from .queues import TTL_MS_MAX
 from .receiver import ACK, REQUEUE, Consumer
 
@@ -33,6 +34,21 @@ def _is_awaited(message: dict[str, Any]) -> bool:
     headers = message.get("headers") or {}
     return bool(headers.get("task") and headers.get("expires")
                 and (headers.get("group") or not headers.get("ignore_result")))
+
+
+@contextlib.contextmanager
+def _explaining_rejection() -> Iterator[None]:
+    """Before 0.2.0, kombu wrapped permanent errors too. An error of both classes would make
+    programs retry it that now take OperationalError to mean an outage."""
+    try:
+        yield
+    except rukun.Error as error:
+        if not isinstance(error, CONNECTION_ERRORS):
+            name = type(error).__name__
+            notices.warn_once("a publish failed with rukun.%s, which is not an OperationalError "
+                              "since Rukun 0.2.0; catch rukun.Error to handle permanent errors",
+                              name, subject=name, logger=log.name)
+        raise
 
 
 class _Declared(NamedTuple):
@@ -108,22 +124,43 @@ class Channel(virtual.Channel):  # type: ignore[misc]
             self.state.exchanges.pop(exchange, None)
 
     def get_table(self, exchange: str) -> list[tuple[str, str, str]]:
-        durable, temporary = self._broker.queues.bindings.read(exchange)
-        return [binding[1:] for binding in durable + temporary]
+        durable, temporary = self._bindings(exchange, None)
+        return [binding[1:] for binding in dict.fromkeys(durable + temporary)]
+
+    def _bindings(self, exchange: str, key: str | None) -> tuple[list[Binding], list[Binding]]:
+        """The durable and the temporary bindings that match the key, or all of them. A token that
+        may not read them all gets those that versions before 0.2.0 used."""
+        def matching(bindings: list[Binding]) -> list[Binding]:
+            return [binding for binding in bindings if key is None or binding.matches(key)]
+
+        queues = self._broker.queues
+        with if_permitted("the stored bindings of other processes"):
+            durable, temporary = queues.bindings.read(exchange)
+            return matching(durable), matching(temporary)
+        own = matching(queues.own_bindings(exchange))
+        try:
+            durable, temporary = queues.bindings.read_locks(exchange)
+        except rukun.Forbidden:
+            if not own:
+                raise
+            return own, []
+        return own + matching(durable), matching(temporary)
 
     def basic_publish(self, message: dict[str, Any], exchange: str, routing_key: str,
                       **_: Any) -> None:
         body = message["body"]
         self._inplace_augment_message(message, exchange, routing_key)
         if not exchange:
-            self._publish([routing_key], message, may_split=False)
+            with _explaining_rejection():
+                self._publish([routing_key], message, may_split=False)
         elif exchange.endswith(".pidbox"):
             self._route_control(message, exchange, routing_key,
                                 is_mingle=bool(_MINGLE.search(repr(body[:48]))))
         elif _WORKER_EVENT.match(routing_key or "") and list(message["headers"]) == ["hostname"]:
             self._route_worker_event(message, exchange, routing_key)
         else:
-            self._route(message, exchange, routing_key)
+            with _explaining_rejection():
+                self._route(message, exchange, routing_key)
 
     def _route_control(self, message: dict[str, Any], exchange: str, key: str,
                        is_mingle: bool) -> None:
@@ -133,6 +170,10 @@ class Channel(virtual.Channel):  # type: ignore[misc]
             self._route(message, exchange, key)
         except rukun.Closed:
             raise
+        except rukun.Forbidden as error:
+            if not exchange.startswith("reply."):
+                raise
+            warn_forbidden("replies to control commands", error)
         except CONNECTION_ERRORS as error:
             if exchange.startswith("reply."):
                 log.warning("cannot reply to a control command: %s", error)
@@ -149,7 +190,8 @@ class Channel(virtual.Channel):  # type: ignore[misc]
         if time.monotonic() < self._skip_events_until:
             raise OperationalError(f"{key} was not sent because the previous event failed")
         try:
-            self._route(message, exchange, key)
+            with if_permitted("sending events to every listener"):
+                self._route(message, exchange, key)
         except CONNECTION_ERRORS as error:
             self._skip_events_until = time.monotonic() + self._transport.broker.link.deadline
             raise OperationalError(str(error)) from error
@@ -157,9 +199,8 @@ class Channel(virtual.Channel):  # type: ignore[misc]
     def _route(self, message: dict[str, Any], exchange: str, routing_key: str) -> None:
         is_fanout = self.typeof(exchange).type == "fanout"
         durable, temporary = (
-            {binding.queue for binding in bindings
-             if is_fanout or binding.matches(routing_key or "")}
-            for bindings in self._broker.queues.bindings.read(exchange))
+            {binding.queue for binding in bindings}
+            for bindings in self._bindings(exchange, None if is_fanout else routing_key or ""))
         if not durable and not temporary and self.deadletter_queue and not is_fanout:
             warnings.warn(virtual.UndeliverableWarning(
                 f"no queue is bound to exchange {exchange!r} with routing key {routing_key!r}; "

@@ -26,7 +26,7 @@ _VALUE_BYTES_MAX = 3 * 1024 * 1024
 
 
 class Expired(Exception):
-    """The parts of a message no longer exist."""
+    """The parts of a message no longer exist, or the token may not read them."""
 
 
 def publish(link: Link, topics: list[str], message: dict[str, Any], priority: int,
@@ -86,6 +86,8 @@ def _join(link: Link, ids: list[str]) -> bytes:
             response = link.call("queue.peek", topic=link.prefix + _PARTS_TOPIC, id=part_id)
         except rukun.Gone:
             response = {}
+        except rukun.Forbidden as error:
+            raise Expired(f"cannot read its parts: {error}") from error
         if not response.get("messages"):
             raise Expired(f"part {part_id} has expired")
         parts.append(response["messages"][0]["message"])

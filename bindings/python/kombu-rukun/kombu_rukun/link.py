@@ -8,6 +8,7 @@ from collections.abc import Iterable, Iterator
 from typing import Any
 
 import rukun
+from rukun import notices
 
 from . import calls
 
@@ -20,6 +21,21 @@ CONNECTION_ERRORS = (
     rukun.Unauthorized, rukun.InputOutputError, rukun.ProtocolError)
 
 _PAGE_SIZE = 1000
+
+
+def warn_forbidden(feature: str, error: rukun.Forbidden) -> None:
+    notices.warn_once("continuing without %s: %s", feature, str(error), subject=feature,
+                      logger=log.name)
+
+
+@contextlib.contextmanager
+def if_permitted(feature: str) -> Iterator[None]:
+    """Skips the rest of the block if the token lacks a permission. Roles that were written for an
+    earlier release must keep working, so every request that it did not send is optional."""
+    try:
+        yield
+    except rukun.Forbidden as error:
+        warn_forbidden(feature, error)
 
 
 class Link:
@@ -35,6 +51,7 @@ class Link:
         self.is_overloaded = False
         self._gather = calls.Gatherer()
         self._locks: dict[str, rukun.Lock] = {}
+        self._unreleased: list[rukun.Lock] = []
 
     def observe(self, outcome: object) -> None:
         self.is_down = isinstance(
@@ -100,13 +117,18 @@ class Link:
 
     def release(self, name: str) -> None:
         lock = self._locks.get(name)
-        if lock is None:
+        if lock is not None:
+            self.unlock(lock)
+            self._locks.pop(name, None)
+
+    def unlock(self, lock: rukun.Lock) -> None:
+        """During an outage, the lock is left to end with the session."""
+        if self.is_down:
+            self._unreleased.append(lock)  # Dropping it would log a warning.
             return
-        if not self.is_down:
-            with self.cleanup(f"release {name}"):
-                with contextlib.suppress(rukun.NotOwner, rukun.LockLost, rukun.SessionExpired):
-                    lock.release()
-        self._locks.pop(name, None)
+        with self.cleanup(f"release {lock.name}"):
+            with contextlib.suppress(rukun.NotOwner, rukun.LockLost, rukun.SessionExpired):
+                lock.release()
 
     @property
     def has_lost_locks(self) -> bool:

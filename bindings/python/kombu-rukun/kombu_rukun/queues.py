@@ -15,7 +15,8 @@ from typing import Any
 import rukun
 
 from .bindings import Binding, Bindings
-from .link import Link
+from .link import Link, if_permitted
+from .stranded import Stranded
 
 _EXPIRY_TOPIC = "kombu.expiry"
 _SWEEP_INTERVAL = 5.0
@@ -26,6 +27,7 @@ _DELAY_MS_MAX = 30 * 86_400_000
 TTL_MS_MAX = 365 * 86_400_000
 _DELIVERIES_DEFAULT = 16
 _DELIVERIES_MAX = 1_000_000
+_CLEANUP = "the automatic deletion of unused queues"
 
 
 @dataclasses.dataclass
@@ -36,6 +38,10 @@ class _Queue:
     expires_ms: int | None = None
     message_ttl_ms: int | None = None
     bindings: set[Binding] = dataclasses.field(default_factory=set)
+    #: The durable bindings that are locks, because the token may not store them.
+    unstored: set[Binding] = dataclasses.field(default_factory=set)
+    #: False if the token may not show that the queue is in use, so that it must not expire.
+    may_expire: bool = True
     consumers: int = 0
     #: False before the first declaration, and after an automatic deletion.
     is_active: bool = False
@@ -68,6 +74,8 @@ class Queues:
         self._queues: dict[str, _Queue] = {}
         self._swept_at = time.monotonic()
         self._needs_restore = False
+        self._may_sweep = True
+        self._stranded = Stranded(link)
         self.bindings = Bindings(link)
 
     def _queue(self, name: str) -> _Queue:
@@ -75,6 +83,19 @@ class Queues:
 
     def _presence(self, name: str) -> str:
         return f"{self._link.prefix}kombu.queue/{name}"
+
+    def _hold_presence(self, queue: _Queue) -> None:
+        with if_permitted(_CLEANUP):
+            self._link.hold(self._presence(queue.name))
+            return
+        queue.may_expire = False
+        self._unschedule(queue)
+
+    def own_bindings(self, exchange: str) -> list[Binding]:
+        """The bindings that this connection has declared."""
+        return [binding for queue in list(self._queues.values()) if queue.is_active
+                or not queue.is_temporary for binding in list(queue.bindings)
+                if binding.exchange == exchange]
 
     def info(self, name: str) -> dict[str, Any]:
         if name in self._queues:
@@ -94,12 +115,20 @@ class Queues:
         queue.auto_delete, queue.exclusive = auto_delete, exclusive
         queue.expires_ms = _milliseconds(arguments, "x-expires")
         queue.message_ttl_ms = _milliseconds(arguments, "x-message-ttl")
-        info = self.info(name)
+        try:
+            info = self.info(name)
+        except rukun.Forbidden:
+            self._stranded.explain_denial(name)
+            raise
+        if not queue.is_active and not queue.is_temporary:
+            self._stranded.check_messages(name)
+            self._stranded.check_workers(name)
         if not queue.is_active and (info.get("ready") or info.get("in_flight")):
             if queue.is_temporary and name.endswith(".pidbox"):
                 # These commands were for an earlier worker of this name, which may have been
                 # killed so recently that it still holds its locks.
-                self.purge(name)
+                with if_permitted("discarding old control commands"):
+                    self.purge(name)
                 info = self.info(name)
             elif exclusive:
                 self._drop_if_unused(name)
@@ -109,23 +138,25 @@ class Queues:
 
     def _activate(self, queue: _Queue, info: Mapping[str, Any]) -> None:
         if not queue.is_durable and (queue.exclusive or queue.consumers):
-            self._link.hold(self._presence(queue.name))
+            self._hold_presence(queue)
             self._schedule(queue, is_in_use=True)
         else:
             self._renew(queue)
         if queue.message_ttl_ms not in (None, info.get("ttl_ms")):
-            self._link.call("queue.configure", topic=self._link.prefix + queue.name,
-                            ttl_ms=queue.message_ttl_ms)
+            with if_permitted("the message_ttl of queues"):
+                self._link.call("queue.configure", topic=self._link.prefix + queue.name,
+                                ttl_ms=queue.message_ttl_ms)
         queue.is_active = True
 
     def bind(self, binding: Binding) -> None:
         queue = self._queue(binding.queue)
         if queue.is_temporary:
             self.bindings.hold(binding)
-        else:
-            self.bindings.store(binding)
-            if queue.consumers:
-                self.bindings.mirror(binding)
+        elif not self.bindings.store(binding):
+            self.bindings.hold(binding)
+            queue.unstored.add(binding)
+        elif queue.consumers:
+            self.bindings.mirror(binding)
         queue.bindings.add(binding)
 
     def unbind(self, exchange: str, routing_key: str, name: str) -> None:
@@ -143,6 +174,7 @@ class Queues:
         for binding in list(queue.bindings):
             if binding.exchange == exchange and key in (None, binding.routing_key):
                 queue.bindings.discard(binding)
+                queue.unstored.discard(binding)
                 self.bindings.release(binding)
 
     def prepare_get(self, name: str, no_ack: bool) -> None:
@@ -169,11 +201,11 @@ class Queues:
     def _announce(self, queue: _Queue) -> None:
         """Takes the locks of a queue that this connection uses."""
         if queue.consumers:
-            self._link.hold(self._presence(queue.name))
+            self._hold_presence(queue)
         if not queue.is_durable or queue.message_ttl_ms:
             self._activate(queue, self.info(queue.name))
         for binding in list(queue.bindings):
-            if queue.is_temporary:
+            if queue.is_temporary or binding in queue.unstored:
                 self.bindings.hold(binding)
             elif queue.consumers:
                 self.bindings.mirror(binding)
@@ -183,12 +215,13 @@ class Queues:
         prefetched, so the default limit would dead-letter tasks that never started."""
         if queue.has_delivery_limit:
             return
-        current = self.info(queue.name).get("deliveries_max", _DELIVERIES_DEFAULT)
-        wanted = self._deliveries_max or (
-            _DELIVERIES_MAX if current == _DELIVERIES_DEFAULT else current)
-        if wanted != current:
-            self._link.call("queue.configure", topic=self._link.prefix + queue.name,
-                            deliveries_max=wanted)
+        with if_permitted("changing the deliveries_max of topics"):
+            current = self.info(queue.name).get("deliveries_max", _DELIVERIES_DEFAULT)
+            wanted = self._deliveries_max or (
+                _DELIVERIES_MAX if current == _DELIVERIES_DEFAULT else current)
+            if wanted != current:
+                self._link.call("queue.configure", topic=self._link.prefix + queue.name,
+                                deliveries_max=wanted)
         queue.has_delivery_limit = queue.is_durable
 
     def remove_consumer(self, name: str) -> None:
@@ -224,11 +257,18 @@ class Queues:
             with self._exclusively(name) as is_unused:
                 if is_unused and not queue.consumers:
                     self._drop(name)
-                else:  # The consumers go on, and rely on the topic's delivery limit.
-                    self.purge(name)
+                else:
+                    self._empty(name)
         elif was_active or self.info(name):
             self._link.call("queue.drop", topic=self._link.prefix + name)
         self._queues.pop(name, None)
+
+    def _empty(self, name: str) -> None:
+        """Keeps the topic if it can, because its consumers rely on its delivery limit."""
+        try:
+            self.purge(name)
+        except rukun.Forbidden:
+            self._drop(name)
 
     def close(self) -> None:
         for queue in list(self._queues.values()):
@@ -247,6 +287,9 @@ class Queues:
             self._needs_restore = False
         if time.monotonic() - self._swept_at >= _SWEEP_INTERVAL:
             self._sweep()
+            for queue in list(self._queues.values()):
+                if queue.consumers and not queue.is_temporary:
+                    self._stranded.check_messages(queue.name)
 
     def _restore(self, queue: _Queue) -> None:
         self._announce(queue)
@@ -275,10 +318,15 @@ class Queues:
         # A publish is the only way to look up a unique key. Without a period it deletes nothing.
         entry_id = self._publish_expiry({"queue": queue.name, "due_ms": _ABANDONED_MS})
         if entry_id is not None:
-            with contextlib.suppress(rukun.Gone):
-                self._link.call("queue.delete", id=entry_id)
+            with if_permitted(_CLEANUP):
+                with contextlib.suppress(rukun.Gone):
+                    self._link.call("queue.delete", id=entry_id)
+                return
+            queue.may_expire = False  # It could not postpone the deletion.
 
     def _schedule(self, queue: _Queue, is_in_use: bool) -> None:
+        if not queue.may_expire:
+            return
         delay_ms = queue.expires_ms * 11 // 10 if queue.expires_ms else _ABANDONED_MS
         self._publish_expiry({
             "queue": queue.name, "due_ms": delay_ms, "period_ms": delay_ms,
@@ -286,22 +334,27 @@ class Queues:
 
     def _publish_expiry(self, entry: dict[str, Any]) -> str | None:
         """Returns the ID of the queue's entry, which is an older one if there already is one."""
-        try:
+        # Workers must be able to start when the cluster is full, to drain it.
+        with if_permitted(_CLEANUP), contextlib.suppress(rukun.Full):
             return str(self._link.call(
                 "queue.publish", topic=self._link.prefix + _EXPIRY_TOPIC, data=entry,
                 delay_ms=min(entry["due_ms"], _DELAY_MS_MAX),
                 unique={"key": entry["queue"], "scope": "queued"})["id"])
-        except rukun.Full:  # Workers must be able to start, to drain the cluster.
-            return None
+        return None
 
     def _sweep(self) -> int:
         self._swept_at = time.monotonic()
-        deliveries = self._link.call("queue.consume", topic=self._link.prefix + _EXPIRY_TOPIC,
-                                     max=_SWEEP_BATCH)["messages"]
-        for delivery in deliveries:
-            if self._check_expiry(delivery["message"]):
-                self._link.call("queue.ack", ids=[delivery["id"]])
-        return len(deliveries)
+        if not self._may_sweep:
+            return 0
+        with if_permitted(_CLEANUP):
+            deliveries = self._link.call("queue.consume", topic=self._link.prefix + _EXPIRY_TOPIC,
+                                         max=_SWEEP_BATCH)["messages"]
+            for delivery in deliveries:
+                if self._check_expiry(delivery["message"]):
+                    self._link.call("queue.ack", ids=[delivery["id"]])
+            return len(deliveries)
+        self._may_sweep = False  # The entries are redelivered to other consumers.
+        return 0
 
     def _check_expiry(self, entry: dict[str, Any]) -> bool:
         """Deletes a queue or schedules its next check. Returns whether that succeeded."""
@@ -323,17 +376,16 @@ class Queues:
     @contextlib.contextmanager
     def _exclusively(self, name: str) -> Iterator[bool]:
         """Yields whether no connection uses the queue. If so, none can start meanwhile."""
-        try:
+        lock = None
+        with if_permitted(_CLEANUP), contextlib.suppress(rukun.LockHeld, rukun.SessionExpired):
             lock = self._link.client.lock(self._presence(name), wait=0).acquire()
-        except (rukun.LockHeld, rukun.SessionExpired):
-            lock = None
         try:
             yield lock is not None
         finally:
-            if lock is not None and not self._link.is_down:
-                with self._link.cleanup(f"release {lock.name}"):
-                    lock.release()
+            if lock is not None:
+                self._link.unlock(lock)
 
+    @if_permitted(_CLEANUP)
     def _drop_if_unused(self, name: str) -> None:
         with self._exclusively(name) as is_unused:
             if is_unused:

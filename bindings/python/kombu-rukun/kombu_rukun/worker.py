@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import functools
 import sys
 import weakref
 from typing import Any
+
+from .link import if_permitted
 
 #: The consumer of each worker that is ready.
 _consumers: weakref.WeakSet[Any] = weakref.WeakSet()
@@ -16,9 +19,28 @@ def prepare() -> None:
     for step in "Mingle", "Gossip":
         module = sys.modules.get(f"celery.worker.consumer.{step.lower()}")
         if hasattr(module, step):
-            getattr(module, step).compatible_transports.add("rukun")
+            _enable(getattr(module, step))
     if "celery.worker.consumer" in sys.modules:
         sys.modules["celery.signals"].worker_ready.connect(_on_ready)
+
+
+@functools.cache
+def _enable(step: Any) -> None:
+    """Both steps use topics with generated names, which a role with prefixes may not cover."""
+    start = step.start
+
+    @functools.wraps(start)
+    def start_if_permitted(self: Any, consumer: Any) -> None:
+        transport = consumer.connection.transport
+        with if_permitted(step.__name__.lower()):
+            if step.__name__ == "Gossip" and transport.driver_type == "rukun":
+                # Its consumer would fail only later, in the worker's event loop.
+                link, queue = transport.broker.link, consumer.app.conf.event_queue_prefix
+                link.call("queue.consume", topic=f"{link.prefix}{queue}.", max=1)
+            start(self, consumer)
+
+    step.start = start_if_permitted
+    step.compatible_transports.add("rukun")
 
 
 def _on_ready(sender: Any, **_: Any) -> None:
