@@ -94,6 +94,17 @@ def test_values_from_json_and_msgpack_writers(sdk: Sdk) -> None:
     assert exact(read(sdk, client, cache, "msgpack")) == exact(values)
 
 
+def test_the_stored_encoding_is_that_of_the_releases(sdk: Sdk) -> None:
+    """Without `Accept`, /raw returns the stored bytes. See docs/internals/sdk-formats.md."""
+    client, key = sdk.connect(), sdk.name("key").replace("/", "-")
+    structured = b'{"a":[1,"x",true]}' if sdk.driver.protocol == "http" else \
+        b"\x81\xa1a\x93\x01\xa1x\xc3"
+    for value, stored in ({"a": [1, "x", True]}, structured), (b"\0\xff", b"\0\xff"):
+        client.do("cache.put", cache="default", key=key, value=value)
+        assert sdk.deployment.nodes[0].request(
+            "GET", f"/raw/cache/default/{key}", headers=sdk.deployment.headers).body == stored
+
+
 @needs("int64")
 def test_a_counter_has_64_bits(sdk: Sdk) -> None:
     client, cache = sdk.connect(), sdk.name("cache")
