@@ -86,7 +86,7 @@ target_link_libraries(rukun_python PRIVATE Python3::Module)
 file(REMOVE ${python_folder}/rukun/aio.py)
 rk_copied(rukun_python python/rukun ${python_folder}/rukun
     __init__.py _rukun.pyi _typing.py aio/__init__.py aio/cache.py aio/calls.py aio/election.py
-    callers.py connecting.py grants.py
+    callers.py connecting.py dropped.py grants.py
     aio/lock.py aio/queue.py cache.py client.py election.py errors.py greenlets.py lock.py
     failures.py paging.py pauses.py restarts.py runner.py termination.py
     losses.py near.py notices.py process.py queue.py serializers.py testing.py

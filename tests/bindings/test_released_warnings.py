@@ -14,8 +14,8 @@ import pytest
 import rukun
 import rukun.aio
 import rukun.testing
-from harness.rukun_cluster import Cluster
-from rukun import notices
+from harness.rukun_cluster import Cluster, wait_until
+from rukun import dropped, notices
 from test_lua_layer import ENVIRONMENT as LUA_ENVIRONMENT
 
 Log = pytest.LogCaptureFixture
@@ -37,6 +37,7 @@ def client(address: str) -> Iterator[rukun.Client]:
 def no_earlier_warnings(monkeypatch: pytest.MonkeyPatch) -> None:
     gc.collect()
     monkeypatch.setattr(notices, "_logged", {})
+    monkeypatch.setattr(dropped, "DELAY_SECONDS", 0)
 
 
 @pytest.mark.parametrize("is_in_cycle", [False, True])
@@ -46,7 +47,8 @@ def test_a_dropped_lock_stays_held(client: rukun.Client, caplog: Log, is_in_cycl
     box.append(box if is_in_cycle else None)
     del box
     gc.collect()
-    assert caplog.text.count("lock a was dropped") == 1 and client.holders("a")
+    wait_until(lambda: "lock a was dropped" in caplog.text)
+    assert client.holders("a")
     client.call("lock.break", resource="a")
     assert lost.get(timeout=60) == "lost"
 
@@ -55,7 +57,8 @@ def test_a_dropped_asyncio_leadership(client: rukun.Client, caplog: Log) -> None
     async def main() -> None:
         lost = asyncio.Event()
         await rukun.aio.Client(client).election("a").campaign(on_lost=lambda _: lost.set())
-        assert "lock election/a was dropped" in caplog.text and client.holders("election/a")
+        wait_until(lambda: "lock election/a was dropped" in caplog.text)
+        assert client.holders("election/a")
         client.call("lock.break", resource="election/a")
         await asyncio.wait_for(lost.wait(), 60)
     asyncio.run(main())
@@ -70,6 +73,7 @@ def test_correct_uses_of_locks_log_nothing(client: rukun.Client, caplog: Log) ->
     kept = client.lock("a").acquire()
     client.close()
     del kept
+    wait_until(lambda: not dropped._pending.get())
     assert not caplog.text
 
 

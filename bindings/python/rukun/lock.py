@@ -14,7 +14,7 @@ import weakref
 from collections.abc import Callable, Generator
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from . import _rukun, errors, grants, greenlets, losses, notices, process, values
+from . import _rukun, dropped, errors, grants, greenlets, losses, notices, process, values
 from ._typing import ParamSpec
 from .grants import Grant
 from .values import Duration
@@ -105,13 +105,9 @@ class Lock:
 
     def __del__(self, is_finalizing: Callable[[], bool] = sys.is_finalizing) -> None:
         own = self._local.peek() if self._is_watched and not is_finalizing() else None
-        if own is not None and [grant for grant in own.all() if grants.keep_dropped(grant, self)]:
-            has_lease = "lease_ms" in self._options
-            notices.warn_once(
-                "rukun: lock %s was dropped without release() and stays held until %s; use a with "
-                "block, or keep a reference to hold it on purpose", self._name,
-                "its lease expires" if has_lease else "its client closes",
-                subject=None if has_lease else self._name)
+        for grant in [] if own is None else own.all():
+            if grants.keep_dropped(grant, self):
+                dropped.report(grant, self._name, "lease_ms" in self._options)
 
     def _begin(self, may_nest: bool) -> Grant:
         grant = self._grants.begin()
