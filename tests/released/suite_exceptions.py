@@ -18,10 +18,15 @@ BATCHED_EXTEND = ("bindings/test_python_queue.py",
                   '{fields["id"] for fields in node.asked("queue.extend")}',
                   '{id for fields in node.asked("queue.extend") for id in fields["ids"]}')
 
+DROPPED_LOCK = ("the releases contradict each other: 0.2.0 keeps a lock whose object was dropped, "
+                "and the SDK now warns about it")
+DROPPED_LUA_LOCK = ("bindings/test_lua_layer.py", ' and released.count("forgotten") == 1', "")
+
 #: (file, old text, new text). An edit keeps the rest of a test in force.
 EDITS: dict[str, list[tuple[str, str, str]]] = {
     "3c74fb4": [
         BATCHED_EXTEND,
+        DROPPED_LUA_LOCK,
         # The fake node accepts a field that the real nodes of this release reject.
         ("bindings/fake_node.py", "            return document\n", """            return document
         if operation == "cache.get" and "fill_token" in fields:
@@ -31,6 +36,9 @@ EDITS: dict[str, list[tuple[str, str, str]]] = {
     ],
     "bb09a4f": [
         BATCHED_EXTEND,
+        DROPPED_LUA_LOCK,
+        # See DROPPED_LOCK.
+        ("bindings/test_gevent.py", '"ended").acquire()', '"ended").acquire().release()'),
         # Reworded messages.
         ("bindings/test_bounds.py", '0000 in one"', '0000"'),
         ("bindings/test_bounds.py", "deeper than 64 levels", "64 levels"),
@@ -40,7 +48,10 @@ EDITS: dict[str, list[tuple[str, str, str]]] = {
         ("bindings/test_tokens.py", " == ('forbidden: the token", ".startswith('forbidden: token"),
         ("bindings/test_values_everywhere.py", " is an integer above 64 bits", " is an integer"),
     ],
-    "2f6f8116": [],
+    "2f6f8116": [
+        # Two workers that take turns would each see only one application.
+        ("frameworks/test_uwsgi.py", '["first", "second"] * 3', '["first"] * 3 + ["second"] * 3'),
+    ],
 }
 
 #: These run, and must fail.
@@ -48,7 +59,11 @@ EXPECTED_FAILURES: dict[str, dict[str, str]] = {
     "3c74fb4": {
         "bindings/test_python_layer.py::test_every_option_of_the_header_is_in_a_table":
             "compares two source files, and does not know reserved struct members",
+        "bindings/test_python_layer.py::test_a_forgotten_lock_is_released": DROPPED_LOCK,
     },
-    "bb09a4f": {},
+    "bb09a4f": {
+        "bindings/test_python_layer.py::test_a_forgotten_lock_is_released": DROPPED_LOCK,
+        "bindings/test_python_aio.py::test_a_lock_that_nobody_has_any_more_is_released": DROPPED_LOCK,
+    },
     "2f6f8116": {},
 }
