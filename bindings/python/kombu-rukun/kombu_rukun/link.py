@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import copy
 import logging
 from collections.abc import Iterable, Iterator
 from typing import Any
@@ -66,10 +67,11 @@ class Link:
         return outcomes
 
     def run(self, request: calls.Request) -> Any:
-        outcome, = self.gather([request])
-        if isinstance(outcome, rukun.Error):
-            raise outcome
-        return outcome
+        outcomes = self.gather([request])
+        if isinstance(outcomes[0], rukun.Error):
+            # An error in a variable forms a cycle with this frame, which keeps descriptors open.
+            raise outcomes.pop()
+        return outcomes[0]
 
     def call(self, operation: str, **fields: Any) -> dict[str, Any]:
         """Like `Client.call`, but a topic that does not exist gives an empty response."""
@@ -87,7 +89,7 @@ class Link:
             if isinstance(page, rukun.NotFound):
                 page = {}
             elif isinstance(page, rukun.Error):
-                raise page
+                raise copy.copy(page)  # Avoids the same cycle as `run`.
             items = page.get(key, [])
             while page.get("after"):
                 page = self.call(operation, limit=_PAGE_SIZE, after=page["after"], **fields)
