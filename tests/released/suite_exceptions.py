@@ -32,7 +32,8 @@ EDITS: dict[str, list[tuple[str, str, str]]] = {
         if operation == "cache.get" and "fill_token" in fields:
             raise Problem("invalid", 400, field="fill_token")\n"""),
         # A wrong result: Lua rounded 2^64 - 1 silently, and now reports an error.
-        ("bindings/layer_json.lua", r'{ "\xcf\xff\xff\xff\xff\xff\xff\xff\xff", 2.0 ^ 64 },', ""),
+        ("bindings/layer_json.lua", r'\xff\xff\xff\xff\xff\xff\xff\xff", 2.0 ^ 64',
+         r'\x80\0\0\0\0\0\0\0", 2.0 ^ 63'),
     ],
     "bb09a4f": [
         BATCHED_EXTEND,
