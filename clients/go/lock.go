@@ -41,6 +41,8 @@ type Lock struct {
 	counted     bool          // the cluster counted its acquisition, so a release undoes only that
 	lease       time.Duration // the length of its own lease
 	safeUntil   time.Duration // when its own lease may end
+	// grantedLease is shorter than lease if max_hold limits it.
+	grantedLease time.Duration
 	// max_hold ends between these two. They differ if the grant came during a wait.
 	holdUntil, holdUntilMax time.Duration
 	epoch                   int // events report its loss if this is the table's epoch

@@ -14,7 +14,8 @@ import (
 // releases a grant that came too late.
 //
 // It fails with ErrDeadlock if waiting would close a cycle, and with ErrSessionExpired if the
-// client lost its session, and so its other locks, during the wait.
+// client lost its session, and so its other locks, during the wait. It fails with ErrLockLost if
+// the lock expired or was revoked before its grant arrived.
 func (c *Client) Lock(ctx context.Context, name string, options ...LockOption) (*Lock, error) {
 	o := newLockOptions(options)
 	o.request.Resource = name
@@ -107,7 +108,7 @@ func (c *Client) acquire(ctx context.Context, o *lockOptions, names []string) (*
 		request.WaitMs, isLastWait = nextWait(o.wait, started)
 		switch err := l.request(ctx, request, overtaken < maxOvertaken); {
 		case err == nil:
-			return l.ifSessionAlive()
+			return l.ifHeld()
 		case err == errOvertaken:
 			overtaken++
 		case isLastWait || codeOf(err) != ErrWaitTimeout || ctx.Err() != nil:
@@ -116,16 +117,34 @@ func (c *Client) acquire(ctx context.Context, o *lockOptions, names []string) (*
 	}
 }
 
-// ifSessionAlive rejects a grant that ends with its session, such as one that arrived during a pause.
-func (l *Lock) ifSessionAlive() (*Lock, error) {
-	if l.session == nil || l.Err() == nil || l.session.ctx.Err() == nil {
+// ifHeld rejects a grant that is already lost, such as one that arrived during a pause.
+func (l *Lock) ifHeld() (*Lock, error) {
+	err := l.Err()
+	if err == nil || l.isWithinShortLease() {
 		return l, nil
 	}
-	l.table.remove(l)
-	if l.table.client.isClosing() {
-		return nil, withUnknownOutcome(closedError())
+	hasSessionEnded := l.session != nil && l.session.ctx.Err() != nil
+	if hasSessionEnded {
+		l.table.remove(l)
+	} else {
+		l.releaseInBackground()
 	}
-	return nil, withUnknownOutcome(newError(ErrSessionExpired, "the session ended while lock %s was being acquired", l.names[0]))
+	switch {
+	case l.table.client.isClosing():
+		err = closedError()
+	case hasSessionEnded:
+		err = newError(ErrSessionExpired, "the session ended while lock %s was being acquired", l.names[0])
+	}
+	return nil, withUnknownOutcome(err)
+}
+
+// isWithinShortLease reports whether only the margin for clock drift has used up a very short
+// lease. Such a lock is returned until the lease itself may have expired.
+func (l *Lock) isWithinShortLease() bool {
+	l.table.mu.Lock()
+	defer l.table.mu.Unlock()
+	drift := clockDrift(l.grantedLease)
+	return l.session == nil && l.lossReason == reasonExpired && l.grantedLease <= 2*drift && clock.Now() < l.safeUntil+drift
 }
 
 // nextWait returns the wait_ms of the next request. A long wait takes several requests.

@@ -222,6 +222,7 @@ func (t *lockTable) confirmLease(l *Lock, change *grantChange, requested, lease 
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.isHeld(l, clock.Now()) {
+		l.grantedLease = lease
 		l.safeUntil = requested + safeTime(minDuration(lease, change.rivalLease))
 		t.checkBy(l, l.safeUntil)
 	}

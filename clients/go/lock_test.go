@@ -228,12 +228,13 @@ func TestAnEndlessWaitTakesSeveralRequests(t *testing.T) {
 func TestALossThatOvertakesItsGrantIsNoticed(t *testing.T) {
 	t.Parallel()
 	f := newFakeCluster(t, 1)
-	locks := startLock(testContext(t), f.connectForLocks())
+	client := f.connectForLocks()
+	done := inBackground(func() error { return errorOf(client.Lock(testContext(t), "a")) })
 	acquire := f.expect("lock.acquire")
 	acquire.event(fields{"kind": "lock.lost", "resource": "a", "owner": acquire.fields["owner"],
 		"session": acquire.fields["session"], "fence": 7})
 	acquire.grant(7)
-	wantError(t, receive(t, locks).Context().Err(), context.Canceled)
+	wantError(t, receive(t, done), rukun.ErrLockLost)
 }
 
 func TestAGrantUnderAnEndedSessionIsAnError(t *testing.T) {

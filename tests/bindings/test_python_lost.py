@@ -84,7 +84,8 @@ def test_a_loss_before_the_answer(teller, client):
         return {"granted": True, "fence": 101, "lease_ms": 10000}
 
     teller.answers["lock.acquire"] = grant
-    assert client.lock("a").acquire().state == "lost"
+    with pytest.raises(rukun.LockLost, match="revoked"):
+        client.lock("a").acquire()
 
 
 def test_what_is_said_of_another_grant_is_no_loss(teller, client):

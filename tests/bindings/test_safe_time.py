@@ -139,7 +139,8 @@ def test_a_repeated_acquire_adds_no_hold_to_a_handle_that_ran_out(client, node):
 def test_a_grant_with_a_release_in_flight_is_not_safe(client, node):
     first = client.lock("r", owner="me").acquire()
     with in_flight(client, node, "lock.release", first.release):
-        assert client.lock("r", owner="me").acquire().state == "lost"
+        with pytest.raises(rukun.LockLost):
+            client.lock("r", owner="me").acquire()
 
 
 def test_a_reentrant_release_is_retried_under_its_number(client, node):

@@ -107,6 +107,10 @@ local function new_lock(calls, name, owner, answer, change)
     -- too little of it would be left by this count, so it begins anew.
     if lock:left() > 0.75 * lock.lease_ms / 1000 then return lock end
     local ok, message, code, details = lock:extend()
+    if ok then -- the response may have taken longer than the lease
+        ok, message, code = lock:check()
+        details = { retryable = false }
+    end
     if ok then return lock end
     lock.ends, details.outcome = 0, "unknown" -- it was granted
     undo_acquire(calls, fields_of(lock), change)

@@ -162,6 +162,15 @@ static const struct rukun_lock *find_same_grant(const struct rukun_lock *lock)
     return NULL;
 }
 
+bool rk_lease_is_being_released(const struct rk_call *call, uint64_t fence)
+{
+    if (call->change == NULL) return false;
+    pthread_mutex_lock(&call->client->lock);
+    bool is_released = fence <= call->change->rival_fence;
+    pthread_mutex_unlock(&call->client->lock);
+    return is_released;
+}
+
 void rk_lease_granted(struct rukun_lock *lock, const struct rk_call *call,
                       bool is_reentrant)
 {

@@ -52,6 +52,8 @@ void rk_lease_call_end(struct rk_call *call);
 
 /* Allocates the links of a handle. RK_ENOMEM. */
 enum rk_status rk_lease_prepare(struct rukun_lock *lock);
+/* Whether a concurrent release by the same owner may end the grant of this acquire. */
+bool rk_lease_is_being_released(const struct rk_call *call, uint64_t fence);
 /* The call was granted the lock, under lock->fence: the handle is held from now on. */
 void rk_lease_granted(struct rukun_lock *lock, const struct rk_call *call,
                       bool is_reentrant);

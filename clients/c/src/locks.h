@@ -113,6 +113,10 @@ enum rk_status rk_acquire_new(struct rk_acquire **out, struct rukun_lock *lock,
 void rk_acquire_start(struct rk_acquire *acquire);
 /* (lock) Before the end, which then comes at once; wake the client. */
 void rk_acquire_cancel(struct rk_acquire *acquire);
+/* The last step of a successful acquire, in the thread that receives the lock. If the lock
+ * is already lost, releases it and returns RK_ESESSION, RK_ELOST or RK_ECLOSED. Otherwise,
+ * on_lost is called from now on. */
+enum rk_status rk_acquire_check(struct rukun_lock *lock, rukun_error *err);
 /* Start and wait. */
 enum rk_status rk_lock_acquire(struct rukun_lock *lock, const rukun_lock_opts *opts,
                                rukun_error *err);

@@ -68,12 +68,31 @@ static enum rk_status open_session(struct rukun_client *client)
     return rk_call_background(client, &request, opened_done, client);
 }
 
+/* (lock) */
+static void lose(struct rukun_client *client)
+{
+    client->session.state = RK_SESSION_LOST;
+    client->session.number++;
+    client->session.safe_until_ms = 0;
+}
+
+/* (lock) Ends a session whose lease is over by this clock. Whoever looks first decides, for
+ * good: a lock that was once reported lost never comes back, whatever answer arrives. */
+static void expire(struct rukun_client *client, uint64_t now)
+{
+    if (client->session.state != RK_SESSION_OPEN || now < client->session.safe_until_ms)
+        return;
+    memcpy(client->session.ended_id, client->session.id, sizeof(client->session.ended_id));
+    lose(client);
+}
+
 bool rk_session_give(struct rk_call *call)
 {
     struct rukun_client *client = call->client;
     struct rukun_lock *lock = call->lock;
     if (lock == NULL || lock->session[0] != '\0') return true;
     pthread_mutex_lock(&client->lock);
+    expire(client, rk_now_ms());
     bool is_open = client->session.state == RK_SESSION_OPEN;
     bool is_closing = client->is_closing;
     bool is_wanted = !is_open && client->session.state != RK_SESSION_OPENING;
@@ -94,24 +113,6 @@ bool rk_session_give(struct rk_call *call)
     pthread_mutex_unlock(&client->lock);
     rk_io_finish(call, RK_ENOMEM, "out of memory");
     return false;
-}
-
-/* (lock) */
-static void lose(struct rukun_client *client)
-{
-    client->session.state = RK_SESSION_LOST;
-    client->session.number++;
-    client->session.safe_until_ms = 0;
-}
-
-/* (lock) Ends a session whose lease is over by this clock. Whoever looks first decides, for
- * good: a lock that was once reported lost never comes back, whatever answer arrives. */
-static void expire(struct rukun_client *client, uint64_t now)
-{
-    if (client->session.state != RK_SESSION_OPEN || now < client->session.safe_until_ms)
-        return;
-    memcpy(client->session.ended_id, client->session.id, sizeof(client->session.ended_id));
-    lose(client);
 }
 
 uint64_t rk_session_left_ms(struct rukun_client *client, uint64_t number)

@@ -380,7 +380,7 @@ static void read_answer(struct rukun_pending *pending)
         if (status != RK_OK && pending->call->is_write) rk_error_set_unknown(&err);
     }
     if (pending->extend.lock != NULL)
-        rk_extend_finish(&pending->extend, status, pending->call, &reply, &err);
+        status = rk_extend_finish(&pending->extend, status, pending->call, &reply, &err);
     if (status != RK_OK) fail(pending, status, &err);
     rk_arena_fini(&arena);
     if (pending->gives == RK_GIVES_DELIVERIES) return; /* they may yet be given back */
@@ -432,6 +432,18 @@ static bool continue_upgrade(struct rukun_pending *pending)
     return false;
 }
 
+/* A lock can also be lost while its completion waits in the queue. */
+static void check_lock(struct rukun_pending *pending)
+{
+    rukun_error err;
+    rukun_error_init(&err);
+    enum rk_status status = rk_acquire_check(pending->lock, &err);
+    if (status == RK_OK) return;
+    fail(pending, status, &err);
+    rk_lock_destroy(pending->lock);
+    pending->lock = NULL;
+}
+
 static struct rukun_pending *take_ended(struct rukun_completions *queue)
 {
     pthread_mutex_lock(&queue->lock);
@@ -445,6 +457,7 @@ static struct rukun_pending *take_ended(struct rukun_completions *queue)
     if (first == NULL) return NULL;
     struct rukun_pending *pending = RK_CONTAINER(first, struct rukun_pending, link);
     if (pending->call != NULL) read_answer(pending);
+    if (pending->lock != NULL) check_lock(pending);
     return pending;
 }
 

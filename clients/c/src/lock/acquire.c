@@ -9,10 +9,13 @@
 
 #include "base/alloc.h"
 
+enum { REPEATS_MAX = 3 };
+
 struct rk_acquire {
     struct rukun_lock *lock;
     rukun_lock_opts opts;
     uint32_t goes;        /* requests that follow when this one's wait is over */
+    uint32_t repeats;     /* requests repeated because the owner released their grant */
     struct rk_call *call; /* of the grant. It is kept until the grant is undone, so that
                            * nodes still know its number */
     uint64_t granted_ms;  /* when the response with the grant arrived */
@@ -210,7 +213,11 @@ static void answered(struct rk_call *call, void *context)
     rukun_error_init(&err);
     rk_arena_init(&arena);
     enum rk_status status = rk_call_result(call, &arena, &reply, &err);
-    if (status == RK_OK) {
+    if (status == RK_OK && !acquire->opts.reentrant && acquire->repeats < REPEATS_MAX &&
+        rk_lease_is_being_released(call, reply.fence)) {
+        acquire->repeats++;
+        rk_call_again(call);
+    } else if (status == RK_OK) {
         granted(acquire, &reply);
     } else if (status == RK_ETIMEOUT && acquire->goes > 0) {
         acquire->goes--;
@@ -295,6 +302,36 @@ void rk_acquire_cancel(struct rk_acquire *acquire)
     rk_call_abandon(acquire->at);
 }
 
+/* The margin for clock drift leaves little or nothing of a very short lease. Such a lock is
+ * returned until the lease itself may have expired. */
+static bool is_within_short_lease(const struct rukun_lock *lock)
+{
+    uint64_t lease_ms = lock->lease_ms;
+    return lock->session[0] == '\0' && !atomic_load(&lock->hold.is_lost) &&
+           lease_ms <= 2 * rk_drift_of(lease_ms) &&
+           rk_now_ms() < lock->safe_until_ms + lease_ms - rk_lease_safe_ms(lease_ms);
+}
+
+enum rk_status rk_acquire_check(struct rukun_lock *lock, rukun_error *err)
+{
+    enum rk_status status =
+        is_within_short_lease(lock) ? RK_OK : (enum rk_status)rukun_lock_check(lock, err);
+    if (status == RK_OK) {
+        rk_lost_watch(lock);
+        return RK_OK;
+    }
+    if (rk_io_is_closing(lock->client))
+        status = rk_error_set(err, RK_ECLOSED, "client is closed");
+    else if (lock->session[0] != '\0' &&
+             rk_session_left_ms(lock->client, lock->session_number) == 0)
+        status = rk_error_set(
+            err, RK_ESESSION,
+            "the session expired while waiting for lock %.128s; acquire it again",
+            lock->resource);
+    abandon_grant(lock, err);
+    return status;
+}
+
 /* --- a caller who waits */
 
 struct blocked {
@@ -337,5 +374,5 @@ enum rk_status rk_lock_acquire(struct rukun_lock *lock, const rukun_lock_opts *o
     }
     rk_drive_end(client);
     pthread_mutex_unlock(&client->lock);
-    return blocked.status;
+    return blocked.status == RK_OK ? rk_acquire_check(lock, err) : blocked.status;
 }

@@ -64,9 +64,9 @@ enum rk_status rk_extend_call(struct rk_call **out, struct rk_extend *extend,
     return status;
 }
 
-void rk_extend_finish(struct rk_extend *extend, enum rk_status status,
-                      const struct rk_call *call, const struct rk_reply *reply,
-                      rukun_error *err)
+enum rk_status rk_extend_finish(struct rk_extend *extend, enum rk_status status,
+                                const struct rk_call *call, const struct rk_reply *reply,
+                                rukun_error *err)
 {
     struct rukun_lock *lock = extend->lock;
     extend->is_done = true;
@@ -87,6 +87,10 @@ void rk_extend_finish(struct rk_extend *extend, enum rk_status status,
         if (err->outcome == RUKUN_OUTCOME_UNKNOWN) atomic_store(&lock->is_unsure, true);
         extend->is_done = status != RK_ETIMEOUT || !extend->is_partial;
     }
+    if (status != RK_OK || !extend->is_upgraded || !extend->is_done) return status;
+    status = (enum rk_status)rukun_lock_check(lock, err); /* lost during the wait? */
+    if (status != RK_OK) rk_error_set_unknown(err);
+    return status;
 }
 
 static enum rk_status run(struct rk_extend *extend, rukun_error *err)
@@ -102,8 +106,9 @@ static enum rk_status run(struct rk_extend *extend, rukun_error *err)
         struct rk_reply reply;
         rk_arena_init(&arena);
         status = rk_call_wait(call, &arena, &reply, &own);
-        rk_extend_finish(extend, status, call, &reply, &own);
-        if (status == RK_OK) rk_call_free(call);
+        bool has_response = status == RK_OK;
+        status = rk_extend_finish(extend, status, call, &reply, &own);
+        if (has_response) rk_call_free(call);
         rk_arena_fini(&arena);
     }
     if (status != RK_OK) rk_error_copy(err, &own);

@@ -26,8 +26,9 @@ enum rk_status rk_extend_begin_upgrade(struct rk_extend *out, struct rukun_lock 
 enum rk_status rk_extend_call(struct rk_call **out, struct rk_extend *extend,
                               rukun_error *err);
 /* Applies the result of that call to the lock, and sets is_done unless another call must
- * follow. call and reply are read only for RK_OK. err must not be NULL. */
-void rk_extend_finish(struct rk_extend *extend, enum rk_status status,
-                      const struct rk_call *call, const struct rk_reply *reply,
-                      rukun_error *err);
+ * follow. call and reply are read only for RK_OK. err must not be NULL. Returns status, or
+ * RK_ELOST if the lock was lost before its upgrade completed. */
+enum rk_status rk_extend_finish(struct rk_extend *extend, enum rk_status status,
+                                const struct rk_call *call, const struct rk_reply *reply,
+                                rukun_error *err);
 #endif

@@ -118,7 +118,6 @@ void rk_lock_hold(struct rukun_lock *lock, const rukun_lock_opts *opts, uint64_t
     if (!atomic_load(&lock->hold.is_lost))
         rk_holds_add(&client->holds, &lock->hold, now + client->session_ttl_ms / 3);
     pthread_mutex_unlock(&client->lock);
-    rk_lost_watch(lock);
 }
 
 void rk_lock_renamed(struct rukun_lock *lock, uint64_t fence)

@@ -14,7 +14,10 @@ import {
   acquireRequest, LOCK_OPTIONS, LockOptions, LockTarget, readWaitMs, resourcesOf,
 } from "./options";
 import type { Claim } from "./owners";
-import { driftMs, Session } from "./session";
+import { driftMs, safeMs, Session } from "./session";
+
+/** How often an acquisition is repeated because the same owner is releasing its grant. */
+const REPEATS_MAX = 3;
 
 export class Acquisition {
   readonly claim: Claim;
@@ -60,7 +63,7 @@ export class Acquisition {
         locks.monitor.start();
       }
       // One request waits for a limited time, so a longer wait takes several.
-      for (let leftMs = this.waitMs; ; leftMs -= WAIT_MAX_MS, spentMs = 0) {
+      for (let leftMs = this.waitMs, repeats = 0; ; spentMs = 0) {
         request.wait_ms = Math.min(leftMs, WAIT_MAX_MS) || undefined;
         const call = dispatcher.prepare("lock.acquire", request, this.options);
         call.deadlineAt -= spentMs;
@@ -72,10 +75,14 @@ export class Acquisition {
           hold = this.granted(call, await dispatcher.submit(call), change);
         } catch (error) {
           const cleanup = this.cleanUp(call, error);
-          if (leftMs > WAIT_MAX_MS && await this.canWaitAgain(error, cleanup)) continue;
+          leftMs -= WAIT_MAX_MS;
+          if (leftMs > 0 && await this.canWaitAgain(error, cleanup)) continue;
           throw error;
         } finally {
           if (change) ledger.end(change);
+        }
+        if (hold.loss && change && hold.fence <= change.rivalFence && repeats++ < REPEATS_MAX) {
+          continue;
         }
         if (!hold.isActive) await this.measure(hold, call);
         this.checkUsable(hold);
@@ -134,7 +141,7 @@ export class Acquisition {
     this.activate(hold, endsAt, endsAtLatest);
   }
 
-  /** The client or the session can end between the grant and its response. */
+  /** The client, the session or the lock can end between the grant and its response. */
   private checkUsable(hold: Hold): void {
     const { dispatcher, ledger, sessions } = this.locks;
     if (hold.session && sessions.current(now()) !== hold.session) {
@@ -145,6 +152,14 @@ export class Acquisition {
     if (!hold.session && dispatcher.closing.aborted) {
       this.locks.releaseInBackground(hold);
       throw withUnknownOutcome(closedError());
+    }
+    // The margin for clock drift leaves little or nothing of a very short lease. Such a lock is
+    // returned until the lease itself may have expired.
+    const { leaseMs } = hold;
+    ledger.expire(hold, now() - (leaseMs <= 2 * driftMs(leaseMs) ? leaseMs - safeMs(leaseMs) : 0));
+    if (hold.loss) {
+      this.locks.releaseInBackground(hold);
+      throw withUnknownOutcome(hold.loss);
     }
   }
 
