@@ -104,3 +104,12 @@ function(rk_test name)
         add_dependencies(threaded ${name})
     endif()
 endfunction()
+
+# rk_long_seeds(NAME PROGRAM FIRST COUNT [argument ...]): a test of --all that runs COUNT seeds,
+# multiplied by RUKUN_TEST_SCALE. Its step limits the time.
+function(rk_long_seeds name program first count)
+    add_test(NAME ${name} COMMAND sh -c
+        "exec \"$@\" --seeds ${first}-$((${first} + ${count} * \${RUKUN_TEST_SCALE:-1} - 1))"
+        sh $<TARGET_FILE:${program}> ${ARGN})
+    set_tests_properties(${name} PROPERTIES LABELS long TIMEOUT 0)
+endfunction()

@@ -1,440 +1,300 @@
-# The steps of `./dev test`, read by `dev`. A step builds what it needs and runs one tier of
-# tests; it is skipped, and says so, where its folder is missing.
+# The steps of `./dev test`, read by `dev`. tests/runner schedules them and reports the results.
 
 tsan=$root/build/test-tsan
 clang=$root/build/test-clang
+# The Python tests mostly wait for nodes, so more of them run at once than there are CPUs.
+workers=${RUKUN_TEST_WORKERS:-$((jobs < 6 ? 2 * jobs : 12))}
+scale=${RUKUN_TEST_SCALE:-1}
+reports=${RUKUN_TEST_REPORTS:-$log}
 
 # What a sanitizer finds ends the process, so that no test passes over it.
 export ASAN_OPTIONS=${ASAN_OPTIONS:-strict_string_checks=1:detect_stack_use_after_return=1:check_initialization_order=1}
 export UBSAN_OPTIONS=${UBSAN_OPTIONS:-print_stacktrace=1}
 export TSAN_OPTIONS=${TSAN_OPTIONS:-halt_on_error=1:second_deadlock_stack=1:suppressions=$root/tests/tsan.supp}
 
-# Name, seconds it may take, and when it runs: always, or with --all only. Steps that compute go on
-# `beside` those that mostly wait for nodes, one after the other; what stands below `join`
-# needs what they have built.
+# Name, time limit in seconds, tier, lane, and the steps that must pass first. Each lane runs one
+# step at a time. The back lane has the lowest CPU priority, so its steps must not depend on timing.
 steps() {
     cat <<EOT
-rules          180   always
-release        900   always
-symbols        60    always
-clang          2400  always  beside
-tsan           900   always  beside
-mutants        900   always  beside
-check          1200  always  beside
-released       1500  always  beside
-bindings       450   always
-sdks           600   always
-conformance    600   always
-cli            180   always
-cluster        1800  always
-redis          600   always
-engines        300   always
-sqs            300   always
-sanitized      600   always  join
-planted        3600  all
-long           10800 all
-slow           14400 all
-allengines     3600  all
-sdksall        2400  all
-conformanceall 7200  all
-sqsall         7200  all
-sqsclients     3600  all
-fuzz           14400 all
-docker         1800  all
-packages       3600  all
-frameworks     5400  all
-kubernetes     900   all
+build          1800 default front
+unit           900  default front build
+symbols        60   default back  build
+simulation     900  default back  build
+cluster        900  default front build
+bindings       900  default front build
+conformance    900  default front build
+cli            600  default front build
+sqs            600  default front build
+redis          900  default front build
+engines        900  default front build
+build-clang    2400 full    back
+build-tsan     900  full    back
+build-releases 1800 full    back
+mutants        1200 full    back
+check          1800 full    back
+rules          600  full    front
+extended       2400 full    front build
+sdks           1200 full    front build
+released       900  full    front build
+clang          1800 full    front build-clang
+tsan           900  full    front build-tsan
+sanitized      1200 full    front build build-clang build-tsan
+upgrades       1500 full    front build build-releases
+planted        3600 all     back
+long           $((3600 * scale)) all back  build
+clangall       1800 all     front build-clang
+slow           $((5400 * scale)) all front build
+allengines     $((3600 * scale)) all front build
+sdksall        $((1800 * scale)) all front build
+conformanceall 3600 all     front build
+sqsall         3600 all     front build
+sqsclients     3600 all     front build
+releasedall    3600 all     front build
+frameworks     $((3600 * scale)) all front build
+kubernetes     900  all     front build
+docker         1800 all     front build
+packages       3600 all     front build
+fuzz           $((1800 * scale)) all front build-clang
 EOT
 }
+
+new_report() { mktemp --suffix .xml -p "$reports"; }
 
 run_ctest() {
     local folder=$1
     shift
-    ctest --test-dir "$folder" -j "$jobs" --output-on-failure --no-tests=error "$@"
+    ctest --test-dir "$folder" -j "$jobs" --output-on-failure --no-tests=error \
+        --output-junit "$(new_report)" "$@"
 }
 
-# run_pytest FOLDER [argument ...]: status 77 is "nothing there to run".
-run_pytest() {
-    local folder=$1 status=0
-    shift
-    [[ -d $folder ]] && compgen -G "$folder/test_*.py" >/dev/null || return 77
+# The tests of one file share a cluster, so they go to one worker. Status 5 means that no test was
+# selected, which the runner learns from the report.
+run_pytest() (
     eval "$(print_env)"
-    "$python" -B -m pytest -q "$folder" "$@" || status=$?
-    ((status != 5)) || status=77
-    return "$status"
+    "$python" -B -m pytest -q -rfE -n "$workers" --dist loadfile --max-worker-restart 0 \
+        --junitxml "$(new_report)" "$@" || (($? == 5))
+)
+
+# variant LABEL COMMAND ...: one of several runs in a step. A failure does not stop the others.
+failed_variants=()
+variant() {
+    printf -- '-- %s\n' "$1"
+    "${@:2}" || failed_variants+=("$1")
 }
 
-# run_parts COUNT NAME FILE ... -- [argument ...]: deals the files to COUNT pytest processes, for
-# tests that wait more than they compute. The last line has the counts of all of them.
-run_parts() {
-    local count=$1 name=$2 part pid status=0 pids=() files=() logs=() mine
-    shift 2
-    while [[ $1 != -- ]]; do
-        files+=("$1")
-        shift
-    done
-    shift
-    eval "$(print_env)"
-    for ((part = 1; part <= count; part++)); do
-        mapfile -t mine < <(printf '%s\n' "${files[@]}" | sed -n "$part~${count}p")
-        logs+=("$log/$name-$part.log")
-        # The shell starts background commands with SIGINT ignored, and some tests send it.
-        env --default-signal=INT,QUIT "$python" -B -m pytest -q "${mine[@]}" "$@" 2>&1 |
-            tee "${logs[-1]}" &
-        pids+=($!)
-    done
-    for pid in "${pids[@]}"; do wait "$pid" || status=$?; done
-    tail -q -n 1 "${logs[@]}" | paste -sd'+'
-    return "$status"
+# ---- ./dev test --------------------------------------------------------------------------
+
+default='not slow and not full'
+# OpenResty needs the packages of --all.
+default_drivers=c,python,asyncio,lua,go,typescript
+
+step_build() {
+    configure "$build" gcc
+    compile "$build"
 }
+
+step_unit() { run_ctest "$build" -LE 'long|bench|fuzz|sim|generative'; }
+step_symbols() { "$python" -B tests/check/symbols.py "$build"; }
+step_simulation() { run_ctest "$build" -L 'sim|generative'; }
+step_cluster() { run_pytest tests/cluster -m "$default"; }
+step_bindings() { run_pytest tests/bindings -m "$default"; }
+step_cli() { run_pytest tests/cli -m "$default"; }
+step_sqs() { run_pytest tests/sqs -m "$default"; }
+step_redis() { run_pytest tests/redis -m "$default"; }
+
+step_conformance() {
+    RUKUN_TEST_DRIVERS=$default_drivers run_pytest tests/conformance -m "$default"
+}
+
+# The tests of each feature that `engines` repeats on Redis.
+feature_suites=(
+    tests/cluster/test_{api,api_calls,lost_locks,promises,digest,metrics,event_stream}.py
+    tests/cluster/test_{quotas,several_topics,abandoned_consumes,fairness,fan_out,schedules}.py
+    tests/cluster/test_{rate_limiter,drop,rights,isolation,tokens_in_use}.py
+    tests/cluster/test_{openapi,trace,readable_messages}.py tests/bindings/test_smoke.py)
+basic_conformance=(tests/conformance/test_{locks,queues,caches,late_grants}.py)
+
+# run_on_redis MARKERS
+run_on_redis() {
+    RUKUN_TEST_ENGINE=redis RUKUN_READS=1000 run_pytest "${feature_suites[@]}" -m "$1" \
+        --deselect tests/bindings/test_smoke.py::test_c_leaks_nothing
+}
+
+step_engines() {
+    export RUKUN_TEST_ENGINE=redis RUKUN_TEST_DRIVERS=$default_drivers
+    variant features run_on_redis "$default"
+    workers=2 variant SDKs run_pytest "${basic_conformance[@]}" -m 'not slow'
+    variant SQS run_pytest tests/sqs -m 'not slow' \
+        -k 'test_guide or restart_of_all or (json and (test_messages or test_queues))'
+}
+
+# ---- ./dev test --full -------------------------------------------------------------------
 
 step_check() { cmd_check; }
 step_rules() { run_pytest tests/check; }
+step_sdks() { run_pytest tests/sdk -m 'not slow'; }
+step_mutants() { tests/sim/mutants; }
+step_released() { tests/released/run "$build"; }
+step_build-releases() { tests/released/upgrades "$build" --build-only; }
+step_upgrades() { tests/released/upgrades "$build"; }
 
-step_release() {
-    configure "$build" gcc
-    compile "$build"
-    run_ctest "$build" -LE 'long|bench|fuzz'
+# The tests that are marked `full`.
+step_extended() {
+    local directory
+    export RUKUN_TEST_DRIVERS=$default_drivers
+    for directory in $(grep -rl --include='test_*.py' 'mark\.full' tests | cut -d/ -f2 | sort -u); do
+        variant "$directory" run_pytest "tests/$directory" -m 'full and not slow'
+    done
+    variant 'features on Redis' run_on_redis 'full and not slow'
 }
 
-# build_release COMMIT: builds that release in build/released-COMMIT. Only its behavior matters,
-# and without optimization it compiles in half the time.
-build_release() {
-    local old=$root/build/released-$1
-    mkdir -p "$old"
-    [[ -x $old/dev ]] || git archive "$1" | tar -x -C "$old"
-    (root=$old configure "$old/build/release" gcc -DRK_TESTS=OFF -DRK_LTO=OFF \
-        -DCMAKE_C_FLAGS_RELWITHDEBINFO='-O0 -DNDEBUG')
-    compile "$old/build/release" product
+# The fuzzer's build has ASan and UBSan, and shows clang's warnings.
+step_build-clang() {
+    configure "$clang" clang-14 -DRK_FUZZ=ON -DRK_BINDINGS=OFF
+    compile "$clang"
 }
 
-# The programs and data of each release. With the git history, also each release's clients against
-# today's nodes, and a rolling upgrade from it. The released CLIs are left out: they run their own
-# rukund to verify a backup, which rejects a newer machine version.
-step_released() {
-    if ! git cat-file -e '3c74fb4^{commit}' 2>/dev/null; then
-        tests/released/run "$build"
-        return
-    fi
-    tests/released/run "$build" flags abi http rpc python lua c c-released tool data bb09a4f
-    build_release 3c74fb4
-    tests/released/run "$build" --old "$root/build/released-3c74fb4/build/release" \
-        python-old lua-old c-old rolling secured
-    build_release bb09a4f
-    tests/released/run "$build" --old "$root/build/released-bb09a4f/build/release" \
-        python-old lua-old c-old rolling rolling-jobs rolling-backlog bb09a4f/{lua,c,features}-old
-}
-
-step_symbols() { "$python" -B tests/check/symbols.py "$build"; }
-
-# The other compiler's warnings; everything once more under ASan and UBSan, which the fuzzer's
-# build has anyway; each fuzz target for a few seconds.
-# What takes a minute under sanitizers, and seconds without: there with --all only.
+# These tests take a minute under sanitizers, so only `clangall` runs them there.
 minutes='^(sim_soak|sim_replay|storage_wal_crash_test|test_host_(member_order|starving|soak|soak_store|power)'
 minutes+='|test_host_(members|restore|snapshots|placement|transfers|backlog_backup|backlog_power)'
 minutes+='|test_redis_queue_(rules|twin)|test_raft_random'
 minutes+='|test_state_(backlog_memory|fences|gone|dedup|dedup_life|sweeps|schedules))$'
-step_clang() {
-    configure "$clang" clang-14 -DRK_FUZZ=ON -DRK_BINDINGS=OFF
-    compile "$clang"
-    run_ctest "$clang" -LE 'long|bench' -E "$minutes"
-}
+step_clang() { run_ctest "$clang" -LE 'long|bench' -E "$minutes"; }
 
-# Tests with the label `threads`, and the programs that have threads.
-step_tsan() {
+step_build-tsan() {
     configure "$tsan" gcc -DRK_SANITIZE=thread -DRK_BINDINGS=OFF
     compile "$tsan" threaded
-    if ctest --test-dir "$tsan" -N -L threads | grep -q '^Total Tests: 0$'; then return 77; fi
-    run_ctest "$tsan" -L threads
 }
 
-# Builds each planted bug and wants the simulator to find it.
-step_mutants() {
-    [[ -x tests/sim/mutants ]] || return 77
-    tests/sim/mutants
-}
-
-# All of them: some take thousands of seeds.
-step_planted() {
-    [[ -x tests/sim/mutants ]] || return 77
-    tests/sim/mutants --all
-}
-
-step_bindings() { run_parts 3 bindings tests/bindings/test_*.py -- -m 'not slow'; }
-step_sdks() { run_parts 2 sdks tests/sdk/test_*.py -- -m 'not slow'; }
-step_sdksall() { run_pytest tests/sdk -m slow; }
-step_cli() { run_pytest tests/cli -m 'not slow'; }
-step_cluster() { run_parts 3 cluster tests/cluster/test_*.py -- -m 'not slow'; }
+step_tsan() { run_ctest "$tsan" -L threads; }
 
 # run_sanitized BUILD FOLDER: its tests marked `sanitize`, against nodes of that build.
 run_sanitized() {
-    (
-        build=$1
-        rukund=$build/server/rukund/rukund
-        tool_dir=$build/clients/cli
+    build=$1 rukund=$1/server/rukund/rukund tool_dir=$1/clients/cli workers=$jobs \
         run_pytest "$2" -m sanitize
-    )
 }
 
-# Against nodes of the two sanitizer builds; that of Redis waits more than it computes.
+# The Redis client has one thread, so TSan has nothing to find in it.
 step_sanitized() {
-    local status=0 redis
-    [[ -x $clang/server/rukund/rukund && -x $tsan/server/rukund/rukund ]] || return 77
-    run_sanitized "$clang" tests/redis &
-    redis=$!
-    run_sanitized "$clang" tests/cluster || status=1
-    # The client of Redis has one thread.
-    run_sanitized "$tsan" tests/cluster || status=1
-    wait "$redis" || status=1
-    return "$status"
+    variant 'Redis with ASan' run_sanitized "$clang" tests/redis
+    variant 'cluster with ASan' run_sanitized "$clang" tests/cluster
+    variant 'cluster with TSan' run_sanitized "$tsan" tests/cluster
 }
 
-# What has to hold on every engine: calls, locks, queues, caches, the libraries, the example.
-engine_suites=(tests/cluster/test_{api,api_calls,api_errors,lost_locks,promises,client,digest}.py
-    tests/bindings/test_{smoke,python_cluster}.py)
+# ---- ./dev test --all --------------------------------------------------------------------
 
-# run_engine KIND [argument ...]; the kinds stand in tests/harness/stores.py.
-run_engine() {
-    local kind=$1
-    shift
-    printf -- '-- %s\n' "$kind"
-    (
-        export RUKUN_TEST_ENGINE=$kind RUKUN_TEST_FAULTS=1
-        run_parts 2 "$kind" "${engine_suites[@]}" -- "$@"
-    )
+redis_kinds=(redis redis-everysec redis-tls redis-sentinel redis-cluster) # tests/harness/stores.py
+
+step_planted() { tests/sim/mutants --all; }
+step_long() { run_ctest "$build" -L long; }
+step_clangall() { run_ctest "$clang" -R "$minutes"; }
+step_sdksall() { workers=2 run_pytest tests/sdk -m slow; }
+step_releasedall() { tests/released/suites "$build"; }
+step_kubernetes() { workers=0 run_pytest tests/kubernetes; }
+step_docker() { workers=0 run_pytest tests/docker; }
+step_packages() { workers=0 run_pytest tests/packages; }
+
+step_frameworks() {
+    RUKUN_FRAMEWORKS_DIR=${RUKUN_FRAMEWORKS_DIR:-$root/build/frameworks} run_pytest tests/frameworks
 }
 
-# run_basic_conformance KIND: the SDKs' locks, queues and caches on that kind of engine.
-run_basic_conformance() {
-    RUKUN_TEST_ENGINE=$1 step_conformance -k 'test_locks.py or test_queues.py or test_caches.py'
-}
-
-# One kind, and of the suites what takes seconds.
-step_engines() {
-    export RUKUN_READS=1000
-    local engine_suites=("${engine_suites[@]}" tests/cluster/test_{metrics,event_stream}.py
-        tests/cluster/test_{quotas,several_topics,abandoned_consumes}.py
-        tests/cluster/test_{rights,isolation,tokens_in_use}.py
-        tests/cluster/test_{openapi,trace,readable_messages,fairness}.py)
-    run_engine redis -m 'not slow' --deselect tests/cluster/test_api_errors.py \
-        --deselect tests/cluster/test_client.py --deselect tests/bindings/test_python_cluster.py \
-        --deselect tests/bindings/test_smoke.py::test_c_leaks_nothing
-    run_basic_conformance redis
-}
-
-# All kinds, although one fails: a Sentinel group fails over meanwhile, slots of a Cluster move.
-step_allengines() {
-    local kind failed=()
-    local engine_suites=("${engine_suites[@]}" tests/cluster/test_fan_out{,_faults}.py
-        tests/cluster/test_{fairness,limits_faults}.py)
-    for kind in redis redis-everysec redis-tls redis-sentinel redis-cluster; do
-        run_engine "$kind" || failed+=("$kind")
-        run_basic_conformance "$kind" || failed+=("$kind-conformance")
+step_slow() {
+    local directory
+    for directory in cluster redis cli bindings; do
+        variant "$directory" run_pytest "tests/$directory" -m slow
     done
-    ((${#failed[@]} == 0)) || {
-        say "failed engines: ${failed[*]}"
-        return 1
-    }
 }
 
-# OpenResty needs the packages of --all.
-step_conformance() {
-    RUKUN_TEST_DRIVERS=c,python,asyncio,lua,go,typescript \
-        run_pytest tests/conformance -m 'not slow' "$@"
+# Meanwhile, a Sentinel group fails over, and the slots of a Cluster move.
+step_allengines() {
+    local kind
+    export RUKUN_TEST_DRIVERS=$default_drivers
+    for kind in "${redis_kinds[@]}"; do
+        export RUKUN_TEST_ENGINE=$kind
+        RUKUN_TEST_FAULTS=1 variant "$kind" run_pytest \
+            tests/cluster/test_{fan_out_faults,limits_faults,fan_out,fairness}.py \
+            tests/cluster/test_{api,api_calls,api_errors,lost_locks,promises,client,digest}.py \
+            tests/bindings/test_{smoke,python_cluster}.py
+        workers=2 variant "SDKs on $kind" run_pytest "${basic_conformance[@]}" -m 'not slow'
+    done
 }
 
 # Every scenario with every driver: on both engines, with and without TLS and tokens.
 step_conformanceall() {
-    local kind secure failed=()
+    local kind secure
     for kind in embedded redis; do
         for secure in '' 1; do
-            printf -- '-- %s\n' "$kind${secure:+ with TLS and tokens}"
-            RUKUN_TEST_ENGINE=$kind RUKUN_TEST_SECURE=$secure run_pytest tests/conformance ||
-                failed+=("$kind${secure:+-secure}")
+            RUKUN_TEST_ENGINE=$kind RUKUN_TEST_SECURE=$secure \
+                variant "$kind${secure:+ with TLS and tokens}" run_pytest tests/conformance
         done
     done
-    ((${#failed[@]} == 0)) || {
-        say "failed: ${failed[*]}"
-        return 1
-    }
 }
 
-# Everything on the embedded engine and, at the same time, the core on Redis.
-step_sqs() {
-    local status=0 redis
-    RUKUN_TEST_ENGINE=redis run_pytest tests/sqs -m 'not slow' \
-        -k 'test_guide or restart_of_all or (json and (test_messages or test_queues))' &
-    redis=$!
-    run_pytest tests/sqs -m 'not slow' || status=1
-    wait "$redis" || status=1
-    return "$status"
-}
-
-# Every engine, and then with TLS and tokens. A failure does not stop the later runs.
 step_sqsall() {
-    local kind failed=() own=(tests/sqs --ignore tests/sqs/external)
-    for kind in embedded redis redis-everysec redis-tls redis-sentinel redis-cluster; do
-        printf -- '-- %s\n' "$kind"
-        RUKUN_TEST_ENGINE=$kind run_pytest "${own[@]}" || failed+=("$kind")
+    local kind own=(tests/sqs --ignore tests/sqs/external)
+    for kind in embedded "${redis_kinds[@]}"; do
+        RUKUN_TEST_ENGINE=$kind variant "$kind" run_pytest "${own[@]}"
     done
     for kind in embedded redis; do
-        printf -- '-- %s with TLS and tokens\n' "$kind"
-        RUKUN_TEST_ENGINE=$kind RUKUN_TEST_SECURE=1 run_pytest "${own[@]}" -m 'not slow' ||
-            failed+=("$kind-secure")
+        RUKUN_TEST_ENGINE=$kind RUKUN_TEST_SECURE=1 \
+            variant "$kind with TLS and tokens" run_pytest "${own[@]}" -m 'not slow'
     done
-    ((${#failed[@]} == 0)) || {
-        say "failed: ${failed[*]}"
-        return 1
-    }
 }
 
 step_sqsclients() {
-    local status=0
-    run_pytest tests/sqs/external || status=1
-    RUKUN_TEST_ENGINE=redis run_pytest tests/sqs/external || status=1
-    return "$status"
+    local kind
+    for kind in embedded redis; do
+        RUKUN_TEST_ENGINE=$kind workers=0 variant "$kind" run_pytest tests/sqs/external
+    done
 }
 
-step_long() {
-    run_ctest "$build" -L 'long'
-    run_ctest "$clang" -R "$minutes"
-}
-
-# Ten minutes a target; what it finds stays in build/test-clang/tests/fuzz/found.
+# Failing inputs are kept in build/test-clang/tests/fuzz/found.
 step_fuzz() {
-    configure "$clang" clang-14 -DRK_FUZZ=ON -DRK_BINDINGS=OFF
-    compile "$clang"
-    tests/fuzz/run --build "$clang/tests/fuzz" --seconds 600 --jobs "$jobs"
+    tests/fuzz/run --build "$clang/tests/fuzz" --seconds $((20 * scale)) --jobs "$jobs"
 }
 
-step_slow() {
-    run_pytest tests/cluster -m slow
-    run_pytest tests/redis -m slow
-    run_pytest tests/cli -m slow
-    run_pytest tests/bindings -m slow
-}
-step_redis() { run_parts 3 redis tests/redis/test_*.py -- -m 'not slow'; }
-step_docker() { run_pytest tests/docker; }
-step_packages() { run_pytest tests/packages; }
-step_frameworks() { run_pytest tests/frameworks; }
-step_kubernetes() { run_pytest tests/kubernetes; }
+# ---- commands ----------------------------------------------------------------------------
 
-# In a process of its own, so that `set -e` holds within and a limit can end it.
-run_step() { "step_$1"; }
+tier_of() { steps | awk -v name="$1" '$1 == name {print $3}'; }
 
-# Runs one step under its limit; build/log keeps what it prints and how it ended.
-try_step() {
-    local name=$1 limit=$2 began=$SECONDS status=0 verdict
-    printf '\n== %s\n' "$name"
-    timeout -k 15 "$limit" "$root/dev" step "$name" 2>&1 | tee "$log/$name.log" || status=$?
-    case $status in
-    0) verdict=ok ;;
-    77) verdict='nothing to run' ;;
-    124 | 137) verdict="FAILED: timed out after $limit s" ;;
-    *) verdict=FAILED ;;
-    esac
-    printf '%-14s %s (%s s)\n' "$name" "$verdict" $((SECONDS - began)) >"$log/$name.verdict"
+# On a shared disk, one test's sync waits for what compilers and other tests have written, which can
+# cause an election. The steps of --all use the disk all the same.
+keep_data_in_memory() {
+    [[ ! -v RUKUN_TEST_DATA && -w /dev/shm ]] || return 0
+    (($(df -Pm /dev/shm | awk 'NR == 2 {print $4}') >= 768 * workers)) || return 0
+    RUKUN_TEST_DATA=$(mktemp -d /dev/shm/rukun-XXXXXX)
+    export RUKUN_TEST_DATA
+    trap 'rm -rf "$RUKUN_TEST_DATA"' EXIT
+    chmod 755 "$RUKUN_TEST_DATA"
 }
 
-# The steps that were begun beside the others: their process, also that of their session.
-beside=
-
-# What they print is shown when all are done, so that lines of two steps do not mix.
-begin_beside() {
-    setsid nice -n 15 "$root/dev" beside "$@" </dev/null >"$log/beside.log" 2>&1 &
-    beside=$!
-    trap 'pkill -TERM -s "$beside" || true' EXIT
-}
-
-end_beside() {
-    [[ -n $beside ]] || return 0
-    wait "$beside" || true
-    trap - EXIT
-    beside=
-    cat "$log/beside.log"
-}
-
-cmd_beside() {
-    local name limit _
-    while read -r name limit _; do
-        [[ " $* " != *" $name "* ]] || try_step "$name" "$limit" </dev/null
-    done < <(steps)
-}
-
-# failed_tests STEP: the tests that the summaries of pytest and ctest list in the step's log.
-failed_tests() {
-    [[ -e $log/$1.log ]] || return 0
-    sed -En -e '/^(FAILED|ERROR) [^ ]+\.py/{s/ - .*//; s/^[A-Z]+ //p}' \
-        -e '/^The following tests FAILED:/,/^[^\t]/s/^\t *[0-9]+ - //p' "$log/$1.log" |
-        awk -v step="$1" 'NR <= 20 {print step ": " $0} END {if (NR > 20) print step ": and " NR - 20 " more"}'
-}
-
-# failed_assertions STEP: the error lines of pytest's reports and their source locations.
-failed_assertions() {
-    [[ -e $log/$1.log ]] || return 0
-    awk -v step="$1" '/^E   |^[^ ]+\.py:[0-9]+: [A-Za-z]+$/ && ++count <= 20 {
-        print step ": " substr($0, 1, 200)}' "$log/$1.log"
+run_step() {
+    [[ $(tier_of "$1") == all || -n ${RUKUN_KEEP:-} ]] || keep_data_in_memory
+    "step_$1"
+    ((${#failed_variants[@]} == 0)) || die "failed:$(printf ' "%s"' "${failed_variants[@]}")"
 }
 
 cmd_test() {
-    local all= wanted=() name limit when how picked=() apart=()
+    local tier=default options=() sections=(build run test) step_tier
+    [[ $scale =~ ^[1-9][0-9]{0,3}$ ]] ||
+        die "test: RUKUN_TEST_SCALE must be a whole number from 1 to 9999, not $scale"
     while (($#)); do
         case $1 in
-        --all) all=1 ;;
+        --full) [[ $tier == all ]] || tier=full ;;
+        --all) tier=all options+=(--resume) sections+=(test-all) ;;
+        --resume) options+=(--resume) ;;
         -*) die "test: unknown option $1; see ./dev help" ;;
         *)
-            steps | awk '{print $1}' | grep -qxF -- "$1" ||
+            step_tier=$(tier_of "$1")
+            [[ -n $step_tier ]] ||
                 die "test: unknown step $1; the steps are: $(steps | awk '{print $1}' | paste -sd' ')"
-            wanted+=("$1")
+            [[ $step_tier != all ]] || sections+=(test-all)
+            options+=("$1")
             ;;
         esac
         shift
     done
-    # A step of --all that is asked for by name needs its packages, too.
-    while read -r name limit when how; do
-        [[ $when != all || " ${wanted[*]} " != *" $name "* ]] || all=1
-    done < <(steps)
-    need_packages build run test ${all:+test-all}
+    need_packages "${sections[@]}"
     mkdir -p "$log"
-    while read -r name limit when how; do
-        if ((${#wanted[@]})); then
-            [[ " ${wanted[*]} " == *" $name "* ]] || continue
-        elif [[ $when == all && -z $all ]]; then
-            continue
-        fi
-        picked+=("$name")
-        rm -f "$log/$name.verdict"
-        [[ $how != beside ]] || apart+=("$name")
-    done < <(steps)
-    while read -r name limit when how; do
-        [[ " ${picked[*]} " == *" $name "* ]] || continue
-        # Alone they are shown as they run.
-        if [[ $how == beside ]] && ((${#apart[@]} < ${#picked[@]})); then
-            [[ -n $beside ]] || begin_beside "${apart[@]}"
-            continue
-        fi
-        [[ $how != join ]] || end_beside
-        try_step "$name" "$limit" </dev/null
-    done < <(steps)
-    end_beside
-    local summary
-    summary=$(for name in "${picked[@]}"; do
-        cat "$log/$name.verdict" 2>/dev/null || printf '%-14s FAILED: did not finish\n' "$name"
-    done)
-    printf '\n== results\n%s\n' "$summary"
-    # The counts that ctest and pytest closed with, for a log that is read from its end.
-    (cd "$log" && for name in release clang tsan bindings sdks conformance cluster redis engines sqs; do
-        [[ " ${picked[*]} " == *" $name "* && -e $name.log ]] || continue
-        grep -hE 'tests passed|[0-9]+ (passed|failed)' "$name.log" | tail -n 1 | sed "s/^/$name: /" || true
-    done)
-    if [[ $summary == *FAILED* ]]; then
-        local errors failed
-        errors=$(for name in "${picked[@]}"; do failed_assertions "$name"; done)
-        [[ -z $errors ]] || printf '\n== errors\n%s\n' "$errors"
-        failed=$(for name in "${picked[@]}"; do failed_tests "$name"; done)
-        [[ -z $failed ]] || printf '\n== failed tests\n%s\n' "$failed"
-        printf 'tests: FAILED\n'
-        return 1
-    fi
-    printf 'tests: ok\n'
+    exec env -C tests "$python" -B -m runner --tier "$tier" "${options[@]}" < <(steps)
 }

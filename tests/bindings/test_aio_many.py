@@ -6,6 +6,7 @@ import re
 
 import uuid
 
+import pytest
 import rukun.aio
 
 WAITS = 10000
@@ -21,6 +22,7 @@ def threads():
     return len(list(pathlib.Path("/proc/self/task").iterdir()))
 
 
+@pytest.mark.full
 def test_many_waits(cluster):
     """None that is not cancelled is lost or delayed by those that are."""
     endpoints, name = [node.rpc for node in cluster], "test/" + uuid.uuid4().hex

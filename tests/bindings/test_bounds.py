@@ -94,6 +94,7 @@ def test_the_deepest_value_at_every_door(cluster):
         assert [job.data for job in queue.take(max=10, wait=5)] == [deepest, deepest, 1]
 
 
+@pytest.mark.full
 def test_an_answer_that_is_too_large_costs_its_call_only(cluster):
     """Others of the same connection, and the session, go on."""
     keys = [f"k{i}" for i in range(70)]

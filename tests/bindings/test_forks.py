@@ -128,6 +128,7 @@ def test_a_child_holds_no_connection_of_its_parent(run):
         """)
 
 
+@pytest.mark.full
 def test_asyncio_owners_differ(run):
     run("""
         async def main():
@@ -144,6 +145,7 @@ def test_asyncio_owners_differ(run):
         """)
 
 
+@pytest.mark.full
 def test_gevent_owners_differ(run):
     pytest.importorskip("gevent")
     run("""

@@ -29,6 +29,7 @@ def run(cluster, text):
     assert (done.returncode, done.stdout, done.stderr) == (0, "done\n", "")
 
 
+@pytest.mark.full
 def test_waits_beside_each_other(cluster):
     """They would wait for each other for ever, if one held up the thread."""
     run(cluster, """

@@ -83,6 +83,7 @@ def test_static_library_is_one_file(prefix, folder, cluster):
 
 @pytest.mark.parametrize("find", ["find_package(rukun 0.1 REQUIRED)",
                                   f"add_subdirectory({ROOT} rukun EXCLUDE_FROM_ALL)"])
+@pytest.mark.full
 def test_cmake_project(prefix, folder, cluster, find):
     name = find.split("(")[0]
     (folder / name).mkdir()

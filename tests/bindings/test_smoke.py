@@ -62,6 +62,7 @@ def smoke_program(tmp_path_factory):
 
 
 @pytest.mark.skipif(shutil.which("valgrind") is None, reason="no valgrind here")
+@pytest.mark.full
 def test_c_leaks_nothing(cluster, smoke_program):
     environment = dict(os.environ, LD_LIBRARY_PATH=str(BUILD / "clients/c"))
     assert run(["valgrind", "-q", "--leak-check=full", "--error-exitcode=9", smoke_program,

@@ -12,6 +12,7 @@ ASYNC = BUILD / "tests" / "client" / "client_async"
 
 
 @pytest.mark.sanitize
+@pytest.mark.full
 def test_many_waits(cluster):
     waits = 10000 if SLOW == 1 else 1000
     endpoints = ",".join(node.rpc for node in cluster)

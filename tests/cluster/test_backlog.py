@@ -46,6 +46,7 @@ def replace(cluster, node, backlog):
 
 @pytest.mark.parametrize("limit, count", [
     (LIMIT, 100_000), pytest.param(256_000_000, 5_000_000, marks=pytest.mark.slow)])
+@pytest.mark.full
 def test_a_backlog_larger_than_memory_survives_kills_and_a_replacement(fresh, limit, count):
     needed, free = 3 * (count * 1200 + 4 * limit), shutil.disk_usage(tempfile.gettempdir()).free
     if free < needed:

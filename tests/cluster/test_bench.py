@@ -36,6 +36,7 @@ def test_fanout_compares_with_publishing() -> None:
     assert re.search(r"^messages per second( +[0-9.]+){3}$", text, re.MULTILINE), text
 
 
+@pytest.mark.full
 def test_near_counts_hits_and_changes() -> None:
     text = bench("near", "--clients", "2", "--changes", "3")
     assert re.search(r"^\| Rukun, near cache, C \| [1-9]", text, re.MULTILINE), text

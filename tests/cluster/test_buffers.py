@@ -120,6 +120,7 @@ def test_readers_that_sleep_cost_only_their_own(node, door):
 
 @pytest.mark.parametrize("has_tls", [False, True])
 @pytest.mark.parametrize("door", DOORS)
+@pytest.mark.full
 def test_uploads_that_come_together_take_turns(fresh, tmp_path, door, has_tls):
     authority = Authority(tmp_path / "ca")
     flags = authority.node("n1").flags if has_tls else []
@@ -180,6 +181,7 @@ def test_small_answers_behind_a_large_one_stop_the_reading(node):
 
 
 @pytest.mark.skipif(not shutil.which("prlimit"), reason="no prlimit")
+@pytest.mark.full
 def test_workers_take_a_backlog_that_fills_the_memory(fresh):
     """All ask for a message of a megabyte at the same time. Then all nodes restart."""
     nodes = fresh(start=False)

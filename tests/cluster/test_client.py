@@ -33,6 +33,7 @@ def test_stress(fresh):
 
 
 @pytest.mark.sanitize
+@pytest.mark.full
 def test_stress_while_nodes_die(fresh):
     cluster = fresh().wait_ready()
     process = start(cluster, 12)

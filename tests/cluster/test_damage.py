@@ -150,6 +150,7 @@ def refused(run, node, place):
 @pytest.mark.parametrize("places", [
     (log_middle, vote, log_tail), (segment_head, batch_head), (opening, log_id)],
     ids=["records", "heads", "starts"])
+@pytest.mark.full
 def test_flipped_byte_in_the_log(fresh, places):
     cluster = fresh().wait_ready()
     with faults.Run(cluster, SEED) as run:
@@ -175,6 +176,7 @@ def test_flipped_byte_in_a_snapshot(fresh):
         run.finish(faults=1)
 
 
+@pytest.mark.full
 def test_a_node_that_runs_reads_its_snapshots_back(fresh):
     """It says so, leads nothing any more and goes on following; then it is replaced."""
     cluster = fresh(flags=["--snapshot-bytes", "65536", "--verify-seconds", "2"]).wait_ready()

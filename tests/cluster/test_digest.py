@@ -94,6 +94,7 @@ def job(fresh, tmp_path):
     made.close()
 
 
+@pytest.mark.full
 def test_digests_while_nodes_and_a_worker_die(job):
     count = job.produce()
     assert count > 20
@@ -141,6 +142,7 @@ def test_digests_while_nodes_and_a_worker_die(job):
     assert duplicates <= 50
 
 
+@pytest.mark.full
 def test_check_finds_what_is_wrong(job):
     """The check itself: a missing output, a wrong digest, a fence that falls."""
     some = ["--folder", FOLDER, "--count", "5"]

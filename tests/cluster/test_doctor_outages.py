@@ -134,6 +134,7 @@ def test_redis_is_full(fresh):
             assert node.is_ready()
 
 
+@pytest.mark.full
 def test_the_certificates_of_a_node_and_a_client(fresh, tmp_path):
     authority, other = Authority(tmp_path / "ca"), Authority(tmp_path / "other", "other")
     authority.list_revoked()

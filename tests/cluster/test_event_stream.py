@@ -176,6 +176,7 @@ def test_mistakes_are_named(cluster):
     assert head.status == 200 and head.type == "text/event-stream" and not head.body
 
 
+@pytest.mark.full
 def test_a_reader_that_does_not_read_is_told_of_a_gap(cluster):
     """What is kept for it is bounded; once it reads again it knows that some is missing."""
     node = cluster["n1"]

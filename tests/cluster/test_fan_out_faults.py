@@ -13,6 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 from harness import faults
 import pytest
 from harness.rukun_cluster import SPREAD, wait_until
+from harness.waiting import soak_seconds
 from test_backup import ok
 from test_fan_out import drained
 
@@ -110,7 +111,7 @@ def test_no_copy_is_lost_doubled_or_reordered(fresh):
         counts = {group: pool.submit(publisher, cluster, group, is_over) for group in groups}
         try:
             faults.Run(cluster, int(os.environ.get("RUKUN_SEED", "1"))).repeat(
-                float(os.environ.get("RUKUN_SECONDS", "30")), faults.kill_leader, isolate_leader,
+                soak_seconds(20), faults.kill_leader, isolate_leader,
                 faults.pause_leader, faults.kill_all, faults.hand_over)
         finally:
             is_over.set()

@@ -8,9 +8,10 @@ import pytest
 
 from harness import faults
 from harness.rukun_cluster import SPREAD
+from harness.waiting import soak_seconds
 
 SEED = int(os.environ.get("RUKUN_SEED", "1"))
-LONG = float(os.environ.get("RUKUN_SECONDS", "120"))
+LONG = soak_seconds(30)
 
 
 @pytest.fixture
@@ -34,23 +35,27 @@ def test_kill_one(fresh):
         run.repeat(8, faults.kill_leader, faults.kill_one).finish(faults=2)
 
 
+@pytest.mark.full
 def test_restart(fresh):
     """Planned restarts and transfers, and a node that is killed as it starts."""
     with faults.Run(fresh(flags=SPREAD).wait_ready(), SEED) as run:
         run.repeat(8, faults.stop_one, faults.hand_over, faults.kill_twice).finish(faults=4)
 
 
+@pytest.mark.full
 def test_kill_all(fresh):
     with faults.Run(fresh().wait_ready(), SEED) as run:
         run.repeat(10, faults.kill_all).finish(faults=3)
 
 
+@pytest.mark.full
 def test_pause(fresh):
     with faults.Run(fresh(flags=SPREAD).wait_ready(), SEED) as run:
         run.repeat(8, faults.pause_leader, faults.pause_one, faults.pause_majority).finish(
             faults=3)
 
 
+@pytest.mark.full
 def test_cut(net):
     with faults.Run(net(), SEED) as run:
         run.repeat(1, faults.cut_halves, faults.cut_leader, faults.cut_hearing,
@@ -66,7 +71,7 @@ def test_cut(net):
     ids=["kill", "all", "pause", "restart", "mixed"])
 def test_long(fresh, way):
     with faults.Run(fresh().wait_ready(), SEED) as run:
-        run.repeat(LONG, *way).finish(faults=8)
+        run.repeat(LONG, *way, at_least=8).finish(faults=8)
 
 
 @pytest.mark.slow
@@ -75,7 +80,7 @@ def test_long_small_snapshots(fresh):
     cluster = fresh(flags=["--snapshot-bytes", "65536", *SPREAD]).wait_ready()
     with faults.Run(cluster, SEED) as run:
         run.repeat(LONG, faults.kill_one, faults.pause_one, faults.kill_all, faults.hand_over,
-                   faults.pause_leader, faults.kill_twice).finish(faults=8)
+                   faults.pause_leader, faults.kill_twice, at_least=8).finish(faults=8)
 
 
 @pytest.mark.slow
@@ -84,7 +89,7 @@ def test_long_cut(net, size):
     with faults.Run(net(size=size), SEED) as run:
         run.repeat(LONG, faults.cut_halves, faults.cut_leader, faults.cut_hearing,
                    faults.cut_speaking, faults.cut_bridge,
-                   faults.flap_link).finish(faults=8)
+                   faults.flap_link, at_least=8).finish(faults=8)
 
 
 @pytest.mark.slow
@@ -93,7 +98,7 @@ def test_long_everything(net):
     with faults.Run(net(size=3, flags=SPREAD), SEED) as run:
         run.repeat(LONG, faults.cut_leader, faults.kill_one, faults.cut_bridge,
                    faults.pause_leader, faults.cut_hearing, faults.kill_all,
-                   faults.cut_speaking, faults.flap_link).finish(faults=8)
+                   faults.cut_speaking, faults.flap_link, at_least=8).finish(faults=8)
 
 
 def test_the_fixture_cleans_up():

@@ -11,9 +11,10 @@ import pytest
 from harness import faults
 from harness import mounts
 from harness.rukun_cluster import Cluster, wait_until
+from harness.waiting import soak_seconds
 
 SEED = int(os.environ.get("RUKUN_SEED", "1"))
-LONG = float(os.environ.get("RUKUN_SECONDS", "120"))
+LONG = soak_seconds(30)
 
 
 @pytest.fixture
@@ -31,6 +32,7 @@ def disks():
         nodes.close()
 
 
+@pytest.mark.full
 def test_full_disk(disks):
     """A leader without a byte of space: refuses or ends, and is whole again afterwards."""
     with faults.Run(disks(), SEED) as run:
@@ -200,6 +202,7 @@ def test_failed_sync_then_power_loss(tmp_path):
         disk.remove()
 
 
+@pytest.mark.full
 def test_power_loss(disks):
     """All machines lose power at one moment: what was answered had been synced."""
     with faults.Run(disks("ext4"), SEED) as run:
@@ -212,7 +215,7 @@ def test_long(disks, kind):
     fault = {"ext4": mounts.power_loss, "tmpfs": mounts.full_disk}[kind]
     cluster = disks(kind, flags=["--snapshot-bytes", "131072"])
     with faults.Run(cluster, SEED) as run:
-        run.repeat(LONG, fault, faults.kill_one).finish(faults=8)
+        run.repeat(LONG, fault, faults.kill_one, at_least=8).finish(faults=8)
 
 
 # Refused at start

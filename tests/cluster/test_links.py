@@ -100,6 +100,7 @@ CUTS = {
 
 
 @pytest.mark.parametrize("ways", some(1, ("both", "deaf"), ("mute", "reset")))
+@pytest.mark.full
 def test_one_broken_link(net, ways):
     """Two of three do not hear each other, in one direction or both, in silence or with resets: who
     leads goes on, and its term with it."""
@@ -138,6 +139,7 @@ def test_a_third_node_passes_calls_on(net, way):
 
 
 @pytest.mark.parametrize("how", some(1, "REJECT", "DROP"))
+@pytest.mark.full
 def test_a_flapping_link(net, how):
     """On and off, faster and slower than the election timeout, with resets or without."""
     cluster = net()
@@ -155,6 +157,7 @@ def test_a_flapping_link(net, how):
 
 
 @pytest.mark.parametrize("ways", some(1, ((1, 2.5), (3, 0.5)), ((2, 1.6),)))
+@pytest.mark.full
 def test_a_leader_alone(net, ways):
     """Cut off it counts no terms on; the others need one or two. A node that flaps with all its
     links costs at most two terms each time."""

@@ -40,6 +40,7 @@ def test_one_redrive_moves_all_large_dead_letters(fresh):
 
 
 @pytest.mark.parametrize("field", ["limit", "ids"])
+@pytest.mark.full
 def test_a_retried_redrive_moves_nothing_more(fresh, field):
     cluster = fresh(size=2, flags=FLAGS).wait_ready()
     node = cluster["n1"]
@@ -54,6 +55,7 @@ def test_a_retried_redrive_moves_nothing_more(fresh, field):
     assert ready_and_dead(node) == (60, 0)
 
 
+@pytest.mark.full
 def test_a_redrive_that_cannot_finish_fails_and_its_retry_continues(fresh):
     node = fresh(size=1, flags=FLAGS).wait_ready()["n1"]
     bury(node, 60)
@@ -84,6 +86,7 @@ def test_a_redrive_reports_more_after_half_of_its_deadline(fresh):
     assert ready_and_dead(node) == (response["count"], 60 - response["count"])
 
 
+@pytest.mark.full
 def test_consumes_with_idempotency_keys_leave_memory_for_others(fresh):
     node = fresh(size=1, flags=FLAGS).wait_ready()["n1"]
     with node.connect() as rpc:

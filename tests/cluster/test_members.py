@@ -10,6 +10,7 @@ import pytest
 
 from harness import faults
 from harness.rukun_cluster import BUILD, SLOW, SPREAD, free_ports, wait_until
+from harness.waiting import soak_seconds
 
 RUKUN = BUILD / "clients" / "cli" / "rukun"
 SEED = int(os.environ.get("RUKUN_SEED", "1"))
@@ -58,6 +59,7 @@ def remove(cluster, node):
     assert node.stop() == 0
 
 
+@pytest.mark.full
 def test_three_to_five_and_back(fresh):
     cluster = fresh(flags=["--snapshot-bytes", "262144"]).wait_ready()
     with faults.Run(cluster, SEED) as run:
@@ -98,6 +100,7 @@ def test_a_wiped_node_is_replaced(fresh):
         run.finish(faults=0)
 
 
+@pytest.mark.full
 def test_changed_addresses(fresh):
     """A node moves to other ports: the others, whose --peers name the old one, follow; and a
     later start of theirs finds it."""
@@ -192,7 +195,7 @@ def test_leaders_spread_over_the_new_ones(fresh):
 def test_long(fresh):
     """Round after round: a node more, one less, one wiped, with kills in between."""
     cluster = fresh(flags=["--snapshot-bytes", "262144"]).wait_ready()
-    end = time.monotonic() + float(os.environ.get("RUKUN_SECONDS", "120")) * SLOW
+    end = time.monotonic() + soak_seconds(30) * SLOW
     number = 3
     with faults.Run(cluster, SEED) as run:
         while time.monotonic() < end:

@@ -10,6 +10,7 @@ import time
 
 import pytest
 from harness.rukun_cluster import SLOW, Cluster, wait_until
+from harness.waiting import SCALE
 
 pytestmark = pytest.mark.skipif(not shutil.which("prlimit"), reason="no prlimit")
 
@@ -98,6 +99,7 @@ class Callers:
 @pytest.mark.parametrize(
     "megabytes, seconds", [pytest.param(400, 5), pytest.param(600, 600, marks=pytest.mark.slow)]
 )
+@pytest.mark.full
 def test_a_full_memory_hurts_only_who_fills_it(megabytes, seconds):
     with Cluster(start=False) as cluster:
         for node in cluster:
@@ -169,7 +171,7 @@ def come_and_go(cluster, seconds, rate=1000):
 @pytest.mark.slow
 def test_short_lived_clients_leave_nothing():
     """A quarter of the time fills what is remembered for a while; after that nothing grows."""
-    minutes = float(os.environ.get("RUKUN_SOAK_MINUTES", "60"))
+    minutes = 8 * SCALE
     with Cluster() as cluster:
         cluster.wait_ready()
         count = come_and_go(cluster, minutes * 15)
@@ -210,6 +212,7 @@ def test_caches_give_way_before_anybody_is_refused():
     pytest.param(3, 1, 20000, 0, marks=pytest.mark.slow),
     pytest.param(1, 1, 100, 0, marks=pytest.mark.slow),
     pytest.param(3, 1, 500000, 0, marks=pytest.mark.slow)])
+@pytest.mark.full
 def test_a_burst_of_cache_writes_blocks_no_other_write(size, caches, value_size, backlog_mb):
     """One connection writes twice the memory limit, with 50 requests in flight."""
     limit, value = 96 << 20, "v" * value_size
@@ -231,6 +234,7 @@ def test_a_burst_of_cache_writes_blocks_no_other_write(size, caches, value_size,
         assert nodes[0].post("/cache/stats", {})["evicted"] > 0
 
 
+@pytest.mark.full
 def test_memory_goes_back_when_a_backlog_is_gone():
     """Also from the middle of the heap: what came between the messages stays."""
     with Cluster(size=1) as cluster:

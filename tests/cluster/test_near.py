@@ -131,6 +131,7 @@ def test_a_missed_change_is_known_to_be_missed(cluster):
             assert reader.stdout.read() == "new\n"
 
 
+@pytest.mark.full
 def test_bounds(cluster):
     with clients(cluster) as client:
         for wrong in (rukun.Near(stale=0.01), rukun.Near(stale=61), rukun.Near(bytes_max=1)):

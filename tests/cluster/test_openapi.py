@@ -35,6 +35,7 @@ def operations(api):
     return [(name, schema) for name, schema in api.bodies.items() if name not in MEMBERSHIP]
 
 
+@pytest.mark.full
 def test_each_schema_is_valid_and_allows_its_default(api):
     for schema in api.document["components"]["schemas"].values():
         jsonschema.Draft202012Validator.check_schema(schema)
@@ -105,6 +106,7 @@ def outcome(api, operation, fields, fill):
     return comparable([answer.status, answer.data, sample.state()], sample.name)
 
 
+@pytest.mark.full
 def test_sending_a_default_equals_omitting_the_field(api):
     """In each form of a request, alone and together with each other field."""
     compared, common = 0, api.document["components"]["schemas"]["Call"]["properties"]
@@ -184,6 +186,7 @@ def distinct(item, number):
     return {"resource": f"{item['resource']}-{number}"} if "resource" in item else item
 
 
+@pytest.mark.full
 def test_the_stated_limits_are_the_real_ones(api):
     checked = set()
     for operation, schema in operations(api):

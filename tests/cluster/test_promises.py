@@ -28,6 +28,7 @@ def put_again(connection, **fields):
                 raise
 
 
+@pytest.mark.full
 def test_a_get_elsewhere_sees_the_put(cluster):
     """Puts at one node, each followed at once by a get at another from a fresh
     connection, which has no position: not one old value."""
@@ -175,6 +176,7 @@ def rss_mb(node):
 
 
 @pytest.mark.embedded("bytes_max is refused: Redis's maxmemory is the bound")
+@pytest.mark.full
 def test_a_cache_stays_within_its_bound(fresh):
     """Ten times the bound is written; what is kept, and the memory of each node, stay put."""
     cluster = fresh().wait_ready()

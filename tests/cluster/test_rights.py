@@ -187,6 +187,7 @@ def test_matrix(guarded, role, door):
 
 
 @pytest.mark.parametrize("door", DOORS)
+@pytest.mark.full
 def test_matrix_of_names(guarded, door):
     """A rule with a prefix: the operation is allowed for names that begin so, and no other is."""
     wrong = []
@@ -409,6 +410,7 @@ def test_limits(guarded):
     wait_until(again, what="the place of the closed connection")
 
 
+@pytest.mark.full
 def test_strangers_get_little(guarded):
     """Who has not logged in: small messages, few seconds, and wrong tokens take ever longer."""
     node = guarded["n3"]

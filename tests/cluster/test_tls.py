@@ -379,6 +379,7 @@ def metric(node, context, name):
     return sum(float(line.rsplit(" ", 1)[1]) for line in lines if line.startswith(name))
 
 
+@pytest.mark.full
 def test_first_byte_timeout_ends_with_the_handshake(node, authority):
     """Connection pools open connections before they have a request to send."""
     address = node.http.rsplit(":", 1)

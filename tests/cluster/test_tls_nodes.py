@@ -191,6 +191,7 @@ def test_the_authority_changes_under_load(tmp_path):
         wait_for_all(cluster, ca=tmp_path / "ca.pem")
 
 
+@pytest.mark.full
 def test_from_plain_text_to_tls_without_an_outage(authority):
     with Cluster(3) as cluster:
         cluster.wait_ready()

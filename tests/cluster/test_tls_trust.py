@@ -57,6 +57,7 @@ def callers(node, root, certificate, ports=tuple(REQUESTS)):
             for port in ports for version in VERSIONS]
 
 
+@pytest.mark.full
 def test_sessions_end_with_their_certificates(fresh, tmp_path):
     root = Authority(tmp_path / "root")
     node = start(fresh(size=1, start=False), root, root.ca)

@@ -15,10 +15,11 @@ import pytest
 from celery_processes import Command, read_notes
 from places import HERE
 from harness.rukun_cluster import Cluster, wait_until
+from harness.waiting import soak_seconds
 
 pytestmark = pytest.mark.slow
 
-SECONDS = float(os.environ.get("RUKUN_SECONDS", 300))
+SECONDS = soak_seconds(120)
 WAIT = 120
 PERIODIC = ("fast", "slow")
 

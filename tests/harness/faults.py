@@ -95,13 +95,13 @@ class Run:
     def sleep(self, least, most=None):
         time.sleep(self.rng.uniform(least, most or least) * SLOW)
 
-    def repeat(self, seconds, *faults):
+    def repeat(self, seconds, *faults, at_least=0):
         """The faults in turn, each followed by some calm, until the time is over; each once at
-        least."""
+        least, and at_least in total."""
         end = time.monotonic() + seconds * SLOW
         self.sleep(0.5)
         for number, fault in enumerate(itertools.cycle(faults)):
-            if number >= len(faults) and time.monotonic() > end:
+            if number >= max(len(faults), at_least) and time.monotonic() > end:
                 break
             fault(self)
             self.sleep(0.3, 1)

@@ -6,6 +6,8 @@ import pathlib
 TESTS = pathlib.Path(__file__).resolve().parents[1]
 ROOT = TESTS.parent
 BUILD = pathlib.Path(os.environ.get("RUKUN_BUILD", ROOT / "build" / "release"))
+# Where nodes and Redis servers store their data. None is the usual temporary directory.
+DATA = os.environ.get("RUKUN_TEST_DATA") or None
 
 
 def script_environment() -> dict[str, str]:

@@ -24,7 +24,7 @@ import time
 
 import pytest
 
-from harness.paths import BUILD, ROOT
+from harness.paths import BUILD, DATA, ROOT
 from harness.ports import free_ports
 from harness.waiting import SLOW, wait_until
 
@@ -100,7 +100,7 @@ class Redis:
 
     def __init__(self, tls=None, watch=None, aof=False, user=None, password=None, **options):
         need_redis()
-        self.folder = pathlib.Path(tempfile.mkdtemp(prefix="rukun-redis-"))
+        self.folder = pathlib.Path(tempfile.mkdtemp(prefix="rukun-redis-", dir=DATA))
         self.tls, self.user, self.password = tls, user, password
         self.is_sentinel = watch is not None
         self.port = free_ports(1)[0]

@@ -23,7 +23,7 @@ import tempfile
 import msgpack
 
 from harness.crashes import NodeProcess
-from harness.paths import BUILD, ROOT
+from harness.paths import BUILD, DATA, ROOT
 from harness.ports import free_ports
 from harness.stores import ENGINE, Store
 from harness.waiting import SLOW, wait_until
@@ -281,7 +281,7 @@ class Cluster:
     def __init__(self, size=3, flags=(), folder=None, start=True):
         assert RUKUND.exists(), f"{RUKUND} is not built; RUKUN_BUILD names another folder"
         self.is_own_folder = folder is None
-        self.folder = pathlib.Path(folder or tempfile.mkdtemp(prefix="rukun-test-"))
+        self.folder = pathlib.Path(folder or tempfile.mkdtemp(prefix="rukun-test-", dir=DATA))
         self.folder.mkdir(parents=True, exist_ok=True)
         self.flags = list(flags)
         if "--reserve-bytes" not in self.flags:

@@ -158,6 +158,7 @@ def trace(kind, redis, seed):
 
 @pytest.mark.parametrize("seeds", [range(len(OPTIONS)),
                                    pytest.param(range(20, 120), marks=pytest.mark.slow)])
+@pytest.mark.full
 def test_the_fast_paths_agree_with_the_general_scripts(redis, seeds):
     for seed in seeds:
         for i, (general, fast) in enumerate(zip(trace(Topics, redis, seed),

@@ -156,6 +156,7 @@ def test_no_old_value_is_read(cluster, count, after):
 
 @counts(600)
 @both
+@pytest.mark.full
 def test_no_old_value_while_invalidations_are_cut(cluster, store, count, after):
     """Redis cuts the subscribers again and again: what is published meanwhile is lost."""
     losses = cluster["n1"].metric("rukun_redis_losses_total")
@@ -171,6 +172,7 @@ def test_no_old_value_while_invalidations_are_cut(cluster, store, count, after):
 
 @counts(600)
 @both
+@pytest.mark.full
 def test_no_old_value_while_invalidations_are_lost(store, count, after):
     """Half of them never come, and no node can know: ticks come often enough."""
     with redis_server.Tap(store) as tap, \

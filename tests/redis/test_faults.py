@@ -17,9 +17,10 @@ from harness import redis_server
 from harness import stores
 from harness.redis_server import Redis, Sentinels, wait_until
 from harness.rukun_cluster import Cluster
+from harness.waiting import soak_seconds
 
 SEED = int(os.environ.get("RUKUN_SEED", "1"))
-LONG = float(os.environ.get("RUKUN_SECONDS", "60"))
+LONG = soak_seconds(30)
 HOLD_MS = 3000  # the longest lease of the workers
 KINDS = ("lock", "queue", "reg", "counter")
 
@@ -188,6 +189,7 @@ def test_redis_dies_and_comes_back(over):
         run.repeat(8, kill_redis, cut_connections).finish(faults=2)
 
 
+@pytest.mark.full
 def test_memory_is_full(over):
     """Calls are refused as a whole, and nothing is lost."""
     with Run(*over()) as run:
@@ -215,7 +217,7 @@ def test_nodes_die_and_sleep(over):
     ids=["redis", "both"])
 def test_long(over, way):
     with Run(*over()) as run:
-        run.repeat(LONG, *way).finish(faults=8)
+        run.repeat(LONG, *way, at_least=8).finish(faults=8)
 
 
 # What Redis loses
@@ -283,6 +285,7 @@ def consume(node, topic="t", **fields):
     return answer
 
 
+@pytest.mark.full
 def test_redis_forgets(over):
     with LossRun(*over()) as run:
         run.repeat(1, flush_all, restart_empty).finish(faults=2)
@@ -445,6 +448,7 @@ def cut_all_from_redis(run):
     cut_from_redis(run, run.cluster.nodes, "all nodes", run.rng.choice(("INPUT", "OUTPUT")))
 
 
+@pytest.mark.full
 def test_cuts(net):
     """Of nodes from Redis, and of nodes from each other while all of them reach Redis."""
     with Run(*net()) as run:
@@ -457,7 +461,7 @@ def test_long_cuts(net):
     with Run(*net()) as run:
         run.repeat(LONG, cut_leader_from_redis, faults.cut_leader, cut_follower_from_redis,
                    faults.cut_hearing, cut_all_from_redis, faults.cut_speaking, faults.cut_bridge,
-                   faults.flap_link, kill_redis).finish(faults=9)
+                   faults.flap_link, kill_redis, at_least=9).finish(faults=9)
 
 
 # Another server takes over
@@ -514,6 +518,7 @@ def group():
             yield cluster.wait_ready(), servers
 
 
+@pytest.mark.full
 def test_sentinel_fails_over(group):
     with Run(*group) as run:
         run.repeat(1, fail_over).finish(faults=1)
@@ -522,7 +527,7 @@ def test_sentinel_fails_over(group):
 @pytest.mark.slow
 def test_sentinel_fails_over_again_and_again(group):
     with Run(*group) as run:
-        run.repeat(LONG, order_failover, fail_over_whole).finish(faults=2)
+        run.repeat(LONG, order_failover, fail_over_whole, at_least=2).finish(faults=2)
 
 
 @pytest.mark.slow

@@ -350,6 +350,7 @@ return table.concat(found, '\\n')
 
 
 @pytest.mark.parametrize("size, count", [(5, 60), (4500, 3)])
+@pytest.mark.full
 def test_it_writes_the_same_keys_as_the_release(server, size, count):
     """Under o/ only the release writes. Under p/ it takes turns with this version."""
     old = subprocess.run(["git", "show", "bb09a4f:server/redis/lua/lock.lua"], cwd=ROOT,

@@ -113,6 +113,7 @@ def test_locks_outlive_leaders(cluster, store):
     assert regresses(cluster) == 0
 
 
+@pytest.mark.full
 def test_locks_outlive_redis(cluster, store):
     """With appendfsync always a killed Redis has everything, and nothing is held back."""
     fence = fence_of(acquire(cluster["n1"], "kept", "alice", lease_ms=600000))
@@ -128,6 +129,7 @@ def test_locks_outlive_redis(cluster, store):
 
 
 @pytest.mark.parametrize("how", ["flushall", "empty"])
+@pytest.mark.full
 def test_a_living_leader_writes_back(cluster, store, how):
     fence = fence_of(acquire(cluster["n1"], "kept", "alice", lease_ms=600000))
     if how == "flushall":
@@ -329,6 +331,7 @@ def test_a_full_redis_takes_what_frees(cluster, store):
     assert regresses(cluster) == 0
 
 
+@pytest.mark.full
 def test_the_slot_of_locks_moves(tmp_path):
     """It stays in migration under acquires and releases, which wait until it is at rest."""
     with redis_server.Cluster(replicas=0) as store, make(store) as cluster:
@@ -472,6 +475,7 @@ def redis_faults(cluster, store, recorder):
         time.sleep(1)
 
 
+@pytest.mark.full
 def test_histories_under_faults_of_redis(store, tmp_path):
     with make(store) as cluster:
         cluster.wait_ready()

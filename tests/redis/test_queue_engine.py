@@ -356,6 +356,7 @@ def test_a_full_redis_refuses_and_drains(alone):
 
 
 @pytest.mark.sanitize
+@pytest.mark.full
 def test_nothing_is_lost_or_done_twice_while_connections_break(alone):
     """Publishers and consumers at all nodes, whose connections to Redis are cut again and
     again: what was answered is there once, and what was acknowledged does not come back."""

@@ -12,6 +12,7 @@ def group():
 
 
 @pytest.mark.sanitize
+@pytest.mark.full
 def test_failover_under_load(group):
     with Probe(group.url()) as probe:
         probe.wait_up()
@@ -104,6 +105,7 @@ def test_sentinels_die(group):
         probe.wait_up(since=since)
 
 
+@pytest.mark.full
 def test_wrong_names_and_passwords():
     with Sentinels(password="pw") as group:
         with Probe(group.url()) as probe:

@@ -10,6 +10,7 @@ from commands import VERSION, copy_sdk, run
 from examples import (PROGRAMS, UNTIL_STOPPED, Example, assert_first_program_ran, examples_of,
                       run_example)
 from harness.rukun_cluster import ROOT, Node
+from harness.waiting import SCALE
 
 SDK = ROOT / "clients/go"
 MODULE = "rukun.invalid/rukun"
@@ -127,5 +128,6 @@ def test_cross_compilation(platform: str, application: pathlib.Path) -> None:
 @pytest.mark.parametrize("target, package", FUZZ_TARGETS)
 def test_fuzz_target(target: str, package: str) -> None:
     """Go saves a failing input in the package's testdata directory."""
-    output = run("go", "test", "-run=^$", f"-fuzz=^{target}$", "-fuzztime=60s", cwd=SDK / package)
+    output = run("go", "test", "-run=^$", f"-fuzz=^{target}$", f"-fuzztime={20 * SCALE}s",
+                 cwd=SDK / package)
     assert "execs:" in output, output

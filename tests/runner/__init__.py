@@ -1,0 +1,1 @@
+"""Runs the steps that tests/steps.sh defines. `./dev test` starts it."""

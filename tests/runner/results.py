@@ -1,0 +1,39 @@
+"""Reads the JUnit reports that pytest and ctest write."""
+
+import dataclasses
+import pathlib
+from xml.etree import ElementTree
+
+
+@dataclasses.dataclass
+class Result:
+    name: str
+    seconds: float
+    outcome: str  # passed, failed or skipped
+    reason: str
+
+
+def _result(case: ElementTree.Element) -> Result:
+    name, group = case.get("name", ""), case.get("classname", "")
+    outcome, reason = "passed", ""
+    for child in case:
+        if child.tag in ("failure", "error", "skipped"):
+            outcome = "skipped" if child.tag == "skipped" else "failed"
+            reason = child.get("message", "")
+    return Result(name if group in ("", name) else f"{group}::{name}",
+                  float(case.get("time", 0)), outcome, reason)
+
+
+def read_runs(directory: pathlib.Path) -> list[list[Result]]:
+    """One list for each run of pytest or ctest. It is empty if the run was interrupted."""
+    runs = []
+    for path in sorted(directory.glob("*.xml")):
+        try:
+            runs.append([_result(case) for case in ElementTree.parse(path).iter("testcase")])
+        except ElementTree.ParseError:
+            runs.append([])
+    return runs
+
+
+def has_empty_run(directory: pathlib.Path) -> bool:
+    return any(all(result.outcome == "skipped" for result in run) for run in read_runs(directory))
