@@ -131,11 +131,11 @@ func (l *Lock) ifHeld() (*Lock, error) {
 	}
 	switch {
 	case l.table.client.isClosing():
-		err = closedError()
+		err = withUnknownOutcome(closedError())
 	case hasSessionEnded:
-		err = newError(ErrSessionExpired, "the session ended while lock %s was being acquired", l.names[0])
+		err = withUnknownOutcome(newError(ErrSessionExpired, "the session ended while lock %s was being acquired", l.names[0]))
 	}
-	return nil, withUnknownOutcome(err)
+	return nil, err
 }
 
 // isWithinShortLease reports whether only the margin for clock drift has used up a very short

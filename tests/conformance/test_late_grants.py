@@ -49,8 +49,7 @@ def test_a_grant_that_is_confirmed_after_its_limit(sdk: Sdk, limit: str) -> None
     renewal.wait()
     successor = other.lock(name)
     renewal.release()
-    error = command.error()
-    assert (error.code, error.outcome) == ("lost", "unknown")
+    assert command.error().code == "lost"
     assert sdk.holders(name) == [successor.fence]
 
 

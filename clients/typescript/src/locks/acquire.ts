@@ -159,7 +159,7 @@ export class Acquisition {
     ledger.expire(hold, now() - (leaseMs <= 2 * driftMs(leaseMs) ? leaseMs - safeMs(leaseMs) : 0));
     if (hold.loss) {
       this.locks.releaseInBackground(hold);
-      throw withUnknownOutcome(hold.loss);
+      throw hold.loss;
     }
   }
 
