@@ -87,13 +87,19 @@ variant() {
 default='not slow and not full'
 # OpenResty needs the packages of --all.
 default_drivers=c,python,asyncio,lua,go,typescript
+# The longest unit tests. `extended` runs them, and only `clangall` runs them under sanitizers.
+minutes='^(sim_soak|sim_replay|storage_wal_crash_test|test_host_(member_order|starving|soak|soak_store|power)'
+minutes+='|test_host_(members|restore|snapshots|placement|transfers|backlog_backup|backlog_power)'
+minutes+='|test_redis_queue_(rules|twin)|test_raft_random'
+minutes+='|test_state_(backlog_memory|fences|gone|dedup|dedup_life|sweeps|schedules))$'
+not_unit='long|bench|fuzz|sim|generative'
 
 step_build() {
     configure "$build" gcc
     compile "$build"
 }
 
-step_unit() { run_ctest "$build" -LE 'long|bench|fuzz|sim|generative'; }
+step_unit() { run_ctest "$build" -LE "$not_unit" -E "$minutes"; }
 step_symbols() { "$python" -B tests/check/symbols.py "$build"; }
 step_simulation() { run_ctest "$build" -L 'sim|generative'; }
 step_cluster() { run_pytest tests/cluster -m "$default"; }
@@ -138,13 +144,14 @@ step_released() { tests/released/run "$build"; }
 step_build-releases() { tests/released/upgrades "$build" --build-only; }
 step_upgrades() { tests/released/upgrades "$build"; }
 
-# The tests that are marked `full`.
+# The tests that are marked `full`, and the longest unit tests.
 step_extended() {
     local directory
     export RUKUN_TEST_DRIVERS=$default_drivers
     for directory in $(grep -rl --include='test_*.py' 'mark\.full' tests | cut -d/ -f2 | sort -u); do
         variant "$directory" run_pytest "tests/$directory" -m 'full and not slow'
     done
+    variant unit run_ctest "$build" -LE "$not_unit" -R "$minutes"
     variant 'features on Redis' run_on_redis 'full and not slow'
 }
 
@@ -154,11 +161,6 @@ step_build-clang() {
     compile "$clang"
 }
 
-# These tests take a minute under sanitizers, so only `clangall` runs them there.
-minutes='^(sim_soak|sim_replay|storage_wal_crash_test|test_host_(member_order|starving|soak|soak_store|power)'
-minutes+='|test_host_(members|restore|snapshots|placement|transfers|backlog_backup|backlog_power)'
-minutes+='|test_redis_queue_(rules|twin)|test_raft_random'
-minutes+='|test_state_(backlog_memory|fences|gone|dedup|dedup_life|sweeps|schedules))$'
 step_clang() { run_ctest "$clang" -LE 'long|bench' -E "$minutes"; }
 
 step_build-tsan() {
