@@ -9,7 +9,7 @@ import rukun.aio
 
 def test_a_lock_that_expired_before_its_task_resumed(cluster):
     async def main(other):
-        async with rukun.aio.Client(cluster["n1"].rpc) as client:
+        async with await rukun.aio.connect(cluster["n1"].rpc) as client:
             first = other.lock("a").acquire()
             waiter = asyncio.create_task(client.lock("a", max_hold=2).acquire())
             while not (await client.call("lock.info", resource="a"))["waiters"]:

@@ -36,6 +36,7 @@ def client(address: str) -> Iterator[rukun.Client]:
 @pytest.fixture(autouse=True)
 def no_earlier_warnings(monkeypatch: pytest.MonkeyPatch) -> None:
     gc.collect()
+    wait_until(lambda: not dropped._pending.get(), what="the warnings of earlier tests")
     monkeypatch.setattr(notices, "_logged", {})
     monkeypatch.setattr(dropped, "DELAY_SECONDS", 0)
 

@@ -70,7 +70,7 @@ class Checkout:
 
     def wait_for_exit_of_hung_process(self):
         directory = pathlib.Path("/proc", (self.root / "build/pid").read_text().strip(), "cwd")
-        wait_until(lambda: not directory.exists(), what="the step's process exits")
+        wait_until(lambda: not os.path.exists(directory), what="the step's process exits")
 
 
 @pytest.fixture

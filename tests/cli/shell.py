@@ -96,13 +96,13 @@ class Shell:
     def sleepers(self, seconds):
         """The processes that sleep for that time."""
         found = []
-        for path in pathlib.Path("/proc").glob("[0-9]*/cmdline"):
+        for path in pathlib.Path("/proc").glob("[0-9]*"):
             try:
-                words = path.read_bytes().split(b"\0")
+                words = (path / "cmdline").read_bytes().split(b"\0")
             except OSError:
                 continue
             if words[0].endswith(b"sleep") and seconds.encode() in words:
-                found.append(int(path.parent.name))
+                found.append(int(path.name))
         return found
 
     def sleeping(self, seconds):

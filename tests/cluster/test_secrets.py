@@ -10,6 +10,7 @@ import subprocess
 
 import pytest
 from harness.authority import Authority
+from harness.crashes import NodeProcess
 from harness.rukun_cluster import RUKUND, free_ports, wait_until
 
 SECRETS = ("pa55word", "s3cret")
@@ -91,7 +92,7 @@ def test_settings_that_are_written_to_a_file(tmp_path):
 
 def test_the_list_of_processes_and_the_log(tmp_path):
     command = [*flags(tmp_path), *store()]
-    with open(tmp_path / "log", "w") as log, subprocess.Popen(command, stderr=log) as process:
+    with NodeProcess(command, tmp_path / "log") as process:
         try:
             wait_until(lambda: "listening" in (tmp_path / "log").read_text(), what="it has begun")
             words = pathlib.Path(f"/proc/{process.pid}/cmdline").read_text()

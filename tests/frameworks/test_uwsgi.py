@@ -57,7 +57,7 @@ def test_two_applications_in_two_workers(cluster, tmp_path, flags):
         with concurrent.futures.ThreadPoolExecutor(6) as pool:
             while len(seen) < 4:  # each application in each worker
                 assert time.monotonic() < until
-                seen.update(pool.map(get, ["first", "second"] * 3))
+                seen.update(pool.map(get, ["first"] * 3 + ["second"] * 3))
         assert len({pid for _, pid, _ in seen}) == 2
         interpreters = {(pid, interpreter) for _, pid, interpreter in seen}
         assert len(interpreters) == (2 if flags == "--single-interpreter" else 4)

@@ -164,6 +164,7 @@ class Pod:
         while not self.is_ready():
             assert time.monotonic() < end, (self.folder / "log").read_text()[-3000:]
             if self.process.poll() is not None:
+                self.assert_no_crash()
                 self.start()
             time.sleep(0.1)
 
@@ -173,6 +174,11 @@ class Pod:
         self.execute(*self.kube.container["lifecycle"]["preStop"]["exec"]["command"])
         os.kill(self.first(), signal.SIGTERM)
         self.process.wait(end - time.monotonic())
+        self.assert_no_crash()
+
+    def assert_no_crash(self):
+        """Status 1 or 2 is a start that was rejected, which a kubelet repeats."""
+        assert self.process.poll() in (None, 0, 1, 2), (self.folder / "log").read_text()[-3000:]
 
     def lose_volume(self):
         shutil.rmtree(self.volume)
@@ -236,6 +242,14 @@ class Kube:
         return self.client.execute("sh", "-c", token, "sh", *command, check=check)
 
     def close(self):
+        try:
+            for pod in self.pods:
+                if pod.process:
+                    pod.assert_no_crash()
+        finally:
+            self._remove()
+
+    def _remove(self):
         for pod in (*self.pods, self.client):
             if pod.process and pod.process.poll() is None:
                 pod.process.kill()

@@ -20,6 +20,7 @@ BATCHED_EXTEND = ("bindings/test_python_queue.py",
 
 DROPPED_LOCK = ("the releases contradict each other: 0.2.0 keeps a lock whose object was dropped, "
                 "and the SDK now warns about it")
+LOST_GRANT = "a wrong result: the acquisition returned a lock that was already lost, and now fails"
 DROPPED_LUA_LOCK = ("bindings/test_lua_layer.py", ' and released.count("forgotten") == 1', "")
 
 #: (file, old text, new text). An edit keeps the rest of a test in force.
@@ -52,6 +53,8 @@ EDITS: dict[str, list[tuple[str, str, str]]] = {
     "2f6f8116": [
         # Two workers that take turns would each see only one application.
         ("frameworks/test_uwsgi.py", '["first", "second"] * 3', '["first"] * 3 + ["second"] * 3'),
+        # See LOST_GRANT.
+        ("../clients/go/lock_test.go", "func TestALossThatOvertakes", "func aLossThatOvertakes"),
     ],
 }
 
@@ -65,6 +68,10 @@ EXPECTED_FAILURES: dict[str, dict[str, str]] = {
     "bb09a4f": {
         "bindings/test_python_layer.py::test_a_forgotten_lock_is_released": DROPPED_LOCK,
         "bindings/test_python_aio.py::test_a_lock_that_nobody_has_any_more_is_released": DROPPED_LOCK,
+        "bindings/test_python_lost.py::test_a_loss_before_the_answer": LOST_GRANT,
     },
-    "2f6f8116": {},
+    "2f6f8116": {
+        "bindings/test_python_lost.py::test_a_loss_before_the_answer": LOST_GRANT,
+        "bindings/test_safe_time.py::test_a_grant_with_a_release_in_flight_is_not_safe": LOST_GRANT,
+    },
 }

@@ -28,9 +28,9 @@ def report(grant: Grant, name: str, has_lease: bool) -> None:
 
     def warn_later() -> None:
         time.sleep(DELAY_SECONDS)
-        pending.discard(grant)
         if grant.is_held:
             _warn(name, has_lease)
+        pending.discard(grant)
 
     pending.add(grant)
     with contextlib.suppress(RuntimeError):  # the interpreter is shutting down
