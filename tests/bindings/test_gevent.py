@@ -149,3 +149,19 @@ def test_a_blocking_handler_keeps_its_job_and_finishes_after_sigterm(cluster):
         assert queue.stats()["acked"] == queue.stats()["delivered"] == 1
         print("done")
         """)
+
+
+def test_a_lock_lost_before_its_greenlet_resumes(cluster):
+    run(cluster, """
+        block = monkey.get_original("time", "sleep")
+        take = rukun._rukun.completions_take
+        def take_and_stall(queue):
+            rukun._rukun.completions_take = take
+            gevent.spawn(block, 1)
+            return take(queue)
+        rukun._rukun.completions_take = take_and_stall
+        try:
+            client.lock(name, lease=1).acquire()
+        except rukun.LockLost:
+            print("done")
+        """)

@@ -170,7 +170,7 @@ def test_after_a_fork_the_child_is_refused(node):
             assert repr(lock) == "<rukun.Lock 'a' in another process>"
             client.close()
             with rukun.Client(os.environ["NODE"]) as own:
-                own.lock("c").acquire()
+                held = own.lock("c").acquire()
             print("child done", flush=True)
         pid = os.fork()
         if pid == 0:
@@ -192,7 +192,7 @@ def test_the_end_of_the_process_ends_the_session(node):
     process = run_script("""
         import os, rukun
         client = rukun.Client(os.environ["NODE"])
-        client.lock("a").acquire()
+        first = client.lock("a").acquire()
         lock = client.lock("b").acquire()
         """, node)
     assert finish(process) == (0, "", "")

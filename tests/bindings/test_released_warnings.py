@@ -15,7 +15,7 @@ import rukun
 import rukun.aio
 import rukun.testing
 from harness.rukun_cluster import Cluster, wait_until
-from rukun import dropped, notices
+from rukun import dropped, grants, notices
 from test_lua_layer import ENVIRONMENT as LUA_ENVIRONMENT
 
 Log = pytest.LogCaptureFixture
@@ -125,3 +125,11 @@ def test_lua(address: str) -> None:
     assert done.returncode == 0, done.stderr
     dropped, reentry = done.stderr.splitlines()
     assert "lock dropped was dropped" in dropped and "pass the same owner" in reentry
+
+
+def test_reentry_is_checked_without_visiting_other_locks(client: rukun.Client) -> None:
+    with client.lock("one", reentrant=True), client.lock("two", reentrant=True):
+        for _, lock in grants.held_by_name(client, "one"):
+            del lock._is_reentrant  # visiting this stand-in now fails
+        client.lock("two", reentrant=True).acquire().release()
+    assert not {"one", "two"} & grants._held.get().by_name.keys()

@@ -50,15 +50,27 @@ class _Held:
 
     def __init__(self) -> None:
         self.locks: dict[Grant, Lock] = {}
+        self.by_name: dict[str, set[Grant]] = {}
+        self._mutex = threading.RLock()  # a finalizer can release a lock
         self._sweep_at = _SWEEP_MIN
 
     def add(self, grant: Grant, lock: Lock) -> None:
-        self.locks[grant] = lock
+        with self._mutex:
+            self.locks[grant] = lock
+            self.by_name.setdefault(lock.name, set()).add(grant)
         if len(self.locks) >= self._sweep_at:  # leases expire without a release
             for other in self.locks.copy():
                 if not other.is_held:
-                    self.locks.pop(other, None)
+                    self.remove(other)
             self._sweep_at = max(_SWEEP_MIN, 2 * len(self.locks))
+
+    def remove(self, grant: Grant) -> None:
+        with self._mutex:
+            if (lock := self.locks.pop(grant, None)) is not None:
+                namesakes = self.by_name.get(lock.name, set())
+                namesakes.discard(grant)
+                if not namesakes:
+                    self.by_name.pop(lock.name, None)
 
 
 _held = process.Local(_Held)
@@ -66,6 +78,12 @@ _held = process.Local(_Held)
 
 def held_through(client: Client) -> list[tuple[Grant, Lock]]:
     return [item for item in _held.get().locks.copy().items() if item[1]._client is client]
+
+
+def held_by_name(client: Client, name: str) -> list[tuple[Grant, Lock]]:
+    held = _held.get()
+    return [(grant, lock) for grant in held.by_name.get(name, set()).copy()
+            if (lock := held.locks.get(grant)) is not None and lock._client is client]
 
 
 def keep_dropped(grant: Grant, lock: Lock) -> bool:
@@ -79,7 +97,7 @@ def keep_dropped(grant: Grant, lock: Lock) -> bool:
 
 def forget(grant: Grant) -> None:
     """Stops keeping the grant alive and watching it."""
-    _held.get().locks.pop(grant, None)
+    _held.get().remove(grant)
     losses.forget(grant)
 
 

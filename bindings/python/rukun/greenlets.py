@@ -6,6 +6,7 @@ and wait for its end as gevent waits for a socket."""
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import importlib
 import sys
@@ -13,7 +14,7 @@ import weakref
 from collections.abc import Callable
 from typing import Any
 
-from . import _rukun, errors, process
+from . import _rukun, arrivals, errors, process
 
 
 def _nothing(_: Any) -> None:
@@ -84,6 +85,7 @@ class _Ended:
         self.queue = _rukun.completions_new()
         self.process = process.current()
         self.waiting: dict[int, Any] = {}
+        self.arrivals: dict[int, arrivals.Arrival] = {}
         self.watcher = hub.loop.io(_rukun.completions_fd(self.queue), 1)
 
     def add(self, number: int, result: Any) -> None:
@@ -93,6 +95,8 @@ class _Ended:
 
     def take(self) -> None:
         for number, outcome in _rukun.completions_take(self.queue):
+            if number in self.arrivals:
+                self.arrivals.pop(number).record(outcome)
             self.waiting.pop(number).set(outcome)
         if not self.waiting or self.process != process.current():
             self.watcher.stop()
@@ -178,6 +182,9 @@ class _Greenlets:
             number = self._under_deadline(start, *arguments, ended.queue)
             result = self._result()
             ended.add(number, result)
+            arrival = None
+            if name.startswith("lock_acquire"):
+                arrival = ended.arrivals[number] = arrivals.Arrival(arguments[2])
             try:
                 self._wait(result, lambda: None if result.ready() else ended.cancel(number))
             except BaseException:
@@ -186,6 +193,10 @@ class _Greenlets:
                 raise
             if isinstance(result.value, errors.Error):
                 raise result.value
+            if arrival is not None and (loss := arrival.loss(result.value)) is not None:
+                with contextlib.suppress(errors.Error):
+                    _rukun.lock_release(result.value)
+                raise loss
             return shape(result.value)
         return call
 

@@ -14,7 +14,7 @@ import weakref
 from collections.abc import Callable, Generator
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from . import _rukun, dropped, errors, grants, greenlets, losses, notices, process, values
+from . import _rukun, arrivals, dropped, errors, grants, greenlets, losses, notices, process, values
 from ._typing import ParamSpec
 from .grants import Grant
 from .values import Duration
@@ -124,8 +124,8 @@ class Lock:
 
     def _warn_of_former_reentry(self, grant: Grant) -> None:
         """Before 0.2.0, a reentrant lock belonged to a thread, or to the task that created it."""
-        for other, lock in grants.held_through(self._client):
-            if lock._is_reentrant and lock._name == self._name and other.is_held \
+        for other, lock in grants.held_by_name(self._client, self._name):
+            if lock._is_reentrant and other.is_held \
                     and grant.caller.was_same_holder_as(other.caller):
                 notices.warn_once(
                     "rukun: reentrant lock %s is held by another task or thread pool job, so this "
@@ -137,8 +137,8 @@ class Lock:
         caller = grant.caller
         if not caller.is_task or self._options.get("shared") or "limit" in self._options:
             return
-        for other, lock in grants.held_through(self._client):
-            is_same = lock._local is self._local or (self._is_reentrant and lock._name == self._name)
+        for other, lock in grants.held_by_name(self._client, self._name):
+            is_same = lock._local is self._local or self._is_reentrant
             if is_same and other.is_held and other.caller is not caller and other.caller.is_task \
                     and other.caller.thread() is caller.thread() and not other.caller.is_finished:
                 raise errors.make(_rukun.EINVAL, f"another task of this thread holds {self._name}; "
@@ -216,7 +216,14 @@ class Lock:
 
         LockHeld, LockTimeout. Deadlock: another holder waits for the same. NotOwner,
         LockLost: it was lost."""
-        _rukun.lock_upgrade(self._held(), values.wait_milliseconds(wait))
+        handle = self._held()
+        _rukun.lock_upgrade(handle, values.wait_milliseconds(wait))
+        self._check_upgraded(handle)
+
+    def _check_upgraded(self, handle: Any) -> None:
+        """A task or greenlet can resume long after the response."""
+        if not arrivals.has_short_lease(self._options):
+            _rukun.lock_check(handle)
 
     def extend(self, lease: Duration | None = None) -> None:
         """Starts the lease of a lock that has one of its own anew, to last `lease` seconds;

@@ -30,12 +30,16 @@ class _Ended:
         self.late: dict[int, Any] = {}  # came as their tasks were being cancelled
         #: Arguments of calls whose coroutine was closed. librukun uses a lock until its call ends.
         self.borrowed: dict[int, Any] = {}
+        #: Called with a call's outcome when it is taken, before any task resumes.
+        self.observers: dict[int, Callable[[Any], None]] = {}
         self.connecting: asyncio.Future[Any] | None = None
         loop.add_reader(_rukun.completions_fd(self.queue), self.take)
 
     def take(self) -> None:
         futures = self.futures
         for number, outcome in _rukun.completions_take(self.queue):
+            if number in self.observers:
+                self.observers.pop(number)(outcome)
             future = futures.pop(number, None)
             if future is None:
                 self.borrowed.pop(number, None)
@@ -107,7 +111,8 @@ class Calls:
         return self.client._handle()
 
     async def run(self, start: Callable[..., int], *arguments: Any,
-                  undo: Callable[[Any], Any] | None = None) -> Any:
+                  undo: Callable[[Any], Any] | None = None,
+                  observe: Callable[[Any], None] | None = None) -> Any:
         """What the call gives that `start`, a function of the private module, begins with
         these arguments. If its task is cancelled the call ends at once, and what it got at
         that moment is given back: by librukun, or, where it was on its way to the task
@@ -116,6 +121,8 @@ class Calls:
         ended = self._loops.get(loop) or self._begin(loop)
         number = start(*arguments, ended.queue)
         future = ended.futures[number] = loop.create_future()
+        if observe is not None:
+            ended.observers[number] = observe
         try:
             return await future
         except asyncio.CancelledError:
@@ -145,7 +152,8 @@ class Calls:
             raise
 
     async def wait(self, start: Callable[..., int], *arguments: Any,
-                   undo: Callable[[Any], Any] | None = None) -> Any:
+                   undo: Callable[[Any], Any] | None = None,
+                   observe: Callable[[Any], None] | None = None) -> Any:
         """The same for a call that may wait long, of which the client may have a limit."""
         own = self._local.get()
         if self._waits_max is not None and own.waits >= self._waits_max:
@@ -153,7 +161,7 @@ class Calls:
                                             "the client's waits option or retry later")
         own.waits += 1
         try:
-            return await self.run(start, *arguments, undo=undo)
+            return await self.run(start, *arguments, undo=undo, observe=observe)
         finally:
             own.waits -= 1
 

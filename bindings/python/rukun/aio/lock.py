@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import copy
 import functools
 import inspect
@@ -11,7 +12,7 @@ import weakref
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from typing import Any, TypeVar
 
-from .. import _rukun, errors, losses, process, values
+from .. import _rukun, arrivals, errors, losses, process, values
 from .. import lock as _lock
 from .._typing import ParamSpec
 from ..grants import Grant
@@ -54,8 +55,15 @@ class Lock:
                 await asyncio.sleep(pause)
             start = _rukun.lock_acquire_start if inner._resources is None else \
                 _rukun.lock_acquire_many_start
-            grant.handle = await self._calls.wait(
-                start, *inner._request(left, grant.caller.number, True), undo=self._release_handle)
+            arguments = inner._request(left, grant.caller.number, True)
+            arrival = arrivals.Arrival(inner._options)
+            handle = await self._calls.wait(start, *arguments, undo=self._release_handle,
+                                            observe=arrival.record)
+            if (loss := arrival.loss(handle)) is not None:
+                with contextlib.suppress(errors.Error):
+                    await self._release_handle(handle)
+                raise loss
+            grant.handle = handle
         except BaseException:
             inner._grants.give_up(grant)
             raise
@@ -127,8 +135,9 @@ class Lock:
                               0 if lease is None else values.milliseconds(lease, "lease"))
 
     async def upgrade(self, wait: Duration | None = None) -> None:
-        await self._calls.run(_rukun.lock_upgrade_start, self._inner._held(),
-                              values.wait_milliseconds(wait))
+        handle = self._inner._held()
+        await self._calls.run(_rukun.lock_upgrade_start, handle, values.wait_milliseconds(wait))
+        self._inner._check_upgraded(handle)
 
     def check(self) -> None:
         self._inner.check()
