@@ -137,6 +137,22 @@ say('cleaned up')
     assert [fields["id"] for fields in node.asked("queue.ack")] == ["d1"]
 
 
+@pytest.mark.parametrize("first", ["None", "threading.Event()"])
+def test_a_last_run_with_stop_is_not_a_restart(node, first):
+    script = f"""
+rukun.restarts.EXIT_SECONDS = 600
+run('idle', stop={first})
+stop = threading.Event()
+threading.Timer(0.1, stop.set).start()
+run('idle', stop=stop)
+say('cleaned up')
+"""
+    with worker(node, script) as process:
+        node.wait_asked("queue.consume")
+        process.terminate()
+        assert process.communicate(timeout=30)[0] == "cleaned up\n" and process.returncode == 0
+
+
 OWN_HANDLER = "signal.signal(signal.SIGTERM, lambda *_: say('own')); "
 
 

@@ -310,17 +310,18 @@ class Consumer:
         SIGTERM or Ctrl-C. Running handlers then finish, and other received jobs are requeued.
         SIGTERM is handled while a `run` is in the main thread, unless the application has its
         own handler. It sets `stop`, and makes every `run` of the process return. Calling `run`
-        for the same topic again then ends the process.
+        for the same topic again then ends the process, except for a last run with `stop`.
 
         While a handler works, the visibility of its job is extended. A normal return
         acknowledges, an exception gives the message back with backoff, and is logged and
         recorded as the reason."""
         seconds = None if visibility is None else values.seconds(visibility, "visibility")
-        if restarts.is_restart(self._label):
+        origin = restarts.origin_of(stop)
+        if restarts.is_restart(self._label, origin):
             while restarts.is_draining():
                 time.sleep(restarts.POLL_SECONDS)
             restarts.end(self._label)
-        with restarts.watching(self._label):
+        with restarts.watching(self._label, origin):
             Runner(self, handle, concurrency, seconds, stop).run()
 
 

@@ -1,7 +1,8 @@
 """Ends a process that starts `Queue.run` again after SIGTERM has stopped it.
 
 Before 0.2.0, SIGTERM killed the process, so programs could call `run` in an endless loop. Since
-0.2.0, `run` returns and the program can clean up. Only the first kind runs the same topic again."""
+0.2.0, `run` returns and the program can clean up. That can include a last run of the same topic,
+which has a `stop` event and is called from another place."""
 
 from __future__ import annotations
 
@@ -10,6 +11,7 @@ import os
 import signal
 import sys
 import threading
+import traceback
 from collections.abc import Iterator
 
 from . import notices, process, termination
@@ -21,15 +23,26 @@ POLL_SECONDS = 0.05
 
 class _Runs:
     def __init__(self) -> None:
-        self.stopped: set[str] = set()  # the topics whose runs have returned because of SIGTERM
+        self.stopped: list[tuple[str, object]] = []  # the topics and origins that SIGTERM stopped
         self.draining: set[object] = set()
 
 
 _runs = process.Local(_Runs)
 
 
+def origin_of(stop: object) -> object:
+    """Identifies the calling `run`, so that all iterations of a loop have the same origin."""
+    if stop is None:
+        return None
+    caller = sys._getframe(1).f_back
+    module = "" if caller is None else caller.f_globals.get("__name__", "")
+    if caller is None or module.partition(".")[0] in ("asyncio", "threading", "concurrent"):
+        return stop  # the stack does not show where the task or thread was created
+    return tuple((frame.f_code, line) for frame, line in traceback.walk_stack(caller))
+
+
 @contextlib.contextmanager
-def watching(topic: str) -> Iterator[None]:
+def watching(topic: str, origin: object) -> Iterator[None]:
     """Records whether SIGTERM stops the run inside the block."""
     runs, key = _runs.get(), object()
     try:
@@ -37,7 +50,7 @@ def watching(topic: str) -> Iterator[None]:
             yield
     finally:
         if key in runs.draining:
-            runs.stopped.add(topic)
+            runs.stopped += [(topic, None), (topic, origin)]
             runs.draining.remove(key)
             if not runs.draining:
                 timer = threading.Timer(EXIT_SECONDS, _warn_of_survival)
@@ -51,9 +64,9 @@ def _warn_of_survival() -> None:
                       "running; exit when run returns, or install a SIGTERM handler", EXIT_SECONDS)
 
 
-def is_restart(topic: str) -> bool:
+def is_restart(topic: str, origin: object) -> bool:
     """If True, the caller takes no jobs, waits while `is_draining`, and calls `end`."""
-    return topic in _runs.get().stopped and not termination.has_other_handler()
+    return (topic, origin) in _runs.get().stopped and not termination.has_other_handler()
 
 
 def is_draining() -> bool:

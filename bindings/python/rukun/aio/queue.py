@@ -277,12 +277,13 @@ class Consumer:
         runner.check_handler(handle, concurrency)
         seconds = None if visibility is None else values.seconds(visibility, "visibility")
         topic = self._inner._label
-        if restarts.is_restart(topic):
+        origin = restarts.origin_of(stop)
+        if restarts.is_restart(topic, origin):
             while restarts.is_draining():
                 await asyncio.sleep(restarts.POLL_SECONDS)
             await asyncio.sleep(restarts.EXIT_SECONDS)  # another task may be cleaning up
             restarts.end(topic)
-        with restarts.watching(topic):
+        with restarts.watching(topic, origin):
             await _Runner(self, handle, seconds, stop or asyncio.Event()).run(concurrency)
 
     async def _handle(self) -> Any:
