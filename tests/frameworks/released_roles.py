@@ -100,10 +100,15 @@ def test_a_queue_does_not_expire_if_its_use_cannot_be_recorded(
     assert not any("period_ms" in entry["message"] for entry in entries)
 
 
-def test_a_path_that_the_token_does_not_cover(guarded: Guarded, caplog: Log) -> None:
+@pytest.mark.parametrize(("path", "rules"), [
+    ("/0", ["queue.* shop.", *LOCKS]), ("/1", ["queue.*", *LOCKS]),
+    ("/2", ["queue.info", "queue.* shop.", "lock.*"])])
+def test_a_path_that_the_token_does_not_cover(guarded: Guarded, caplog: Log, path: str,
+                                              rules: list[str]) -> None:
     with pytest.raises(rukun.Forbidden):
-        Queue("shop.q")(guarded.using("queue.* shop.", *LOCKS, path="/0").connect()).declare()
-    assert "topic shop.q is the one" in caplog.text and "remove the path" in caplog.text
+        Inbox(guarded.using(*rules, path=path).connect(),
+              [Queue("shop.q", FANOUT, auto_delete=True)]).bodies(1)
+    assert "remove the path" in caplog.text
 
 
 def test_tasks_outside_the_namespace(place: Place, caplog: Log) -> None:

@@ -55,6 +55,8 @@ class Link:
         self._unreleased: list[rukun.Lock] = []
 
     def observe(self, outcome: object) -> None:
+        if isinstance(outcome, rukun.Forbidden):
+            self._explain_denial(outcome)
         self.is_down = isinstance(
             outcome, (rukun.CannotConnect, rukun.Unavailable, rukun.OutcomeUnknown))
         self.is_overloaded = isinstance(outcome, (rukun.Full, rukun.Busy))
@@ -116,6 +118,16 @@ class Link:
             self._locks[name] = lock.acquire()
         except rukun.SessionExpired:  # The next request opens a new session.
             self._locks[name] = lock.acquire()
+        except rukun.Forbidden as error:
+            self._explain_denial(error)
+            raise
+
+    def _explain_denial(self, error: rukun.Forbidden) -> None:
+        if self.prefix and f" {self.prefix}" in str(error):
+            notices.warn_once(
+                "%s. Names start with %s because the path of the broker URL is a namespace since "
+                "Rukun 0.2.0; if the role was written for an earlier release, remove the path",
+                str(error), self.prefix, subject=self.prefix, logger=log.name)
 
     def release(self, name: str) -> None:
         lock = self._locks.get(name)

@@ -115,11 +115,7 @@ class Queues:
         queue.auto_delete, queue.exclusive = auto_delete, exclusive
         queue.expires_ms = _milliseconds(arguments, "x-expires")
         queue.message_ttl_ms = _milliseconds(arguments, "x-message-ttl")
-        try:
-            info = self.info(name)
-        except rukun.Forbidden:
-            self._stranded.explain_denial(name)
-            raise
+        info = self.info(name)
         if not queue.is_active and not queue.is_temporary:
             self._stranded.check_messages(name)
             self._stranded.check_workers(name)

@@ -39,13 +39,6 @@ class Stranded:
                 if any(lock["resource"].endswith("/" + quote(queue, safe="")) for lock in locks):
                     self._warn(queue, "is in use")
 
-    def explain_denial(self, queue: str) -> None:
-        """For a token that may not use the queue in the namespace."""
-        if self._link.prefix:
-            with contextlib.suppress(rukun.Forbidden):
-                self._link.call("queue.info", topic=queue)
-                self._warn(queue, "is the one that the token may use")
-
     def _warn(self, queue: str, finding: str) -> None:
         topic = self._link.prefix + queue
         notices.warn_once(
