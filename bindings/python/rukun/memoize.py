@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 from . import _rukun, errors, paging, process, values
 from .memoize_copies import READ, Copy
 from .memoize_keys import Arguments, Keys, Named
+from .memoize_space import Space
 from .values import Duration
 
 if TYPE_CHECKING:
@@ -37,6 +38,7 @@ class Settings:
             raise ValueError(f"ttl: must be greater than 0, got {ttl}")
         wait_ms = _WAIT_MS_MAX if wait is None else values.milliseconds(wait, "wait")
         self._cache = cache
+        self._space = Space(cache.name)
         self.wait = wait
         self.get_fields = {"fill_ms": min(max(wait_ms, _FILL_MS_MIN), _FILL_MS_MAX),
                            "wait_ms": min(wait_ms, _WAIT_MS_MAX)}
@@ -46,8 +48,9 @@ class Settings:
     def locate(self, keys: Keys, arguments: Arguments, named: Named) -> tuple[str, Copy]:
         """Returns the key and the copy of a call. SDKs with version 1 keys have no serializers,
         and would misread a value that was written with one."""
-        key, is_plain = keys.of(arguments, named), self._cache._codec.serializer is None
-        return key, Copy(key, keys.former(key, arguments, named) if is_plain else None)
+        key = keys.of(arguments, named)
+        has_copy = self._cache._codec.serializer is None and not keys.has_siblings(self._cache.name)
+        return key, Copy(key, keys.former(key, arguments, named) if has_copy else None, self._space)
 
     def put_fields(self, value: Any) -> tuple[dict[str, Any], Any]:
         """Returns the fields of `cache.put`, and the value as a later read will return it."""
@@ -113,7 +116,12 @@ class Call:
     def _get(self) -> Any:
         found = paging.run(self._copy.read(), self._step)
         if self._copy.outdated_version is not None:
-            return self._fill(if_version=self._copy.outdated_version)[1]
+            try:
+                found = paging.run(self._copy.read_in_turn(self._settings.get_fields), self._step)
+                if self._copy.outdated_version is not None:
+                    return self._fill(if_version=self._copy.outdated_version)[1]
+            finally:
+                self._pass_on(self._copy.turn_token, self._copy.turn_key)
         if found is not None and not found.is_stale:
             return found.value
         token, value = NO_TOKEN, None
@@ -130,8 +138,8 @@ class Call:
                     return self._cache._value_of(response)
                 return self._settings.as_stored(self._compute())  # the wait timed out
             token = response["fill_token"]
-            is_stored, value = self._fill(fill_token=token)
-            if is_stored:
+            is_done, value = self._fill(fill_token=token)
+            if is_done:
                 break
         return value
 
@@ -142,10 +150,10 @@ class Call:
         try:
             paging.run(copy.begin(self._settings.get_fields["fill_ms"]), self._step)
             fields, value = self._settings.put_fields(self._compute())
-            is_stored = paging.run(copy.store(fields, condition), self._step)
-            if is_stored or copy.token is None:
+            is_done = paging.run(copy.store(fields, condition), self._step)
+            if copy.is_settled:
                 unused = None
-            return is_stored, value
+            return is_done, value
         finally:
             if holder == process.current():  # not in a child that the function forked
                 self._pass_on(copy.token, copy.key)

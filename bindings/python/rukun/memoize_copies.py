@@ -13,6 +13,7 @@ import contextlib
 from typing import TYPE_CHECKING, Any
 
 from . import errors
+from .memoize_space import Space, delete
 from .paging import Steps
 
 if TYPE_CHECKING:
@@ -23,9 +24,10 @@ READ = "read"
 
 
 class Copy:
-    """The copy of one call. Without a `copy_key`, both versions have the same key."""
+    """The copy of one call. Without a `copy_key`, only the entry is read and stored."""
 
-    def __init__(self, key: str, copy_key: str | None):
+    def __init__(self, key: str, copy_key: str | None, space: Space):
+        self._space = space
         self._key = key
         self._link_key = f"{key}/link"
         self._version: int | None = None  # 0 while another caller is filling the copy
@@ -34,6 +36,11 @@ class Copy:
         self.token: str | None = None
         #: The version of an outdated entry that the role does not allow `read` to delete.
         self.outdated_version: int | None = None
+        #: Nothing is stored under this key. Its fill token selects who replaces such an entry.
+        self.turn_key = f"{key}/turn"
+        self.turn_token: str | None = None
+        #: Whether the entry's own fill token is used or void, and needs no release.
+        self.is_settled = False
 
     def read(self) -> Steps[Entry | None]:
         """Returns the entry, unless it is missing or outdated."""
@@ -46,12 +53,16 @@ class Copy:
         if entry is None or (yield from self._is_current(entry, found)):
             return entry
         try:
-            yield "cache.delete", {"key": self._key, "if_version": entry.version}
-        except errors.VersionMismatch:
-            pass  # another caller was faster
+            yield from delete(self._key, entry.version)
         except errors.Forbidden:
             self.outdated_version = entry.version
         return None
+
+    def read_in_turn(self, get_fields: dict[str, int]) -> Steps[Entry | None]:
+        """Waits for any other caller that is replacing the outdated entry, and reads it again."""
+        turn = yield "cache.get", {"key": self.turn_key, **get_fields}
+        self.turn_token, self.outdated_version = turn.get("fill_token"), None
+        return (yield from self.read())
 
     def _is_current(self, entry: Entry, found: dict[str, Any]) -> Steps[bool]:
         if found.get(self._link_key) is None:
@@ -62,7 +73,7 @@ class Copy:
         key = link["copy"]
         if key not in found:  # the caller that filled the entry wrote the call differently
             found = yield READ, {"keys": [key]}
-        if (found[key].version if found[key] else 0) == link["copy_version"]:
+        if found[key] is not None and found[key].version == link["copy_version"]:
             return True
         # A follower or a near cache can have the link before it has the copy.
         copy = yield "cache.get", {"key": key, "consistency": "linearizable"}
@@ -70,7 +81,8 @@ class Copy:
 
     def begin(self, fill_ms: int) -> Steps[None]:
         """Runs before the function, so that a `forget()` during the computation counts."""
-        if self.key is not None:
+        self.token, self._version, self.is_settled = None, None, False
+        if self.key is not None and not self._space.has_been_full:
             with contextlib.suppress(errors.Forbidden):
                 copy = yield "cache.get", {"key": self.key, "fill_ms": fill_ms}
                 self.token = copy.get("fill_token")
@@ -79,17 +91,42 @@ class Copy:
     def store(self, fields: dict[str, Any], condition: dict[str, Any]) -> Steps[bool]:
         """Stores the copy, the entry and the link. False if a key has changed since `begin`."""
         try:
+            yield from self._store(fields, {"key": self._key, **condition, **fields})
+        except (errors.VoidToken, errors.VersionMismatch):
+            self.is_settled = self.token is None
+            return False
+        return True
+
+    def _store(self, fields: dict[str, Any], put: dict[str, Any]) -> Steps[None]:
+        written = 0
+        try:
             if self.token is not None:
                 self._version = None
-                with contextlib.suppress(errors.Forbidden, errors.Full):
+                with contextlib.suppress(errors.Forbidden):
                     copy = yield "cache.put", {"key": self.key, "fill_token": self.token, **fields}
-                    self.token, self._version = None, copy["version"]
-            entry = yield "cache.put", {"key": self._key, **condition, **fields}
-        except (errors.VoidToken, errors.VersionMismatch):
-            return False
-        if self._version is not None:
-            link = {"version": entry["version"], "copy": self.key, "copy_version": self._version}
-            with contextlib.suppress(errors.Full):
+                    self.token = None
+                    written = self._version = copy["version"]
+            entry = yield "cache.put", put
+            self.is_settled = True
+            if self._version is not None:
+                link = {"version": entry["version"], "copy": self.key,
+                        "copy_version": self._version}
                 yield "cache.put", {"key": self._link_key, "value": link,
                                     "ttl_ms": fields["ttl_ms"]}
-        return True
+        except errors.Full:
+            if self.key is not None:
+                self._space.give_up_copies()
+                yield from _discard(self.key, written, fields)
+            self.is_settled = self.is_settled or (yield from self._space.put(put))
+            # If its copies may have filled the cache, a function returns its result uncached.
+            if not self.is_settled and self.key is None:
+                raise
+
+
+def _discard(key: str, version: int, fields: dict[str, Any]) -> Steps[None]:
+    try:
+        yield from delete(key, version)
+    except errors.Forbidden:
+        value = {name: item for name, item in fields.items() if name.startswith("value")}
+        with contextlib.suppress(errors.VersionMismatch, errors.Full):
+            yield "cache.put", {"key": key, "if_version": version, "ttl_ms": 1, **value}

@@ -54,6 +54,14 @@ class Keys:
             arguments, named = bound.args, bound.kwargs
         return f"{self._title}/{_hash(self._text(arguments, named))}"
 
+    def has_siblings(self, cache: str) -> bool:
+        """Whether this process has called another function with the same version 1 keys, such as
+        a second closure of one factory. Their copies would invalidate each other."""
+        titles = _titles(cache, self._former_title)
+        if len(titles) < 2:
+            titles.add(self._title)
+        return len(titles) > 1
+
     def former(self, key: str, arguments: Arguments, named: Named) -> str | None:
         """Returns the version 1 key of the call with this key, if it has a different one."""
         try:
@@ -144,6 +152,11 @@ class Keys:
             raise TypeError(f"key: expected a function that returns str, got "
                             f"{type(text).__name__}")
         return text
+
+
+@functools.lru_cache(maxsize=4096)
+def _titles(cache: str, former_title: str) -> set[str]:
+    return set()
 
 
 def _signature(function: Callable[..., Any]) -> inspect.Signature | None:

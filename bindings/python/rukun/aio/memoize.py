@@ -55,7 +55,13 @@ class Call:
     async def _get(self) -> Any:
         found = await paging.run_async(self._copy.read(), self._step)
         if self._copy.outdated_version is not None:
-            return (await self._fill(if_version=self._copy.outdated_version))[1]
+            try:
+                found = await paging.run_async(
+                    self._copy.read_in_turn(self._settings.get_fields), self._step)
+                if self._copy.outdated_version is not None:
+                    return (await self._fill(if_version=self._copy.outdated_version))[1]
+            finally:
+                self._pass_on(self._copy.turn_token, self._copy.turn_key)
         if found is not None and not found.is_stale:
             return found.value
         token, value = NO_TOKEN, None
@@ -71,8 +77,8 @@ class Call:
                     return self._cache._inner._value_of(response)
                 return self._settings.as_stored(await self._compute())  # the wait timed out
             token = response["fill_token"]
-            is_stored, value = await self._fill(fill_token=token)
-            if is_stored:
+            is_done, value = await self._fill(fill_token=token)
+            if is_done:
                 break
         return value
 
@@ -106,10 +112,10 @@ class Call:
         try:
             await paging.run_async(copy.begin(self._settings.get_fields["fill_ms"]), self._step)
             fields, value = self._settings.put_fields(await self._compute())
-            is_stored = await paging.run_async(copy.store(fields, condition), self._step)
-            if is_stored or copy.token is None:
+            is_done = await paging.run_async(copy.store(fields, condition), self._step)
+            if copy.is_settled:
                 unused = None
-            return is_stored, value
+            return is_done, value
         finally:
             if holder == process.current():  # not in a child that the function forked
                 self._pass_on(copy.token, copy.key)
@@ -118,7 +124,8 @@ class Call:
     async def _step(self, operation: str, **fields: Any) -> dict[str, Any]:
         if operation == READ:
             return await self._cache._entries(fields["keys"])
-        return await self._cache._call(operation, **fields)
+        return await self._cache._calls.call_unlimited(
+            operation, **self._cache._inner._fields(**fields))
 
     def _pass_on(self, token: str | None, key: str | None) -> None:
         """Releases a token to the next caller. It does not wait, so that a cancellation is prompt
