@@ -228,9 +228,9 @@ static void resets(struct sim *sim)
 {
     uint64_t count = sim_between(sim, 1, 6);
     for (uint64_t i = 0; i < count; i++) {
-        struct sim_conn *conn =
-            &sim->conns[sim_below(sim, sim->config.slots)]
-                       [sim_below(sim, sim->config.slots)][sim_below(sim, RK_LINK_COUNT)];
+        uint64_t from = sim_below(sim, sim->config.slots);
+        uint64_t to = sim_below(sim, sim->config.slots);
+        struct sim_conn *conn = &sim->conns[from][to][sim_below(sim, RK_LINK_COUNT)];
         if (conn->from == conn->to) continue;
         sim->counts.resets++;
         sim_net_reset(sim, conn, sim_below(sim, 3000));
@@ -255,8 +255,10 @@ static void disk_fault(struct sim *sim, struct sim_node *node, enum fault fault)
     } else if (may_take_down(sim)) {
         sim_say(sim, "%s: its disk fails", node->name);
         node->may_fail = true;
+        /* One draw per statement: compilers evaluate arguments in different orders. */
+        enum rk_status failure = sim_chance(sim, 80) ? RK_EIO : RK_EFULL;
         rk_memfs_fail_at(node->disk, rk_memfs_op_count(node->disk) + sim_between(sim, 1, 6),
-                         sim_chance(sim, 80) ? RK_EIO : RK_EFULL, true);
+                         failure, true);
     }
 }
 
@@ -359,8 +361,8 @@ static void flip(struct sim *sim, struct sim_node *node)
         fs->close(file);
     }
     if (size > 0) {
-        RK_ASSERT(rk_memfs_flip(node->disk, path, sim_below(sim, size),
-                                (unsigned)sim_below(sim, 8)) == RK_OK);
+        unsigned bit = (unsigned)sim_below(sim, 8);
+        RK_ASSERT(rk_memfs_flip(node->disk, path, sim_below(sim, size), bit) == RK_OK);
         sim_say(sim, "%s: a bit flips in %s", node->name, at.name);
         sim->counts.flips++;
         node->is_flipped = true;

@@ -106,8 +106,8 @@ static void corrupt(struct sim *sim, struct sim_node *node, bool is_deleted)
         return;
     }
     sim->counts.segments_corrupted++;
-    RK_ASSERT(rk_memfs_flip(node->disk, path, sim_below(sim, content.size),
-                            (unsigned)sim_below(sim, 8)) == RK_OK);
+    unsigned bit = (unsigned)sim_below(sim, 8);
+    RK_ASSERT(rk_memfs_flip(node->disk, path, sim_below(sim, content.size), bit) == RK_OK);
 }
 
 static void inflict(struct sim *sim, struct sim_node *node, enum segment_fault fault)
