@@ -39,6 +39,14 @@ def test_one_redrive_moves_all_large_dead_letters(fresh):
     assert ok(node, "/queue/redrive", topic="t") == {"ok": True, "count": 0}
 
 
+@pytest.mark.full
+def test_a_redrive_through_the_relay_takes_one_step(fresh):
+    node = fresh(size=1, flags=FLAGS).wait_ready()["n1"]
+    bury(node, 60)
+    response = ok(node, "/queue/redrive", topic="t", to="other")
+    assert response["more"] and 0 < response["count"] < 60
+
+
 @pytest.mark.parametrize("field", ["limit", "ids"])
 @pytest.mark.full
 def test_a_retried_redrive_moves_nothing_more(fresh, field):
