@@ -32,6 +32,8 @@ type Lock struct {
 	values    context.Context // the parent of its context
 	isMulti   bool
 	hasEvents bool // the client's event subscription covers it
+	// isEndUnmeasured means that the wait was counted against max_hold. Only acquire uses it.
+	isEndUnmeasured bool
 
 	// The other fields are guarded by table.mu. Times are those of package clock.
 	ctx         context.Context // nil until the acquisition is complete

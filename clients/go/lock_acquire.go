@@ -120,7 +120,7 @@ func (c *Client) acquire(ctx context.Context, o *lockOptions, names []string) (*
 // ifHeld rejects a grant that is already lost, such as one that arrived during a pause.
 func (l *Lock) ifHeld() (*Lock, error) {
 	err := l.Err()
-	if err == nil || l.isWithinShortLease() {
+	if err == nil || l.lacksOnlySafeTime() {
 		return l, nil
 	}
 	hasSessionEnded := l.session != nil && l.session.ctx.Err() != nil
@@ -138,13 +138,16 @@ func (l *Lock) ifHeld() (*Lock, error) {
 	return nil, err
 }
 
-// isWithinShortLease reports whether only the margin for clock drift has used up a very short
-// lease. Such a lock is returned until the lease itself may have expired.
-func (l *Lock) isWithinShortLease() bool {
+// lacksOnlySafeTime is true for a very short lease that the margin for clock drift has used up, and
+// for a lock whose wait was counted against max_hold, until the limit itself has passed.
+func (l *Lock) lacksOnlySafeTime() bool {
 	l.table.mu.Lock()
 	defer l.table.mu.Unlock()
+	if l.session != nil {
+		return l.isEndUnmeasured && l.lossReason == reasonMaxHold && clock.Now() < l.holdUntilMax
+	}
 	drift := clockDrift(l.grantedLease)
-	return l.session == nil && l.lossReason == reasonExpired && l.grantedLease <= 2*drift && clock.Now() < l.safeUntil+drift
+	return l.lossReason == reasonExpired && l.grantedLease <= 2*drift && clock.Now() < l.safeUntil+drift
 }
 
 // nextWait returns the wait_ms of the next request. A long wait takes several requests.
@@ -190,6 +193,7 @@ func (l *Lock) request(ctx context.Context, request *api.LockAcquireRequest, may
 		l.releaseInBackground()
 		return withUnknownOutcome(renewErr)
 	}
+	l.isEndUnmeasured = renewErr != nil
 	if l.session == nil || lastsUntil > latestEnd { // a lock's own lease never outlasts max_hold
 		lastsUntil = latestEnd
 	}

@@ -34,6 +34,14 @@ def test_locks(sdk: Sdk) -> None:
     assert sdk.holders(name) == [lock.fence]
 
 
+@needs("max_hold", "sessions")
+def test_a_wait_that_is_longer_than_max_hold(sdk: Sdk) -> None:
+    name = sdk.name("lock")
+    client = only(sdk, name, "lock.acquire", "lock.release")
+    first = sdk.admin("lock.acquire", resource=name, owner="a", lease_ms=3000)
+    assert client.lock(name, max_hold_ms=2000).fence > first["fence"]
+
+
 @needs("semaphores", "multi_locks", "upgrade")
 def test_other_kinds_of_locks(sdk: Sdk) -> None:
     name = sdk.name("lock")

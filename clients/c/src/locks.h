@@ -22,6 +22,7 @@ struct rukun_lock {
     atomic_bool is_unsure; /* it may have become exclusive, under a fence not known here */
     struct rk_hold hold;   /* its place among those that the nodes are asked about */
     struct rk_lease_link *links; /* (lock) one for each resource, see leases.h */
+    bool is_end_unmeasured;      /* the wait was counted against max_hold */
     uint64_t visit;              /* (lock) */
     bool is_counted;      /* the cluster counted its acquire: a release undoes only that */
     struct rk_list watch; /* among those whose holders want to hear of a loss */

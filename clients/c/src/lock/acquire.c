@@ -145,6 +145,7 @@ static void renewed(struct rk_call *call, void *context)
     } else if (status == RK_EDENIED && lock->session[0] != '\0') {
         /* A token that may not renew still gets its lock, with the earliest end. */
         status = RK_OK;
+        lock->is_end_unmeasured = true;
         hold_after_wait(acquire, 0);
     } else {
         abandon_grant(lock, &err);
@@ -302,20 +303,24 @@ void rk_acquire_cancel(struct rk_acquire *acquire)
     rk_call_abandon(acquire->at);
 }
 
-/* The margin for clock drift leaves little or nothing of a very short lease. Such a lock is
- * returned until the lease itself may have expired. */
-static bool is_within_short_lease(const struct rukun_lock *lock)
+/* Two kinds of lock can have no safe time although nothing shows that they are lost: a very
+ * short lease, which the margin for clock drift uses up, and one whose wait was counted
+ * against max_hold. They are returned until the limit itself has passed. */
+static bool lacks_only_safe_time(const struct rukun_lock *lock)
 {
     uint64_t lease_ms = lock->lease_ms;
-    return lock->session[0] == '\0' && !atomic_load(&lock->hold.is_lost) &&
-           lease_ms <= 2 * rk_drift_of(lease_ms) &&
+    if (atomic_load(&lock->hold.is_lost)) return false;
+    if (lock->session[0] != '\0')
+        return lock->is_end_unmeasured && rk_now_ms() < lock->hold.end_max_ms &&
+               rk_session_left_ms(lock->client, lock->session_number) != 0;
+    return lease_ms <= 2 * rk_drift_of(lease_ms) &&
            rk_now_ms() < lock->safe_until_ms + lease_ms - rk_lease_safe_ms(lease_ms);
 }
 
 enum rk_status rk_acquire_check(struct rukun_lock *lock, rukun_error *err)
 {
     enum rk_status status =
-        is_within_short_lease(lock) ? RK_OK : (enum rk_status)rukun_lock_check(lock, err);
+        lacks_only_safe_time(lock) ? RK_OK : (enum rk_status)rukun_lock_check(lock, err);
     if (status == RK_OK) {
         rk_lost_watch(lock);
         return RK_OK;

@@ -26,6 +26,8 @@ export class Acquisition {
   private readonly waitMs: number;
   private readonly deadlineMs: number;
   private session: Session | undefined = undefined;
+  /** How much of the wait was counted against `maxHoldMs`, because a renewal was forbidden. */
+  private unmeasuredMs = 0;
 
   /**
    * @param isScope Whether the acquisition is for `withLock`.
@@ -136,6 +138,7 @@ export class Acquisition {
         this.locks.releaseInBackground(hold);
         throw withUnknownOutcome(error);
       }
+      this.unmeasuredMs = endsAtLatest - maxHoldMs - call.startedAt;
     }
     const endsAt = Math.max(call.startedAt + maxHoldMs, Math.min(confirmedUntil, endsAtLatest));
     this.activate(hold, endsAt, endsAtLatest);
@@ -156,7 +159,8 @@ export class Acquisition {
     // The margin for clock drift leaves little or nothing of a very short lease. Such a lock is
     // returned until the lease itself may have expired.
     const { leaseMs } = hold;
-    ledger.expire(hold, now() - (leaseMs <= 2 * driftMs(leaseMs) ? leaseMs - safeMs(leaseMs) : 0));
+    const marginMs = leaseMs <= 2 * driftMs(leaseMs) ? leaseMs - safeMs(leaseMs) : 0;
+    ledger.expire(hold, now() - marginMs - this.unmeasuredMs);
     if (hold.loss) {
       this.locks.releaseInBackground(hold);
       throw hold.loss;
