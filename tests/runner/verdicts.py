@@ -9,7 +9,8 @@ import shutil
 import subprocess
 
 OK, EMPTY = "ok", "nothing to run"
-# These variables do not change what the steps test.
+# Variables with these prefixes change what the steps test, except for the neutral ones.
+PREFIXES = ("RUKUN_", "RUKUND_", "PYTEST_ADDOPTS", "ASAN_", "UBSAN_", "TSAN_")
 NEUTRAL = ("RUKUN_ENDPOINTS", "RUKUN_BUILD", "RUKUN_RUN_DIR", "RUKUN_JOBS", "RUKUN_TEST_WORKERS",
            "RUKUN_SKIP_PACKAGES", "RUKUN_KEEP")
 
@@ -43,7 +44,7 @@ def revision(root: pathlib.Path) -> str | None:
     except (OSError, subprocess.CalledProcessError):
         return None
     for variable, value in sorted(os.environ.items()):
-        if variable.startswith(("RUKUN_", "PYTEST_ADDOPTS")) and variable not in NEUTRAL:
+        if variable.startswith(PREFIXES) and variable not in NEUTRAL:
             changes += os.fsencode(f"{variable}={value}\0")
     if os.geteuid() != 0:
         changes += b"unprivileged"
