@@ -189,6 +189,16 @@ it("a lock is lost right after a pause, before any timer has run", async (t) => 
   assert.throws(() => limited.check(), /maxHoldMs elapsed/);
 });
 
+it("a grant is rejected if an earlier caller blocks the event loop past its limit", async (t) => {
+  const [node, client] = await granting(t);
+  node.handlers["lock.acquire"] = undefined;
+  const first = client.lock("a", { leaseMs: 60_000 }).then(() => block(1000));
+  const second = assert.rejects(client.lock("b", { leaseMs: 60_000, maxHoldMs: 900 }), { code: "lost" });
+  const requests = [await node.next("lock.acquire", 0), await node.next("lock.acquire", 1)];
+  for (const { reply } of requests) reply({ fence: 7, lease_ms: 60_000 });
+  await Promise.all([first, second]);
+});
+
 it("an endless wait continues after a request times out or outlasts its deadline", async (t) => {
   const [node, client] = await granting(t);
   node.handlers["lock.acquire"] = undefined;

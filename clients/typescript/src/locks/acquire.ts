@@ -15,6 +15,7 @@ import {
 } from "./options";
 import type { Claim } from "./owners";
 import { driftMs, safeMs, Session } from "./session";
+import { nextTurn } from "./turns";
 
 /** How often an acquisition is repeated because the same owner is releasing its grant. */
 const REPEATS_MAX = 3;
@@ -35,7 +36,7 @@ export class Acquisition {
    */
   constructor(
     private readonly locks: Locks, target: LockTarget, private readonly options: LockOptions,
-    isScope: boolean,
+    private readonly isScope: boolean,
   ) {
     checkOptions(options, LOCK_OPTIONS);
     checkSignal(options.signal);
@@ -87,6 +88,7 @@ export class Acquisition {
           continue;
         }
         if (!hold.isActive) await this.measure(hold, call);
+        if (!this.isScope) await nextTurn(); // withLock checks again right before its work
         this.checkUsable(hold);
         return claim.hold = hold;
       }
