@@ -29,7 +29,7 @@ app = Worker()
 
 @app.handler("{topic}", retries=9)
 def wait_for_file(job):
-    print("started", job.data)
+    print("started " + job.data)  # one write, which another thread cannot split
     while not os.path.exists(job.data):
         time.sleep(0.02)
 

@@ -53,6 +53,8 @@ EDITS: dict[str, list[tuple[str, str, str]]] = {
     "2f6f8116": [
         # Two workers that take turns would each see only one application.
         ("frameworks/test_uwsgi.py", '["first", "second"] * 3', '["first"] * 3 + ["second"] * 3'),
+        # Another thread can write between the arguments of an unbuffered print.
+        ("bindings/test_python_worker.py", '"started", job.data', '"started " + job.data'),
         # See LOST_GRANT.
         ("../clients/go/lock_test.go", "func TestALossThatOvertakes", "func aLossThatOvertakes"),
     ],
