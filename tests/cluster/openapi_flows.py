@@ -22,7 +22,7 @@ def call(route, **arguments):
 def operation(name, /, **fields):
     """The constructor of the request fills in each default that the document states."""
     model = name.title().replace(".", "")
-    return call(name, body=getattr(models, f"{model}Request", getattr(models, model))(**fields))
+    return call(name, body=getattr(models, model)(**fields))
 
 
 def locks():
@@ -38,7 +38,7 @@ def locks():
     assert operation("lock.acquire", wait_ms=5000, **lock).fence > granted.fence
     assert operation("lock.renew", **lock).renewed
     assert operation("session.close", session=session).closed
-    both = [models.LockAcquireRequestResourcesItem(resource=name) for name in "ab"]
+    both = [models.LockAcquireResourcesItem(resource=name) for name in "ab"]
     assert operation("lock.acquire", resources=both, owner="alice").granted
 
 
