@@ -55,6 +55,7 @@ kubernetes     900  all     front build
 docker         1800 all     front build
 packages       3600 all     front build
 fuzz           $((1800 * scale)) all front build-clang
+placement      900  all     front build
 EOT
 }
 
@@ -200,10 +201,14 @@ step_frameworks() {
     RUKUN_FRAMEWORKS_DIR=${RUKUN_FRAMEWORKS_DIR:-$root/build/frameworks} run_pytest tests/frameworks
 }
 
+# Leaders spread only if the machine has idle CPUs, so this test runs alone and last.
+placement_test=tests/cluster/test_placement.py
+step_placement() { workers=0 run_pytest "$placement_test" -m slow; }
+
 step_slow() {
     local directory
     for directory in cluster redis cli bindings; do
-        variant "$directory" run_pytest "tests/$directory" -m slow
+        variant "$directory" run_pytest "tests/$directory" -m slow --ignore "$placement_test"
     done
 }
 
