@@ -64,7 +64,7 @@ func main() {
 	if len(os.Args) > 4 {
 		merge(values, read(os.Args[4]))
 	}
-	all := template.New("").Option("missingkey=error")
+	all := template.New("").Option("missingkey=zero")
 	functions := sprig.TxtFuncMap()
 	functions["toYaml"] = toYaml
 	functions["fromYaml"] = func(text string) (map[string]interface{}, error) {
