@@ -1,5 +1,5 @@
 /* Answers for names that no server is asked for; loaded before the C library. "two.test"
- * has an address where nobody listens, and 127.0.0.1; "slow.test" takes 4 s to be unknown.
+ * has an address where nobody listens, and 127.0.0.1; "slow.test" takes 1 h to be unknown.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -18,7 +18,7 @@ int getaddrinfo(const char *host, const char *port, const struct addrinfo *hints
     if (strchr("0123456789:", host[0]) != NULL || hints->ai_flags & AI_NUMERICHOST)
         return next(host, port, hints, found);
     if (strcmp(host, "slow.test") == 0) {
-        sleep(4);
+        sleep(3600);
         return EAI_NONAME;
     }
     if (strcmp(host, "two.test") != 0) return EAI_NONAME;
