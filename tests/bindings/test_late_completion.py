@@ -5,6 +5,7 @@ import asyncio
 import pytest
 import rukun
 import rukun.aio
+from rukun.arrivals import Arrival
 
 
 def test_a_lock_that_expired_before_its_task_resumed(cluster):
@@ -20,3 +21,12 @@ def test_a_lock_that_expired_before_its_task_resumed(cluster):
 
     with rukun.Client(cluster["n1"].rpc) as other:
         asyncio.run(main(other))
+
+
+def test_a_lock_that_was_lost_just_before_its_arrival_was_recorded(cluster):
+    client = rukun.Client(cluster["n1"].rpc)
+    lock = client.lock("b").acquire()
+    handle, arrival = lock._held(), Arrival({})
+    client.close()
+    arrival.record(handle)
+    assert arrival.loss(handle) is not None

@@ -4,7 +4,6 @@ librukun checks a grant when its completion is taken. Other tasks can block the 
 
 from __future__ import annotations
 
-import math
 import time
 from typing import Any
 
@@ -35,7 +34,7 @@ class Arrival:
             left_ms = min(left_ms + _DRIFT_MS, self._options["lease_ms"])
             self._exempt_until = time.monotonic() + left_ms / 1000
         elif left_ms == 0 and "lease_ms" not in self._options:
-            self._exempt_until = math.inf
+            self._exempt_until = time.monotonic() + self._options.get("max_hold_ms", 0) / 1000
 
     def loss(self, handle: Any) -> errors.Error | None:
         """Returns the error to raise after releasing the lock, if it is lost."""
