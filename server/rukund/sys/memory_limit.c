@@ -16,18 +16,44 @@ struct hierarchy {
     char mount[PATH_SIZE], root[PATH_SIZE];
 };
 
-static uint64_t read_limit(const char *folder, const char *name)
+static uint64_t parse_limit(const char *text)
 {
-    char path[PATH_SIZE + 64], text[64];
-    (void)snprintf(path, sizeof(path), "%s/%s", folder, name);
-    FILE *file = fopen(path, "re");
-    if (file == NULL) return UINT64_MAX;
-    bool has_text = fgets(text, sizeof(text), file) != NULL;
-    (void)fclose(file);
-    if (!has_text || text[0] < '0' || text[0] > '9') return UINT64_MAX; /* "max" */
+    if (text[0] < '0' || text[0] > '9') return UINT64_MAX; /* "max" */
     errno = 0;
     uint64_t limit = strtoull(text, NULL, 10);
     return errno == 0 ? limit : UINT64_MAX;
+}
+
+static FILE *open_in(const char *folder, const char *name)
+{
+    char path[PATH_SIZE];
+    int size = snprintf(path, sizeof(path), "%s/%s", folder, name);
+    return size > 0 && (size_t)size < sizeof(path) ? fopen(path, "re") : NULL;
+}
+
+static uint64_t read_limit(const char *folder, const char *name)
+{
+    char text[64];
+    FILE *file = open_in(folder, name);
+    if (file == NULL) return UINT64_MAX;
+    bool has_text = fgets(text, sizeof(text), file) != NULL;
+    (void)fclose(file);
+    return has_text ? parse_limit(text) : UINT64_MAX;
+}
+
+/* In cgroup v1 this is the lowest limit of the group and all its ancestors, including those
+ * above the mount, which a container cannot read. */
+static uint64_t read_inherited_limit(const char *folder)
+{
+    static const char key[] = "hierarchical_memory_limit ";
+    char line[128];
+    uint64_t limit = UINT64_MAX;
+    FILE *file = open_in(folder, "memory.stat");
+    if (file == NULL) return limit;
+    while (fgets(line, sizeof(line), file) != NULL)
+        if (strncmp(line, key, strlen(key)) == 0) limit = parse_limit(line + strlen(key));
+    (void)fclose(file);
+    return limit;
 }
 
 static bool has_word(const char *words, const char *word)
@@ -87,9 +113,11 @@ static uint64_t lowest(const char *root, const struct hierarchy *in, const char 
     uint64_t limit = UINT64_MAX;
     for (;;) {
         uint64_t own = read_limit(path, is_two ? "memory.max" : "memory.limit_in_bytes");
-        uint64_t soft = is_two ? read_limit(path, "memory.high") : UINT64_MAX;
+        /* Above memory.high the kernel throttles the process until it hardly runs. */
+        uint64_t other =
+            is_two ? read_limit(path, "memory.high") : read_inherited_limit(path);
         if (own < limit) limit = own;
-        if (soft < limit) limit = soft; /* above it the process hardly runs any more */
+        if (other < limit) limit = other;
         char *slash = strrchr(path, '/');
         if (slash == NULL || (size_t)(slash - path) < top) return limit;
         *slash = '\0';

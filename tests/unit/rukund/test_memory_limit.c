@@ -50,6 +50,18 @@ static const struct given givens[] = {
      "36 32 0:33 /docker/x /cg/memory ro - cgroup cgroup rw,memory\n",
      {{"/cg/memory/memory.limit_in_bytes", "100\n"}},
      100},
+    /* Version 1: a parent that is mounted, and one above the mount. */
+    {"4:memory:/a/b\n",
+     V1,
+     {{"/cg/memory/a/b/memory.limit_in_bytes", "9223372036854771712\n"},
+      {"/cg/memory/a/memory.limit_in_bytes", "90\n"}},
+     90},
+    {"4:memory:/ecs/task/x\n",
+     "36 32 0:33 /ecs/task/x /cg/memory ro - cgroup cgroup rw,memory\n",
+     {{"/cg/memory/memory.limit_in_bytes", "9223372036854771712\n"},
+      {"/cg/memory/memory.stat",
+       "rss 5\nhierarchical_memory_limit 80\nhierarchical_memsw_limit 70\n"}},
+     80},
 };
 
 static void put(const char *root, const char *path, const char *text)
