@@ -1,5 +1,7 @@
 #include "storage/error.h"
 
+#include "storage/fs.h"
+
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -16,6 +18,7 @@ enum rk_status rk_storage_fail(struct rk_storage_error *error, enum rk_status st
 
 const char *rk_storage_reason(enum rk_status status)
 {
+    if (rk_fs_is_read_only(status)) return "read-only file system";
     switch (status) {
     case RK_ENOENT: return "no such file or directory";
     case RK_EFULL: return "the disk is full, or a quota or file size limit was reached";

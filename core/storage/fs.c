@@ -109,5 +109,5 @@ enum rk_status rk_fs_sync_name(struct rk_fs *fs, const char *path)
     char parent[RK_FS_PATH_MAX];
     enum rk_status status = parent_of(parent, path);
     if (status == RK_OK) status = rk_fs_sync_names(fs, parent);
-    return status == RK_EDENIED ? RK_OK : status;
+    return status == RK_EDENIED || rk_fs_is_read_only(status) ? RK_OK : status;
 }

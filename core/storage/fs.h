@@ -70,6 +70,9 @@ struct rk_fs {
 
 /* The operating system's. One constant object, valid for ever. */
 struct rk_fs *rk_fs_posix(void);
+/* Whether this status, from the thread's last failed call of rk_fs_posix(), is an RK_EIO
+ * that was caused by a read-only file system. */
+bool rk_fs_is_read_only(enum rk_status status);
 
 /* Helpers over any implementation. */
 

@@ -17,8 +17,17 @@ struct posix_file {
     int descriptor;
 };
 
+static _Thread_local int last_errno;
+
+bool rk_fs_is_read_only(enum rk_status status)
+{
+    return status == RK_EIO && last_errno == EROFS;
+}
+
+/* EROFS is an I/O error, because ext4 and others become read-only when their disk fails. */
 static enum rk_status status_of_errno(int number)
 {
+    last_errno = number;
     switch (number) {
     case ENOENT: return RK_ENOENT;
     case EEXIST: return RK_EEXIST;
@@ -26,8 +35,7 @@ static enum rk_status status_of_errno(int number)
     case EDQUOT:
     case EFBIG: return RK_EFULL;
     case EACCES:
-    case EPERM:
-    case EROFS: return RK_EDENIED;
+    case EPERM: return RK_EDENIED;
     case EMFILE:
     case ENFILE:
     case ENOMEM: return RK_ENOMEM;

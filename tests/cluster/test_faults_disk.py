@@ -152,7 +152,9 @@ def test_dead_disk_ends_the_node(disks):
             run.note(f"disk of {node} dead")
             cluster.disk(node).shut_down()
             node.wait_exit(70)
-            assert re.search(r"cannot write .* at offset \d+ of \S+\.wal: .*code=io",
+            # Either an append or the preparation of the next segment fails first.
+            assert re.search(r"cannot (write|fill|create|open) .*/wal/.*"
+                             r": (I/O error|read-only file system).*code=io",
                              node.log_text()), node.log_text()[-1000:]
             cluster.wait_ready()
             run.sleep(1)
@@ -250,7 +252,7 @@ def test_read_only_disk(disks):
     write_some(cluster)
     node.stop()
     cluster.disk(node).remount("ro")
-    ends_with(node, str(node.data), "the directory is not writable")
+    ends_with(node, str(node.data), "the directory is not writable", "read-only file system")
     write_some_elsewhere(cluster, node)
     cluster.disk(node).remount("rw")
     node.start()

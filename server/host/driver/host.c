@@ -80,6 +80,11 @@ static enum rk_status folders_make(struct rk_host *host, const char *data, char 
         return fail(error, status,
                     "data: the directory is in use by another process; give each node its "
                     "own directory");
+    if (rk_fs_is_read_only(status))
+        return fail(
+            error, status,
+            "data: the directory is not writable, because it is on a read-only file "
+            "system; check its mount options and the kernel log");
     if (status == RK_EDENIED)
         return fail(error, status,
                     "data: the directory is not writable; check its owner, permissions and "
