@@ -2,6 +2,16 @@
 pkg_check_modules(OPENSSL REQUIRED IMPORTED_TARGET openssl)
 pkg_check_modules(EVENT REQUIRED IMPORTED_TARGET libevent_core libevent_extra)
 
+# Sanitizers bring their own allocator.
+option(RK_JEMALLOC "Link rukund with jemalloc" ON)
+set(heap_source sys/heap_libc.c)
+set(heap_library "")
+if(RK_JEMALLOC AND NOT RK_SANITIZE AND NOT RK_FUZZ)
+    pkg_check_modules(JEMALLOC REQUIRED IMPORTED_TARGET jemalloc>=5.2)
+    set(heap_source sys/heap_jemalloc.c)
+    set(heap_library PkgConfig::JEMALLOC)
+endif()
+
 # The page for operators is compiled in; the later scripts use the earlier ones.
 set(ui_folder ${PROJECT_SOURCE_DIR}/server/ui)
 set(ui_scripts text series dom api charts waits topics consumers subscriptions messages schedules
@@ -27,8 +37,8 @@ endfunction()
 rukund_library(rk_rukund_sys
     SOURCES sys/address.c sys/alarm.c sys/background.c sys/convert.c sys/cpu.c sys/crash_loop.c
         sys/data_dir.c sys/disk.c sys/hide.c sys/log.c sys/memory.c sys/memory_limit.c
-        sys/problem.c sys/trim.c sys/zoneinfo.c
-    DEPENDS rk_storage rk_api PkgConfig::EVENT Threads::Threads)
+        sys/problem.c sys/zoneinfo.c ${heap_source}
+    DEPENDS rk_storage rk_api PkgConfig::EVENT Threads::Threads ${heap_library})
 rukund_library(rk_rukund_config
     SOURCES config/config.c config/config_file.c config/config_names.c config/config_pages.c
         config/config_print.c config/config_reference.c config/config_tls.c config/settings.c

@@ -137,11 +137,9 @@ void rk_worker_loop(struct rk_worker *worker)
 {
     worker->cpu_us = rk_clock_read_us(CLOCK_THREAD_CPUTIME_ID);
     while (!worker->reactor.is_over) {
-        bool is_busy = rk_alloc_turn(FREE_SIZE) ||
-                       rk_streams_have_input(&worker->streams) ||
-                       rk_calls_have_more(&worker->calls) ||
-                       rk_listeners_have_more(worker->listeners) ||
-                       rk_trim_is_running(&worker->memory.trim);
+        bool is_busy =
+            rk_alloc_turn(FREE_SIZE) || rk_streams_have_input(&worker->streams) ||
+            rk_calls_have_more(&worker->calls) || rk_listeners_have_more(worker->listeners);
         is_busy |= arm_timer(worker);
         read_input(worker, is_busy);
         rk_reactor_touch(&worker->reactor);
@@ -158,7 +156,6 @@ void rk_worker_loop(struct rk_worker *worker)
         worker->reactor.is_open = worker->reactor.is_late = false;
         write_output(worker);
         rk_buffers_run(&worker->buffers, worker->reactor.start_us);
-        rk_memory_step(&worker->memory);
         end_iteration(worker);
         if (worker->listeners->is_throttled) rk_listeners_resume(worker->listeners);
         if (worker->reactor.is_stopping) check_stop(worker);

@@ -19,9 +19,9 @@ ROOT = pathlib.Path(__file__).resolve().parents[3]
 BINARIES = {"rukund": "server/rukund/rukund", "rukun": "clients/cli/rukun"}
 HEADERS = """
 Building rukun-server from source needs a C compiler, pkg-config and the headers of libevent,
-jansson, msgpack-c, OpenSSL, xxhash, hiredis and llhttp. On Debian, install them with:
+jansson, msgpack-c, OpenSSL, xxhash, hiredis, jemalloc and llhttp. On Debian, install them with:
     apt-get install gcc pkg-config libevent-dev libjansson-dev libssl-dev libxxhash-dev \\
-        libhiredis-dev libllhttp-dev libmsgpack-c-dev
+        libhiredis-dev libjemalloc-dev libllhttp-dev libmsgpack-c-dev
 On Debian 12, replace libllhttp-dev with node-llhttp, and libmsgpack-c-dev with libmsgpack-dev.
 """
 

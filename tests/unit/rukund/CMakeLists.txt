@@ -18,5 +18,6 @@ target_compile_definitions(test_rukund_config PRIVATE
     RK_REFERENCE="${PROJECT_SOURCE_DIR}/docs/reference/configuration.md")
 rk_test(test_rukund_lock_store SOURCES test_lock_store.c DEPENDS rk_rukund_engine rk_redis_world)
 target_include_directories(test_rukund_lock_store PRIVATE ../redis)
+rk_test(test_rukund_memory SOURCES test_memory.c DEPENDS rk_rukund_sys rk_host)
 rk_test(test_rukund_convert SOURCES test_convert.c DEPENDS rk_rukund_net LABELS unit threads)
 rk_test(test_rukund_disk SOURCES test_disk.c DEPENDS rk_rukund_sys rk_memfs LABELS unit threads)

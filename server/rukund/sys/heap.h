@@ -1,0 +1,18 @@
+/* heap.h - configures the allocator, and returns its free pages to the kernel.
+ *
+ * The allocator is jemalloc, or the C library's in a build without RK_JEMALLOC. See
+ * docs/internals/decisions/22-jemalloc.md. Loop thread only. */
+#ifndef RK_RUKUND_HEAP_H
+#define RK_RUKUND_HEAP_H
+
+#include <stdint.h>
+
+/* Call it before the first thread starts. */
+void rk_heap_prepare(void);
+/* Makes the heap reserve address space in small steps, for a process that has little. */
+void rk_heap_save_address_space(void);
+/* Returns some of the pages that have been free for a few seconds. Call it often. */
+void rk_heap_decay(uint64_t now_us);
+/* Returns all free pages, unless they are known to take at most `keep_size` bytes. */
+void rk_heap_purge(uint64_t now_us, uint64_t keep_size);
+#endif

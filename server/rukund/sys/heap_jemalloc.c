@@ -1,0 +1,48 @@
+#include "rukund/sys/heap.h"
+
+#include <jemalloc/jemalloc.h>
+#include <unistd.h>
+
+enum { GROWTH_SIZE = 4 << 20 };
+
+/* jemalloc reads this before main. The environment variable MALLOC_CONF overrides it. */
+__attribute__((visibility("default"))) const char *malloc_conf =
+    /* Threads free each other's blocks, so they share one arena, also for huge blocks. */
+    "narenas:1,oversize_threshold:0"
+    /* An idle thread keeps its cache, so that holds small blocks only. */
+    ",lg_tcache_max:12"
+    /* A large free extent is split before new pages are touched. */
+    ",lg_extent_max_active_fit:16"
+    /* A huge page stays resident for one block, and so does a page after MADV_FREE. */
+    ",thp:never,muzzy_decay_ms:0,dirty_decay_ms:5000";
+
+void rk_heap_prepare(void) {}
+
+void rk_heap_save_address_space(void)
+{
+    size_t size = GROWTH_SIZE;
+    (void)mallctl("arena.0.retain_grow_limit", NULL, NULL, &size, sizeof(size));
+}
+
+/* jemalloc only looks at the clock while the process allocates. */
+void rk_heap_decay(uint64_t now_us)
+{
+    (void)now_us;
+    (void)mallctl("arena.0.decay", NULL, NULL, NULL, 0);
+}
+
+static uint64_t dirty_size(void)
+{
+    uint64_t epoch = 1;
+    size_t pages = 0, size = sizeof(pages);
+    if (mallctl("epoch", NULL, NULL, &epoch, sizeof(epoch)) != 0 ||
+        mallctl("stats.arenas.0.pdirty", &pages, &size, NULL, 0) != 0)
+        return UINT64_MAX;
+    return (uint64_t)pages * (uint64_t)sysconf(_SC_PAGESIZE);
+}
+
+void rk_heap_purge(uint64_t now_us, uint64_t keep_size)
+{
+    (void)now_us;
+    if (dirty_size() > keep_size) (void)mallctl("arena.0.purge", NULL, NULL, NULL, 0);
+}

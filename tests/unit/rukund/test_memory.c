@@ -1,0 +1,61 @@
+/* How much of the memory that the kernel reports counts against a limit. */
+#include "rukund/sys/memory.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+enum { LIMIT = 10000 };
+
+static uint64_t used(uint64_t resident, uint64_t needed)
+{
+    return rk_memory_used(RK_MEMORY_RESIDENT, resident, needed, LIMIT);
+}
+
+static void every_level_begins_before_resident_memory_reaches_the_limit(void **state)
+{
+    (void)state;
+    for (uint64_t needed = 0; needed <= LIMIT; needed += 100) {
+        assert_int_not_equal(rk_host_level_of(RK_LEVEL_CALM, used(8700, needed), LIMIT),
+                             RK_LEVEL_CALM);
+        assert_int_equal(rk_host_level_of(RK_LEVEL_CALM, used(9400, needed), LIMIT),
+                         RK_LEVEL_FULL);
+        assert_int_equal(used(LIMIT, needed), LIMIT);
+        assert_int_equal(used(2 * LIMIT, needed), 2 * LIMIT);
+    }
+}
+
+static void deleting_data_lifts_a_rejection_without_freeing_a_page(void **state)
+{
+    (void)state;
+    assert_int_equal(used(8200, 8200), 8200);
+    assert_int_equal(rk_host_level_of(RK_LEVEL_HIGH, used(8200, 6000), LIMIT),
+                     RK_LEVEL_CALM);
+}
+
+static void the_figure_stays_close_to_resident_memory(void **state)
+{
+    (void)state;
+    for (uint64_t resident = 0; resident <= LIMIT; resident += 100)
+        assert_true(resident - used(resident, 0) <= LIMIT / 8);
+}
+
+/* The heap keeps its address space when it returns pages. */
+static void free_address_space_is_available(void **state)
+{
+    (void)state;
+    assert_int_equal(rk_memory_used(RK_MEMORY_SPACE, LIMIT, 0, LIMIT), LIMIT / 4);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(every_level_begins_before_resident_memory_reaches_the_limit),
+        cmocka_unit_test(deleting_data_lifts_a_rejection_without_freeing_a_page),
+        cmocka_unit_test(the_figure_stays_close_to_resident_memory),
+        cmocka_unit_test(free_address_space_is_available),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
