@@ -89,6 +89,16 @@ void rk_backlog_pin(struct rk_backlog *backlog, uint32_t group, uint32_t holder,
  * for a minute, so that another attempt need not fetch them again. RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_backlog_expect(struct rk_backlog *backlog, uint32_t group,
                                                const struct rk_machine *machine);
+/* The same for a snapshot that is not loaded yet. */
+RK_MUST_CHECK enum rk_status rk_backlog_expect_ids(struct rk_backlog *backlog,
+                                                   uint32_t group,
+                                                   const struct rk_segment_id *ids,
+                                                   size_t count);
+/* Deletes the files that are neither expected nor pinned, although the group's machine or
+ * its durable snapshot refers to them. If the expectation ends without rk_backlog_attach,
+ * they count as missing. Returns their size. O(1) after the first call for an expectation.
+ */
+uint64_t rk_backlog_shed(struct rk_backlog *backlog, uint32_t group);
 /* The number of expected segments that are not yet durable here. O(1). */
 uint64_t rk_backlog_awaited(const struct rk_backlog *backlog, uint32_t group);
 

@@ -29,6 +29,7 @@ struct rk_copy {
     bool is_live;     /* the machine refers to it */
     bool is_expected; /* a received machine refers to it */
     bool is_spare;    /* replay or another catch-up may soon need it */
+    bool is_obsolete; /* see rk_backlog_shed */
     bool is_new;      /* the image came from the machine, so snapshots wait for it */
     bool is_writing;  /* a job has the image */
     bool is_blocking; /* an entry or a query missed one of its pages */
@@ -50,6 +51,7 @@ struct rk_backlog_group {
     uint64_t removed_ms;     /* boot time at which the machine last removed a segment */
     uint32_t spare_beats;    /* until spare segments are deleted */
     uint64_t arrivals;
+    bool has_shed;    /* for the current expectation */
     bool has_waiters; /* a page was missed since arrivals last increased */
 };
 
@@ -167,6 +169,7 @@ void rk_copy_image_set(struct rk_backlog *backlog, struct rk_copy *segment,
 /* A job could not read the file. */
 void rk_copy_failed(struct rk_backlog *backlog, const struct rk_backlog_job *job,
                     const struct rk_backlog_item *item);
+/* Its file is being deleted. Frees the record, unless something still refers to it. */
 void rk_copy_forget(struct rk_backlog *backlog, struct rk_copy *segment);
 void rk_copies_beat(struct rk_backlog *backlog);
 void rk_copies_free(struct rk_backlog *backlog);

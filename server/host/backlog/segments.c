@@ -16,6 +16,7 @@ enum segment_class {
     DEAD = 8,    /* a file that no machine refers to */
     MARKED = 16, /* needed by the durable snapshot or a newer one, but not by the machine */
     GARBAGE = 32,
+    SHED = 64, /* garbage whose record must stay */
 };
 
 /* --- the table ----------------------------------------------------------------------- */
@@ -125,9 +126,16 @@ void rk_copy_forget(struct rk_backlog *backlog, struct rk_copy *segment)
     size_t at;
     bool is_found = locate(&at, group, &segment->id);
     RK_ASSERT(is_found && segment->image == NULL);
+    bool is_shed = segment->classes & SHED;
     classes_set(backlog, segment, 0);
     backlog->totals.file_count -= segment->has_file;
     backlog->totals.file_bytes -= segment->file_size;
+    if (is_shed) {
+        segment->has_file = segment->is_stored = false;
+        segment->file_size = 0;
+        rk_copy_update(backlog, segment);
+        return;
+    }
     memmove(group->segments + at, group->segments + at + 1,
             (--group->count - at) * sizeof(struct rk_copy *));
     rk_free(segment);
@@ -206,7 +214,10 @@ void rk_copy_update(struct rk_backlog *backlog, struct rk_copy *segment)
         rk_copy_image_set(backlog, segment, NULL);
         classes |= GARBAGE;
     }
-    if (is_needed && !segment->is_stored && segment->image == NULL)
+    bool is_obsolete = is_needed && segment->is_obsolete && !is_pinned(group, segment);
+    if (is_obsolete && segment->has_file && segment->image == NULL && !segment->is_writing)
+        classes |= GARBAGE | SHED;
+    if (is_needed && !is_obsolete && !segment->is_stored && segment->image == NULL)
         classes |= is_own ? WANTED | CORRUPT : WANTED;
     else
         segment->is_blocking = false;
@@ -351,7 +362,7 @@ static enum rk_status on_created(void *context, const struct rk_segment_id *id,
     if (segment == NULL) return RK_ENOMEM;
     rk_copy_image_set(group->backlog, segment, image);
     segment->is_live = segment->is_new = true;
-    segment->is_spare = false;
+    segment->is_spare = segment->is_obsolete = false;
     rk_copy_update(group->backlog, segment);
     return RK_OK;
 }
@@ -406,6 +417,7 @@ enum rk_status rk_backlog_attach(struct rk_backlog *backlog, uint32_t id,
         /* Numbers increase, so neither the log nor a peer brings an earlier one back. */
         if (!is_opening || segment->id.number <= last) segment->is_spare = false;
         segment->is_live = is_live;
+        if (is_live) segment->is_obsolete = false;
         segment->is_expected = false;
         rk_copy_update(backlog, segment);
     }
@@ -439,9 +451,47 @@ enum rk_status rk_backlog_expect(struct rk_backlog *backlog, uint32_t id,
             group->spare_beats = SPARE_BEATS;
         }
         segment->is_expected = is_expected;
+        segment->is_obsolete = false;
         rk_copy_update(backlog, segment);
     }
+    group->has_shed = false;
     return RK_OK;
+}
+
+enum rk_status rk_backlog_expect_ids(struct rk_backlog *backlog, uint32_t id,
+                                     const struct rk_segment_id *ids, size_t count)
+{
+    struct rk_backlog_group *group = &backlog->groups[id];
+    enum rk_status status = RK_OK;
+    for (size_t at = 0; at < group->count; at++) {
+        struct rk_copy *segment = group->segments[at];
+        segment->is_spare = segment->is_expected = segment->is_obsolete = false;
+    }
+    for (size_t i = 0; i < count && status == RK_OK; i++) {
+        struct rk_copy *segment = obtain(backlog, &ids[i]);
+        if (segment != NULL)
+            segment->is_expected = true;
+        else
+            status = RK_ENOMEM;
+    }
+    group->has_shed = false;
+    group_update(group);
+    return status;
+}
+
+uint64_t rk_backlog_shed(struct rk_backlog *backlog, uint32_t id)
+{
+    struct rk_backlog_group *group = &backlog->groups[id];
+    uint64_t size = 0;
+    if (group->has_shed) return 0;
+    group->has_shed = true;
+    for (size_t at = 0; at < group->count; at++) {
+        struct rk_copy *segment = group->segments[at];
+        segment->is_obsolete = !segment->is_expected;
+        rk_copy_update(backlog, segment);
+        if (segment->classes & SHED) size += segment->file_size;
+    }
+    return size;
 }
 
 uint64_t rk_backlog_awaited(const struct rk_backlog *backlog, uint32_t group)

@@ -401,6 +401,7 @@ void rk_host_flush(struct rk_host *host)
             has_more = rk_shard_pass(host->shard);
         if (!loop->is_dead) rk_files_run(host->files);
         if (!loop->is_dead) rk_node_readiness_check(host->node);
+        if (!loop->is_dead) rk_node_shortage_check(host->node);
         has_more |= rk_backlog_take_news(loop->backlog);
         loop->flush_size = 0;
     }

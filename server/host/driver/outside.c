@@ -175,6 +175,12 @@ static void snapshot_wish(void *context, struct rk_group *group, uint64_t above)
     rk_files_snapshot_wish(host->files, group, above);
 }
 
+static void compact(void *context, struct rk_group *group, uint64_t index)
+{
+    const struct rk_host *host = context;
+    rk_files_log_is_over(host->files, rk_group_id(group), index);
+}
+
 static void snapshot_receive(void *context, struct rk_member *from, enum rk_section kind,
                              struct rk_slice body)
 {
@@ -209,6 +215,7 @@ static enum rk_status restore_mark(void *context)
 const struct rk_node_outside rk_host_node_outside = {
     .snapshot_send = snapshot_send,
     .snapshot_wish = snapshot_wish,
+    .compact = compact,
     .snapshot_receive = snapshot_receive,
     .snapshot_stop = snapshot_stop,
     .is_sender = is_sender,

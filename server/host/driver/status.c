@@ -128,7 +128,7 @@ void rk_host_status(struct rk_host *host, struct rk_host_status *out)
     out->history = rk_host_history(host);
     out->map_version = (uint32_t)slots->version;
     out->has_quorum = !rk_node_is_removed(host->node) && has_quorum(host);
-    out->is_caught_up = rk_node_is_caught_up(host->node);
+    out->is_caught_up = rk_node_is_caught_up(host->node) && !loop->is_paused;
     out->members_version = rk_node_table_version(host->node);
     out->is_reconciled = rk_node_is_reconciled(host->node);
     struct rk_host_group_status *groups = host->group_status;

@@ -61,7 +61,9 @@ enum rk_receive_state {
 
 struct rk_snapshot_receive {
     struct rk_host_file file;
-    struct rk_machine *machine; /* whole, waiting for raft */
+    struct rk_machine *machine; /* whole, waiting for raft; NULL: it is loaded in place */
+    uint64_t least_size, usual_size; /* see rk_snapshot_survey; 0: it is loaded */
+    bool is_expected; /* the file is complete, and the backlog store expects it */
     struct rk_buf message;
     struct rk_snapshot_id id;
     struct rk_member *from;
@@ -95,7 +97,7 @@ enum rk_work_kind {
     RK_WORK_READ,  /* opens the source first if it is not open */
     RK_WORK_STORE, /* likewise the sink; nothing else if there are no bytes */
     RK_WORK_CLOSE,
-    RK_WORK_RECEIVED, /* and restored */
+    RK_WORK_RECEIVED, /* and restored, or surveyed */
     RK_WORK_CLEAN,
     RK_WORK_FREE,
     RK_WORK_VERIFY,
@@ -152,6 +154,12 @@ enum rk_transfer {
     RK_TRANSFER_BACKUP,
 };
 
+/* What a snapshot file shows without being loaded. */
+struct rk_snapshot_survey {
+    struct rk_buf segments;          /* of struct rk_segment_id */
+    uint64_t least_size, usual_size; /* estimates of the memory that its state takes */
+};
+
 /* While the work is under way all but the first part is its thread's. */
 struct rk_host_work {
     enum rk_work_lane lane;
@@ -163,6 +171,7 @@ struct rk_host_work {
 
     enum rk_work_kind kind;
     bool is_urgent;  /* WRITE: others wait for it */
+    bool is_survey;  /* RECEIVED: the snapshot is not loaded yet */
     bool keep_newer; /* CLEAN: a received snapshot waits to be installed */
     enum rk_status status;
     struct rk_fs *fs;
@@ -175,6 +184,7 @@ struct rk_host_work {
     uint64_t offset, size;      /* of the bytes to be read or stored, or that were */
     uint64_t file_size;         /* of the source; of the sink, as of the end */
     struct rk_machine *machine; /* restored, or to be freed */
+    struct rk_snapshot_survey survey;
     struct rk_files_restore *restore;
     struct rk_backlog_job *job;
     struct rk_snapshot_block block;
@@ -274,6 +284,18 @@ struct rk_files {
 enum rk_status rk_files_load(struct rk_fs *fs, const char *dir, struct rk_snapshot_id id,
                              uint32_t machine_version, struct rk_machine **out,
                              struct rk_storage_error *error);
+
+/* loading.c */
+/* Reads the whole file. The caller frees out->segments. Any thread. */
+enum rk_status rk_files_survey(struct rk_snapshot_survey *out, struct rk_fs *fs,
+                               const char *dir, struct rk_snapshot_id id,
+                               struct rk_storage_error *error);
+/* Whether the received snapshot surely fits into memory beside the group's state. */
+bool rk_files_fits_beside(const struct rk_files_group *group);
+/* Whether it would exceed the memory limit even in place of that state. */
+bool rk_files_is_oversize(const struct rk_files_group *group);
+/* Frees the group's state, then sets receive.machine. Blocks. A failure is fatal. */
+enum rk_status rk_files_load_in_place(struct rk_files_group *group);
 
 /* work.c */
 void rk_files_work_init(struct rk_files *files);

@@ -39,7 +39,7 @@ static void receive_end(struct rk_files_group *group)
     struct rk_snapshot_receive *receive = &group->receive;
     rk_files_file_end(&receive->file);
     struct rk_host_file file = receive->file;
-    if (receive->machine != NULL) {
+    if (receive->is_expected) {
         enum rk_status status = rk_backlog_expect(group->loop->backlog, group->id, NULL);
         RK_ASSERT(status == RK_OK);
         group->must_clean = true; /* the file was not installed */
@@ -168,6 +168,7 @@ void rk_files_chunk_receive(struct rk_files *files, struct rk_member *from,
             return;
         receive_begin(group, from, &chunk);
         receive->is_requested = is_requested;
+        if (!is_requested) rk_node_fell_behind(files->node);
     }
     /* Acknowledgments make the sender keep segments, so a hung disk must end them. */
     if (receive->state != RK_RECEIVE_FETCHING &&
@@ -267,6 +268,7 @@ static enum rk_status swapped(struct rk_files_group *group, struct rk_machine *f
     struct rk_loop *loop = group->loop;
     struct rk_snapshot_receive *receive = &group->receive;
     receive->machine = NULL;
+    receive->is_expected = false;
     rk_files_snapshot_void(group->files, group);
     machine_drop(group, former);
     enum rk_status status =
@@ -308,14 +310,17 @@ static bool adopt(struct rk_files_group *group)
     if (status == RK_OK &&
         (snapshot.index != receive->id.index || snapshot.term != receive->id.term))
         status = RK_EPROTO;
-    if (status == RK_OK) status = rk_group_skip(group->of, &receive->machine, &snapshot);
+    if (status == RK_OK) status = rk_raft_may_skip(rk_group_raft(group->of), &snapshot);
     if (status == RK_EBUSY) return false;
-    if (status != RK_OK) {
+    bool is_in_place = status == RK_OK && receive->machine == NULL;
+    if (is_in_place && rk_files_load_in_place(group) != RK_OK) return true;
+    if (status == RK_OK) status = rk_group_skip(group->of, &receive->machine, &snapshot);
+    if (status != RK_OK && !is_in_place) {
         receive_fail(group, status, "cannot continue from the requested snapshot");
         return true;
     }
     group->loop->metrics.snapshots_adopted++;
-    status = swapped(group, receive->machine, &snapshot);
+    if (status == RK_OK) status = swapped(group, receive->machine, &snapshot);
     if (status != RK_OK)
         rk_loop_fatal(group->loop, status,
                       "group %u: cannot record the snapshot in the log", group->id);
@@ -357,6 +362,22 @@ static void progress_check(struct rk_files_group *group)
                 group->id, receive->id.index, awaited, backlog.awaited_bytes >> 20);
 }
 
+/* The snapshot is committed, and this node's log ends before it. A majority without this
+ * node therefore stores it, and no longer depends on the segments that it does not list. */
+static void obsolete_segments_delete(struct rk_files_group *group)
+{
+    struct rk_loop *loop = group->loop;
+    if (rk_node_self(group->files->node)->levels[RK_ROOM_DISK] == RK_LEVEL_CALM ||
+        rk_entry_log_last(rk_group_log(group->of)) >= group->receive.id.index)
+        return;
+    uint64_t size = rk_backlog_shed(loop->backlog, group->id);
+    if (size == 0) return;
+    rk_loop_log(loop, RK_LOG_INFO,
+                "group %u: deleting %" PRIu64 " MiB of segments that snapshot %" PRIu64
+                " makes obsolete, because disk space is low",
+                group->id, size >> 20, group->receive.id.index);
+}
+
 static bool fetching_run(struct rk_files_group *group)
 {
     struct rk_snapshot_receive *receive = &group->receive;
@@ -366,6 +387,12 @@ static bool fetching_run(struct rk_files_group *group)
         receive_end(group);
         return true;
     }
+    if (rk_files_is_oversize(group) &&
+        rk_node_may_pause(group->files->node, RK_ROOM_MEMORY)) {
+        rk_node_snapshot_is_oversize(group->files->node);
+        receive_fail(group, RK_EFULL, "it does not fit into memory; raise --memory-bytes");
+        return true;
+    }
     if (rk_files_is_fetched(group) || RK_MUTANT(installed_before_segments)) {
         if (!receive->is_requested) {
             step(group);
@@ -373,11 +400,26 @@ static bool fetching_run(struct rk_files_group *group)
         }
         if (adopt(group)) return true;
     }
+    obsolete_segments_delete(group);
     progress_check(group);
     return false;
 }
 
-/* The file is verified, durable and loaded, or not. */
+static enum rk_status segments_expect(struct rk_files_group *group,
+                                      const struct rk_host_work *work)
+{
+    struct rk_backlog *backlog = group->loop->backlog;
+    const struct rk_buf *ids = &work->survey.segments;
+    group->receive.is_expected = true;
+    if (!work->is_survey)
+        return rk_backlog_expect(backlog, group->id, group->receive.machine);
+    group->receive.least_size = work->survey.least_size;
+    group->receive.usual_size = work->survey.usual_size;
+    return rk_backlog_expect_ids(backlog, group->id, (const void *)ids->data,
+                                 ids->size / sizeof(struct rk_segment_id));
+}
+
+/* The file is verified, durable and loaded or surveyed, or that has failed. */
 void rk_files_received(struct rk_files_group *group, struct rk_host_work *work)
 {
     enum rk_status status = work->status;
@@ -385,10 +427,11 @@ void rk_files_received(struct rk_files_group *group, struct rk_host_work *work)
     work->machine = NULL;
     if (status == RK_EPROTO) status = RK_EUNSUPPORTED; /* another format of the file */
     if (status == RK_OK) {
-        status = rk_backlog_expect(group->loop->backlog, group->id, group->receive.machine);
+        status = segments_expect(group, work);
         if (status != RK_OK)
             rk_storage_fail(&work->error, status, "cannot list its segments");
     }
+    rk_buf_fini(&work->survey.segments);
     if (status == RK_OK) {
         group->receive.state = RK_RECEIVE_FETCHING;
         group->receive.moved_ms = rk_loop_now(group->loop);
@@ -407,6 +450,7 @@ static bool finish_start(struct rk_files_group *group)
     if (work == NULL || group->dying != NULL) return false;
     receive->state = RK_RECEIVE_FINISHING;
     work->id = receive->id;
+    work->is_survey = !rk_files_fits_beside(group);
     work->sink = receive->file.sink;
     receive->file.sink = NULL;
     rk_files_work_start(group->files, work, RK_WORK_RECEIVED);
@@ -442,6 +486,9 @@ enum rk_status rk_files_install(struct rk_files *files, struct rk_group *of,
     struct rk_snapshot_receive *receive = &group->receive;
     if (receive->state != RK_RECEIVE_STEPPED || receive->id.index != snapshot->index)
         return RK_ECORRUPT;
+    enum rk_status status =
+        receive->machine == NULL ? rk_files_load_in_place(group) : RK_OK;
+    if (status != RK_OK) return status;
     /* Raft counts it as applied once the batch is durable. */
     return swapped(group, rk_group_install(of, receive->machine, snapshot), snapshot);
 }

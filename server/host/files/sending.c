@@ -68,7 +68,8 @@ uint64_t rk_files_held_index(struct rk_files_group *group, uint64_t index,
         const struct rk_raft_progress *progress = progress_of(&status, to);
         bool is_sending = group->sends[to->at].to != NULL;
         if (progress == NULL || is_too_much ||
-            (!is_sending && (progress->match >= wanted || !rk_member_is_up(node, to)))) {
+            (!is_sending &&
+             (progress->match >= wanted || to->is_paused || !rk_member_is_up(node, to)))) {
             *hold = 0;
             continue;
         }

@@ -471,7 +471,7 @@ static bool tidy_begin(struct rk_files *files)
         struct rk_files_group *group = &files->groups[id];
         if (may_clean(files, group)) {
             group->must_clean = false;
-            work->keep_newer = group->receive.machine != NULL;
+            work->keep_newer = group->receive.is_expected;
             work->id = (struct rk_snapshot_id){id, group->mark_index, group->mark_term};
             rk_files_work_start(files, work, RK_WORK_CLEAN);
             return true;

@@ -53,10 +53,11 @@ static enum rk_status received_run(struct rk_host_work *work)
 {
     enum rk_status status = rk_snapshot_sink_finish(work->sink, &work->error);
     work->sink = NULL;
-    if (status == RK_OK)
-        status = rk_files_load(work->fs, work->dir, work->id, work->machine_version,
-                               &work->machine, &work->error);
-    return status;
+    if (status != RK_OK) return status;
+    if (work->is_survey)
+        return rk_files_survey(&work->survey, work->fs, work->dir, work->id, &work->error);
+    return rk_files_load(work->fs, work->dir, work->id, work->machine_version,
+                         &work->machine, &work->error);
 }
 
 static enum rk_status finish_run(struct rk_host_work *work)
@@ -274,6 +275,7 @@ void rk_files_work_close(struct rk_files *files)
         rk_snapshot_source_free(work->source);
         rk_snapshot_sink_free(work->sink);
         rk_machine_free(work->machine);
+        rk_buf_fini(&work->survey.segments);
         rk_buf_fini(&work->block.bytes);
     }
 }

@@ -29,6 +29,14 @@ static bool is_stalled(const struct rk_node_group *group, const struct rk_member
     return group->id != 0 && (member->stalled_groups >> (group->id - 1) & 1) != 0;
 }
 
+/* As a leader, it would limit the cluster's writes. */
+static bool is_short_spare(const struct rk_member *member)
+{
+    return member->is_paused ||
+           (member->is_spare && (member->levels[RK_ROOM_DISK] != RK_LEVEL_CALM ||
+                                 member->levels[RK_ROOM_MEMORY] != RK_LEVEL_CALM));
+}
+
 static bool may_keep(const struct rk_node_group *group, const struct rk_member *member)
 {
     return member->wish != RK_MEMBER_LEAVING && !member->is_damaged &&
@@ -54,7 +62,8 @@ static struct rk_member *in_line(const struct rk_node_group *group, uint32_t pla
 bool rk_node_can_lead(const struct rk_node_group *group, const struct rk_member *member)
 {
     return may_keep(group, member) && rk_member_is_up(group->node, member) &&
-           !is_stalled(group, member) && rk_node_is_clock_fit(group->node, member);
+           !is_stalled(group, member) && !is_short_spare(member) &&
+           rk_node_is_clock_fit(group->node, member);
 }
 
 static uint32_t led_count(const struct rk_node *node, const struct rk_member *member)

@@ -8,8 +8,6 @@
 /* The birth of a cluster. A folder gets a random disk id when it is made, and a number only
  * from its cluster; before that the node has no groups, so it can not vote. */
 
-enum { NODE_DAMAGED = 1 }; /* a flag of the section NODE */
-
 static void adopt_write(struct rk_node *node)
 {
     struct rk_loop *loop = node->loop;
@@ -449,7 +447,7 @@ void rk_node_about_send(struct rk_node *node, struct rk_member *to)
     rk_buf_blob(out, rk_slice_of_string(node->self->http));
     rk_buf_blob(out, rk_slice_of_string(node->self->rpc));
     rk_buf_varint(out, loop->machine_version);
-    rk_buf_varint(out, node->self->is_damaged ? NODE_DAMAGED : 0);
+    rk_buf_varint(out, rk_node_flags(node));
     rk_buf_varint(out, node->table_version);
     rk_node_levels_put(node, out);
     rk_node_figures_put(node, out);
@@ -481,7 +479,7 @@ void rk_node_about_receive(struct rk_node *node, struct rk_member *from,
     }
     from->is_told = true;
     from->table_version = table_version;
-    from->is_damaged = (flags & NODE_DAMAGED) != 0;
+    rk_node_flags_receive(node, from, flags);
     rk_member_levels_take(from, &in);
     rk_member_figures_take(from, &in);
     rk_placement_receive(node, from, &in);

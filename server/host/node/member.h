@@ -87,6 +87,10 @@ struct rk_member {
     uint8_t wish;           /* enum rk_member_wish */
     bool is_told;           /* it told its addresses itself */
     bool is_damaged;        /* its data failed a checksum, as it says: it does not lead */
+    bool is_catching_up;    /* this and the next two as it says; see shortage.c */
+    bool is_paused;         /* it drops log entries */
+    bool supports_pause;
+    bool is_spare; /* its shortage does not limit writes, as of the last heartbeat */
     uint8_t levels[RK_ROOM_COUNT]; /* enum rk_host_level, as it says */
     uint64_t bounds[RK_ROOM_COUNT];
     uint64_t figures[RK_FIGURE_COUNT]; /* likewise */

@@ -31,6 +31,8 @@ struct rk_node_outside {
     void (*snapshot_send)(void *context, struct rk_group *group, struct rk_member *to,
                           const struct rk_raft_message *message);
     void (*snapshot_wish)(void *context, struct rk_group *group, uint64_t above);
+    /* The group's log is to be compacted up to the index. */
+    void (*compact)(void *context, struct rk_group *group, uint64_t index);
     /* A section about a snapshot or a backlog segment has arrived. */
     void (*snapshot_receive)(void *context, struct rk_member *from, enum rk_section kind,
                              struct rk_slice body);
@@ -75,6 +77,14 @@ bool rk_node_has_review(const struct rk_node *node); /* more are left */
 void rk_node_readiness_check(struct rk_node *node);
 /* The node has applied the backlog of its start, at the machine version of its cluster. */
 bool rk_node_is_caught_up(const struct rk_node *node);
+/* Decides whether this node is catching up, and whether it pauses. Each iteration. */
+void rk_node_shortage_check(struct rk_node *node);
+/* The node counts as catching up until it has applied what is committed now. */
+void rk_node_fell_behind(struct rk_node *node);
+/* Whether the cluster can do without this node if it lacks that resource. */
+bool rk_node_may_pause(const struct rk_node *node, enum rk_host_room room);
+/* A received snapshot does not fit into memory, so the node pauses for a while. */
+void rk_node_snapshot_is_oversize(struct rk_node *node);
 void rk_node_frames_send(struct rk_node *node);
 /* Boot time at which frames that were held back are to leave; UINT64_MAX: none were. */
 uint64_t rk_node_due_ms(const struct rk_node *node);

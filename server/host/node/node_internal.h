@@ -7,8 +7,9 @@
  * split over groups; forward.c calls on their way to and from other nodes; relay.c those
  * that a third one passes on; placement.c whether leaders are spread; balance.c leader
  * transfers; clocks.c whose clock is right; departure.c calls at a node that is being
- * removed; pressure.c bounds of memory and disk; version.c the machine version; readiness.c
- * when the node accepts every operation; sighting.c other clusters that claim this node. */
+ * removed; pressure.c bounds of memory and disk; shortage.c members that fall behind alone;
+ * version.c the machine version; readiness.c when the node accepts every operation;
+ * sighting.c other clusters that claim this node. */
 #ifndef RK_HOST_NODE_INTERNAL_H
 #define RK_HOST_NODE_INTERNAL_H
 
@@ -42,6 +43,7 @@ struct rk_node_group {
     uint64_t transfer_ms;    /* boot time of the last transfer begun here */
     uint64_t balance_commit; /* when balance last looked; while it leads */
     uint64_t start_round;    /* the read round that readiness waits for; 0: not begun */
+    uint64_t catch_up_round; /* likewise, for rk_node.is_behind */
     uint64_t contact_ms;     /* boot time at which a majority was first heard; 0: never */
 };
 
@@ -72,7 +74,11 @@ struct rk_node {
     bool is_adopting;  /* the identity is in a batch, not yet durable */
     bool is_adopt_writing;
     bool is_stopping;
-    bool is_removed; /* the table has this node's number no more */
+    bool is_behind; /* it needed a snapshot or paused, and has not caught up since */
+    uint64_t oversize_until_ms; /* boot time; see rk_node_snapshot_is_oversize */
+    uint64_t compact_ms;        /* boot time of the next compaction for paused members */
+    uint32_t compact_at;        /* the group of the last one */
+    bool is_removed;            /* the table has this node's number no more */
     bool is_clock_off;
     bool is_caught_up;   /* see readiness.c */
     uint64_t applied_ms; /* boot time at which the backlog was applied; 0: not yet */
@@ -172,6 +178,15 @@ void rk_member_levels_take(struct rk_member *member, struct rk_reader *in);
 /* Likewise the figures, after the levels. */
 void rk_node_figures_put(const struct rk_node *node, struct rk_buf *out);
 void rk_member_figures_take(struct rk_member *member, struct rk_reader *in);
+
+/* shortage.c */
+/* Whether leaders reject writes when this member is short of memory or disk. */
+bool rk_member_limits_writes(const struct rk_node *node, const struct rk_member *member);
+/* Whether the member is at a higher level than this node, or paused. */
+bool rk_member_is_fuller(const struct rk_node *node, const struct rk_member *member);
+void rk_node_shortage_beat(struct rk_node *node);
+uint64_t rk_node_flags(const struct rk_node *node); /* of the NODE section */
+void rk_node_flags_receive(struct rk_node *node, struct rk_member *from, uint64_t flags);
 
 /* lag.c */
 void rk_node_lags_encode(const struct rk_node *node, struct rk_buf *out);

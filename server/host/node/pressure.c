@@ -66,7 +66,7 @@ bool rk_node_is_full_for(const struct rk_node *node, enum rk_op op,
     if (!rk_op_info(op)->grows || RK_MUTANT(full_ignored)) return false;
     for (uint32_t i = 0; i < node->member_count; i++) {
         const struct rk_member *member = node->members[i];
-        if (!rk_member_is_up(node, member)) continue;
+        if (!rk_member_limits_writes(node, member)) continue;
         for (int room = 0; room < RK_ROOM_COUNT; room++) {
             if (!rk_host_level_refuses((enum rk_host_level)member->levels[room], op))
                 continue;
@@ -89,7 +89,7 @@ bool rk_node_member_uses(const struct rk_node *node, uint32_t percent,
     for (uint32_t i = 0; i < node->member_count; i++) {
         const struct rk_member *member = node->members[i];
         if (member->levels[RK_ROOM_MEMORY] == RK_LEVEL_CALM ||
-            percent_of(member) < percent || !rk_member_is_up(node, member))
+            percent_of(member) < percent || !rk_member_limits_writes(node, member))
             continue;
         why_print(why, member, RK_ROOM_MEMORY);
         return true;
@@ -105,7 +105,7 @@ struct rk_cache_pressure rk_node_cache_pressure(const struct rk_node *node)
         const struct rk_member *member = node->members[i];
         uint64_t used = member->figures[RK_FIGURE_MEMORY_USED];
         uint64_t bound = member->figures[RK_FIGURE_MEMORY_BOUND];
-        if (bound == 0 || !rk_member_is_up(node, member)) continue;
+        if (bound == 0 || !rk_member_limits_writes(node, member)) continue;
         uint64_t begin = share(bound, GIVE_PERCENT);
         if (used > begin && used - begin > out.wanted) out.wanted = used - begin;
         if (used >= share(bound, URGENT_PERCENT)) out.is_urgent = true;
@@ -139,7 +139,7 @@ struct rk_memory_outlook rk_node_memory_outlook(const struct rk_node *node)
         .free_bytes = UINT64_MAX, .node = "", .has_disk_reserve = true};
     for (uint32_t i = 0; i < node->member_count; i++) {
         const struct rk_member *member = node->members[i];
-        if (!rk_member_is_up(node, member)) continue;
+        if (!rk_member_limits_writes(node, member)) continue;
         outlook_add_memory(&out, member);
         if (member->levels[RK_ROOM_DISK] == RK_LEVEL_CALM) continue;
         out.is_disk_full = true;

@@ -103,6 +103,9 @@ static bool wish_promote(const struct rk_node_group *group, struct rk_member_tab
             !is_in(&rk_group_conf(group->of)->learners, row->number) ||
             !is_caught_up(status, row->number))
             continue;
+        /* As a voter, it would limit the cluster's writes. */
+        const struct rk_member *member = rk_node_member_by_number(group->node, row->number);
+        if (member != NULL && rk_member_is_fuller(group->node, member)) continue;
         change->count = 0;
         change_add(change, RK_RAFT_ADD_VOTER, row->number);
         uint64_t old = predecessor(group, table, row);

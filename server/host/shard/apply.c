@@ -229,6 +229,13 @@ static struct rk_machine *replace(struct rk_group *group, struct rk_machine *mac
     return former;
 }
 
+struct rk_machine *rk_group_unload(struct rk_group *group, struct rk_machine *empty)
+{
+    struct rk_machine *former = group->machine;
+    group->machine = empty;
+    return former;
+}
+
 struct rk_machine *rk_group_install(struct rk_group *group, struct rk_machine *machine,
                                     const struct rk_raft_snapshot *snapshot)
 {

@@ -306,6 +306,7 @@ static bool append(struct rk_group *group, const struct rk_raft_ready *ready)
      * durable as a whole or not at all. */
     if (status == RK_OK && ready->has_hard_state)
         status = rk_wal_batch_hard_state(loop->filling, group->id, ready->hard_state);
+    if (loop->is_dead) return false;
     if (status != RK_OK) {
         rk_loop_fatal(loop, status, "group %u: cannot append Raft entries to the log: %s",
                       group->id, rk_status_text(status));
@@ -458,6 +459,8 @@ void rk_group_receive(struct rk_group *group, uint64_t from, struct rk_slice byt
         loop->metrics.frames_dropped++;
         return;
     }
+    if (loop->is_paused && message.type == RK_RAFT_MSG_APP && message.entry_count > 0)
+        return;
     status = rk_raft_step(group->raft, &message);
     rk_group_given(group, bytes.size);
     if (status == RK_ECORRUPT)

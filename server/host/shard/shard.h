@@ -220,6 +220,10 @@ uint64_t rk_group_changed_ms(const struct rk_group *group); /* boot time, of the
 uint64_t rk_group_applied_bytes(const struct rk_group *group);
 uint64_t rk_group_applied_entries(const struct rk_group *group);
 
+/* Returns the group's machine and puts an empty one in its place. A snapshot must replace
+ * that before anything else runs. */
+struct rk_machine *rk_group_unload(struct rk_group *group, struct rk_machine *empty);
+
 /* A client's request. Answered through io->reply. */
 void rk_group_take(struct rk_group *group, uint64_t number,
                    const struct rk_request *request, uint64_t deadline_ms);
