@@ -2278,7 +2278,7 @@ paths:
     post:
       operationId: "quota.list"
       summary: "List quotas"
-      description: "Lists quotas with their usage, in order of prefix.\n\nPermission: `quota.list`. Built-in roles: `admin`, `app`, `observer`."
+      description: "Lists quotas with their usage, in order of prefix, and who holds the node's memory.\n\nPermission: `quota.list`. Built-in roles: `admin`, `app`, `observer`."
       tags:
         - "quota"
       parameters:
@@ -2321,6 +2321,12 @@ paths:
                     objects_max: 100000
                     bytes: 0
                     objects: 0
+                    waiting_bytes: 0
+                    waiting_objects: 0
+                memory:
+                  -
+                    prefix: "billing/"
+                    bytes: 0
             application/vnd.msgpack:
               schema:
                 "$ref": "#/components/schemas/quota.list.reply"
@@ -9720,7 +9726,7 @@ components:
           type: "string"
           minLength: 1
           maxLength: 512
-          description: "Prefix of the names. The name of a cache entry is `CACHE/KEY`, or only the key in the default cache."
+          description: "Prefix of the names, which must not end in `*`. The name of a cache entry is `CACHE/KEY`, or only the key in the default cache."
         bytes_max:
           type: "integer"
           format: "int64"
@@ -9732,7 +9738,7 @@ components:
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Maximum number of messages, job records, cache entries and locks. 0 means no limit. Default: 0."
+          description: "Maximum number of messages, cache entries and locks. 0 means no limit. Default: 0."
         client:
           type: "string"
           minLength: 1
@@ -9852,13 +9858,85 @@ components:
                 type: "integer"
                 format: "int64"
                 description: "Number of objects, including those under nested quotas."
+              waiting_bytes:
+                type: "integer"
+                format: "int64"
+                description: "Bytes that wait in outboxes for subscribers or for topics outside the prefix. They have a separate allowance of `bytes_max`."
+              waiting_objects:
+                type: "integer"
+                format: "int64"
+                description: "Number of those messages. Their allowance is `objects_max`."
             required:
               - "prefix"
               - "bytes_max"
               - "objects_max"
               - "bytes"
               - "objects"
+              - "waiting_bytes"
+              - "waiting_objects"
           description: "The quotas."
+        memory:
+          type: "array"
+          items:
+            type: "object"
+            properties:
+              prefix:
+                type: "string"
+                description: "Prefix of the quota. The line excludes nested quotas."
+              token:
+                type: "string"
+                description: "Name of the token. Tokens are listed only with the permission `token.list`. The line for the rest has neither `prefix` nor `token`."
+              bytes:
+                type: "integer"
+                format: "int64"
+                description: "Sum of the following sizes. Each is in bytes, and absent if it is 0."
+              messages:
+                type: "integer"
+                format: "int64"
+                description: "Messages in memory, including outboxes, and the index of those on disk."
+              caches:
+                type: "integer"
+                format: "int64"
+                description: "Cache entries."
+              locks:
+                type: "integer"
+                format: "int64"
+                description: "Locks with their holders and waiters."
+              publish_ids:
+                type: "integer"
+                format: "int64"
+                description: "Publish IDs and unique keys that are kept for deduplication."
+              jobs:
+                type: "integer"
+                format: "int64"
+                description: "Job records and results."
+              watermarks:
+                type: "integer"
+                format: "int64"
+                description: "Records with which the relay and the scheduler drop duplicates."
+              fences:
+                type: "integer"
+                format: "int64"
+                description: "Highest fencing tokens of topics and caches."
+              settings:
+                type: "integer"
+                format: "int64"
+                description: "Topics, caches, subscriptions and schedules, without their data."
+              sessions:
+                type: "integer"
+                format: "int64"
+                description: "Sessions."
+              keyed_responses:
+                type: "integer"
+                format: "int64"
+                description: "Responses that are stored under an `Idempotency-Key`."
+              responses:
+                type: "integer"
+                format: "int64"
+                description: "Responses that are stored for the retries of a request ID."
+            required:
+              - "bytes"
+          description: "Who holds memory on the responding node: a line for each listed quota. The first page of a request without `prefix` also has lines for tokens and for the rest. Data in Redis is not included."
         after:
           type: "string"
           description: "Cursor for the next page. Absent on the last page."

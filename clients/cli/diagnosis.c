@@ -249,5 +249,6 @@ void diagnosis_fini(struct diagnosis *diagnosis)
 {
     survey_free(diagnosis->survey);
     json_decref(diagnosis->findings);
+    json_decref(diagnosis->memory);
     *diagnosis = (struct diagnosis){0};
 }

@@ -8,6 +8,7 @@
 struct diagnosis {
     struct survey *survey;
     json_t *findings; /* [{level, node, what, advice}] */
+    json_t *memory;   /* of quota.list; NULL: it is not known */
     bool is_reached;  /* something responded at an endpoint */
     const struct probe
         *misconfigured; /* no endpoint is usable, and this one fails for a TLS setting */
@@ -32,6 +33,8 @@ const char *diagnosis_advice(const struct probe *probe);
 void diagnosis_check_certificates(struct diagnosis *diagnosis);
 /* jobs/diagnosis_jobs.c: outboxes and quotas. It opens the client. */
 void diagnosis_check_jobs(struct diagnosis *diagnosis, struct cli *cli);
+/* Prints the largest holders of memory, unless all hold little. */
+void diagnosis_print_memory(const struct diagnosis *diagnosis);
 /* jobs/diagnosis_backlog.c: the segment files of a node, and the space left for more. */
 void diagnosis_check_backlog(struct diagnosis *diagnosis, const json_t *node);
 /* {nodes, topics}: the bytes in memory and on disk of each node and of the largest topics,

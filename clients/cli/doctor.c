@@ -25,14 +25,16 @@ static bool report(const struct cli *cli, const struct diagnosis *diagnosis,
     json_t *finding;
     if (backlog != NULL && !cli->is_json && !cli->is_quiet)
         diagnosis_print_backlog(backlog);
+    if (!cli->is_json && !cli->is_quiet) diagnosis_print_memory(diagnosis);
     json_array_foreach(diagnosis->findings, i, finding)
     {
         wrong += diagnosis_is_wrong(finding);
         if (!cli->is_json) print_finding(finding);
     }
     if (cli->is_json) {
-        json_t *all = json_pack("{s:b,s:O,s:O*}", "ok", wrong == 0, "findings",
-                                diagnosis->findings, "backlog", backlog);
+        json_t *all =
+            json_pack("{s:b,s:O,s:O*,s:O*}", "ok", wrong == 0, "findings",
+                      diagnosis->findings, "backlog", backlog, "memory", diagnosis->memory);
         char *lines = json_dumps(all, JSON_INDENT(2));
         printf("%s\n", lines != NULL ? lines : "{}");
         free(lines);

@@ -155,7 +155,9 @@ static const struct view views[] = {
                  FIELDS(AS("prefix", "PREFIX", TEXT), AS("bytes", "SIZE", BYTES),
                         AS("bytes_max", "SIZE MAX", BYTES_LIMIT),
                         AS("objects", "OBJECTS", COUNT),
-                        AS("objects_max", "OBJECTS MAX", COUNT_LIMIT))}}},
+                        AS("objects_max", "OBJECTS MAX", COUNT_LIMIT),
+                        AS("waiting_objects", "WAITING", COUNT),
+                        AS("waiting_bytes", "WAITING SIZE", BYTES))}}},
     {"quota.delete", .sentence = "Deleted the quota of prefix $.",
      .otherwise = "Prefix $ has no quota."},
     {"cache.stats",
@@ -320,6 +322,11 @@ static void print_view(const struct cli *cli, const struct view *view,
     if (strcmp(view->operation, "queue.peek") == 0)
         view_print_failures(json_object_get(response, "messages"));
     if (strcmp(view->operation, "queue.job") == 0) view_print_reason(response);
+    if (strcmp(view->operation, "quota.list") == 0 &&
+        json_object_get(response, "memory") != NULL) {
+        printf("\n");
+        view_print_memory(json_object_get(response, "memory"), SIZE_MAX);
+    }
     if (after != NULL && after[0] != '\0') print_next_page(after);
 }
 

@@ -24,6 +24,8 @@ void view_print_table(const struct view_field *fields, const json_t *objects);
 void view_print_generic(json_t *response);
 /* view_cluster.c */
 void view_print_cluster(const json_t *cluster);
+/* jobs/memory.c: the largest lines of the `memory` of quota.list. */
+void view_print_memory(const json_t *lines, size_t rows_max);
 /* The first line of the last failure of each message of queue.peek that has one. */
 void view_print_failures(const json_t *messages);
 /* The whole last failure of queue.job. */

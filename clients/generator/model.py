@@ -42,6 +42,7 @@ TYPE_NAMES = {
     "CacheTopCache": "CacheStats",
     "AuditListNote": "AuditEntry",
     "QuotaListQuota": "Quota",
+    "QuotaListMemory": "MemoryHolder",
     "RoleListRole": "Role",
     "ScheduleListSchedule": "Schedule",
     "SessionListSession": "Session",

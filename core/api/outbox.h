@@ -14,18 +14,27 @@
  * routes {topic, number, value}: stores the encoded struct rk_routes with the topic, unless
  *   the topic has routes with a higher version `number`. It creates the topic if the routes
  *   are not empty. A topic with routes or outbox entries is never removed as idle.
- * outbox_list {group, after}: one page of the outboxes with entries in the group's slots.
- * outbox_read {topic, to, number, limit}: the first entries with a seq above `number`, as
- *   `count` messages in the form of rk_message_encode in `value`. It stops before
- *   RK_OUTBOX_READ_MAX bytes, but always returns at least one entry if there is one.
- * outbox_trim {topic, to, number}: removes the entries with a seq up to `number`.
+ * outbox_list {group, after, to}: one page of the outboxes with entries in the group's
+ *   slots. With `to`, only those for that destination. A page can be empty and have
+ * `after`. outbox_read {topic, to, number, limit}: the first entries with a seq above
+ * `number`, as `count` messages in the form of rk_message_encode in `value`. It stops
+ * before RK_OUTBOX_READ_MAX bytes, but always returns at least one entry if there is one.
+ * outbox_trim {topic, to, number}: removes the entries with a seq up to `number`. An engine
+ *   that needs several steps either continues by itself or responds with `more`.
  * deliver {topic, messages}: publishes messages that have an origin, in order. It drops
  *   those at or below the watermark of their source and stream, and stops at the first
  *   that exceeds a limit of a topic that is not empty. `count` is how many were stored,
- *   dropped or expired.
+ *   dropped or expired. With `objects_max`, it also stops before it would store more than
+ *   that many. Expired messages and duplicates pass even if that is 0.
+ * watermark {topic, name, number}: raises the topic's watermarks for the source `name` to
+ *   `number`, in the current stream and in all others that have one. It does not create the
+ *   topic. Together with outbox_trim, it discards what waits for a topic.
  *
  * All of them can be repeated, so they need no idempotency record. A watermark outlives
- * its topic, and expires RK_WATERMARK_MS after its last use. */
+ * its topic, and expires RK_WATERMARK_MS after its last use.
+ *
+ * An entry whose TTL has passed is normally discarded by deliver. If it is still there
+ * RK_OUTBOX_GRACE_MS later, the source discards it and counts it as expired. */
 #ifndef RK_API_OUTBOX_H
 #define RK_API_OUTBOX_H
 
@@ -35,6 +44,7 @@
 enum {
     RK_OUTBOX_READ_MAX = 1 << 20,
     RK_WATERMARK_MS = 7 * 86400000,
+    RK_OUTBOX_GRACE_MS = 3000,
     /* Limits on a batch for a topic with subscriptions, whatever their filters: the number
      * of messages, and the size of their data and headers, each multiplied by the number of
      * subscriptions. A single message always passes. A publish above a limit is rejected,

@@ -4,6 +4,7 @@
 #ifndef RK_API_REPLY_H
 #define RK_API_REPLY_H
 
+#include "api/holdings.h"
 #include "api/request.h"
 
 enum rk_outcome { RK_OUTCOME_NOT_DONE = 0, RK_OUTCOME_UNKNOWN = 1 };
@@ -155,6 +156,7 @@ struct rk_subscription_line {
 struct rk_outbox_line {
     struct rk_slice topic, to;
     uint64_t count, bytes, oldest_ms;
+    uint64_t seq; /* no entry has a higher one; not in the log form */
 };
 
 struct rk_tenant_line {
@@ -184,6 +186,14 @@ struct rk_schedule_line {
 struct rk_quota_line {
     struct rk_slice prefix;
     uint64_t bytes_max, objects_max, bytes, objects;
+    uint64_t waiting_bytes, waiting_objects; /* not in the log form: the broker adds them */
+};
+
+/* What one owner holds in the memory of the node that responds. */
+struct rk_memory_line {
+    struct rk_slice prefix, token; /* neither is set on the line for the rest */
+    uint64_t bytes;
+    struct rk_holdings holdings;
 };
 
 struct rk_reply {
@@ -271,7 +281,8 @@ struct rk_reply {
     struct rk_schedule_line *schedules;
     struct rk_quota_line *quotas;
     uint32_t subscription_count, outbox_count, tenant_count, consumer_count;
-    uint32_t schedule_count, quota_count;
+    struct rk_memory_line *memory; /* not in the log form */
+    uint32_t schedule_count, quota_count, memory_count;
     uint64_t keep_ms;
     struct rk_strings ids; /* bulk publish */
     const struct rk_topic_stats *topic_stats;

@@ -183,9 +183,23 @@ SHAPE(schedule_line, rk_schedule_line, SCHEDULE(TEXT, name, ALWAYS),
       SCHEDULE(U64, fired, ALWAYS));
 
 #define QUOTA(kind, member, when) PART_OF(rk_quota_line, kind, member, #member, when)
-SHAPE(quota_line, rk_quota_line, QUOTA(TEXT, prefix, ALWAYS), QUOTA(U64, bytes_max, ALWAYS),
-      QUOTA(U64, objects_max, ALWAYS), QUOTA(U64, bytes, ALWAYS),
-      QUOTA(U64, objects, ALWAYS));
+#define QUOTA_PARTS                                                                        \
+    QUOTA(TEXT, prefix, ALWAYS), QUOTA(U64, bytes_max, ALWAYS),                            \
+        QUOTA(U64, objects_max, ALWAYS), QUOTA(U64, bytes, ALWAYS),                        \
+        QUOTA(U64, objects, ALWAYS)
+SHAPE(quota_line, rk_quota_line, QUOTA_PARTS, QUOTA(U64, waiting_bytes, ALWAYS),
+      QUOTA(U64, waiting_objects, ALWAYS));
+
+#define MEMORY(kind, member, when) PART_OF(rk_memory_line, kind, member, #member, when)
+#define HOLDS(kind, wire)                                                                  \
+    PART_OF(rk_memory_line, U64, holdings.bytes[RK_HOLDS_##kind], wire, SET)
+SHAPE(memory_line, rk_memory_line, MEMORY(TEXT, prefix, SET), MEMORY(TEXT, token, SET),
+      MEMORY(U64, bytes, ALWAYS), HOLDS(MESSAGES, "messages"), HOLDS(CACHES, "caches"),
+      HOLDS(LOCKS, "locks"), HOLDS(PUBLISH_IDS, "publish_ids"), HOLDS(JOBS, "jobs"),
+      HOLDS(WATERMARKS, "watermarks"), HOLDS(FENCES, "fences"), HOLDS(SETTINGS, "settings"),
+      HOLDS(SESSIONS, "sessions"), HOLDS(KEYED_RESPONSES, "keyed_responses"),
+      HOLDS(RESPONSES, "responses"));
+_Static_assert(COUNT_OF(parts_memory_line) == 3 + RK_HOLDING_COUNT, "every kind is shown");
 
 static const struct rk_part problem_holder_parts[] = {HOLDER(TEXT, owner, ALWAYS),
                                                       HOLDER(MODE, mode, ALWAYS)};
@@ -250,6 +264,7 @@ SHAPE(log_right, rk_right_out, RIGHT(TEXT, name, ALWAYS), RIGHT(TEXT, role, ALWA
       RIGHT(STRINGS, rules, ALWAYS), RIGHT_TIMES, RIGHT(TEXT, limits, ALWAYS));
 GROWN_SHAPE(log_topic, rk_topic_line, 2, TOPIC_NUMBERS, TOPIC_NUMBERS_ADDED);
 SHAPE(log_cache, rk_cache_line, CACHE_NUMBERS);
+SHAPE(log_quota, rk_quota_line, QUOTA_PARTS);
 SHAPE(log_note, rk_note_out, NOTE_PARTS);
 
 #define LOG(kind, member)              RK_SHOW_AS(kind, member, #member, SET)
@@ -317,7 +332,7 @@ static const struct rk_part reply_log_parts[] = {
     LOG_LIST(tenants, tenant_count, tenant_line),
     LOG_LIST(consumers, consumer_count, consumer_line),
     LOG_LIST(schedules, schedule_count, schedule_line),
-    LOG_LIST(quotas, quota_count, quota_line),
+    LOG_LIST(quotas, quota_count, log_quota),
     LOG(BOOL, more),
 };
 _Static_assert(COUNT_OF(reply_log_parts) < 64, "the set of parts is one word");

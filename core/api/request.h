@@ -143,8 +143,9 @@ struct rk_request {
     uint64_t first_unanswered;
     uint64_t deadline_ms; /* from reception; 0: the operation's default */
     struct rk_position position;
-    bool forward; /* default true; false: 421 instead of forwarding */
-    bool is_kept; /* the answer is kept for a time of its own: see rk_command */
+    struct rk_slice caller; /* the token's name, set by the server; empty without one */
+    bool forward;           /* default true; false: 421 instead of forwarding */
+    bool is_kept;           /* the answer is kept for a time of its own: see rk_command */
     /* For protocol adapters; never on the wire or in the log. rk_request_check then accepts
      * a visibility_ms of 0 and header values of up to RK_VALUE_MAX bytes. */
     bool has_wide_limits;

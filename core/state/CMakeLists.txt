@@ -6,19 +6,20 @@ rk_library(rk_state
         error_texts.c
         kernel/apply.c kernel/changes.c kernel/command.c kernel/names.c kernel/object.c
         kernel/meter.c kernel/shared_values.c kernel/snapshot.c kernel/timers.c
-        kernel/digest.c kernel/spans.c
+        kernel/digest.c kernel/owners.c kernel/spans.c
         members/members.c
         auth/audit.c auth/tokens.c auth/tokens_record.c
         idempotency/dedup.c idempotency/dedup_body.c idempotency/dedup_record.c
-        idempotency/dedup_table.c
+        idempotency/archive.c idempotency/dedup_packs.c idempotency/dedup_table.c
         fences/fences.c
         quotas/quotas.c quotas/rules.c quotas/usage.c
         definitions/definitions.c
         routes/backup_holds.c routes/queries.c routes/routes.c routes/table.c
         schedules/schedules.c schedules/schedules_table.c
-        outbox/entries.c outbox/reads.c outbox/sources.c outbox/watermarks.c
+        outbox/entries.c outbox/sources.c outbox/watermarks.c
         queues/cold_find.c queues/cold_runs.c queues/cold_segments.c queues/cold_slots.c
         queues/cold_spill.c queues/cold_thaw.c queues/queues_order.c
+        queues/outbox_queue.c queues/outbox_reads.c
         queues/flow.c queues/flow_read.c queues/flow_tenants.c
         queues/queues_ready.c queues/queues_redrive.c queues/queues_routes.c
         queues/jobs.c queues/jobs_topics.c queues/queues.c queues/queues_admin.c
@@ -32,6 +33,6 @@ rk_library(rk_state
         locks/locks_query.c locks/locks_record.c locks/locks_stats.c locks/locks_table.c
         locks/parties.c locks/sessions.c
         machine/contents.c machine/contents_fill.c machine/explain.c machine/machine.c
-        machine/memories.c machine/retire.c
-    DEPENDS rk_base rk_api)
+        machine/growth.c machine/memories.c machine/retire.c
+    DEPENDS rk_base rk_admission rk_api)
 target_link_libraries(rk_state PRIVATE PkgConfig::LIBCRYPTO)

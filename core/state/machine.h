@@ -13,7 +13,8 @@
 
 enum {
     RK_MACHINE_VERSION_FIRST = 1, /* with which every history begins, for ever */
-    RK_MACHINE_VERSION = 10,      /* the newest behaviour that this build knows */
+    RK_MACHINE_VERSION = 11,      /* the newest behaviour that this build knows */
+    RK_RESOURCES_VERSION = 11,    /* outboxes are queues, and records have owners */
     RK_CLIENT_NAME_MAX = 64,      /* bytes of a client id */
     RK_MACHINE_WHY_SIZE = 128,    /* room for a line of rk_machine_explain_* */
     /* Remembered clients and answers, machine version 1. */
@@ -181,16 +182,6 @@ uint64_t rk_machine_delivery_size(const struct rk_machine *machine, struct rk_sl
 /* Appends one encoded RK_OP_TOUCH request with the recency of reads since the last call.
  * False: nothing to say. */
 bool rk_machine_touch_take(struct rk_machine *machine, struct rk_buf *out);
-/* Appends one encoded RK_OP_EVICT request, by which about `bytes` are given back: by what
- * is only remembered, and when that is gone by the largest caches, but no more than what
- * evicting caches hold above `keep`. False: nothing to say. Since machine version 4. */
-bool rk_machine_make_room(struct rk_machine *machine, uint64_t keep, uint64_t bytes,
-                          struct rk_buf *out);
-/* The size of the entries in all caches whose policy allows eviction. */
-uint64_t rk_machine_evictable_bytes(struct rk_machine *machine);
-/* Whether the cache that the request names may evict. A new cache does. */
-bool rk_machine_cache_evicts(const struct rk_machine *machine,
-                             const struct rk_request *request);
 /* Calls visit for the next `count` waiting acquires, after the last one from the first
  * again (a leader checks homes). */
 void rk_machine_waits_look(struct rk_machine *machine, uint64_t count,

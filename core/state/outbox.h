@@ -20,7 +20,9 @@ uint64_t rk_machine_routes_version(const struct rk_machine *machine, struct rk_s
  * False: there is none. */
 bool rk_machine_source_next(const struct rk_machine *machine, struct rk_slice after,
                             struct rk_slice *topic, bool *has_routes);
-/* Whether the topic has no ready message, including those that a pause, a delivery limit or
- * an ordering group holds back. */
-bool rk_machine_topic_is_drained(const struct rk_machine *machine, struct rk_slice topic);
+/* Appends an encoded internal.outbox_convert, after which about `bytes` more of the entries
+ * from before machine version 11 can spill. False: there are none. */
+bool rk_machine_convert_request(const struct rk_machine *machine, uint64_t bytes,
+                                struct rk_buf *out);
+
 #endif

@@ -24,6 +24,8 @@ struct rk_quota_rules {
 
 /* A value that changes whenever the table does. */
 uint64_t rk_machine_quotas_revision(const struct rk_machine *machine);
+/* How many quotas have a limit. O(quotas). */
+uint32_t rk_machine_limited_quota_count(const struct rk_machine *machine);
 /* RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_quota_rules_init(struct rk_quota_rules *out,
                                                  const struct rk_machine *machine);

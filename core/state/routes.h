@@ -27,6 +27,11 @@ bool rk_machine_routes_find(const struct rk_machine *machine, struct rk_slice to
                             struct rk_routes_view *out);
 bool rk_machine_routes_next(const struct rk_machine *machine, struct rk_slice after,
                             struct rk_routes_view *out);
+/* How many subscriptions a topic has, and whether one leads to a name with the prefix. */
+uint32_t rk_machine_subscription_count(const struct rk_machine *machine,
+                                       struct rk_slice topic);
+bool rk_machine_has_subscriber(const struct rk_machine *machine, struct rk_slice topic,
+                               struct rk_slice prefix);
 /* Appends the topic's encoded struct rk_routes. RK_ENOENT, RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_machine_routes_compile(const struct rk_machine *machine,
                                                        struct rk_slice topic,

@@ -1,8 +1,9 @@
 rk_library(rk_broker
     SOURCES
         broker.c requests.c
-        backup.c definitions.c redrive.c relay.c relay_trim.c repair.c routes.c
+        backup.c definitions.c discard.c redrive.c relay.c relay_trim.c repair.c routes.c
         schedules/backoff.c schedules/deliveries.c schedules/firings.c schedules/schedule_calls.c
         schedules/scheduler.c schedules/zones.c
-        multi_topic.c quotas/admission.c quotas/costs.c quotas/quota_calls.c quotas/quotas.c
-    DEPENDS rk_base rk_api rk_cron rk_state rk_host)
+        multi_topic.c quotas/admission.c quotas/claims.c quotas/costs.c quotas/lookups.c
+        quotas/memory.c quotas/quota_calls.c quotas/quotas.c
+    DEPENDS rk_base rk_admission rk_api rk_cron rk_state rk_host)

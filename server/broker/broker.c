@@ -48,7 +48,7 @@ void rk_broker_free(struct rk_broker *broker)
 }
 
 /* Versions only rise, so the groups are not asked again after the newest one. */
-static uint32_t cluster_version(struct rk_broker *broker)
+uint32_t rk_broker_version(struct rk_broker *broker)
 {
     if (broker->version == RK_MACHINE_VERSION || rk_broker_definitions(broker) == NULL)
         return broker->version;
@@ -62,7 +62,7 @@ static uint32_t cluster_version(struct rk_broker *broker)
 
 bool rk_broker_is_active(struct rk_broker *broker)
 {
-    return cluster_version(broker) >= RK_BROKER_VERSION;
+    return rk_broker_version(broker) >= RK_BROKER_VERSION;
 }
 
 /* Versions before the broker's are checked by the host, and the Redis engine accepts them
@@ -71,7 +71,7 @@ static bool reject_too_new(struct rk_broker *broker, uint64_t number,
                            const struct rk_request *request)
 {
     struct rk_reply reply;
-    uint32_t version = cluster_version(broker);
+    uint32_t version = rk_broker_version(broker);
     if (version == RK_MACHINE_VERSION) return false;
     uint32_t needed = rk_request_version(request);
     if (needed <= version || needed < RK_BROKER_VERSION) return false;
@@ -83,16 +83,34 @@ static bool reject_too_new(struct rk_broker *broker, uint64_t number,
     return true;
 }
 
+static bool intercept_from(struct rk_broker *broker, size_t first, uint64_t number,
+                           const struct rk_request *request)
+{
+    for (size_t i = first; modules[i] != NULL; i++)
+        if (modules[i]->intercept != NULL &&
+            modules[i]->intercept(broker->states[i], number, request))
+            return true;
+    return false;
+}
+
 void rk_broker_call(struct rk_broker *broker, uint64_t number,
                     const struct rk_request *request)
 {
     RK_ASSERT(!rk_broker_is_own(number));
-    if (reject_too_new(broker, number, request)) return;
-    for (size_t i = 0; modules[i] != NULL; i++)
-        if (modules[i]->intercept != NULL &&
-            modules[i]->intercept(broker->states[i], number, request))
-            return;
-    broker->io.call(broker->io.context, number, request);
+    if (!reject_too_new(broker, number, request) &&
+        !intercept_from(broker, 0, number, request))
+        broker->io.call(broker->io.context, number, request);
+}
+
+void rk_broker_continue(struct rk_broker *broker, const struct rk_broker_module *module,
+                        uint64_t number, const struct rk_request *request)
+{
+    size_t at = 0;
+    while (modules[at] != NULL && modules[at] != module)
+        at++;
+    RK_ASSERT(modules[at] != NULL);
+    if (!intercept_from(broker, at + 1, number, request))
+        rk_broker_pass(broker, number, request);
 }
 
 void rk_broker_modules_drop(struct rk_broker *broker, uint64_t number, bool is_cancelled)

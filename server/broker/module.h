@@ -54,6 +54,9 @@ rk_broker_error(struct rk_reply *out, enum rk_op op, enum rk_status status,
  * straight to the client. Later modules do not see the request. */
 void rk_broker_pass(struct rk_broker *broker, uint64_t number,
                     const struct rk_request *request);
+/* Like rk_broker_pass, but the modules after `module` see the request first. */
+void rk_broker_continue(struct rk_broker *broker, const struct rk_broker_module *module,
+                        uint64_t number, const struct rk_request *request);
 
 /* The module's own requests. */
 
@@ -82,6 +85,10 @@ void rk_broker_abandon(struct rk_broker *broker, uint64_t id);
 void rk_broker_return(struct rk_broker *broker, const struct rk_delivery_out *messages,
                       uint32_t count);
 
+/* Makes an internal.topic_watch whose `found` says whether the engine has already recorded
+ * a request to a topic. False: the request has no request ID. */
+bool rk_broker_watch_init(struct rk_request *out, const struct rk_request *request);
+
 /* The client ID for one part of a client's request, so that each part has its own
  * idempotency record. The result points into `out`. */
 enum { RK_BROKER_CLIENT_SIZE = RK_CLIENT_NAME_MAX + 1 };
@@ -101,6 +108,8 @@ RK_MUST_CHECK enum rk_status rk_broker_request_decode(struct rk_request *out,
 struct rk_host *rk_broker_host(const struct rk_broker *broker);
 bool rk_broker_has_store(const struct rk_broker *broker);
 rk_zone_reader rk_broker_zone_reader(const struct rk_broker *broker);
+/* The lowest machine version of all groups, as far as this node knows. */
+uint32_t rk_broker_version(struct rk_broker *broker);
 /* Whether all groups have RK_BROKER_VERSION, as far as this node knows. */
 bool rk_broker_is_active(struct rk_broker *broker);
 /* The state of another module. */

@@ -272,6 +272,7 @@ static void take(struct source *source, uint64_t max)
         request.seq = original->seq;
         request.first_unanswered = original->first_unanswered;
         request.is_kept = original->is_kept;
+        request.caller = original->caller;
     }
     consume->is_taking = true;
     (void)send_for(source, &request, on_taken);

@@ -13,7 +13,6 @@
 #include "base/alloc.h"
 #include "base/list.h"
 #include "base/map.h"
-#include "base/slot.h"
 
 #include <inttypes.h>
 
@@ -161,20 +160,12 @@ static bool remember(struct redrives *redrives, uint64_t number,
     return true;
 }
 
-/* Messages for another slot wait in memory for the relay, and further steps would outrun
- * it. Such a destination needs 0.2.0, so its client knows `more`. */
-static bool may_need_steps(const struct rk_request *request)
-{
-    return request->op == RK_OP_QUEUE_REDRIVE &&
-           (request->to.size == 0 ||
-            rk_slot_of_topic(request->to) == rk_slot_of_topic(request->topic));
-}
-
 static bool intercept(void *state, uint64_t number, const struct rk_request *request)
 {
     struct redrives *redrives = state;
     struct rk_reply error;
-    if (!may_need_steps(request) || remember(redrives, number, request)) return false;
+    if (request->op != RK_OP_QUEUE_REDRIVE || remember(redrives, number, request))
+        return false;
     rk_broker_error(&error, request->op, RK_ENOMEM, NULL, "out of memory");
     rk_broker_respond(redrives->broker, number, &error);
     return true;

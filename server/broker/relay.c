@@ -8,6 +8,7 @@
 
 enum {
     BYTES_MAX = 32 << 20,  /* in flight, shared equally by the destination groups */
+    MEMORY_DIVISOR = 32,   /* of the memory limit, if that is less */
     BATCH_BYTES = 4096,    /* counted for each batch in addition, to limit their number */
     READS_MAX = 8,         /* started per tick, which keeps an event loop iteration short */
     WAKES_MAX = 1024,      /* taken from a group per tick */
@@ -177,7 +178,8 @@ static void read_batch(struct rk_relay_lane *lane)
 /* Destination groups take turns, and so do the lanes of each. True: more could start. */
 static bool start_reads(struct rk_relay *relay, uint32_t group_count)
 {
-    uint64_t budget = BYTES_MAX / group_count;
+    uint64_t share = rk_host_memory_limit(rk_broker_host(relay->broker)) / MEMORY_DIVISOR;
+    uint64_t budget = (share != 0 && share < BYTES_MAX ? share : BYTES_MAX) / group_count;
     uint32_t started = 0;
     for (uint32_t skipped = 0; relay->ready_count > 0 && skipped < group_count; skipped++) {
         if (started == READS_MAX) return true;

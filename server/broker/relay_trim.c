@@ -49,7 +49,7 @@ static void on_trimmed(void *context, const struct rk_reply *reply)
         move_to(&relay->untrimmed, lane);
         return;
     }
-    lane->trimmed = lane->trimming;
+    if (!reply->more) lane->trimmed = lane->trimming;
     if (steps->size != 0 && rk_take_u64(steps->data) <= lane->trimmed) {
         steps->size -= sizeof(uint64_t);
         memmove(steps->data, steps->data + sizeof(uint64_t), steps->size);

@@ -38,10 +38,23 @@ struct rk_slice rk_broker_derive_client(char out[static RK_BROKER_CLIENT_SIZE],
     return rk_slice_of(out, size + SUFFIX_SIZE);
 }
 
+bool rk_broker_watch_init(struct rk_request *out, const struct rk_request *request)
+{
+    rk_request_init(out, RK_OP_TOPIC_WATCH);
+    out->topic = request->topic;
+    out->target_client = request->client;
+    out->target_seq = request->seq;
+    RK_SET(out, TOPIC);
+    RK_SET(out, TARGET_CLIENT);
+    RK_SET(out, TARGET_SEQ);
+    return request->topic.size != 0 && request->client.size != 0 && request->seq != 0;
+}
+
 /* The log form has no room for the fields that describe the call. */
 void rk_broker_request_encode(struct rk_buf *out, const struct rk_request *request)
 {
     rk_buf_blob(out, request->client);
+    rk_buf_blob(out, request->caller);
     rk_buf_varint(out, request->seq);
     rk_buf_varint(out, request->first_unanswered);
     rk_buf_varint(out, request->deadline_ms);
@@ -68,6 +81,7 @@ enum rk_status rk_broker_request_decode(struct rk_request *out, struct rk_slice 
     struct rk_position position;
     rk_reader_init(&in, bytes);
     struct rk_slice client = rk_read_blob(&in);
+    struct rk_slice caller = rk_read_blob(&in);
     uint64_t seq = rk_read_varint(&in);
     uint64_t first_unanswered = rk_read_varint(&in);
     uint64_t deadline_ms = rk_read_varint(&in);
@@ -90,6 +104,7 @@ enum rk_status rk_broker_request_decode(struct rk_request *out, struct rk_slice 
     enum rk_status status =
         rk_request_decode(out, rk_slice_of(in.at, rk_reader_left(&in)), arena);
     out->client = client;
+    out->caller = caller;
     out->seq = seq;
     out->first_unanswered = first_unanswered;
     out->deadline_ms = deadline_ms;

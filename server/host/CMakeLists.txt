@@ -6,7 +6,8 @@ rk_library(rk_host
         shard/calls.c shard/clock.c shard/crowd.c shard/deadlines.c shard/dispatch.c shard/eviction.c
         shard/feed.c shard/fills.c shard/fresh.c shard/groups.c shard/holders.c
         shard/keeper.c shard/keeper_run.c shard/large.c shard/machine.c shard/parked.c shard/pool.c
-        shard/apply.c shard/compaction.c shard/consumers.c shard/intake.c shard/spill.c
+        shard/apply.c shard/compaction.c shard/consumers.c shard/spill.c
+        shard/account.c shard/admission.c shard/rejections.c
         shard/proposals.c shard/reads.c shard/shard.c shard/undo.c
         shard/limiters.c shard/takes.c
         node/balance.c node/birth.c node/bulk.c node/clocks.c node/departure.c
@@ -17,5 +18,5 @@ rk_library(rk_host
         files/backup_segments.c files/restore_segments.c
         files/fetching.c files/repair.c files/serving.c
         files/replay.c files/transfer.c files/work.c
-    DEPENDS rk_base rk_api rk_ring rk_raft rk_state rk_storage)
+    DEPENDS rk_admission rk_base rk_api rk_ring rk_raft rk_state rk_storage)
 target_include_directories(rk_host PUBLIC ${PROJECT_SOURCE_DIR}/server)

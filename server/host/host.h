@@ -251,8 +251,8 @@ void rk_host_backup_end(struct rk_host *host);
 /* Where this node stands now. */
 void rk_host_set_level(struct rk_host *host, enum rk_host_room room,
                        enum rk_host_level level);
-/* What a node says of itself in numbers, for people; beyond that only how much caches are
- * to give back is decided by it. The others are told each second. 0: not known. */
+/* A node's measurements, which admission acts on. The node sends them to the other members
+ * each second, and at once when they matter. 0: unknown. */
 enum rk_host_figure {
     RK_FIGURE_MEMORY_USED,
     RK_FIGURE_MEMORY_BOUND,
@@ -268,8 +268,6 @@ void rk_host_set_cpu(struct rk_host *host, struct rk_host_cpu cpu);
  * come and go with every message. */
 enum rk_host_level rk_host_level_of(enum rk_host_level before, uint64_t used,
                                     uint64_t bound);
-/* Whether an operation is refused at a level. */
-bool rk_host_level_refuses(enum rk_host_level level, enum rk_op op);
 
 /* Ends the turn. */
 void rk_host_flush(struct rk_host *host);
@@ -358,6 +356,8 @@ uint32_t rk_host_group_of(const struct rk_host *host, uint32_t slot);
 bool rk_host_is_removed(const struct rk_host *host);
 /* Whether this node leads the group, as far as it knows. */
 bool rk_host_leads(const struct rk_host *host, uint32_t group);
+/* This node's memory limit in bytes; 0: unknown. */
+uint64_t rk_host_memory_limit(const struct rk_host *host);
 /* The number of data groups. */
 uint32_t rk_host_group_count(const struct rk_host *host);
 /* The group's Raft term and its time in ms since 1970, as known here; 0 before birth. */

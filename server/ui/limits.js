@@ -1,4 +1,4 @@
-/* Quotas with their usage, and the activity of rate limiters. */
+/* Quotas with their usage, the holders of memory, and the activity of rate limiters. */
 
 const quotaList = { search: "", stack: [""] };
 
@@ -16,15 +16,29 @@ async function deleteQuota(prefix) {
 }
 
 const quotaShare = quota => Math.max(quota.bytes_max && quota.bytes / quota.bytes_max, quota.objects_max && quota.objects / quota.objects_max);
+const waitingShare = quota => quotaShare({ ...quota, bytes: quota.waiting_bytes ?? 0, objects: quota.waiting_objects ?? 0 });
 const usage = (used, max, format) => max ? [meter(used / max, used >= max), el("small", null, `${format(used)} of ${format(max)}`)] : [format(used), el("small", null, "unlimited")];
+
+const waiting = quota => quota.waiting_objects ? [waitingShare(quota) > 0 && meter(waitingShare(quota), waitingShare(quota) >= 1), el("small", null, `${counted(quota.waiting_objects, "message", "messages")}, ${bytes(quota.waiting_bytes)}`)] : "0";
+
+const HOLDINGS = { messages: "Messages", caches: "Cache entries", locks: "Locks", publish_ids: "Publish IDs", jobs: "Job records", watermarks: "Watermarks", fences: "Fencing tokens",
+  settings: "Settings", sessions: "Sessions", keyed_responses: "Idempotency-Key responses", responses: "Stored responses" };
+
+function memoryPart(lines) {
+  const holder = line => line.prefix ? ["Prefix ", name(line.prefix)] : line.token ? ["Token ", name(line.token)] : "Other";
+  const kinds = line => Object.keys(HOLDINGS).filter(kind => line[kind]).sort((a, b) => line[b] - line[a]).map(kind => `${HOLDINGS[kind]} ${bytes(line[kind])}`).join(", ");
+  return [el("h2", null, "Memory by holder"), el("p", { class: "muted" }, "This is the data in the memory of this node. Data in Redis is not included."),
+    table([{ text: "Holder" }, { text: "Size", n: true }, { text: "Kinds" }],
+      [...lines].sort((a, b) => b.bytes - a.bytes).map(line => [holder(line), bytes(line.bytes), kinds(line)]), { label: "Memory by holder" })];
+}
 
 async function quotasPart() {
   const found = await ifAllowed(call("/quota/list", page(quotaList))), quotas = found?.quotas ?? [];
   return [el("h2", null, "Quotas"), el("div", { class: "bar" }, searchBox(quotaList, "Search quotas", "Filter by prefix"), button("New quota …", () => editQuota())),
-    table([{ text: "Prefix" }, { text: "Size" }, { text: "Objects" }, { text: "" }],
-      quotas.map(one => [name(one.prefix), usage(one.bytes, one.bytes_max, bytes), usage(one.objects, one.objects_max, count), actions(button("Edit …", () => editQuota(one)), button("Delete …", () => deleteQuota(one.prefix), { class: "danger" }))]),
+    table([{ text: "Prefix" }, { text: "Size" }, { text: "Objects" }, { text: "Waiting in outboxes" }, { text: "" }],
+      quotas.map(one => [name(one.prefix), usage(one.bytes, one.bytes_max, bytes), usage(one.objects, one.objects_max, count), waiting(one), actions(button("Edit …", () => editQuota(one)), button("Delete …", () => deleteQuota(one.prefix), { class: "danger" }))]),
       { label: "Quotas", empty: !found ? "Your token does not have permission to list these quotas." : quotaList.search ? "No quotas match this prefix." : "No quotas." }),
-    pager(quotaList, found?.after, quotas.length)];
+    pager(quotaList, found?.after, quotas.length), found?.memory && memoryPart(found.memory)];
 }
 
 async function limitersPart() {

@@ -34,6 +34,7 @@ function problems(health, cluster, stats, quotas) {
   const leaderless = cluster.groups.filter(group => !group.leader).map(group => group.id);
   if (leaderless.length) says(`No leader in Raft group${leaderless.length > 1 ? "s" : ""} ${leaderless.join(", ")}.`, "nodes");
   for (const quota of quotas?.filter(one => quotaShare(one) >= 1).slice(0, 5) ?? []) says(`The quota for "${visible(quota.prefix)}" is used up. Writes that add data under this prefix are rejected.`, "limits");
+  for (const quota of quotas?.filter(one => waitingShare(one) >= 1).slice(0, 5) ?? []) says(`The outbox allowance of "${visible(quota.prefix)}" is used up. Publishes to the topics with the largest outboxes are rejected.`, "limits");
   if (stats?.dead) says(`${counted(stats.dead, "message is", "messages are")} in dead-letter queues.`, "topics?sort=dead");
   return out;
 }

@@ -16,20 +16,21 @@ FILES = {"dirent.h", "fcntl.h", "linux/falloc.h", "linux/fs.h", "sys/file.h", "s
 # The interface of the state machine, and the subdirectories that each subdirectory uses.
 STATE = {f"core/state/{name}" for name in (
     "backlog.h", "command.h", "contents.h", "definitions.h", "error_texts.def", "error_texts.h",
-    "figures.h", "machine.h", "members.h", "outbox.h", "quotas.h", "routes.h", "schedules.h",
-    "search.h", "tokens.h")}
+    "figures.h", "machine.h", "members.h", "outbox.h", "quotas.h", "resources.h", "routes.h",
+    "schedules.h", "search.h", "tokens.h")}
 STATE_USES = {
     "kernel": "", "members": "kernel", "auth": "kernel", "idempotency": "kernel",
     "fences": "kernel", "outbox": "kernel", "queues": "kernel fences outbox",
     "caches": "kernel idempotency fences",
     "locks": "kernel idempotency", "schedules": "kernel", "routes": "kernel",
     "definitions": "kernel",
-    "quotas": "kernel fences outbox queues caches locks",
+    "quotas": "kernel fences outbox queues caches locks routes schedules",
     "machine": "kernel quotas routes schedules members auth idempotency fences outbox queues "
                "caches locks definitions",
 }
 
-CORE = {"core/base", "core/api", "core/cron", "core/ring", "core/raft", "core/storage"} | STATE
+CORE = {"core/base", "core/api", "core/admission", "core/cron", "core/ring", "core/raft",
+        "core/storage"} | STATE
 
 # What the rest of the server sees of the host, and the doors of its rooms: a shard knows
 # neither nodes nor files, the node no files, and nobody the inside of another room.
@@ -61,11 +62,13 @@ LAYERS = {
     "core/pem": ({"core/base", "core/pem"}, PURE | FILES | {"openssl/*"}),
     "core/api": ({"core/base", "core/api"},
                  PURE | {"jansson.h", "math.h", "msgpack.h", "msgpack/*"}),
+    "core/admission": ({"core/base", "core/admission"}, PURE),
     "core/cron": ({"core/base", "core/cron"}, PURE),
     "core/ring": ({"core/base", "core/ring"}, PURE),
     "core/raft": ({"core/base", "core/raft"}, PURE),
     # Of storage only the type that names a segment.
-    "core/state": ({"core/base", "core/api", "core/storage/segment_id.h"} | STATE, PURE),
+    "core/state": ({"core/base", "core/api", "core/admission", "core/storage/segment_id.h"}
+                   | STATE, PURE),
     **{f"core/state/{name}": ({"core/base", "core/api"} | STATE
                               | {f"core/state/{used}" for used in (name, *uses.split())}, PURE)
        for name, uses in STATE_USES.items()},
@@ -83,8 +86,8 @@ LAYERS = {
     "server/host/files": (CORE | ROOM | SHARD_DOOR | NODE_DOOR | {"server/host/files"}, PURE),
     "server/host/driver": (CORE | ROOM | SHARD_DOOR | NODE_DOOR | FILES_DOOR
                            | {"server/host/driver"}, PURE),
-    "server/broker": ({"core/base", "core/api", "core/cron", "server/broker"} | STATE | HOST,
-                      PURE),
+    "server/broker": ({"core/base", "core/api", "core/admission", "core/cron", "server/broker"}
+                      | STATE | HOST, PURE),
     "server/redis": ({"core/base", "core/pem", "core/api", "core/ring", "server/redis"}, None),
     "server": (CORE | HOST | {"core/pem", "server/broker/broker.h", "server/redis",
                               "server/rukund"}, None),

@@ -143,7 +143,7 @@ def findings(shell, part):
 def test_doctor_reports_a_full_quota(shell, value):
     prefix = f"{shell.name()}/"
     say(shell, f"quota set {prefix} --objects-max 3 --size-max 1500")
-    assert rows(say(shell, f"quota list --prefix {prefix}"))[1][3:] == ["0", "3"]
+    assert rows(say(shell, f"quota list --prefix {prefix}"))[1][3:6] == ["0", "3", "0"]
     assert findings(shell, prefix) == []
     try:
         wait_until(lambda: run(shell, f"queue publish {prefix}t {value}").returncode != 0,
@@ -152,6 +152,25 @@ def test_doctor_reports_a_full_quota(shell, value):
         assert run(shell, "doctor").returncode == 1
     finally:
         assert say(shell, f"quota delete {prefix}") == f"Deleted the quota of prefix {prefix}."
+
+
+def test_doctor_and_quota_list_show_who_holds_memory(shell):
+    prefix, to = f"{shell.name()}/", shell.name()
+    say(shell, f"quota set {prefix} --objects-max 1")
+    say(shell, f"queue configure {to} --messages-max 1")
+    say(shell, f"queue publish {to} 1")
+    say(shell, f"queue subscribe {prefix}t {to}")
+    say(shell, f"queue publish {prefix}t 2")
+    try:
+        listed = say(shell, f"quota list --prefix {prefix}")
+        assert rows(listed)[1][3:6] == ["0", "1", "1"]
+        assert re.search(rf"MEMORY HELD BY.*\nprefix {prefix} ", listed)
+        report = json.loads(run(shell, "doctor -o json").stdout)
+        assert prefix in [line.get("prefix") for line in report["memory"]]
+        assert findings(shell, f"outbox allowance of prefix {prefix} is full")
+    finally:
+        say(shell, f"queue drop {to}")
+        say(shell, f"quota delete {prefix}")
 
 
 @pytest.mark.slow

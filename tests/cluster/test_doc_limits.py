@@ -79,6 +79,8 @@ def from_constants():
         "Data groups": setting("groups"),
         "Memory use for publishes": [constant(pressure, "HIGH_PERCENT")],
         "Memory use for new locks": [constant(pressure, "FULL_PERCENT")],
+        "Retained records": constants("server/host/shard/account.c")(
+            "RECORDS_PERCENT", "RECORDS_WITH_QUOTAS_PERCENT"),
         "Minimum free disk space": setting("reserve_bytes")[:1],
         "RPC connections": setting("max_connections")[:1],
         "Requests in flight per RPC": setting("max_in_flight")[:1],
@@ -101,7 +103,7 @@ def from_constants():
         "Size of a response": request("RK_ANSWER_MAX"),
         "Election": [constant("clients/c/src/lock/election.c", "VALUE_MAX")],
         "Response to an SDK": machine("RK_RETRY_MARGIN_MS"),
-        "Response stored": machine("RK_KEY_MS", "RK_KEY_LEAST_MS", "RK_DEDUP_ROOM"),
+        "Response stored": machine("RK_KEY_MS", "RK_KEY_LEAST_MS"),
         "Response to a publish": [constant("server/redis/queues/store.h", "RK_STORE_KEEP_MS")],
         "All stored responses": machine("RK_DEDUP_MAX", "RK_CLIENT_BYTES_MAX"),
         "Highest fencing token": constants("core/state/fences/fences.h")(

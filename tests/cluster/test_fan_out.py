@@ -46,6 +46,11 @@ def drained(node, topic):
     wait_until(lambda: not waiting(node, topic), what=f"empty outboxes of {topic}")
 
 
+def block(node, topic):
+    ok(node, "/queue/configure", topic=topic, messages_max=1)
+    ok(node, "/queue/publish", topic=topic, data="blocks the relay")
+
+
 def publish(node, topic, values, **options):
     ok(node, "/queue/publish", topic=topic, messages=[{"data": one, **options} for one in values])
 
@@ -213,6 +218,53 @@ def bury(node, topic, value):
     delivery = ok(node, "/queue/consume", topic=topic, wait_ms=10000)
     ok(node, "/queue/nack", id=delivery["id"], dead=True, reason="broken")
     return delivery["message_id"]
+
+
+def test_an_expired_copy_leaves_from_behind_the_head(cluster, t):
+    node = cluster["n1"]
+    block(node, t("slow"))
+    ok(node, "/queue/subscribe", topic=t("source"), to=t("slow"))
+    publish(node, t("source"), ["first"])
+    publish(node, t("source"), range(20), ttl_ms=1)
+    publish(node, t("source"), ["last"], ttl_ms=3600000)
+    wait_until(lambda: waiting(node, t("source")) == {t("slow"): 2}, what="the expiry")
+    assert ok(node, "/queue/stats", topic=t("source"))["expired"] == 20
+    assert data(take(node, t("slow"), 3)) == ["blocks the relay", "first", "last"]
+
+
+@pytest.mark.parametrize("path", ["/queue/purge", "/queue/drop"])
+def test_emptying_a_destination_discards_what_waits_for_it(cluster, t, path):
+    node, sources = cluster["n1"], [t(f"source{i}") for i in range(6)]
+    for to in (t("slow"), t("other")):
+        block(node, to)
+        for source in sources:
+            ok(node, "/queue/subscribe", topic=source, to=to)
+    for source in sources:
+        publish(node, source, range(50))
+    ok(node, "/queue/purge", topic=t("slow"), dead=True)
+    assert waiting(node, sources[0]) == {t("slow"): 50, t("other"): 50}
+
+    request = {"topic": t("slow"), "client": t("client"), "seq": 1}
+    ok(cluster["n2"], path, **request)
+    assert [waiting(node, source) for source in sources] == [{t("other"): 50}] * 6
+    block(node, t("slow"))
+    publish(node, sources[0], ["new"])
+    for other in cluster:
+        ok(other, path, **request)
+    assert data(take(node, t("slow"), 2)) == ["blocks the relay", "new"]
+
+
+def test_a_purge_overtakes_a_running_relay(cluster, t):
+    node = cluster["n1"]
+    block(node, t("to"))
+    ok(node, "/queue/subscribe", topic=t("source"), to=t("to"))
+    for _ in range(12):
+        publish(node, t("source"), range(1000))
+    ok(node, "/queue/configure", topic=t("to"), messages_max=0)
+    wait_until(lambda: ok(node, "/queue/info", topic=t("to"))["ready"] > 1, pause=0)
+    ok(node, "/queue/purge", topic=t("to"))
+    publish(node, t("source"), ["new"])
+    assert data(take(node, t("to"), 1)) == ["new"]
 
 
 def test_dead_letters_go_to_any_topic_and_back(cluster, t):

@@ -129,11 +129,34 @@ def test_a_redrive_returns_no_dead_letter_to_a_foreign_topic(cluster):
 
 def test_an_ack_that_waits_for_a_quota_keeps_its_permissions(cluster):
     team = caller(cluster, "crawler", "queue.* crawl/")
-    follow_ups = [{"topic": "crawl/next", "data": 2}] * 2
+    follow_ups = [{"topic": "crawl/next", "data": 2}] * 3
     admin(cluster, "queue.publish", topic="private", data=1)
     foreign = admin(cluster, "queue.consume", topic="private")["id"]
     admin(cluster, "quota.set", prefix="crawl/", objects_max=1)
+    admin(cluster, "queue.subscribe", topic="private/full", to="nowhere")
+    admin(cluster, "queue.configure", topic="nowhere", messages_max=1)
+    admin(cluster, "queue.publish", topic="private/full", messages=[{"data": 1}] * 4)
+    admin(cluster, "quota.set", prefix="private", objects_max=1)
     assert team("queue.ack", id=foreign, publish=follow_ups).status == 403
     team("queue.publish", topic="crawl/work", data=1)
     own = team("queue.consume", topic="crawl/work")["id"]
     assert team("queue.ack", id=own, publish=follow_ups).status == 507
+
+
+def test_memory_is_shown_only_within_the_permissions(cluster):
+    for prefix in ("m/", "n/"):
+        admin(cluster, "quota.set", prefix=prefix)
+    team = caller(cluster, "holder", "quota.list m/", "session.open")
+    viewer = caller(cluster, "viewer", "quota.list")
+    assert team("session.open", ttl_ms=600000).status == 200
+
+    def holders(response):
+        return {line.get("prefix") or line.get("token"): line for line in response["memory"]}
+
+    everyone = holders(admin(cluster, "quota.list"))
+    assert {"m/", "n/", None} <= set(everyone)
+    assert set(holders(team("quota.list"))) == {"m/"}
+    without_tokens = holders(viewer("quota.list"))
+    assert "holder" not in without_tokens and {"m/", "n/"} <= set(without_tokens)
+    if admin(cluster, "cluster.info")["engine"] == "embedded":
+        assert without_tokens[None]["sessions"] >= everyone["holder"]["sessions"] > 0

@@ -202,6 +202,7 @@ def test_quotas_and_rate_limiters(node, open_page):
     fill(page, "Save", {"Name prefix": "team/", "Maximum size (bytes, 0 = unlimited)": "2048"})
     shows(page, "[aria-label=Quotas] .bad", "%")
     shows(page, "[aria-label=Quotas]", "team/", "KiB of 2.0 KiB")
+    shows(page, "[aria-label='Memory by holder']", "Prefix team/", "Other")
     for number in list(range(40)) * 2:
         ok(node, "limit.take", name=f"api/{number}", rate=1, per_ms=600000)
     wait_until(lambda: fact(page, "Denied") == fact(page, "Allowed") != "0", what="the decisions")

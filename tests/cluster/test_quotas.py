@@ -23,6 +23,16 @@ def usage(rpc, prefix):
     return line["objects"], line["bytes"]
 
 
+def waiting(rpc, prefix):
+    line = rpc.call("quota.list", prefix=prefix, limit=1)["quotas"][0]
+    return line["waiting_objects"], line["waiting_bytes"]
+
+
+def block(rpc, topic):
+    rpc.call("queue.configure", topic=topic, messages_max=1)
+    rpc.call("queue.publish", topic=topic, data="blocks the relay")
+
+
 def wait_for_objects(rpc, prefix, count):
     wait_until(lambda: usage(rpc, prefix)[0] == count, what=f"{count} objects under {prefix}")
 
@@ -75,8 +85,8 @@ def test_usage_covers_everything_under_the_prefix(rpc):
     done, dead = rpc.call("queue.consume", topic=topic, max=2)["messages"]
     rpc.call("queue.ack", id=done["id"], value="r" * 20000)
     rpc.call("queue.nack", id=dead["id"], dead=True)
-    wait_for_objects(rpc, prefix, 8)  # one message less, and two job records
-    assert usage(rpc, prefix)[1] > 22000
+    wait_for_objects(rpc, prefix, 6)  # job records do not count
+    assert usage(rpc, prefix)[1] < 8000
 
     rpc.call("queue.drop", topic=topic)
     rpc.call("cache.delete", key=prefix + "key")
@@ -197,9 +207,10 @@ def test_the_relay_delivers_what_fits_and_the_rest_waits(rpc):
     source, to = new_quota(rpc, objects_max=10), new_quota(rpc, objects_max=4)
     rpc.call("queue.subscribe", topic=source + "t", to=to + "t")
     rpc.call("queue.publish", topic=source + "t", messages=[{"data": n} for n in range(10)])
-    wait_for_objects(rpc, source, 6)
-    assert usage(rpc, to)[0] == 4
-    rejection(rpc, "queue.publish", topic=source + "t", messages=[{"data": 0}] * 5)
+    wait_until(lambda: waiting(rpc, source) == (6, 6 * 336))
+    assert (usage(rpc, source)[0], usage(rpc, to)[0]) == (0, 4)
+    assert "6 of 10 objects wait in outboxes" in rejection(
+        rpc, "queue.publish", topic=source + "t", messages=[{"data": 0}] * 5)
     for number in range(10):
         message = rpc.call("queue.consume", topic=to + "t", wait_ms=15000)
         assert message["message"] == number
@@ -227,7 +238,7 @@ def test_full_quotas_that_feed_each_other_drain(rpc):
         rpc.call("queue.publish", topic=prefix + "out", messages=[{"data": n} for n in range(3)])
         rpc.call("quota.set", prefix=prefix, objects_max=3)
     for prefix in (first, second):
-        rpc.call("queue.purge", topic=prefix + "in")
+        rpc.call("queue.ack", id=rpc.call("queue.consume", topic=prefix + "in")["id"])
         rpc.call("queue.configure", topic=prefix + "in", messages_max=0)
     received = {first + "in": [], second + "in": []}
     for _ in range(6):
@@ -259,5 +270,96 @@ def test_jobs_that_multiply_stop_at_twice_the_quota(rpc):
         rpc.call("queue.ack", id=message["id"], publish=[follow_up] * 2)
         wait_until(lambda: "outbox" not in rpc.call("queue.info", topic=topic))
         wait_for_objects(rpc, prefix, count)
-    assert "7 of 4 objects" in rejection(rpc, "queue.ack", id=last["id"], publish=[follow_up] * 2)
-    assert rpc.call("queue.ack", id=last["id"], publish=[follow_up])["ack"] is True
+    assert "7 of 4 objects" in rejection(rpc, "queue.ack", id=last["id"], publish=[follow_up] * 3)
+    ack = {"id": last["id"], "publish": [follow_up] * 2, "client": unique("client"), "seq": 1}
+    assert [rpc.call("queue.ack", **ack)["ack"] for _ in "12"] == [True, True]
+
+
+def test_a_single_follow_up_counts_by_its_net_growth(cluster, rpc):
+    prefix = new_quota(rpc, bytes_max=10_000)
+    rpc.call("queue.publish", topic=prefix + "in", messages=[{"data": "x" * 2900}] * 3)
+    jobs = rpc.call("queue.consume", topic=prefix + "in", max=3)["messages"]
+
+    def ack(job, size):
+        return {"id": job["id"], "publish": [{"topic": prefix + "out", "data": "x" * size}]}
+
+    rpc.call("queue.ack", **ack(jobs[0], 12_000))
+    wait_until(lambda: "outbox" not in rpc.call("queue.info", topic=prefix + "in"))
+    for node in cluster:
+        with node.connect() as other:
+            assert "raise bytes_max" in rejection(other, "queue.ack", **ack(jobs[1], 5000))
+    rpc.call("quota.set", prefix=prefix, bytes_max=1)
+    rpc.call("queue.ack", **ack(jobs[1], 2900))
+    assert "send less" in rejection(rpc, "queue.ack", **ack(jobs[2], 3000))
+
+
+def test_follow_ups_for_another_prefix_use_the_allowance(rpc):
+    prefix, to = new_quota(rpc, objects_max=4), unique("to")
+    block(rpc, to)
+    rpc.call("queue.publish", topic=prefix + "in", messages=[{"data": 1}] * 2)
+    first, second = rpc.call("queue.consume", topic=prefix + "in", max=2)["messages"]
+    rpc.call("queue.ack", id=first["id"], publish=[{"topic": to, "data": 1}] * 9)
+    assert (usage(rpc, prefix)[0], waiting(rpc, prefix)[0]) == (1, 9)
+    ack = {"id": second["id"], "publish": [{"topic": to, "data": 1}]}
+    assert "purge the destinations" in rejection(rpc, "queue.ack", **ack)
+    rpc.call("queue.purge", topic=to)
+    rpc.call("queue.ack", **ack)
+
+
+def test_a_slow_subscriber_stops_only_its_source(rpc):
+    prefix, slow = new_quota(rpc, objects_max=32), unique("slow")
+    for to in (slow + "1", slow + "2"):
+        block(rpc, to)
+        for source in ("heavy", "light"):
+            rpc.call("queue.subscribe", topic=prefix + source, to=to)
+
+    def publish(source):
+        sent = [rpc.send("queue.publish", topic=prefix + source, data=1) for _ in range(30)]
+        return sum(accepted(rpc, number) for number in sent)
+
+    assert publish("heavy") == 16
+    assert publish("light") == 2  # then it holds an eighth of the allowance
+    assert (usage(rpc, prefix)[0], waiting(rpc, prefix)[0]) == (0, 36)
+    rpc.call("lock.acquire", resource=prefix + "lock", owner="o")
+    rpc.call("cache.put", key=prefix + "key", value=1)
+    rpc.call("queue.publish", topic=prefix + "mail", data=1)
+
+
+def test_a_subscriber_under_the_same_quota_stops_the_publisher_at_the_limit(rpc):
+    prefix = new_quota(rpc, objects_max=3)
+    rpc.call("queue.subscribe", topic=prefix + "t", to=prefix + "copy")
+    rpc.call("queue.publish", topic=prefix + "t", messages=[{"data": 1}] * 3)
+    wait_for_objects(rpc, prefix, 3)
+    assert "3 of 3 objects are in use" in rejection(rpc, "queue.publish", topic=prefix + "t", data=1)
+
+
+def test_expired_copies_and_duplicates_pass_a_full_quota(rpc):
+    source, to = unique("source"), new_quota(rpc, objects_max=1) + "t"
+    once = {"data": 1, "unique": {"key": "k"}}
+    rpc.call("queue.publish", topic=to, **once)
+    rpc.call("queue.subscribe", topic=source, to=to)
+    rpc.call("queue.publish", topic=source,
+             messages=[once, {"data": 2, "ttl_ms": 1}, once, once, {"data": "waits"}])
+    wait_until(lambda: rpc.call("queue.info", topic=source).get("outbox") == 1)
+    stats = rpc.call("queue.stats", topic=to)
+    assert (stats["ready"], stats["expired"]) == (1, 1)
+
+
+def test_a_prefix_is_not_a_pattern(rpc):
+    with pytest.raises(RpcError, match="write it without"):
+        rpc.call("quota.set", prefix="billing/*", objects_max=5)
+    assert rpc.call("quota.list", prefix="billing")["quotas"] == []
+
+
+def test_the_list_shows_who_holds_memory(rpc):
+    prefix = new_quota(rpc)
+    rpc.call("queue.subscribe", topic=prefix + "t", to=prefix + "copy")
+    rpc.call("queue.publish", topic=prefix + "plain", data="x" * 10_000, publish_id="p")
+    [line] = rpc.call("quota.list", prefix=prefix)["memory"]
+    assert line.pop("prefix") == prefix and line.pop("bytes") == sum(line.values())
+    if rpc.call("cluster.info")["engine"] == "embedded":
+        assert line["messages"] > 10_000 and line["publish_ids"] > 0 and line["settings"] > 0
+    else:
+        assert "messages" not in line
+    *_, rest = rpc.call("quota.list")["memory"]
+    assert not {"prefix", "token"} & set(rest)

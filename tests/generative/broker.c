@@ -52,6 +52,14 @@ static void draw_routes(struct generator *generator, struct rk_request *request)
 static void aim_at_outbox(struct generator *generator, struct rk_request *request)
 {
     const struct rk_outbox_entry *entry = any_object(generator, RK_OBJECT_OUTBOX_ENTRY);
+    const struct rk_source *source = any_object(generator, RK_OBJECT_SOURCE);
+    const struct rk_name_node *first =
+        source != NULL ? rk_names_first(&source->outboxes) : NULL;
+    if (entry == NULL && first != NULL) {
+        request->topic = rk_arena_copy(&generator->arena, source->name_node.name);
+        request->to = rk_arena_copy(&generator->arena, first->name);
+        request->number = source->seq - ONE_OF(generator->random, 0, 1, 2000);
+    }
     if (entry == NULL) return;
     request->topic =
         rk_arena_copy(&generator->arena, entry->outbox->source->name_node.name);
@@ -123,6 +131,7 @@ void broker_make_plausible(struct generator *generator, struct rk_request *reque
     switch (request->op) {
     case RK_OP_ROUTES: draw_routes(generator, request); break;
     case RK_OP_OUTBOX_READ:
+    case RK_OP_OUTBOX_CONVERT:
     case RK_OP_OUTBOX_TRIM: aim_at_outbox(generator, request); break;
     case RK_OP_DELIVER: draw_origins(generator, request); break;
     case RK_OP_SCHEDULE_ADVANCE: draw_advance(generator, request); break;

@@ -2,6 +2,7 @@
 #include "generative.h"
 
 #include "state/caches/caches.h"
+#include "state/resources.h"
 
 struct cache_marks cache_marks_take(struct rk_machine *machine)
 {

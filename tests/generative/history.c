@@ -8,6 +8,8 @@
 #include "state/caches/caches.h"
 #include "state/locks/locks.h"
 #include "state/members.h"
+#include "state/resources.h"
+#include "state/outbox.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -407,6 +409,25 @@ static void propose_backlog(struct history *history, struct rk_machine *leader)
         rk_compact_request(segment.id.number, &history->proposal);
 }
 
+static bool is_eligible(void *context, struct rk_slice topic)
+{
+    (void)topic;
+    return chance(context, 80);
+}
+
+static void propose_eviction(struct history *history, struct rk_machine *leader)
+{
+    struct rk_random *random = &history->random;
+    struct rk_buf *out = &history->proposal;
+    uint64_t bytes = 1 + below(random, 5000);
+    switch (below(random, 4)) {
+    case 0: (void)rk_machine_evict_caches(leader, 0, bytes, out); break;
+    case 1: (void)rk_machine_evict_records(leader, history->now, 0, bytes, out); break;
+    case 2: (void)rk_machine_evict_jobs(leader, bytes, is_eligible, random, out); break;
+    default: (void)rk_machine_convert_request(leader, bytes, out);
+    }
+}
+
 /* What a leader does between requests. Other entries may overtake its proposal. */
 static void lead(struct history *history)
 {
@@ -419,7 +440,7 @@ static void lead(struct history *history)
         if (task == 0)
             (void)rk_machine_touch_take(leader, proposal);
         else if (task == 1)
-            (void)rk_machine_make_room(leader, 0, 1 + below(random, 5000), proposal);
+            propose_eviction(history, leader);
         else if (task < 2 + history->spill_share)
             propose_backlog(history, leader);
         else
@@ -463,6 +484,7 @@ static void begin(struct history *history)
         rk_machine_new(&history->replica, &options) != RK_OK ||
         (options.group == 0 && rk_machine_changes_all(history->primary) != RK_OK))
         fail("the test is out of memory");
+    rk_machine_check_growth(history->primary);
     memory_store_attach(&segments, history->primary);
     memory_store_attach(&segments, history->replica);
     history->generator = generator_new(random, history->primary);

@@ -5,6 +5,7 @@
 #include "state/outbox/outboxes.h"
 #include "state/queues/cold.h"
 #include "state/queues/flow.h"
+#include "state/queues/outbox_queue.h"
 
 enum { SCAN_MAX = 300 }; /* larger topics are too slow to check against every tenant */
 
@@ -182,6 +183,39 @@ static void check_tenants(const struct rk_topic *topic)
         fail("a topic without tenants and limits still pays for them");
 }
 
+struct outbox_sum {
+    uint64_t count, bytes, seq;
+};
+
+static enum rk_status add_entry(void *context, const struct rk_message_in *message,
+                                uint64_t appended_ms)
+{
+    struct outbox_sum *sum = context;
+    struct rk_message_in bare = *message;
+    (void)appended_ms;
+    if (message->origin.seq <= sum->seq) fail("an outbox is out of order");
+    bare.origin = (struct rk_origin){0};
+    sum->seq = message->origin.seq;
+    sum->count++;
+    sum->bytes += rk_publish_cost(&bare);
+    return RK_OK;
+}
+
+/* Entries that are cold, or trimmed and not yet removed, are not visited. */
+static void check_outbox(const struct rk_machine *machine, struct rk_outbox *outbox)
+{
+    const struct rk_topic *queue = outbox->queue;
+    struct outbox_sum sum = {0};
+    if (outbox->entry_count == 0 && (queue == NULL || !rk_timer_is_armed(&queue->object)))
+        fail("an empty outbox stays");
+    if (queue != NULL && (queue->cold.count != 0 || rk_timer_is_armed(&queue->object)))
+        return;
+    if (rk_outbox_visit(machine, outbox, 0, NULL, add_entry, &sum) != RK_OK) return;
+    if (sum.seq > outbox->source->seq) fail("an outbox is ahead of its topic");
+    if (sum.count != outbox->entry_count || sum.bytes != outbox->bytes)
+        fail("the entries do not add up to their outbox");
+}
+
 static uint64_t check_source(const struct rk_machine *machine,
                              const struct rk_source *source)
 {
@@ -189,17 +223,10 @@ static uint64_t check_source(const struct rk_machine *machine,
     struct rk_name_node *node = rk_names_first(&source->outboxes);
     for (; node != NULL;
          node = rk_names_next(&source->outboxes, RK_SLICE_EMPTY, node->name)) {
-        uint64_t seq = 0;
-        rk_list_each (link, &RK_CONTAINER(node, struct rk_outbox, name_node)->entries) {
-            const struct rk_outbox_entry *entry =
-                RK_CONTAINER(link, struct rk_outbox_entry, link);
-            if (entry->seq <= seq || entry->seq > source->seq)
-                fail("an outbox is out of order");
-            seq = entry->seq;
-            count++;
-            bytes += entry->body.cost;
-        }
-        if (seq == 0) fail("an empty outbox stays");
+        struct rk_outbox *outbox = RK_CONTAINER(node, struct rk_outbox, name_node);
+        check_outbox(machine, outbox);
+        count += outbox->entry_count;
+        bytes += outbox->bytes;
     }
     if (count != source->entry_count || bytes != source->bytes)
         fail("the outboxes do not add up to their topic");

@@ -84,6 +84,9 @@ void workload_broker_request(struct rk_request *out, struct workload *workload,
     out->number = workload->now * 1000;
     out->ttl_ms = is_first_kind ? 60000 : 0;
     out->if_absent = is_first_kind;
+    out->name = RK_SLICE_LITERAL("source");
+    out->objects_max = 2;
+    if (op == RK_OP_EVICT || op == RK_OP_OUTBOX_CONVERT) out->number = 500;
     if (op == RK_OP_DELIVER) put_deliveries(out, workload);
     if (op == RK_OP_ROUTES) put_routes(&value, &workload->random);
     if (op == RK_OP_SCHEDULE_ADVANCE) put_advances(&value, workload);

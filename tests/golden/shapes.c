@@ -150,6 +150,9 @@ static const struct workload_shape data_shapes[] = {
     {RK_OP_ROUTES, NULL},
     {RK_OP_OUTBOX_TRIM, NULL},
     {RK_OP_DELIVER, NULL},
+    {RK_OP_WATERMARK, NULL},
+    {RK_OP_OUTBOX_CONVERT, NULL},
+    {RK_OP_EVICT, NULL},
     {RK_OP_CACHE_PUT, "{\"key\":\"$k\",\"value\":$N}"},
     {RK_OP_CACHE_PUT, "{\"key\":\"$k\",\"value\":\"a value of some length: $N\","
                       "\"cache\":\"$c\",\"ttl_ms\":$N,\"soft_ttl_ms\":$n}"},

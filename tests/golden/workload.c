@@ -196,7 +196,8 @@ static void send(struct workload *workload, const struct workload_sent *sent)
     struct rk_command command = {
         .client = rk_slice_of_string(client),
         .seq = sent->seq,
-        .first_unanswered = workload->firsts[sent->client],
+        .first_unanswered = sent->client == 1 ? 0 : workload->firsts[sent->client],
+        .owner = sent->client % 2 == 0 ? RK_SLICE_LITERAL("pt1") : RK_SLICE_EMPTY,
         .stamp_ms = workload->now,
         .deadline_ms = sent->deadline_ms,
         .home = 1 + sent->client % 3,
@@ -601,8 +602,10 @@ static bool is_of_group(const struct workload *workload, uint32_t kind)
 {
     if (workload->machine->classes[kind] == NULL) return false;
     if (kind == RK_OBJECT_SWEEP) return false; /* of more entries than a history here has */
-    if (kind == RK_OBJECT_JOB_DROP) return false; /* likewise, of more jobs */
-    if (kind == RK_OBJECT_CLIENT || kind == RK_OBJECT_ANSWER) return true;
+    if (kind == RK_OBJECT_JOB_DROP) return false;     /* likewise, of more jobs */
+    if (kind == RK_OBJECT_PACK) return false;         /* likewise, of more responses */
+    if (kind == RK_OBJECT_OUTBOX_ENTRY) return false; /* only before version 11 */
+    if (kind < RK_OBJECT_PACK) return true;
     bool is_zero =
         kind < RK_OBJECT_TOPIC || (kind >= RK_OBJECT_TOKEN && kind < RK_OBJECT_SEGMENT);
     return is_zero == (workload->group == 0);

@@ -80,7 +80,8 @@ class Topics:
         "settle": ["ack", "nack", "extend", "progress", "return", "delete"],
         "admin": ["configure", "pause", "resume", "purge", "number"], "redrive": ["redrive"],
         "deliver": ["deliver"],
-        "relay": ["routes", "outbox", "outbox_read", "outbox_trim", "watch", "poll"],
+        "relay": ["routes", "outbox", "outbox_read", "outbox_trim", "watch", "poll",
+                  "watermark"],
         "read": ["info", "numbers", "peek", "job", "tenants"],
         "import": ["topic", "message", "window", "fence", "entry"]}.items() for op in ops}
     INFO = ("ready delayed in_flight dead bytes published delivered acked failed expired "

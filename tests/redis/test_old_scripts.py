@@ -79,7 +79,8 @@ def test_topics_by_turns(both, seed):
         elif what < 0.8 and taken:
             delivery = taken.pop(dice.randrange(len(taken)))
             op = dice.choice(("ack", "ack", "nack", "extend"))
-            if node.settle(op, "t", delivery, visibility=100) == 0 and op == "ack":
+            visibility = 100 if op == "extend" else 0
+            if node.settle(op, "t", delivery, visibility=visibility) == 0 and op == "ack":
                 acked.add(delivery[0])
         elif what < 0.85:
             node.admin("redrive", "t", keys=["q:{t}"])

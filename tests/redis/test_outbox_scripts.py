@@ -9,6 +9,8 @@ from script_bench import HISTORY, LUA, START_MS, Connection, RedisError, Topics,
 BODY = b"\x01\x011"  # JSON, one byte
 UNWATCHED = 3
 IDLE_MS = 31000
+GRACE_MS = 3000
+EXPIRED = 1 << 50
 
 
 class Outboxes(Topics):
@@ -32,9 +34,10 @@ class Outboxes(Topics):
     def seqs(self, topic, to, confirm=0):
         return self.run("outbox_read", topic, to, 0, 1000, 1 << 20, confirm)[::2]
 
-    def deliver(self, topic, *seqs, is_dead=0):
-        origins = [("source", HISTORY, seq, is_dead) for seq in seqs]
-        return self.publish(topic, *[BODY] * len(seqs), origins=origins, cost=1 << 20)[0]
+    def deliver(self, topic, *seqs, is_dead=0, stream=HISTORY, objects_max="", **fields):
+        origins = [("source", stream, seq, is_dead) for seq in seqs]
+        return self.publish(topic, *[BODY] * len(seqs), origins=origins, cost=1 << 20,
+                            fence=objects_max, **fields)[0]
 
 
 @pytest.fixture(scope="module")
@@ -66,6 +69,51 @@ def test_copies_share_one_entry_until_the_last_is_trimmed(topics):
     topics.run("outbox_trim", "t", "b", last)
     assert sorted(topics.redis("KEYS", "q:*")) == [b"q:{t}:info", b"q:{t}:routes"]
     assert topics.info("t")["outbox_bytes"] == 0
+
+
+def test_a_long_trim_takes_several_calls(topics):
+    topics.routes("t", "a")
+    topics.watch("t")
+    for _ in range(11):
+        topics.publish("t", *[BODY] * 1000)
+    assert topics.run("outbox_trim", "t", "a", 2 ** 52) == [1000, 1]
+    assert topics.run("outbox_trim", "t", "a", 2 ** 52) == [0]
+
+
+def test_expiry_and_trims_leave_no_timers(topics):
+    topics.routes("t", "a", "b")
+    topics.watch("t")
+    for ttl_ms in (0, 100, 10, 10 ** 9):
+        topics.publish("t", BODY, ttl_ms=ttl_ms)
+    seqs = topics.seqs("t", "a")
+    topics.run("outbox_trim", "t", "b", seqs[1])
+    # An older node leaves the timer of an entry that it trims.
+    topics.redis("ZADD", "q:{t}:outbox:due", topics.now, f"{seqs[1]} b")
+    topics.at(topics.now + 10 + GRACE_MS)
+    assert topics.seqs("t", "a") == [seqs[0], seqs[1], seqs[3]]
+    topics.at(topics.now + 90)
+    info = topics.info("t")
+    assert (info["outbox"], info["outbox_bytes"], info["expired"]) == (3, 3 * 336, 3)
+    for to in "ab":
+        topics.run("outbox_trim", "t", to, seqs[3])
+    assert topics.redis("KEYS", "q:{t}:outbox*") == []
+
+
+@pytest.mark.parametrize("stream", [HISTORY, HISTORY + 1])
+def test_a_raised_watermark_stops_every_stream(topics, stream):
+    for seq in (5, 3):
+        topics.run("watermark", "t", "source", seq, HISTORY)
+    assert topics.redis("EXISTS", "q:{t}:info") == 0
+    assert topics.deliver("t", 4, 5, 6, stream=stream) == 3
+    assert topics.info("t")["ready"] == 1
+
+
+def test_objects_max_limits_only_what_is_stored(topics):
+    assert topics.deliver("t", 1, 2, 3, objects_max=2) == 2
+    assert topics.deliver("t", 1, 2, 3, objects_max=0) == 2
+    assert topics.deliver("t", 3, 4, objects_max=0, ttl_ms=EXPIRED) == 2
+    assert topics.deliver("t", 5, 6, 7, objects_max=1, scope=1, unique="u") == 3
+    assert topics.info("t")["ready"] == 3
 
 
 def test_an_import_shares_entries_with_the_same_seq(topics):
@@ -171,11 +219,25 @@ def test_a_full_redis_lets_the_relay_feed_consumers(topics):
     with pytest.raises(RedisError, match="OOM"):
         topics.deliver("a", 2)
     assert topics.deliver("a", 1) == 1
+    assert topics.deliver("a", 9, stream=1, ttl_ms=EXPIRED) == 1
     assert topics.settle("ack", "a", topics.take("a")) == 0
     assert topics.deliver("a", 2) == 1
     assert topics.deliver("a", 3, is_dead=1) == 1
     assert topics.run("outbox_trim", "t", "a", topics.seqs("t", "a", confirm=1)[0]) == [0]
-    assert topics.info("a")["published"] == 3
+    assert topics.info("a")["published"] == 4
+
+
+def test_a_full_redis_takes_follow_ups_until_the_outboxes_hold_much(topics):
+    topics.publish("t", BODY, BODY)
+    topics.watch("t")
+    topics.redis("CONFIG", "SET", "maxmemory", 1)
+    ack = ("ack", "t", "", 0, 1, "", "", BODY, 1 << 20, 1, 0, "", 0, 0, 0, "", 0, "", "", "next")
+    first, second = topics.take("t"), topics.take("t")
+    assert topics.run(*ack, *first) == [0]
+    with pytest.raises(RedisError, match="OOM"):
+        topics.run(*ack, *second)
+    topics.run("outbox_trim", "t", "next", 2 ** 52)
+    assert topics.run(*ack, *second) == [0]
 
 
 @pytest.mark.parametrize("settings, fields", [

@@ -86,6 +86,41 @@ def test_consumers_can_drain_an_outbox_that_fills_redis(nodes, redis):
         redis("CONFIG", "SET", "maxmemory", 0)
 
 
+def fill(node, redis, topic):
+    """Publishes until Redis is full, and returns the number of messages."""
+    redis("CONFIG", "SET", "maxmemory", int(redis.info("used_memory")) + (4 << 20))
+    count, message = 0, {"topic": topic, "data": "x" * 50000}
+    while (answer := node.post("/queue/publish", message)).status == 200:
+        count += 1
+    assert answer.status == 507 and count > 20
+    # Buffers that Redis frees must not end the shortage.
+    redis("CONFIG", "SET", "maxmemory", int(redis.info("used_memory")) - (2 << 20))
+    return count
+
+
+@pytest.mark.parametrize("how", ["consume", "purge", "drop"])
+def test_a_pipeline_that_fills_redis_drains(nodes, redis, how):
+    node, (source, first, second) = nodes["n1"], (f"{how}.{name}" for name in "abc")
+    ok(node, "configure", topic=first, messages_max=20, keep_ms=60000, dead_topic=f"{how}.dead")
+    ok(node, "subscribe", topic=source, to=first)
+    assert node.post("/quota/set", {"prefix": how, "objects_max": 1000}).status == 200
+    try:
+        count, done = fill(node, redis, source), 0
+        assert node.post("/queue/publish", {"topic": source, "data": 0}).status == 507
+        if how != "consume":
+            ok(nodes["n2"], how, topic=first)
+        while how == "consume" and done < count:
+            job = ok(nodes["n2"], "consume", topics=[first, second], wait_ms=30000)
+            follow_up = {"publish": [{"topic": second, "data": job["message"]}]}
+            ok(nodes["n3"], "ack", id=job["id"], **(follow_up if job["topic"] == first else {}))
+            done += job["topic"] == second
+        wait_until(lambda: not redis("KEYS", f"q:{{{how}.*:outbox:*"))
+        assert not redis("KEYS", f"q:{{{how}.*:msg")
+        until_ok(node, "publish", topic=second, data="accepted again")
+    finally:
+        redis("CONFIG", "SET", "maxmemory", 0)
+
+
 @pytest.mark.slow
 def test_a_timeout_moves_a_dead_letter_after_its_node_died(tmp_path):
     """The sweep would need a minute to reach the topic."""

@@ -2,13 +2,20 @@
 add_executable(sim main.c run.c world.c net.c messages.c disk.c faults.c raft_check.c matching.c
     bounds.c ballots.c members.c operator.c client.c locks.c queues.c caches.c probes.c soak.c
     programs.c streams.c broker.c fan_out.c schedules.c placement.c config.c backlog.c
-    segments.c segment_faults.c situations.c)
+    segments.c segment_faults.c situations.c overload/admin.c overload/checks.c overload/client.c
+    overload/draw.c overload/light.c overload/meter.c overload/plan.c overload/run.c
+    overload/sites.c overload/teams.c)
+foreach(function malloc malloc_spare calloc realloc realloc_array memdup strdup free machine_new)
+    target_link_options(sim PRIVATE LINKER:--wrap=rk_${function})
+endforeach()
 target_link_libraries(sim PRIVATE rk_flags rk_broker rk_host rk_memfs)
 if(RK_TESTS)
     # Under sanitizers a seed takes about ten times as long: fewer, and others.
     set(seeds 1-250)
+    set(overload_seeds 1-7)
     if(RK_SANITIZE OR RK_FUZZ)
         set(seeds 601-615)
+        set(overload_seeds 8-8)
     endif()
     add_test(NAME sim COMMAND sim --seeds ${seeds})
     add_test(NAME sim_replay COMMAND sim --seeds 1-10 --repeat)
@@ -30,6 +37,10 @@ if(RK_TESTS)
     rk_long_seeds(sim_soak_long sim 1 1 --days 21)
     rk_long_seeds(sim_long sim 1001 3000)
     set_tests_properties(sim sim_replay sim_soak PROPERTIES LABELS sim TIMEOUT 900)
+    add_test(NAME sim_overload COMMAND sim --overload --seeds ${overload_seeds})
+    add_test(NAME sim_overload_replay COMMAND sim --overload --seed 1 --repeat)
+    rk_long_seeds(sim_overload_long sim 1001 2000 --overload)
+    set_tests_properties(sim_overload sim_overload_replay PROPERTIES LABELS sim TIMEOUT 900)
     # The longest begin first, so that both processors are busy to the end.
     set_tests_properties(sim PROPERTIES COST 1000)
 endif()

@@ -17,7 +17,11 @@ static void drop(void *context, uint64_t number, bool is_cancelled)
 
 static void respond(void *context, uint64_t number, const struct rk_reply *reply)
 {
-    sim_clients_reply(context, number, reply);
+    struct sim_node *node = context;
+    if (node->sim->overload != NULL)
+        overload_node_reply(node, number, reply);
+    else
+        sim_clients_reply(node, number, reply);
 }
 
 void sim_broker_open(struct sim_node *node)
@@ -35,6 +39,7 @@ void sim_broker_close(struct sim_node *node)
     rk_host_close(node->host);
     node->broker = NULL;
     node->host = NULL;
+    if (node->sim->overload != NULL) overload_node_closed(node);
 }
 
 /* The checks expect one flush per turn, so the second run's requests wait for the next. */

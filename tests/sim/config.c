@@ -62,6 +62,10 @@ static void pick_backlog(struct sim *sim)
 
 void sim_config_pick(struct sim *sim, const struct sim_config *fixed)
 {
+    if (fixed->is_overload) {
+        overload_plan(sim, fixed->memory_mib);
+        return;
+    }
     pick_cluster(sim);
     if (fixed->nodes != 0) {
         sim->config.slots += fixed->nodes - sim->config.nodes;

@@ -390,7 +390,7 @@ static void stop(struct sim *sim, struct sim_node *node)
 
 bool sim_faults_fill_disks(const struct sim *sim)
 {
-    return has(sim, FAULT_FULL);
+    return has(sim, FAULT_FULL) || sim->overload != NULL;
 }
 
 /* What the node frees somebody else takes as well, but for its reserve. */

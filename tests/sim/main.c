@@ -38,6 +38,8 @@ static void place_print(const struct sim *sim)
             sim->seed, sim->counts.steps, sim->now_us / 1000000,
             (unsigned)(sim->now_us % 1000000));
     fprintf(stderr, "sim: again with: sim --seed %" PRIu64 " --verbose", sim->seed);
+    if (given.is_overload) fprintf(stderr, " --overload");
+    if (given.memory_mib != 0) fprintf(stderr, " --memory %" PRIu64, given.memory_mib);
     if (given.nodes != 0) fprintf(stderr, " --nodes %u", given.nodes);
     if (given.run_ms != 0) fprintf(stderr, " --time %" PRIu64, given.run_ms);
     if (given.days != 0) fprintf(stderr, " --days %" PRIu64, given.days);
@@ -120,7 +122,7 @@ static uint64_t seed_run(uint64_t seed, const struct options *options,
     sim->is_verbose = options->is_verbose;
     running = sim;
     (void)alarm(options->fixed.days != 0 ? 10 * SEED_SECONDS : SEED_SECONDS);
-    sim_run(sim);
+    (sim->overload != NULL ? overload_run : sim_run)(sim);
     running = NULL;
     uint64_t trace = sim->trace;
     if (options->is_verbose)
@@ -159,7 +161,7 @@ __attribute__((noreturn)) static void usage(void)
     fprintf(stderr, "usage: sim --seed N | --seeds A-B  [--time MS] [--nodes 3|5] "
                     "[--days N] [--backlog some|all|none] [--verbose] [--repeat] "
                     "[--keep-going] [--expect SITUATION] "
-                    "[--without RULE]\nrules:");
+                    "[--without RULE] [--overload [--memory MIB]]\nrules:");
     for (int i = 0; i < SIM_RULES; i++)
         fprintf(stderr, " %s", rules[i]);
     fprintf(stderr, "\nsituations:");
@@ -203,21 +205,22 @@ bool rk_mutant_is_picked(const char *name)
 }
 #endif
 
+static bool *flag_of(struct options *options, const char *name)
+{
+    if (strcmp(name, "--verbose") == 0) return &options->is_verbose;
+    if (strcmp(name, "--repeat") == 0) return &options->must_repeat;
+    if (strcmp(name, "--keep-going") == 0) return &options->goes_on;
+    return strcmp(name, "--overload") == 0 ? &options->fixed.is_overload : NULL;
+}
+
 static void options_parse(struct options *options, int count, char **arguments)
 {
     for (int i = 1; i < count; i++) {
         const char *name = arguments[i], *end = "";
         const char *value = i + 1 < count ? arguments[i + 1] : NULL;
-        if (strcmp(name, "--verbose") == 0) {
-            options->is_verbose = true;
-            continue;
-        }
-        if (strcmp(name, "--repeat") == 0) {
-            options->must_repeat = true;
-            continue;
-        }
-        if (strcmp(name, "--keep-going") == 0) {
-            options->goes_on = true;
+        bool *flag = flag_of(options, name);
+        if (flag != NULL) {
+            *flag = true;
             continue;
         }
         if (value == NULL) usage();
@@ -250,6 +253,8 @@ static void options_parse(struct options *options, int count, char **arguments)
             options->fixed.run_ms = number;
         else if (strcmp(name, "--days") == 0)
             options->fixed.days = number;
+        else if (strcmp(name, "--memory") == 0)
+            options->fixed.memory_mib = number;
         else if (strcmp(name, "--nodes") == 0 && (number == 3 || number == 5))
             options->fixed.nodes = (uint32_t)number;
         else
@@ -305,6 +310,7 @@ int main(int count, char **arguments)
     uint64_t failed = 0;
     options_parse(&options, count, arguments);
     given = options.fixed;
+    if (given.is_overload) overload_meter_enable();
     (void)signal(SIGABRT, on_signal);
     (void)signal(SIGSEGV, on_signal);
     (void)signal(SIGALRM, on_signal);

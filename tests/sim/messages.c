@@ -72,7 +72,7 @@ static void hand_over(struct sim *sim, uint32_t from, uint32_t to, uint32_t link
     struct sim_node *node = &sim->nodes[to];
     node->heard_us[from] = sim->now_us;
     sim_node_touch(node);
-    sim_ballots_received(node, sim->nodes[from].name, frame);
+    if (sim->overload == NULL) sim_ballots_received(node, sim->nodes[from].name, frame);
     rk_host_receive(node->host, sim->nodes[from].name, (enum rk_host_link)link, frame);
 }
 

@@ -1,4 +1,5 @@
-/* What must hold inside the nodes, checked after every turn and on every frame. */
+/* What must hold inside the nodes, checked after every turn and on every frame. A run
+ * with --overload skips these checks, which would take most of its time. */
 #include "sim.h"
 
 #include "base/assert.h"
@@ -72,6 +73,7 @@ bool sim_shadow_has(const struct sim_shadow *shadow, uint64_t index, uint64_t te
 
 void sim_check_given(struct sim_node *node)
 {
+    if (node->sim->overload != NULL) return;
     for (uint32_t id = 0; node->host->loop.is_running && id <= node->host->loop.group_count;
          id++)
         (void)shadow_take(&node->views[id].given, node->host->shard->groups[id]->log);
@@ -79,6 +81,7 @@ void sim_check_given(struct sim_node *node)
 
 void sim_check_stored(struct sim_node *node)
 {
+    if (node->sim->overload != NULL) return;
     for (uint32_t id = 0; node->host->loop.is_running && id <= node->host->loop.group_count;
          id++)
         shadow_copy(&node->views[id].durable, &node->views[id].given);
@@ -119,6 +122,7 @@ static void opened_group(struct sim_node *node, uint32_t id)
 
 void sim_check_opened(struct sim_node *node)
 {
+    if (node->sim->overload != NULL) return;
     if (!node->host->loop.is_running) {
         for (uint32_t id = 0; id < SIM_GROUPS_MAX; id++)
             if (node->views[id].durable.last != 0 || node->views[id].voted_term != 0)
@@ -251,6 +255,7 @@ void sim_check_frame(struct sim_node *from, struct rk_slice frame)
     struct rk_reader in;
     struct rk_slice header;
     struct sim_section section;
+    if (from->sim->overload != NULL) return;
     sim_members_node(from);
     (void)sim_frame_open(&in, frame, &header);
     while (sim_frame_next(&in, &section))

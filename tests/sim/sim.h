@@ -9,7 +9,8 @@
  * fan_out.c, caches.c what clients do and what they must see, streams.c what nodes say of
  * how complete they are, programs.c an upgrade, probes.c that the cluster goes on once
  * faults are over, soak.c that weeks of ordinary use leave nothing behind. backlog.c builds
- * backlogs, segment_faults.c corrupts their files, and segments.c checks those files. */
+ * backlogs, segment_faults.c corrupts their files, and segments.c checks those files.
+ * overload/ fills the memory and the disks instead. */
 #ifndef RK_TEST_SIM_H
 #define RK_TEST_SIM_H
 
@@ -18,6 +19,7 @@
 #include "base/map.h"
 #include "base/random.h"
 #include "broker/broker.h"
+#include "overload/mode.h"
 #include "segments.h"
 #include "support/memfs.h"
 #include "storage/reserve.h"
@@ -90,6 +92,8 @@ struct sim_config {
     uint64_t lost_per_mille, twice_per_mille, late_per_mille, short_per_mille;
     enum sim_backlog_seeds backlog_seeds; /* on the command line */
     struct sim_backlog_config backlog;
+    bool is_overload;    /* on the command line; see overload/overload.h */
+    uint64_t memory_mib; /* likewise; 0: the default */
 };
 
 typedef void (*sim_action)(struct sim *sim, struct sim_node *node, void *context,
@@ -326,9 +330,10 @@ struct sim {
     struct sim_queues *queues;
     struct sim_caches *caches;
     struct sim_schedules *schedules;
-    struct sim_fan_out *fan_out; /* NULL: the seed has none */
-    struct sim_backlog *backlog; /* likewise */
-    struct sim_soak *soak;       /* NULL: none */
+    struct sim_fan_out *fan_out;   /* NULL: the seed has none */
+    struct sim_backlog *backlog;   /* likewise */
+    struct sim_soak *soak;         /* NULL: none */
+    struct sim_overload *overload; /* likewise */
     struct sim_counts counts;
 };
 

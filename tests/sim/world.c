@@ -44,7 +44,9 @@ static struct sim_event *schedule(struct sim *sim, uint64_t delay_us, struct sim
     event->context = context;
     event->number = number;
     rk_list_init(&event->link);
+    struct sim_node *charged = overload_meter_charge(NULL);
     RK_ASSERT(rk_heap_push(&sim->events, &event->heap) == RK_OK);
+    (void)overload_meter_charge(charged);
     return event;
 }
 
@@ -83,7 +85,9 @@ static void event_run(struct sim *sim, struct sim_event *event)
         }
     }
     sim->counts.steps++;
+    (void)overload_meter_charge(event->is_of_world ? NULL : node);
     event->action(sim, node, event->context, event->number);
+    (void)overload_meter_charge(NULL);
     event_free(event, true);
 }
 
@@ -198,7 +202,10 @@ void sim_node_touch(struct sim_node *node)
     struct sim *sim = node->sim;
     if (node->is_turn_open || !sim_node_is_up(node)) return;
     node->is_turn_open = true;
+    struct sim_node *charged = overload_meter_charge(node);
     rk_host_tick(node->host, time_of(node));
+    if (sim->overload != NULL) overload_node_measure(node);
+    (void)overload_meter_charge(charged);
     sim_after(sim, sim_below(sim, TURN_US), node, flush, NULL, 0);
 }
 
@@ -234,17 +241,18 @@ static void stopped(struct sim_node *node)
 
 static void flush(struct sim *sim, struct sim_node *node, void *context, uint64_t number)
 {
-    (void)sim;
     (void)context;
     (void)number;
     if (!sim_node_is_up(node)) return;
     sim_broker_flush(node);
     node->is_turn_open = false;
     if (node->has_fallen) return;
-    sim_check_flushed(node);
-    sim_situations_flushed(node);
-    sim_streams_look(node);
-    sim_placement_look(node);
+    if (sim->overload == NULL) {
+        sim_check_flushed(node);
+        sim_situations_flushed(node);
+        sim_streams_look(node);
+        sim_placement_look(node);
+    }
     sim_net_follow(node);
     if (node->is_stopping && rk_host_is_idle(node->host))
         stopped(node);
@@ -336,6 +344,7 @@ static void options_fill(struct sim_node *node, struct rk_host_options *options,
     };
     sim_placement_options(node, options);
     sim_segments_options(node->sim, options);
+    if (sim->overload != NULL) overload_node_options(node, options);
 }
 
 /* The power fails while the node reads its log: the next start finds what that left. */
@@ -359,7 +368,7 @@ static bool is_spent(void *context)
     return node->sim->seed % 7 < 2;
 }
 
-void sim_node_start(struct sim_node *node)
+static void start(struct sim_node *node)
 {
     struct sim *sim = node->sim;
     const struct rk_host_io io = {.context = node,
@@ -388,7 +397,7 @@ void sim_node_start(struct sim_node *node)
     clock_begin(node, node->is_silent);
     node->is_silent = false;
     options_fill(node, &options, peers);
-    if (!sim->is_healed && sim_chance(sim, 15))
+    if (!sim->is_healed && sim->overload == NULL && sim_chance(sim, 15))
         rk_memfs_crash_at(node->disk,
                           rk_memfs_op_count(node->disk) + sim_between(sim, 1, 12));
     enum rk_status status = rk_host_open(&node->host, &options, &io, error);
@@ -419,6 +428,13 @@ void sim_node_start(struct sim_node *node)
     sim_net_follow(node);
     sim_node_touch(node);
     sim_disk_watch(node);
+}
+
+void sim_node_start(struct sim_node *node)
+{
+    struct sim_node *charged = overload_meter_charge(node);
+    start(node);
+    (void)overload_meter_charge(charged);
 }
 
 static void backlog_drop(struct sim_node *node)
@@ -559,6 +575,7 @@ void sim_free(struct sim *sim)
     rk_heap_fini(&sim->events);
     sim_clients_free(sim);
     sim_check_free(sim);
+    overload_free(sim);
     rk_arena_fini(&sim->arena);
     free(sim);
 }

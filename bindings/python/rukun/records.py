@@ -73,6 +73,8 @@ class Quota(TypedDict):
     objects_max: int
     bytes: int
     objects: int
+    waiting_bytes: int
+    waiting_objects: int
 
 
 class _Holder(TypedDict):

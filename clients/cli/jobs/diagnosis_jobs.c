@@ -6,6 +6,8 @@
 
 #include <stdlib.h>
 
+#include "cli/view.h"
+
 enum {
     JOBS_VERSION = 8, /* the state machine version that has these operations */
     PAGE = 1000,
@@ -13,6 +15,8 @@ enum {
     OUTBOX_STUCK_MS = 60000,
     TOPICS_MAX = 100, /* whose outboxes are read */
     QUOTA_HIGH_PERCENT = 90,
+    HOLDERS_SHOWN = 10,
+    HOLDER_SIZE_MIN = 1 << 20, /* the table is left out unless a holder has this much */
 };
 
 static void check_outbox(struct diagnosis *diagnosis, rukun_client *client,
@@ -27,21 +31,23 @@ static void check_outbox(struct diagnosis *diagnosis, rukun_client *client,
     for (size_t i = 0; (outbox = rukun_list_outbox(list, i)) != NULL; i++) {
         if (outbox->oldest_ms < OUTBOX_SLOW_MS) continue;
         bool is_stuck = outbox->oldest_ms >= OUTBOX_STUCK_MS;
-        diagnosis_add(diagnosis, is_stuck ? FINDING_WRONG : FINDING_NOTE, NULL,
-                      "The destination is probably full. Check rukun queue info and rukun "
-                      "quota list, then consume its messages or raise the limit. The "
-                      "waiting messages are kept.",
-                      "the outbox from topic %s to %s is %s: it holds %llu message%s, the "
-                      "oldest for %llu s",
-                      topic, outbox->to, is_stuck ? "stuck" : "delayed",
-                      (unsigned long long)outbox->count, outbox->count == 1 ? "" : "s",
-                      (unsigned long long)(outbox->oldest_ms / 1000));
+        diagnosis_add(
+            diagnosis, is_stuck ? FINDING_WRONG : FINDING_NOTE, NULL,
+            "The destination is probably full. Check rukun queue info and rukun "
+            "quota list, then consume its messages or raise the limit. Purging the "
+            "destination discards the waiting messages.",
+            "the outbox from topic %s to %s is %s: it holds %llu message%s, the "
+            "oldest for %llu s",
+            topic, outbox->to, is_stuck ? "stuck" : "delayed",
+            (unsigned long long)outbox->count, outbox->count == 1 ? "" : "s",
+            (unsigned long long)(outbox->oldest_ms / 1000));
     }
     rukun_list_free(list);
 }
 
-/* The page of queue.table that follows `previous`, which may be NULL. */
-static json_t *next_topics(const struct cli *cli, const json_t *previous)
+/* The page of a list that follows `previous`, which may be NULL. */
+static json_t *next_page(const struct cli *cli, const char *operation,
+                         const json_t *previous)
 {
     struct cli_field fields[] = {
         {"limit", NULL, PAGE, false},
@@ -50,7 +56,7 @@ static json_t *next_topics(const struct cli *cli, const json_t *previous)
     char *request = cli_object(fields, 2);
     rukun_error err;
     rukun_error_init(&err);
-    json_t *page = request != NULL ? cli_ask(cli, "queue.table", request, &err) : NULL;
+    json_t *page = request != NULL ? cli_ask(cli, operation, request, &err) : NULL;
     free(request);
     return page;
 }
@@ -58,7 +64,7 @@ static json_t *next_topics(const struct cli *cli, const json_t *previous)
 static void check_outboxes(struct diagnosis *diagnosis, const struct cli *cli)
 {
     size_t checked = 0;
-    json_t *page = next_topics(cli, NULL);
+    json_t *page = next_page(cli, "queue.table", NULL);
     while (page != NULL) {
         const json_t *topics = json_object_get(page, "topics");
         for (size_t i = 0; i < json_array_size(topics) && checked < TOPICS_MAX; i++) {
@@ -67,45 +73,76 @@ static void check_outboxes(struct diagnosis *diagnosis, const struct cli *cli)
             check_outbox(diagnosis, cli->client, document_text(topic, "topic"));
             checked++;
         }
-        json_t *next = checked < TOPICS_MAX ? next_topics(cli, page) : NULL;
+        json_t *next = checked < TOPICS_MAX ? next_page(cli, "queue.table", page) : NULL;
         json_decref(page);
         page = next;
     }
 }
 
+/* A quota has two accounts, each with the same limits. */
+struct account {
+    const char *name, *bytes, *objects, *advice;
+};
+
+static const struct account accounts[] = {
+    {"quota", "bytes", "objects",
+     "A full quota rejects writes that add data under the prefix. Consume or delete data "
+     "there, or raise the limit with rukun quota set."},
+    {"outbox allowance", "waiting_bytes", "waiting_objects",
+     "A full allowance rejects publishes to the topics with the largest outboxes. Consume "
+     "or "
+     "purge the destinations that rukun queue outbox lists, or raise the limit with rukun "
+     "quota set."},
+};
+
 /* Writes that would exceed a quota are rejected, so its usage may never reach the limit. It
  * counts as full if another object of the average size does not fit. */
-static void check_usage(struct diagnosis *diagnosis, const rukun_quota *quota,
-                        uint64_t used, uint64_t max, const char *unit)
+static void check_usage(struct diagnosis *diagnosis, const json_t *quota,
+                        const struct account *account, bool is_bytes)
 {
-    bool is_full = used + (quota->objects > 0 ? used / quota->objects : 0) > max;
+    double objects = document_number(quota, account->objects);
+    double used = is_bytes ? document_number(quota, account->bytes) : objects;
+    double max = document_number(quota, is_bytes ? "bytes_max" : "objects_max");
+    bool is_full = used + (objects > 0 ? used / objects : 0) > max;
     if (max == 0 || (!is_full && used * 100 < max * QUOTA_HIGH_PERCENT)) return;
-    diagnosis_add(diagnosis, is_full ? FINDING_WRONG : FINDING_NOTE, NULL,
-                  "A full quota rejects writes that add data under the prefix. Consume or "
-                  "delete data there, or raise the limit with rukun quota set.",
-                  "the quota of prefix %s is %s: %llu of %llu %s are used", quota->prefix,
-                  is_full ? "full" : "nearly full", (unsigned long long)used,
-                  (unsigned long long)max, unit);
+    diagnosis_add(diagnosis, is_full ? FINDING_WRONG : FINDING_NOTE, NULL, account->advice,
+                  "the %s of prefix %s is %s: %.0f of %.0f %s are used", account->name,
+                  document_text(quota, "prefix"), is_full ? "full" : "nearly full", used,
+                  max, is_bytes ? "bytes" : "objects");
 }
 
-static void check_quotas(struct diagnosis *diagnosis, rukun_client *client)
+static void check_quotas(struct diagnosis *diagnosis, const struct cli *cli)
 {
-    rukun_list_opts opts;
-    rukun_list_opts_init(&opts);
-    opts.limit = PAGE;
-    rukun_list *previous = NULL, *page = NULL;
-    while (rukun_quota_list(&page, client, NULL, &opts, NULL) == RUKUN_OK) {
-        rukun_list_free(previous);
-        previous = page;
-        const rukun_quota *quota;
-        for (size_t i = 0; (quota = rukun_list_quota(page, i)) != NULL; i++) {
-            check_usage(diagnosis, quota, quota->bytes, quota->bytes_max, "bytes");
-            check_usage(diagnosis, quota, quota->objects, quota->objects_max, "objects");
+    json_t *page = next_page(cli, "quota.list", NULL);
+    while (page != NULL) {
+        const json_t *quotas = json_object_get(page, "quotas");
+        for (size_t i = 0; i < json_array_size(quotas); i++) {
+            for (size_t k = 0; k < sizeof(accounts) / sizeof(accounts[0]); k++) {
+                check_usage(diagnosis, json_array_get(quotas, i), &accounts[k], true);
+                check_usage(diagnosis, json_array_get(quotas, i), &accounts[k], false);
+            }
         }
-        opts.after = rukun_list_after(page);
-        if (opts.after == NULL) break;
+        json_t *memory = json_object_get(page, "memory");
+        if (diagnosis->memory == NULL)
+            diagnosis->memory = json_incref(memory);
+        else
+            (void)json_array_extend(diagnosis->memory, memory);
+        json_t *next = next_page(cli, "quota.list", page);
+        json_decref(page);
+        page = next;
     }
-    rukun_list_free(previous);
+}
+
+void diagnosis_print_memory(const struct diagnosis *diagnosis)
+{
+    for (size_t i = 0; i < json_array_size(diagnosis->memory); i++) {
+        if (document_number(json_array_get(diagnosis->memory, i), "bytes") <
+            HOLDER_SIZE_MIN)
+            continue;
+        view_print_memory(diagnosis->memory, HOLDERS_SHOWN);
+        printf("\n");
+        return;
+    }
 }
 
 /* Otherwise the requests would be retried until their deadline. */
@@ -128,5 +165,5 @@ void diagnosis_check_jobs(struct diagnosis *diagnosis, struct cli *cli)
     if (!can_ask(diagnosis) || rukun_client_open(&cli->client, &options, NULL) != RUKUN_OK)
         return;
     check_outboxes(diagnosis, cli);
-    check_quotas(diagnosis, cli->client);
+    check_quotas(diagnosis, cli);
 }

@@ -2582,7 +2582,7 @@ type QuotaDeleteResponse struct {
 
 // QuotaListRequest is the request of `quota.list`.
 //
-// Lists quotas with their usage, in order of prefix.
+// Lists quotas with their usage, in order of prefix, and who holds the node's memory.
 //
 // Permission: `quota.list`. Built-in roles: `admin`, `app`, `observer`.
 type QuotaListRequest struct {
@@ -2601,6 +2601,10 @@ func (QuotaListRequest) Method() string { return "quota.list" }
 type QuotaListResponse struct {
 	// The quotas.
 	Quotas []Quota `msgpack:"quotas"`
+	// Who holds memory on the responding node: a line for each listed quota. The first page of a
+	// request without `prefix` also has lines for tokens and for the rest. Data in Redis is not
+	// included.
+	Memory []MemoryHolder `msgpack:"memory,omitempty"`
 	// Cursor for the next page. Absent on the last page.
 	After string `msgpack:"after,omitempty"`
 	// Read position (a session consistency token). The client tracks it for you.
@@ -2619,6 +2623,44 @@ type Quota struct {
 	Bytes int64 `msgpack:"bytes"`
 	// Number of objects, including those under nested quotas.
 	Objects int64 `msgpack:"objects"`
+	// Bytes that wait in outboxes for subscribers or for topics outside the prefix. They have a
+	// separate allowance of `bytes_max`.
+	WaitingBytes int64 `msgpack:"waiting_bytes"`
+	// Number of those messages. Their allowance is `objects_max`.
+	WaitingObjects int64 `msgpack:"waiting_objects"`
+}
+
+// MemoryHolder is an item of `memory` in QuotaListResponse.
+type MemoryHolder struct {
+	// Prefix of the quota. The line excludes nested quotas.
+	Prefix string `msgpack:"prefix,omitempty"`
+	// Name of the token. Tokens are listed only with the permission `token.list`. The line for the
+	// rest has neither `prefix` nor `token`.
+	Token string `msgpack:"token,omitempty"`
+	// Sum of the following sizes. Each is in bytes, and absent if it is 0.
+	Bytes int64 `msgpack:"bytes"`
+	// Messages in memory, including outboxes, and the index of those on disk.
+	Messages int64 `msgpack:"messages,omitempty"`
+	// Cache entries.
+	Caches int64 `msgpack:"caches,omitempty"`
+	// Locks with their holders and waiters.
+	Locks int64 `msgpack:"locks,omitempty"`
+	// Publish IDs and unique keys that are kept for deduplication.
+	PublishIDs int64 `msgpack:"publish_ids,omitempty"`
+	// Job records and results.
+	Jobs int64 `msgpack:"jobs,omitempty"`
+	// Records with which the relay and the scheduler drop duplicates.
+	Watermarks int64 `msgpack:"watermarks,omitempty"`
+	// Highest fencing tokens of topics and caches.
+	Fences int64 `msgpack:"fences,omitempty"`
+	// Topics, caches, subscriptions and schedules, without their data.
+	Settings int64 `msgpack:"settings,omitempty"`
+	// Sessions.
+	Sessions int64 `msgpack:"sessions,omitempty"`
+	// Responses that are stored under an `Idempotency-Key`.
+	KeyedResponses int64 `msgpack:"keyed_responses,omitempty"`
+	// Responses that are stored for the retries of a request ID.
+	Responses int64 `msgpack:"responses,omitempty"`
 }
 
 // QuotaSetRequest is the request of `quota.set`.
@@ -2629,12 +2671,12 @@ type Quota struct {
 //
 // Permission: `quota.set`. Built-in roles: `admin`. Recorded in the audit log.
 type QuotaSetRequest struct {
-	// Prefix of the names. The name of a cache entry is `CACHE/KEY`, or only the key in the default
-	// cache.
+	// Prefix of the names, which must not end in `*`. The name of a cache entry is `CACHE/KEY`, or
+	// only the key in the default cache.
 	Prefix string `msgpack:"prefix"`
 	// Maximum size in bytes, including overhead. 0 means no limit. Default: 0.
 	BytesMax int64 `msgpack:"bytes_max,omitempty"`
-	// Maximum number of messages, job records, cache entries and locks. 0 means no limit. Default: 0.
+	// Maximum number of messages, cache entries and locks. 0 means no limit. Default: 0.
 	ObjectsMax int64 `msgpack:"objects_max,omitempty"`
 }
 

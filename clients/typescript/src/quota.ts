@@ -8,7 +8,7 @@ import { optionNames } from "./fields";
 export interface QuotaLimits extends CallOptions {
   /** The limit on the total size. */
   bytesMax?: number | undefined;
-  /** The limit on the total number of messages, job records, cache entries and locks. */
+  /** The limit on the total number of messages, cache entries and locks. */
   objectsMax?: number | undefined;
 }
 

@@ -91,13 +91,6 @@ enum rk_status rk_cache_note_use(struct rk_machine *machine, struct rk_entry *en
 
 /* --- eviction */
 
-bool rk_machine_cache_evicts(const struct rk_machine *machine,
-                             const struct rk_request *request)
-{
-    const struct rk_cache *cache = rk_cache_find(machine, rk_cache_name_of(request));
-    return cache == NULL || rk_cache_evicts(cache);
-}
-
 /* The oldest of a queue other than keep, or NULL. */
 static struct rk_entry *oldest(const struct rk_cache *cache, enum rk_cache_queue queue,
                                const struct rk_entry *keep)

@@ -2,6 +2,7 @@
  *
  * A cache is subtracted from the totals before it changes, and added again on demand. */
 #include "state/caches/caches.h"
+#include "state/resources.h"
 
 #include "state/figures.h"
 #include "state/search.h"

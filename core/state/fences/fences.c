@@ -271,6 +271,17 @@ struct rk_slice rk_fence_name(const struct rk_fence *fence)
     return rk_slice_of(fence->name, fence->name_size);
 }
 
+struct rk_slice rk_fence_subject(const struct rk_fence *fence, struct rk_slice *cache)
+{
+    struct rk_reader name;
+    rk_reader_init(&name, rk_fence_name(fence));
+    uint8_t area = rk_read_u8(&name);
+    (void)rk_read_u8(&name);
+    struct rk_slice place = rk_read_bytes(&name, rk_read_u32(&name));
+    *cache = area == RK_FENCE_CACHE ? place : RK_SLICE_EMPTY;
+    return area == RK_FENCE_CACHE ? rk_read_bytes(&name, rk_reader_left(&name)) : place;
+}
+
 uint64_t rk_fence_highest(const struct rk_fence *fence)
 {
     return fence->highest;

@@ -60,6 +60,8 @@ RK_MUST_CHECK enum rk_status rk_fences_give(struct rk_machine *machine, uint64_t
 bool rk_fences_can_give(const struct rk_machine *machine, uint64_t now);
 /* Its name, of which fences.c knows the parts, and the highest one seen. */
 struct rk_slice rk_fence_name(const struct rk_fence *fence);
+/* The topic that it guards, or the key, and then its cache in *cache. */
+struct rk_slice rk_fence_subject(const struct rk_fence *fence, struct rk_slice *cache);
 uint64_t rk_fence_highest(const struct rk_fence *fence);
 
 extern const struct rk_object_class rk_fence_classes[];

@@ -1,5 +1,8 @@
 #include "state/idempotency/dedup.h"
 
+#include "state/idempotency/archive.h"
+#include "state/kernel/owners.h"
+
 #include "base/assert.h"
 #include "base/mutant.h"
 
@@ -37,7 +40,9 @@ static enum rk_status answer_again(struct rk_machine *machine, struct rk_apply *
                 status = rk_answer_need(machine, answer, apply->now, need_of(apply));
             if (status != RK_OK) return status;
         }
-        return rk_answer_show(apply->reply, answer, apply->arena);
+        enum rk_status status = rk_answer_show(apply->reply, answer, apply->arena);
+        return status == RK_OK ? rk_response_refill(machine, apply->reply, apply->arena)
+                               : status;
     }
     apply->is_pending = true;
     const struct rk_object_class *class = machine->classes[answer->wait->kind];
@@ -83,11 +88,42 @@ static enum rk_status meet_client(struct rk_machine *machine, struct rk_apply *a
     return RK_OK;
 }
 
+/* A response that has no answer object. client may be NULL. */
+struct compact {
+    struct rk_pack *pack;
+    const struct rk_archived *archived;
+    struct rk_slice response;
+};
+
+static bool compact_find(struct compact *out, const struct rk_machine *machine,
+                         const struct rk_client *client, struct rk_slice name, uint64_t seq)
+{
+    *out = (struct compact){0};
+    out->pack = rk_pack_find(client, seq, &out->response);
+    if (out->pack == NULL) out->archived = rk_archive_find(machine, name, seq);
+    if (out->archived != NULL) out->response = rk_archived_response(out->archived);
+    return out->pack != NULL || out->archived != NULL;
+}
+
+static enum rk_status compact_again(struct rk_machine *machine, struct rk_apply *apply,
+                                    const struct compact *compact)
+{
+    enum rk_status status =
+        compact->pack != NULL ? rk_pack_use(machine, compact->pack, need_of(apply))
+                              : rk_archived_use(machine, compact->archived, need_of(apply));
+    if (status == RK_OK)
+        status = rk_reply_decode(apply->reply, compact->response, apply->arena);
+    return status == RK_OK ? rk_response_refill(machine, apply->reply, apply->arena)
+                           : status;
+}
+
 bool rk_machine_remembers(const struct rk_machine *machine, struct rk_slice client,
                           uint64_t seq)
 {
     const struct rk_client *found = rk_client_find(machine, client);
-    return found != NULL && rk_answer_find(found, seq) != NULL;
+    struct compact compact;
+    return (found != NULL && rk_answer_find(found, seq) != NULL) ||
+           compact_find(&compact, machine, found, client, seq);
 }
 
 bool rk_machine_knows(const struct rk_machine *machine, struct rk_slice client)
@@ -140,7 +176,8 @@ static enum rk_status new_client(struct rk_machine *machine, struct rk_apply *ap
                                  struct rk_slice name, uint64_t until_ms,
                                  struct rk_client **out)
 {
-    struct rk_client *client = rk_client_enter(machine, name, 0);
+    struct rk_client *client =
+        rk_client_enter(machine, name, rk_apply_owner(machine, apply), 0);
     if (client == NULL) return RK_ENOMEM;
     if (machine->version >= 2) {
         rk_client_need(client, until_ms);
@@ -151,6 +188,23 @@ static enum rk_status new_client(struct rk_machine *machine, struct rk_apply *ap
     }
     *out = client;
     return RK_OK;
+}
+
+static enum rk_status request_client_new(struct rk_machine *machine, struct rk_apply *apply,
+                                         struct rk_client **out)
+{
+    const struct rk_command *command = apply->command;
+    enum rk_status status =
+        new_client(machine, apply, command->client, need_of(apply), out);
+    if (status == RK_OK) (*out)->first_unanswered = command->first_unanswered;
+    return status;
+}
+
+bool rk_command_is_archived(const struct rk_machine *machine,
+                            const struct rk_command *command)
+{
+    return machine->version >= RK_RESOURCES_VERSION &&
+           (command->is_kept || command->first_unanswered == 0);
 }
 
 enum rk_status rk_dedup_begin(struct rk_machine *machine, struct rk_apply *apply,
@@ -165,6 +219,11 @@ enum rk_status rk_dedup_begin(struct rk_machine *machine, struct rk_apply *apply
         if (status != RK_OK || *is_done) return status;
     }
     *is_done = true;
+    struct compact compact;
+    if (compact_find(&compact, machine, client, command->client, command->seq) &&
+        !RK_MUTANT(dedup_skipped))
+        return compact_again(machine, apply, &compact);
+
     uint64_t deadline = machine->version >= 2 ? deadline_of(command) : command->deadline_ms;
     if (deadline != 0 && apply->now > deadline)
         return rk_refuse(apply->reply, RK_ECANCELLED, "deadline_ms",
@@ -176,13 +235,9 @@ enum rk_status rk_dedup_begin(struct rk_machine *machine, struct rk_apply *apply
                  ? refuse_growth(machine, apply, client, is_done)
                  : refuse_count(machine, apply, client, "first_unanswered", is_done);
     if (status != RK_OK || *is_done) return status;
-    if (client == NULL) {
-        status = new_client(machine, apply, command->client, need_of(apply), &client);
-        if (status != RK_OK) return status;
-        client->first_unanswered = command->first_unanswered;
-    }
     *out = client;
-    return RK_OK;
+    if (client != NULL || rk_command_is_archived(machine, command)) return RK_OK;
+    return request_client_new(machine, apply, out);
 }
 
 enum rk_status rk_dedup_end(struct rk_machine *machine, struct rk_apply *apply,
@@ -193,6 +248,12 @@ enum rk_status rk_dedup_end(struct rk_machine *machine, struct rk_apply *apply,
     struct rk_answer_body body = {0};
     if (!apply->is_pending && rk_answer_body_make(machine, &body, apply->reply) != RK_OK)
         return RK_ENOMEM;
+    if (client == NULL) client = rk_client_find(machine, apply->command->client);
+    if (client == NULL && !apply->is_pending)
+        return rk_archive_add(machine, apply, body.bytes, need_of(apply));
+    if (client == NULL && request_client_new(machine, apply, &client) != RK_OK)
+        return RK_ENOMEM;
+
     struct rk_answer *answer =
         rk_answer_enter(machine, client, seq,
                         apply->is_pending ? RK_ANSWER_PENDING : RK_ANSWER_GIVEN, body, 0);
@@ -212,6 +273,8 @@ enum rk_status rk_dedup_end(struct rk_machine *machine, struct rk_apply *apply,
     }
     if (machine->version < 2) return RK_OK;
     enum rk_status status = rk_answer_need(machine, answer, apply->now, answer->until_ms);
+    if (status == RK_OK && machine->version >= RK_RESOURCES_VERSION)
+        status = rk_client_pack(machine, client);
     uint32_t steps = 2; /* for one that came */
     return status == RK_OK ? rk_answers_give(machine, apply->now, RK_DEDUP_ROOM, &steps)
                            : status;
@@ -271,10 +334,13 @@ static enum rk_status cancel_unseen(struct rk_machine *machine, struct rk_apply 
 }
 
 /* It was answered: the caller learns how, so that it gives back what it did not want. */
-static enum rk_status tell_answer(struct rk_apply *apply, const struct rk_answer *answer)
+static enum rk_status tell_answer(struct rk_apply *apply, const struct rk_answer *answer,
+                                  struct rk_slice response)
 {
     struct rk_reply given;
-    enum rk_status status = rk_answer_show(&given, answer, apply->arena);
+    enum rk_status status = answer != NULL
+                                ? rk_answer_show(&given, answer, apply->arena)
+                                : rk_reply_decode(&given, response, apply->arena);
     if (status != RK_OK) return status;
     apply->reply->cancelled = given.status == RK_ECANCELLED;
     if (given.op != RK_OP_LOCK_ACQUIRE || given.status != RK_OK) return RK_OK;
@@ -300,8 +366,11 @@ enum rk_status rk_dedup_cancel(struct rk_machine *machine, struct rk_apply *appl
                          "the answer to request %llu was given and acknowledged",
                          (unsigned long long)seq);
     struct rk_answer *answer = client != NULL ? rk_answer_find(client, seq) : NULL;
+    struct compact compact;
+    if (answer == NULL && compact_find(&compact, machine, client, name, seq))
+        return tell_answer(apply, NULL, compact.response);
     if (answer == NULL) return cancel_unseen(machine, apply, client);
-    if (answer->state == RK_ANSWER_GIVEN) return tell_answer(apply, answer);
+    if (answer->state == RK_ANSWER_GIVEN) return tell_answer(apply, answer, RK_SLICE_EMPTY);
     apply->reply->cancelled = true;
     if (answer->state == RK_ANSWER_CANCELLED) return RK_OK;
     return machine->classes[answer->wait->kind]->cancel(machine, apply, answer->wait);

@@ -8,7 +8,10 @@
  * answers are needed as long as one of its requests can still come, and go then. What was
  * asked under a key (rk_command.is_kept) is kept for an hour from its last use; where room
  * is short the oldest of those go, after ten minutes at least. Machine version 1 keeps all
- * for an hour from the client's last request, and refuses more than so many clients. */
+ * for an hour from the client's last request, and refuses more than so many clients.
+ *
+ * Since machine version 11, a response may also be in an archive (archive.h) or in a pack
+ * (dedup_packs.c), and that of a consume names its deliveries without their contents. */
 #ifndef RK_STATE_DEDUP_H
 #define RK_STATE_DEDUP_H
 
@@ -24,10 +27,12 @@ struct rk_client {
     struct rk_object object; /* its timer runs unless others' hold the client */
     struct rk_map_node node; /* machine->clients; key is the name */
     struct rk_names answers; /* struct rk_answer by seq */
+    struct rk_names packs;   /* struct rk_pack by its last seq */
+    struct rk_payer *owner;
     uint64_t first_unanswered;
     uint64_t active_ms; /* group time of its last request under machine version 1 */
     uint64_t until_ms;  /* group time after which none of its requests can come */
-    uint64_t bytes;     /* logical, of its answers */
+    uint64_t bytes;     /* logical, of its answers and packs */
     uint32_t answer_count;
     uint32_t pending_count;
     uint32_t kept_count; /* given, and kept for their own time */
@@ -65,12 +70,18 @@ struct rk_answer_body {
     struct rk_kept_reply *held; /* the answer takes it over, also when that fails */
 };
 
-extern const struct rk_object_class rk_dedup_classes[]; /* ends with {0} */
+struct rk_pack;
+
+extern const struct rk_object_class rk_dedup_classes[], rk_pack_classes[];
 
 /* --- dedup.c: what apply asks */
 
+/* Whether the response goes into an archive, provided that its client has no record. */
+bool rk_command_is_archived(const struct rk_machine *machine,
+                            const struct rk_command *command);
 /* Before the handler. *is_done: the entry was answered, re-attached or refused and there
- * is nothing to execute; else *client takes the answer. apply->reply may be filled. */
+ * is nothing to execute; else *client takes the answer, or is NULL if an archive will.
+ * apply->reply may be filled. */
 RK_MUST_CHECK enum rk_status rk_dedup_begin(struct rk_machine *machine,
                                             struct rk_apply *apply,
                                             struct rk_client **client, bool *is_done);
@@ -93,15 +104,18 @@ RK_MUST_CHECK enum rk_status rk_dedup_close(struct rk_machine *machine,
 
 struct rk_client *rk_client_find(const struct rk_machine *machine, struct rk_slice name);
 struct rk_answer *rk_answer_find(const struct rk_client *client, uint64_t seq);
+void rk_answer_key(uint8_t key[RK_ANSWER_KEY_SIZE], uint64_t seq);
+/* Adds the bytes of answers or packs, modulo 2^64. */
+void rk_client_count(struct rk_machine *machine, struct rk_client *client, uint64_t bytes);
 /* NULL: no memory. id 0 unless restoring. */
 struct rk_client *rk_client_enter(struct rk_machine *machine, struct rk_slice name,
-                                  uint64_t id);
+                                  struct rk_slice owner, uint64_t id);
 struct rk_answer *rk_answer_enter(struct rk_machine *machine, struct rk_client *client,
                                   uint64_t seq, enum rk_answer_state state,
                                   struct rk_answer_body body, uint64_t id);
 /* Its memory only. */
 void rk_answer_free(struct rk_answer *answer);
-/* To one that was pending. */
+/* Replaces the body, if it has one. */
 RK_MUST_CHECK enum rk_status rk_answer_give(struct rk_machine *machine,
                                             struct rk_answer *answer,
                                             struct rk_answer_body body);
@@ -139,7 +153,30 @@ enum rk_status rk_client_due(struct rk_machine *machine, struct rk_apply *apply,
 enum rk_status rk_answer_due(struct rk_machine *machine, struct rk_apply *apply,
                              struct rk_object *object);
 
+/* --- dedup_packs.c; all can fail with RK_ENOMEM */
+
+/* Packs some answers of a touched client, if it has very many. */
+RK_MUST_CHECK enum rk_status rk_client_pack(struct rk_machine *machine,
+                                            struct rk_client *client);
+/* The pack with the response to a request, or NULL. client may be NULL. */
+struct rk_pack *rk_pack_find(const struct rk_client *client, uint64_t seq,
+                             struct rk_slice *response);
+/* Keeps it at least until until_ms, which is not in the past. */
+RK_MUST_CHECK enum rk_status rk_pack_use(struct rk_machine *machine, struct rk_pack *pack,
+                                         uint64_t until_ms);
+/* Removes up to `max` packs that are below the client's first_unanswered. */
+RK_MUST_CHECK enum rk_status rk_packs_forget(struct rk_machine *machine,
+                                             struct rk_client *client, uint32_t max);
+
 /* --- dedup_body.c */
+
+/* Completes the deliveries of a stored response, and removes those that have ended.
+ * RK_ENOMEM. */
+RK_MUST_CHECK enum rk_status rk_response_refill(const struct rk_machine *machine,
+                                                struct rk_reply *reply,
+                                                struct rk_arena *arena);
+/* Machine version 11 begins: stored responses let go of their messages. RK_ENOMEM. */
+RK_MUST_CHECK enum rk_status rk_answers_strip(struct rk_machine *machine);
 
 /* Its bytes lie in machine->scratch. RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_answer_body_make(struct rk_machine *machine,

@@ -10,21 +10,104 @@
 
 enum { HOLD_SIZE = 512 }; /* bytes of messages from which it is worth it */
 
-enum rk_status rk_answer_body_make(struct rk_machine *machine, struct rk_answer_body *out,
-                                   const struct rk_reply *reply)
+static enum rk_status encode(struct rk_machine *machine, struct rk_answer_body *out,
+                             const struct rk_reply *reply)
+{
+    rk_buf_reset(&machine->scratch);
+    rk_reply_encode(&machine->scratch, reply);
+    *out = (struct rk_answer_body){.bytes = rk_buf_slice(&machine->scratch)};
+    return rk_buf_check(&machine->scratch);
+}
+
+/* Keeps only what the messages cannot tell again. A line without message_id marks that. */
+static enum rk_status encode_stripped(struct rk_machine *machine,
+                                      struct rk_answer_body *out,
+                                      const struct rk_reply *reply)
+{
+    struct rk_reply stripped = *reply;
+    stripped.messages = rk_calloc(reply->message_count, sizeof(*reply->messages));
+    if (stripped.messages == NULL) return RK_ENOMEM;
+    for (uint32_t i = 0; i < reply->message_count; i++) {
+        const struct rk_delivery_out *line = &reply->messages[i];
+        stripped.messages[i] =
+            (struct rk_delivery_out){.id = line->id,
+                                     .published_at = line->published_at,
+                                     .first_delivered_at = line->first_delivered_at,
+                                     .deliveries = line->deliveries};
+    }
+    enum rk_status status = encode(machine, out, &stripped);
+    rk_free(stripped.messages);
+    return status;
+}
+
+static enum rk_status hold(struct rk_answer_body *out, const struct rk_reply *reply)
 {
     *out = (struct rk_answer_body){0};
-    if (reply->message_count == 0 || rk_reply_blob_size(reply) < HOLD_SIZE) {
-        rk_buf_reset(&machine->scratch);
-        rk_reply_encode(&machine->scratch, reply);
-        out->bytes = rk_buf_slice(&machine->scratch);
-        return rk_buf_check(&machine->scratch);
-    }
     out->held = rk_malloc(sizeof(*out->held));
     if (out->held != NULL && rk_reply_keep(out->held, reply) == RK_OK) return RK_OK;
     rk_free(out->held);
     out->held = NULL;
     return RK_ENOMEM;
+}
+
+enum rk_status rk_answer_body_make(struct rk_machine *machine, struct rk_answer_body *out,
+                                   const struct rk_reply *reply)
+{
+    if (reply->message_count == 0) return encode(machine, out, reply);
+    if (machine->version >= RK_RESOURCES_VERSION)
+        return encode_stripped(machine, out, reply);
+    return rk_reply_blob_size(reply) < HOLD_SIZE ? encode(machine, out, reply)
+                                                 : hold(out, reply);
+}
+
+enum rk_status rk_response_refill(const struct rk_machine *machine, struct rk_reply *reply,
+                                  struct rk_arena *arena)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < reply->message_count; i++) {
+        struct rk_delivery_out line = reply->messages[i];
+        enum rk_status status =
+            line.message_id.size == 0
+                ? machine->classes[RK_OBJECT_MESSAGE]->redeliver(machine, arena, &line)
+                : RK_OK;
+        if (status == RK_OK) reply->messages[count++] = line;
+        if (status != RK_OK && status != RK_EGONE) return status;
+    }
+    reply->message_count = count;
+    return RK_OK;
+}
+
+static enum rk_status strip(struct rk_machine *machine, struct rk_answer *answer,
+                            struct rk_arena *arena)
+{
+    struct rk_answer_body body;
+    struct rk_reply reply;
+    if (answer->state != RK_ANSWER_GIVEN || answer->body_size < HOLD_SIZE) return RK_OK;
+    rk_arena_reset(arena);
+    enum rk_status status = rk_answer_show(&reply, answer, arena);
+    if (status != RK_OK || reply.message_count == 0)
+        return status == RK_ENOMEM ? status : RK_OK;
+    status = rk_object_touch(machine, &answer->object);
+    if (status == RK_OK) status = encode_stripped(machine, &body, &reply);
+    return status == RK_OK ? rk_answer_give(machine, answer, body) : status;
+}
+
+enum rk_status rk_answers_strip(struct rk_machine *machine)
+{
+    struct rk_map_cursor cursor;
+    struct rk_arena arena;
+    enum rk_status status = RK_OK;
+    rk_arena_init(&arena);
+    rk_map_each (node, &machine->clients, &cursor) {
+        struct rk_names_walk walk;
+        rk_names_walk_begin(&walk, &RK_CONTAINER(node, struct rk_client, node)->answers,
+                            RK_SLICE_EMPTY, RK_SLICE_EMPTY);
+        for (struct rk_name_node *at;
+             status == RK_OK && (at = rk_names_walk_next(&walk)) != NULL;)
+            status = strip(machine, RK_CONTAINER(at, struct rk_answer, order), &arena);
+    }
+    rk_arena_fini(&arena);
+    return status;
 }
 
 /* The message is older than the answer, so it is restored already, if it is still there. */
@@ -67,7 +150,7 @@ enum rk_status rk_answer_body_restore(struct rk_machine *machine,
     for (uint32_t i = 0; status == RK_OK && i < reply.message_count; i++)
         status = share_blob(machine, &reply.messages[i]);
     if (status != RK_OK || rk_reply_blob_size(&reply) < HOLD_SIZE) return status;
-    status = rk_answer_body_make(machine, out, &reply);
+    status = hold(out, &reply);
     if (status != RK_OK || rk_kept_size(out->held) == bytes.size) return status;
     rk_answer_held_free(out->held);
     return RK_EPROTO;

@@ -2,6 +2,8 @@
 #include "state/idempotency/dedup.h"
 
 #include "base/alloc.h"
+#include "state/idempotency/archive.h"
+#include "state/kernel/owners.h"
 #include "state/kernel/snapshot.h"
 
 static void encode_client(const struct rk_machine *machine, const struct rk_object *object,
@@ -13,6 +15,8 @@ static void encode_client(const struct rk_machine *machine, const struct rk_obje
     rk_buf_varint(out, client->first_unanswered);
     rk_buf_varint(out, client->active_ms);
     if (client->until_ms != 0) rk_buf_varint(out, client->until_ms);
+    struct rk_slice owner = rk_payer_name(client->owner);
+    if (owner.size != 0) rk_buf_blob(out, owner);
 }
 
 static enum rk_status restore_client(struct rk_machine *machine, struct rk_reader *body,
@@ -23,10 +27,13 @@ static enum rk_status restore_client(struct rk_machine *machine, struct rk_reade
     uint64_t active_ms = rk_read_varint(body);
     bool has_end = rk_reader_left(body) != 0; /* since machine version 2 */
     uint64_t until_ms = has_end ? rk_read_varint(body) : 0;
-    if (body->is_failed || has_end != (until_ms != 0) || name.size == 0 ||
+    bool has_owner = rk_reader_left(body) != 0; /* since machine version 11 */
+    struct rk_slice owner = has_owner ? rk_read_blob(body) : RK_SLICE_EMPTY;
+    if (body->is_failed || has_end != (until_ms != 0) || has_owner != (owner.size != 0) ||
+        owner.size > RK_OWNER_SIZE_MAX || name.size == 0 ||
         name.size > RK_CLIENT_NAME_MAX || rk_client_find(machine, name) != NULL)
         return RK_EPROTO;
-    struct rk_client *client = rk_client_enter(machine, name, id);
+    struct rk_client *client = rk_client_enter(machine, name, owner, id);
     if (client == NULL) return RK_ENOMEM;
     client->first_unanswered = first_unanswered;
     client->active_ms = active_ms;
@@ -46,7 +53,7 @@ static bool is_consume(struct rk_apply *apply, const struct rk_answer *answer)
 enum rk_status rk_dedup_retire(struct rk_machine *machine, struct rk_apply *apply)
 {
     struct rk_map_cursor cursor;
-    enum rk_status status = RK_OK;
+    enum rk_status status = machine->group == 0 ? rk_archives_clear(machine) : RK_OK;
     rk_map_each (node, &machine->clients, &cursor) {
         if (machine->group != 0 || status != RK_OK) break;
         struct rk_client *client = RK_CONTAINER(node, struct rk_client, node);

@@ -1,6 +1,7 @@
 #include "state/idempotency/dedup.h"
 
 #include "base/alloc.h"
+#include "state/kernel/owners.h"
 #include "base/assert.h"
 #include "base/mutant.h"
 
@@ -14,7 +15,7 @@ static struct rk_answer *answer_at(struct rk_name_node *node)
     return RK_CONTAINER(node, struct rk_answer, order);
 }
 
-static void make_key(uint8_t key[RK_ANSWER_KEY_SIZE], uint64_t seq)
+void rk_answer_key(uint8_t key[RK_ANSWER_KEY_SIZE], uint64_t seq)
 {
     for (int i = 0; i < RK_ANSWER_KEY_SIZE; i++)
         key[i] = (uint8_t)(seq >> (8 * (RK_ANSWER_KEY_SIZE - 1 - i)));
@@ -29,7 +30,7 @@ struct rk_client *rk_client_find(const struct rk_machine *machine, struct rk_sli
 struct rk_answer *rk_answer_find(const struct rk_client *client, uint64_t seq)
 {
     uint8_t key[RK_ANSWER_KEY_SIZE];
-    make_key(key, seq);
+    rk_answer_key(key, seq);
     struct rk_name_node *node =
         rk_names_next(&client->answers, rk_slice_of(key, sizeof(key)), RK_SLICE_EMPTY);
     return node != NULL ? answer_at(node) : NULL;
@@ -38,7 +39,7 @@ struct rk_answer *rk_answer_find(const struct rk_client *client, uint64_t seq)
 /* --- entering and leaving ------------------------------------------------------------- */
 
 struct rk_client *rk_client_enter(struct rk_machine *machine, struct rk_slice name,
-                                  uint64_t id)
+                                  struct rk_slice owner, uint64_t id)
 {
     struct rk_client *client = rk_calloc(1, sizeof(*client) + name.size);
     if (client == NULL) return NULL;
@@ -55,12 +56,28 @@ struct rk_client *rk_client_enter(struct rk_machine *machine, struct rk_slice na
     }
     rk_object_count(machine, &client->object, CLIENT_BYTES + (uint32_t)name.size);
     machine->dedup_bytes += client->object.bytes;
+    if (rk_payer_retain(&client->owner, machine, owner) != RK_OK) return NULL;
+    rk_payer_charge(client->owner, RK_HOLDS_RESPONSES, client->object.bytes);
     return client;
+}
+
+void rk_client_count(struct rk_machine *machine, struct rk_client *client, uint64_t bytes)
+{
+    machine->dedup_bytes += bytes;
+    client->bytes += bytes;
+    rk_payer_charge(client->owner, RK_HOLDS_RESPONSES, bytes);
+}
+
+static bool is_empty(const struct rk_client *client)
+{
+    return client->answer_count == 0 && client->packs.root == NULL;
 }
 
 static void client_remove(struct rk_machine *machine, struct rk_client *client)
 {
-    RK_ASSERT(client->answer_count == 0);
+    RK_ASSERT(is_empty(client));
+    rk_payer_charge(client->owner, RK_HOLDS_RESPONSES, -(uint64_t)client->object.bytes);
+    rk_payer_release(machine, client->owner);
     machine->dedup_bytes -= client->object.bytes;
     rk_object_leave(machine, &client->object);
     rk_map_remove(&machine->clients, &client->node);
@@ -71,8 +88,7 @@ static void answer_count(struct rk_machine *machine, struct rk_answer *answer)
 {
     uint32_t before = answer->object.bytes;
     rk_object_count(machine, &answer->object, ANSWER_BYTES + answer->body_size);
-    machine->dedup_bytes += answer->object.bytes - (uint64_t)before;
-    answer->client->bytes += answer->object.bytes - (uint64_t)before;
+    rk_client_count(machine, answer->client, answer->object.bytes - (uint64_t)before);
 }
 
 static uint32_t size_of(struct rk_answer_body body)
@@ -96,7 +112,7 @@ struct rk_answer *rk_answer_enter(struct rk_machine *machine, struct rk_client *
                                  .body_size = size_of(body),
                                  .state = (uint8_t)state};
     if (body.bytes.size > 0) memcpy(answer->own, body.bytes.data, body.bytes.size);
-    make_key(answer->key, seq);
+    rk_answer_key(answer->key, seq);
     answer->order.name = rk_slice_of(answer->key, sizeof(answer->key));
     if (rk_object_enter(machine, &answer->object, RK_OBJECT_ANSWER, id) != RK_OK) {
         rk_answer_free(answer);
@@ -119,6 +135,8 @@ void rk_answer_free(struct rk_answer *answer)
 enum rk_status rk_answer_give(struct rk_machine *machine, struct rk_answer *answer,
                               struct rk_answer_body body)
 {
+    if (answer->body != answer->own) rk_free(answer->body);
+    rk_answer_held_free(answer->held);
     answer->held = body.held;
     answer->body = rk_memdup(body.bytes.data, body.bytes.size);
     if (answer->body == NULL) return RK_ENOMEM;
@@ -137,8 +155,7 @@ enum rk_status rk_answer_drop(struct rk_machine *machine, struct rk_answer *answ
         rk_heap_remove(&machine->kept, &answer->kept);
         client->kept_count--;
     }
-    machine->dedup_bytes -= answer->object.bytes;
-    client->bytes -= answer->object.bytes;
+    rk_client_count(machine, client, -(uint64_t)answer->object.bytes);
     rk_object_leave(machine, &answer->object);
     rk_names_remove(&client->answers, &answer->order);
     client->answer_count--;
@@ -168,7 +185,7 @@ enum rk_status rk_client_forget(struct rk_machine *machine, struct rk_apply *app
         if (status == RK_OK) status = rk_answer_drop(machine, answer);
         if (status != RK_OK) return status;
     }
-    return RK_OK;
+    return rk_packs_forget(machine, client, max);
 }
 
 enum rk_status rk_client_drop(struct rk_machine *machine, struct rk_apply *apply,
@@ -222,7 +239,7 @@ void rk_client_watch(struct rk_machine *machine, struct rk_client *client, uint6
     if (client->answer_count != 0 && client->answer_count == held) return;
     uint64_t end = client_end(client);
     uint64_t left_ms = end > now ? end - now : 0;
-    if (left_ms == 0 && client->answer_count != 0) left_ms = RK_RETRY_MARGIN_MS;
+    if (left_ms == 0 && !is_empty(client)) left_ms = RK_RETRY_MARGIN_MS;
     rk_timer_start(machine, &client->object, now, left_ms);
 }
 
@@ -253,7 +270,7 @@ static enum rk_status client_rest(struct rk_machine *machine, struct rk_client *
 {
     enum rk_status status = rk_object_touch(machine, &client->object);
     if (status != RK_OK) return status;
-    if (client->answer_count == 0 && client_end(client) <= now)
+    if (is_empty(client) && client_end(client) <= now)
         client_remove(machine, client);
     else
         rk_client_watch(machine, client, now);

@@ -4,18 +4,26 @@
 
 enum { FLAG_KEPT = 1, FLAG_HELD = 2 };
 
+static uint8_t version_of(uint8_t flags, struct rk_slice owner)
+{
+    if (owner.size != 0) return 3;
+    return flags != 0 ? 2 : 1;
+}
+
 void rk_command_encode(struct rk_buf *out, const struct rk_command *command)
 {
     uint8_t flags =
         (uint8_t)((command->is_kept ? FLAG_KEPT : 0) | (command->is_held ? FLAG_HELD : 0));
-    rk_buf_u8(out, flags != 0 ? RK_COMMAND_VERSION : 1);
+    uint8_t version = version_of(flags, command->owner);
+    rk_buf_u8(out, version);
     rk_buf_blob(out, command->client);
     rk_buf_varint(out, command->seq);
     rk_buf_varint(out, command->first_unanswered);
     rk_buf_varint(out, command->stamp_ms);
     rk_buf_varint(out, command->deadline_ms);
     rk_buf_varint(out, command->home);
-    if (flags != 0) rk_buf_u8(out, flags);
+    if (version >= 2) rk_buf_u8(out, flags);
+    if (version >= 3) rk_buf_blob(out, command->owner);
     rk_buf_blob(out, command->request);
 }
 
@@ -35,9 +43,10 @@ enum rk_status rk_command_decode(struct rk_command *out, struct rk_slice bytes)
     uint8_t flags = version >= 2 ? rk_read_u8(&reader) : 0;
     out->is_kept = (flags & FLAG_KEPT) != 0;
     out->is_held = (flags & FLAG_HELD) != 0;
+    out->owner = version >= 3 ? rk_read_blob(&reader) : RK_SLICE_EMPTY;
     out->request = rk_read_blob(&reader);
-    if (out->client.size > RK_CLIENT_NAME_MAX || (version >= 2) != (flags != 0) ||
-        flags > (FLAG_KEPT | FLAG_HELD))
+    if (out->client.size > RK_CLIENT_NAME_MAX || out->owner.size > RK_OWNER_SIZE_MAX ||
+        version != version_of(flags, out->owner) || flags > (FLAG_KEPT | FLAG_HELD))
         return RK_EPROTO;
     return rk_reader_check(&reader, true);
 }

@@ -105,6 +105,7 @@ void rk_object_leave(struct rk_machine *machine, struct rk_object *object)
     }
     *at = object->id_next;
     machine->bytes -= object->bytes;
+    machine->kind_bytes[object->kind] -= object->bytes;
     machine->object_count--;
 }
 
@@ -132,6 +133,7 @@ bool rk_object_has(const struct rk_machine *machine, uint64_t id)
 void rk_object_count(struct rk_machine *machine, struct rk_object *object, uint32_t bytes)
 {
     machine->bytes = machine->bytes - object->bytes + bytes;
+    machine->kind_bytes[object->kind] += (uint64_t)bytes - object->bytes;
     if (rk_meter_has(&machine->meter, object))
         machine->meter.accounts[object->account].bytes += (uint64_t)bytes - object->bytes;
     object->bytes = bytes;

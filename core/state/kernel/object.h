@@ -16,7 +16,10 @@
 enum rk_object_kind {
     RK_OBJECT_META = 1, /* the machine itself: counters, history, version, members */
     RK_OBJECT_CLIENT = 2,
-    RK_OBJECT_ANSWER = 3, /* one remembered reply of a client */
+    RK_OBJECT_ANSWER = 3,  /* one remembered reply of a client */
+    RK_OBJECT_ARCHIVE = 4, /* 4 to 6 exist since version 11; see idempotency/ */
+    RK_OBJECT_KEYED_ARCHIVE = 5,
+    RK_OBJECT_PACK = 6,
     RK_OBJECT_SESSION = 10,
     RK_OBJECT_LOCK = 11,  /* a resource with its settings and counters */
     RK_OBJECT_GRANT = 12, /* a hold, over one or several resources */
@@ -129,6 +132,10 @@ struct rk_object_class {
     uint64_t (*ttl_ms)(const struct rk_object *object);
     /* For objects that are blobs: the bytes that a stored response may share. */
     struct rk_slice (*payload)(const struct rk_object *object);
+    /* For messages: completes a line of a stored response, which has only the delivery's
+     * ID. RK_EGONE: the delivery has ended. */
+    enum rk_status (*redeliver)(const struct rk_machine *machine, struct rk_arena *arena,
+                                struct rk_delivery_out *line);
     /* What it counts for in the meter, if not one object with its logical bytes. */
     struct rk_account (*usage)(const struct rk_object *object);
 };
@@ -143,6 +150,7 @@ struct rk_apply {
     const struct rk_machine_output *output; /* may be NULL */
     struct rk_arena *arena;                 /* until the end of this apply */
     struct rk_reply *reply;                 /* the answer to this entry's request */
+    struct rk_slice topic;                  /* of a keyed request that names only IDs */
     uint32_t lock_grants;                   /* locks granted to waiters so far */
     uint32_t victims;                       /* waits ended as deadlocked so far */
     uint8_t *shared_value;  /* a blob of the request's value for several jobs, or NULL */
@@ -201,6 +209,13 @@ uint64_t rk_timer_left(const struct rk_object *object, uint64_t now);
 static inline bool rk_timer_is_armed(const struct rk_object *object)
 {
     return rk_heap_has(&object->timer.node);
+}
+
+/* The item of an RK_OP_DUE request that makes the object's timer expire. */
+static inline struct rk_due_in rk_object_due(const struct rk_object *object)
+{
+    return (struct rk_due_in){
+        .kind = object->kind, .id = object->id, .generation = object->generation};
 }
 
 /* Sets status, field and a formatted text in the reply; returns RK_OK, so that a handler
@@ -299,20 +314,22 @@ struct rk_machine {
     uint64_t cold_number; /* likewise, above RK_COLD_ID_BASE */
     uint64_t place;       /* likewise */
     uint64_t bytes;
+    uint64_t kind_bytes[RK_OBJECT_KIND_MAX]; /* the same by kind */
     uint64_t object_count;
     struct rk_buf members;
     struct rk_list objects; /* creation order */
     struct rk_array ids;    /* id table: the first object of each bucket */
     size_t id_used;         /* buckets in use (linear hashing) */
     struct rk_heap timers;
-    uint64_t lead_ms;      /* group time at which this node took over */
-    uint32_t lead_count;   /* how often it did */
-    struct rk_map clients; /* struct rk_client by name */
-    struct rk_heap kept;   /* those kept for a time of their own, the oldest first */
-    uint64_t dedup_bytes;  /* logical, of clients and answers */
-    uint64_t work;         /* objects touched and removed by the last apply */
-    struct rk_arena arena; /* of the apply under way */
-    struct rk_buf scratch; /* encoding of answers */
+    uint64_t lead_ms;       /* group time at which this node took over */
+    uint32_t lead_count;    /* how often it did */
+    struct rk_map clients;  /* struct rk_client by name */
+    struct rk_heap kept;    /* those kept for a time of their own, the oldest first */
+    uint64_t dedup_bytes;   /* logical, of clients and answers */
+    struct rk_names owners; /* see owners.h */
+    uint64_t work;          /* objects touched and removed by the last apply */
+    struct rk_arena arena;  /* of the apply under way */
+    struct rk_buf scratch;  /* encoding of answers */
     struct rk_snapshot_run snapshot;
     struct rk_changes changes;
     struct rk_meter meter;
@@ -320,6 +337,7 @@ struct rk_machine {
     const struct rk_object_class *classes[RK_OBJECT_KIND_MAX];
     uint64_t doubted;       /* a fence, see rk_machine_doubt_grants */
     uint64_t counted_index; /* see rk_machine_counted */
+    bool checks_growth;     /* see rk_machine_check_growth */
     bool is_restoring;
     bool has_diverged;       /* from its log; see rk_machine_discard_page */
     bool is_holding;         /* grants are held back, see rk_machine_hold_grants */
@@ -328,6 +346,7 @@ struct rk_machine {
     uint64_t restored_id;          /* the highest one so far, below RK_COLD_ID_BASE */
     struct rk_map restored_values; /* see shared_values.h; empty unless is_restoring */
     /* The state of the subsystems, opaque to the kernel. */
+    struct rk_archives *archives;
     struct rk_fences *fences;
     struct rk_locks *locks;
     struct rk_schedules *schedules;

@@ -2,6 +2,7 @@
 
 #include "base/alloc.h"
 #include "base/hash.h"
+#include "state/kernel/owners.h"
 #include "state/kernel/timers.h"
 #include "state/locks/locks.h"
 
@@ -58,13 +59,16 @@ static struct rk_session *make_session(struct rk_slice name, uint64_t ttl_ms)
 
 /* The object is entered and its id text is printed. */
 static enum rk_status index_session(struct rk_machine *machine, struct rk_session *session,
-                                    size_t id_size)
+                                    size_t id_size, struct rk_slice owner)
 {
+    enum rk_status status = rk_payer_retain(&session->owner, machine, owner);
+    if (status != RK_OK) return status;
     session->node.key = rk_slice_of(session->id, id_size);
     session->order.name = session->node.key;
     rk_object_count(machine, &session->object, SESSION_BYTES + session->name_size);
+    rk_payer_charge(session->owner, RK_HOLDS_SESSIONS, session->object.bytes);
     if (session->is_over) return RK_OK;
-    enum rk_status status = rk_map_insert(&machine->locks->sessions, &session->node);
+    status = rk_map_insert(&machine->locks->sessions, &session->node);
     if (status == RK_OK) rk_names_insert(&machine->locks->session_names, &session->order);
     return status;
 }
@@ -87,7 +91,8 @@ static enum rk_status apply_open(struct rk_machine *machine, struct rk_apply *ap
     }
     size_t id_size =
         print_id(session->id, machine, session->object.id, apply->request->name);
-    enum rk_status status = index_session(machine, session, id_size);
+    enum rk_status status =
+        index_session(machine, session, id_size, rk_apply_owner(machine, apply));
     if (status != RK_OK) return status;
     rk_timer_start(machine, &session->object, apply->now, session->ttl_ms);
     apply->reply->session = rk_session_id(session);
@@ -114,6 +119,8 @@ enum rk_status rk_session_end(struct rk_machine *machine, struct rk_apply *apply
     struct rk_event event = {.kind = RK_EVENT_SESSION_ENDED,
                              .session = rk_session_id(session)};
     rk_event_emit(apply, &event);
+    rk_payer_charge(session->owner, RK_HOLDS_SESSIONS, -(uint64_t)session->object.bytes);
+    rk_payer_release(machine, session->owner);
     rk_object_leave(machine, &session->object);
     rk_free(session);
     return rk_locks_settle(machine, apply);
@@ -182,7 +189,10 @@ static void encode_session(const struct rk_machine *machine, const struct rk_obj
     rk_buf_blob(out, rk_session_id(session));
     rk_buf_varint(out, session->ttl_ms);
     rk_buf_blob(out, rk_slice_of(session->name, session->name_size));
-    if (session->is_over) rk_buf_u8(out, session->is_expired ? 2 : 1);
+    struct rk_slice owner = rk_payer_name(session->owner);
+    if (session->is_over || owner.size != 0)
+        rk_buf_u8(out, session->is_over + session->is_expired);
+    if (owner.size != 0) rk_buf_blob(out, owner);
 }
 
 static enum rk_status restore_session(struct rk_machine *machine, struct rk_reader *body,
@@ -191,9 +201,13 @@ static enum rk_status restore_session(struct rk_machine *machine, struct rk_read
     struct rk_slice text = rk_read_blob(body);
     uint64_t ttl_ms = rk_read_varint(body);
     struct rk_slice name = rk_read_blob(body);
-    bool is_over = rk_reader_left(body) > 0; /* since version 4 */
-    uint8_t how = is_over ? rk_read_u8(body) : 0;
-    if (body->is_failed || (is_over && how != 1 && how != 2) || text.size == 0 ||
+    bool has_state = rk_reader_left(body) > 0; /* since version 4 */
+    uint8_t how = has_state ? rk_read_u8(body) : 0;
+    bool is_over = how != 0;
+    bool has_owner = rk_reader_left(body) > 0; /* since version 11 */
+    struct rk_slice owner = has_owner ? rk_read_blob(body) : RK_SLICE_EMPTY;
+    if (body->is_failed || how > 2 || has_state != (is_over || has_owner) ||
+        has_owner != (owner.size != 0) || text.size == 0 ||
         text.size >= RK_SESSION_ID_MAX || name.size > RK_NAME_MAX ||
         rk_session_find(machine, text) != NULL)
         return RK_EPROTO;
@@ -207,7 +221,7 @@ static enum rk_status restore_session(struct rk_machine *machine, struct rk_read
         return RK_ENOMEM;
     }
     *out = &session->object;
-    return index_session(machine, session, text.size);
+    return index_session(machine, session, text.size, owner);
 }
 
 static uint64_t session_ttl_ms(const struct rk_object *object)

@@ -16,6 +16,7 @@ struct rk_session {
     struct rk_name_node order; /* for lists */
     struct rk_list grants;     /* struct rk_grant, oldest first */
     struct rk_list waits;      /* struct rk_wait, oldest first */
+    struct rk_payer *owner;
     uint64_t ttl_ms;
     uint32_t grant_count;
     uint32_t wait_count;

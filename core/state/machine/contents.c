@@ -2,9 +2,9 @@
 
 #include "base/alloc.h"
 #include "state/caches/caches.h"
-#include "state/outbox/outboxes.h"
 #include "state/queues/cold.h"
 #include "state/queues/flow.h"
+#include "state/queues/outbox_queue.h"
 
 enum {
     DEDUP_HEAD = 9, /* of a dedup's key: u64 topic id, u8 whether it is a unique key */
@@ -118,6 +118,7 @@ static enum rk_status window_give(const struct rk_machine *machine,
         rk_object_find(machine, RK_OBJECT_TOPIC, rk_take_u64(dedup->key));
     if (object == NULL) return RK_OK;
     const struct rk_topic *topic = (const void *)object;
+    if (dedup->object.id <= topic->dropped) return RK_OK;
     const struct rk_delivery_id id = {.slot = topic->slot, .message = dedup->message};
     const struct rk_ref held = rk_message_find(machine, &id);
     const struct rk_topic *home = rk_ref_exists(held) ? rk_ref_topic(held) : topic;
@@ -147,24 +148,50 @@ static enum rk_status routes_give(const struct rk_source *source, rk_content_tak
     return take(context, &content);
 }
 
-static enum rk_status outbox_entry_give(const struct rk_outbox_entry *entry,
-                                        rk_content_take *take, void *context)
+struct outbox_taker {
+    const struct rk_outbox *outbox;
+    rk_content_take *take;
+    void *context;
+};
+
+static enum rk_status outbox_entry_give(void *context, const struct rk_message_in *message,
+                                        uint64_t appended_ms)
 {
-    struct rk_buf message;
-    struct rk_arena arena;
-    rk_buf_init(&message);
-    rk_arena_init(&arena);
-    enum rk_status status = rk_outbox_entry_encode(&message, entry, 0, &arena);
+    const struct outbox_taker *taker = context;
+    struct rk_buf encoded;
+    rk_buf_init(&encoded);
+    rk_message_encode(&encoded, message);
     const struct rk_content content = {
         .kind = RK_CONTENT_OUTBOX,
-        .name = entry->outbox->source->name_node.name,
-        .key = entry->outbox->name_node.name,
-        .value = rk_buf_slice(&message),
-        .outbox = {.appended_at = entry->appended_ms},
+        .name = taker->outbox->source->name_node.name,
+        .key = taker->outbox->name_node.name,
+        .value = rk_buf_slice(&encoded),
+        .outbox = {.appended_at = appended_ms},
     };
-    if (status == RK_OK) status = take(context, &content);
-    rk_arena_fini(&arena);
-    rk_buf_fini(&message);
+    enum rk_status status = rk_buf_check(&encoded);
+    if (status == RK_OK) status = taker->take(taker->context, &content);
+    rk_buf_fini(&encoded);
+    return status;
+}
+
+static enum rk_status outboxes_give(const struct rk_machine *machine, rk_content_take *take,
+                                    void *context)
+{
+    struct rk_names_walk sources, outboxes;
+    struct rk_name_node *node;
+    enum rk_status status = RK_OK;
+    rk_names_walk_begin(&sources, &machine->outboxes->sources, RK_SLICE_EMPTY,
+                        RK_SLICE_EMPTY);
+    while (status == RK_OK && (node = rk_names_walk_next(&sources)) != NULL) {
+        rk_names_walk_begin(&outboxes,
+                            &RK_CONTAINER(node, struct rk_source, name_node)->outboxes,
+                            RK_SLICE_EMPTY, RK_SLICE_EMPTY);
+        while (status == RK_OK && (node = rk_names_walk_next(&outboxes)) != NULL) {
+            struct rk_outbox *outbox = RK_CONTAINER(node, struct rk_outbox, name_node);
+            struct outbox_taker taker = {outbox, take, context};
+            status = rk_outbox_visit(machine, outbox, 0, NULL, outbox_entry_give, &taker);
+        }
+    }
     return status;
 }
 
@@ -231,16 +258,22 @@ static enum rk_status entry_give(const struct rk_entry *entry, rk_content_take *
     return take(context, &content);
 }
 
+static bool is_listed_topic(const struct rk_object *object)
+{
+    return object->kind == RK_OBJECT_TOPIC &&
+           RK_CONTAINER_CONST(object, struct rk_topic, object)->outbox == NULL;
+}
+
 static enum rk_status object_give(const struct rk_machine *machine,
                                   const struct rk_object *object, rk_content_take *take,
                                   void *context)
 {
     const void *as = object;
     switch (object->kind) {
-    case RK_OBJECT_TOPIC: return topic_give(machine, as, take, context);
+    case RK_OBJECT_TOPIC:
+        return is_listed_topic(object) ? topic_give(machine, as, take, context) : RK_OK;
     case RK_OBJECT_DEDUP: return window_give(machine, as, take, context);
     case RK_OBJECT_SOURCE: return routes_give(as, take, context);
-    case RK_OBJECT_OUTBOX_ENTRY: return outbox_entry_give(as, take, context);
     case RK_OBJECT_WATERMARK: return watermark_give(as, take, context);
     case RK_OBJECT_FENCE: return fence_give(as, take, context);
     case RK_OBJECT_CACHE: return cache_give(as, take, context);
@@ -251,6 +284,7 @@ static enum rk_status object_give(const struct rk_machine *machine,
 static enum rk_status kind_give(const struct rk_machine *machine, uint8_t kind,
                                 rk_content_take *take, void *context)
 {
+    if (kind == RK_OBJECT_OUTBOX_ENTRY) return outboxes_give(machine, take, context);
     enum rk_status status = RK_OK;
     rk_list_each (link, &machine->objects) {
         const struct rk_object *object = RK_CONTAINER(link, struct rk_object, link);
@@ -270,7 +304,7 @@ enum rk_status rk_machine_contents(const struct rk_machine *machine, rk_content_
     rk_list_each (link, &machine->objects) {
         const struct rk_object *object = RK_CONTAINER(link, struct rk_object, link);
         if (status != RK_OK) break;
-        if (object->kind == RK_OBJECT_TOPIC)
+        if (is_listed_topic(object))
             status = messages_give(machine, (const void *)object, take, context);
     }
     for (size_t i = 0; status == RK_OK && i < sizeof(kinds); i++)

@@ -67,8 +67,8 @@ static enum rk_status message_fill(struct rk_machine *machine,
                                    const struct rk_content *content, uint64_t *number)
 {
     const struct rk_content_message *from = &content->message;
-    const struct rk_message_parts parts = {content->value, from->headers, from->group,
-                                           from->tenant, from->dead_source};
+    const struct rk_message_parts parts = {content->value, from->headers,     from->group,
+                                           from->tenant,   from->dead_source, false};
     struct rk_topic *topic = rk_topic_find(machine, content->name);
     bool is_held = from->unique_scope != RK_UNIQUE_NONE;
     if (topic == NULL || !rk_message_parts_are_valid(&parts) ||

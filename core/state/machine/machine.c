@@ -7,8 +7,10 @@
 #include "state/auth/tokens_internal.h"
 #include "state/caches/caches.h"
 #include "state/definitions/definitions_internal.h"
+#include "state/idempotency/archive.h"
 #include "state/idempotency/dedup.h"
 #include "state/kernel/changes.h"
+#include "state/kernel/owners.h"
 #include "state/kernel/shared_values.h"
 #include "state/kernel/snapshot.h"
 #include "state/kernel/timers.h"
@@ -17,10 +19,10 @@
 #include "state/locks/sessions.h"
 #include "state/machine/memories.h"
 #include "state/members/handlers.h"
-#include "state/outbox/outboxes.h"
 #include "state/queues/cold.h"
 #include "state/queues/flow.h"
 #include "state/queues/jobs.h"
+#include "state/queues/outbox_queue.h"
 #include "state/quotas/quotas_internal.h"
 #include "state/routes/routes_internal.h"
 #include "state/schedules/schedules_internal.h"
@@ -47,11 +49,14 @@ static enum rk_status apply_version(struct rk_machine *machine, struct rk_apply 
     if (apply->request->number > machine->version_max) return RK_EUNSUPPORTED;
     bool begins_2 = machine->version < 2 && apply->request->number >= 2;
     bool begins_4 = machine->version < 4 && apply->request->number >= 4;
+    bool begins_11 = machine->version < RK_RESOURCES_VERSION &&
+                     apply->request->number >= RK_RESOURCES_VERSION;
     if (apply->request->number > machine->version)
         machine->version = (uint32_t)apply->request->number;
     apply->reply->ok = true;
     enum rk_status status = begins_2 ? rk_topics_begin(machine) : RK_OK;
     if (status == RK_OK && begins_2) status = rk_caches_begin(machine);
+    if (status == RK_OK && begins_11) status = rk_answers_strip(machine);
     return status == RK_OK && begins_4 ? rk_parties_begin(machine) : status;
 }
 
@@ -75,7 +80,8 @@ static const struct rk_object_class *const class_tables[] = {
     rk_schedule_classes, rk_route_table_classes,  rk_backup_hold_classes,
     rk_source_classes,   rk_outbox_entry_classes, rk_watermark_classes,
     rk_flow_classes,     rk_quota_classes,        rk_definition_classes,
-    rk_segment_classes,  rk_run_classes,
+    rk_segment_classes,  rk_run_classes,          rk_archive_classes,
+    rk_pack_classes,
 };
 
 /* The entry that is being applied. It outlives the call if the entry is suspended. */
@@ -84,13 +90,15 @@ struct entry {
     struct rk_command command;
     struct rk_request request;
     struct rk_reply reply;
-    struct rk_client *client; /* NULL: the response is not recorded */
+    struct rk_client *client; /* see rk_dedup_begin */
+    uint64_t bytes_max;       /* with checks_growth: of the machine afterwards */
 };
 
 /* The machine and the state of its subsystems share one allocation. */
 struct storage {
     struct rk_machine machine; /* first */
     struct entry entry;
+    struct rk_archives archives;
     struct rk_tokens tokens;
     struct rk_fences fences;
     struct rk_schedules schedules;
@@ -160,6 +168,7 @@ enum rk_status rk_machine_new(struct rk_machine **out,
     add_handlers(machine, rk_audit_handlers);
     for (size_t i = 0; i < sizeof(class_tables) / sizeof(class_tables[0]); i++)
         add_classes(machine, class_tables[i]);
+    rk_archives_init(machine->archives = &storage->archives);
     rk_tokens_init(machine->tokens = &storage->tokens);
     rk_fences_init(machine->fences = &storage->fences);
     machine->quotas = &storage->quotas;
@@ -192,7 +201,8 @@ void rk_machine_free(struct rk_machine *machine)
     rk_fences_fini(machine->fences);
     rk_quotas_fini(machine);
     rk_schedules_fini(machine->schedules);
-    rk_outboxes_fini(machine->outboxes);
+    rk_archives_fini(machine->archives);
+    rk_payers_fini(machine);
     rk_queues_fini(machine->queues);
     rk_caches_fini(machine->caches);
     rk_locks_fini(machine->locks);
@@ -225,7 +235,9 @@ static enum rk_status carry_out(struct rk_machine *machine, struct entry *entry)
         apply->is_forgotten = info->is_internal && info->version >= 8;
     }
     status = machine->handlers[entry->request.op]->apply(machine, apply);
-    if (status != RK_OK || entry->client == NULL) return status;
+    if (status == RK_OK && entry->request.op == RK_OP_QUEUE_DROP)
+        status = rk_archives_drop(machine, entry->request.topic);
+    if (status != RK_OK || command->client.size == 0) return status;
     return rk_dedup_end(machine, apply, entry->client);
 }
 
@@ -245,6 +257,7 @@ static enum rk_status entry_run(struct rk_machine *machine, struct entry *entry,
         apply->is_resumed = true;
         return status;
     }
+    RK_ASSERT(status != RK_OK || machine->bytes <= entry->bytes_max);
     if (status == RK_OK && !apply->is_pending && entry->command.client.size != 0 &&
         output != NULL && output->reply != NULL)
         output->reply(output->context, entry->command.client, entry->command.seq,
@@ -282,6 +295,18 @@ static enum rk_status entry_decode(struct rk_machine *machine, struct entry *ent
     return handler != NULL && handler->apply != NULL ? RK_OK : RK_EUNSUPPORTED;
 }
 
+/* A leader's own entries are not admitted. Group 0 is left out too, because a release there
+ * stores the responses of other requests. */
+static uint64_t bytes_max_of(const struct rk_machine *machine, const struct entry *entry)
+{
+    struct rk_growth growth;
+    if (!machine->checks_growth || entry->command.client.size == 0 || machine->group == 0 ||
+        rk_op_info(entry->request.op)->group == RK_GROUP_NONE)
+        return UINT64_MAX;
+    rk_machine_growth(machine, &entry->command, &entry->request, &growth);
+    return machine->bytes + growth.bytes + growth.shared_bytes;
+}
+
 enum rk_status rk_machine_apply(struct rk_machine *machine, uint64_t index,
                                 struct rk_slice data,
                                 const struct rk_machine_output *output)
@@ -304,6 +329,7 @@ enum rk_status rk_machine_apply(struct rk_machine *machine, uint64_t index,
     entry->reply.op = entry->request.op;
     entry->reply.is_bulk = entry->request.is_bulk;
     entry->client = NULL;
+    entry->bytes_max = bytes_max_of(machine, entry);
     entry->apply = (struct rk_apply){.index = index,
                                      .now = machine->time_ms,
                                      .command = &entry->command,

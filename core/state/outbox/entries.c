@@ -1,4 +1,4 @@
-/* Outbox entries: appending, trimming and their records. */
+/* The outbox entries of machine versions before 11, and their records. */
 #include "state/outbox/outboxes.h"
 
 #include "base/alloc.h"
@@ -42,39 +42,6 @@ void rk_outbox_body_fini(struct rk_outbox_body *body)
     rk_blob_drop(body->rest.data);
 }
 
-struct rk_outbox *rk_outbox_find(const struct rk_source *source, struct rk_slice to)
-{
-    struct rk_name_node *node =
-        source != NULL ? rk_names_find(&source->outboxes, to) : NULL;
-    return node != NULL ? RK_CONTAINER(node, struct rk_outbox, name_node) : NULL;
-}
-
-/* NULL: no memory. */
-static struct rk_outbox *outbox_new(struct rk_source *source, struct rk_slice to)
-{
-    struct rk_outbox *outbox = rk_calloc(1, sizeof(*outbox) + to.size);
-    if (outbox == NULL) return NULL;
-    memcpy(outbox->to, to.data, to.size);
-    outbox->name_node.name = rk_slice_of(outbox->to, to.size);
-    outbox->source = source;
-    rk_list_init(&outbox->entries);
-    rk_names_insert(&source->outboxes, &outbox->name_node);
-    return outbox;
-}
-
-/* sign is 1 to add, or UINT64_MAX to subtract. */
-static void entry_count(struct rk_machine *machine, const struct rk_outbox_entry *entry,
-                        uint64_t sign)
-{
-    struct rk_outbox *outbox = entry->outbox;
-    outbox->entry_count += sign;
-    outbox->bytes += sign * entry->body.cost;
-    outbox->source->entry_count += sign;
-    outbox->source->bytes += sign * entry->body.cost;
-    machine->outboxes->entry_count += sign;
-    machine->outboxes->bytes += sign * entry->body.cost;
-}
-
 /* Enters a copy of `fields`, which holds the blobs of the body once more. */
 static enum rk_status entry_enter(struct rk_object **out, struct rk_machine *machine,
                                   struct rk_source *source, struct rk_slice to,
@@ -82,11 +49,11 @@ static enum rk_status entry_enter(struct rk_object **out, struct rk_machine *mac
 {
     struct rk_outbox *outbox = rk_outbox_find(source, to);
     if (to.size == 0 ||
-        (outbox != NULL &&
+        (outbox != NULL && !rk_list_is_empty(&outbox->entries) &&
          RK_CONTAINER(outbox->entries.prev, struct rk_outbox_entry, link)->seq >=
              fields->seq))
         return RK_ERANGE;
-    if (outbox == NULL) outbox = outbox_new(source, to);
+    outbox = rk_outbox_ensure(source, to);
     struct rk_outbox_entry *entry = outbox != NULL ? rk_malloc(sizeof(*entry)) : NULL;
     if (entry == NULL) return RK_ENOMEM;
     *entry = *fields;
@@ -102,9 +69,10 @@ static enum rk_status entry_enter(struct rk_object **out, struct rk_machine *mac
         machine, &entry->object,
         (uint32_t)(RK_OUTBOX_ENTRY_BYTES + to.size + body->data.size + body->rest.size));
     rk_list_push_back(&outbox->entries, &entry->link);
-    entry_count(machine, entry, 1);
-    if (!rk_list_is_linked(&outbox->news))
-        rk_list_push_back(&machine->outboxes->news, &outbox->news);
+    rk_outbox_count(outbox, 1, body->cost);
+    rk_outbox_announce(outbox);
+    if (!rk_list_is_linked(&outbox->unconverted))
+        rk_list_push_back(&machine->outboxes->unconverted, &outbox->unconverted);
     *out = &entry->object;
     return RK_OK;
 }
@@ -123,17 +91,6 @@ enum rk_status rk_outbox_fill(struct rk_machine *machine, struct rk_source *sour
     return status;
 }
 
-enum rk_status rk_outbox_append(struct rk_machine *machine, struct rk_source *source,
-                                struct rk_slice to, const struct rk_outbox_body *body)
-{
-    uint64_t by_time = machine->time_ms * 1000;
-    const struct rk_origin origin = {
-        .stream = machine->history,
-        .seq = source->seq < by_time ? by_time : source->seq + 1,
-    };
-    return rk_outbox_fill(machine, source, to, body, &origin, machine->time_ms);
-}
-
 static void entry_free(struct rk_object *object)
 {
     struct rk_outbox_entry *entry = RK_CONTAINER(object, struct rk_outbox_entry, object);
@@ -141,29 +98,18 @@ static void entry_free(struct rk_object *object)
     rk_free(entry);
 }
 
-enum rk_status rk_outbox_trim(struct rk_machine *machine, struct rk_apply *apply)
+enum rk_status rk_outbox_entry_remove(struct rk_machine *machine,
+                                      struct rk_outbox_entry *entry)
 {
-    const struct rk_request *request = apply->request;
-    struct rk_source *source = rk_source_find(machine, request->topic);
-    struct rk_outbox *outbox = rk_outbox_find(source, request->to);
-    apply->reply->ok = true;
-    if (outbox == NULL || machine->has_diverged) return RK_OK;
-    rk_list_each_safe (link, &outbox->entries) {
-        struct rk_outbox_entry *entry = RK_CONTAINER(link, struct rk_outbox_entry, link);
-        if (entry->seq > request->number) return RK_OK;
-        enum rk_status status = rk_object_touch(machine, &entry->object);
-        if (status != RK_OK) return status;
-        entry_count(machine, entry, UINT64_MAX);
-        rk_list_remove(link);
-        rk_object_leave(machine, &entry->object);
-        entry_free(&entry->object);
-    }
-    rk_list_remove(&outbox->news);
-    rk_names_remove(&source->outboxes, &outbox->name_node);
-    rk_free(outbox);
-    enum rk_status status = rk_object_touch(machine, &source->object);
-    if (status == RK_OK) rk_source_watch(machine, source);
-    return status;
+    struct rk_outbox *outbox = entry->outbox;
+    enum rk_status status = rk_object_touch(machine, &entry->object);
+    if (status != RK_OK) return status;
+    rk_outbox_count(outbox, UINT64_MAX, -(uint64_t)entry->body.cost);
+    rk_list_remove(&entry->link);
+    if (rk_list_is_empty(&outbox->entries)) rk_list_remove(&outbox->unconverted);
+    rk_object_leave(machine, &entry->object);
+    entry_free(&entry->object);
+    return RK_OK;
 }
 
 static enum rk_status rest_decode(struct rk_message_in *out, struct rk_slice rest,
@@ -175,21 +121,18 @@ static enum rk_status rest_decode(struct rk_message_in *out, struct rk_slice res
     return status == RK_OK ? rk_reader_check(&reader, true) : status;
 }
 
-enum rk_status rk_outbox_entry_encode(struct rk_buf *out,
-                                      const struct rk_outbox_entry *entry, uint64_t now,
-                                      struct rk_arena *arena)
+enum rk_status rk_outbox_entry_message(struct rk_message_in *out,
+                                       const struct rk_outbox_entry *entry,
+                                       struct rk_arena *arena)
 {
-    struct rk_message_in message;
-    enum rk_status status = rest_decode(&message, entry->body.rest, arena);
+    enum rk_status status = rest_decode(out, entry->body.rest, arena);
     if (status != RK_OK) return status;
-    message.data.bytes = entry->body.data;
-    message.origin = (struct rk_origin){.source = entry->outbox->source->name_node.name,
-                                        .stream = entry->stream,
-                                        .seq = entry->seq,
-                                        .is_dead_letter = entry->body.is_dead_letter};
-    rk_outbox_age(&message, now);
-    rk_message_encode(out, &message);
-    return rk_buf_check(out);
+    out->data.bytes = entry->body.data;
+    out->origin = (struct rk_origin){.source = entry->outbox->source->name_node.name,
+                                     .stream = entry->stream,
+                                     .seq = entry->seq,
+                                     .is_dead_letter = entry->body.is_dead_letter};
+    return RK_OK;
 }
 
 static void entry_encode(const struct rk_machine *machine, const struct rk_object *object,

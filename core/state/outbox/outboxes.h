@@ -1,8 +1,9 @@
 /* outboxes.h - inside core/state: routes, outboxes and watermarks, as api/outbox.h
  * specifies them.
  *
- * This module stores them by topic name and knows nothing else about topics. The
- * operations that also change a topic are in queues/queues_routes.c. */
+ * This module stores them by topic name and knows nothing else about topics. From machine
+ * version 11, an outbox keeps its entries in a queue (queues/outbox_queue.h). The entry
+ * objects of this module are those of earlier versions. */
 #ifndef RK_STATE_OUTBOXES_H
 #define RK_STATE_OUTBOXES_H
 
@@ -28,6 +29,7 @@ struct rk_source {
     struct rk_slice encoded; /* in the arena, like `routes` */
 
     /* Derived. */
+    struct rk_outboxes *all;
     struct rk_routes routes;
     struct rk_arena arena;
     struct rk_names outboxes; /* struct rk_outbox by destination */
@@ -35,12 +37,16 @@ struct rk_source {
     uint8_t name[];
 };
 
-/* Derived from its entries, and freed with the last one. */
+struct rk_topic;
+
+/* Derived from its entries and its queue, and freed when it has neither. */
 struct rk_outbox {
     struct rk_name_node name_node;
     struct rk_source *source;
-    struct rk_list entries; /* by seq */
-    struct rk_list news;    /* in rk_outboxes.news until the relay takes it */
+    struct rk_list entries;     /* by seq; they precede those in the queue */
+    struct rk_topic *queue;     /* or NULL */
+    struct rk_list news;        /* in rk_outboxes.news until the relay takes it */
+    struct rk_list unconverted; /* in rk_outboxes.unconverted while it has `entries` */
     uint64_t entry_count, bytes;
     uint64_t bookmark; /* the ID of the last entry that a read skipped */
     uint8_t to[];
@@ -67,17 +73,19 @@ struct rk_outbox_entry {
 /* The highest seq that a topic has accepted from one source and stream. */
 struct rk_watermark {
     struct rk_object object; /* first */
-    struct rk_map_node node;
+    struct rk_name_node name_node;
+    struct rk_list use_link; /* derived: in rk_outboxes.used_watermarks */
     uint64_t seq;
     uint8_t key[]; /* blob topic, blob source, varint stream */
 };
 
 struct rk_outboxes {
     struct rk_names sources;
-    struct rk_map watermarks;
+    struct rk_names watermarks;
 
     /* Derived. */
-    struct rk_list news;
+    struct rk_list used_watermarks; /* about in the order of their last use */
+    struct rk_list news, unconverted;
     uint64_t entry_count, bytes, unrouted; /* of all sources */
 };
 
@@ -95,7 +103,7 @@ RK_MUST_CHECK enum rk_status rk_source_set_routes(struct rk_machine *machine,
                                                   struct rk_source *source,
                                                   uint64_t version,
                                                   struct rk_slice encoded);
-/* Whether it has routes or entries. NULL has neither. */
+/* Whether it has routes or outboxes. NULL has neither. */
 bool rk_source_is_used(const struct rk_source *source);
 /* Starts the countdown to the removal of a touched source, if it is unused. */
 void rk_source_watch(struct rk_machine *machine, struct rk_source *source);
@@ -105,6 +113,21 @@ void rk_source_count_unrouted(struct rk_machine *machine, struct rk_source *sour
 /* Resets that count. The total of the group stays the same. */
 void rk_source_reset_unrouted(struct rk_machine *machine, struct rk_source *source);
 
+/* The origin of the next entry of a source. */
+struct rk_origin rk_source_next_origin(const struct rk_machine *machine,
+                                       const struct rk_source *source);
+
+struct rk_outbox *rk_outbox_find(const struct rk_source *source, struct rk_slice to);
+/* The outbox, which is created if there is none. NULL: no memory. */
+struct rk_outbox *rk_outbox_ensure(struct rk_source *source, struct rk_slice to);
+/* Adds entries to the counts of the outbox, its source and the group, modulo 2^64. */
+void rk_outbox_count(struct rk_outbox *outbox, uint64_t count, uint64_t bytes);
+/* Reports the outbox to the relay. */
+void rk_outbox_announce(struct rk_outbox *outbox);
+/* Frees the outbox if it has neither entries nor a queue. */
+RK_MUST_CHECK enum rk_status rk_outbox_release(struct rk_machine *machine,
+                                               struct rk_outbox *outbox);
+
 /* --- entries.c */
 
 /* Copies the message. If data_blob is not NULL, it contains the message's data and is held
@@ -113,32 +136,20 @@ RK_MUST_CHECK enum rk_status rk_outbox_body_init(struct rk_outbox_body *out,
                                                  const struct rk_message_in *message,
                                                  const void *data_blob, uint32_t cost);
 void rk_outbox_body_fini(struct rk_outbox_body *body);
-/* Appends an entry with the next seq to an outbox of a touched source. */
-RK_MUST_CHECK enum rk_status rk_outbox_append(struct rk_machine *machine,
-                                              struct rk_source *source, struct rk_slice to,
-                                              const struct rk_outbox_body *body);
-/* The same for an entry that has an origin already. RK_ERANGE: its seq is not above that of
- * the last entry. */
+/* Appends an entry to an outbox of a touched source. RK_ERANGE: its seq is not above that
+ * of the last entry. */
 RK_MUST_CHECK enum rk_status rk_outbox_fill(struct rk_machine *machine,
                                             struct rk_source *source, struct rk_slice to,
                                             const struct rk_outbox_body *body,
                                             const struct rk_origin *origin,
                                             uint64_t appended_ms);
-struct rk_outbox *rk_outbox_find(const struct rk_source *source, struct rk_slice to);
-/* Appends the entry in the form of rk_message_encode. Its TTL is what remains at `now`, or
- * the original one if `now` is 0. */
-RK_MUST_CHECK enum rk_status rk_outbox_entry_encode(struct rk_buf *out,
-                                                    const struct rk_outbox_entry *entry,
-                                                    uint64_t now, struct rk_arena *arena);
-enum rk_status rk_outbox_trim(struct rk_machine *machine, struct rk_apply *apply);
-
-/* --- reads.c */
-
-/* Responds to queue.outbox. source may be NULL. */
-RK_MUST_CHECK enum rk_status rk_outbox_page(struct rk_reply *reply,
-                                            const struct rk_source *source,
-                                            const struct rk_request *request, uint64_t now,
-                                            struct rk_arena *arena);
+/* Removes an entry. Call rk_outbox_release afterwards. */
+RK_MUST_CHECK enum rk_status rk_outbox_entry_remove(struct rk_machine *machine,
+                                                    struct rk_outbox_entry *entry);
+/* The message of an entry, with its origin. It borrows from the entry and the arena. */
+RK_MUST_CHECK enum rk_status rk_outbox_entry_message(struct rk_message_in *out,
+                                                     const struct rk_outbox_entry *entry,
+                                                     struct rk_arena *arena);
 
 /* --- watermarks.c */
 
@@ -151,11 +162,18 @@ rk_watermark_use(struct rk_watermark **out, struct rk_machine *machine,
 struct rk_slice rk_watermark_topic(const struct rk_watermark *watermark,
                                    struct rk_origin *origin);
 
+/* Shortens the TTL of the watermarks of a dropped topic. */
+RK_MUST_CHECK enum rk_status rk_watermarks_drop(struct rk_machine *machine,
+                                                struct rk_slice topic);
+/* Lists up to `max` watermarks that were not used for RK_NAMES_IDLE_MS. */
+uint32_t rk_watermarks_idle(const struct rk_machine *machine, uint64_t now,
+                            struct rk_due_in *out, uint32_t max);
+/* RK_OP_WATERMARK */
+enum rk_status rk_watermarks_raise(struct rk_machine *machine, struct rk_apply *apply);
+
 /* --- for the machine */
 
 void rk_outboxes_init(struct rk_outboxes *outboxes);
-void rk_outboxes_fini(struct rk_outboxes *outboxes);
-extern const struct rk_op_handler rk_outbox_handlers[];
 extern const struct rk_object_class rk_source_classes[], rk_outbox_entry_classes[],
     rk_watermark_classes[];
 #endif

@@ -1,4 +1,4 @@
-/* The routes of each topic, and the counters that its outboxes share. */
+/* The routes and outboxes of each topic, and their counters. */
 #include "state/outbox/outboxes.h"
 
 #include "base/alloc.h"
@@ -8,13 +8,9 @@ _Static_assert(sizeof(struct rk_source) <= RK_SOURCE_BYTES, "logical bytes follo
 
 void rk_outboxes_init(struct rk_outboxes *outboxes)
 {
-    rk_map_init(&outboxes->watermarks);
+    rk_list_init(&outboxes->used_watermarks);
     rk_list_init(&outboxes->news);
-}
-
-void rk_outboxes_fini(struct rk_outboxes *outboxes)
-{
-    rk_map_fini(&outboxes->watermarks);
+    rk_list_init(&outboxes->unconverted);
 }
 
 struct rk_source *rk_source_find(const struct rk_machine *machine, struct rk_slice topic)
@@ -41,6 +37,7 @@ static enum rk_status source_enter(struct rk_source **out, struct rk_machine *ma
     }
     if (topic.size != 0) memcpy(source->name, topic.data, topic.size);
     source->name_node.name = rk_slice_of(source->name, topic.size);
+    source->all = machine->outboxes;
     rk_names_insert(&machine->outboxes->sources, &source->name_node);
     source_count(machine, source);
     *out = source;
@@ -80,7 +77,7 @@ enum rk_status rk_source_set_routes(struct rk_machine *machine, struct rk_source
 
 bool rk_source_is_used(const struct rk_source *source)
 {
-    return source != NULL && (source->entry_count != 0 || source->routes.count != 0 ||
+    return source != NULL && (source->outboxes.root != NULL || source->routes.count != 0 ||
                               source->routes.dead_topic.size != 0);
 }
 
@@ -102,6 +99,64 @@ void rk_source_reset_unrouted(struct rk_machine *machine, struct rk_source *sour
     machine->gone.unrouted += source->unrouted;
     machine->outboxes->unrouted -= source->unrouted;
     source->unrouted = 0;
+}
+
+struct rk_origin rk_source_next_origin(const struct rk_machine *machine,
+                                       const struct rk_source *source)
+{
+    uint64_t by_time = machine->time_ms * 1000;
+    return (struct rk_origin){.stream = machine->history,
+                              .seq = source->seq < by_time ? by_time : source->seq + 1};
+}
+
+struct rk_outbox *rk_outbox_find(const struct rk_source *source, struct rk_slice to)
+{
+    struct rk_name_node *node =
+        source != NULL ? rk_names_find(&source->outboxes, to) : NULL;
+    return node != NULL ? RK_CONTAINER(node, struct rk_outbox, name_node) : NULL;
+}
+
+struct rk_outbox *rk_outbox_ensure(struct rk_source *source, struct rk_slice to)
+{
+    struct rk_outbox *outbox = rk_outbox_find(source, to);
+    if (outbox != NULL) return outbox;
+    outbox = rk_calloc(1, sizeof(*outbox) + to.size);
+    if (outbox == NULL) return NULL;
+    memcpy(outbox->to, to.data, to.size);
+    outbox->name_node.name = rk_slice_of(outbox->to, to.size);
+    outbox->source = source;
+    rk_list_init(&outbox->entries);
+    rk_names_insert(&source->outboxes, &outbox->name_node);
+    return outbox;
+}
+
+void rk_outbox_count(struct rk_outbox *outbox, uint64_t count, uint64_t bytes)
+{
+    struct rk_source *source = outbox->source;
+    outbox->entry_count += count;
+    outbox->bytes += bytes;
+    source->entry_count += count;
+    source->bytes += bytes;
+    source->all->entry_count += count;
+    source->all->bytes += bytes;
+}
+
+void rk_outbox_announce(struct rk_outbox *outbox)
+{
+    if (!rk_list_is_linked(&outbox->news))
+        rk_list_push_back(&outbox->source->all->news, &outbox->news);
+}
+
+enum rk_status rk_outbox_release(struct rk_machine *machine, struct rk_outbox *outbox)
+{
+    struct rk_source *source = outbox->source;
+    if (outbox->queue != NULL || !rk_list_is_empty(&outbox->entries)) return RK_OK;
+    rk_list_remove(&outbox->news);
+    rk_names_remove(&source->outboxes, &outbox->name_node);
+    rk_free(outbox);
+    enum rk_status status = rk_object_touch(machine, &source->object);
+    if (status == RK_OK) rk_source_watch(machine, source);
+    return status;
 }
 
 uint64_t rk_machine_routes_version(const struct rk_machine *machine, struct rk_slice topic)

@@ -9,23 +9,26 @@
 _Static_assert(sizeof(struct rk_watermark) <= RK_WATERMARK_BYTES,
                "logical bytes follow memory");
 
+static struct rk_watermark *watermark_at(struct rk_name_node *node)
+{
+    return node != NULL ? RK_CONTAINER(node, struct rk_watermark, name_node) : NULL;
+}
+
 static enum rk_status watermark_enter(struct rk_watermark **out, struct rk_machine *machine,
                                       struct rk_slice key, uint64_t id)
 {
-    struct rk_map *watermarks = &machine->outboxes->watermarks;
+    struct rk_outboxes *outboxes = machine->outboxes;
+    if (rk_names_find(&outboxes->watermarks, key) != NULL) return RK_EPROTO;
     struct rk_watermark *watermark = rk_calloc(1, sizeof(*watermark) + key.size);
     if (watermark == NULL) return RK_ENOMEM;
-    memcpy(watermark->key, key.data, key.size);
-    watermark->node.key = rk_slice_of(watermark->key, key.size);
-    enum rk_status status = rk_map_insert(watermarks, &watermark->node);
-    if (status == RK_OK) {
-        status = rk_object_enter(machine, &watermark->object, RK_OBJECT_WATERMARK, id);
-        if (status != RK_OK) rk_map_remove(watermarks, &watermark->node);
-    }
-    if (status != RK_OK) {
+    if (rk_object_enter(machine, &watermark->object, RK_OBJECT_WATERMARK, id) != RK_OK) {
         rk_free(watermark);
-        return status == RK_EEXIST ? RK_EPROTO : status;
+        return RK_ENOMEM;
     }
+    memcpy(watermark->key, key.data, key.size);
+    watermark->name_node.name = rk_slice_of(watermark->key, key.size);
+    rk_names_insert(&outboxes->watermarks, &watermark->name_node);
+    rk_list_push_back(&outboxes->used_watermarks, &watermark->use_link);
     rk_object_count(machine, &watermark->object, (uint32_t)(RK_WATERMARK_BYTES + key.size));
     *out = watermark;
     return RK_OK;
@@ -41,14 +44,76 @@ enum rk_status rk_watermark_use(struct rk_watermark **out, struct rk_machine *ma
     rk_buf_blob(key, origin->source);
     rk_buf_varint(key, origin->stream);
     if (rk_buf_check(key) != RK_OK) return RK_ENOMEM;
-    struct rk_map_node *node =
-        rk_map_find(&machine->outboxes->watermarks, rk_buf_slice(key));
-    if (node != NULL) *out = RK_CONTAINER(node, struct rk_watermark, node);
-    enum rk_status status = node != NULL
+    *out = watermark_at(rk_names_find(&machine->outboxes->watermarks, rk_buf_slice(key)));
+    enum rk_status status = *out != NULL
                                 ? rk_object_touch(machine, &(*out)->object)
                                 : watermark_enter(out, machine, rk_buf_slice(key), 0);
-    if (status == RK_OK) rk_timer_start(machine, &(*out)->object, machine->time_ms, ttl_ms);
+    if (status != RK_OK) return status;
+    rk_timer_start(machine, &(*out)->object, machine->time_ms, ttl_ms);
+    rk_list_remove(&(*out)->use_link);
+    rk_list_push_back(&machine->outboxes->used_watermarks, &(*out)->use_link);
+    return RK_OK;
+}
+
+/* The watermark after `last`, or the first one, whose key starts with machine->scratch. */
+static struct rk_watermark *next_with_prefix(const struct rk_machine *machine,
+                                             const struct rk_watermark *last)
+{
+    return watermark_at(
+        rk_names_next(&machine->outboxes->watermarks, rk_buf_slice(&machine->scratch),
+                      last != NULL ? last->name_node.name : RK_SLICE_EMPTY));
+}
+
+enum rk_status rk_watermarks_raise(struct rk_machine *machine, struct rk_apply *apply)
+{
+    const struct rk_request *request = apply->request;
+    const struct rk_origin origin = {.source = request->name, .stream = machine->history};
+    struct rk_watermark *watermark;
+    enum rk_status status =
+        rk_watermark_use(&watermark, machine, request->topic, &origin, RK_WATERMARK_MS);
+    rk_buf_reset(&machine->scratch);
+    rk_buf_blob(&machine->scratch, request->topic);
+    rk_buf_blob(&machine->scratch, request->name);
+    if (status == RK_OK) status = rk_buf_check(&machine->scratch);
+    for (watermark = NULL;
+         status == RK_OK && (watermark = next_with_prefix(machine, watermark)) != NULL;) {
+        status = rk_object_touch(machine, &watermark->object);
+        if (watermark->seq < request->number) watermark->seq = request->number;
+    }
+    apply->reply->ok = true;
     return status;
+}
+
+/* A delivery that is still in flight must find them. Any beyond one step expire as usual.
+ */
+enum rk_status rk_watermarks_drop(struct rk_machine *machine, struct rk_slice topic)
+{
+    struct rk_watermark *watermark = NULL;
+    rk_buf_reset(&machine->scratch);
+    rk_buf_blob(&machine->scratch, topic);
+    enum rk_status status = rk_buf_check(&machine->scratch);
+    for (uint32_t left = RK_PURGE_SLICE;
+         status == RK_OK && left > 0 &&
+         (watermark = next_with_prefix(machine, watermark)) != NULL;
+         left--) {
+        status = rk_object_touch(machine, &watermark->object);
+        rk_timer_start(machine, &watermark->object, machine->time_ms, RK_NAMES_IDLE_MS);
+    }
+    return status;
+}
+
+uint32_t rk_watermarks_idle(const struct rk_machine *machine, uint64_t now,
+                            struct rk_due_in *out, uint32_t max)
+{
+    uint32_t count = 0;
+    rk_list_each (link, &machine->outboxes->used_watermarks) {
+        const struct rk_object *object =
+            &RK_CONTAINER_CONST(link, struct rk_watermark, use_link)->object;
+        if (count == max || rk_timer_left(object, now) + RK_NAMES_IDLE_MS > RK_WATERMARK_MS)
+            break;
+        out[count++] = rk_object_due(object);
+    }
+    return count;
 }
 
 static struct rk_slice key_read(struct rk_reader *key, struct rk_origin *origin)
@@ -63,7 +128,7 @@ struct rk_slice rk_watermark_topic(const struct rk_watermark *watermark,
                                    struct rk_origin *origin)
 {
     struct rk_reader key;
-    rk_reader_init(&key, watermark->node.key);
+    rk_reader_init(&key, watermark->name_node.name);
     *origin = (struct rk_origin){.seq = watermark->seq};
     return key_read(&key, origin);
 }
@@ -73,7 +138,8 @@ static enum rk_status watermark_due(struct rk_machine *machine, struct rk_apply 
 {
     (void)apply;
     struct rk_watermark *watermark = RK_CONTAINER(object, struct rk_watermark, object);
-    rk_map_remove(&machine->outboxes->watermarks, &watermark->node);
+    rk_names_remove(&machine->outboxes->watermarks, &watermark->name_node);
+    rk_list_remove(&watermark->use_link);
     rk_object_leave(machine, object);
     rk_free(watermark);
     return RK_OK;
@@ -85,7 +151,7 @@ static void watermark_encode(const struct rk_machine *machine,
     (void)machine;
     const struct rk_watermark *watermark = (const void *)object;
     rk_buf_varint(out, watermark->seq);
-    rk_buf_append_slice(out, watermark->node.key);
+    rk_buf_append_slice(out, watermark->name_node.name);
 }
 
 static enum rk_status watermark_restore(struct rk_machine *machine, struct rk_reader *body,

@@ -12,13 +12,14 @@
 
 enum {
     RK_RUN_SLOTS_MAX = 4096,
-    RK_LANE_REQUEUED = 128,       /* added to the priority in the record of such a lane */
-    RK_RUN_BLOCK_SLOTS = 64,      /* see rk_run.due_floors */
-    RK_THAW_BYTES_MAX = 32 << 20, /* logical bytes that one entry thaws by request */
-    RK_COLD_RECORD_BYTES = 32,    /* typical size of a record without its contents */
-    RK_COST_UNIT = 16,            /* the logical bytes of a message are a multiple of it */
-    RK_SEGMENT_BYTES = 256,       /* logical, without the page table */
-    RK_RUN_BYTES = 448,           /* logical, without lanes, keys and columns */
+    RK_LANE_REQUEUED = 128,         /* added to the priority in the record of such a lane */
+    RK_RUN_BLOCK_SLOTS = 64,        /* see rk_run.due_floors */
+    RK_THAW_BYTES_MAX = 32 << 20,   /* logical bytes that one entry thaws by request */
+    RK_REDRIVE_BYTES_MAX = 4 << 20, /* likewise a redrive, since machine version 11 */
+    RK_COLD_RECORD_BYTES = 32,      /* typical size of a record without its contents */
+    RK_COST_UNIT = 16,      /* the logical bytes of a message are a multiple of it */
+    RK_SEGMENT_BYTES = 256, /* logical, without the page table */
+    RK_RUN_BYTES = 448,     /* logical, without lanes, keys and columns */
 };
 
 /* One byte per slot. They are part of the record, except for POPPABLE. */
@@ -191,6 +192,11 @@ static inline uint64_t rk_ref_order(struct rk_ref ref)
     return ref.hot != NULL ? ref.hot->order : rk_run_order(ref.run, ref.slot);
 }
 
+static inline uint64_t rk_ref_cost(struct rk_ref ref)
+{
+    return ref.hot != NULL ? ref.hot->object.bytes : rk_run_cost(ref.run, ref.slot);
+}
+
 static inline enum rk_message_state rk_ref_state(struct rk_ref ref)
 {
     if (ref.hot != NULL) return (enum rk_message_state)ref.hot->state;
@@ -289,6 +295,8 @@ struct rk_page_id rk_segment_page_id(const struct rk_segment *segment, uint32_t 
 /* --- cold_spill.c */
 
 enum rk_status rk_queue_spill(struct rk_machine *machine, struct rk_apply *apply);
+/* The topic that a key of internal.spill names, or NULL. */
+struct rk_topic *rk_spill_key_topic(const struct rk_machine *machine, struct rk_slice key);
 
 /* --- cold_thaw.c; all can return RK_PAGE_MISSING, or RK_EPROTO for a malformed page */
 
@@ -301,6 +309,13 @@ static inline bool rk_ref_may_thaw(const struct rk_apply *apply, struct rk_ref r
 {
     return ref.hot != NULL || apply->thawed_bytes < RK_THAW_BYTES_MAX;
 }
+/* The pages that one query has asked for. */
+struct rk_page_set {
+    uint32_t count;
+    const struct rk_page *pages[RK_QUERY_PAGES_MAX];
+};
+/* Adds the page of a message, if it has one. False: the set is full. */
+bool rk_page_set_add(struct rk_page_set *set, struct rk_ref ref);
 /* For reading: the message itself if it is hot, or else a copy in the arena. */
 RK_MUST_CHECK enum rk_status rk_ref_view(const struct rk_message **out,
                                          const struct rk_machine *machine,

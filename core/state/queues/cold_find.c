@@ -24,12 +24,13 @@ static struct rk_ref run_find(struct rk_run *run, uint64_t number)
 }
 
 /* A message keeps its ID only within its hash slot, so only that slot's runs are searched.
- * An ID with another slot must then miss a hot message, too. */
+ * An ID with another slot must then miss a hot message, too. Outbox entries have no ID. */
 struct rk_ref rk_message_find(const struct rk_machine *machine,
                               const struct rk_delivery_id *id)
 {
     struct rk_message *hot =
         (void *)rk_object_find(machine, RK_OBJECT_MESSAGE, id->message);
+    if (hot != NULL && hot->topic->outbox != NULL) return NONE;
     if (hot != NULL)
         return machine->version < RK_BACKLOG_VERSION || hot->topic->slot == id->slot
                    ? (struct rk_ref){.hot = hot}
@@ -38,7 +39,7 @@ struct rk_ref rk_message_find(const struct rk_machine *machine,
                                           id->message, id->message};
     for (struct rk_span *span = NULL; (span = rk_span_next(&search, span)) != NULL;) {
         struct rk_ref ref = run_find(RK_CONTAINER(span, struct rk_run, by_id), id->message);
-        if (ref.run != NULL) return ref;
+        if (ref.run != NULL) return ref.run->topic->outbox == NULL ? ref : NONE;
     }
     return NONE;
 }

@@ -235,7 +235,8 @@ enum rk_status rk_run_due(struct rk_machine *machine, struct rk_apply *apply,
             end_delay(machine, apply, ref);
             continue;
         }
-        run->topic->expired++;
+        status = rk_topic_count_expired(machine, run->topic);
+        if (status != RK_OK) return status;
         if (run->live_count == 1) return rk_ref_remove(machine, apply, ref);
         status = rk_ref_remove(machine, apply, ref);
     }

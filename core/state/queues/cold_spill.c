@@ -15,6 +15,7 @@ enum {
     PAGE_SIZE = 32 << 10, /* a page ends with the record that reaches it */
     PAGES_MIN = 8,        /* small segments get smaller pages */
     TOPICS_MAX = 1024,    /* in one request */
+    QUEUE_KEY_SIZE = 9,   /* names an outbox's queue: a NUL, then its u64 object ID */
 };
 
 /* The messages of a segment: topic by topic, each in publish order. */
@@ -22,14 +23,21 @@ struct selection {
     struct rk_message **messages;
     uint32_t count;
     uint64_t bytes, bytes_max; /* logical */
+    uint64_t entry_size; /* of outbox entries, whose keys the logical bytes leave out */
 };
+
+static bool is_complete(const struct selection *selection)
+{
+    return selection->bytes >= selection->bytes_max ||
+           selection->entry_size >= selection->bytes_max;
+}
 
 /* Takes the newest messages, because consumers need them last. */
 static void select_topic(struct selection *selection, struct rk_topic *topic)
 {
     uint32_t first = selection->count;
     uint64_t order = UINT64_MAX;
-    while (selection->bytes < selection->bytes_max && topic->spillable_bytes != 0) {
+    while (!is_complete(selection) && topic->spillable_bytes != 0) {
         struct rk_message *message = rk_topic_hot_before(topic, order);
         RK_ASSERT(message != NULL);
         order = message->order;
@@ -37,6 +45,7 @@ static void select_topic(struct selection *selection, struct rk_topic *topic)
         message->is_spillable = false;
         topic->spillable_bytes -= message->object.bytes;
         selection->bytes += message->object.bytes;
+        if (topic->outbox != NULL) selection->entry_size += message->data_size;
         selection->messages[selection->count++] = message;
     }
     for (uint32_t low = first, high = selection->count; low + 1 < high; low++, high--) {
@@ -330,6 +339,14 @@ static enum rk_status selection_spill(struct rk_machine *machine,
     return status;
 }
 
+struct rk_topic *rk_spill_key_topic(const struct rk_machine *machine, struct rk_slice key)
+{
+    struct rk_topic *topic = rk_topic_find(machine, key);
+    if (topic != NULL || key.size != QUEUE_KEY_SIZE || key.data[0] != '\0') return topic;
+    topic = (void *)rk_object_find(machine, RK_OBJECT_TOPIC, rk_take_u64(key.data + 1));
+    return topic != NULL && topic->outbox != NULL ? topic : NULL;
+}
+
 static enum rk_status spill(struct rk_machine *machine, struct rk_strings names,
                             uint64_t bytes)
 {
@@ -338,9 +355,9 @@ static enum rk_status spill(struct rk_machine *machine, struct rk_strings names,
         .messages = rk_calloc(bytes / RK_MESSAGE_BYTES + 1, sizeof(struct rk_message *)),
         .bytes_max = bytes};
     enum rk_status status = selection.messages != NULL ? RK_OK : RK_ENOMEM;
-    for (uint32_t i = 0; status == RK_OK && i < names.count && selection.bytes < bytes;
+    for (uint32_t i = 0; status == RK_OK && i < names.count && !is_complete(&selection);
          i++) {
-        struct rk_topic *topic = rk_topic_find(machine, names.items[i]);
+        struct rk_topic *topic = rk_spill_key_topic(machine, names.items[i]);
         if (topic == NULL) continue;
         status = rk_object_touch(machine, &topic->object);
         select_topic(&selection, topic);
@@ -360,32 +377,46 @@ enum rk_status rk_queue_spill(struct rk_machine *machine, struct rk_apply *apply
 
 /* --- which topics */
 
+struct choice {
+    struct rk_slice keys[TOPICS_MAX];
+    uint8_t queue_keys[TOPICS_MAX][QUEUE_KEY_SIZE];
+};
+
+static struct rk_slice key_of(const struct rk_topic *topic, uint8_t bytes[QUEUE_KEY_SIZE])
+{
+    if (topic->outbox == NULL) return rk_topic_name(topic);
+    bytes[0] = '\0';
+    rk_put_u64(bytes + 1, topic->object.id);
+    return rk_slice_of(bytes, QUEUE_KEY_SIZE);
+}
+
 /* The ranking differs between nodes, so the entry names the topics. */
-static uint32_t topics_choose(struct rk_machine *machine, uint64_t bytes,
-                              struct rk_slice names[TOPICS_MAX])
+static struct rk_strings topics_choose(struct rk_machine *machine, uint64_t bytes,
+                                       struct choice *choice)
 {
     const struct rk_ranks *ranks = &machine->queues->by_spillable;
-    uint32_t count = 0;
-    if (machine->version < RK_BACKLOG_VERSION) return 0;
+    struct rk_strings chosen = {choice->keys, 0};
+    if (machine->version < RK_BACKLOG_VERSION) return chosen;
     rk_topics_count_down(machine, 0);
     uint64_t sum = 0;
     for (const struct rk_rank *rank = rk_ranks_next(ranks, NULL);
-         rank != NULL && count < TOPICS_MAX && sum < bytes;
+         rank != NULL && chosen.count < TOPICS_MAX && sum < bytes;
          rank = rk_ranks_next(ranks, rank)) {
         const struct rk_topic *topic =
             RK_CONTAINER_CONST(rank, struct rk_topic, by_spillable);
-        names[count++] = rk_topic_name(topic);
+        choice->keys[chosen.count] = key_of(topic, choice->queue_keys[chosen.count]);
+        chosen.count++;
         sum += topic->spillable_bytes;
     }
-    return count;
+    return chosen;
 }
 
 bool rk_machine_spill_request(struct rk_machine *machine, uint64_t bytes,
                               struct rk_buf *out)
 {
-    struct rk_slice names[TOPICS_MAX];
+    struct choice choice;
     struct rk_request request = {.op = RK_OP_SPILL, .number = bytes, .is_bulk = true};
-    request.keys = (struct rk_strings){names, topics_choose(machine, bytes, names)};
+    request.keys = topics_choose(machine, bytes, &choice);
     if (request.keys.count == 0) return false;
     RK_SET(&request, KEYS);
     RK_SET(&request, NUMBER);
@@ -395,8 +426,7 @@ bool rk_machine_spill_request(struct rk_machine *machine, uint64_t bytes,
 
 enum rk_status rk_machine_spill(struct rk_machine *machine, uint64_t bytes)
 {
-    struct rk_slice names[TOPICS_MAX];
-    uint32_t count = topics_choose(machine, bytes, names);
-    return count != 0 ? spill(machine, (struct rk_strings){names, count}, bytes)
-                      : RK_ENOENT;
+    struct choice choice;
+    const struct rk_strings keys = topics_choose(machine, bytes, &choice);
+    return keys.count != 0 ? spill(machine, keys, bytes) : RK_ENOENT;
 }

@@ -97,11 +97,25 @@ static enum rk_status record_read(struct record *out, const struct rk_machine *m
         out->unique_key = rk_read_blob(&reader);
     }
     if (!rk_message_decode_record(&out->fields, &out->parts, &reader) ||
-        number != rk_ref_number(ref) || out->fields.order != rk_ref_order(ref))
+        number != rk_ref_number(ref) || out->fields.order != rk_ref_order(ref) ||
+        (out->fields.encoding == RK_MESSAGE_ENTRY) != (ref.run->topic->outbox != NULL))
         return RK_EPROTO;
     out->fields.state = (uint8_t)rk_ref_state(ref);
     if ((ref.run->flags[ref.slot] & RK_SLOT_UNIQUE) == 0) out->unique_id = 0;
     return RK_OK;
+}
+
+bool rk_page_set_add(struct rk_page_set *set, struct rk_ref ref)
+{
+    if (ref.run == NULL) return true;
+    const struct rk_segment *segment = ref.run->segment;
+    const struct rk_page *page =
+        &segment->pages[rk_segment_page_of(segment, ref.run->first_record + ref.slot)];
+    for (uint32_t i = set->count; i > 0; i--)
+        if (set->pages[i - 1] == page) return true;
+    if (set->count == RK_QUERY_PAGES_MAX) return false;
+    set->pages[set->count++] = page;
+    return true;
 }
 
 enum rk_status rk_ref_view(const struct rk_message **out, const struct rk_machine *machine,

@@ -31,6 +31,7 @@ static void job_count(struct rk_machine *machine, struct rk_job *job)
     for (int i = 0; i < RK_JOB_TEXTS; i++)
         size += (job->texts[i].size + 15) / 16 * 16;
     if (job->state != RK_JOB_LIVE) machine->queues->ended_bytes -= job->object.bytes;
+    rk_job_topic_count(machine, job, RK_JOB_BYTES + size - job->object.bytes);
     rk_object_count(machine, &job->object, (uint32_t)(RK_JOB_BYTES + size));
     if (job->state != RK_JOB_LIVE) machine->queues->ended_bytes += job->object.bytes;
 }
@@ -246,6 +247,15 @@ static enum rk_status job_end(struct rk_machine *machine, struct rk_apply *apply
     queues->ended_bytes += job->object.bytes;
     ended_insert(queues, job);
     rk_timer_start_at(machine, &job->object, apply->now + job->keep_ms);
+
+    /* A topic with many jobs displaces its own, and not those of other topics. */
+    struct rk_slice topic = text_of(job, RK_JOB_TOPIC);
+    if (machine->version >= RK_RESOURCES_VERSION && queues->ended_bytes > RK_JOBS_ENDED &&
+        rk_job_topic_bytes(machine, topic) > RK_JOBS_ENDED / 16) {
+        enum rk_status status =
+            rk_jobs_evict(machine, topic, queues->ended_bytes - RK_JOBS_ENDED, job);
+        if (status != RK_OK) return status;
+    }
     uint32_t steps = UINT32_MAX;
     return rk_jobs_give(machine, RK_JOBS_ENDED, &steps);
 }

@@ -6,6 +6,7 @@
 #define RK_STATE_JOBS_H
 
 #include "state/queues/queues.h"
+#include "state/resources.h"
 
 enum {
     RK_JOB_BYTES = 384,       /* logical, beside its texts and values */
@@ -78,6 +79,16 @@ RK_MUST_CHECK enum rk_status rk_job_remove(struct rk_machine *machine, struct rk
 /* Lists the newest job under its topic. */
 RK_MUST_CHECK enum rk_status rk_job_topic_join(struct rk_machine *machine,
                                                struct rk_job *job, struct rk_slice name);
+/* Adds bytes to the job's topic, modulo 2^64, if it is listed under one. */
+void rk_job_topic_count(struct rk_machine *machine, const struct rk_job *job,
+                        uint64_t bytes);
+uint64_t rk_job_topic_bytes(const struct rk_machine *machine, struct rk_slice name);
+/* Removes about `bytes` of a topic's oldest jobs, except those in flight and `spared`. */
+RK_MUST_CHECK enum rk_status rk_jobs_evict(struct rk_machine *machine, struct rk_slice name,
+                                           uint64_t bytes, const struct rk_job *spared);
+/* One of the eligible topics with the most job bytes. False: there is none. */
+bool rk_jobs_largest_topic(const struct rk_machine *machine, rk_name_filter *is_eligible,
+                           void *context, struct rk_slice *out);
 void rk_job_topic_leave(struct rk_machine *machine, struct rk_job *job);
 void rk_job_topics_free(struct rk_queues *queues);
 /* The jobs of the topic are gone at once, and are removed in steps. */

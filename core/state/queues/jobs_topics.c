@@ -3,7 +3,10 @@
 #include "base/alloc.h"
 #include "state/queues/jobs.h"
 
-enum { DROP_BYTES = 256 }; /* logical, beside the name */
+enum {
+    DROP_BYTES = 256, /* logical, beside the name */
+    LARGEST_LOOKS = 256,
+};
 
 /* Exists while it has jobs or a drop is in progress. */
 struct rk_job_topic {
@@ -11,6 +14,8 @@ struct rk_job_topic {
         drop; /* in the machine while is_dropping; jobs with lower ids are gone */
     struct rk_map_node node;
     struct rk_list jobs; /* by id */
+    uint64_t bytes;      /* logical, of the jobs */
+    struct rk_rank rank; /* in rk_queues.by_job_bytes */
     bool is_dropping;
     uint8_t name[];
 };
@@ -49,12 +54,22 @@ enum rk_status rk_job_topic_join(struct rk_machine *machine, struct rk_job *job,
     job->topic = find_or_add(machine, name);
     if (job->topic == NULL) return RK_ENOMEM;
     rk_list_push_back(&job->topic->jobs, &job->topic_link);
+    rk_job_topic_count(machine, job, job->object.bytes);
     return RK_OK;
+}
+
+void rk_job_topic_count(struct rk_machine *machine, const struct rk_job *job,
+                        uint64_t bytes)
+{
+    if (job->topic == NULL) return;
+    job->topic->bytes += bytes;
+    rk_ranks_put(&machine->queues->by_job_bytes, &job->topic->rank, job->topic->bytes);
 }
 
 void rk_job_topic_leave(struct rk_machine *machine, struct rk_job *job)
 {
     rk_list_remove(&job->topic_link);
+    rk_job_topic_count(machine, job, -(uint64_t)job->object.bytes);
     free_if_unused(machine, job->topic);
 }
 
@@ -66,6 +81,66 @@ void rk_job_topics_free(struct rk_queues *queues)
         rk_free(RK_CONTAINER(node, struct rk_job_topic, node));
     }
     rk_map_fini(&queues->job_topics);
+}
+
+uint64_t rk_job_topic_bytes(const struct rk_machine *machine, struct rk_slice name)
+{
+    const struct rk_job_topic *topic = find(machine, name);
+    return topic != NULL ? topic->bytes : 0;
+}
+
+/* A worker may still report the progress or the result of a message in flight. */
+static bool is_in_flight(const struct rk_machine *machine, const struct rk_job *job)
+{
+    const struct rk_message *message =
+        (void *)rk_object_find(machine, RK_OBJECT_MESSAGE, job->number);
+    return job->state == RK_JOB_LIVE && message != NULL &&
+           message->state == RK_MESSAGE_IN_FLIGHT;
+}
+
+enum rk_status rk_jobs_evict(struct rk_machine *machine, struct rk_slice name,
+                             uint64_t bytes, const struct rk_job *spared)
+{
+    struct rk_job_topic *topic = find(machine, name);
+    struct rk_list *link = topic != NULL ? rk_list_first(&topic->jobs) : NULL;
+    enum rk_status status = RK_OK;
+    for (uint32_t left = rk_machine_step(machine, RK_PURGE_SLICE);
+         status == RK_OK && link != NULL && left > 0 && bytes > 0; left--) {
+        struct rk_job *job = RK_CONTAINER(link, struct rk_job, topic_link);
+        link =
+            link->next != &topic->jobs ? link->next : NULL; /* the last frees the topic */
+        if (job == spared || is_in_flight(machine, job)) continue;
+        bytes -= job->object.bytes < bytes ? job->object.bytes : bytes;
+        status = rk_job_remove(machine, job);
+    }
+    return status;
+}
+
+static bool has_evictable(const struct rk_machine *machine,
+                          const struct rk_job_topic *topic)
+{
+    uint32_t left = rk_machine_step(machine, RK_PURGE_SLICE);
+    rk_list_each (link, &topic->jobs) {
+        if (left-- == 0) break;
+        if (!is_in_flight(machine, RK_CONTAINER_CONST(link, struct rk_job, topic_link)))
+            return true;
+    }
+    return false;
+}
+
+bool rk_jobs_largest_topic(const struct rk_machine *machine, rk_name_filter *is_eligible,
+                           void *context, struct rk_slice *out)
+{
+    const struct rk_ranks *ranks = &machine->queues->by_job_bytes;
+    const struct rk_rank *rank = NULL;
+    for (int looks = 0;
+         looks < LARGEST_LOOKS && (rank = rk_ranks_next(ranks, rank)) != NULL; looks++) {
+        const struct rk_job_topic *topic =
+            RK_CONTAINER_CONST(rank, struct rk_job_topic, rank);
+        *out = topic->node.key;
+        if (is_eligible(context, *out) && has_evictable(machine, topic)) return true;
+    }
+    return false;
 }
 
 bool rk_job_is_dropped(const struct rk_job *job)

@@ -6,11 +6,13 @@
 #include "state/queues/cold.h"
 #include "state/queues/flow.h"
 #include "state/queues/jobs.h"
+#include "state/queues/outbox_queue.h"
+#include "state/kernel/shared_values.h"
 #include "state/kernel/snapshot.h"
 
 _Static_assert(sizeof(struct rk_message) <= RK_MESSAGE_BYTES,
                "logical bytes follow memory");
-_Static_assert(sizeof(struct rk_topic) <= RK_TOPIC_BYTES + RK_TOPIC_BYTES / 8,
+_Static_assert(sizeof(struct rk_topic) <= RK_TOPIC_BYTES + RK_TOPIC_BYTES / 6,
                "logical bytes follow memory");
 _Static_assert(sizeof(struct rk_dedup) <= RK_DEDUP_BYTES, "logical bytes follow memory");
 
@@ -25,6 +27,7 @@ void rk_queues_init(struct rk_queues *queues)
     rk_ranks_init(&queues->by_size);
     rk_ranks_init(&queues->by_traffic);
     rk_ranks_init(&queues->by_spillable);
+    rk_ranks_init(&queues->by_job_bytes);
 }
 
 /* The objects are freed by the machine, before or after: neither looks at the other. */
@@ -78,8 +81,13 @@ static void topic_encode(const struct rk_machine *machine, const struct rk_objec
     rk_buf_varint(out, topic->failed);
     rk_buf_varint(out, topic->expired);
     uint64_t keep_ms = topic->settings.keep_ms;
-    if (topic->mark != 0 || keep_ms != 0) rk_buf_varint(out, topic->mark);
-    if (keep_ms != 0) rk_buf_varint(out, keep_ms);
+    bool has_more = topic->dropped != 0 || topic->outbox != NULL;
+    if (topic->mark != 0 || keep_ms != 0 || has_more) rk_buf_varint(out, topic->mark);
+    if (keep_ms != 0 || has_more) rk_buf_varint(out, keep_ms);
+    if (!has_more) return;
+    rk_buf_varint(out, topic->dropped);
+    rk_buf_blob(out,
+                topic->outbox != NULL ? topic->outbox->name_node.name : RK_SLICE_EMPTY);
 }
 
 static enum rk_status topic_restore(struct rk_machine *machine, struct rk_reader *body,
@@ -96,15 +104,22 @@ static enum rk_status topic_restore(struct rk_machine *machine, struct rk_reader
     uint64_t mark = has_mark ? rk_read_varint(body) : 0;
     bool has_keep = rk_reader_left(body) != 0; /* since machine version 4 */
     settings.keep_ms = has_keep ? rk_read_varint(body) : 0;
+    bool has_more = rk_reader_left(body) != 0; /* since machine version 11 */
+    uint64_t dropped = has_more ? rk_read_varint(body) : 0;
+    struct rk_slice to = has_more ? rk_read_blob(body) : RK_SLICE_EMPTY;
     enum rk_status status = rk_reader_check(body, true);
     if (status != RK_OK) return status;
     if (name.size == 0 || name.size > RK_NAME_MAX + RK_TOPIC_DEAD_SUFFIX.size ||
         is_paused > 1 || counts[1] > counts[0] || has_mark != (mark != 0 || has_keep) ||
-        has_keep != (settings.keep_ms != 0))
+        has_keep != (settings.keep_ms != 0 || has_more) ||
+        has_more != (dropped != 0 || to.size != 0))
         return RK_EPROTO;
     struct rk_topic *topic;
-    status = rk_topic_enter(machine, name, id, &topic);
+    status = to.size != 0 ? rk_outbox_queue_enter(&topic, machine,
+                                                  rk_source_find(machine, name), to, id)
+                          : rk_topic_enter(machine, name, id, &topic);
     if (status != RK_OK) return status;
+    topic->dropped = dropped;
     topic->is_paused = is_paused;
     topic->settings = settings;
     topic->order = counts[0];
@@ -149,7 +164,9 @@ void rk_message_encode_record(const struct rk_machine *machine,
     rk_buf_u8(out, message->is_settled);
     rk_buf_u8(out, message->priority);
     rk_buf_u8(out, message->encoding);
-    rk_record_value(machine, out, rk_message_data(message), message);
+    const struct rk_slice data = rk_message_data(message);
+    rk_record_value(machine, out, data,
+                    message->is_shared ? (const void *)data.data : message);
     rk_buf_varint(out, rk_message_headers_size(message));
     rk_message_headers_encode(machine, message, out);
     rk_buf_blob(out, rk_message_group(message));
@@ -176,6 +193,7 @@ static uint8_t *copy_part(uint8_t *at, struct rk_slice part)
 
 size_t rk_message_size(const struct rk_message_parts *parts)
 {
+    if (parts->is_shared) return sizeof(struct rk_message) + sizeof(parts->data.data);
     size_t size = sizeof(struct rk_message) + parts->data.size + parts->headers.size +
                   parts->group.size + parts->tenant.size + parts->source.size;
     if (parts->source.size == 0) return size;
@@ -191,6 +209,11 @@ void rk_message_init(struct rk_message *message, const struct rk_message *fields
     message->group_size = (uint16_t)parts->group.size;
     message->tenant_size = (uint16_t)parts->tenant.size;
     message->source_size = (uint16_t)parts->source.size;
+    message->is_shared = parts->is_shared;
+    if (parts->is_shared) {
+        memcpy(message->bytes, &parts->data.data, sizeof(parts->data.data));
+        return;
+    }
     uint8_t *at = copy_part(message->bytes, parts->data);
     at = copy_part(at, parts->headers);
     at = copy_part(at, parts->group);
@@ -211,6 +234,7 @@ enum rk_status rk_message_enter(struct rk_message **out, struct rk_machine *mach
         rk_blob_drop(message);
         return status;
     }
+    if (parts->is_shared) rk_blob_hold(parts->data.data);
     rk_object_count(machine, &message->object, rk_message_cost(message));
     *out = message;
     return RK_OK;
@@ -248,7 +272,9 @@ bool rk_message_decode_record(struct rk_message *fields, struct rk_message_parts
     }
     return rk_reader_check(body, true) == RK_OK && rk_message_parts_are_valid(parts) &&
            fields->state <= RK_MESSAGE_IN_FLIGHT && fields->priority < RK_PRIORITY_COUNT &&
-           fields->encoding <= RK_ENCODING_RAW && fields->order != 0;
+           fields->order != 0 &&
+           (fields->encoding <= RK_ENCODING_RAW ||
+            rk_outbox_record_is_valid(fields, parts));
 }
 
 static enum rk_status message_restore(struct rk_machine *machine, struct rk_reader *body,
@@ -257,16 +283,22 @@ static enum rk_status message_restore(struct rk_machine *machine, struct rk_read
     struct rk_message fields;
     struct rk_message_parts parts;
     if (!rk_message_decode_record(&fields, &parts, body)) return RK_EPROTO;
+    if (fields.encoding == RK_MESSAGE_ENTRY && parts.data.size >= RK_SHARED_VALUE_MIN) {
+        parts.data.data = rk_shared_value(&machine->restored_values, parts.data);
+        parts.is_shared = true;
+        if (parts.data.data == NULL) return RK_ENOMEM;
+    }
     struct rk_message *message;
     enum rk_status status = rk_message_enter(&message, machine, &fields, &parts, id);
     if (status == RK_OK) *out = &message->object;
     return status;
 }
 
-static void message_free(struct rk_object *object)
+void rk_message_free(struct rk_object *object)
 {
     struct rk_message *message = RK_CONTAINER(object, struct rk_message, object);
     rk_free(message->reason);
+    if (message->is_shared) rk_blob_drop(rk_message_data(message).data);
     rk_blob_drop(message);
 }
 
@@ -288,7 +320,8 @@ static enum rk_status attach_restored(struct rk_machine *machine,
     struct rk_object *object = rk_object_find(machine, RK_OBJECT_TOPIC, message->topic_id);
     if (object == NULL) return RK_EPROTO;
     struct rk_topic *topic = RK_CONTAINER(object, struct rk_topic, object);
-    if (message->order > topic->order || message->requeue_order > topic->order)
+    if (message->order > topic->order || message->requeue_order > topic->order ||
+        (message->encoding == RK_MESSAGE_ENTRY) != (topic->outbox != NULL))
         return RK_EPROTO;
     if (rk_topic_hot_after(topic, message->order - 1) != NULL) return RK_EPROTO;
     return rk_message_attach(machine, NULL, message, topic);
@@ -327,7 +360,7 @@ const struct rk_op_handler rk_queue_handlers[] = {
     {RK_OP_QUEUE_TOP, NULL, rk_queue_top},
     {RK_OP_QUEUE_TABLE, NULL, rk_queue_table},
     {RK_OP_QUEUE_TENANTS, NULL, rk_queue_tenants},
-    {RK_OP_QUEUE_OUTBOX, NULL, rk_queue_outbox},
+    {RK_OP_MESSAGE_USAGE, NULL, rk_message_usage},
     {RK_OP_ROUTES, rk_queue_routes, NULL},
     {RK_OP_DELIVER, rk_queue_accept, NULL},
     {RK_OP_SPILL, rk_queue_spill, NULL},
@@ -349,7 +382,7 @@ const struct rk_object_class rk_queue_classes[] = {
     {RK_OBJECT_TOPIC, "topic", topic_encode, topic_restore, .due = rk_topic_due,
      .free = topic_free, .touch = topic_touch},
     {RK_OBJECT_MESSAGE, "message", rk_message_encode_record, message_restore,
-     .due = rk_message_due, .free = message_free, .restored = messages_restored,
-     .payload = message_payload},
+     .due = rk_message_due, .free = rk_message_free, .restored = messages_restored,
+     .payload = message_payload, .redeliver = rk_message_redeliver},
     {0},
 };

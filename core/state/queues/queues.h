@@ -60,6 +60,7 @@ struct rk_topic_settings {
 struct rk_topic_settings rk_topic_settings_usual(bool is_dead);
 
 struct rk_lane;
+struct rk_outbox;
 struct rk_tenant;
 
 /* A hot message, or the slot of a cold one, or neither. */
@@ -85,6 +86,10 @@ struct rk_topic {
     uint64_t order;        /* the last one given to a message */
     uint64_t purged_order; /* messages up to it are gone; their memory follows in slices */
     uint64_t published, delivered, acked, failed, expired;
+    /* What is gone for every request, and is being removed in steps: in an outbox's queue
+     * the messages up to this order, and otherwise the windows up to this object ID. */
+    uint64_t dropped;
+    struct rk_outbox *outbox; /* not NULL: it is that one's queue; see outbox_queue.h */
     uint64_t mark; /* what had happened to it when its timer last looked, since machine
                       version 2; 0: it did not yet, and is to look at the next topic, too */
     bool is_paused;
@@ -98,6 +103,8 @@ struct rk_topic {
     uint64_t state_counts[3]; /* by enum rk_message_state */
     uint64_t event_index;     /* the entry that said so last that something is ready */
     uint64_t spillable_bytes;
+    uint32_t cost_max;      /* no message has more logical bytes */
+    struct rk_list windows; /* struct rk_dedup with a window, oldest first */
     /* By order. Purged ones come first: they are counted nowhere, but block their groups.
      */
     struct rk_tree messages;
@@ -128,6 +135,7 @@ struct rk_order_group {
 struct rk_dedup {
     struct rk_object object; /* first */
     struct rk_map_node node;
+    struct rk_list window_link;
     uint64_t message;    /* number of the first one; it may be gone */
     uint64_t expires_at; /* 0: goes with its message */
     uint8_t scope;       /* enum rk_unique_scope */
@@ -159,8 +167,9 @@ struct rk_message {          /* a blob: a snapshot may hold its data */
     bool is_settled;   /* the last delivery was given back: nothing is accepted for it */
     bool is_spillable; /* derived: it is counted in the spillable_bytes of its topic */
     bool is_view;      /* a copy of a cold message, and not a blob */
+    bool is_shared;    /* `bytes` is only a pointer to the data, which is a held blob */
     uint8_t priority;
-    uint8_t encoding;
+    uint8_t encoding; /* enum rk_encoding, or RK_MESSAGE_ENTRY */
     uint32_t data_size;
     uint32_t headers_size;
     uint16_t group_size;
@@ -180,7 +189,11 @@ struct rk_dead_letter {
 /* What a message stores in its bytes. */
 struct rk_message_parts {
     struct rk_slice data, headers, group, tenant, source;
+    bool is_shared; /* the data is a whole blob, and the other parts are empty */
 };
+
+/* The encoding of the messages in an outbox's queue. */
+enum { RK_MESSAGE_ENTRY = RK_ENCODING_RAW + 1 };
 
 /* The segments of a machine; see cold.h. All of it is derived. */
 struct rk_cold {
@@ -210,6 +223,7 @@ struct rk_queues {
     uint32_t shown_count;
     uint64_t live_count; /* topics but those of dead letters */
     struct rk_ranks by_size, by_traffic, by_spillable;
+    struct rk_ranks by_job_bytes; /* see jobs_topics.c */
 };
 
 /* --- queues_stats.c */
@@ -261,6 +275,15 @@ struct rk_topic *rk_topic_find(const struct rk_machine *machine, struct rk_slice
 RK_MUST_CHECK enum rk_status rk_topic_enter(struct rk_machine *machine,
                                             struct rk_slice name, uint64_t id,
                                             struct rk_topic **out);
+/* The same for a topic that cannot be found by its name. */
+RK_MUST_CHECK enum rk_status rk_topic_enter_unlisted(struct rk_machine *machine,
+                                                     struct rk_slice name, uint64_t id,
+                                                     struct rk_topic **out);
+/* Counts an expired message of a touched topic. RK_ENOMEM. */
+RK_MUST_CHECK enum rk_status rk_topic_count_expired(struct rk_machine *machine,
+                                                    struct rk_topic *topic);
+/* Frees a touched topic that has no messages and is in no index of names. */
+void rk_topic_leave(struct rk_machine *machine, struct rk_topic *topic);
 static inline struct rk_slice rk_topic_name(const struct rk_topic *topic)
 {
     return rk_slice_of(topic->name, topic->name_size);
@@ -280,13 +303,23 @@ struct rk_topic *rk_topic_dead(const struct rk_machine *machine,
 
 static inline struct rk_slice rk_message_data(const struct rk_message *message)
 {
-    return rk_slice_of(message->bytes, message->data_size);
+    const uint8_t *data = message->bytes;
+    if (message->is_shared) memcpy(&data, message->bytes, sizeof(data));
+    return rk_slice_of(data, message->data_size);
 }
+
+static inline struct rk_slice rk_message_stored_headers(const struct rk_message *message)
+{
+    return rk_slice_of(message->bytes + (message->is_shared ? 0 : message->data_size),
+                       message->headers_size);
+}
+
 static inline struct rk_slice rk_message_group(const struct rk_message *message)
 {
-    return rk_slice_of(message->bytes + message->data_size + message->headers_size,
+    return rk_slice_of(rk_message_stored_headers(message).data + message->headers_size,
                        message->group_size);
 }
+
 static inline struct rk_slice rk_message_tenant(const struct rk_message *message)
 {
     return rk_slice_of(rk_message_group(message).data + message->group_size,
@@ -383,6 +416,8 @@ RK_MUST_CHECK enum rk_status rk_message_enter(struct rk_message **out,
                                               const struct rk_message *fields,
                                               const struct rk_message_parts *parts,
                                               uint64_t id);
+/* Frees a message that has left the machine. */
+void rk_message_free(struct rk_object *object);
 /* Whether the names among the parts are within their limits. */
 bool rk_message_parts_are_valid(const struct rk_message_parts *parts);
 
@@ -406,6 +441,9 @@ RK_MUST_CHECK enum rk_status rk_message_set_reason(struct rk_machine *machine,
 
 /* --- queues_dedup.c */
 
+/* NULL: its topic is gone. */
+struct rk_topic *rk_dedup_topic(const struct rk_machine *machine,
+                                const struct rk_dedup *dedup);
 /* The number of the message for which the key is remembered (is_unique: a unique key, else
  * a publish id), or 0. A window that is over does not count, even while it is still there.
  */
@@ -432,6 +470,11 @@ RK_MUST_CHECK enum rk_status rk_dedup_fill(struct rk_machine *machine,
 RK_MUST_CHECK enum rk_status rk_dedup_release(struct rk_machine *machine,
                                               struct rk_message *message);
 
+/* Removes a slice of the windows of a dropped topic. *has_more: some are left. RK_ENOMEM.
+ */
+RK_MUST_CHECK enum rk_status rk_windows_sweep(struct rk_machine *machine,
+                                              struct rk_topic *topic, bool *has_more);
+
 /* --- queues_publish.c */
 
 enum rk_status rk_queue_publish(struct rk_machine *machine, struct rk_apply *apply);
@@ -443,9 +486,6 @@ enum rk_status rk_queue_accept(struct rk_machine *machine, struct rk_apply *appl
 struct rk_source;
 struct rk_outbox_body;
 enum rk_status rk_queue_routes(struct rk_machine *machine, struct rk_apply *apply);
-enum rk_status rk_queue_outbox(struct rk_machine *machine, const struct rk_request *request,
-                               uint64_t now, struct rk_arena *arena,
-                               struct rk_reply *reply);
 /* rk_outbox_body_init with the cost of a message, and its delay counted from `now`. */
 RK_MUST_CHECK enum rk_status rk_topic_body_init(struct rk_outbox_body *out,
                                                 struct rk_message_in message,
@@ -503,6 +543,13 @@ enum rk_status rk_queue_redrive(struct rk_machine *machine, struct rk_apply *app
 
 /* Rejects a request because its topic does not exist. */
 enum rk_status rk_topic_refuse_unknown(struct rk_reply *reply);
+/* The hook `redeliver` of messages. */
+enum rk_status rk_message_redeliver(const struct rk_machine *machine,
+                                    struct rk_arena *arena, struct rk_delivery_out *line);
+/* RK_OP_MESSAGE_USAGE */
+enum rk_status rk_message_usage(struct rk_machine *machine,
+                                const struct rk_request *request, uint64_t now,
+                                struct rk_arena *arena, struct rk_reply *reply);
 /* Fills a line for consume (is_delivery: with the delivery's id) or peek. RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_message_show(const struct rk_machine *machine,
                                              const struct rk_message *message,

@@ -36,6 +36,12 @@ static struct rk_message *holder_of(const struct rk_machine *machine,
     return object != NULL ? RK_CONTAINER(object, struct rk_message, object) : NULL;
 }
 
+struct rk_topic *rk_dedup_topic(const struct rk_machine *machine,
+                                const struct rk_dedup *dedup)
+{
+    return (void *)rk_object_find(machine, RK_OBJECT_TOPIC, rk_take_u64(dedup->key));
+}
+
 uint64_t rk_dedup_find(const struct rk_machine *machine, const struct rk_topic *topic,
                        bool is_unique, struct rk_slice key, uint64_t now)
 {
@@ -46,7 +52,9 @@ uint64_t rk_dedup_find(const struct rk_machine *machine, const struct rk_topic *
         const struct rk_ref cold = find_cold(machine, full);
         return cold.run != NULL && !rk_ref_is_purged(cold) ? rk_ref_number(cold) : 0;
     }
-    if (dedup->expires_at != 0 && now >= dedup->expires_at) return 0;
+    if (dedup->expires_at != 0 &&
+        (now >= dedup->expires_at || dedup->object.id <= topic->dropped))
+        return 0;
     const struct rk_message *holder = holder_of(machine, dedup);
     return holder == NULL || !rk_message_is_purged(holder) ? dedup->message : 0;
 }
@@ -56,6 +64,7 @@ static enum rk_status dedup_remove(struct rk_machine *machine, struct rk_dedup *
     enum rk_status status = rk_object_touch(machine, &dedup->object);
     if (status != RK_OK) return status;
     rk_map_remove(&machine->queues->dedups, &dedup->node);
+    rk_list_remove(&dedup->window_link);
     rk_object_leave(machine, &dedup->object);
     rk_free(dedup);
     return RK_OK;
@@ -113,6 +122,7 @@ enum rk_status rk_dedup_remember(struct rk_machine *machine, struct rk_apply *ap
     dedup->message = message;
     if (is_window) {
         dedup->expires_at = apply->now + topic->settings.dedup_ms;
+        rk_list_push_back(&topic->windows, &dedup->window_link);
         rk_timer_start_at(machine, &dedup->object, dedup->expires_at);
     } else {
         RK_ASSERT(holder != NULL && holder->unique == NULL);
@@ -135,6 +145,7 @@ enum rk_status rk_dedup_fill(struct rk_machine *machine, struct rk_topic *topic,
     dedup->scope = is_unique ? RK_UNIQUE_WINDOW : RK_UNIQUE_NONE;
     dedup->message = message;
     dedup->expires_at = expires_at;
+    rk_list_push_back(&topic->windows, &dedup->window_link);
     rk_timer_start_at(machine, &dedup->object, expires_at);
     return RK_OK;
 }
@@ -157,6 +168,21 @@ enum rk_status rk_dedup_release(struct rk_machine *machine, struct rk_message *m
     struct rk_dedup *dedup = message->unique;
     message->unique = NULL;
     return dedup != NULL ? dedup_remove(machine, dedup) : RK_OK;
+}
+
+enum rk_status rk_windows_sweep(struct rk_machine *machine, struct rk_topic *topic,
+                                bool *has_more)
+{
+    uint32_t left = rk_machine_step(machine, RK_PURGE_SLICE);
+    rk_list_each_safe (link, &topic->windows) {
+        struct rk_dedup *dedup = RK_CONTAINER(link, struct rk_dedup, window_link);
+        if (dedup->object.id > topic->dropped) break;
+        *has_more = left-- == 0;
+        if (*has_more) break;
+        enum rk_status status = dedup_remove(machine, dedup);
+        if (status != RK_OK) return status;
+    }
+    return RK_OK;
 }
 
 static void dedup_encode(const struct rk_machine *machine, const struct rk_object *object,
@@ -195,10 +221,12 @@ static enum rk_status dedup_attach(struct rk_machine *machine, struct rk_dedup *
 {
     /* Topics are removed since machine version 2. A window outlives its topic, and so does
      * the unique key of a dead letter that was redriven. */
-    if (rk_object_find(machine, RK_OBJECT_TOPIC, rk_take_u64(dedup->key)) == NULL &&
-        machine->version < 2)
-        return RK_EPROTO;
-    if (dedup->scope != RK_UNIQUE_QUEUED && dedup->scope != RK_UNIQUE_ACKED) return RK_OK;
+    struct rk_topic *topic = rk_dedup_topic(machine, dedup);
+    if (topic == NULL && machine->version < 2) return RK_EPROTO;
+    if (dedup->scope != RK_UNIQUE_QUEUED && dedup->scope != RK_UNIQUE_ACKED) {
+        if (topic != NULL) rk_list_push_back(&topic->windows, &dedup->window_link);
+        return RK_OK;
+    }
 
     struct rk_message *message = holder_of(machine, dedup);
     if (message == NULL || message->unique != NULL) return RK_EPROTO;

@@ -75,6 +75,11 @@ static enum rk_status settle(struct rk_machine *machine, struct rk_apply *apply,
     if (named.status == RK_OK && !rk_ref_may_thaw(apply, named.ref))
         result->status = RK_ESTALE;
     if (result->status != RK_OK) return RK_OK;
+    if (apply->command->is_kept && apply->topic.size == 0) {
+        apply->topic = rk_arena_copy(apply->arena, rk_topic_name(rk_ref_topic(named.ref)));
+        if (apply->topic.size == 0) return RK_ENOMEM;
+    }
+
     enum rk_status status = rk_ref_thaw(&message, machine, apply, named.ref);
     if (status != RK_OK) return status;
     result->status = delivery_check(message, named.attempt, apply->request);
@@ -451,6 +456,6 @@ enum rk_status rk_message_due(struct rk_machine *machine, struct rk_apply *apply
     if ((message->state == RK_MESSAGE_DELAYED || machine->has_diverged) &&
         !rk_ref_is_expired((struct rk_ref){.hot = message}, apply->now))
         return rk_message_make_ready(machine, apply, message);
-    topic->expired++;
-    return rk_message_remove(machine, apply, message);
+    status = rk_topic_count_expired(machine, topic);
+    return status == RK_OK ? rk_message_remove(machine, apply, message) : status;
 }

@@ -1,9 +1,9 @@
 /* Topics that go, by themselves or because somebody says so. */
 #include "base/alloc.h"
 #include "base/mutant.h"
-#include "state/outbox/outboxes.h"
 #include "state/queues/flow.h"
 #include "state/queues/jobs.h"
+#include "state/queues/outbox_queue.h"
 
 enum { PASS_MAX = 64 }; /* topics looked at for the next one that nobody watches */
 
@@ -34,7 +34,7 @@ static bool is_configured(const struct rk_topic *topic)
 static bool can_go(const struct rk_machine *machine, const struct rk_topic *topic)
 {
     return topic->message_count == 0 && !rk_topic_has_purged(topic) &&
-           !is_configured(topic) && topic->flow == NULL &&
+           !is_configured(topic) && topic->flow == NULL && topic->dropped == 0 &&
            rk_topic_dead(machine, topic) == NULL &&
            !rk_source_is_used(rk_source_find(machine, rk_topic_name(topic)));
 }
@@ -89,28 +89,41 @@ static enum rk_status topic_remove(struct rk_machine *machine, struct rk_topic *
     enum rk_status status = topic->mark == 0 ? pass_on(machine, topic) : RK_OK;
     if (status == RK_OK) status = rk_object_touch(machine, &topic->object);
     if (status != RK_OK) return status;
-    rk_topic_forget_figures(machine, topic);
     counters_leave(machine, topic);
+    machine->queues->live_count -= !topic->is_dead;
     rk_names_remove(&machine->queues->names, &topic->name_node);
     rk_map_remove(&machine->queues->topics, &topic->node);
-    rk_object_leave(machine, &topic->object);
-    rk_map_fini(&topic->groups);
-    rk_ready_fini(&topic->ready);
-    rk_free(topic);
+    rk_topic_leave(machine, topic);
     return RK_OK;
+}
+
+/* Removes a slice of what a purge or drop has left, and times the next. */
+static enum rk_status sweep(struct rk_machine *machine, struct rk_apply *apply,
+                            struct rk_topic *topic)
+{
+    bool has_more = false;
+    enum rk_status status = rk_topic_sweep(machine, apply, topic);
+    if (status == RK_OK) status = rk_windows_sweep(machine, topic, &has_more);
+    if (has_more)
+        rk_timer_start(machine, &topic->object, apply->now, 0);
+    else
+        topic->dropped = 0;
+    return status;
 }
 
 enum rk_status rk_topic_due(struct rk_machine *machine, struct rk_apply *apply,
                             struct rk_object *object)
 {
     struct rk_topic *topic = RK_CONTAINER(object, struct rk_topic, object);
-    enum rk_status status = rk_topic_sweep(machine, apply, topic);
+    if (topic->outbox != NULL) return rk_outbox_queue_sweep(machine, apply, topic);
+    enum rk_status status = sweep(machine, apply, topic);
     if (status != RK_OK || machine->version < 2) return status;
     bool is_first = topic->mark == 0;
     uint64_t activity = activity_of(topic);
     if (is_first) status = pass_on(machine, topic);
     if (status != RK_OK) return status;
-    if (rk_topic_has_purged(topic)) { /* it goes on with them at once */
+    if (rk_topic_has_purged(topic) ||
+        topic->dropped != 0) { /* it goes on with them at once */
         if (is_first) topic->mark = activity;
         return RK_OK;
     }
@@ -134,13 +147,14 @@ static enum rk_status topic_drop(struct rk_machine *machine, struct rk_apply *ap
     topic->settings = rk_topic_settings_usual(topic->is_dead);
     topic->is_paused = false;
     rk_topic_purge(topic);
+    if (machine->version >= RK_RESOURCES_VERSION) topic->dropped = machine->object_id;
     struct rk_source *source = rk_source_find(machine, rk_topic_name(topic));
     if (source != NULL) {
         status = rk_object_touch(machine, &source->object);
         rk_source_reset_unrouted(machine, source);
     }
     if (status == RK_OK) status = rk_flow_drop(machine, topic);
-    if (status == RK_OK) status = rk_topic_sweep(machine, apply, topic);
+    if (status == RK_OK) status = sweep(machine, apply, topic);
     if (status != RK_OK) return status;
     if (can_go(machine, topic)) return topic_remove(machine, topic);
     if (topic->mark != 0) topic->mark = activity_of(topic);
@@ -156,6 +170,8 @@ enum rk_status rk_queue_drop(struct rk_machine *machine, struct rk_apply *apply)
     enum rk_status status = dead != NULL ? topic_drop(machine, apply, dead) : RK_OK;
     /* The topic may have gone by itself, and its jobs may still be there. */
     if (status == RK_OK && topic != NULL) status = topic_drop(machine, apply, topic);
+    if (status == RK_OK && machine->version >= RK_RESOURCES_VERSION)
+        status = rk_watermarks_drop(machine, apply->request->topic);
     if (status != RK_OK || machine->version < 6) return status;
     return rk_jobs_drop(machine, apply, apply->request->topic);
 }

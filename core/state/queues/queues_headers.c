@@ -33,11 +33,6 @@ size_t rk_headers_size(struct rk_headers headers)
     return size;
 }
 
-static struct rk_slice stored_headers(const struct rk_message *message)
-{
-    return rk_slice_of(message->bytes + message->data_size, message->headers_size);
-}
-
 static struct rk_header reason_header(const struct rk_message *message)
 {
     return (struct rk_header){RK_MESSAGE_REASON,
@@ -47,7 +42,7 @@ static struct rk_header reason_header(const struct rk_message *message)
 /* Returns the count that the stored headers begin with. */
 static uint64_t read_begin(struct rk_reader *reader, const struct rk_message *message)
 {
-    rk_reader_init(reader, stored_headers(message));
+    rk_reader_init(reader, rk_message_stored_headers(message));
     return message->headers_size != 0 ? rk_read_varint(reader) : 0;
 }
 
@@ -103,13 +98,13 @@ void rk_message_headers_encode(const struct rk_machine *machine,
                                const struct rk_message *message, struct rk_buf *out)
 {
     if (message->reason == NULL) {
-        rk_record_bytes(machine, out, stored_headers(message), message);
+        rk_record_bytes(machine, out, rk_message_stored_headers(message), message);
         return;
     }
     struct rk_reader reader;
     struct rk_header header;
     struct rk_slice run = RK_SLICE_EMPTY; /* of adjacent headers */
-    const uint8_t *end = stored_headers(message).data + message->headers_size;
+    const uint8_t *end = rk_message_stored_headers(message).data + message->headers_size;
     uint64_t count;
     (void)measure(message, &count);
     rk_buf_varint(out, count);

@@ -8,6 +8,7 @@ struct target {
     struct rk_topic *topic;
     struct rk_source *source; /* or NULL */
     bool is_fanout;
+    uint64_t allowed_count; /* of new messages that a delivery may still store */
 };
 
 struct load {
@@ -18,7 +19,7 @@ static struct target target_of(const struct rk_machine *machine, struct rk_slice
 {
     struct rk_source *source = rk_source_find(machine, name);
     return (struct target){rk_topic_find(machine, name), source,
-                           source != NULL && source->routes.count != 0};
+                           source != NULL && source->routes.count != 0, UINT64_MAX};
 }
 
 /* The first message that this one repeats, by publish id or unique key; 0 if it is new.
@@ -247,6 +248,11 @@ static enum rk_status accept_one(struct rk_machine *machine, struct rk_apply *ap
     if (status != RK_OK) return status;
     bool has_expired = in->ttl_ms == RK_OUTBOX_TTL_EXPIRED;
     if (!has_expired && must_wait(machine, target, in)) return RK_EBUSY;
+    if (!has_expired && target->allowed_count != UINT64_MAX &&
+        repeated(machine, target, in, apply->now) == 0) {
+        if (target->allowed_count == 0) return RK_EBUSY;
+        target->allowed_count--;
+    }
     if (watermark != NULL) watermark->seq = in->origin.seq;
     if (has_expired) {
         target->topic->published++;
@@ -264,6 +270,7 @@ enum rk_status rk_queue_accept(struct rk_machine *machine, struct rk_apply *appl
     struct target target = target_of(machine, request->topic);
     /* Outboxes do not count here, or a topic could never receive its own entries. */
     if (!target.is_fanout) target.source = NULL;
+    if (RK_HAS(request, OBJECTS_MAX)) target.allowed_count = request->objects_max;
     uint32_t count = target.is_fanout ? rk_fanout_batch_count(target.source, request)
                                       : request->message_count;
     struct rk_watermark *watermark = NULL;

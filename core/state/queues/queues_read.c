@@ -113,23 +113,8 @@ static enum rk_message_state state_of(enum rk_state_filter filter)
 /* What one response to a peek holds so far. */
 struct peek_load {
     size_t bytes, cost;
-    uint32_t page_count;
-    const struct rk_page *pages[RK_QUERY_PAGES_MAX];
+    struct rk_page_set pages;
 };
-
-/* Whether the store can be asked for the page of this message, too. */
-static bool take_page(struct peek_load *load, struct rk_ref ref)
-{
-    if (ref.run == NULL) return true;
-    const struct rk_segment *segment = ref.run->segment;
-    const struct rk_page *page =
-        &segment->pages[rk_segment_page_of(segment, ref.run->first_record + ref.slot)];
-    for (uint32_t i = load->page_count; i > 0; i--)
-        if (load->pages[i - 1] == page) return true;
-    if (load->page_count == RK_QUERY_PAGES_MAX) return false;
-    load->pages[load->page_count++] = page;
-    return true;
-}
 
 /* RK_ELIMIT: the response is full. */
 static enum rk_status peek_add(const struct rk_machine *machine, struct peek_load *load,
@@ -137,7 +122,7 @@ static enum rk_status peek_add(const struct rk_machine *machine, struct peek_loa
                                struct rk_reply *reply)
 {
     const struct rk_message *message;
-    if (!take_page(load, ref)) return RK_ELIMIT;
+    if (!rk_page_set_add(&load->pages, ref)) return RK_ELIMIT;
     enum rk_status status = rk_ref_view(&message, machine, ref, arena);
     if (status != RK_OK) return status;
     load->bytes += message->data_size;
@@ -288,12 +273,6 @@ uint64_t rk_machine_ready_count(const struct rk_machine *machine, struct rk_slic
     return found != NULL ? rk_topic_deliverable(found, machine->time_ms) : 0;
 }
 
-bool rk_machine_topic_is_drained(const struct rk_machine *machine, struct rk_slice topic)
-{
-    const struct rk_topic *found = rk_topic_find(machine, topic);
-    return found == NULL || found->state_counts[RK_MESSAGE_READY] == 0;
-}
-
 uint64_t rk_machine_delivery_size(const struct rk_machine *machine, struct rk_slice entry,
                                   struct rk_arena *arena)
 {
@@ -315,6 +294,41 @@ uint64_t rk_machine_delivery_size(const struct rk_machine *machine, struct rk_sl
     if (count > ready) count = ready;
     if (count * each > RK_CONSUME_BYTES_MAX) count = RK_CONSUME_BYTES_MAX / each;
     return count > 1 && count * each > first_size ? count * each : first_size;
+}
+
+enum rk_status rk_message_redeliver(const struct rk_machine *machine,
+                                    struct rk_arena *arena, struct rk_delivery_out *line)
+{
+    const struct rk_delivery_out stored = *line;
+    struct rk_delivery_id id;
+    if (rk_delivery_id_parse(&id, line->id) != RK_OK || id.history != machine->history)
+        return RK_EGONE;
+    const struct rk_message *message = rk_message_find(machine, &id).hot;
+    if (message == NULL || message->state != RK_MESSAGE_IN_FLIGHT ||
+        message->attempt != id.attempt || rk_message_is_purged(message))
+        return RK_EGONE;
+    enum rk_status status = rk_message_show(machine, message, true, arena, line);
+    line->published_at = stored.published_at;
+    line->first_delivered_at = stored.first_delivered_at;
+    line->deliveries = stored.deliveries;
+    return status;
+}
+
+enum rk_status rk_message_usage(struct rk_machine *machine,
+                                const struct rk_request *request, uint64_t now,
+                                struct rk_arena *arena, struct rk_reply *reply)
+{
+    struct rk_delivery_id id;
+    (void)now;
+    (void)arena;
+    if (rk_delivery_id_parse(&id, request->id) != RK_OK || id.history != machine->history)
+        return RK_OK;
+    const struct rk_ref ref = rk_message_find(machine, &id);
+    if (!rk_ref_exists(ref) || rk_ref_is_purged(ref)) return RK_OK;
+    reply->found = true;
+    reply->topic = rk_topic_name(rk_ref_topic(ref));
+    reply->count = rk_ref_cost(ref);
+    return RK_OK;
 }
 
 enum rk_status rk_machine_message_topic(const struct rk_machine *machine,

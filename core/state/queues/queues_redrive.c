@@ -87,7 +87,9 @@ static enum rk_status move(const struct redrive *redrive, struct rk_message *mes
 static enum rk_status thaw(struct rk_message **out, const struct redrive *redrive,
                            struct rk_ref ref)
 {
-    if (!rk_ref_may_thaw(redrive->apply, ref)) {
+    if (!rk_ref_may_thaw(redrive->apply, ref) ||
+        (redrive->machine->version >= RK_RESOURCES_VERSION && ref.hot == NULL &&
+         redrive->apply->thawed_bytes >= RK_REDRIVE_BYTES_MAX)) {
         redrive->apply->reply->more = true;
         return RK_EBUSY;
     }

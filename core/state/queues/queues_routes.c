@@ -1,8 +1,6 @@
 /* The ways from a topic into its outboxes: fan-out, queue.ack with `publish`, dead letters
  * and redrive. */
-#include "state/queues/queues.h"
-
-#include "state/outbox/outboxes.h"
+#include "state/queues/outbox_queue.h"
 
 #include <inttypes.h>
 
@@ -27,23 +25,54 @@ enum rk_status rk_queue_routes(struct rk_machine *machine, struct rk_apply *appl
     return rk_topic_enter(machine, request->topic, 0, &topic);
 }
 
-enum rk_status rk_queue_outbox(struct rk_machine *machine, const struct rk_request *request,
-                               uint64_t now, struct rk_arena *arena, struct rk_reply *reply)
-{
-    const struct rk_topic *topic = rk_topic_find(machine, request->topic);
-    if (topic == NULL) return rk_topic_refuse_unknown(reply);
-    return rk_outbox_page(reply, rk_source_find(machine, request->topic), request, now,
-                          arena);
-}
-
-enum rk_status rk_topic_body_init(struct rk_outbox_body *out, struct rk_message_in message,
-                                  const void *data_blob, uint64_t now)
+/* A delay counts from the append. */
+static struct rk_message_in without_delay(struct rk_message_in message, uint64_t now)
 {
     if (message.deliver_at == 0 && message.delay_ms != 0)
         message.deliver_at = now + message.delay_ms;
     message.delay_ms = 0;
     message.origin.source = RK_SLICE_EMPTY;
+    return message;
+}
+
+enum rk_status rk_topic_body_init(struct rk_outbox_body *out, struct rk_message_in message,
+                                  const void *data_blob, uint64_t now)
+{
+    message = without_delay(message, now);
     return rk_outbox_body_init(out, &message, data_blob, rk_publish_cost(&message));
+}
+
+/* One message, in the form that the machine version appends to outboxes. */
+struct copy {
+    struct rk_outbox_body body;
+    struct rk_outbox_payload payload;
+};
+
+static enum rk_status copy_init(struct copy *out, struct rk_machine *machine,
+                                struct rk_message_in message, const void *data_blob)
+{
+    if (machine->version < RK_RESOURCES_VERSION)
+        return rk_topic_body_init(&out->body, message, data_blob, machine->time_ms);
+    message = without_delay(message, machine->time_ms);
+    message.origin.stream = machine->history;
+    return rk_outbox_payload_init(&out->payload, &message);
+}
+
+static void copy_fini(struct copy *copy)
+{
+    rk_outbox_body_fini(&copy->body);
+    rk_outbox_payload_fini(&copy->payload);
+}
+
+static enum rk_status copy_append(struct rk_machine *machine, struct rk_source *source,
+                                  struct rk_slice to, const struct copy *copy)
+{
+    const struct rk_origin origin = rk_source_next_origin(machine, source);
+    if (machine->version < RK_RESOURCES_VERSION)
+        return rk_outbox_fill(machine, source, to, &copy->body, &origin, machine->time_ms);
+    source->seq = origin.seq;
+    return rk_outbox_enqueue(machine, source, to, &copy->payload, origin.seq,
+                             machine->time_ms);
 }
 
 static enum rk_status append(struct rk_machine *machine, struct rk_topic *topic,
@@ -51,12 +80,11 @@ static enum rk_status append(struct rk_machine *machine, struct rk_topic *topic,
                              const void *data_blob)
 {
     struct rk_source *source;
-    struct rk_outbox_body body;
-    enum rk_status status =
-        rk_topic_body_init(&body, *message, data_blob, machine->time_ms);
+    struct copy copy = {0};
+    enum rk_status status = copy_init(&copy, machine, *message, data_blob);
     if (status == RK_OK) status = rk_source_ensure(&source, machine, rk_topic_name(topic));
-    if (status == RK_OK) status = rk_outbox_append(machine, source, to, &body);
-    rk_outbox_body_fini(&body);
+    if (status == RK_OK) status = copy_append(machine, source, to, &copy);
+    copy_fini(&copy);
     return status;
 }
 
@@ -103,22 +131,23 @@ uint32_t rk_fanout_batch_count(const struct rk_source *source,
 enum rk_status rk_fanout(struct rk_machine *machine, const struct rk_topic *topic,
                          struct rk_source *source, const struct rk_message_in *in)
 {
-    struct rk_message_in copy = *in;
-    const struct rk_header *destinations = take_destinations(machine, &copy.headers);
-    copy.publish_id = RK_SLICE_EMPTY;
-    copy.origin = (struct rk_origin){0};
-    if (copy.ttl_ms == 0) copy.ttl_ms = topic->settings.ttl_ms;
-    struct rk_outbox_body body = {0};
+    struct rk_message_in message = *in;
+    const struct rk_header *destinations = take_destinations(machine, &message.headers);
+    message.publish_id = RK_SLICE_EMPTY;
+    message.origin = (struct rk_origin){0};
+    if (message.ttl_ms == 0) message.ttl_ms = topic->settings.ttl_ms;
+
+    struct copy copy = {0};
     enum rk_status status = rk_object_touch(machine, &source->object);
     bool is_routed = false;
     for (uint32_t i = 0; status == RK_OK && i < source->routes.count; i++) {
         const struct rk_route *route = &source->routes.items[i];
-        if (!gets_copy(route, copy.headers, destinations)) continue;
-        if (!is_routed) status = rk_topic_body_init(&body, copy, NULL, machine->time_ms);
+        if (!gets_copy(route, message.headers, destinations)) continue;
+        if (!is_routed) status = copy_init(&copy, machine, message, NULL);
         is_routed = true;
-        if (status == RK_OK) status = rk_outbox_append(machine, source, route->to, &body);
+        if (status == RK_OK) status = copy_append(machine, source, route->to, &copy);
     }
-    rk_outbox_body_fini(&body);
+    copy_fini(&copy);
     rk_source_count_unrouted(machine, source, !is_routed);
     return status;
 }

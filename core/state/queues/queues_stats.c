@@ -31,6 +31,7 @@ static void totals_add(struct rk_queues *queues, const struct rk_topic *topic,
 {
     struct rk_topic_stats *sum = &queues->totals;
     residency_add(&queues->residency, topic, sign);
+    if (topic->outbox != NULL) return;
     sum->ready += topic->is_dead ? 0 : sign * topic->state_counts[RK_MESSAGE_READY];
     sum->dead += topic->is_dead ? sign * topic->message_count : 0;
     sum->delayed += sign * topic->state_counts[RK_MESSAGE_DELAYED];
@@ -56,9 +57,11 @@ static void count_again(struct rk_queues *queues, struct rk_topic *topic)
 {
     uint64_t unit = topic->is_dead ? 1 : BACKLOG_UNIT;
     totals_add(queues, topic, 1);
-    rk_ranks_put(&queues->by_size, &topic->by_size, topic->message_count / unit);
-    rk_ranks_put(&queues->by_traffic, &topic->by_traffic,
-                 topic->is_dead ? 0 : 1 + topic->published);
+    if (topic->outbox == NULL) {
+        rk_ranks_put(&queues->by_size, &topic->by_size, topic->message_count / unit);
+        rk_ranks_put(&queues->by_traffic, &topic->by_traffic,
+                     topic->is_dead ? 0 : 1 + topic->published);
+    }
     rk_ranks_put(&queues->by_spillable, &topic->by_spillable, topic->spillable_bytes);
     rk_list_remove(&topic->changed);
     queues->changed_count--;
@@ -79,7 +82,6 @@ void rk_topic_forget_figures(struct rk_machine *machine, struct rk_topic *topic)
     rk_ranks_remove(&topic->by_size);
     rk_ranks_remove(&topic->by_traffic);
     rk_ranks_remove(&topic->by_spillable);
-    machine->queues->live_count -= !topic->is_dead;
 }
 
 void rk_machine_topic_totals(struct rk_machine *machine, struct rk_topic_stats *out,
@@ -110,7 +112,7 @@ void rk_machine_backlog_totals(struct rk_machine *machine, struct rk_backlog_tot
 bool rk_machine_topic_residency(const struct rk_machine *machine, struct rk_slice topic,
                                 struct rk_residency *out)
 {
-    const struct rk_topic *found = rk_topic_find(machine, topic);
+    const struct rk_topic *found = rk_spill_key_topic(machine, topic);
     *out = (struct rk_residency){0};
     if (found != NULL) residency_add(out, found, 1);
     return found != NULL;

@@ -1,11 +1,11 @@
 #include "base/alloc.h"
 #include "base/assert.h"
-#include "base/blob.h"
 #include "base/slot.h"
 #include "state/kernel/meter.h"
 #include "state/queues/cold.h"
 #include "state/queues/flow.h"
 #include "state/queues/jobs.h"
+#include "state/queues/outbox_queue.h"
 
 struct rk_topic *rk_topic_find(const struct rk_machine *machine, struct rk_slice name)
 {
@@ -24,40 +24,66 @@ struct rk_topic_settings rk_topic_settings_usual(bool is_dead)
     };
 }
 
-static void topic_init(struct rk_topic *topic, struct rk_slice name)
+enum rk_status rk_topic_enter_unlisted(struct rk_machine *machine, struct rk_slice name,
+                                       uint64_t id, struct rk_topic **out)
 {
+    struct rk_topic *topic = rk_calloc(1, sizeof(*topic) + name.size);
+    if (topic == NULL) return RK_ENOMEM;
+    if (rk_object_enter(machine, &topic->object, RK_OBJECT_TOPIC, id) != RK_OK) {
+        rk_free(topic);
+        return RK_ENOMEM;
+    }
     memcpy(topic->name, name.data, name.size);
     topic->name_size = name.size;
-    topic->node.key = topic->name_node.name = rk_topic_name(topic);
-    topic->is_dead = rk_topic_base(name).size != name.size;
     topic->slot = (uint16_t)rk_slot_of_topic(name);
-    topic->settings = rk_topic_settings_usual(topic->is_dead);
+    rk_list_init(&topic->windows);
     rk_map_init(&topic->groups);
     rk_ready_init(&topic->ready);
+    rk_object_count(machine, &topic->object, (uint32_t)(RK_TOPIC_BYTES + name.size));
+    rk_topic_uncount(machine, topic);
+    if (id == 0) rk_topic_watch(machine, topic);
+    *out = topic;
+    return RK_OK;
 }
 
 enum rk_status rk_topic_enter(struct rk_machine *machine, struct rk_slice name, uint64_t id,
                               struct rk_topic **out)
 {
-    struct rk_topic *topic = rk_calloc(1, sizeof(*topic) + name.size);
-    if (topic == NULL) return RK_ENOMEM;
-    topic_init(topic, name);
-    enum rk_status status = rk_map_insert(&machine->queues->topics, &topic->node);
-    if (status == RK_OK) {
-        status = rk_object_enter(machine, &topic->object, RK_OBJECT_TOPIC, id);
-        if (status != RK_OK) rk_map_remove(&machine->queues->topics, &topic->node);
-    }
+    struct rk_topic *topic;
+    enum rk_status status = rk_topic_enter_unlisted(machine, name, id, &topic);
+    if (status != RK_OK) return status;
+    topic->node.key = topic->name_node.name = rk_topic_name(topic);
+    topic->is_dead = rk_topic_base(name).size != name.size;
+    topic->settings = rk_topic_settings_usual(topic->is_dead);
+    status = rk_map_insert(&machine->queues->topics, &topic->node);
     if (status != RK_OK) {
-        rk_free(topic);
+        rk_topic_leave(machine, topic);
         return status == RK_EEXIST ? RK_EPROTO : status;
     }
     rk_names_insert(&machine->queues->names, &topic->name_node);
-    rk_object_count(machine, &topic->object, (uint32_t)(RK_TOPIC_BYTES + name.size));
-    rk_topic_uncount(machine, topic);
     machine->queues->live_count += !topic->is_dead;
-    if (id == 0) rk_topic_watch(machine, topic);
     *out = topic;
     return RK_OK;
+}
+
+/* Windows that remain stay linked to each other until they expire. */
+void rk_topic_leave(struct rk_machine *machine, struct rk_topic *topic)
+{
+    rk_topic_forget_figures(machine, topic);
+    rk_object_leave(machine, &topic->object);
+    rk_list_remove(&topic->windows);
+    rk_map_fini(&topic->groups);
+    rk_ready_fini(&topic->ready);
+    rk_free(topic);
+}
+
+enum rk_status rk_topic_count_expired(struct rk_machine *machine, struct rk_topic *topic)
+{
+    if (topic->outbox != NULL) topic = rk_topic_find(machine, rk_topic_name(topic));
+    if (topic == NULL) return RK_OK;
+    enum rk_status status = rk_object_touch(machine, &topic->object);
+    if (status == RK_OK) topic->expired++;
+    return status;
 }
 
 struct rk_topic *rk_topic_dead(const struct rk_machine *machine,
@@ -79,6 +105,7 @@ static uint32_t cost_of(size_t size)
 
 uint32_t rk_message_cost(const struct rk_message *message)
 {
+    if (message->encoding == RK_MESSAGE_ENTRY) return rk_outbox_message_cost(message);
     return cost_of(message->data_size + rk_message_headers_size(message) +
                    message->group_size + message->tenant_size + message->source_size);
 }
@@ -103,6 +130,8 @@ void rk_message_recount(struct rk_machine *machine, struct rk_message *message)
     rk_object_count(machine, &message->object, rk_message_cost(message));
     if (message->topic == NULL) return;
     message->topic->bytes += message->object.bytes - before;
+    if (message->topic->cost_max < message->object.bytes)
+        message->topic->cost_max = message->object.bytes;
     if (message->is_spillable)
         message->topic->spillable_bytes += message->object.bytes - before;
     struct rk_tenant *tenant = tenant_of(message);
@@ -159,6 +188,9 @@ void rk_topic_count(struct rk_topic *topic, struct rk_tenant *tenant,
     topic->message_count += sign;
     topic->bytes += sign * bytes;
     topic->state_counts[state] += sign;
+    if (topic->message_count == 0) topic->cost_max = 0;
+    if (sign == 1 && topic->cost_max < bytes) topic->cost_max = (uint32_t)bytes;
+    if (topic->outbox != NULL) rk_outbox_count(topic->outbox, sign, sign * bytes);
     if (tenant == NULL) return;
     tenant->bytes += sign * bytes;
     tenant->state_counts[state] += sign;
@@ -288,8 +320,7 @@ enum rk_status rk_message_discard(struct rk_machine *machine, struct rk_apply *a
     if (status == RK_OK) status = rk_message_detach(machine, apply, message);
     if (status != RK_OK) return status;
     rk_object_leave(machine, &message->object);
-    rk_free(message->reason);
-    rk_blob_drop(message);
+    rk_message_free(&message->object);
     return RK_OK;
 }
 
@@ -319,6 +350,7 @@ void rk_topic_purge(struct rk_topic *topic)
     if (topic->flow != NULL) rk_flow_purge(topic->flow);
     topic->message_count = topic->bytes = topic->spillable_bytes = 0;
     topic->cold.count = topic->cold.bytes = 0;
+    topic->cost_max = 0;
     memset(topic->state_counts, 0, sizeof(topic->state_counts));
 }
 

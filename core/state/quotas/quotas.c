@@ -74,6 +74,18 @@ static enum rk_status apply_delete(struct rk_machine *machine, struct rk_apply *
     return RK_OK;
 }
 
+uint32_t rk_machine_limited_quota_count(const struct rk_machine *machine)
+{
+    struct rk_names_walk walk;
+    uint32_t count = 0;
+    rk_names_walk_begin(&walk, &machine->quotas->by_prefix, RK_SLICE_EMPTY, RK_SLICE_EMPTY);
+    for (struct rk_name_node *node; (node = rk_names_walk_next(&walk)) != NULL;) {
+        const struct rk_quota *quota = RK_CONTAINER(node, struct rk_quota, order);
+        count += quota->bytes_max != 0 || quota->objects_max != 0;
+    }
+    return count;
+}
+
 /* The broker adds the usage. */
 static enum rk_status query_list(struct rk_machine *machine,
                                  const struct rk_request *request, uint64_t now,

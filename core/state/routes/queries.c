@@ -42,6 +42,21 @@ bool rk_machine_routes_next(const struct rk_machine *machine, struct rk_slice af
     return view(out, next_source(machine, after));
 }
 
+uint32_t rk_machine_subscription_count(const struct rk_machine *machine,
+                                       struct rk_slice topic)
+{
+    const struct rk_route_source *source = rk_route_source_find(machine, topic);
+    return source != NULL ? source->subscription_count : 0;
+}
+
+bool rk_machine_has_subscriber(const struct rk_machine *machine, struct rk_slice topic,
+                               struct rk_slice prefix)
+{
+    const struct rk_route_source *source = rk_route_source_find(machine, topic);
+    return source != NULL &&
+           rk_names_next(&source->subscriptions, prefix, RK_SLICE_EMPTY) != NULL;
+}
+
 enum rk_status rk_machine_routes_compile(const struct rk_machine *machine,
                                          struct rk_slice topic, struct rk_arena *arena,
                                          struct rk_buf *out)

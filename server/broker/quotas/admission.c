@@ -1,103 +1,15 @@
-/* Admits, delays or rejects the writes that add data under a quota. Delayed writes keep
- * their order. The writes that a full quota needs in order to drain may use a reserve above
- * its limits. */
+/* Passes, delays or rejects the writes that add data under a quota. Delayed writes keep
+ * their order. */
 #include "broker/quotas/write.h"
 
+#include "api/rights.h"
 #include "base/alloc.h"
-
-#include <inttypes.h>
 
 enum {
     /* A write whose response may never come is assumed to be applied after this time. */
     SETTLE_MS = 100,
-    RETRY_AFTER_MS = 1000,
-    RESERVE_FACTOR = 2, /* the limits including the reserve, as a multiple */
+    SKIM_SIZE_MAX = 64 << 10, /* after the first message; each attempt takes a log entry */
 };
-
-enum verdict { ADMIT, HOLD, REJECT };
-static bool exceeds_one(uint64_t used, uint64_t cost, uint64_t max)
-{
-    return max != 0 && cost != 0 && used + cost > max;
-}
-
-static bool exceeds(struct rk_amount used, struct rk_amount cost, struct rk_amount max)
-{
-    return exceeds_one(used.bytes, cost.bytes, max.bytes) ||
-           exceeds_one(used.objects, cost.objects, max.objects);
-}
-
-static struct rk_amount share_of(struct rk_amount max, uint64_t parts)
-{
-    return (struct rk_amount){(max.bytes + parts - 1) / parts,
-                              (max.objects + parts - 1) / parts};
-}
-
-static struct rk_amount limit_for(const struct write *write,
-                                  const struct rk_quota_state *quota)
-{
-    uint64_t factor = write->uses_reserve ? RESERVE_FACTOR : 1;
-    return (struct rk_amount){factor * quota->max.bytes, factor * quota->max.objects};
-}
-
-static struct rk_amount unmeasured_of(const struct rk_quota_state *quota)
-{
-    struct rk_amount sum = {0};
-    for (int area = 0; area < RK_QUOTA_AREAS; area++) {
-        rk_amount_add(&sum, quota->gauges[area].in_flight);
-        rk_amount_add(&sum, quota->gauges[area].settled);
-        rk_amount_add(&sum, quota->gauges[area].measuring);
-    }
-    return sum;
-}
-
-static void measure_settled(struct rk_quota_state *quota)
-{
-    for (int area = 0; area < RK_QUOTA_AREAS; area++)
-        if (!rk_amount_is_zero(quota->gauges[area].settled))
-            rk_gauge_want(&quota->gauges[area]);
-}
-
-static enum verdict judge_charge(const struct write *write, const struct charge *charge)
-{
-    struct rk_quota_state *quota = charge->quota;
-    struct rk_amount used = rk_quota_usage(quota), unmeasured = unmeasured_of(quota);
-    if (rk_amount_is_zero(quota->max) || rk_amount_is_zero(charge->cost)) return ADMIT;
-    struct rk_amount limit = limit_for(write, quota);
-    bool is_full = exceeds(used, charge->cost, limit);
-    bool must_wait = quota->gauges[write->area].epoch == 0;
-    for (int area = 0; area < RK_QUOTA_AREAS; area++) {
-        struct rk_gauge *gauge = &quota->gauges[area];
-        if (rk_gauge_refresh(gauge) && !rk_gauge_is_slow(gauge)) must_wait = true;
-        /* The client may have just freed space. */
-        if (is_full && !rk_amount_is_zero(gauge->measured) &&
-            rk_gauge_await(gauge, write->epoch))
-            must_wait = true;
-    }
-    if (must_wait) return HOLD;
-    if (is_full) return REJECT;
-    if (rk_amount_is_zero(unmeasured)) return ADMIT;
-    rk_amount_add(&used, unmeasured);
-    bool fits = !exceeds(used, charge->cost, limit) &&
-                !exceeds(unmeasured, charge->cost, share_of(quota->max, RK_QUOTA_SLICES));
-    /* Measuring at half of the slice keeps a steady producer from waiting. */
-    if (!fits ||
-        exceeds(unmeasured, charge->cost, share_of(quota->max, 2 * RK_QUOTA_SLICES)))
-        measure_settled(quota);
-    return fits ? ADMIT : HOLD;
-}
-
-/* *worst is the charge that decided. */
-static enum verdict judge(const struct write *write, const struct charge **worst)
-{
-    enum verdict verdict = ADMIT;
-    for (uint32_t i = 0; i < write->charge_count; i++) {
-        enum verdict one = judge_charge(write, &write->charges[i]);
-        if (one <= verdict) continue;
-        verdict = one;
-        *worst = &write->charges[i];
-    }
-    return verdict;
-}
 
 static void set_held(struct write *write, bool is_held)
 {
@@ -135,8 +47,7 @@ static void write_free(struct write *write, bool may_be_applied)
     set_held(write, false);
     for (uint32_t i = 0; write->is_admitted && i < write->charge_count; i++) {
         struct rk_gauge *gauge = &write->charges[i].quota->gauges[write->area];
-        gauge->in_flight.bytes -= write->charges[i].cost.bytes;
-        gauge->in_flight.objects -= write->charges[i].cost.objects;
+        rk_amount_subtract(&gauge->in_flight, write->charges[i].cost);
         if (may_be_applied) rk_amount_add(&gauge->settled, write->charges[i].cost);
     }
     rk_list_remove(&write->link);
@@ -157,10 +68,20 @@ static void mark_admitted(struct write *write, const struct rk_request *request)
 {
     set_held(write, false);
     write->is_admitted = true;
-    for (uint32_t i = 0; i < write->charge_count; i++)
-        rk_amount_add(&write->charges[i].quota->gauges[write->area].in_flight,
-                      write->charges[i].cost);
+    for (uint32_t i = 0; i < write->charge_count; i++) {
+        const struct charge *charge = &write->charges[i];
+        rk_amount_add(&charge->quota->gauges[write->area].in_flight, charge->cost);
+        rk_amount_add(&charge->quota->admitted, charge->cost);
+    }
     if (request->wait_ms > 0) settle_later(write);
+}
+
+static uint64_t time_left(const struct write *write)
+{
+    uint64_t now = rk_broker_now(write->module->broker);
+    if (write->due_ms <= now) return 1;
+    return write->due_ms - now < RK_DEADLINE_MAX_MS ? write->due_ms - now
+                                                    : RK_DEADLINE_MAX_MS;
 }
 
 static void pass_held(struct write *write)
@@ -172,102 +93,120 @@ static void pass_held(struct write *write)
     rk_arena_init(&write->arena);
     rk_buf_init(&write->bytes);
     copy_free(write);
-    request.deadline_ms = write->due_ms - rk_broker_now(broker);
-    if (request.deadline_ms > RK_DEADLINE_MAX_MS) request.deadline_ms = RK_DEADLINE_MAX_MS;
+    request.deadline_ms = time_left(write);
     mark_admitted(write, &request);
     rk_broker_pass(broker, write->number, &request);
     rk_arena_fini(&arena);
     rk_buf_fini(&bytes);
 }
 
-/* The length of the prefix in an error, which must not split a UTF-8 sequence. */
-static int shown_size(struct rk_slice prefix)
+static bool reject_for_memory(struct rk_quotas_module *module, uint64_t number,
+                              enum rk_op op)
 {
-    size_t size = prefix.size < 80 ? prefix.size : 80;
-    while (size > 0 && size < prefix.size && (prefix.data[size] & 0xc0) == 0x80)
-        size--;
-    return (int)size;
+    struct rk_reply reply;
+    rk_broker_error(&reply, op, RK_ENOMEM, NULL, "out of memory");
+    rk_broker_respond(module->broker, number, &reply);
+    return true;
 }
 
-static void reject(struct write *write, const struct charge *charge)
-{
-    struct rk_quota_state *quota = charge->quota;
-    struct rk_amount used = rk_quota_usage(quota), cost = charge->cost, max = quota->max;
-    bool is_bytes = exceeds_one(used.bytes, cost.bytes, limit_for(write, quota).bytes);
-    const char *unit = is_bytes ? "bytes" : "objects";
-    struct rk_reply reply;
-    rk_broker_error(&reply, write->request->op, RK_EFULL, NULL,
-                    "quota \"%.*s\" exceeded: %" PRIu64 " of %" PRIu64
-                    " %s are in use and this write adds %" PRIu64
-                    "; consume or delete data under the prefix, or raise %s_max",
-                    shown_size(quota->prefix), (const char *)quota->prefix.data,
-                    is_bytes ? used.bytes : used.objects,
-                    is_bytes ? max.bytes : max.objects, unit,
-                    is_bytes ? cost.bytes : cost.objects, unit);
-    reply.retry_after_ms = RETRY_AFTER_MS;
-    quota->rejected++;
-    rk_broker_respond(write->module->broker, write->number, &reply);
-}
+/* --- deliveries that do not fit */
 
-static void time_out(struct write *write)
+static void cut(struct write *write, uint32_t count)
 {
-    struct rk_slice prefix = write->charges[0].quota->prefix;
-    struct rk_reply reply;
-    rk_broker_error(&reply, write->request->op, RK_EUNAVAILABLE, NULL,
-                    "the usage of quota \"%.*s\" was not measured before the deadline; "
-                    "retry, or raise deadline_ms",
-                    shown_size(prefix), (const char *)prefix.data);
-    rk_broker_respond(write->module->broker, write->number, &reply);
+    write->request->message_count = count;
+    rk_write_charge_first(write, count);
 }
 
 /* Cuts a delivery to the messages that fit. False: not even the first one does. */
-static bool shorten(struct write *write, const struct rk_quota_state *quota)
+static bool shorten(struct write *write)
 {
-    struct rk_request *request = write->request;
-    struct rk_amount used = rk_quota_usage(quota);
-    uint32_t count = 0;
-    for (; count < request->message_count; count++) {
-        struct rk_amount cost = rk_quota_message_cost(&request->messages[count]);
-        if (exceeds(used, cost, quota->max)) break;
-        rk_amount_add(&used, cost);
+    uint32_t fitting = 0, too_many = write->request->message_count;
+    while (too_many - fitting > 1) {
+        uint32_t count = fitting + (too_many - fitting) / 2;
+        rk_write_charge_first(write, count);
+        *(rk_write_fits(write) ? &fitting : &too_many) = count;
     }
-    if (count == 0) return false;
-    rk_write_cut(write, count);
+    cut(write, fitting != 0 ? fitting : write->request->message_count);
+    return fitting != 0;
+}
+
+/* The consumers of a drained topic are idle, while its messages use up the allowance of
+ * their source. One message at a time keeps them working. False: that does not apply. */
+static bool feed_drained_topic(struct write *write)
+{
+    if (!write->feeds_drained_topic || write->is_last) return false;
+    write->is_last = true;
+    cut(write, 1);
     return true;
 }
 
-/* Quotas that are full of outbox entries for each other would wait forever, although their
- * consumers are idle. One message at a time gets them moving. False: it does not apply. */
-static bool break_deadlock(struct write *write)
+static void on_skimmed(void *context, const struct rk_reply *reply)
 {
-    if (!write->may_be_deadlocked || write->uses_reserve) return false;
-    write->uses_reserve = true;
-    rk_write_cut(write, 1);
-    return true;
+    struct write *write = context;
+    struct rk_reply rejection = *write->rejection;
+    write->lookup_id = 0;
+    rk_broker_respond(write->module->broker, write->number,
+                      reply->status == RK_OK && reply->count != 0 ? reply : &rejection);
 }
+
+/* Lets the engine drop the duplicates at the head of a delivery, and store nothing. If
+ * there are none, the delivery gets the rejection. False: it gets that at once. */
+static bool skim(struct write *write, const struct rk_reply *rejection)
+{
+    struct rk_broker *broker = write->module->broker;
+    struct rk_request request = *write->request;
+    if (rk_broker_version(broker) < RK_RESOURCES_VERSION) return false;
+    write->rejection = rk_arena_alloc(&write->arena, sizeof(*rejection));
+    if (write->rejection == NULL) return false;
+    *write->rejection = *rejection;
+
+    uint32_t count = 1;
+    for (uint64_t size = 0; count < request.message_count; count++) {
+        const struct rk_message_in *next = &request.messages[count];
+        size += next->data.bytes.size;
+        if (size > SKIM_SIZE_MAX || next->unique_key.size + next->publish_id.size == 0)
+            break;
+    }
+    request.message_count = count;
+    request.objects_max = 0;
+    request.deadline_ms = time_left(write);
+    RK_SET(&request, OBJECTS_MAX);
+    write->lookup_id = rk_broker_send(broker, &request, on_skimmed, write);
+    if (write->lookup_id != 0) set_held(write, false);
+    return write->lookup_id != 0;
+}
+
+/* --- held writes */
 
 /* False: the write has to wait on. */
 static bool decide(struct rk_quota_state *quota, struct write *write)
 {
+    struct rk_broker *broker = write->module->broker;
     const struct charge *worst = NULL;
-    if (rk_broker_now(write->module->broker) >= write->due_ms) {
-        time_out(write);
+    struct rk_reply error;
+    if (rk_broker_now(broker) >= write->due_ms) {
+        rk_write_timeout(&error, write);
+        rk_broker_respond(broker, write->number, &error);
         return true;
     }
-    enum verdict verdict = judge(write, &worst);
-    if (verdict == ADMIT) {
+    enum rk_verdict verdict = rk_write_judge(write, &worst);
+    if (verdict == RK_PROCEED) {
         pass_held(write);
         return true;
     }
-    bool may_skip_scan = write->area == RK_QUOTA_CACHES &&
-                         rk_broker_has_store(write->module->broker) &&
+    bool may_skip_scan = write->area == RK_QUOTA_CACHES && rk_broker_has_store(broker) &&
                          worst->quota->gauges[RK_QUOTA_CACHES].rest_ms != 0;
-    if (write->lookup == LOOKUP_NONE && (verdict == REJECT || may_skip_scan))
+    if ((write->lookup == LOOKUP_NONE || rk_write_is_outdated(write)) &&
+        (verdict == RK_REJECT || may_skip_scan))
         rk_quota_look_up_held(quota);
-    if (verdict == HOLD || write->lookup != LOOKUP_DONE) return false;
-    if (write->request->op != RK_OP_DELIVER ||
-        !(shorten(write, worst->quota) || break_deadlock(write)))
-        reject(write, worst);
+    if (verdict == RK_WAIT || write->lookup != LOOKUP_DONE) return false;
+
+    bool is_delivery = write->op == RK_OP_DELIVER;
+    if (is_delivery && (shorten(write) || feed_drained_topic(write))) return true;
+    rk_write_rejection(&error, write, worst);
+    worst->quota->rejected++;
+    if (!is_delivery || !skim(write, &error))
+        rk_broker_respond(broker, write->number, &error);
     return true;
 }
 
@@ -277,7 +216,7 @@ void rk_quota_decide_held(struct rk_quota_state *quota)
         if (!decide(quota, RK_CONTAINER(quota->held.next, struct write, link))) return;
 }
 
-static bool hold(struct write *write, const struct rk_request *request)
+static bool copy_request(struct write *write, const struct rk_request *request)
 {
     rk_broker_request_encode(&write->bytes, request);
     write->request = rk_arena_alloc(&write->arena, sizeof(*write->request));
@@ -288,7 +227,7 @@ static bool hold(struct write *write, const struct rk_request *request)
     write->due_ms = rk_broker_now(write->module->broker) +
                     (request->deadline_ms != 0 ? request->deadline_ms
                                                : request->wait_ms + RK_QUOTA_DEADLINE_MS);
-    set_held(write, true);
+    write->topic = write->request->topic;
     return true;
 }
 
@@ -311,25 +250,91 @@ static struct write *write_new(const struct write *draft)
     return NULL;
 }
 
-static bool reject_for_memory(struct rk_quotas_module *module, uint64_t number,
-                              enum rk_op op)
+static bool may_proceed(const struct write *write)
 {
-    struct rk_reply reply;
-    rk_broker_error(&reply, op, RK_ENOMEM, NULL, "out of memory");
-    rk_broker_respond(module->broker, number, &reply);
+    const struct charge *worst;
+    return !must_queue(write) && rk_write_judge(write, &worst) == RK_PROCEED;
+}
+
+/* --- acks with follow-up messages */
+
+static void on_message(void *context, const struct rk_reply *reply)
+{
+    struct write *write = context;
+    struct rk_reply error = *reply;
+    write->lookup_id = 0;
+    if (rk_status_info(reply->status)->is_retryable) {
+        error.op = write->op;
+        error.outcome = RK_OUTCOME_NOT_DONE;
+        rk_broker_respond(write->module->broker, write->number, &error);
+        return;
+    }
+    /* Otherwise the ack is a retry or will fail, and adds nothing. A rejection must not
+     * reveal the quota of a topic that the caller may not use. */
+    if (reply->status == RK_OK && reply->found &&
+        rk_scope_has_topic(write->request->scope, reply->topic)) {
+        write->topic = rk_arena_copy(&write->arena, reply->topic);
+        if (write->topic.size == 0 || !rk_write_charge_ack(write, reply->count)) {
+            (void)reject_for_memory(write->module, write->number, write->op);
+            return;
+        }
+    }
+    if (may_proceed(write))
+        pass_held(write);
+    else
+        set_held(write, true);
+}
+
+static void ask_for_message(struct write *write, uint8_t consistency, rk_broker_done done)
+{
+    struct rk_request request;
+    rk_request_init(&request, RK_OP_MESSAGE_USAGE);
+    request.id = write->request->ids.items[0];
+    request.consistency = consistency;
+    request.deadline_ms = time_left(write);
+    RK_SET(&request, ID);
+    write->lookup_id = rk_broker_send(write->module->broker, &request, done, write);
+    if (write->lookup_id == 0)
+        (void)reject_for_memory(write->module, write->number, write->op);
+}
+
+/* This node's replica usually has the message, but it may lag. */
+static void on_local_message(void *context, const struct rk_reply *reply)
+{
+    if (reply->status == RK_OK && reply->found)
+        on_message(context, reply);
+    else
+        ask_for_message(context, RK_CONSISTENCY_LINEARIZABLE, on_message);
+}
+
+/* Only the engine knows the topic and the size of the acked message. */
+static bool admit_ack(const struct write *draft, const struct rk_request *request)
+{
+    struct write *write = write_new(draft);
+    if (write == NULL || !copy_request(write, request))
+        return reject_for_memory(draft->module, draft->number, request->op);
+    if (rk_broker_has_store(draft->module->broker))
+        ask_for_message(write, RK_CONSISTENCY_LINEARIZABLE, on_message);
+    else
+        ask_for_message(write, RK_CONSISTENCY_LOCAL, on_local_message);
     return true;
 }
+
+/* --- all writes */
 
 bool rk_quotas_admit(struct rk_quotas_module *module, uint64_t number,
                      const struct rk_request *request)
 {
-    const struct charge *worst;
     rk_write_charger *charge = rk_write_charger_of(request);
-    if (charge == NULL) return false;
+    bool has_follow_ups = request->op == RK_OP_QUEUE_ACK && request->message_count != 0 &&
+                          request->ids.count != 0;
+    if (charge == NULL && !has_follow_ups) return false;
     if (!rk_quotas_sync(module)) return reject_for_memory(module, number, request->op);
-    if (module->rules.count == 0) return false;
+    if (!module->has_limits) return false;
 
-    struct write draft = {.module = module, .number = number, .epoch = module->epoch};
+    struct write draft = {
+        .module = module, .number = number, .op = request->op, .epoch = module->epoch};
+    if (charge == NULL) return admit_ack(&draft, request);
     bool is_charged = charge(&draft, request);
     if (is_charged && draft.charge_count == 0) return false;
     struct write *write = is_charged ? write_new(&draft) : NULL;
@@ -337,11 +342,14 @@ bool rk_quotas_admit(struct rk_quotas_module *module, uint64_t number,
         charges_free(&draft);
         return reject_for_memory(module, number, request->op);
     }
-    if (!must_queue(write) && judge(write, &worst) == ADMIT) {
+    if (may_proceed(write)) {
         mark_admitted(write, request);
         return false;
     }
-    return hold(write, request) || reject_for_memory(module, number, request->op);
+    if (!copy_request(write, request))
+        return reject_for_memory(module, number, request->op);
+    set_held(write, true);
+    return true;
 }
 
 void rk_quotas_write_ended(struct rk_quotas_module *module, uint64_t number,

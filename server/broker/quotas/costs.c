@@ -1,10 +1,10 @@
-/* What a write adds under each quota. Before a write is rejected, a lookup corrects the
- * estimate: the write may be a retry, replace a cache entry, or concern a lock that exists.
- */
+/* What a write adds under each quota, less what it removes. */
 #include "broker/quotas/write.h"
 
+#include "api/outbox.h"
 #include "base/alloc.h"
 #include "base/slot.h"
+#include "state/routes.h"
 
 enum {
     /* Estimates of what the engines count in addition to names and values. */
@@ -18,29 +18,56 @@ static uint64_t padded(uint64_t size)
     return (size + 15) / 16 * 16;
 }
 
-struct rk_amount rk_quota_message_cost(const struct rk_message_in *message)
+static struct rk_amount stored(uint64_t bytes, uint64_t objects)
+{
+    return (struct rk_amount){.bytes = bytes, .objects = objects};
+}
+
+static struct rk_amount copies_of(struct rk_amount one, uint64_t stored_copies,
+                                  uint64_t waiting_copies)
+{
+    return (struct rk_amount){.bytes = one.bytes * stored_copies,
+                              .objects = one.objects * stored_copies,
+                              .waiting_bytes = one.bytes * waiting_copies,
+                              .waiting_objects = one.objects * waiting_copies};
+}
+
+static struct rk_amount message_cost(const struct rk_message_in *message)
 {
     uint64_t size = message->data.bytes.size + message->group.size + message->tenant.size;
     for (uint32_t i = 0; i < message->headers.count; i++)
         size +=
             message->headers.items[i].name.size + message->headers.items[i].value.size + 4;
-    return (struct rk_amount){ITEM_BYTES + padded(size), 1};
+    return stored(ITEM_BYTES + padded(size), 1);
 }
 
-static struct rk_amount cost_of_messages(const struct rk_request *request)
+static void charge_messages(struct write *write, const struct rk_request *request,
+                            uint32_t count)
 {
     struct rk_amount sum = {0};
-    for (uint32_t i = 0; i < request->message_count; i++)
-        rk_amount_add(&sum, rk_quota_message_cost(&request->messages[i]));
-    return sum;
+    for (uint32_t i = 0; i < count; i++)
+        if (write->op != RK_OP_DELIVER ||
+            request->messages[i].ttl_ms != RK_OUTBOX_TTL_EXPIRED)
+            rk_amount_add(&sum, message_cost(&request->messages[i]));
+    write->one_copy = copies_of(sum, 0, 1);
+    for (uint32_t i = 0; i < write->charge_count; i++) {
+        struct charge *charge = &write->charges[i];
+        charge->cost = copies_of(sum, charge->stored_copies, charge->waiting_copies);
+    }
 }
 
-static bool add_charge(struct write *write, struct rk_quota_state *quota,
-                       struct rk_amount cost)
+void rk_write_charge_first(struct write *write, uint32_t count)
 {
+    charge_messages(write, write->request, count);
+}
+
+/* False: no memory. */
+static bool add_charge(struct write *write, struct charge charge)
+{
+    if (rk_amount_is_zero(charge.quota->max)) return true;
     for (uint32_t i = 0; i < write->charge_count; i++) {
-        if (write->charges[i].quota != quota) continue;
-        rk_amount_add(&write->charges[i].cost, cost);
+        if (write->charges[i].quota != charge.quota) continue;
+        rk_amount_add(&write->charges[i].cost, charge.cost);
         return true;
     }
     if (write->charge_count == write->charge_capacity) {
@@ -51,42 +78,84 @@ static bool add_charge(struct write *write, struct rk_quota_state *quota,
         write->charges = charges;
         write->charge_capacity = capacity;
     }
-    write->charges[write->charge_count++] = (struct charge){quota, cost};
-    quota->references++;
+    write->charges[write->charge_count++] = charge;
+    charge.quota->references++;
     return true;
 }
 
-/* Charges a rule and its parents. A move from `source` is free within one quota: otherwise
- * a quota that outboxes have filled could never drain. False: no memory. */
+static int32_t rule_of_topic(const struct rk_quotas_module *module, struct rk_slice topic)
+{
+    return rk_quota_rules_match(&module->rules, RK_SLICE_EMPTY, rk_topic_base(topic));
+}
+
+static bool is_under(const struct rk_quota_state *quota, struct rk_slice topic)
+{
+    return rk_slice_has_prefix(rk_topic_base(topic), quota->prefix);
+}
+
+bool rk_quotas_cover(const struct rk_quotas_module *module, struct rk_slice topic)
+{
+    for (int32_t rule = rule_of_topic(module, topic); rule != RK_QUOTA_NONE;
+         rule = module->rules.items[rule].parent)
+        if (!rk_amount_is_zero(module->states[rule]->max)) return true;
+    return false;
+}
+
+/* Charges a rule and its parents, but none that covers `source`. */
 static bool charge_rules(struct write *write, int32_t rule, struct rk_slice source,
                          struct rk_amount cost)
 {
     const struct rk_quotas_module *module = write->module;
     for (; rule != RK_QUOTA_NONE; rule = module->rules.items[rule].parent) {
         struct rk_quota_state *quota = module->states[rule];
-        if (rk_slice_has_prefix(rk_topic_base(source), quota->prefix)) break;
-        if (!rk_amount_is_zero(quota->max) && !add_charge(write, quota, cost)) return false;
+        if (is_under(quota, source)) break;
+        if (!add_charge(write, (struct charge){.quota = quota, .cost = cost})) return false;
     }
     return true;
 }
 
-static int32_t match(const struct write *write, struct rk_slice cache, struct rk_slice name)
+/* Filters are not evaluated, so each subscription counts. */
+static struct charge topic_charge(const struct rk_machine *machine,
+                                  struct rk_quota_state *quota, struct rk_slice topic,
+                                  struct rk_slice source)
 {
-    return rk_quota_rules_match(&write->module->rules, cache, name);
+    struct charge charge = {.quota = quota, .is_move = is_under(quota, source)};
+    charge.waiting_copies = rk_machine_subscription_count(machine, topic);
+    /* The relay may use the reserve within a quota, so the publisher has to stop first. */
+    charge.stored_copies =
+        charge.waiting_copies == 0 ||
+        (!charge.is_move && rk_machine_has_subscriber(machine, topic, quota->prefix));
+    if (!charge.is_move) return charge;
+
+    uint32_t *freed = rk_machine_subscription_count(machine, source) != 0
+                          ? &charge.waiting_copies
+                          : &charge.stored_copies;
+    if (*freed != 0) --*freed;
+    return charge;
 }
 
 static bool charge_topic(struct write *write, const struct rk_request *request)
 {
-    bool is_redrive = request->op == RK_OP_QUEUE_REDRIVE;
-    struct rk_slice topic = rk_topic_base(is_redrive ? request->to : request->topic);
-    int32_t rule = match(write, RK_SLICE_EMPTY, topic);
+    const struct rk_quotas_module *module = write->module;
     write->area = RK_QUOTA_TOPICS;
-    if (rule == RK_QUOTA_NONE) return true;
-    if (is_redrive)
-        return charge_rules(write, rule, request->topic, (struct rk_amount){ITEM_BYTES, 1});
-    return request->message_count == 0 ||
-           charge_rules(write, rule, request->messages[0].origin.source,
-                        cost_of_messages(request));
+    if (request->message_count == 0) return true;
+    for (int32_t rule = rule_of_topic(module, request->topic); rule != RK_QUOTA_NONE;
+         rule = module->rules.items[rule].parent) {
+        struct charge charge =
+            topic_charge(rk_broker_definitions(module->broker), module->states[rule],
+                         request->topic, request->messages[0].origin.source);
+        if (charge.stored_copies + charge.waiting_copies != 0 && !add_charge(write, charge))
+            return false;
+    }
+    if (write->charge_count != 0) charge_messages(write, request, request->message_count);
+    return true;
+}
+
+static bool charge_redrive(struct write *write, const struct rk_request *request)
+{
+    write->area = RK_QUOTA_TOPICS;
+    return charge_rules(write, rule_of_topic(write->module, request->to), request->topic,
+                        stored(ITEM_BYTES, 1));
 }
 
 static uint64_t value_size_of(const struct rk_request *request)
@@ -97,11 +166,17 @@ static uint64_t value_size_of(const struct rk_request *request)
 
 static bool charge_entry(struct write *write, const struct rk_request *request)
 {
-    struct rk_amount cost = {
-        ITEM_BYTES + padded(request->key.size) + value_size_of(request), 1};
+    uint64_t size = ITEM_BYTES + padded(request->key.size) + value_size_of(request);
+    int32_t rule =
+        rk_quota_rules_match(&write->module->rules, request->cache, request->key);
     write->area = RK_QUOTA_CACHES;
-    return charge_rules(write, match(write, request->cache, request->key), RK_SLICE_EMPTY,
-                        cost);
+    return charge_rules(write, rule, RK_SLICE_EMPTY, stored(size, 1));
+}
+
+uint64_t rk_write_entry_growth(const struct write *write, uint64_t old_size)
+{
+    uint64_t before = padded(old_size), after = value_size_of(write->request);
+    return write->op == RK_OP_CACHE_PUT && after > before ? after - before : 0;
 }
 
 static bool charge_locks(struct write *write, const struct rk_request *request)
@@ -109,24 +184,33 @@ static bool charge_locks(struct write *write, const struct rk_request *request)
     write->area = RK_QUOTA_LOCKS;
     for (uint32_t i = 0; i < request->resource_count; i++) {
         struct rk_slice name = request->resources[i].resource;
-        struct rk_amount cost = {LOCK_BYTES + name.size + request->owner.size, 1};
-        if (!charge_rules(write, match(write, RK_SLICE_EMPTY, name), RK_SLICE_EMPTY, cost))
+        int32_t rule = rk_quota_rules_match(&write->module->rules, RK_SLICE_EMPTY, name);
+        if (!charge_rules(write, rule, RK_SLICE_EMPTY,
+                          stored(LOCK_BYTES + name.size + request->owner.size, 1)))
             return false;
     }
     return true;
 }
 
-/* The relay moves follow-up messages freely within a quota, so jobs that each start several
- * others have to be stopped here. */
-static bool charge_follow_ups(struct write *write, const struct rk_request *request)
+/* Follow-up messages go into the outboxes of the acked message's topic. Other quotas are
+ * charged when the relay delivers them. */
+bool rk_write_charge_ack(struct write *write, uint64_t freed_bytes)
 {
+    const struct rk_quotas_module *module = write->module;
+    const struct rk_request *request = write->request;
+    bool has_subscribers = rk_machine_subscription_count(
+                               rk_broker_definitions(module->broker), write->topic) != 0;
     write->area = RK_QUOTA_TOPICS;
-    write->uses_reserve = true;
-    for (uint32_t i = 0; i < request->message_count; i++) {
-        const struct rk_message_in *message = &request->messages[i];
-        int32_t rule = match(write, RK_SLICE_EMPTY, rk_topic_base(message->topic));
-        if (!charge_rules(write, rule, RK_SLICE_EMPTY, rk_quota_message_cost(message)))
-            return false;
+    for (int32_t rule = rule_of_topic(module, write->topic); rule != RK_QUOTA_NONE;
+         rule = module->rules.items[rule].parent) {
+        struct charge charge = {.quota = module->states[rule], .is_move = true};
+        for (uint32_t i = 0; i < request->message_count; i++) {
+            const struct rk_message_in *message = &request->messages[i];
+            bool stays = !has_subscribers && is_under(charge.quota, message->topic);
+            rk_amount_add(&charge.cost, copies_of(message_cost(message), stays, !stays));
+        }
+        rk_amount_subtract(&charge.cost, stored(freed_bytes, 1));
+        if (!rk_amount_is_zero(charge.cost) && !add_charge(write, charge)) return false;
     }
     return true;
 }
@@ -134,140 +218,14 @@ static bool charge_follow_ups(struct write *write, const struct rk_request *requ
 rk_write_charger *rk_write_charger_of(const struct rk_request *request)
 {
     switch (request->op) {
-    /* A single follow-up message replaces the acked one. */
-    case RK_OP_QUEUE_ACK: return request->message_count > 1 ? charge_follow_ups : NULL;
-    case RK_OP_QUEUE_PUBLISH:
-    case RK_OP_QUEUE_REDRIVE:
-    case RK_OP_DELIVER: return charge_topic;
+    case RK_OP_DELIVER:
+        return RK_HAS(request, OBJECTS_MAX) && request->objects_max == 0 ? NULL
+                                                                         : charge_topic;
+    case RK_OP_QUEUE_PUBLISH: return charge_topic;
+    case RK_OP_QUEUE_REDRIVE: return charge_redrive;
     case RK_OP_CACHE_PUT:
     case RK_OP_CACHE_ADD: return charge_entry;
     case RK_OP_LOCK_ACQUIRE: return charge_locks;
     default: return NULL;
-    }
-}
-
-static void set_cost(struct write *write, struct rk_amount cost)
-{
-    for (uint32_t i = 0; i < write->charge_count; i++)
-        write->charges[i].cost = cost;
-}
-
-void rk_write_cut(struct write *write, uint32_t count)
-{
-    write->request->message_count = count;
-    set_cost(write, cost_of_messages(write->request));
-}
-
-static bool has_owner(const struct rk_reply *info, struct rk_slice owner)
-{
-    for (uint32_t i = 0; i < info->holder_count; i++)
-        if (rk_slice_is_equal(info->holders[i].owner, owner)) return true;
-    for (uint32_t i = 0; i < info->waiter_count; i++)
-        if (rk_slice_is_equal(info->waiters[i].owner, owner)) return true;
-    return false;
-}
-
-/* The engine grants no set of locks of which the owner already holds only some. */
-static void discount_lock(struct write *write, const struct rk_reply *info)
-{
-    if (has_owner(info, write->request->owner))
-        set_cost(write, (struct rk_amount){0});
-    else if (write->request->resource_count == 1 &&
-             info->holder_count + info->waiter_count > 0)
-        set_cost(write, (struct rk_amount){write->charges[0].cost.bytes, 0});
-}
-
-static void discount_entry(struct write *write, const struct rk_reply *entry)
-{
-    uint64_t before = padded(entry->value.bytes.size),
-             after = value_size_of(write->request);
-    bool grows = write->request->op == RK_OP_CACHE_PUT && after > before;
-    set_cost(write, (struct rk_amount){grows ? after - before : 0, 0});
-}
-
-/* The outboxes of a topic with subscriptions hold what was delivered to it. Those of
- * another topic hold follow-ups and dead letters, which may wait for this very delivery. */
-static bool is_drained(const struct rk_reply *info)
-{
-    const struct rk_topic_stats *stats = info->topic_stats;
-    if (info->status != RK_OK || stats == NULL) return info->status == RK_ENOENT;
-    return stats->ready + stats->delayed + stats->in_flight == 0 &&
-           (stats->subscriptions == 0 || stats->outbox == 0);
-}
-
-static bool comes_from_quota(const struct write *write)
-{
-    const struct rk_quota_rules *rules = &write->module->rules;
-    struct rk_slice source = rk_topic_base(write->request->messages[0].origin.source);
-    for (int32_t rule = match(write, RK_SLICE_EMPTY, source); rule != RK_QUOTA_NONE;
-         rule = rules->items[rule].parent)
-        if (!rk_amount_is_zero(write->module->states[rule]->max)) return true;
-    return false;
-}
-
-static void on_looked_up(void *context, const struct rk_reply *reply)
-{
-    struct write *write = context;
-    write->lookup_id = 0;
-    write->lookup = LOOKUP_DONE;
-    if (write->request->op == RK_OP_DELIVER) {
-        write->may_be_deadlocked = is_drained(reply);
-        return;
-    }
-    if (reply->status != RK_OK) return;
-    if (write->area == RK_QUOTA_LOCKS)
-        discount_lock(write, reply);
-    else if (reply->found && write->area == RK_QUOTA_CACHES)
-        discount_entry(write, reply);
-    else if (reply->found)
-        set_cost(write, (struct rk_amount){0});
-}
-
-/* False: no lookup could change the decision. */
-static bool lookup_init(struct rk_request *out, const struct write *write)
-{
-    struct rk_request *request = write->request;
-    if (write->area == RK_QUOTA_LOCKS) {
-        rk_request_init(out, RK_OP_LOCK_INFO);
-        out->resource = request->resources[0].resource;
-        RK_SET(out, RESOURCE);
-    } else if (write->area == RK_QUOTA_CACHES) {
-        rk_request_init(out, RK_OP_CACHE_GET);
-        out->keys = (struct rk_strings){&request->key, 1};
-        out->cache = request->cache;
-        out->consistency = RK_CONSISTENCY_LINEARIZABLE;
-        RK_SET(out, KEYS);
-        RK_SET(out, CONSISTENCY);
-        if (out->cache.size != 0) RK_SET(out, CACHE);
-    } else if (request->op == RK_OP_DELIVER) {
-        rk_request_init(out, RK_OP_QUEUE_INFO);
-        out->topic = request->topic;
-        RK_SET(out, TOPIC);
-        return comes_from_quota(write);
-    } else {
-        rk_request_init(out, RK_OP_TOPIC_WATCH);
-        out->topic = request->topic;
-        out->target_client = request->client;
-        out->target_seq = request->seq;
-        RK_SET(out, TOPIC);
-        RK_SET(out, TARGET_CLIENT);
-        RK_SET(out, TARGET_SEQ);
-        return request->topic.size != 0 && request->client.size != 0 && request->seq != 0;
-    }
-    return true;
-}
-
-void rk_quota_look_up_held(struct rk_quota_state *quota)
-{
-    uint32_t steps = 0;
-    rk_list_each (link, &quota->held) {
-        struct write *write = RK_CONTAINER(link, struct write, link);
-        struct rk_request request;
-        if (steps++ == RK_QUOTA_STEPS_MAX) return;
-        if (write->lookup != LOOKUP_NONE) continue;
-        if (lookup_init(&request, write))
-            write->lookup_id =
-                rk_broker_send(write->module->broker, &request, on_looked_up, write);
-        write->lookup = write->lookup_id != 0 ? LOOKUP_RUNNING : LOOKUP_DONE;
     }
 }

@@ -14,6 +14,7 @@ struct api_call {
     uint64_t request_id; /* 0: the engine has responded */
     uint64_t epoch;
     uint64_t responded_ms;
+    bool is_unrestricted; /* the first page of a quota.list without a prefix */
     struct rk_kept_reply kept;
     struct rk_arena arena;
     struct rk_reply reply;
@@ -57,10 +58,19 @@ void rk_quotas_api_start(struct rk_quotas_module *module, uint64_t number,
                          const struct rk_request *request)
 {
     struct rk_reply error;
+    struct rk_slice prefix = request->prefix;
+    if (request->op == RK_OP_QUOTA_SET && prefix.size > 0 &&
+        prefix.data[prefix.size - 1] == '*') {
+        rk_broker_error(&error, request->op, RK_EINVAL, "prefix",
+                        "prefix: a prefix is not a pattern; write it without *");
+        rk_broker_respond(module->broker, number, &error);
+        return;
+    }
     struct api_call *call = rk_calloc(1, sizeof(*call));
     if (call != NULL) {
         *call =
             (struct api_call){.module = module, .number = number, .epoch = module->epoch};
+        call->is_unrestricted = prefix.size == 0 && request->after.size == 0;
         rk_list_push_back(&module->api_calls, &call->link);
         call->request_id = rk_broker_send(module->broker, request, on_reply, call);
         if (call->request_id != 0) return;
@@ -88,8 +98,11 @@ static bool add_usage(struct api_call *call, struct rk_quota_line *line)
         else if (rk_gauge_await(gauge, call->epoch) || (gauge->epoch == 0 && is_patient))
             is_complete = false;
     }
-    line->bytes = rk_quota_usage(quota).bytes;
-    line->objects = rk_quota_usage(quota).objects;
+    struct rk_amount usage = rk_quota_usage(quota);
+    line->bytes = usage.bytes;
+    line->objects = usage.objects;
+    line->waiting_bytes = usage.waiting_bytes;
+    line->waiting_objects = usage.waiting_objects;
     return is_complete;
 }
 
@@ -109,7 +122,13 @@ void rk_quotas_api_tick(struct rk_quotas_module *module)
 {
     rk_list_each_safe (link, &module->api_calls) {
         struct api_call *call = RK_CONTAINER(link, struct api_call, link);
-        if (call->request_id == 0 && is_ready(call)) respond(call, &call->reply);
+        if (call->request_id != 0 || !is_ready(call)) continue;
+        if (call->reply.op == RK_OP_QUOTA_LIST &&
+            !rk_quotas_add_memory(&call->reply, module->broker, call->is_unrestricted,
+                                  &call->arena))
+            rk_broker_error(&call->reply, RK_OP_QUOTA_LIST, RK_ENOMEM, NULL,
+                            "out of memory");
+        respond(call, &call->reply);
     }
 }
 

@@ -82,7 +82,11 @@ static void on_measured(void *context, const struct rk_reply *reply)
     uint64_t now = now_of(gauge);
     gauge->request_id = 0;
     if (reply->status == RK_OK && reply->ok && reply->topic_stats != NULL) {
-        gauge->measured = (struct rk_amount){reply->topic_stats->bytes, reply->count};
+        gauge->measured =
+            (struct rk_amount){.bytes = reply->topic_stats->bytes,
+                               .objects = reply->count,
+                               .waiting_bytes = reply->topic_stats->outbox_bytes,
+                               .waiting_objects = reply->topic_stats->outbox};
         gauge->epoch = gauge->request_epoch;
         gauge->began_ms = gauge->request_ms;
         gauge->took_ms = now - gauge->request_ms;
@@ -172,9 +176,15 @@ bool rk_quotas_sync(struct rk_quotas_module *module)
     }
     for (uint32_t i = 0; i < module->rules.count; i++)
         module->states[i]->max = (struct rk_amount){0};
-    for (uint32_t i = 0; i < rules.count; i++)
-        states[i]->max =
-            (struct rk_amount){rules.items[i].bytes_max, rules.items[i].objects_max};
+    module->has_limits = false;
+    for (uint32_t i = 0; i < rules.count; i++) {
+        const struct rk_quota_rule *rule = &rules.items[i];
+        states[i]->max = (struct rk_amount){.bytes = rule->bytes_max,
+                                            .objects = rule->objects_max,
+                                            .waiting_bytes = rule->bytes_max,
+                                            .waiting_objects = rule->objects_max};
+        module->has_limits |= !rk_amount_is_zero(states[i]->max);
+    }
     states_free(module->states, module->rules.count);
     rk_quota_rules_fini(&module->rules);
     module->rules = rules;

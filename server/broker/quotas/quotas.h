@@ -5,9 +5,8 @@
  * one request, beyond its last measurement. Further writes wait for the next measurement.
  * A quota that no request concerns is not measured.
  *
- * quotas.c has the table and the measurements, costs.c estimates what a write adds,
- * admission.c decides about writes, and quota_calls.c serves quota.list, quota.set and
- * quota.delete. */
+ * quotas.c has the table and the measurements, write.h the admission of writes, and
+ * quota_calls.c serves quota.list, quota.set and quota.delete. */
 #ifndef RK_BROKER_QUOTAS_H
 #define RK_BROKER_QUOTAS_H
 
@@ -23,8 +22,17 @@ enum {
 
 enum rk_quota_area { RK_QUOTA_TOPICS, RK_QUOTA_CACHES, RK_QUOTA_LOCKS, RK_QUOTA_AREAS };
 
+enum { RK_AMOUNT_PARTS = 4 };
+
+/* What is stored under a prefix, and what waits in its outboxes for subscribers or for
+ * topics elsewhere. The second pair has its own allowance, as large as the quota. */
 struct rk_amount {
-    uint64_t bytes, objects;
+    union {
+        struct {
+            uint64_t bytes, objects, waiting_bytes, waiting_objects;
+        };
+        uint64_t parts[RK_AMOUNT_PARTS];
+    };
 };
 
 /* The usage of one area under one quota. Areas are measured separately, because counting
@@ -51,6 +59,7 @@ struct rk_quota_state {
     uint32_t references;   /* the table, the active list and writes */
     struct rk_amount max;  /* 0: no limit. A deleted quota has none. */
     struct rk_gauge gauges[RK_QUOTA_AREAS];
+    struct rk_amount admitted; /* ever */
     uint64_t rejected;
     struct rk_slice prefix;
     uint8_t bytes[];
@@ -61,6 +70,7 @@ struct rk_quotas_module {
     uint64_t revision;
     struct rk_quota_rules rules;
     struct rk_quota_state **states; /* one for each rule */
+    bool has_limits;                /* some quota does */
     bool is_counting;               /* the local replicas count usage */
     uint64_t epoch;                 /* the number of measurements started */
     struct rk_list active;
@@ -89,13 +99,22 @@ bool rk_gauge_is_slow(const struct rk_gauge *gauge);
 
 static inline void rk_amount_add(struct rk_amount *sum, struct rk_amount amount)
 {
-    sum->bytes += amount.bytes;
-    sum->objects += amount.objects;
+    for (int part = 0; part < RK_AMOUNT_PARTS; part++)
+        sum->parts[part] += amount.parts[part];
+}
+
+/* No part falls below 0. */
+static inline void rk_amount_subtract(struct rk_amount *sum, struct rk_amount amount)
+{
+    for (int part = 0; part < RK_AMOUNT_PARTS; part++)
+        sum->parts[part] -=
+            amount.parts[part] < sum->parts[part] ? amount.parts[part] : sum->parts[part];
 }
 
 static inline bool rk_amount_is_zero(struct rk_amount amount)
 {
-    return amount.bytes == 0 && amount.objects == 0;
+    return (amount.bytes | amount.objects | amount.waiting_bytes |
+            amount.waiting_objects) == 0;
 }
 
 /* admission.c */
@@ -109,6 +128,13 @@ void rk_quotas_write_ended(struct rk_quotas_module *module, uint64_t number,
 void rk_quota_decide_held(struct rk_quota_state *quota);
 void rk_quotas_settle_due(struct rk_quotas_module *module);
 void rk_quotas_writes_free(struct rk_quotas_module *module);
+
+/* memory.c */
+
+/* Adds a memory line for each quota of a response. `with_others` also adds lines for tokens
+ * and for the rest. False: no memory. */
+bool rk_quotas_add_memory(struct rk_reply *reply, struct rk_broker *broker,
+                          bool with_others, struct rk_arena *arena);
 
 /* quota_calls.c */
 

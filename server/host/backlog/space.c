@@ -9,6 +9,9 @@ enum {
     MARGIN_MAX = 256 << 20,
     DEAD_SHARE = 8, /* of the live segments, which dead ones may take beyond the slack */
     QUIET_MS = 5000,
+    /* A snapshot must free this part of its own size, normally and if the disk is low. */
+    GAIN_SHARE = 2,
+    SHORT_GAIN_SHARE = 8,
 };
 
 static uint64_t smaller(uint64_t a, uint64_t b)
@@ -86,8 +89,9 @@ bool rk_backlog_wants_snapshot(struct rk_backlog *backlog, uint32_t *out)
         /* A restart would stop at a corrupt segment that only the old snapshot needs. */
         uint64_t gain = group->marked_corrupt > 0 ? UINT64_MAX : group->marked_bytes;
         bool is_quiet = now - group->removed_ms >= QUIET_MS;
-        bool is_worth =
-            gain >= rk_machine_bytes(group->machine) / 2 || (is_short && is_quiet);
+        bool is_worth = gain >= rk_machine_bytes(group->machine) /
+                                    (is_short ? SHORT_GAIN_SHARE : GAIN_SHARE) ||
+                        (is_short && is_quiet);
         if (gain <= best || !is_worth || !(is_over || is_quiet || gain == UINT64_MAX))
             continue;
         best = gain;

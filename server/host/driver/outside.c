@@ -112,28 +112,10 @@ static bool median_lead(void *context, int64_t *out)
     return rk_node_median_lead(host->node, out);
 }
 
-static bool is_full_for(void *context, enum rk_op op, char why[RK_HOST_WHY_SIZE])
+static struct rk_outlook outlook(void *context)
 {
     const struct rk_host *host = context;
-    return rk_node_is_full_for(host->node, op, why);
-}
-
-static bool uses(void *context, uint32_t percent, char why[RK_HOST_WHY_SIZE])
-{
-    const struct rk_host *host = context;
-    return rk_node_member_uses(host->node, percent, why);
-}
-
-static struct rk_cache_pressure cache_pressure(void *context)
-{
-    const struct rk_host *host = context;
-    return rk_node_cache_pressure(host->node);
-}
-
-static struct rk_memory_outlook memory(void *context)
-{
-    const struct rk_host *host = context;
-    return rk_node_memory_outlook(host->node);
+    return rk_node_outlook(host->node);
 }
 
 const struct rk_shard_outside rk_host_shard_outside = {
@@ -154,10 +136,7 @@ const struct rk_shard_outside rk_host_shard_outside = {
     .may_campaign = may_campaign,
     .has_contact = has_contact,
     .median_lead = median_lead,
-    .is_full_for = is_full_for,
-    .uses = uses,
-    .cache_pressure = cache_pressure,
-    .memory = memory,
+    .outlook = outlook,
 };
 
 /* --- the node ------------------------------------------------------------------------ */

@@ -186,6 +186,11 @@ bool rk_host_leads(const struct rk_host *host, uint32_t group)
     return found != NULL && rk_group_is_serving(found);
 }
 
+uint64_t rk_host_memory_limit(const struct rk_host *host)
+{
+    return rk_node_self(host->node)->bounds[RK_ROOM_MEMORY];
+}
+
 uint32_t rk_host_group_count(const struct rk_host *host)
 {
     return host->loop.group_count;

@@ -213,6 +213,7 @@ struct rk_snapshot_taking { /* one a node at a time */
     struct rk_files_group *held;           /* its entries wait for the snapshot; or NULL */
     uint64_t force_index;                  /* the log wants to be compacted up to here */
     uint64_t bytes_before, entries_before; /* since the mark before, as of id.index */
+    uint64_t state_bytes;                  /* logical, as of id.index */
     uint64_t retry_ms;                     /* boot time before which none is begun */
 };
 
@@ -240,6 +241,7 @@ struct rk_files_group {
     uint64_t mark_index, mark_term; /* newest snapshot that is durable */
     struct rk_raft_conf_state mark_conf;
     uint64_t marked_bytes, marked_entries; /* of what was applied: before the mark */
+    uint64_t mark_state_bytes;             /* logical size of the state at the mark */
     uint64_t suspect_ms; /* boot time at which its snapshot was last doubted; 0: never */
     bool is_suspect;     /* it is to be read back next */
     const struct rk_wal_batch *clean_batch; /* when it is durable older snapshots go */

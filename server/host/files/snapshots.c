@@ -13,6 +13,7 @@ enum {
     SLICE_DISCARDS = 256, /* records freed at once, of a snapshot that was given up */
     SCRATCH_MAX = 256 << 10,
     THRESHOLD_MIN = 16 << 20,
+    SHRINK_MIN = 512 << 10, /* a smaller gain is not worth a snapshot */
     RETRY_MS = 10000,
     BEGIN_RETRY_MS = 1000,
     HOLD_SIZE = 64 << 20, /* of log, kept for slow followers above what it may grow by */
@@ -103,6 +104,7 @@ static void begin(struct rk_files *files, struct rk_files_group *group,
     taking->force_index = force_index;
     taking->is_encoded = false;
     taking->has_machine = true;
+    taking->state_bytes = rk_machine_bytes(rk_group_machine(group->of));
     taking->bytes_before = bytes_since_mark(group);
     taking->entries_before = rk_group_applied_entries(group->of) - group->marked_entries;
     work->id = header.id;
@@ -153,7 +155,9 @@ static uint64_t compact_index(const struct rk_snapshot_taking *taking)
 static enum rk_status compact(struct rk_files_group *group, uint64_t index)
 {
     uint64_t term;
-    index = rk_files_held_index(group, index, threshold(group) + HOLD_SIZE);
+    /* A follower that falls behind must not fill the leader's disk. */
+    bool is_low = rk_node_self(group->files->node)->levels[RK_ROOM_DISK] != RK_LEVEL_CALM;
+    index = rk_files_held_index(group, index, threshold(group) + (is_low ? 0 : HOLD_SIZE));
     RK_ASSERT(index <= group->mark_index); /* rule 17: a snapshot has what is dropped */
     if (index < rk_entry_log_first(rk_group_log(group->of))) return RK_OK;
     enum rk_status status = rk_entry_log_term(rk_group_log(group->of), &term, index);
@@ -204,6 +208,7 @@ static void mark(struct rk_files *files)
                       group->id);
         return;
     }
+    group->mark_state_bytes = taking->state_bytes;
     group->marked_bytes += taking->bytes_before;
     group->marked_entries += taking->entries_before;
     group->clean_batch = loop->filling;
@@ -423,6 +428,14 @@ static void index_limit_enforce(struct rk_files *files)
     rk_files_wish(files, largest, applied - (applied - largest->mark_index) / 4);
 }
 
+/* A purge or an expiry writes little to the log, but leaves the snapshot file too large.
+ * The new one frees more space than it takes. */
+static bool has_shrunk(const struct rk_files_group *group)
+{
+    return group->mark_state_bytes >
+           2 * rk_machine_bytes(rk_group_machine(group->of)) + SHRINK_MIN;
+}
+
 static struct rk_files_group *due_by_log(struct rk_files *files)
 {
     struct rk_loop *loop = files->loop;
@@ -430,7 +443,7 @@ static struct rk_files_group *due_by_log(struct rk_files *files)
     if (files->looked_at == loop->metrics.applied) return NULL;
     for (uint32_t id = 0; id <= loop->group_count; id++) {
         struct rk_files_group *group = &files->groups[id];
-        if (bytes_since_mark(group) <= threshold(group)) continue;
+        if (bytes_since_mark(group) <= threshold(group) && !has_shrunk(group)) continue;
         if (may_begin(group)) return group;
         has_waiting = true;
     }

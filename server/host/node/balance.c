@@ -208,9 +208,12 @@ bool rk_node_step_aside(struct rk_node *node, struct rk_group *group)
 void rk_node_disk_check(struct rk_node *node)
 {
     struct rk_loop *loop = node->loop;
-    if (loop->writing == NULL ||
-        rk_loop_now(loop) - loop->writing_ms < loop->election_timeout_ms / 2)
-        return;
+    uint64_t waited_ms = loop->writing != NULL ? rk_loop_now(loop) - loop->writing_ms : 0;
+    if (node->self->is_disk_hung != (waited_ms >= loop->election_timeout_ms)) {
+        node->self->is_disk_hung = !node->self->is_disk_hung;
+        rk_node_tell(node);
+    }
+    if (loop->writing == NULL || waited_ms < loop->election_timeout_ms / 2) return;
     for (uint32_t id = 0; id <= loop->group_count; id++) {
         struct rk_node_group *group = &node->groups[id];
         struct rk_raft_status status;

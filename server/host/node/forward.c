@@ -6,7 +6,14 @@
 
 /* Calls on their way to the leader and back; docs/internals/peer-protocol.md. */
 
-enum { FLAG_MAY_REPEAT = 1, FLAG_HAS_WAIT = 2, FLAG_KEPT = 4, FORWARD_AGAIN_MS = 3000 };
+enum {
+    FLAG_MAY_REPEAT = 1,
+    FLAG_HAS_WAIT = 2,
+    FLAG_KEPT = 4,
+    FLAG_NODE_ID = 8,
+    FLAG_CALLER = 16, /* from machine version 11 on: older nodes reject the extra field */
+};
+enum { FORWARD_AGAIN_MS = 3000 };
 enum { APPLIED_SIZE = 64 << 10 }; /* of messages that their origin hands out itself */
 
 enum answer {
@@ -21,26 +28,33 @@ struct forward_id {
 };
 
 /* FORWARD: u64 id, varint send, varint group, term, u8 flags, blob client, varint seq,
- * first unanswered, deadline left, wait left, blob request. */
+ * first unanswered, deadline left, wait left, blob request; with FLAG_CALLER, blob caller.
+ */
 static void forward(struct rk_node *node, struct rk_call *call, struct rk_member *leader,
                     enum rk_section kind)
 {
     struct rk_loop *loop = node->loop;
     uint64_t now = rk_loop_now(loop);
+    bool has_caller =
+        call->caller_size != 0 &&
+        rk_machine_version(rk_group_machine(call->group)) >= RK_RESOURCES_VERSION;
     struct rk_buf *out = rk_node_section(node, leader, RK_LINK_BULK, kind);
     rk_buf_u64(out, rk_call_id(call));
     rk_buf_varint(out, ++call->forwards);
     rk_buf_varint(out, rk_group_id(call->group));
     rk_buf_varint(out, rk_raft_term(rk_group_raft(call->group)));
-    rk_buf_u8(out, (uint8_t)((rk_call_may_repeat(call) ? FLAG_MAY_REPEAT : 0) |
-                             (call->has_wait ? FLAG_HAS_WAIT : 0) |
-                             (call->is_kept ? FLAG_KEPT : 0)));
+    rk_buf_u8(
+        out,
+        (uint8_t)((rk_call_may_repeat(call) ? FLAG_MAY_REPEAT : 0) |
+                  (call->has_wait ? FLAG_HAS_WAIT : 0) | (call->is_kept ? FLAG_KEPT : 0) |
+                  (call->has_node_id ? FLAG_NODE_ID : 0) | (has_caller ? FLAG_CALLER : 0)));
     rk_buf_blob(out, rk_slice_of(call->key, call->client_size));
     rk_buf_varint(out, call->seq);
     rk_buf_varint(out, call->first_unanswered);
     rk_buf_varint(out, call->deadline_ms > now ? call->deadline_ms - now : 1);
     rk_buf_varint(out, call->wait_ms > now ? call->wait_ms - now : 0);
     rk_buf_blob(out, rk_buf_slice(&call->request));
+    if (has_caller) rk_buf_blob(out, rk_slice_of(call->caller, call->caller_size));
     rk_node_section_end(node, leader, RK_LINK_BULK);
     rk_list_remove(&call->link);
     rk_list_push_back(&leader->forwarded, &call->link);
@@ -113,6 +127,8 @@ void rk_node_forward_receive(struct rk_node *node, struct rk_member *from,
     uint64_t deadline = rk_read_varint(&in);
     uint64_t wait = rk_read_varint(&in);
     struct rk_slice bytes = rk_read_blob(&in);
+    struct rk_slice caller =
+        (flags & FLAG_CALLER) != 0 ? rk_read_blob(&in) : RK_SLICE_EMPTY;
     if (rk_reader_check(&in, true) != RK_OK || group_id > loop->group_count ||
         client.size > RK_CLIENT_NAME_MAX ||
         rk_request_decode(&request, bytes, &loop->arena) != RK_OK ||
@@ -131,6 +147,7 @@ void rk_node_forward_receive(struct rk_node *node, struct rk_member *from,
         return;
     }
     request.client = client;
+    request.caller = caller;
     request.seq = seq;
     request.first_unanswered = first_unanswered;
     request.forward = true;
@@ -151,6 +168,7 @@ void rk_node_forward_receive(struct rk_node *node, struct rk_member *from,
     call->origin_send = id.send;
     call->may_repeat = (flags & FLAG_MAY_REPEAT) != 0;
     call->has_wait = (flags & FLAG_HAS_WAIT) != 0;
+    call->has_node_id = (flags & FLAG_NODE_ID) != 0;
     call->is_relayed = !is_leader;
     rk_list_push_back(&from->taken, &call->origin_link);
     rk_call_taken(call);

@@ -87,6 +87,7 @@ struct rk_member {
     uint8_t wish;           /* enum rk_member_wish */
     bool is_told;           /* it told its addresses itself */
     bool is_damaged;        /* its data failed a checksum, as it says: it does not lead */
+    bool is_disk_hung;      /* it reports that a log write outlasts an election timeout */
     bool is_catching_up;    /* this and the next two as it says; see shortage.c */
     bool is_paused;         /* it drops log entries */
     bool supports_pause;

@@ -128,12 +128,7 @@ void rk_node_transfer(struct rk_node *node, struct rk_call *call,
 bool rk_node_may_campaign(struct rk_node *node, struct rk_group *group);
 bool rk_node_has_contact(const struct rk_node *node, const struct rk_group *group);
 bool rk_node_median_lead(const struct rk_node *node, int64_t *out);
-bool rk_node_is_full_for(const struct rk_node *node, enum rk_op op,
-                         char why[RK_HOST_WHY_SIZE]);
-bool rk_node_member_uses(const struct rk_node *node, uint32_t percent,
-                         char why[RK_HOST_WHY_SIZE]);
-struct rk_cache_pressure rk_node_cache_pressure(const struct rk_node *node);
-struct rk_memory_outlook rk_node_memory_outlook(const struct rk_node *node);
+struct rk_outlook rk_node_outlook(const struct rk_node *node);
 
 /* --- members ------------------------------------------------------------------------- */
 

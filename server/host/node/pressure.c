@@ -12,12 +12,10 @@
 enum {
     HIGH_PERCENT = 80, /* of a bound; what is free above is for replay, snapshots, output */
     FULL_PERCENT = 90,
-    REST_PERCENT = 5, /* below its beginning a level ends */
-    GIVE_PERCENT =
-        72, /* caches give room back from here on: a level that began ends by it */
-    URGENT_PERCENT = 74, /* cache writes wait for evictions from here on */
-    KEEP_PERCENT = 25,   /* and have so much at least, whoever else fills the memory */
-    INTAKE_PERCENT = 76, /* up to which cold messages are freely moved into memory */
+    REST_PERCENT = 5,    /* below its beginning a level ends */
+    NOTIFY_PERCENT = 50, /* from which the members learn of each change in memory use */
+    TIGHT_SHARE = 16,    /* of a disk: half of the margin in backlog/space.c */
+    TIGHT_MAX = 128 << 20,
     LEVEL_BITS = 2,
     LEVEL_MASK = (1 << LEVEL_BITS) - 1,
 };
@@ -37,114 +35,82 @@ enum rk_host_level rk_host_level_of(enum rk_host_level before, uint64_t used,
     return used >= share(bound, high) ? RK_LEVEL_HIGH : RK_LEVEL_CALM;
 }
 
-/* What is stored in bulk goes first: who locks, and who takes messages away, must be able
- * to go on while producers stand at the bound. */
-bool rk_host_level_refuses(enum rk_host_level level, enum rk_op op)
-{
-    const struct rk_op_info *info = rk_op_info(op);
-    if (info->effect == RK_EFFECT_STORES) return level >= RK_LEVEL_HIGH;
-    return info->grows && level >= RK_LEVEL_FULL;
-}
-
-/* Names the node and the setting that limits it. */
-static void why_print(char why[RK_HOST_WHY_SIZE], const struct rk_member *member, int room)
-{
-    static const char *const texts[RK_ROOM_COUNT][2] = {
-        [RK_ROOM_DISK] = {"is low on disk space", "--disk-reserve-bytes"},
-        [RK_ROOM_MEMORY] = {"is near its memory limit", "--memory-bytes"}};
-    char bound[32] = "";
-    if (member->bounds[room] != 0)
-        (void)snprintf(bound, sizeof(bound), "=%" PRIu64, member->bounds[room]);
-    (void)snprintf(why, RK_HOST_WHY_SIZE,
-                   "write rejected: node %s %s (%s%s); reads, acks and deletes still work",
-                   member->name, texts[room][0], texts[room][1], bound);
-}
-
-bool rk_node_is_full_for(const struct rk_node *node, enum rk_op op,
-                         char why[RK_HOST_WHY_SIZE])
-{
-    if (!rk_op_info(op)->grows || RK_MUTANT(full_ignored)) return false;
-    for (uint32_t i = 0; i < node->member_count; i++) {
-        const struct rk_member *member = node->members[i];
-        if (!rk_member_limits_writes(node, member)) continue;
-        for (int room = 0; room < RK_ROOM_COUNT; room++) {
-            if (!rk_host_level_refuses((enum rk_host_level)member->levels[room], op))
-                continue;
-            why_print(why, member, room);
-            return true;
-        }
-    }
-    return false;
-}
-
 static uint64_t percent_of(const struct rk_member *member)
 {
     uint64_t hundredth = member->figures[RK_FIGURE_MEMORY_BOUND] / 100;
     return hundredth != 0 ? member->figures[RK_FIGURE_MEMORY_USED] / hundredth : 0;
 }
 
-bool rk_node_member_uses(const struct rk_node *node, uint32_t percent,
-                         char why[RK_HOST_WHY_SIZE])
+static uint64_t memory_limit(const struct rk_node *node)
 {
+    uint64_t lowest = UINT64_C(1) << 50;
     for (uint32_t i = 0; i < node->member_count; i++) {
-        const struct rk_member *member = node->members[i];
-        if (member->levels[RK_ROOM_MEMORY] == RK_LEVEL_CALM ||
-            percent_of(member) < percent || !rk_member_limits_writes(node, member))
-            continue;
-        why_print(why, member, RK_ROOM_MEMORY);
-        return true;
+        uint64_t limit = node->members[i]->figures[RK_FIGURE_MEMORY_BOUND];
+        if (limit != 0 && limit < lowest && rk_member_limits_writes(node, node->members[i]))
+            lowest = limit;
     }
-    return false;
+    return lowest;
 }
 
-/* What can be made again goes before anybody is refused. */
-struct rk_cache_pressure rk_node_cache_pressure(const struct rk_node *node)
+static uint64_t memory_use(const struct rk_member *member, uint64_t limit)
 {
-    struct rk_cache_pressure out = {.keep = UINT64_MAX};
-    for (uint32_t i = 0; i < node->member_count; i++) {
+    static const uint8_t floors[] = {
+        [RK_LEVEL_HIGH] = HIGH_PERCENT, [RK_LEVEL_FULL] = FULL_PERCENT};
+    uint64_t floor = share(limit, floors[member->levels[RK_ROOM_MEMORY]]);
+    uint64_t own = member->figures[RK_FIGURE_MEMORY_BOUND];
+    if (own < limit || own == UINT64_MAX) return floor;
+    uint64_t used = (uint64_t)((double)member->figures[RK_FIGURE_MEMORY_USED] *
+                               ((double)limit / (double)own));
+    return used > floor ? used : floor;
+}
+
+static uint64_t memory_setting(const struct rk_member *member)
+{
+    uint64_t configured = member->bounds[RK_ROOM_MEMORY];
+    return configured != 0 ? configured : member->figures[RK_FIGURE_MEMORY_BOUND];
+}
+
+static enum rk_disk_use disk_use(const struct rk_member *member)
+{
+    uint64_t free_bytes = member->figures[RK_FIGURE_DISK_FREE];
+    uint64_t reserve = member->bounds[RK_ROOM_DISK];
+    uint64_t tight = member->figures[RK_FIGURE_DISK_SIZE] / TIGHT_SHARE;
+    if (member->levels[RK_ROOM_DISK] == RK_LEVEL_CALM) return RK_DISK_FREE;
+    if (member->levels[RK_ROOM_DISK] == RK_LEVEL_FULL)
+        return free_bytes > reserve / 2 ? RK_DISK_FULL : RK_DISK_EXHAUSTED;
+    if (free_bytes <= reserve) return RK_DISK_FULL;
+    return free_bytes - reserve < (tight < TIGHT_MAX ? tight : TIGHT_MAX) ? RK_DISK_TIGHT
+                                                                          : RK_DISK_LOW;
+}
+
+static uint64_t disk_bytes(const struct rk_member *member)
+{
+    uint64_t free_bytes = member->figures[RK_FIGURE_DISK_FREE];
+    uint64_t reserve = member->bounds[RK_ROOM_DISK];
+    if (member->figures[RK_FIGURE_DISK_SIZE] == 0) return UINT64_MAX;
+    return free_bytes > reserve ? free_bytes - reserve : 0;
+}
+
+struct rk_outlook rk_node_outlook(const struct rk_node *node)
+{
+    struct rk_outlook out = {.limit_bytes = memory_limit(node),
+                             .disk_bytes = UINT64_MAX,
+                             .by_memory = {node->loop->name, 0},
+                             .by_disk = {node->loop->name, 0}};
+    for (uint32_t i = 0; i < node->member_count && !RK_MUTANT(full_ignored); i++) {
         const struct rk_member *member = node->members[i];
-        uint64_t used = member->figures[RK_FIGURE_MEMORY_USED];
-        uint64_t bound = member->figures[RK_FIGURE_MEMORY_BOUND];
-        if (bound == 0 || !rk_member_limits_writes(node, member)) continue;
-        uint64_t begin = share(bound, GIVE_PERCENT);
-        if (used > begin && used - begin > out.wanted) out.wanted = used - begin;
-        if (used >= share(bound, URGENT_PERCENT)) out.is_urgent = true;
-        if (share(bound, KEEP_PERCENT) < out.keep) out.keep = share(bound, KEEP_PERCENT);
-    }
-    return out;
-}
-
-static void outlook_add_memory(struct rk_memory_outlook *out,
-                               const struct rk_member *member)
-{
-    uint64_t used = member->figures[RK_FIGURE_MEMORY_USED];
-    uint64_t limit = member->figures[RK_FIGURE_MEMORY_BOUND];
-    if (limit == 0 || limit == UINT64_MAX) return;
-    uint64_t end = share(limit, INTAKE_PERCENT);
-    uint64_t free_bytes = used < end ? end - used : 0;
-    if (out->limit_bytes == 0 || limit < out->limit_bytes) out->limit_bytes = limit;
-    bool is_fullest = percent_of(member) > out->used_percent;
-    if (is_fullest) out->used_percent = (uint32_t)percent_of(member);
-    /* Above INTAKE_PERCENT all members have 0 free bytes. */
-    if (free_bytes > out->free_bytes || (free_bytes == out->free_bytes && !is_fullest))
-        return;
-    out->free_bytes = free_bytes;
-    out->node = member->name;
-    out->node_limit_bytes = limit;
-}
-
-struct rk_memory_outlook rk_node_memory_outlook(const struct rk_node *node)
-{
-    struct rk_memory_outlook out = {
-        .free_bytes = UINT64_MAX, .node = "", .has_disk_reserve = true};
-    for (uint32_t i = 0; i < node->member_count; i++) {
-        const struct rk_member *member = node->members[i];
+        uint64_t used = memory_use(member, out.limit_bytes);
+        if (used > out.used_bytes && rk_member_limits_writes(node, member)) {
+            out.used_bytes = used;
+            out.by_memory = (struct rk_fullest){member->name, memory_setting(member)};
+        }
         if (!rk_member_limits_writes(node, member)) continue;
-        outlook_add_memory(&out, member);
-        if (member->levels[RK_ROOM_DISK] == RK_LEVEL_CALM) continue;
-        out.is_disk_full = true;
-        if (member->figures[RK_FIGURE_DISK_FREE] <= member->bounds[RK_ROOM_DISK] / 2)
-            out.has_disk_reserve = false;
+        bool has_least = disk_bytes(member) < out.disk_bytes;
+        if (disk_use(member) > out.disk || (disk_use(member) == out.disk && has_least)) {
+            out.disk = disk_use(member);
+            out.by_disk = (struct rk_fullest){member->name, member->bounds[RK_ROOM_DISK]};
+        }
+        if (has_least) out.disk_bytes = disk_bytes(member);
     }
     return out;
 }
@@ -190,9 +156,12 @@ void rk_member_levels_take(struct rk_member *member, struct rk_reader *in)
 void rk_node_set_figures(struct rk_node *node, const uint64_t figures[RK_FIGURE_COUNT])
 {
     uint64_t before = percent_of(node->self);
+    enum rk_disk_use disk = disk_use(node->self);
     memcpy(node->self->figures, figures, sizeof(node->self->figures));
     uint64_t now = percent_of(node->self);
-    if (now != before && (now >= GIVE_PERCENT || before >= GIVE_PERCENT)) tell_others(node);
+    if ((now != before && (now >= NOTIFY_PERCENT || before >= NOTIFY_PERCENT)) ||
+        disk != disk_use(node->self))
+        tell_others(node);
 }
 
 void rk_node_figures_put(const struct rk_node *node, struct rk_buf *out)

@@ -14,6 +14,7 @@ enum {
     FLAG_CATCHING_UP = 2,
     FLAG_PAUSED = 4,
     FLAG_SUPPORTS_PAUSE = 8,
+    FLAG_DISK_HUNG = 16,
 
     COMPACT_MS = 2000,   /* between two compactions for paused members */
     OVERSIZE_MS = 15000, /* a node stays paused after a snapshot did not fit */
@@ -68,6 +69,8 @@ static bool is_spare(const struct rk_node *node, const struct rk_member *member,
 
 bool rk_member_limits_writes(const struct rk_node *node, const struct rk_member *member)
 {
+    /* A follower with a hung disk takes no further entries, and so never frees anything. */
+    if (member->is_disk_hung && member != node->self) return false;
     return rk_member_is_up(node, member) && !member->is_spare;
 }
 
@@ -212,7 +215,7 @@ uint64_t rk_node_flags(const struct rk_node *node)
     const struct rk_member *self = node->self;
     return FLAG_SUPPORTS_PAUSE | (self->is_damaged ? FLAG_DAMAGED : 0) |
            (self->is_catching_up || !node->loop->is_running ? FLAG_CATCHING_UP : 0) |
-           (self->is_paused ? FLAG_PAUSED : 0);
+           (self->is_paused ? FLAG_PAUSED : 0) | (self->is_disk_hung ? FLAG_DISK_HUNG : 0);
 }
 
 void rk_node_flags_receive(struct rk_node *node, struct rk_member *from, uint64_t flags)
@@ -220,6 +223,7 @@ void rk_node_flags_receive(struct rk_node *node, struct rk_member *from, uint64_
     from->is_damaged = (flags & FLAG_DAMAGED) != 0;
     from->is_catching_up = (flags & FLAG_CATCHING_UP) != 0;
     from->is_paused = (flags & FLAG_PAUSED) != 0;
+    from->is_disk_hung = (flags & FLAG_DISK_HUNG) != 0;
     from->supports_pause = (flags & FLAG_SUPPORTS_PAUSE) != 0;
     spares_review(node);
 }

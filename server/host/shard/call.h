@@ -10,6 +10,7 @@
 #include "base/map.h"
 #include "raft/raft.h"
 #include "state/machine.h"
+#include "state/tokens.h"
 
 struct rk_loop;
 struct rk_shard;
@@ -26,6 +27,12 @@ enum rk_call_state {
     RK_CALL_FILLING,     /* a cache.get whose key another caller fills: in its list */
     RK_CALL_MOVING,      /* cluster.transfer, until the leader changed; in group->moving */
     RK_CALL_GATHER,      /* in no list: its parts are */
+};
+
+/* What proposed calls may still add. */
+struct rk_reservation {
+    uint64_t bytes, spillable_bytes, in_flight_bytes;
+    uint32_t route_changes;
 };
 
 struct rk_call {
@@ -63,16 +70,19 @@ struct rk_call {
     uint64_t lock_round; /* of group 0 that it needs, see holders.c; 0: none */
     uint64_t
         memory_ms; /* boot time until which it waits for evictions; 0: it never waited */
-    uint64_t first_term;   /* of the first send that may have been applied */
-    uint64_t generation;   /* of the slot: together the id on peer links */
-    uint32_t slot;         /* in shard->call_slots */
-    uint32_t part;         /* of gather */
-    uint32_t sends;        /* times that it was sent or appended with unknown outcome */
-    uint32_t intake_bytes; /* of cold messages that it may move into memory */
-    uint32_t forwards;     /* times that it was sent to a leader */
-    uint8_t op;            /* enum rk_op */
-    uint8_t state;         /* enum rk_call_state */
+    uint64_t
+        name_hash; /* of the topic or cache, once it has waited for admission; else 0 */
+    struct rk_reservation reservation; /* while it is in the log and not applied */
+    uint64_t first_term;               /* of the first send that may have been applied */
+    uint64_t generation;               /* of the slot: together the id on peer links */
+    uint32_t slot;                     /* in shard->call_slots */
+    uint32_t part;                     /* of gather */
+    uint32_t sends;    /* times that it was sent or appended with unknown outcome */
+    uint32_t forwards; /* times that it was sent to a leader */
+    uint8_t op;        /* enum rk_op */
+    uint8_t state;     /* enum rk_call_state */
     uint8_t client_size;
+    uint8_t caller_size;
     bool is_write;
     bool is_bulk;
     bool is_kept; /* see rk_command */
@@ -83,7 +93,7 @@ struct rk_call {
     bool may_repeat;  /* of a forwarded one: it may have been in the log before */
     bool was_asked;   /* a consume that has been in the log from here */
     bool in_log;      /* a consume counted in topic->in_log */
-    bool is_intake;   /* counted in group->intake_bytes */
+    bool has_node_id; /* client and seq are those of a lane, here or at its origin */
     bool is_probe;    /* a consume being confirmed to find nothing */
     bool is_fill;     /* a cache.get that may fill: the leader decides */
     bool is_relayed;  /* of another node, which this one only passes on */
@@ -92,6 +102,7 @@ struct rk_call {
     /* A dropped consume whose deliveries a retry may receive, so they stay in flight. */
     bool keeps_deliveries;
     uint8_t key[RK_CLIENT_NAME_MAX + 8]; /* client, seq */
+    uint8_t caller[RK_TOKEN_NAME_MAX];   /* see rk_request */
     uint8_t number_key[16];              /* number; or origin_id, home */
     struct rk_buf request;               /* rk_request_encode form */
 };

@@ -112,12 +112,15 @@ struct rk_call *rk_group_forward_find(struct rk_group *group, const struct rk_me
     return NULL;
 }
 
-/* A consume that found nothing and may go on waiting. */
+/* A consume that found nothing and may go on waiting. A stored response is final, even if
+ * its deliveries have ended. */
 static bool goes_on_waiting(const struct rk_call *call, const struct rk_reply *reply)
 {
     return call->op == RK_OP_QUEUE_CONSUME && reply->op == call->op &&
            reply->status == RK_OK && reply->message_count == 0 &&
-           call->wait_ms > rk_loop_now(call->group->loop) && !call->is_dropped;
+           call->wait_ms > rk_loop_now(call->group->loop) && !call->is_dropped &&
+           !rk_machine_remembers(call->group->machine,
+                                 rk_slice_of(call->key, call->client_size), call->seq);
 }
 
 /* An empty consume leaves no idempotency record, so another operation with the same ID is
@@ -157,8 +160,10 @@ void rk_group_on_pending(void *context, struct rk_slice client, uint64_t seq, ui
 {
     (void)home;
     for (struct rk_call *call = rk_group_call_find(context, client, seq); call != NULL;
-         call = call->next_same)
+         call = call->next_same) {
         call->is_pending = true;
+        rk_call_release(call);
+    }
 }
 
 void rk_group_on_event(void *context, const struct rk_event *event)

@@ -2,7 +2,7 @@
  *
  * A compaction moves messages into memory and makes its group wait for their pages. So a
  * node proposes one at a time, at a limited rate, and only while there is memory for it. A
- * full disk does not stop it, because it is what frees disk space. */
+ * disk that is low on space makes it more thorough, because it is what frees that space. */
 #include "host/shard/shard_internal.h"
 
 #include "host/backlog/backlog.h"
@@ -13,6 +13,12 @@ enum {
     PAUSE_MS = 4,            /* after each compaction, in addition */
     SEARCH_MS = 100,         /* after a search that found nothing */
     DRAINING_MS = 1000,
+    /* The least part of a segment that must be dead, normally and if the disk is low. */
+    DEAD_DIVISOR = 3,
+    LOW_DEAD_DIVISOR = 8,
+    /* The memory use up to which a compaction may load messages, in the same cases. */
+    MEMORY_PERCENT = 76,
+    LOW_MEMORY_PERCENT = 86,
 };
 
 /* Each group may keep two segments, such as the two ends of a queue that is being drained.
@@ -39,11 +45,12 @@ static uint64_t draining_slack(struct rk_group *group,
     return now < compaction->draining_until_ms ? totals->all.disk_bytes / 4 : 0;
 }
 
-/* The sparsest segment that this node can read, if a third of it is dead. */
-static bool find_readable(const struct rk_group *group, struct rk_segment_info *out)
+/* The sparsest segment that this node can read, if more than 1/divisor of it is dead. */
+static bool find_readable(const struct rk_group *group, uint64_t divisor,
+                          struct rk_segment_info *out)
 {
     struct rk_segment_info segment = {0};
-    uint64_t best_live = 2, best_size = 3;
+    uint64_t best_live = divisor - 1, best_size = divisor;
     bool is_found = false;
     while (rk_machine_next_segment(group->machine, segment.id.number, &segment)) {
         if (segment.live_size * best_size >= best_live * segment.id.size ||
@@ -63,8 +70,11 @@ static bool find(struct rk_group *group, struct rk_segment_info *out)
     if (!group->is_serving || rk_group_is_stalled(group)) return false;
     rk_machine_backlog_totals(group->machine, &totals);
     uint64_t slack = slack_of(group) + draining_slack(group, &totals);
+    if (group->shard->account.outlook.disk != RK_DISK_FREE)
+        return find_readable(group, LOW_DEAD_DIVISOR, out);
     if (!rk_machine_sparse_segment(group->machine, slack, out)) return false;
-    return rk_backlog_has(group->loop->backlog, &out->id) || find_readable(group, out);
+    return rk_backlog_has(group->loop->backlog, &out->id) ||
+           find_readable(group, DEAD_DIVISOR, out);
 }
 
 static void propose(struct rk_group *group, const struct rk_segment_info *segment)
@@ -84,19 +94,30 @@ static void propose(struct rk_group *group, const struct rk_segment_info *segmen
 
 static bool is_busy(struct rk_shard *shard)
 {
-    bool has_work = false;
+    const struct rk_shard_account *account = &shard->account;
+    bool has_work = account->spill_pace != 0 &&
+                    account->spillable_bytes > account->spill_pace &&
+                    account->outlook.disk < RK_DISK_FULL;
     for (uint32_t id = 1; id <= shard->loop->group_count; id++) {
         struct rk_group *group = shard->groups[id];
         if (rk_group_has_applied(group, &group->compaction.index))
             group->compaction.index = 0;
         if (group->is_serving && !rk_group_is_stalled(group) &&
-            (group->compaction.index != 0 || group->spills.is_behind))
+            group->compaction.index != 0)
             has_work = true;
     }
     return has_work;
 }
 
-void rk_shard_compact(struct rk_shard *shard, const struct rk_memory_outlook *memory)
+static bool fits(const struct rk_shard_account *account,
+                 const struct rk_segment_info *segment)
+{
+    bool is_low = account->outlook.disk != RK_DISK_FREE;
+    return account->outlook.used_bytes + account->reserved.bytes + segment->live_size <=
+           rk_account_percent(account, is_low ? LOW_MEMORY_PERCENT : MEMORY_PERCENT);
+}
+
+void rk_shard_compact(struct rk_shard *shard)
 {
     struct rk_spill_policy *policy = &shard->spill_policy;
     struct rk_loop *loop = shard->loop;
@@ -107,7 +128,8 @@ void rk_shard_compact(struct rk_shard *shard, const struct rk_memory_outlook *me
         struct rk_segment_info segment;
         policy->compact_group = policy->compact_group % loop->group_count + 1;
         struct rk_group *group = shard->groups[policy->compact_group];
-        if (!find(group, &segment) || segment.live_size > memory->free_bytes) continue;
+        if (!find(group, &segment) || !fits(&shard->account, &segment)) continue;
+        shard->account.compacting_ms = now;
         propose(group, &segment);
         policy->compact_ms = now + PAUSE_MS + segment.live_size / BYTES_PER_MS;
         return;

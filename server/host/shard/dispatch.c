@@ -47,12 +47,12 @@ void rk_call_propose(struct rk_call *call)
     struct rk_group *group = call->group;
     struct rk_command command;
     rk_call_command(call, rk_group_time(group), &command);
+    rk_call_reserve(call, &command);
     size_t before = group->proposals.size;
     rk_command_encode(&group->proposals, &command);
     rk_buf_u32(&group->sizes, (uint32_t)(group->proposals.size - before));
     call->state = RK_CALL_PROPOSED;
     rk_call_sent(call);
-    rk_call_intake_begin(call);
     call->log_index = 0;
     rk_list_remove(&call->link);
     rk_list_push_back(&group->proposed, &call->link);
@@ -81,70 +81,13 @@ static bool may_be_in_log(struct rk_call *call)
     return rk_machine_index(group->machine) < call->log_index;
 }
 
-/* Outboxes that have filled the memory can only drain through their destinations. So the
- * relay may go on while a destination has nothing to consume. */
-static bool feeds_empty_topic(const struct rk_call *call)
-{
-    struct rk_request request;
-    return call->op == RK_OP_DELIVER &&
-           rk_request_decode(&request, rk_buf_slice(&call->request),
-                             &call->group->loop->arena) == RK_OK &&
-           rk_machine_topic_is_drained(call->group->machine, request.topic);
-}
-
-static bool is_too_much(const struct rk_call *call, char why[RK_HOST_WHY_SIZE])
-{
-    const struct rk_group *group = call->group;
-    const struct rk_shard_outside *outside = &group->shard->outside;
-    if (call->op != RK_OP_QUEUE_CONSUME) {
-        if (!outside->is_full_for(outside->context, (enum rk_op)call->op, why))
-            return false;
-        /* Such a delivery is rejected as late as a change of settings. */
-        return !feeds_empty_topic(call) ||
-               outside->is_full_for(outside->context, RK_OP_QUEUE_CONFIGURE, why);
-    }
-    /* Answers go by themselves, a backlog only by consumes. */
-    if (rk_machine_remembered_bytes(group->machine) <=
-        RK_HOST_ANSWERS_LITTLE / group->loop->group_count)
-        return false;
-    return outside->uses(outside->context,
-                         call->is_kept ? RK_HOST_TIGHT_PERCENT : RK_HOST_LAST_PERCENT, why);
-}
-
-/* A nack is never refused; where memory is tight it goes without its reason. */
-static void drop_reason(struct rk_call *call)
-{
-    const struct rk_shard_outside *outside = &call->group->shard->outside;
-    struct rk_request request;
-    struct rk_buf shorter;
-    char why[RK_HOST_WHY_SIZE];
-    if (!outside->uses(outside->context, RK_HOST_TIGHT_PERCENT, why) ||
-        rk_request_decode(&request, rk_buf_slice(&call->request),
-                          &call->group->loop->arena) != RK_OK ||
-        !RK_HAS(&request, REASON))
-        return;
-    RK_UNSET(&request, REASON);
-    request.reason = RK_SLICE_EMPTY;
-    rk_buf_init(&shorter);
-    rk_request_encode(&shorter, &request);
-    if (rk_buf_check(&shorter) == RK_OK) {
-        rk_buf_reset(&call->request);
-        rk_buf_append_slice(&call->request, rk_buf_slice(&shorter));
-    }
-    rk_buf_fini(&shorter);
-}
-
 /* False: the write waits for memory or disk space, or was rejected. */
 static bool admit(struct rk_call *call)
 {
     struct rk_loop *loop = call->group->loop;
     char why[RK_HOST_WHY_SIZE];
-    enum rk_intake intake = rk_call_intake(call, why);
-    if (intake == RK_INTAKE_LATER) return false;
-    bool is_full = (is_too_much(call, why) || intake == RK_INTAKE_FULL) &&
-                   !rk_call_is_repeated(call, call->group->machine);
-    if (rk_call_awaits_memory(call, is_full)) return false;
-    if (!is_full) return !rk_call_awaits_spill(call);
+    enum rk_verdict verdict = rk_call_admit(call, why);
+    if (verdict != RK_REJECT) return verdict == RK_PROCEED;
     if (may_be_in_log(call))
         call->retry_ms = rk_loop_now(loop) + loop->tick_ms;
     else
@@ -185,7 +128,6 @@ static void lead(struct rk_call *call)
         return;
     }
     if (rk_call_awaits_locks(call) || !admit(call)) return;
-    if (call->op == RK_OP_QUEUE_NACK) drop_reason(call);
     if (call->op != RK_OP_QUEUE_CONSUME && call->op != RK_OP_CLUSTER_TRANSFER) {
         rk_call_propose(call);
         return;
@@ -272,6 +214,10 @@ void rk_group_dispatch(struct rk_group *group)
     unled_send_back(group);
     if (group->is_serving) rk_group_own_encode(group);
     bool is_leader = rk_raft_leader(group->raft) == loop->number;
+    if (rk_list_is_empty(&group->tried)) {
+        group->waiters.count = 0;
+        group->waiters.has_any = false;
+    }
     while (!rk_list_is_empty(&group->routing) && !rk_loop_is_sated(loop) &&
            may_move(group)) {
         struct rk_call *call = RK_CONTAINER(group->routing.next, struct rk_call, link);
@@ -297,6 +243,7 @@ void rk_group_calls_unlead(struct rk_group *group)
 {
     rk_buf_reset(&group->own);
     group->spills.count = 0;
+    group->spills.convert_index = group->eviction_index = 0;
     group->compaction.index = 0;
     rk_list_splice_back(&group->unled, &group->proposed);
     rk_list_splice_back(&group->unled_parked, &group->parked);

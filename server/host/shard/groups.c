@@ -13,6 +13,11 @@
 /* Of the entries in one message, which a follower takes in one go. */
 #define RAFT_MESSAGE_SIZE (128u << 10)
 
+/* A follower holds about three copies of each entry until it is durable. These fractions of
+ * the memory limit apply to what a leader sends ahead in one group, and to what a follower
+ * accepts in all groups. */
+enum { WINDOW_DIVISOR = 64, UNWRITTEN_DIVISOR = 32, WINDOW_MIN = 4 * RAFT_MESSAGE_SIZE };
+
 /* --- raft's view of the log ---------------------------------------------------------- */
 
 static uint64_t store_first(void *context)
@@ -116,6 +121,9 @@ static void raft_options(const struct rk_group *group, struct rk_raft_options *o
     options->step_down_on_removal = !RK_MUTANT(removed_leads);
     if (shard->uncommitted_bytes != 0)
         options->max_uncommitted_bytes = shard->uncommitted_bytes;
+    uint64_t window = shard->memory_bytes / WINDOW_DIVISOR;
+    if (shard->memory_bytes != 0 && window < options->max_inflight_bytes)
+        options->max_inflight_bytes = window > WINDOW_MIN ? window : WINDOW_MIN;
 }
 
 enum rk_status rk_shard_open(struct rk_shard *shard, uint32_t id,
@@ -315,6 +323,9 @@ static bool append(struct rk_group *group, const struct rk_raft_ready *ready)
     size_t grown = rk_wal_batch_size(loop->filling) - before;
     RK_ASSERT(grown <= RK_HOST_READY_MAX);
     rk_loop_carried(loop, grown);
+    bool is_all = rk_entry_log_last(group->log) == rk_raft_last_index(group->raft);
+    group->received_bytes -=
+        is_all || grown > group->received_bytes ? group->received_bytes : grown;
     group->collecting = ready->number;
     if (ready->must_sync) loop->is_urgent = true;
     return true;
@@ -444,6 +455,18 @@ static bool has_large_entry(const struct rk_raft_message *message)
     return false;
 }
 
+/* Whether so many entries wait for the disk that further ones must not take memory. */
+static bool is_disk_behind(const struct rk_shard *shard)
+{
+    const struct rk_loop *loop = shard->loop;
+    if (shard->memory_bytes == 0) return false;
+    uint64_t bytes = rk_wal_batch_size(loop->filling);
+    if (loop->writing != NULL) bytes += rk_wal_batch_size(loop->writing);
+    for (uint32_t id = 0; id <= loop->group_count; id++)
+        bytes += shard->groups[id]->received_bytes;
+    return bytes > WINDOW_MIN && bytes > shard->memory_bytes / UNWRITTEN_DIVISOR;
+}
+
 void rk_group_receive(struct rk_group *group, uint64_t from, struct rk_slice bytes)
 {
     struct rk_loop *loop = group->loop;
@@ -461,7 +484,11 @@ void rk_group_receive(struct rk_group *group, uint64_t from, struct rk_slice byt
     }
     if (loop->is_paused && message.type == RK_RAFT_MSG_APP && message.entry_count > 0)
         return;
+    /* The leader sends them again when the next append does not fit the log. */
+    if (message.entry_count > 0 && is_disk_behind(group->shard)) return;
+    uint64_t last_index = rk_raft_last_index(group->raft);
     status = rk_raft_step(group->raft, &message);
+    if (rk_raft_last_index(group->raft) > last_index) group->received_bytes += bytes.size;
     rk_group_given(group, bytes.size);
     if (status == RK_ECORRUPT)
         rk_loop_fatal(loop, status,

@@ -220,13 +220,12 @@ static bool call_apply(struct rk_keeper *keeper, struct rk_call *call)
 static bool is_refused(const struct rk_keeper *keeper, const struct rk_call *call,
                        char why[RK_HOST_WHY_SIZE])
 {
-    const struct rk_shard_outside *outside = &keeper->shard->outside;
     enum rk_op op = (enum rk_op)call->op;
     if (keeper->is_full && rk_op_info(op)->grows)
         (void)snprintf(why, RK_HOST_WHY_SIZE,
                        "write rejected: the lock store is full; free memory in Redis or "
                        "raise maxmemory");
-    else if (!outside->is_full_for(outside->context, op, why))
+    else if (rk_shard_admits_lock(keeper->shard, op, why))
         return false;
     return !rk_call_is_repeated(call, keeper->machine);
 }

@@ -184,7 +184,7 @@ static void wake(struct rk_group *group, struct rk_topic *topic)
 void rk_call_consumed(struct rk_call *call)
 {
     struct rk_topic *topic = call->topic;
-    rk_call_intake_end(call);
+    rk_call_release(call);
     if (!call->in_log) return;
     call->in_log = false;
     call->topic = NULL;
@@ -238,7 +238,7 @@ void rk_group_topics_wake(struct rk_group *group)
             continue;
         }
         char why[RK_HOST_WHY_SIZE];
-        if (rk_call_intake(call, why) != RK_INTAKE_NOW) {
+        if (rk_call_admit(call, why) != RK_PROCEED) {
             rk_call_unpark(call);
             rk_call_route(call); /* where it waits for memory or is rejected */
             continue;

@@ -130,6 +130,10 @@ enum rk_status rk_call_new(struct rk_call **out, struct rk_group *group,
     call->op = (uint8_t)request->op;
     call->is_write = info->is_write;
     call->is_kept = request->is_kept;
+    if (request->caller.size != 0 && request->caller.size <= sizeof(call->caller)) {
+        memcpy(call->caller, request->caller.data, request->caller.size);
+        call->caller_size = (uint8_t)request->caller.size;
+    }
     call->fence = group->id != 0 && RK_HAS(request, FENCE) ? request->fence : 0;
     call->can_forward = request->forward;
     call->has_wait = request->wait_ms > 0;
@@ -161,6 +165,7 @@ enum rk_status rk_call_new(struct rk_call **out, struct rk_group *group,
             id_set(call, rk_slice_of(call->lane->name, call->lane->name_size),
                    ++call->lane->seq);
             call->first_unanswered = call->seq;
+            call->has_node_id = true;
         }
         /* The state machine never responds to a take. */
         if (status == RK_OK && !is_take) status = rk_call_enter(call);

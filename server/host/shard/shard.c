@@ -13,6 +13,7 @@ enum rk_status rk_shard_new(struct rk_shard **out, struct rk_loop *loop,
     shard->loop = loop;
     shard->outside = *options->outside;
     shard->uncommitted_bytes = options->uncommitted_bytes;
+    shard->memory_bytes = options->memory_bytes;
     rk_shard_calls_init(shard);
     rk_shard_spills_init(shard, options);
     rk_limiters_init(&shard->limiters, options->memory_bytes != 0
@@ -94,11 +95,14 @@ void rk_shard_timers(struct rk_shard *shard)
     const struct rk_loop *loop = shard->loop;
     for (uint32_t id = 0; loop->is_running && id <= loop->group_count; id++)
         rk_group_timers(shard->groups[id]);
+    if (loop->is_running) rk_shard_survey(shard);
     if (loop->is_running) rk_shard_evict(shard);
     if (loop->is_running) rk_shard_spill(shard);
     rk_shard_calls_wake(shard);
     rk_shard_limiters_sweep(shard);
 }
+
+enum { WAITERS_CHECK_MS = 4 };
 
 static uint64_t due_ms(const struct rk_group *group)
 {
@@ -120,6 +124,9 @@ uint64_t rk_shard_due_ms(const struct rk_shard *shard)
     if (top != NULL) next = RK_CONTAINER(top, struct rk_call, timer)->wake_ms;
     for (uint32_t id = 0; loop->is_running && id <= loop->group_count; id++) {
         uint64_t due = due_ms(shard->groups[id]);
+        if (shard->groups[id]->waiters.has_any &&
+            rk_loop_now(loop) + WAITERS_CHECK_MS < due)
+            due = rk_loop_now(loop) + WAITERS_CHECK_MS;
         if (due < next) next = due;
     }
     uint64_t compact_ms = shard->spill_policy.compact_ms;

@@ -7,6 +7,7 @@
 #ifndef RK_HOST_SHARD_SHARD_H
 #define RK_HOST_SHARD_SHARD_H
 
+#include "admission/admission.h"
 #include "host/loop/loop.h"
 #include "host/shard/call.h"
 #include "raft/raft.h"
@@ -17,12 +18,6 @@ enum {
     RK_HOST_CALLS_MAX = 1 << 19, /* open calls of clients and other nodes together */
     RK_HOST_WAITS_MAX = RK_HOST_CALLS_MAX / 4 * 3, /* of them those that wait */
     RK_HOST_CALLS_STEP = 128, /* where very many calls have to move, so many in a turn */
-    /* Percent of a member's memory. Workers free it, but leave something behind: answers
-     * under their keys and the reasons of their nacks, which end from the first of these
-     * on, before locks are refused; answers of all others, which end from the second. */
-    RK_HOST_TIGHT_PERCENT = 86,
-    RK_HOST_LAST_PERCENT = 94,
-    RK_HOST_ANSWERS_LITTLE = 4 << 20, /* bytes of them that always have room */
     RK_HOST_DEADLINE_MARGIN_MS = 10000,
     RK_HOST_STOOD_MS = RK_RETRY_MARGIN_MS / 2, /* the process stood still for so long */
     RK_HOST_HOME_LOST_MS = 2000,  /* a wait without its home is cancelled after */
@@ -31,22 +26,22 @@ enum {
 
 struct rk_keeper;
 
-/* What the memory of the fullest member that is up requires of the caches. */
-struct rk_cache_pressure {
-    uint64_t wanted; /* bytes to evict; 0: none */
-    uint64_t keep;   /* bytes that all caches of a node may keep regardless */
-    bool is_urgent;  /* caches must not grow any further */
+/* A member that is closest to a limit. */
+struct rk_fullest {
+    const char *node;
+    uint64_t setting; /* its --memory-bytes or --disk-reserve-bytes; 0: unknown */
 };
 
-/* The memory and disks of the members that are up, for the policy on cold messages. */
-struct rk_memory_outlook {
-    uint64_t limit_bytes;  /* the lowest memory limit; 0: unknown */
-    uint64_t free_bytes;   /* the least that a member can add and still accept publishes */
-    uint32_t used_percent; /* the highest */
-    const char *node;      /* the member with the least free memory, and its limit */
-    uint64_t node_limit_bytes;
-    bool is_disk_full;     /* a member's disk rejects publishes */
-    bool has_disk_reserve; /* every such member still has half of its reserve */
+/* The memory and disks of the members that limit writes. */
+struct rk_outlook {
+    uint64_t limit_bytes; /* the lowest memory limit; a very high one if none is known */
+    /* The highest memory use, scaled to that limit. A level that has not ended counts as
+     * the percentage at which it begins. */
+    uint64_t used_bytes;
+    enum rk_disk_use disk;
+    uint64_t
+        disk_bytes; /* the least that is free beyond the reserve; UINT64_MAX: unknown */
+    struct rk_fullest by_memory, by_disk;
 };
 
 /* Effects and questions; called within a turn. None calls back into the shard but for what
@@ -99,12 +94,7 @@ struct rk_shard_outside {
     bool (*has_contact)(void *context, const struct rk_group *group);
     /* The median of the members' wall clocks minus this one's; false: too few are heard. */
     bool (*median_lead)(void *context, int64_t *out);
-    /* A member that is up is too near a bound for the operation; why says which. */
-    bool (*is_full_for)(void *context, enum rk_op op, char why[RK_HOST_WHY_SIZE]);
-    /* The same for a member that uses so many percent of its memory, or more. */
-    bool (*uses)(void *context, uint32_t percent, char why[RK_HOST_WHY_SIZE]);
-    struct rk_cache_pressure (*cache_pressure)(void *context);
-    struct rk_memory_outlook (*memory)(void *context);
+    struct rk_outlook (*outlook)(void *context);
 };
 
 /* --- the shard ----------------------------------------------------------------------- */

@@ -1,20 +1,22 @@
 /* shard_internal.h - what the files of shard/ share: the shard and its groups.
  *
  * shard.c the shard and its turn; groups.c raft, log and machine of a group; apply.c
- * committed entries; spill.c, compaction.c, intake.c the policy for cold messages;
- * proposals.c what a leader gives to raft; pool.c, calls.c the calls, how they come and are
- * answered; dispatch.c where they go; deadlines.c what ends without an answer; crowd.c
- * bounds of what waits for one thing; reads.c reads and keepalives; fresh.c whether a copy
- * is complete; holders.c whether a fencing token is held; eviction.c caches under memory
- * pressure; parked.c consumes that wait; fills.c who fills a cache; undo.c calls whose
- * clients went away; clock.c group time; feed.c events; machine.c states and their
- * versions; keeper.c, keeper_run.c sessions and locks whose records are in a store. */
+ * committed entries; account.c, admission.c, rejections.c what writes may add; spill.c,
+ * compaction.c the policy for cold messages; proposals.c what a leader gives to raft;
+ * pool.c, calls.c the calls, how they come and are answered; dispatch.c where they go;
+ * deadlines.c what ends without an answer; crowd.c bounds of what waits for one thing;
+ * reads.c reads and keepalives; fresh.c whether a copy is complete; holders.c whether a
+ * fencing token is held; eviction.c caches under memory pressure; parked.c consumes that
+ * wait; fills.c who fills a cache; undo.c calls whose clients went away; clock.c group
+ * time; feed.c events; machine.c states and their versions; keeper.c, keeper_run.c sessions
+ * and locks whose records are in a store. */
 #ifndef RK_HOST_SHARD_INTERNAL_H
 #define RK_HOST_SHARD_INTERNAL_H
 
 #include "base/heap.h"
 #include "base/list.h"
 #include "base/map.h"
+#include "host/shard/account.h"
 #include "host/feed.h"
 #include "host/shard/limiters.h"
 #include "host/shard/shard.h"
@@ -78,16 +80,6 @@ struct rk_lock_rounds {
     uint64_t request; /* the read round that was in flight at the last check */
 };
 
-/* A leader's evictions under memory pressure. Times are boot times. */
-struct rk_eviction {
-    uint64_t checked_ms;
-    uint64_t index;   /* the last eviction is in the log at this index or later */
-    uint64_t bytes;   /* of the caches at the last check */
-    uint64_t allowed; /* what they may keep while it is urgent */
-    bool is_short;    /* memory was short at the last check; else those two are not set */
-    bool is_behind;   /* the last check found something to evict */
-};
-
 /* The group's next entry waits for the backlog store; see apply.c. */
 struct rk_suspension {
     uint64_t index;     /* of the entry; 0: none waits */
@@ -106,8 +98,7 @@ struct rk_pending_spill {
 struct rk_spills {
     struct rk_pending_spill pending[RK_HOST_SPILLS_PENDING];
     uint32_t count;
-    uint64_t spillable_bytes; /* at the last check */
-    bool is_behind;           /* publishes wait */
+    uint64_t convert_index; /* of a pending outbox_convert, see rk_group_has_applied */
 };
 
 /* A leader's compactions. */
@@ -121,7 +112,6 @@ struct rk_compaction {
 struct rk_spill_policy {
     uint64_t hot_bytes, slack_bytes; /* as configured; 0: default */
     uint64_t segment_bytes;
-    uint64_t ceiling_bytes; /* spillable bytes above which publishes wait */
     uint64_t checked_ms;
     uint64_t compact_ms;    /* the earliest time of the next compaction */
     uint32_t compact_group; /* the last one searched */
@@ -159,11 +149,13 @@ struct rk_group {
     uint64_t stamp_ms;
     uint64_t changed_ms; /* boot time of the last change of leader */
     uint64_t touched_ms;
-    struct rk_eviction eviction;
+    uint64_t eviction_index; /* of the last eviction, see rk_group_has_applied */
     struct rk_suspension suspension;
     struct rk_spills spills;
     struct rk_compaction compaction;
-    uint64_t intake_bytes;                 /* that proposed requests may move into memory */
+    struct rk_reservation reserved;
+    uint64_t received_bytes; /* of entries from the leader that are in no WAL batch yet */
+    struct rk_waiters waiters;
     uint64_t applying;                     /* index of the entry under apply */
     const struct rk_raft_entry *committed; /* raft's, and still to be applied */
     size_t committed_count;
@@ -210,9 +202,9 @@ struct rk_shard {
     struct rk_loop *loop;
     struct rk_shard_outside outside;
     struct rk_group *groups[RK_HOST_GROUPS_MAX + 1];
-    uint32_t pass_at;   /* the group that is next */
-    bool has_new_table; /* group 0 has applied one */
-    uint64_t uncommitted_bytes;
+    uint32_t pass_at;                         /* the group that is next */
+    bool has_new_table;                       /* group 0 has applied one */
+    uint64_t uncommitted_bytes, memory_bytes; /* see rk_shard_options */
 
     struct rk_array call_slots; /* pointers to owned calls, by slot */
     uint32_t call_slot_count;
@@ -224,10 +216,9 @@ struct rk_shard {
     uint64_t stood_ms;    /* how long the process stood still, if it did just now, */
     uint64_t stood_at_ms; /* and when it went on */
     struct rk_lock_rounds lock_rounds;
-    uint64_t
-        evictable_ms; /* boot time at which an eviction or spill was last due; 0: never */
+    struct rk_shard_account account;
+    uint64_t eviction_ms; /* boot time of the last check */
     struct rk_spill_policy spill_policy;
-    bool has_intake_waiters;
     struct rk_heap timers;
     struct rk_array lanes; /* pointers to all of them, owned */
     uint32_t lane_count;
@@ -260,25 +251,12 @@ void rk_group_stall_check(struct rk_group *group); /* at each heartbeat */
 /* spill.c */
 void rk_shard_spills_init(struct rk_shard *shard, const struct rk_shard_options *options);
 void rk_shard_spill(struct rk_shard *shard); /* in each event loop iteration */
-/* True: the write stays in routing until spilling has caught up. */
-bool rk_call_awaits_spill(struct rk_call *call);
 /* Whether a leader's own request is applied, or lost with its leadership. *index starts as
  * RK_INDEX_UNKNOWN and becomes an index at or after that of the request. */
 bool rk_group_has_applied(const struct rk_group *group, uint64_t *index);
 
 /* compaction.c */
-void rk_shard_compact(struct rk_shard *shard, const struct rk_memory_outlook *memory);
-
-/* intake.c */
-enum rk_intake {
-    RK_INTAKE_NOW,
-    RK_INTAKE_LATER, /* the group is woken when earlier requests have been applied */
-    RK_INTAKE_FULL,  /* memory is short, and `why` is set */
-};
-/* Whether a write may move cold messages into memory. Sets call->intake_bytes. */
-enum rk_intake rk_call_intake(struct rk_call *call, char why[RK_HOST_WHY_SIZE]);
-void rk_call_intake_begin(struct rk_call *call); /* it is proposed */
-void rk_call_intake_end(struct rk_call *call);   /* it is answered or lost */
+void rk_shard_compact(struct rk_shard *shard);
 
 /* large.c: memory for large entries. False: the turn is sated; ask again in the next. */
 bool rk_call_prefault(const struct rk_call *call);
@@ -389,12 +367,9 @@ bool rk_call_awaits_locks(struct rk_call *call);
 bool rk_shard_lock_rounds_run(struct rk_shard *shard);
 
 /* eviction.c */
+/* Whether caches hold enough that evicting from them makes a difference. */
+bool rk_shard_can_evict(const struct rk_shard *shard);
 void rk_shard_evict(struct rk_shard *shard); /* in each event loop iteration */
-/* True: the write stays in routing while caches evict. is_full: it would be rejected now.
- */
-bool rk_call_awaits_memory(struct rk_call *call, bool is_full);
-/* False once the write has waited for memory for half the time to its deadline, or 5 s. */
-bool rk_call_may_wait(struct rk_call *call);
 
 /* parked.c */
 void rk_call_consume(struct rk_call *call, const struct rk_request *request);

@@ -7,6 +7,7 @@
 
 #include "host/backlog/backlog.h"
 #include "state/figures.h"
+#include "state/outbox.h"
 
 enum {
     CHECK_MS = 2,
@@ -23,7 +24,7 @@ enum {
 
 /* One check of all data groups. */
 struct survey {
-    struct rk_memory_outlook memory;
+    const struct rk_shard_account *account;
     uint64_t left[RK_HOST_GROUPS_MAX + 1]; /* spillable bytes that no spill is to take */
     uint64_t left_bytes;                   /* their sum */
     uint64_t spillable_bytes;
@@ -41,7 +42,6 @@ void rk_shard_spills_init(struct rk_shard *shard, const struct rk_shard_options 
     if (policy->segment_bytes > RK_SPILL_BYTES_MAX)
         policy->segment_bytes = RK_SPILL_BYTES_MAX;
     policy->slack_bytes = options->slack_bytes;
-    policy->ceiling_bytes = UINT64_MAX;
 }
 
 bool rk_group_has_applied(const struct rk_group *group, uint64_t *index)
@@ -74,7 +74,6 @@ static void survey_group(struct survey *survey, struct rk_group *group)
     rk_machine_backlog_totals(group->machine, &totals);
     uint64_t spillable = totals.all.spillable_bytes, pending = pending_bytes(group);
     if (spillable > 0) rk_machine_topic_totals(group->machine, &stats, &topic_count);
-    group->spills.spillable_bytes = spillable;
     survey->left[group->id] = spillable > pending ? spillable - pending : 0;
     survey->left_bytes += survey->left[group->id];
     survey->spillable_bytes += spillable;
@@ -87,9 +86,9 @@ static void survey_group(struct survey *survey, struct rk_group *group)
 static uint64_t normal_budget(const struct rk_spill_policy *policy,
                               const struct survey *survey)
 {
-    uint64_t share = survey->memory.limit_bytes / BUDGET_DIVISOR;
+    uint64_t share = survey->account->outlook.limit_bytes / BUDGET_DIVISOR;
     if (policy->hot_bytes != 0) return policy->hot_bytes;
-    return share != 0 && share < BUDGET_MAX ? share : BUDGET_MAX;
+    return share < BUDGET_MAX ? share : BUDGET_MAX;
 }
 
 /* Short runs cost more index and more page reads per message. */
@@ -104,18 +103,23 @@ static uint64_t wide_budget(const struct rk_spill_policy *policy,
 
 static uint64_t budget(const struct rk_spill_policy *policy, const struct survey *survey)
 {
-    uint32_t percent = survey->memory.used_percent;
+    const struct rk_outlook *outlook = &survey->account->outlook;
+    uint64_t percent = outlook->used_bytes / (outlook->limit_bytes / 100 + 1);
+    /* Snapshots free the disk, and they are small if few messages are in memory. */
+    if (outlook->disk != RK_DISK_FREE) return normal_budget(policy, survey) / SHORT_DIVISOR;
     if (percent < ROOMY_PERCENT) return wide_budget(policy, survey);
     if (percent < HALF_PERCENT) return normal_budget(policy, survey);
     return normal_budget(policy, survey) / (percent < SHORT_PERCENT ? 2 : SHORT_DIVISOR);
 }
 
-/* A full disk rejects publishes, so only requeued messages can still fill the memory. They
- * may use half of the disk reserve. The other half is for the log. */
-static bool may_use_disk(const struct rk_memory_outlook *memory)
+/* The disk reserve is for the log. Spills may use half of it, but only if memory is short
+ * too.
+ */
+static bool may_use_disk(const struct rk_shard_account *account)
 {
-    return !memory->is_disk_full ||
-           (memory->used_percent >= SHORT_PERCENT && memory->has_disk_reserve);
+    return account->outlook.disk < RK_DISK_FULL ||
+           (account->outlook.disk < RK_DISK_EXHAUSTED &&
+            account->outlook.used_bytes >= rk_account_percent(account, SHORT_PERCENT));
 }
 
 /* What the topics that a spill request names have to spill. */
@@ -177,53 +181,61 @@ static void spill_excess(struct rk_shard *shard, struct survey *survey,
     }
 }
 
-/* The ceiling follows the spillable bytes down. A backlog that was in memory before
- * spilling became possible, as after an upgrade, therefore delays no publish. */
-static void backpressure(struct rk_shard *shard, const struct survey *survey,
-                         bool can_spill)
+/* The pace follows the spillable bytes down. A backlog that was in memory before spilling
+ * became possible, as after an upgrade, therefore delays no publish. */
+static uint64_t next_pace(const struct rk_spill_policy *policy, const struct survey *survey)
 {
-    struct rk_spill_policy *policy = &shard->spill_policy;
-    uint32_t group_count = shard->loop->group_count;
+    /* Only a snapshot frees disk space, and the state must stay small enough for one. */
+    if (survey->account->outlook.disk != RK_DISK_FREE) return 2 * budget(policy, survey);
     uint64_t margin =
         normal_budget(policy, survey) + RK_HOST_SPILLS_PENDING * policy->segment_bytes;
     uint64_t lowest = wide_budget(policy, survey) + margin;
-    if (survey->spillable_bytes + margin < policy->ceiling_bytes)
-        policy->ceiling_bytes = survey->spillable_bytes + margin;
-    if (policy->ceiling_bytes < lowest) policy->ceiling_bytes = lowest;
-    if (!can_spill) policy->ceiling_bytes = UINT64_MAX;
-    for (uint32_t id = 1; id <= group_count; id++) {
+    uint64_t pace = survey->account->spill_pace;
+    if (pace == 0 || survey->spillable_bytes + margin < pace)
+        pace = survey->spillable_bytes + margin;
+    return pace > lowest ? pace : lowest;
+}
+
+/* Outbox entries from before machine version 11 can spill only after their conversion. */
+static bool convert_outboxes(struct rk_shard *shard)
+{
+    struct rk_buf *request = &shard->loop->scratch;
+    bool is_found = false;
+    for (uint32_t id = 1; id <= shard->loop->group_count; id++) {
         struct rk_group *group = shard->groups[id];
-        bool is_behind = survey->spillable_bytes > policy->ceiling_bytes &&
-                         group->spills.spillable_bytes > lowest / group_count;
-        if (group->spills.is_behind && !is_behind) rk_group_retry(group);
-        group->spills.is_behind = is_behind;
+        rk_buf_reset(request);
+        if (!rk_machine_convert_request(group->machine, shard->spill_policy.segment_bytes,
+                                        request))
+            continue;
+        is_found = true;
+        if (!group->is_serving ||
+            !rk_group_has_applied(group, &group->spills.convert_index))
+            continue;
+        rk_group_own(group, request);
+        group->spills.convert_index = RK_INDEX_UNKNOWN;
     }
+    return is_found;
 }
 
 void rk_shard_spill(struct rk_shard *shard)
 {
     struct rk_spill_policy *policy = &shard->spill_policy;
+    struct rk_shard_account *account = &shard->account;
     struct rk_loop *loop = shard->loop;
     if (rk_loop_now(loop) - policy->checked_ms < CHECK_MS) return;
     policy->checked_ms = rk_loop_now(loop);
-    struct survey survey = {.memory = shard->outside.memory(shard->outside.context)};
+    struct survey survey = {.account = account};
     for (uint32_t id = 1; id <= loop->group_count; id++)
         survey_group(&survey, shard->groups[id]);
-    bool can_spill = survey.can_spill && may_use_disk(&survey.memory);
+
+    bool can_spill = survey.can_spill && may_use_disk(account);
     uint64_t budget_bytes = budget(policy, &survey);
-    /* Memory is about to be freed, so writes wait instead of being rejected. */
-    if (can_spill && !survey.memory.is_disk_full && survey.spillable_bytes > budget_bytes)
-        shard->evictable_ms = rk_loop_now(loop);
+    account->spill_pace = survey.can_spill ? next_pace(policy, &survey) : 0;
+    bool is_converting = survey.left_bytes <= budget_bytes + policy->segment_bytes &&
+                         convert_outboxes(shard);
+    if (can_spill && (is_converting || survey.spillable_bytes > budget_bytes))
+        account->spilling_ms = rk_loop_now(loop);
     if (can_spill && !rk_backlog_is_behind(loop->backlog))
         spill_excess(shard, &survey, budget_bytes);
-    backpressure(shard, &survey, can_spill);
-    rk_shard_compact(shard, &survey.memory);
-}
-
-bool rk_call_awaits_spill(struct rk_call *call)
-{
-    bool adds_messages = call->op == RK_OP_QUEUE_PUBLISH || call->op == RK_OP_DELIVER ||
-                         call->op == RK_OP_QUEUE_REDRIVE;
-    /* Without a retry time, waiting publishes continue in the order of their arrival. */
-    return call->group->spills.is_behind && adds_messages && rk_call_may_wait(call);
+    rk_shard_compact(shard);
 }

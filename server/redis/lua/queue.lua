@@ -28,6 +28,7 @@ local DUE_MAX = 256    -- timers carried out by one call
 local EDGE_MAX = 64    -- how far from a list's ends an entry is looked for
 local STALE_MIN = 256  -- stale entries in lists that are not worth shedding
 local REPLIES_MAX = 4096
+local SMALL_BYTES = 2 ^ 20 -- a topic or its outboxes may grow to this size in a full Redis
 
 local FIELDS = {
     'number', 'last', 'order', 'count', 'bytes', 'delayed', 'poppable', 'stale', 'published',
@@ -76,6 +77,7 @@ local function extension_load(topic)
         'dead_topic', 'subscriptions', 'routes_version', 'unrouted', 'outbox', 'outbox_bytes',
         'seq', 'watched', 'watched_at', 'retired', 'fair', 'turn', 'rate_used', 'rate_at',
         'in_flight_max', 'rate_max', 'tenant_in_flight_max', 'tenant_rate_max', 'recheck',
+        'outbox_due',
     }
     local values = call('HMGET', topic.base .. ':info', unpack(names))
     for i = 2, #names do topic[names[i]] = tonumber(values[i]) or 0 end

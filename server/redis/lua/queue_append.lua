@@ -4,19 +4,23 @@
 -- It must store exactly what queue_deliver.lua would.
 local EACH = MESSAGE_ARGS + 4
 local WATERMARK_MS = 7 * 86400000
-local SMALL_BYTES = 2 ^ 20
 
--- The watermark key of each message, and key -> the highest seq.
+-- The watermark key of each message, and key -> the highest seq. A purge also raises the
+-- watermark of stream 0, which applies to all streams of its source.
 local function marks_load()
     local keys, distinct, marks = {}, {}, {}
     for origin = ARGS + BEFORE + MESSAGE_ARGS, #ARGV - 1, EACH do
         local key = KEYS[1] .. ':mark:' .. ARGV[origin + 2] .. ':' .. ARGV[origin + 1]
-        if not marks[key] then distinct[#distinct + 1], marks[key] = key, 0 end
+        if not marks[key] then
+            distinct[#distinct + 1], marks[key] = key, 0
+            distinct[#distinct + 1] = KEYS[1] .. ':mark:0:' .. ARGV[origin + 1]
+        end
         keys[#keys + 1] = key
     end
     for i, value in ipairs(call('MGET', unpack(distinct))) do
+        local key = distinct[i - (i - 1) % 2]
         local seq, expires_at = (value or ''):match('^(%d+) until=(%d+)$')
-        if seq and now < expires_at + 0 then marks[distinct[i]] = seq + 0 end
+        if seq and now < expires_at + 0 then marks[key] = math.max(marks[key], seq + 0) end
     end
     return keys, marks
 end
@@ -93,5 +97,5 @@ end
 do
     local topic = topic_read(KEYS[1], ARGV[2] == '1')
     if topic.is_absent and topic.history == '' and arg(2) == '' then return {1, now_us, 0} end
-    if are_plain() and is_plain(topic) then return finish(append(topic)) end
+    if arg(6) == '' and are_plain() and is_plain(topic) then return finish(append(topic)) end
 end

@@ -1,6 +1,7 @@
--- internal.deliver. The arguments are those of queue_enter.lua. Four more follow each message:
--- source, stream, seq, and whether it is a dead letter. The response has the number of messages
--- that were stored or dropped. queue_append.lua has the watermarks and a fast path.
+-- internal.deliver. The arguments are those of queue_enter.lua, with objects_max or '' in place of
+-- the fence. Four more follow each message: source, stream, seq, and whether it is a dead letter.
+-- The response has the number of messages that were stored or dropped. queue_append.lua has the
+-- watermarks and a fast path.
 local TTL_EXPIRED = 2 ^ 50 -- RK_OUTBOX_TTL_EXPIRED
 
 local mark_keys, marks = marks_load()
@@ -24,15 +25,20 @@ local function inputs_read(topic)
     return inputs
 end
 
--- Whether a full Redis has to reject the batch. Its memory may be held by outboxes, which only
+-- How many messages a full Redis may store. Its memory may be held by outboxes, which only
 -- consumers can free. So a topic that holds little still gets a batch, and dead letters, which
 -- only change their place, always move.
-local function grows(topic, inputs)
-    if (topic.routed and topic.outbox_bytes or topic.bytes) < SMALL_BYTES then return false end
+local function allowed_when_full(topic, inputs)
+    if (topic.routed and topic.outbox_bytes or topic.bytes) < SMALL_BYTES then return #inputs end
     for _, input in ipairs(inputs) do
-        if input.seq > marks[input.mark] and not input.is_dead then return true end
+        if input.seq > marks[input.mark] and not input.is_dead then return 0 end
     end
-    return false
+    return #inputs
+end
+
+local function is_stored(topic, input)
+    return input.seq > marks[input.mark] and input.ttl_ms ~= TTL_EXPIRED and
+        not repeated(topic, input)
 end
 
 -- core/state/queues/queues_publish.c has the same function, with the reasons.
@@ -43,10 +49,14 @@ local function must_wait(topic, input)
         no_room(topic, {input}, topic.routed) ~= nil
 end
 
-local function deliver(topic, inputs)
-    local count = 0
+local function deliver(topic, inputs, allowed)
+    local count, is_limited = 0, allowed < #inputs
     prepare(topic)
     for _, input in ipairs(inputs) do
+        if is_limited and is_stored(topic, input) then
+            if allowed == 0 then break end
+            allowed = allowed - 1
+        end
         if input.seq > marks[input.mark] then
             if topic.routed and not topic.routed.admits(input) then break end
             if input.ttl_ms == TTL_EXPIRED then
@@ -71,8 +81,17 @@ local function main()
     local answer = not_ready(topic)
     if answer then return answer end
     local inputs = inputs_read(topic)
-    begin(grows(topic, inputs))
-    return deliver(topic_begin(), inputs)
+    local allowed = tonumber(arg(6)) or #inputs
+    if allowed_when_full(topic, inputs) == 0 then
+        -- A full Redis rejects the batch, unless expired messages or duplicates lead it.
+        if is_stored(topic, inputs[1]) then
+            begin(allowed > 0)
+        elseif type(redis.pcall('RPUSHX', KEYS[3], '')) == 'table' then
+            allowed = 0
+        end
+    end
+    begin()
+    return deliver(topic_begin(), inputs, allowed)
 end
 
 return finish(main())

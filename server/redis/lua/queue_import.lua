@@ -73,8 +73,7 @@ function import.entry(topic)
     extend(topic)
     input.is_dead = arg(4) == '1'
     local refs = call('HGET', topic.base .. ':outbox:refs', arg(3))
-    outbox.add(topic, arg(3) + 0, outbox.encode(input, arg(2)), input.cost, {arg(1)}, arg(5),
-        refs and refs:match('^%d+'))
+    outbox.add(topic, arg(3) + 0, input, arg(2), {arg(1)}, arg(5), refs and refs:match('^%d+'))
     outbox.flush(topic)
 end
 

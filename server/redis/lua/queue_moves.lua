@@ -209,6 +209,9 @@ local function topic_begin()
     if not topic.is_absent then
         needs_listing = needs_listing or topic.number == 0
         due_move_all(topic)
+        if topic.is_extended and topic.outbox_due ~= 0 and topic.outbox_due <= now then
+            outboxes().expire(topic)
+        end
     end
     return topic
 end

@@ -6,12 +6,18 @@
 --   :outbox:to:<to>  the seqs of one destination
 --   :outbox:names    the destinations with entries
 --   :outbox:bytes    destination -> sum of the costs
+--   :outbox:due      "<seq> <to>" of the entries with a TTL, by the time of their removal
+--
+-- The topic's field outbox_due is at most the first of those times, or 0. Older nodes
+-- neither add nor remove members of :outbox:due, so a member can outlive its entry.
 local outbox_module
 
 function outboxes()
     if outbox_module then return outbox_module end
     local outbox = {ORIGIN = 'rukun-origin'} -- RK_HEADER_ORIGIN
     outbox_module = outbox
+    local GRACE_MS = 3000 -- RK_OUTBOX_GRACE_MS
+    local BATCH, EXPIRE_BATCHES_MAX = 1000, 5
 
     function outbox.key(topic, to) return topic.base .. ':outbox:to:' .. to end
 
@@ -47,7 +53,7 @@ function outboxes()
         return history ~= '' and history or '0'
     end
 
-    function outbox.encode(input, stream)
+    local function encode(input, stream)
         local deliver_at = input.deliver_at
         if deliver_at == 0 and input.delay_ms ~= 0 then deliver_at = now + input.delay_ms end
         return format('%s %d %d %s %.0f %.0f %d %d %d %d ', stream, input.is_dead and 1 or 0,
@@ -58,7 +64,10 @@ function outboxes()
 
     -- Nothing is written before outbox.flush. at: the time of the append, if not now. others: the
     -- number of outboxes that have the entry already, in an import.
-    function outbox.add(topic, seq, entry, cost, destinations, at, others)
+    function outbox.add(topic, seq, input, stream, destinations, at, others)
+        local entry, cost = encode(input, stream), input.cost
+        -- The TTL counts from the time in the seq, as in rk_outbox_age.
+        local due_at = input.ttl_ms ~= 0 and math.floor(seq / 1000) + input.ttl_ms + GRACE_MS
         local batch = topic.batch or {entries = {}, refs = {}, lanes = {}}
         local size, member = #batch.entries, text(seq)
         topic.batch = batch
@@ -67,10 +76,18 @@ function outboxes()
         batch.refs[size + 2] =
             format('%d %d %d %s', #destinations + (others or 0), cost, #entry, at or now_text)
         for _, to in ipairs(destinations) do
-            local lane = batch.lanes[to] or {bytes = 0, size = 0}
+            local lane = batch.lanes[to] or {bytes = 0, size = 0, timers = {}}
             batch.lanes[to] = lane
             lane[lane.size + 1], lane[lane.size + 2] = member, member
             lane.size, lane.bytes = lane.size + 2, lane.bytes + cost
+            if due_at then
+                local timers = lane.timers
+                timers[#timers + 1] = text(due_at)
+                timers[#timers + 1] = member .. ' ' .. to
+            end
+        end
+        if due_at and (topic.outbox_due == 0 or due_at < topic.outbox_due) then
+            set(topic, 'outbox_due', due_at)
         end
         add(topic, 'outbox', #destinations)
         add(topic, 'outbox_bytes', #destinations * cost)
@@ -78,8 +95,7 @@ function outboxes()
 
     function outbox.append(topic, input, destinations, at)
         set(topic, 'seq', math.max(topic.seq + 1, now * 1000))
-        outbox.add(topic, topic.seq, outbox.encode(input, stream_of(topic)), input.cost,
-            destinations, at and text(at))
+        outbox.add(topic, topic.seq, input, stream_of(topic), destinations, at and text(at))
     end
 
     -- Announces the outboxes that were empty: NUL, the topic, then NUL and a destination each.
@@ -91,6 +107,9 @@ function outboxes()
         call('HSET', topic.base .. ':outbox:refs', unpack(batch.refs))
         for to, lane in pairs(batch.lanes) do
             call('ZADD', outbox.key(topic, to), unpack(lane))
+            if lane.timers[1] then
+                call('ZADD', topic.base .. ':outbox:due', unpack(lane.timers))
+            end
             if call('HINCRBY', topic.base .. ':outbox:bytes', to, text(lane.bytes)) == lane.bytes
             then
                 call('ZADD', topic.base .. ':outbox:names', 0, to)
@@ -100,6 +119,71 @@ function outboxes()
         if #woken > 2 and ARGV[4] ~= '' then
             call('PUBLISH', ARGV[4], table.concat(woken, '\0'))
         end
+    end
+
+    -- Accounts for entries that the caller has taken out of the outbox for `to`.
+    local function release(topic, to, seqs)
+        local shared, unused, bytes = {}, {}, 0
+        for i, line in ipairs(call('HMGET', topic.base .. ':outbox:refs', unpack(seqs))) do
+            local count, rest, cost = line:match('^(%d+)( (%d+) .*)$')
+            bytes = bytes + cost
+            if count == '1' then
+                unused[#unused + 1] = seqs[i]
+            else
+                shared[#shared + 1] = seqs[i]
+                shared[#shared + 1] = format('%d%s', count - 1, rest)
+            end
+        end
+        if #shared > 0 then call('HSET', topic.base .. ':outbox:refs', unpack(shared)) end
+        if #unused > 0 then
+            call('HDEL', topic.base .. ':outbox:refs', unpack(unused))
+            call('HDEL', topic.base .. ':outbox:entries', unpack(unused))
+        end
+        add(topic, 'outbox', -#seqs)
+        add(topic, 'outbox_bytes', -bytes)
+        if call('HINCRBY', topic.base .. ':outbox:bytes', to, text(-bytes)) == 0 then
+            call('HDEL', topic.base .. ':outbox:bytes', to)
+            call('ZREM', topic.base .. ':outbox:names', to)
+        end
+    end
+
+    -- Removes one batch of the entries up to a seq. True: more of them may follow.
+    function outbox.trim(topic, to, last)
+        local key = outbox.key(topic, to)
+        local seqs = call('ZRANGEBYSCORE', key, '-inf', last, 'LIMIT', 0, BATCH)
+        if #seqs == 0 then return false end
+        begin()
+        call('ZREMRANGEBYRANK', key, 0, #seqs - 1)
+        release(topic, to, seqs)
+        if topic.outbox_due ~= 0 then
+            for i, seq in ipairs(seqs) do seqs[i] = seq .. ' ' .. to end
+            call('ZREM', topic.base .. ':outbox:due', unpack(seqs))
+        end
+        return #seqs == BATCH
+    end
+
+    -- Discards a limited number of expired entries, wherever they are in their outboxes.
+    function outbox.expire(topic)
+        local due = topic.base .. ':outbox:due'
+        begin()
+        for _ = 1, EXPIRE_BATCHES_MAX do
+            local members = call('ZRANGEBYSCORE', due, '-inf', now_text, 'LIMIT', 0, BATCH)
+            if #members == 0 then break end
+            call('ZREMRANGEBYRANK', due, 0, #members - 1)
+            local lanes = {}
+            for _, member in ipairs(members) do
+                local seq, to = member:match('^(%d+) (.*)$')
+                if call('ZREM', outbox.key(topic, to), seq) == 1 then
+                    lanes[to] = lanes[to] or {}
+                    table.insert(lanes[to], seq)
+                end
+            end
+            for to, seqs in pairs(lanes) do
+                release(topic, to, seqs)
+                add(topic, 'expired', #seqs)
+            end
+        end
+        set(topic, 'outbox_due', tonumber(call('ZRANGE', due, 0, 0, 'WITHSCORES')[2]) or 0)
     end
 
     -- Appends a copy of a stored message, without its TTL, delay and unique key.

@@ -3,7 +3,7 @@
 -- ARGV after the common ones: 1 whether the dead letters are meant, 2 a message's id or '',
 -- 3 the id after which the page begins or '', 4 limit, 5 bytes of bodies after the first message,
 -- 6 the only state to show or ''.
--- queue.tenants has its limit.
+-- queue.tenants has its limit, usage a quota's prefix, and message_usage a message's id.
 -- Beside what became due nothing changes.
 local function arg(i) return ARGV[ARGS + i] end
 
@@ -208,25 +208,33 @@ local function job_show(home, id)
     return answer_of(unpack(out))
 end
 
--- The objects and bytes that the topic holds for its quotas: messages, outboxes and jobs.
-local function usage(topic)
-    local objects = topic.count + (topic.outbox or 0)
-    local bytes = topic.bytes + (topic.outbox_bytes or 0)
-    if topic.jobs == 0 then return answer_of(objects, bytes) end
-    local ended = topic.base .. ':ended'
-    for _, line in ipairs(call('ZRANGEBYSCORE', ended, '-inf', now_text, 'LIMIT', 0, DUE_MAX)) do
-        begin()
-        job_forget(topic, line)
+-- The objects and bytes that count toward a quota, and those that count toward its allowance for
+-- waiting messages. core/state/quotas/usage.c has the rule.
+local function usage(topic, prefix)
+    local objects, bytes = 0, 0 -- of the outboxes that count toward the quota itself
+    if (topic.outbox or 0) ~= 0 and topic.subscriptions == 0 then
+        local names = topic.base .. ':outbox:names'
+        for _, to in ipairs(call('ZRANGEBYLEX', names, '[' .. prefix, '(' .. prefix .. '\255')) do
+            objects = objects + call('ZCARD', outboxes().key(topic, to))
+            bytes = bytes + call('HGET', topic.base .. ':outbox:bytes', to)
+        end
     end
-    local live, kept = call('ZCARD', topic.base .. ':jobs'), call('ZCARD', ended)
-    return answer_of(objects + live + kept,
-        bytes + live * JOB_BYTES + (kept > 0 and topic.jobs_bytes or 0))
+    return answer_of(topic.count + objects, topic.bytes + bytes, (topic.outbox or 0) - objects,
+        (topic.outbox_bytes or 0) - bytes)
+end
+
+-- The response has the message's topic and cost, or nothing if it is gone.
+local function message_usage(home, id)
+    if home.is_absent then return answer_of() end
+    local topic, m = find(home, id)
+    return m and answer_of(topic.name, m.cost) or answer_of()
 end
 
 local function main()
     local topic = topic_begin()
     if ARGV[1] == 'job' then return job_show(topic, arg(1)) end
-    if ARGV[1] == 'usage' then return usage(topic) end
+    if ARGV[1] == 'usage' then return usage(topic, arg(1)) end
+    if ARGV[1] == 'message_usage' then return message_usage(topic, arg(1)) end
     if ARGV[1] == 'await' then
         begin()
         call('SET', topic.base .. ':awaited', '1', 'PX', arg(1))

@@ -2,7 +2,8 @@
 -- the watch list. None of them keeps an idempotency record. Each function lists its arguments.
 local function arg(i) return ARGV[ARGS + i] end
 
-local TRIM_BATCH = 1000
+local TRIM_BATCHES_MAX = 10
+local WATERMARK_MS = 7 * 86400000 -- RK_WATERMARK_MS
 local WATCH_IDLE_MS = 30000
 
 local outbox = outboxes()
@@ -66,44 +67,26 @@ function relay.outbox_read(topic)
     return answer
 end
 
--- Returns the sum of their costs.
-local function release(topic, seqs)
-    local shared, unused, bytes = {}, {}, 0
-    for i, line in ipairs(call('HMGET', topic.base .. ':outbox:refs', unpack(seqs))) do
-        local count, rest, cost = line:match('^(%d+)( (%d+) .*)$')
-        bytes = bytes + cost
-        if count == '1' then
-            unused[#unused + 1] = seqs[i]
-        else
-            shared[#shared + 1] = seqs[i]
-            shared[#shared + 1] = format('%d%s', count - 1, rest)
-        end
+-- Destination, seq. The response has the number of entries that are left, and a 1 if the trim has
+-- to be repeated.
+function relay.outbox_trim(topic)
+    local key = outbox.key(topic, arg(1))
+    for _ = 1, TRIM_BATCHES_MAX do
+        if not outbox.trim(topic, arg(1), arg(2)) then return answer_of(call('ZCARD', key)) end
     end
-    if #shared > 0 then call('HSET', topic.base .. ':outbox:refs', unpack(shared)) end
-    if #unused > 0 then
-        call('HDEL', topic.base .. ':outbox:refs', unpack(unused))
-        call('HDEL', topic.base .. ':outbox:entries', unpack(unused))
-    end
-    return bytes
+    return answer_of(call('ZCARD', key), 1)
 end
 
--- Destination, seq. The response has the number of entries that are left.
-function relay.outbox_trim(topic)
-    local to, key = arg(1), outbox.key(topic, arg(1))
-    repeat
-        local seqs = call('ZRANGEBYSCORE', key, '-inf', arg(2), 'LIMIT', 0, TRIM_BATCH)
-        if #seqs == 0 then break end
-        begin()
-        local bytes = release(topic, seqs)
-        call('ZREMRANGEBYRANK', key, 0, #seqs - 1)
-        add(topic, 'outbox', -#seqs)
-        add(topic, 'outbox_bytes', -bytes)
-        if call('HINCRBY', topic.base .. ':outbox:bytes', to, text(-bytes)) == 0 then
-            call('HDEL', topic.base .. ':outbox:bytes', to)
-            call('ZREM', topic.base .. ':outbox:names', to)
-        end
-    until #seqs < TRIM_BATCH
-    return answer_of(call('ZCARD', key))
+-- Source, seq, history. The watermark of stream 0 applies to all streams: see queue_append.lua.
+function relay.watermark(topic)
+    begin()
+    for _, stream in ipairs({'0', arg(3)}) do
+        local key = topic.base .. ':mark:' .. stream .. ':' .. arg(1)
+        local seq = math.max(arg(2) + 0, (call('GET', key) or '0'):match('^%d+') + 0)
+        call('SET', key, text(seq) .. ' until=' .. text(now + WATERMARK_MS), 'PX',
+            keep_ms(WATERMARK_MS))
+    end
+    return answer_of()
 end
 
 local function destinations(topic, after, limit)
@@ -111,18 +94,20 @@ local function destinations(topic, after, limit)
         '+', 'LIMIT', 0, limit)
 end
 
--- The destination after which the page begins or '', limit. The response says whether there
--- are more, and then has destination, count, bytes and age of each outbox.
+-- The destination after which the page begins or '', limit, the only destination to show or ''.
+-- The response says whether there are more, and then has destination, count, bytes, age and the
+-- topic's seq for each outbox.
 function relay.outbox(topic)
     if topic.is_absent then return refuse(-4, 'topic', 'there is no such topic') end
     local limit = arg(2) + 0
-    local names = destinations(topic, arg(1), limit + 1)
+    local names = arg(3) == '' and destinations(topic, arg(1), limit + 1) or
+        call('ZRANGEBYLEX', topic.base .. ':outbox:names', '[' .. arg(3), '[' .. arg(3))
     local answer = answer_of(#names > limit and 1 or 0)
     for i = 1, math.min(#names, limit) do
         local key = outbox.key(topic, names[i])
         local first = refs_read(topic, call('ZRANGE', key, 0, 0))[1]
         answer[4 + i] = {names[i], call('ZCARD', key),
-            call('HGET', topic.base .. ':outbox:bytes', names[i]) + 0, now - first.at}
+            call('HGET', topic.base .. ':outbox:bytes', names[i]) + 0, now - first.at, topic.seq}
     end
     return answer
 end

@@ -156,10 +156,21 @@ local function unwatched(home)
     return nil
 end
 
+-- Whether a full Redis has to reject the request. A pipeline can free memory only if its acks
+-- pass, so follow-up messages are accepted while the outboxes that they enter hold little.
+local function grows()
+    if follow_ups == 0 then return false end
+    local base, bytes = call('HGET', KEYS[1] .. ':moved', ARGV[IDS]) or KEYS[1], 0
+    for _, info in ipairs({base .. ':info', base .. ':dead:info'}) do
+        bytes = bytes + (call('HGET', info, 'outbox_bytes') or 0)
+    end
+    return bytes >= SMALL_BYTES
+end
+
 local function main()
     local answer = repeated_answer()
     if answer then return answer end
-    begin(follow_ups > 0)
+    begin(grows())
     forget()
     local home = topic_begin()
     if has_foreign(home) then

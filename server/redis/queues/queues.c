@@ -410,6 +410,8 @@ static handler *handler_of(enum rk_op op)
         [RK_OP_OUTBOX_READ] = rk_outbox_read_start,
         [RK_OP_OUTBOX_TRIM] = rk_outbox_trim_start,
         [RK_OP_DELIVER] = rk_publish_start,
+        [RK_OP_WATERMARK] = rk_watermark_start,
+        [RK_OP_MESSAGE_USAGE] = rk_job_start,
     };
     enum rk_on_redis support = rk_op_info(op)->redis;
     if (support == RK_ON_REDIS_TOPIC_SCRIPT) return rule;

@@ -164,6 +164,7 @@ void rk_args_message(struct rk_args *args, const struct rk_message_in *in);
 void rk_routes_start(struct rk_ask *call);
 void rk_outbox_read_start(struct rk_ask *call);
 void rk_outbox_trim_start(struct rk_ask *call);
+void rk_watermark_start(struct rk_ask *call);
 void rk_outbox_page_start(struct rk_ask *call); /* queue.outbox */
 /* Parses an entry of queue_outbox.lua. The origin's source and seq are not part of it. The
  * result borrows from bytes and the arena. RK_EPROTO, RK_ENOMEM. */
@@ -209,7 +210,7 @@ void rk_ids_start(struct rk_ask *call);
 
 /* --- queues_jobs.c */
 
-void rk_job_start(struct rk_ask *call);
+void rk_job_start(struct rk_ask *call); /* queue.job, internal.message_usage */
 
 /* --- queues_walk.c */
 

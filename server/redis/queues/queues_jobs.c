@@ -1,5 +1,5 @@
-/* queue.job: what became of a message. It is asked of the topic that made the message,
- * whose number its id has. */
+/* queue.job and internal.message_usage. Both ask the topic that created the message, whose
+ * number is in its ID. */
 #include "redis/queues/queues_internal.h"
 
 /* Where things stand in the script's answer. */
@@ -90,11 +90,27 @@ static void answered(struct rk_ask *call, const struct redisReply *reply)
     rk_ask_answer(call, &out);
 }
 
+static void usage_read(struct rk_ask *call, const struct redisReply *reply)
+{
+    struct rk_reply out = {0};
+    bool needs_listing;
+    if (!rk_script_ok(call, reply, &needs_listing)) return;
+    out.found = reply->elements > 4;
+    if (out.found) out.topic = rk_answer_text(reply->element[TOPIC]);
+    out.count = rk_answer_number(reply, 4);
+    rk_ask_answer(call, &out);
+}
+
 static void ask_topic(struct rk_ask *call, struct rk_slice name)
 {
     struct rk_delivery_id id;
     char text[RK_DELIVERY_ID_SIZE];
     struct rk_args args;
+    bool is_usage = call->request.op == RK_OP_MESSAGE_USAGE;
+    if (name.size == 0 && is_usage) {
+        rk_ask_answer(call, &(struct rk_reply){.found = false});
+        return;
+    }
     if (name.size == 0) {
         rk_ask_fail(call, RK_ENOENT, "id",
                     "there is no such job, or it is not kept any more");
@@ -107,9 +123,9 @@ static void ask_topic(struct rk_ask *call, struct rk_slice name)
         return;
     }
     id.attempt = 0;
-    rk_args_begin(&args, call, "job", 1);
+    rk_args_begin(&args, call, rk_op_info(call->request.op)->verb, 1);
     rk_args_add(&args, rk_slice_of(text, rk_delivery_id_print(text, &id)));
-    rk_args_eval(&args, call, RK_SCRIPT_READ, NULL, answered);
+    rk_args_eval(&args, call, RK_SCRIPT_READ, NULL, is_usage ? usage_read : answered);
 }
 
 static void named(struct rk_ask *call, const struct redisReply *reply)

@@ -166,7 +166,8 @@ static void trimmed(struct rk_ask *call, const struct redisReply *reply)
     /* Entries that arrived after the relay's last read were not announced. */
     if (rk_answer_number(reply, 3) != 0)
         rk_outbox_wake(call->store, call->request.topic, call->request.to);
-    rk_ask_answer(call, &(struct rk_reply){.ok = true});
+    rk_ask_answer(call,
+                  &(struct rk_reply){.ok = true, .more = rk_answer_number(reply, 4) != 0});
 }
 
 void rk_outbox_trim_start(struct rk_ask *call)
@@ -176,6 +177,23 @@ void rk_outbox_trim_start(struct rk_ask *call)
     rk_args_add(&args, call->request.to);
     rk_args_number(&args, call->request.number);
     rk_args_eval(&args, call, RK_SCRIPT_RELAY, NULL, trimmed);
+}
+
+static void raised(struct rk_ask *call, const struct redisReply *reply)
+{
+    bool needs_listing;
+    if (rk_script_ok(call, reply, &needs_listing))
+        rk_ask_answer(call, &(struct rk_reply){.ok = true});
+}
+
+void rk_watermark_start(struct rk_ask *call)
+{
+    struct rk_args args;
+    rk_args_begin(&args, call, "watermark", 3);
+    rk_args_add(&args, call->request.name);
+    rk_args_number(&args, call->request.number);
+    rk_args_number(&args, call->store->history);
+    rk_args_eval(&args, call, RK_SCRIPT_RELAY, NULL, raised);
 }
 
 /* --- queue.outbox --- */
@@ -193,7 +211,7 @@ static void page_read(struct rk_ask *call, const struct redisReply *reply)
     }
     for (size_t i = 0; i < count; i++) {
         const struct redisReply *line = reply->element[4 + i];
-        if (line->type != REDIS_REPLY_ARRAY || line->elements != 4) {
+        if (line->type != REDIS_REPLY_ARRAY || line->elements != 5) {
             rk_ask_unreadable(call, RK_EPROTO);
             return;
         }
@@ -203,6 +221,7 @@ static void page_read(struct rk_ask *call, const struct redisReply *reply)
             .count = rk_answer_number(line, 1),
             .bytes = rk_answer_number(line, 2),
             .oldest_ms = rk_answer_number(line, 3),
+            .seq = rk_answer_number(line, 4),
         };
     }
     if (rk_answer_number(reply, 3) != 0 && count != 0)
@@ -214,8 +233,10 @@ void rk_outbox_page_start(struct rk_ask *call)
 {
     const struct rk_request *request = &call->request;
     struct rk_args args;
-    rk_args_begin(&args, call, "outbox", 2);
+    rk_args_begin(&args, call, "outbox", 3);
     rk_args_add(&args, request->after);
     rk_args_number(&args, request->limit != 0 ? request->limit : 100);
+    /* The whole is an internal.outbox_list. */
+    rk_args_add(&args, call->whole != NULL ? call->whole->request.to : RK_SLICE_EMPTY);
     rk_args_eval(&args, call, RK_SCRIPT_RELAY, NULL, page_read);
 }

@@ -192,6 +192,8 @@ void rk_publish_start(struct rk_ask *call)
     add_id_head(&args, call->topic, &head);
     if (RK_HAS(request, FENCE))
         rk_args_number(&args, request->fence);
+    else if (is_deliver && RK_HAS(request, OBJECTS_MAX))
+        rk_args_number(&args, request->objects_max);
     else
         rk_args_text(&args, "");
     rk_args_text(&args, RK_HAS(request, FENCE_NAME) ? "1" : "0");

@@ -35,7 +35,7 @@ static void part_done(struct rk_ask *whole, struct rk_ask *part,
     (void)part;
     if (reply->status == RK_OK) {
         usage->objects += reply->count;
-        usage->stats.bytes += reply->topic_stats->bytes;
+        rk_topic_stats_merge(&usage->stats, reply->topic_stats);
     } else {
         usage->failure = *reply;
         usage->failure.field = RK_SLICE_EMPTY;
@@ -48,7 +48,9 @@ static void topic_counted(struct rk_ask *part, const struct redisReply *reply)
 {
     bool needs_listing;
     if (!rk_script_ok(part, reply, &needs_listing)) return;
-    const struct rk_topic_stats stats = {.bytes = rk_answer_number(reply, 4)};
+    const struct rk_topic_stats stats = {.bytes = rk_answer_number(reply, 4),
+                                         .outbox = rk_answer_number(reply, 5),
+                                         .outbox_bytes = rk_answer_number(reply, 6)};
     rk_ask_answer(part, &(struct rk_reply){.count = rk_answer_number(reply, 3),
                                            .topic_stats = &stats});
 }
@@ -63,7 +65,8 @@ static void topic_count(struct rk_ask *whole, struct rk_slice name)
     } else if (rk_topic_hold(part, name) == NULL) {
         rk_ask_fail(part, RK_ENOMEM, NULL, "out of memory");
     } else {
-        rk_args_begin(&args, part, "usage", 0);
+        rk_args_begin(&args, part, "usage", 1);
+        rk_args_add(&args, whole->request.prefix);
         rk_args_eval(&args, part, RK_SCRIPT_READ, NULL, topic_counted);
     }
 }

@@ -108,9 +108,10 @@ bool rk_access_allows(const struct rk_access *access, struct rk_call *call,
     bool has_all = rk_rights_have(who->rights.all, op);
     bool is_blind = (op == RK_OP_LOCK_INFO || op == RK_OP_SESSION_LIST) &&
                     !rk_access_sees_sessions(who);
+    request->caller = rk_slice_of_string(who->name);
     call->narrowed = 0;
     call->has_next = false;
-    call->is_filtered = !has_all || is_blind;
+    call->is_filtered = !has_all || is_blind || op == RK_OP_QUOTA_LIST;
     if (is_blind && op == RK_OP_SESSION_LIST &&
         rk_access_blind_sessions(request, access->options.arena) != RK_OK)
         return refuse_memory(reply, op);

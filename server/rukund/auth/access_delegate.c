@@ -217,6 +217,7 @@ static enum rk_status copy_request(struct delegation *to, const struct rk_reques
     enum rk_status status = rk_request_decode(&to->request, encoded, &to->arena);
     /* The log form lacks the fields of the call. */
     to->request.client = rk_arena_copy(&to->arena, request->client);
+    to->request.caller = rk_arena_copy(&to->arena, request->caller);
     to->request.seq = request->seq;
     to->request.first_unanswered = request->first_unanswered;
     to->request.deadline_ms = request->deadline_ms;

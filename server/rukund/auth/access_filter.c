@@ -105,6 +105,28 @@ static bool filter_topics(struct rk_arena *arena, const struct rk_call *call,
     return true;
 }
 
+/* Without token.list, the tokens' lines become part of the last one, which has the rest. */
+static bool filter_memory(struct rk_arena *arena, const struct rk_who *who,
+                          struct rk_reply *reply)
+{
+    if (rk_rights_have(who->rights.all, RK_OP_TOKEN_LIST)) return true;
+    struct rk_memory_line *lines =
+        rk_arena_calloc(arena, reply->memory_count, sizeof(*lines));
+    uint32_t count = 0;
+    if (lines == NULL) return false;
+    for (uint32_t i = 0; i < reply->memory_count; i++) {
+        const struct rk_memory_line *line = &reply->memory[i];
+        lines[count].prefix = line->prefix;
+        lines[count].bytes += line->bytes;
+        for (unsigned kind = 0; kind < RK_HOLDING_COUNT; kind++)
+            lines[count].holdings.bytes[kind] += line->holdings.bytes[kind];
+        count += line->token.size == 0;
+    }
+    reply->memory = lines;
+    reply->memory_count = count;
+    return true;
+}
+
 static bool is_foreign_message(const struct rk_call *call, const struct rk_reply *reply)
 {
     if (reply->status == RK_EDENIED) /* as the Redis engine reports it */
@@ -129,6 +151,7 @@ void rk_access_filter(struct rk_access *access, const struct rk_call *call,
     if ((has_sessions && !filter_holders(arena, who, reply)) ||
         (reply->edge_count > 0 && !filter_edges(arena, call, reply)) ||
         (reply->listed_count > 0 && !filter_listed(arena, call, reply)) ||
+        (reply->memory_count > 0 && !filter_memory(arena, who, reply)) ||
         (reply->topic_count > 0 && !filter_topics(arena, call, reply)))
         rk_reply_problem(reply, (enum rk_op)call->op, RK_ENOMEM, NULL,
                          "out of memory while building the response; retry later");

@@ -115,9 +115,8 @@ static void describe_counters(struct rk_buf *out, struct rk_machine *machine)
         count, all.ready, all.delayed, all.in_flight, all.dead, all.bytes, all.expired);
     for (uint32_t i = 0; i < TOPIC_COUNT; i++) {
         struct rk_slice topic = rk_slice_of_string(topic_names[i]);
-        rk_buf_printf(out, ", %s deliverable %" PRIu64 " drained %d", topic_names[i],
-                      rk_machine_ready_count(machine, topic),
-                      rk_machine_topic_is_drained(machine, topic));
+        rk_buf_printf(out, ", %s deliverable %" PRIu64, topic_names[i],
+                      rk_machine_ready_count(machine, topic));
     }
 }
 
@@ -221,31 +220,48 @@ static void check_segments(struct twins *twins, const struct rk_backlog_totals *
         fail("the segments do not add up to the totals");
 }
 
+static void add_residency(struct rk_residency *sum, struct rk_machine *machine,
+                          struct rk_slice key)
+{
+    struct rk_residency topic;
+    if (!rk_machine_topic_residency(machine, key, &topic)) return;
+    sum->hot_bytes += topic.hot_bytes;
+    sum->spillable_bytes += topic.spillable_bytes;
+    sum->cold_count += topic.cold_count;
+    sum->cold_bytes += topic.cold_bytes;
+    sum->index_bytes += topic.index_bytes;
+    sum->disk_bytes += topic.disk_bytes;
+}
+
+/* A spill names the queue of an outbox by a zero byte and its ID. */
+static void add_outboxes(struct rk_residency *sum, struct rk_machine *machine)
+{
+    uint8_t key[1 + sizeof(uint64_t)] = {0};
+    rk_list_each (link, &machine->objects) {
+        const struct rk_object *object = RK_CONTAINER(link, struct rk_object, link);
+        if (object->kind != RK_OBJECT_TOPIC) continue;
+        rk_put_u64(key + 1, object->id);
+        add_residency(sum, machine, rk_slice_of(key, sizeof(key)));
+    }
+}
+
 void check_residency(struct twins *twins)
 {
     struct rk_backlog_totals totals, follower;
-    struct rk_residency sum = {0}, topic;
+    struct rk_residency sum = {0};
     struct rk_topic_stats stats;
     uint64_t topic_count;
     rk_machine_backlog_totals(twins->cold, &totals);
     rk_machine_backlog_totals(twins->follower, &follower);
     rk_machine_topic_totals(twins->cold, &stats, &topic_count);
-    for (uint32_t i = 0; i < TOPIC_COUNT; i++) {
-        if (!rk_machine_topic_residency(twins->cold, rk_slice_of_string(topic_names[i]),
-                                        &topic))
-            continue;
-        sum.hot_bytes += topic.hot_bytes;
-        sum.spillable_bytes += topic.spillable_bytes;
-        sum.cold_count += topic.cold_count;
-        sum.cold_bytes += topic.cold_bytes;
-        sum.index_bytes += topic.index_bytes;
-        sum.disk_bytes += topic.disk_bytes;
-    }
-    if (memcmp(&sum, &totals.all, sizeof(sum)) != 0)
-        fail("the residency of the topics does not add up to the totals");
+    for (uint32_t i = 0; i < TOPIC_COUNT; i++)
+        add_residency(&sum, twins->cold, rk_slice_of_string(topic_names[i]));
     if (sum.hot_bytes + sum.cold_bytes != stats.bytes ||
         sum.spillable_bytes > sum.hot_bytes)
         fail("hot and cold bytes do not add up to the bytes of the topics");
+    add_outboxes(&sum, twins->cold);
+    if (memcmp(&sum, &totals.all, sizeof(sum)) != 0)
+        fail("the residency of the topics does not add up to the totals");
     if (sum.cold_count == 0 && sum.cold_bytes + sum.index_bytes + sum.disk_bytes != 0)
         fail("bytes are counted without a cold message");
     if (memcmp(&totals, &follower, sizeof(totals)) != 0 ||

@@ -2,6 +2,7 @@
 #include "twins.h"
 
 #include "base/hash.h"
+#include "state/resources.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -451,6 +452,7 @@ void twins_init(struct twins *twins)
     expect_ok(rk_machine_new(&twins->plain, &twins->options), "making a machine");
     expect_ok(rk_machine_new(&twins->cold, &twins->options), "making a machine");
     expect_ok(rk_machine_new(&twins->follower, &twins->options), "making a machine");
+    rk_machine_check_growth(twins->cold);
     start(twins);
     append_internal(twins, (struct rk_request){.op = RK_OP_MACHINE_VERSION,
                                                .number = RK_MACHINE_VERSION});

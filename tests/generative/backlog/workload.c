@@ -303,6 +303,29 @@ static void read_statistics(struct workload *work)
     twins_call(twins, &request);
 }
 
+static void trim(struct workload *work, struct rk_slice topic, struct rk_slice to,
+                 uint64_t seq)
+{
+    struct rk_request request = request_on(RK_OP_OUTBOX_TRIM, topic);
+    request.to = to;
+    request.number = seq;
+    twins_call(work->twins, &request);
+    twins_pass(work->twins, 0);
+}
+
+/* What the relay does at a source. The seq of an entry is its time in microseconds. */
+static void read_and_trim(struct workload *work)
+{
+    struct twins *twins = work->twins;
+    struct rk_request request = request_on(RK_OP_OUTBOX_READ, any_topic(work, 0));
+    request.to = chance(twins, 70) ? RK_SLICE_LITERAL("elsewhere") : any_topic(work, 0);
+    request.number = chance(twins, 50) ? 0 : (twins->now - any_duration(work)) * 1000;
+    request.limit = 1; /* a longer read may end at a page that is not loaded */
+    twins_call(twins, &request);
+    if (request.number != 0 && chance(twins, 30))
+        trim(work, request.topic, request.to, request.number);
+}
+
 static void retry(struct workload *work)
 {
     twins_retry(work->twins);
@@ -360,7 +383,7 @@ static const struct step {
     {deliver, 5, true},      {delete_messages, 5, true}, {redrive, 6, true},
     {configure, 3, true},    {set_dead_topic, 1, true},  {administer, 2, true},
     {retry, 4, true},        {compact, 5, true},         {restart, 1, true},
-    {consume_late, 5, true},
+    {consume_late, 5, true}, {read_and_trim, 6, true},
 };
 enum { STEP_KINDS = sizeof(steps) / sizeof(*steps) };
 
@@ -390,7 +413,10 @@ static void drop_all(struct workload *work)
         struct rk_request request =
             request_on(RK_OP_QUEUE_DROP, rk_slice_of_string(topic_names[i]));
         twins_call(work->twins, &request);
-        twins_pass(work->twins, 0);
+        trim(work, request.topic, RK_SLICE_LITERAL("elsewhere"), UINT64_C(1) << 52);
+        for (uint32_t to = 0; to < TOPIC_COUNT; to++)
+            trim(work, request.topic, rk_slice_of_string(topic_names[to]),
+                 UINT64_C(1) << 52);
     }
     check_residency(work->twins);
     rk_machine_backlog_totals(work->twins->cold, &totals);

@@ -87,7 +87,7 @@ static void test_a_client_that_closes_is_forgotten(void **state)
     struct rk_request *request =
         cluster_request(cluster, RK_OP_LOCK_ACQUIRE, TAKE("mine", "a"));
     request->client = rk_slice_of_string("visitor");
-    request->seq = 1;
+    request->seq = request->first_unanswered = 1;
     assert_true(cluster_answer(cluster, cluster_send(cluster, 1, request), 1000)->granted);
     cluster_run(cluster, 500);
     assert_true(is_known(0, "visitor"));

@@ -178,7 +178,7 @@ static void test_caches_give_way(void **state)
     cluster_run(cluster, 60000);
     struct rk_cache_stats stats = stats_of_caches();
     assert_int_equal(stats.entries + stats.evicted, COUNT);
-    assert_in_range(stats.bytes, 700000, 1010000); /* a quarter of the bound */
+    assert_in_range(stats.bytes, 1, 4000000 / 64);
 }
 
 static void test_levels_do_not_flap(void **state)
@@ -271,23 +271,47 @@ static void test_no_write_is_rejected_while_caches_can_evict(void **state)
     assert_true(cluster->now_ms - began_ms < 50);
 }
 
-/* Messages take most of the memory. The cache is below its quarter: it stays until it
- * grows. */
-static void test_a_cache_does_not_grow_into_the_last_free_memory(void **state)
+/* The write alone would take the memory from below the evictions to above the ceiling. */
+static void test_a_large_write_displaces_cache_entries(void **state)
+{
+    (void)state;
+    enum { SIZE = 200000 };
+    static char text[SIZE + 64];
+    fill_caches();
+    uint64_t before = stats_of_caches().bytes;
+    report_use(4000000, 70);
+    snprintf(text, sizeof(text), "{\"topic\":\"t\",\"data\":\"%0*d\"}", SIZE, 0);
+    uint64_t call = cluster_call(cluster, 0, RK_OP_QUEUE_PUBLISH, text);
+    cluster_run(cluster, 200);
+    assert_false(cluster_has_answer(cluster, call));
+    assert_true(stats_of_caches().bytes < before - SIZE);
+    report_use(4000000, 60);
+    assert_int_equal(cluster_answer(cluster, call, 100)->status, RK_OK);
+}
+
+static void test_waiting_writes_keep_their_order(void **state)
 {
     (void)state;
     fill_caches();
-    uint64_t before = stats_of_caches().bytes;
-    report_use(40000000, 76);
-    cluster_run(cluster, 1000);
-    assert_int_equal(stats_of_caches().bytes, before);
-    for (int i = 0; i < 300; i++) {
-        char text[4100];
-        snprintf(text, sizeof(text), "{\"k\":\"more%d\",\"v\":\"%04000d\"}", i, 0);
-        assert_int_equal(cluster_ask(cluster, 0, RK_OP_CACHE_PUT, text)->status, RK_OK);
-    }
-    cluster_run(cluster, 1000);
-    assert_in_range(stats_of_caches().bytes, before / 4, before - 500000);
+    report_use(4000000, 76);
+    uint64_t put = start_put();
+    uint64_t removal = cluster_call(cluster, 0, RK_OP_CACHE_DELETE, "{\"k\":\"new\"}");
+    cluster_run(cluster, 50);
+    assert_false(cluster_has_answer(cluster, put));
+    report_use(4000000, 50);
+    assert_int_equal(cluster_answer(cluster, put, 100)->status, RK_OK);
+    assert_int_equal(cluster_answer(cluster, removal, 100)->status, RK_OK);
+    assert_false(cluster_ask(cluster, 0, RK_OP_CACHE_GET, "{\"k\":\"new\"}")->found);
+}
+
+static void test_a_write_that_adds_nothing_is_accepted(void **state)
+{
+    (void)state;
+    const char *put = "{\"k\":\"a\",\"v\":1}";
+    assert_int_equal(cluster_ask(cluster, 0, RK_OP_CACHE_PUT, put)->status, RK_OK);
+    set_level(1, RK_ROOM_MEMORY, RK_LEVEL_FULL);
+    assert_int_equal(cluster_ask(cluster, 0, RK_OP_CACHE_PUT, put)->status, RK_OK);
+    assert_int_equal(cluster_answer(cluster, start_put(), 5000)->status, RK_EFULL);
 }
 
 /* key: NULL, or that of a caller whose answer is kept. */
@@ -311,19 +335,6 @@ static void reject(const struct rk_reply *taken)
     assert_int_equal(cluster_ask(cluster, 0, RK_OP_QUEUE_NACK, text)->status, RK_OK);
 }
 
-/* Enough for the group of t0 to remember more than a little. */
-static void leave_large_answers(void)
-{
-    enum { SIZE = 100000 };
-    static char text[SIZE + 64];
-    snprintf(text, sizeof(text), "{\"topic\":\"t0\",\"data\":\"%0*d\"}", SIZE, 0);
-    for (int i = 0; i < 15; i++) {
-        const char key[] = {(char)('A' + i), 0};
-        assert_int_equal(cluster_ask(cluster, 0, RK_OP_QUEUE_PUBLISH, text)->status, RK_OK);
-        assert_int_equal(consume(key)->message_count, 1);
-    }
-}
-
 /* As after a start with a lower bound. */
 static void test_a_backlog_beyond_the_bound_can_be_taken(void **state)
 {
@@ -336,32 +347,67 @@ static void test_a_backlog_beyond_the_bound_can_be_taken(void **state)
     assert_int_equal(consume(NULL)->message_count, 1);
 }
 
-static void test_what_workers_leave_behind_ends_before_the_memory(void **state)
+/* Messages in flight, of 100 KB each. */
+static void fill_topic(const char *topic, int count)
+{
+    enum { SIZE = 100000 };
+    static char text[SIZE + 64];
+    for (int i = 0; i < count; i++) {
+        snprintf(text, sizeof(text), "{\"topic\":\"%s\",\"data\":\"%0*d\"}", topic, SIZE,
+                 0);
+        assert_int_equal(cluster_ask(cluster, 0, RK_OP_QUEUE_PUBLISH, text)->status, RK_OK);
+        snprintf(text, sizeof(text), "{\"topic\":\"%s\"}", topic);
+        assert_int_equal(cluster_ask(cluster, 0, RK_OP_QUEUE_CONSUME, text)->message_count,
+                         1);
+    }
+}
+
+static void test_a_nack_loses_its_reason_rather_than_fail(void **state)
 {
     (void)state;
     cluster_run(cluster, 3000); /* the newest machine version */
-    leave_large_answers();
-    for (int i = 0; i < 6; i++)
+    fill_topic("other", 40);
+    for (uint32_t percent = 85; percent <= 86; percent++) {
+        set_percent(1, 50);
         assert_int_equal(publish(0, 0)->status, RK_OK);
-    for (uint32_t node = 0; node < 3; node++) {
-        const char key[] = {(char)('a' + node), 0};
-        set_level(node, RK_ROOM_MEMORY, RK_LEVEL_HIGH);
-        set_percent(node, 85);
-        reject(consume(key));
-        set_percent(node, 86);
-        assert_int_equal(consume("new")->status, RK_EFULL);
-        assert_int_equal(consume(key)->message_count, 1); /* as it was answered */
-        set_percent(node, 94);
-        assert_int_equal(consume(NULL)->status, RK_EFULL);
-        set_percent(node, 93);
+        set_percent(1, percent);
         reject(consume(NULL));
-        set_percent(node, 50);
     }
     const struct rk_reply *dead =
         cluster_ask(cluster, 0, RK_OP_QUEUE_PEEK, "{\"topic\":\"t0\",\"dead\":true}");
-    assert_int_equal(dead->message_count, 6);
-    for (uint32_t i = 0; i < 6; i++)
-        assert_int_equal(dead->messages[i].headers.count, i % 2 == 0);
+    assert_int_equal(dead->message_count, 2);
+    assert_int_equal(dead->messages[0].headers.count, 1);
+    assert_int_equal(dead->messages[1].headers.count, 0);
+}
+
+static const struct rk_reply *keyed_write(const char *caller, uint32_t number)
+{
+    char key[32];
+    struct rk_request *request =
+        cluster_request(cluster, RK_OP_CACHE_PUT, "{\"k\":\"a\",\"v\":1}");
+    snprintf(key, sizeof(key), "%s-%u", caller, number);
+    request->client = rk_slice_of_string(key);
+    request->caller = rk_slice_of_string(caller);
+    request->seq = 1;
+    request->is_kept = true;
+    return cluster_answer(cluster, cluster_send(cluster, number % 3, request), 5000);
+}
+
+static void test_records_slow_only_their_owner(void **state)
+{
+    (void)state;
+    const struct rk_reply *reply;
+    uint32_t count = 0;
+    cluster_run(cluster, 3000);
+    report_use(400000, 10);
+    while ((reply = keyed_write("busy", count))->status == RK_OK)
+        assert_true(++count < 4000);
+    assert_int_equal(reply->status, RK_EFULL);
+    assert_non_null(strstr(reply->text, "idempotency records of token \"busy\""));
+    assert_int_equal(keyed_write("busy", 0)->status, RK_OK); /* a retry */
+    for (uint32_t i = 0; i < 3; i++)
+        assert_int_equal(keyed_write("quiet", i)->status, RK_OK);
+    all_publish(RK_OK);
 }
 
 /* Each write is a batch of its own, so each extends the log's index. */
@@ -422,16 +468,22 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_member_that_is_down, setup, teardown),
         cmocka_unit_test_setup_teardown(test_told_to_who_comes, setup, teardown),
         cmocka_unit_test_setup_teardown(test_caches_give_way, setup, teardown),
-        cmocka_unit_test_setup_teardown(
-            test_what_workers_leave_behind_ends_before_the_memory, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_records_slow_only_their_owner, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(test_a_backlog_beyond_the_bound_can_be_taken, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_cache_writes_wait_for_evictions, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_no_write_is_rejected_while_caches_can_evict,
                                         setup, teardown),
-        cmocka_unit_test_setup_teardown(
-            test_a_cache_does_not_grow_into_the_last_free_memory, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_large_write_displaces_cache_entries, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_waiting_writes_keep_their_order, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_a_write_that_adds_nothing_is_accepted, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_a_nack_loses_its_reason_rather_than_fail,
+                                        setup, teardown),
         cmocka_unit_test_teardown(test_the_log_stays_short_while_memory_is_short, teardown),
         cmocka_unit_test(test_levels_do_not_flap),
     };

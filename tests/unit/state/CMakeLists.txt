@@ -7,7 +7,7 @@ foreach(name IN ITEMS
         delivery_options fairness floors gone jobs names outbox queue_model queue_rules queues search
         # the machine, dedup, sessions and locks
         changes deadlocks dedup dedup_life elapsed error_texts handlers hand_over lock lock_figures lock_graph lock_terms machine
-        definitions members quotas retire schedules routes session steps sweeps tokens tree versions)
+        definitions members quotas records retire schedules routes session steps sweeps tokens tree versions)
     rk_test(test_state_${name} SOURCES test_${name}.c DEPENDS rk_state_bench)
 endforeach()
 add_subdirectory(backlog)

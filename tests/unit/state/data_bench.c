@@ -3,6 +3,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "state/figures.h"
+#include "state/resources.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -64,6 +65,13 @@ static void apply_as(struct bench *bench, struct rk_slice request, struct rk_sli
         .request = request,
         .is_held = bench->is_held && client.size != 0,
     };
+    if (bench->owner != NULL && client.size != 0) command.owner = text_slice(bench->owner);
+    if (bench->key != NULL && client.size != 0) {
+        command.client = text_slice(bench->key);
+        command.seq = 1;
+        command.first_unanswered = 0;
+        command.is_kept = true;
+    }
     struct rk_buf buf;
     rk_buf_init(&buf);
     rk_command_encode(&buf, &command);
@@ -90,6 +98,7 @@ struct bench *bench_new(void)
         free(bench);
         return NULL;
     }
+    rk_machine_check_growth(bench->machine);
     bench->now = START_MS;
     rk_arena_init(&bench->arena);
     rk_buf_init(&bench->log);
@@ -197,6 +206,13 @@ void bench_pass_dead(struct bench *bench, uint64_t ms)
     bench->now += ms;
 }
 
+static bool is_any(void *context, struct rk_slice name)
+{
+    (void)context;
+    (void)name;
+    return true;
+}
+
 bool bench_make_room(struct bench *bench, uint64_t keep, uint64_t bytes)
 {
     struct rk_buf buf;
@@ -204,7 +220,10 @@ bool bench_make_room(struct bench *bench, uint64_t keep, uint64_t bytes)
     struct rk_request request;
     rk_buf_init(&buf);
     rk_arena_init(&arena);
-    bool has_said = rk_machine_make_room(bench->machine, keep, bytes, &buf);
+    bool has_said = rk_machine_evict_caches(bench->machine, keep, bytes, &buf) ||
+                    rk_machine_evict_records(
+                        bench->machine, rk_machine_time(bench->machine), 0, bytes, &buf) ||
+                    rk_machine_evict_jobs(bench->machine, bytes, is_any, NULL, &buf);
     if (has_said) {
         RK_ASSERT(rk_request_decode(&request, rk_buf_slice(&buf), &arena) == RK_OK);
         RK_ASSERT(bench_call(bench, &request)->status == RK_OK);

@@ -21,6 +21,8 @@ struct bench {
     uint64_t now;
     uint64_t seq;
     bool is_held;          /* the next requests show fences of locks that are held */
+    const char *key;       /* the Idempotency-Key of the next requests, or NULL */
+    const char *owner;     /* that their commands name, or NULL */
     struct rk_arena arena; /* of the last reply */
     struct rk_reply reply;
     bool has_reply;
@@ -58,8 +60,7 @@ const struct rk_reply *bench_query(struct bench *bench, const struct rk_request 
 void bench_pass(struct bench *bench, uint64_t ms);
 /* Time passes without a leader: nothing is proposed. */
 void bench_pass_dead(struct bench *bench, uint64_t ms);
-/* What a leader does each 100 ms while memory is short, see rk_machine_make_room. False:
- * there is nothing to say. */
+/* One round of evictions, as while memory is short. False: there is nothing to evict. */
 bool bench_make_room(struct bench *bench, uint64_t keep, uint64_t bytes);
 /* Snapshot, restore into a new machine, compare digests, go on with the new one. */
 void bench_restore(struct bench *bench);

@@ -2,6 +2,7 @@
 #include "cache_bench.h"
 
 #include "state/caches/caches.h"
+#include "state/resources.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

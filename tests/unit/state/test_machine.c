@@ -38,8 +38,8 @@ static enum rk_status apply_request(struct world *world, const struct rk_request
 static void test_command_codec(void **state)
 {
     (void)state;
-    struct rk_command in = {text("client"),  7,     5,    123456789, 99, 3,
-                            text("request"), false, false};
+    struct rk_command in = {text("client"), 7,     5,    123456789, 99, 3, text("request"),
+                            RK_SLICE_EMPTY, false, false};
     struct rk_command out;
     struct rk_buf bytes;
     rk_buf_init(&bytes);

@@ -5,6 +5,8 @@
 #include "base/slot.h"
 #include "state/contents.h"
 #include "state/outbox.h"
+#include "state/resources.h"
+#include "state/backlog.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -12,6 +14,8 @@
 #include <stdio.h>
 
 #include <cmocka.h>
+
+enum { DROPPED_WATERMARK_MS = 600000 };
 
 /* The result of the last read_outbox. */
 static struct {
@@ -218,6 +222,8 @@ static void test_repeated_deliveries_are_dropped(void **state)
     assert_int_equal(deliver(bench, "all"), 3);
     assert_int_equal(q_info(bench, "all")->ready, 1);
     assert_int_equal(q_simple(bench, RK_OP_QUEUE_DROP, "all"), RK_OK);
+    bench_pass(bench, DROPPED_WATERMARK_MS - 1);
+    assert_int_equal(deliver(bench, "all"), 3);
     bench_pass(bench, RK_WATERMARK_MS - 1);
     assert_int_equal(deliver(bench, "all"), 3);
     assert_false(exists(bench, "all"));
@@ -471,6 +477,90 @@ static void test_a_restored_backup_migrates_with_everything(void **state)
     bench_free(to);
 }
 
+static uint64_t held(struct bench *bench, enum rk_holding kind)
+{
+    struct rk_holdings holdings = {{0}};
+    rk_machine_holdings(bench->machine, &holdings);
+    return holdings.bytes[kind];
+}
+
+static void test_a_dropped_topic_loses_its_watermarks(void **state)
+{
+    struct bench *bench = *state;
+    subscribe(bench);
+    q_put(bench, "1");
+    assert_int_equal(read_outbox(bench, "t", "all", 0), 1);
+    assert_int_equal(deliver(bench, "all"), 1);
+    assert_true(held(bench, RK_HOLDS_WATERMARKS) > 0);
+    assert_int_equal(q_simple(bench, RK_OP_QUEUE_DROP, "all"), RK_OK);
+    bench_pass(bench, DROPPED_WATERMARK_MS);
+    assert_int_equal(held(bench, RK_HOLDS_WATERMARKS), 0);
+}
+
+static void test_entries_expire_behind_the_head(void **state)
+{
+    struct bench *bench = *state;
+    subscribe(bench);
+    q_put(bench, "1");
+    assert_int_equal(
+        q_publish(bench, "t", "2", (struct rk_message_in){.ttl_ms = 50})->status, RK_OK);
+    q_put(bench, "3");
+    bench_pass(bench, 50 + RK_OUTBOX_GRACE_MS);
+    assert_int_equal(read_outbox(bench, "t", "all", 0), 2);
+    assert_true(is_text(batch.messages[1].data.bytes, "3"));
+    assert_int_equal(q_info(bench, "t")->outbox, 2);
+}
+
+static void test_a_watermark_discards_a_delivery_in_flight(void **state)
+{
+    struct bench *bench = *state;
+    subscribe(bench);
+    for (int i = 0; i < 3; i++)
+        q_put(bench, "1");
+    assert_int_equal(read_outbox(bench, "t", "all", 0), 3);
+    struct rk_request raise = {.op = RK_OP_WATERMARK,
+                               .topic = text_slice("all"),
+                               .name = text_slice("t"),
+                               .number = batch.messages[1].origin.seq};
+    assert_true(bench_call(bench, &raise)->ok);
+    assert_int_equal(deliver(bench, "all"), 3);
+    assert_int_equal(q_info(bench, "all")->ready, 1);
+}
+
+static void test_old_entries_can_spill_after_their_conversion(void **state)
+{
+    struct bench *bench = *state;
+    struct rk_backlog_totals totals;
+    struct rk_buf encoded = {0};
+    struct rk_request request;
+    char data[8];
+    bench_raise(bench, RK_RESOURCES_VERSION - 1);
+    subscribe(bench);
+    for (int i = 0; i < 40; i++) {
+        if (i == 30) bench_raise(bench, RK_RESOURCES_VERSION);
+        (void)snprintf(data, sizeof(data), "%d", i);
+        q_put(bench, data);
+    }
+    rk_machine_backlog_totals(bench->machine, &totals);
+    uint64_t before = totals.all.spillable_bytes, steps = 0;
+    for (; rk_machine_convert_request(bench->machine, 2000, &encoded); steps++) {
+        assert_int_equal(rk_request_decode(&request, rk_buf_slice(&encoded), &batch.arena),
+                         RK_OK);
+        assert_int_equal(bench_call(bench, &request)->status, RK_OK);
+        bench_restore(bench);
+        rk_buf_reset(&encoded);
+    }
+    rk_buf_fini(&encoded);
+    assert_in_range(steps, 2, 30);
+    rk_machine_backlog_totals(bench->machine, &totals);
+    assert_true(totals.all.spillable_bytes > 3 * before);
+    assert_int_equal(read_outbox(bench, "t", "all", 0), 40);
+    for (int i = 0; i < 40; i++) {
+        (void)snprintf(data, sizeof(data), "%d", i);
+        assert_true(is_text(batch.messages[i].data.bytes, data));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -488,6 +578,10 @@ int main(void)
         NEWEST_TEST(test_the_work_of_one_request_is_limited),
         NEWEST_TEST(test_reads_are_paged),
         NEWEST_TEST(test_the_relay_learns_of_new_entries),
+        NEWEST_TEST(test_a_dropped_topic_loses_its_watermarks),
+        NEWEST_TEST(test_entries_expire_behind_the_head),
+        NEWEST_TEST(test_a_watermark_discards_a_delivery_in_flight),
+        QUEUE_TEST(test_old_entries_can_spill_after_their_conversion),
         cmocka_unit_test(test_a_restored_backup_migrates_with_everything),
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);

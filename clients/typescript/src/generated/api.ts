@@ -2704,7 +2704,7 @@ export interface QuotaDeleteResponse {
 /**
  * The request of `quota.list`.
  *
- * Lists quotas with their usage, in order of prefix.
+ * Lists quotas with their usage, in order of prefix, and who holds the node's memory.
  *
  * Permission: `quota.list`. Built-in roles: `admin`, `app`, `observer`.
  */
@@ -2721,6 +2721,12 @@ export interface QuotaListRequest {
 export interface QuotaListResponse {
   /** The quotas. */
   quotas: Quota[];
+  /**
+   * Who holds memory on the responding node: a line for each listed quota. The first page of a
+   * request without `prefix` also has lines for tokens and for the rest. Data in Redis is not
+   * included.
+   */
+  memory?: MemoryHolder[];
   /** Cursor for the next page. Absent on the last page. */
   after?: string;
   /** Read position (a session consistency token). The client tracks it for you. */
@@ -2739,6 +2745,48 @@ export interface Quota {
   bytes: number;
   /** Number of objects, including those under nested quotas. */
   objects: number;
+  /**
+   * Bytes that wait in outboxes for subscribers or for topics outside the prefix. They have a
+   * separate allowance of `bytes_max`.
+   */
+  waiting_bytes: number;
+  /** Number of those messages. Their allowance is `objects_max`. */
+  waiting_objects: number;
+}
+
+/** An item of `memory` in QuotaListResponse. */
+export interface MemoryHolder {
+  /** Prefix of the quota. The line excludes nested quotas. */
+  prefix?: string;
+  /**
+   * Name of the token. Tokens are listed only with the permission `token.list`. The line for the
+   * rest has neither `prefix` nor `token`.
+   */
+  token?: string;
+  /** Sum of the following sizes. Each is in bytes, and absent if it is 0. */
+  bytes: number;
+  /** Messages in memory, including outboxes, and the index of those on disk. */
+  messages?: number;
+  /** Cache entries. */
+  caches?: number;
+  /** Locks with their holders and waiters. */
+  locks?: number;
+  /** Publish IDs and unique keys that are kept for deduplication. */
+  publish_ids?: number;
+  /** Job records and results. */
+  jobs?: number;
+  /** Records with which the relay and the scheduler drop duplicates. */
+  watermarks?: number;
+  /** Highest fencing tokens of topics and caches. */
+  fences?: number;
+  /** Topics, caches, subscriptions and schedules, without their data. */
+  settings?: number;
+  /** Sessions. */
+  sessions?: number;
+  /** Responses that are stored under an `Idempotency-Key`. */
+  keyed_responses?: number;
+  /** Responses that are stored for the retries of a request ID. */
+  responses?: number;
 }
 
 /**
@@ -2752,15 +2800,13 @@ export interface Quota {
  */
 export interface QuotaSetRequest {
   /**
-   * Prefix of the names. The name of a cache entry is `CACHE/KEY`, or only the key in the default
-   * cache.
+   * Prefix of the names, which must not end in `*`. The name of a cache entry is `CACHE/KEY`, or
+   * only the key in the default cache.
    */
   prefix: string;
   /** Maximum size in bytes, including overhead. 0 means no limit. Default: 0. */
   bytes_max?: number | undefined;
-  /**
-   * Maximum number of messages, job records, cache entries and locks. 0 means no limit. Default: 0.
-   */
+  /** Maximum number of messages, cache entries and locks. 0 means no limit. Default: 0. */
   objects_max?: number | undefined;
 }
 

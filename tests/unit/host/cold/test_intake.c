@@ -104,7 +104,7 @@ static void test_a_rejection_names_the_fullest_node(void **state)
     }
     for (uint32_t node = 0; node < 3; node++) {
         char named[32];
-        (void)snprintf(named, sizeof(named), "node n%u has", node + 1);
+        (void)snprintf(named, sizeof(named), "node n%u is near", node + 1);
         traffic.extra_bytes[node] = LIMIT / 100 * 3;
         traffic_run(200);
         check_rejection(traffic_answer(consume_call("t", 0)), named);
@@ -113,23 +113,17 @@ static void test_a_rejection_names_the_fullest_node(void **state)
 }
 
 /* The client never says that it has received a response, so all are kept. */
-static void test_records_of_consumes_cannot_exhaust_the_memory(void **state)
+static void test_records_of_consumes_do_not_keep_their_messages(void **state)
 {
     (void)state;
-    const struct rk_reply *reply;
-    uint32_t count = 0;
-    for (;; count += BATCH) {
-        reply = traffic_answer(traffic_call(
+    for (uint32_t count = 0; count < COUNT; count += BATCH) {
+        const struct rk_reply *reply = traffic_answer(traffic_call(
             1, RK_OP_QUEUE_CONSUME,
             "{\"topic\":\"t\",\"max\":%u,\"client\":\"c%u\",\"seq\":1}", BATCH, count));
-        if (reply->status != RK_OK) break;
         assert_int_equal(reply->message_count, BATCH);
         traffic_settle(RK_OP_QUEUE_ACK, reply);
     }
-    check_rejection(reply, "idempotency records");
-    assert_true(traffic.peak_bytes < LIMIT / 100 * 90);
-    traffic_run(75000);
-    traffic_drain("t", count, COUNT - count);
+    assert_true(traffic.peak_bytes < LIMIT / 2);
 }
 
 static const struct rk_reply *redrive(const char *topic, uint32_t limit)
@@ -158,19 +152,14 @@ static void test_a_small_redrive_needs_little_memory(void **state)
 }
 
 /* These nodes have no relay, so the outbox only grows. */
-static void test_a_redrive_loop_is_rejected(void **state)
+static void test_an_outbox_spills(void **state)
 {
     (void)state;
-    const struct rk_reply *reply;
     nack_all();
-    uint32_t count = 0;
-    while ((reply = redrive("t", 100))->status == RK_OK) {
-        assert_int_equal(reply->count, 100);
-        count += 100;
-    }
-    check_rejection(reply, "redrive rejected");
-    assert_true(count >= 500);
-    assert_in_range(traffic.peak_bytes / (LIMIT / 100), 50, 84);
+    for (uint32_t count = 0; count < COUNT; count += 100)
+        assert_int_equal(redrive("t", 100)->count, 100);
+    assert_true(traffic.peak_bytes < LIMIT / 100 * 62);
+    assert_true(traffic_totals(0).all.cold_count > COUNT / 2);
 }
 
 int main(void)
@@ -181,9 +170,9 @@ int main(void)
         TEST(test_long_polls_are_limited_too),
         TEST(test_draining_works_while_publishes_are_rejected),
         TEST(test_a_rejection_names_the_fullest_node),
-        TEST(test_records_of_consumes_cannot_exhaust_the_memory),
+        TEST(test_records_of_consumes_do_not_keep_their_messages),
         TEST(test_a_small_redrive_needs_little_memory),
-        TEST(test_a_redrive_loop_is_rejected),
+        TEST(test_an_outbox_spills),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

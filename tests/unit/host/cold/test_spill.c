@@ -257,7 +257,7 @@ static void test_compaction_needs_memory_but_no_disk_space(void **state)
     enum { LIMIT = 16 * MIB };
     publish_cold(LIMIT);
     set_disks(RK_LEVEL_FULL);
-    traffic.other_bytes = LIMIT / 100 * 80;
+    traffic.other_bytes = LIMIT / 100 * 86;
     traffic_run(50);
     delete_most();
     traffic_run(2000);
@@ -265,6 +265,27 @@ static void test_compaction_needs_memory_but_no_disk_space(void **state)
     traffic.other_bytes = 0;
     traffic_run(2000);
     assert_true(is_dense(SEGMENT));
+}
+
+/* A quarter of each segment is dead, which is too little for a normal compaction. */
+static void test_a_low_disk_gets_back_the_space_of_deleted_messages(void **state)
+{
+    (void)state;
+    struct rk_slice doomed[SPARSE_COUNT / 4];
+    publish_cold(16 * MIB);
+    uint64_t before = traffic_totals(0).segment_bytes;
+    for (uint32_t i = 0; i < SPARSE_COUNT / 4; i++)
+        doomed[i] = ids[4 * i];
+    assert_int_equal(traffic_by_ids(0, RK_OP_QUEUE_DELETE, doomed, SPARSE_COUNT / 4),
+                     RK_OK);
+    traffic_run(1000);
+    assert_int_equal(traffic_metrics().compactions, 0);
+    set_disks(RK_LEVEL_HIGH);
+    traffic_run(2000);
+    assert_true(traffic_totals(0).segment_bytes < before / 10 * 8);
+    uint64_t compactions = traffic_metrics().compactions;
+    traffic_run(1000);
+    assert_int_equal(traffic_metrics().compactions, compactions);
 }
 
 static void test_a_corrupt_segment_is_not_compacted(void **state)
@@ -307,6 +328,7 @@ int main(void)
         TEST(test_the_page_cache_shrinks_while_memory_is_short),
         TEST(test_an_idle_group_is_compacted),
         TEST(test_compaction_needs_memory_but_no_disk_space),
+        TEST(test_a_low_disk_gets_back_the_space_of_deleted_messages),
         TEST(test_a_corrupt_segment_is_not_compacted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

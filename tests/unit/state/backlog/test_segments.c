@@ -230,9 +230,9 @@ static void test_a_segment_without_its_large_messages_is_sparse(void **state)
     assert_int_equal(segment.message_count, 100);
 }
 
-static void test_one_entry_loads_at_most_32_mib(void **state)
+static void test_one_entry_loads_at_most_4_mib(void **state)
 {
-    enum { COUNT = 80, SIZE = MIB / 2 };
+    enum { COUNT = 12, SIZE = MIB / 2 };
     struct cold_bench *cold = *state;
     struct bench *bench = cold->bench;
     uint64_t serials[COUNT];
@@ -244,8 +244,8 @@ static void test_one_entry_loads_at_most_32_mib(void **state)
     }
     cold_spill_all(cold, RK_SPILL_BYTES_MAX);
     uint64_t first = q_json(bench, RK_OP_QUEUE_REDRIVE, "{'topic':'t'}")->count;
-    assert_in_range(first, 32 * MIB / SIZE - 2, 32 * MIB / SIZE);
-    assert_true(cold_totals(cold).all.hot_bytes <= 32 * MIB + SIZE);
+    assert_in_range(first, 4 * MIB / SIZE - 2, 4 * MIB / SIZE);
+    assert_true(cold_totals(cold).all.hot_bytes <= 4 * MIB + SIZE);
     assert_int_equal(q_json(bench, RK_OP_QUEUE_REDRIVE, "{'topic':'t'}")->count,
                      COUNT - first);
     assert_int_equal(cold_drain(cold, "t", serials, COUNT), COUNT);
@@ -344,7 +344,7 @@ int main(void)
         COLD_TEST(test_cold_unique_keys_reject_only_their_own_duplicates),
         COLD_TEST(test_compaction_frees_sparse_segments),
         COLD_TEST(test_a_segment_without_its_large_messages_is_sparse),
-        COLD_TEST(test_one_entry_loads_at_most_32_mib),
+        COLD_TEST(test_one_entry_loads_at_most_4_mib),
         COLD_TEST(test_scattered_delays_end_on_time),
         COLD_TEST(test_interleaved_runs_are_searched_and_purged_in_steps),
     };

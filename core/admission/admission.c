@@ -1,0 +1,91 @@
+#include "admission/admission.h"
+
+#include "base/mutant.h"
+
+enum { ANY = 0 };
+
+/* In percent of the limit, by standing. A missing row sets no ceiling. */
+static const uint8_t ceilings[RK_RESOURCE_COUNT][RK_PURPOSE_COUNT][RK_STANDING_COUNT] =
+    {
+        [RK_RESOURCE_MEMORY] =
+            {
+                [RK_FOR_DRAINING] = {76, 94, ANY},
+                [RK_FOR_MOVING] = {80, 86, ANY},
+                [RK_FOR_LOCKING] = {90, 90, 90},
+                [RK_FOR_SETTINGS] = {88, 88, 88},
+                [RK_FOR_STORING] = {80, 80, 80},
+            },
+        [RK_RESOURCE_SPILLABLE] =
+            {
+                [RK_FOR_MOVING] = {50, ANY, ANY},
+                [RK_FOR_STORING] = {50, ANY, ANY},
+            },
+        [RK_RESOURCE_IN_FLIGHT] =
+            {
+                [RK_FOR_DRAINING] = {50, 56, 56},
+            },
+        [RK_RESOURCE_RECORDS] =
+            {
+                [RK_FOR_FREEING] = {125, ANY, ANY},
+                [RK_FOR_DRAINING] = {100, ANY, ANY},
+                [RK_FOR_MOVING] = {125, ANY, ANY},
+                [RK_FOR_LOCKING] = {100, 175, 175},
+                [RK_FOR_SETTINGS] = {100, 150, 150},
+                [RK_FOR_STORING] = {100, 150, 150},
+            },
+        [RK_RESOURCE_PROPOSED] =
+            {
+                [RK_FOR_DRAINING] = {100, 200, 200},
+                [RK_FOR_MOVING] = {100, 200, 200},
+                [RK_FOR_SETTINGS] = {100, 200, 200},
+                [RK_FOR_STORING] = {100, 200, 200},
+            },
+        [RK_RESOURCE_DISK] =
+            {
+                [RK_FOR_MOVING] = {RK_DISK_LOW, ANY, ANY},
+                [RK_FOR_LOCKING] = {RK_DISK_EXHAUSTED, RK_DISK_EXHAUSTED,
+                                    RK_DISK_EXHAUSTED},
+                [RK_FOR_SETTINGS] = {RK_DISK_FULL, RK_DISK_FULL, RK_DISK_FULL},
+                [RK_FOR_STORING] = {RK_DISK_LOW, RK_DISK_LOW, RK_DISK_LOW},
+            },
+        [RK_RESOURCE_QUOTA] =
+            {
+                [RK_FOR_DRAINING] = {100, 100, 100},
+                [RK_FOR_MOVING] = {200, 200, ANY},
+                [RK_FOR_LOCKING] = {100, 100, 100},
+                [RK_FOR_STORING] = {100, 200, 200},
+            },
+        [RK_RESOURCE_WAITING] =
+            {
+                [RK_FOR_DRAINING] = {100, 200, 200},
+                [RK_FOR_MOVING] = {100, 200, ANY},
+                [RK_FOR_STORING] = {100, 200, 200},
+            },
+};
+
+uint64_t rk_claim_ceiling(const struct rk_claim *claim)
+{
+    uint64_t percent = ceilings[claim->resource][claim->purpose][claim->standing];
+    if (RK_MUTANT(relay_without_reserve) && claim->purpose == RK_FOR_MOVING)
+        percent = ceilings[claim->resource][RK_FOR_STORING][RK_HOLDS_MUCH];
+    if (percent == ANY || claim->limit == 0 || claim->limit == UINT64_MAX)
+        return UINT64_MAX;
+    return claim->limit / 100 * percent + claim->limit % 100 * percent / 100;
+}
+
+enum rk_verdict rk_admit(const struct rk_claim *claim)
+{
+    if (claim->amount == 0) return RK_PROCEED;
+    uint64_t ceiling = rk_claim_ceiling(claim);
+    uint64_t expected = claim->used + claim->reserved;
+
+    if (claim->used + claim->amount > ceiling)
+        return claim->is_being_freed ? RK_WAIT : RK_REJECT;
+    /* Reservations are upper bounds, so only the next measurement can justify a rejection.
+     */
+    if (expected + claim->amount > ceiling) return RK_WAIT;
+    bool is_ahead = claim->pace != 0 && expected > claim->pace;
+    return is_ahead && claim->is_being_freed && claim->standing == RK_HOLDS_MUCH
+               ? RK_WAIT
+               : RK_PROCEED;
+}

@@ -1,0 +1,73 @@
+/* admission.h - the one policy that decides whether a request may use a resource.
+ *
+ * A caller describes what the request is for, how much it adds at most, and the state of
+ * the account that it adds to. The policy is a pure function of these. The host keeps the
+ * accounts of memory and disk, and the broker those of quotas. docs/internals/admission.md
+ * gives the reasons for the ceilings. */
+#ifndef RK_ADMISSION_ADMISSION_H
+#define RK_ADMISSION_ADMISSION_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+enum rk_purpose {
+    RK_FOR_FREEING,  /* acks, releases, deletes, purges, and writes that add nothing net */
+    RK_FOR_DRAINING, /* consumes and redrives, which load messages so that they can go */
+    RK_FOR_MOVING,   /* follow-up messages and the relay's deliveries */
+    RK_FOR_LOCKING,  /* locks and sessions */
+    RK_FOR_SETTINGS, /* new topics, caches, subscriptions, schedules, tokens and roles */
+    RK_FOR_STORING,  /* publishes and cache writes */
+    RK_PURPOSE_COUNT
+};
+
+enum rk_resource {
+    RK_RESOURCE_MEMORY,    /* resident memory; the limit is --memory-bytes */
+    RK_RESOURCE_SPILLABLE, /* waiting messages in memory; the same limit */
+    RK_RESOURCE_IN_FLIGHT, /* delivered messages; the same limit */
+    RK_RESOURCE_RECORDS,   /* retained records; the limit is their share of memory */
+    RK_RESOURCE_PROPOSED,  /* the growth of entries that are not applied yet */
+    RK_RESOURCE_DISK,      /* enum rk_disk_use; the limit is 100 */
+    RK_RESOURCE_QUOTA,     /* bytes or objects under a prefix */
+    RK_RESOURCE_WAITING,   /* the same for copies that wait in outboxes */
+    RK_RESOURCE_COUNT
+};
+
+/* The state of a disk, as a percentage that the ceilings can refer to. */
+enum rk_disk_use {
+    RK_DISK_FREE = 0,
+    RK_DISK_LOW = 80,       /* the remaining space is needed to drain the backlog */
+    RK_DISK_TIGHT = 85,     /* half of that space is gone */
+    RK_DISK_FULL = 90,      /* only the reserve is left */
+    RK_DISK_EXHAUSTED = 95, /* half of the reserve is gone too */
+};
+
+/* Those who hold little may use a reserve that the others cannot take. */
+enum rk_standing {
+    RK_HOLDS_MUCH,
+    RK_HOLDS_LITTLE, /* the request's topic or owner is not the cause of a shortage */
+    RK_HOLDS_LAST,   /* besides, no other request could free the resource */
+    RK_STANDING_COUNT
+};
+
+struct rk_claim {
+    enum rk_resource resource;
+    enum rk_purpose purpose;
+    enum rk_standing standing;
+    uint64_t amount;   /* an upper bound on what the request adds */
+    uint64_t limit;    /* 0: none */
+    uint64_t used;     /* at the last measurement */
+    uint64_t reserved; /* by admitted requests that it does not include yet */
+    /* While the resource is being freed, those who hold much wait above this; 0: never. */
+    uint64_t pace;
+    bool is_being_freed; /* by spills or evictions, and the request can still wait for that
+                          */
+};
+
+enum rk_verdict { RK_PROCEED, RK_WAIT, RK_REJECT }; /* the later one prevails */
+
+enum rk_verdict rk_admit(const struct rk_claim *claim);
+
+/* The most that `used` may be after the request; UINT64_MAX: there is no such limit. */
+uint64_t rk_claim_ceiling(const struct rk_claim *claim);
+
+#endif

@@ -1,0 +1,404 @@
+/* Upper bounds on what a request adds to the state, computed before it is proposed. */
+#include "state/resources.h"
+
+#include "api/delivery_id.h"
+#include "base/mutant.h"
+#include "base/slot.h"
+#include "state/caches/caches.h"
+#include "state/idempotency/dedup.h"
+#include "state/queues/flow.h"
+#include "state/queues/jobs.h"
+#include "state/queues/outbox_queue.h"
+
+enum {
+    /* Logical bytes that cover one object of any kind without its names, and a stored
+     * response with an error text. */
+    OBJECT_BYTES = 1024,
+    RESPONSE_BYTES = 1024,
+    LINE_BYTES = 96, /* of a response's line with a delivery ID */
+    /* A message's headers as a dead letter, and the outbox or topic that it may create. */
+    BURIAL_BYTES = 2 * OBJECT_BYTES + 6 * RK_NAME_MAX,
+    /* What a response or record typically keeps, which is what a share is checked for. */
+    KEPT_RESPONSE_BYTES = 256,
+    KEPT_LINE_BYTES = 40,
+};
+
+static uint64_t smaller(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+static void add_record(struct rk_growth *growth, enum rk_holding kind, uint64_t bytes)
+{
+    growth->bytes += bytes;
+    growth->record_bytes += bytes;
+    growth->record_kinds |= 1u << kind;
+}
+
+static void add_fence(struct rk_growth *growth, const struct rk_request *request)
+{
+    if (RK_HAS(request, FENCE))
+        add_record(growth, RK_HOLDS_FENCES,
+                   OBJECT_BYTES + request->topic.size + request->cache.size +
+                       request->key.size + request->fence_name.size);
+}
+
+/* The request's topic, or NULL if the request may create it. */
+static const struct rk_topic *
+use_topic(struct rk_growth *growth, const struct rk_machine *machine, struct rk_slice name)
+{
+    const struct rk_topic *topic = rk_topic_find(machine, name);
+    if (topic == NULL) add_record(growth, RK_HOLDS_SETTINGS, RK_TOPIC_BYTES + name.size);
+    return topic;
+}
+
+static uint64_t outbox_bytes_of(const struct rk_machine *machine, struct rk_slice topic)
+{
+    const struct rk_source *source = rk_source_find(machine, topic);
+    return source != NULL ? source->bytes : 0;
+}
+
+/* An entry of any machine version, without the outbox. */
+static uint64_t entry_bytes_of(const struct rk_message_in *message)
+{
+    return rk_publish_cost(message) + 2 * (RK_OUTBOX_ENTRY_BYTES - RK_MESSAGE_BYTES) +
+           message->publish_id.size + message->unique_key.size;
+}
+
+static void add_copies(struct rk_growth *growth, const struct rk_machine *machine,
+                       const struct rk_source *source, const struct rk_message_in *message)
+{
+    uint64_t copies = RK_MUTANT(fan_out_counted_once) ? 1 : source->routes.count;
+    uint64_t each = entry_bytes_of(message);
+    uint64_t own = machine->version < RK_RESOURCES_VERSION
+                       ? RK_OUTBOX_ENTRY_BYTES + RK_NAME_MAX
+                       : RK_MESSAGE_BYTES;
+    growth->bytes += each + copies * own;
+    growth->shared_bytes += (copies - 1) * each;
+    growth->spillable_bytes += copies * rk_publish_cost(message);
+}
+
+static void add_message(struct rk_growth *growth, const struct rk_message_in *message)
+{
+    uint64_t cost = rk_publish_cost(message);
+    growth->bytes += cost;
+    growth->spillable_bytes += cost;
+    if (message->tenant.size != 0)
+        growth->bytes += RK_TENANT_BYTES + RK_FLOW_BYTES + message->tenant.size;
+    if (message->unique_scope == RK_UNIQUE_WINDOW)
+        add_record(growth, RK_HOLDS_PUBLISH_IDS,
+                   RK_DEDUP_BYTES + 16 + message->unique_key.size);
+    else if (message->unique_scope != RK_UNIQUE_NONE)
+        growth->bytes += RK_DEDUP_BYTES + 16 + message->unique_key.size;
+}
+
+/* queue.publish and internal.deliver. */
+static void grow_by_publish(struct rk_growth *growth, const struct rk_machine *machine,
+                            const struct rk_request *request)
+{
+    const struct rk_topic *topic = use_topic(growth, machine, request->topic);
+    const struct rk_source *source = rk_source_find(machine, request->topic);
+    bool is_fanout = source != NULL && source->routes.count != 0;
+    uint32_t count =
+        is_fanout ? rk_fanout_batch_count(source, request) : request->message_count;
+
+    for (const struct rk_message_in *in = request->messages; in < request->messages + count;
+         in++) {
+        if (in->origin.source.size != 0 &&
+            (in == request->messages || in->origin.stream != in[-1].origin.stream ||
+             !rk_slice_is_equal(in->origin.source, in[-1].origin.source)))
+            growth->bytes += OBJECT_BYTES + request->topic.size + in->origin.source.size;
+        if (in->ttl_ms == RK_OUTBOX_TTL_EXPIRED && request->op == RK_OP_DELIVER) continue;
+        if (in->publish_id.size != 0)
+            add_record(growth, RK_HOLDS_PUBLISH_IDS,
+                       RK_DEDUP_BYTES + 16 + in->publish_id.size);
+        if (is_fanout)
+            add_copies(growth, machine, source, in);
+        else
+            add_message(growth, in);
+    }
+    add_fence(growth, request);
+    if (is_fanout) {
+        growth->bytes += source->routes.count * (RK_TOPIC_BYTES + request->topic.size);
+        growth->topic_bytes = source->bytes;
+    } else if (topic != NULL) {
+        growth->topic_bytes = topic->spillable_bytes;
+        growth->has_ready = topic->state_counts[RK_MESSAGE_READY] != 0;
+    }
+    if (request->op == RK_OP_DELIVER)
+        growth->purpose = growth->spillable_bytes != 0 ? RK_FOR_MOVING : RK_FOR_FREEING;
+}
+
+/* The most that `count` messages take, if all but the last two stay below `bytes_max`. A
+ * thawed message may bring its unique key. */
+static uint64_t batch_bytes(const struct rk_topic *topic, uint64_t count,
+                            uint64_t bytes_max)
+{
+    return smaller(count * topic->cost_max, bytes_max + 2 * (uint64_t)topic->cost_max);
+}
+
+static uint64_t thaw_bytes(const struct rk_machine *machine, const struct rk_topic *topic,
+                           uint64_t count, uint64_t bytes_max)
+{
+    if (topic == NULL) return 0;
+    count = smaller(count, topic->cold.count);
+    uint64_t bytes = smaller(batch_bytes(topic, count, bytes_max), topic->cold.bytes);
+    if (machine->queues->cold.uniques.root != NULL)
+        bytes += count * (RK_DEDUP_BYTES + 16 + RK_NAME_MAX);
+    return bytes;
+}
+
+static void grow_by_consume(struct rk_growth *growth, const struct rk_machine *machine,
+                            const struct rk_request *request, uint64_t *line_count)
+{
+    const struct rk_topic *topic = rk_topic_find(machine, request->topic);
+    growth->purpose = RK_FOR_FREEING;
+    if (topic == NULL || topic->message_count == topic->state_counts[RK_MESSAGE_IN_FLIGHT])
+        return;
+    uint64_t count = smaller(RK_HAS(request, MAX) ? request->max : 1, topic->message_count);
+    growth->purpose = RK_FOR_DRAINING;
+    growth->in_flight_bytes = batch_bytes(topic, count, RK_CONSUME_COST_MAX);
+    growth->thawed_bytes = thaw_bytes(machine, topic, count, RK_CONSUME_COST_MAX);
+    growth->bytes += growth->thawed_bytes;
+    growth->topic_bytes = topic->bytes - topic->cold.bytes - topic->spillable_bytes;
+    *line_count = count;
+    if (machine->version < RK_RESOURCES_VERSION)
+        growth->shared_bytes += growth->in_flight_bytes + count * RK_MESSAGE_BYTES;
+    /* Job records are not checked against a share, because they can be evicted. A
+     * visibility timeout of 0 adds an attempt to each. */
+    if (topic->settings.keep_ms != 0 || machine->queues->jobs.count != 0)
+        growth->bytes += count * (RK_JOB_BYTES + topic->name_size + 128 +
+                                  2 * (request->consumer.size + RK_CLIENT_NAME_MAX));
+}
+
+static struct rk_ref find_message(const struct rk_machine *machine, struct rk_slice text)
+{
+    struct rk_delivery_id id;
+    return rk_delivery_id_parse(&id, text) == RK_OK ? rk_message_find(machine, &id)
+                                                    : (struct rk_ref){0};
+}
+
+static void add_follow_ups(struct rk_growth *growth, const struct rk_machine *machine,
+                           const struct rk_request *request)
+{
+    growth->purpose = RK_FOR_MOVING;
+    growth->topic_bytes = outbox_bytes_of(machine, growth->name);
+    growth->bytes += OBJECT_BYTES + growth->name.size;
+    for (uint32_t i = 0; i < request->message_count; i++) {
+        const struct rk_message_in *message = &request->messages[i];
+        growth->spillable_bytes += rk_publish_cost(message);
+        growth->bytes += entry_bytes_of(message) + message->topic.size;
+        if (i == 0 || !rk_slice_is_equal(message->topic, message[-1].topic))
+            growth->bytes += RK_TOPIC_BYTES + growth->name.size;
+    }
+}
+
+/* Requests that name deliveries. One that has timed out may have become cold. */
+static void grow_by_settling(struct rk_growth *growth, const struct rk_machine *machine,
+                             const struct rk_command *command,
+                             const struct rk_request *request)
+{
+    const struct rk_strings *ids = &request->ids;
+    bool has_follow_ups = request->op == RK_OP_QUEUE_ACK && request->message_count != 0;
+    if (ids->count != 0 && (has_follow_ups || command->is_kept)) {
+        const struct rk_ref first = find_message(machine, ids->items[0]);
+        if (rk_ref_exists(first)) growth->name = rk_topic_name(rk_ref_topic(first));
+        if (rk_ref_exists(first) && has_follow_ups)
+            add_follow_ups(growth, machine, request);
+    }
+    for (uint32_t i = 0; machine->queues->cold.segment_count != 0 && i < ids->count; i++) {
+        const struct rk_ref ref = find_message(machine, ids->items[i]);
+        if (ref.run != NULL) growth->bytes += rk_ref_cost(ref) + OBJECT_BYTES;
+    }
+    if (request->op == RK_OP_QUEUE_NACK || request->op == RK_OP_QUEUE_EXTEND)
+        growth->bytes += ids->count * (BURIAL_BYTES + 3 * request->reason.size);
+    if (request->reason.size != 0) growth->purpose = RK_FOR_MOVING;
+    if (request->value.encoding != RK_ENCODING_NONE && machine->queues->jobs.count != 0) {
+        growth->bytes += request->value.bytes.size + 16;
+        growth->shared_bytes += ids->count * (request->value.bytes.size + 16);
+    }
+}
+
+static void grow_by_redrive(struct rk_growth *growth, const struct rk_machine *machine,
+                            const struct rk_request *request)
+{
+    const struct rk_topic *named = rk_topic_find(machine, request->topic);
+    const struct rk_topic *base = rk_topic_find(machine, rk_topic_base(request->topic));
+    const struct rk_topic *dead =
+        named != NULL && !named->is_dead ? rk_topic_dead(machine, named) : named;
+    uint64_t count = request->limit != 0 ? request->limit : RK_BATCH_MAX;
+    uint64_t bytes_max =
+        machine->version < RK_RESOURCES_VERSION ? RK_THAW_BYTES_MAX : RK_REDRIVE_BYTES_MAX;
+    if (request->ids.count != 0) count = request->ids.count;
+    bool has_own =
+        base != NULL && (request->ids.count != 0 || base->dead_letters.root != NULL ||
+                         base->cold.count != 0);
+    uint64_t held =
+        (dead != NULL ? dead->message_count : 0) + (has_own ? base->message_count : 0);
+
+    growth->spillable_bytes = thaw_bytes(machine, dead, count, bytes_max) +
+                              (has_own ? thaw_bytes(machine, base, count, bytes_max) : 0);
+    growth->thawed_bytes = growth->spillable_bytes;
+    growth->purpose = growth->thawed_bytes != 0 ? RK_FOR_DRAINING : RK_FOR_FREEING;
+    growth->bytes += growth->spillable_bytes + 2 * BURIAL_BYTES +
+                     smaller(count, held) * (2 * OBJECT_BYTES + 2 * request->topic.size);
+    growth->topic_bytes = (base != NULL ? base->spillable_bytes : 0) +
+                          outbox_bytes_of(machine, request->topic);
+}
+
+static uint64_t entry_bytes(const struct rk_request *request)
+{
+    enum { COUNTER_SIZE = 24 };
+    return rk_entry_cost(request->key.size, request->op == RK_OP_CACHE_ADD
+                                                ? COUNTER_SIZE
+                                                : request->value.bytes.size);
+}
+
+static void grow_by_cache_write(struct rk_growth *growth, const struct rk_machine *machine,
+                                const struct rk_request *request)
+{
+    const struct rk_cache *cache = rk_cache_find(machine, rk_cache_name_of(request));
+    if (cache == NULL) add_record(growth, RK_HOLDS_SETTINGS, RK_CACHE_BYTES + RK_NAME_MAX);
+    if (request->op == RK_OP_CACHE_CONFIGURE) {
+        if (cache != NULL) growth->purpose = RK_FOR_FREEING;
+        return;
+    }
+    growth->bytes += entry_bytes(request);
+    growth->is_evictable = cache == NULL || rk_cache_evicts(cache);
+    add_fence(growth, request);
+}
+
+/* A cache gets these tables when it first removes or evicts an entry. Its logical size
+ * counts both in full, but the table of versions begins small. */
+static void add_cache_tables(struct rk_growth *growth, const struct rk_machine *machine,
+                             const struct rk_request *request)
+{
+    const struct rk_cache *cache = rk_cache_find(machine, rk_cache_name_of(request));
+    if (cache == NULL || !cache->floors.is_used) growth->shared_bytes += RK_FLOORS * 8;
+    if (cache != NULL && cache->ghosts == NULL &&
+        (request->op == RK_OP_CACHE_CONFIGURE ||
+         rk_cache_bytes(cache) + growth->bytes > cache->bytes_max))
+        growth->bytes += RK_CACHE_GHOSTS * sizeof(*cache->ghosts);
+}
+
+/* What is not a queue or cache request adds a few objects and the request's own texts. */
+static void grow_by_other(struct rk_growth *growth, const struct rk_command *command,
+                          const struct rk_request *request)
+{
+    uint64_t bytes = 2 * OBJECT_BYTES + 2 * command->request.size +
+                     request->resource_count * (uint64_t)OBJECT_BYTES;
+    if (request->op == RK_OP_SESSION_OPEN) {
+        add_record(growth, RK_HOLDS_SESSIONS, bytes);
+        growth->needs_owner = true;
+    } else if (growth->purpose == RK_FOR_SETTINGS &&
+               rk_op_info(request->op)->audit != RK_AUDIT_SECURITY) {
+        add_record(growth, RK_HOLDS_SETTINGS, bytes);
+    } else {
+        growth->bytes += bytes;
+    }
+}
+
+static enum rk_purpose purpose_of(const struct rk_op_info *info)
+{
+    if (info->effect == RK_EFFECT_STORES) return RK_FOR_STORING;
+    if (!info->grows) return RK_FOR_FREEING;
+    return info->redis == RK_ON_REDIS_LOCKS ? RK_FOR_LOCKING : RK_FOR_SETTINGS;
+}
+
+static void name_of(struct rk_growth *growth, const struct rk_op_info *info,
+                    const struct rk_request *request)
+{
+    switch (info->names) {
+    case RK_NAMES_LOCK:
+        growth->name = request->resource_count != 0 ? request->resources[0].resource
+                                                    : request->resource;
+        return;
+    case RK_NAMES_CACHE:
+        growth->cache = request->cache;
+        growth->name = request->keys.count != 0 ? request->keys.items[0] : request->key;
+        return;
+    case RK_NAMES_NAME: growth->name = request->name; return;
+    case RK_NAMES_IDS: return; /* the topic of the message counts */
+    default: growth->name = request->topic;
+    }
+}
+
+/* A client that confirms its responses keeps only those in flight. Administrative requests
+ * are rare, and must work for a new client whatever the others have stored. */
+static void add_response(struct rk_growth *growth, const struct rk_machine *machine,
+                         const struct rk_command *command, const struct rk_op_info *info,
+                         uint64_t line_count)
+{
+    if (command->client.size == 0) return;
+    const struct rk_client *client = rk_client_find(machine, command->client);
+    growth->bytes += RESPONSE_BYTES + line_count * LINE_BYTES;
+    if (client == NULL) {
+        growth->bytes += OBJECT_BYTES + RK_NAME_MAX;
+        growth->needs_owner = true;
+    }
+    bool is_confirmed = !command->is_kept && command->first_unanswered != 0 &&
+                        client != NULL && client->packs.root == NULL;
+    if (RK_MUTANT(responses_uncharged)) return;
+    if (!is_confirmed && !info->is_internal && (!info->is_noted || command->is_kept))
+        growth->response_bytes = KEPT_RESPONSE_BYTES + line_count * KEPT_LINE_BYTES;
+}
+
+void rk_machine_growth(const struct rk_machine *machine, const struct rk_command *command,
+                       const struct rk_request *request, struct rk_growth *out)
+{
+    const struct rk_op_info *info = rk_op_info(request->op);
+    uint64_t line_count = request->ids.count + request->message_count + request->keys.count;
+    *out = (struct rk_growth){.purpose = purpose_of(info)};
+    name_of(out, info, request);
+
+    switch (request->op) {
+    case RK_OP_QUEUE_PUBLISH:
+    case RK_OP_DELIVER: grow_by_publish(out, machine, request); break;
+    case RK_OP_QUEUE_CONSUME: grow_by_consume(out, machine, request, &line_count); break;
+    case RK_OP_QUEUE_REDRIVE: grow_by_redrive(out, machine, request); break;
+    case RK_OP_QUEUE_CONFIGURE:
+    case RK_OP_QUEUE_PAUSE:
+    case RK_OP_QUEUE_RESUME:
+        out->purpose = use_topic(out, machine, request->topic) != NULL ? RK_FOR_FREEING
+                                                                       : RK_FOR_SETTINGS;
+        out->bytes += RK_FLOW_BYTES + RK_TENANT_BYTES;
+        break;
+    case RK_OP_CACHE_PUT:
+    case RK_OP_CACHE_ADD:
+    case RK_OP_CACHE_CONFIGURE: grow_by_cache_write(out, machine, request); break;
+    case RK_OP_ROUTES: out->bytes += RK_ROUTES_BYTES; /* fall through */
+    default:
+        if (info->names == RK_NAMES_IDS)
+            grow_by_settling(out, machine, command, request);
+        else
+            grow_by_other(out, command, request);
+    }
+    if (out->cache.size == 0 && info->names != RK_NAMES_CACHE &&
+        info->names != RK_NAMES_LOCK)
+        out->name = rk_topic_base(out->name);
+    if (info->names == RK_NAMES_CACHE) add_cache_tables(out, machine, request);
+    add_response(out, machine, command, info, line_count);
+}
+
+bool rk_machine_is_neutral(const struct rk_machine *machine,
+                           const struct rk_request *request)
+{
+    if (request->op == RK_OP_QUEUE_ACK && request->ids.count == 1) {
+        const struct rk_ref acked = find_message(machine, request->ids.items[0]);
+        uint64_t added = 0;
+        for (uint32_t i = 0; i < request->message_count; i++)
+            added += rk_publish_cost(&request->messages[i]);
+        return rk_ref_exists(acked) && added <= rk_ref_cost(acked);
+    }
+    if (request->op != RK_OP_CACHE_PUT && request->op != RK_OP_CACHE_ADD) return false;
+    const struct rk_cache *cache = rk_cache_find(machine, rk_cache_name_of(request));
+    const struct rk_entry *entry =
+        cache != NULL ? rk_entry_find(cache, request->key) : NULL;
+    return entry != NULL && !RK_HAS(request, FENCE) &&
+           entry_bytes(request) <= entry->object.bytes;
+}
+
+void rk_machine_check_growth(struct rk_machine *machine)
+{
+    machine->checks_growth = true;
+}

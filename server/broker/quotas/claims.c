@@ -1,0 +1,206 @@
+/* Turns the charges of a write into claims for rk_admit, one for each part of an amount. */
+#include "broker/quotas/write.h"
+
+#include "base/assert.h"
+
+#include <inttypes.h>
+
+enum {
+    RETRY_AFTER_MS = 1000,
+    MUCH_SHARE = 8, /* a topic holds much of an allowance from this fraction on */
+    FITS = -1,
+};
+
+static bool is_waiting(int part)
+{
+    return part >= 2;
+}
+
+static uint64_t share_of(uint64_t limit, uint64_t parts)
+{
+    return (limit + parts - 1) / parts;
+}
+
+static enum rk_purpose purpose_of(const struct write *write, const struct charge *charge,
+                                  int part)
+{
+    if (write->area == RK_QUOTA_LOCKS) return RK_FOR_LOCKING;
+    if (charge->is_move || (write->op == RK_OP_DELIVER && is_waiting(part)))
+        return RK_FOR_MOVING;
+    return RK_FOR_STORING;
+}
+
+/* Everything that the quota has admitted since the lookup may have gone to the same topic.
+ */
+static enum rk_standing standing_of(const struct write *write, uint64_t limit, int part)
+{
+    if (write->is_last) return RK_HOLDS_LAST;
+    if (!is_waiting(part) || !write->knows_outboxes) return RK_HOLDS_MUCH;
+    uint64_t held = write->outboxes.parts[part] +
+                    write->charges[0].quota->admitted.parts[part] -
+                    write->admitted_before.parts[part];
+    return held < share_of(limit, MUCH_SHARE) ? RK_HOLDS_LITTLE : RK_HOLDS_MUCH;
+}
+
+bool rk_write_is_outdated(const struct write *write)
+{
+    for (uint32_t i = 0; write->knows_outboxes && i < write->charge_count; i++) {
+        for (int part = 0; part < RK_AMOUNT_PARTS; part++) {
+            uint64_t limit = write->charges[i].quota->max.parts[part];
+            if (is_waiting(part) &&
+                write->outboxes.parts[part] < share_of(limit, MUCH_SHARE) &&
+                standing_of(write, limit, part) == RK_HOLDS_MUCH)
+                return true;
+        }
+    }
+    return false;
+}
+
+/* The copies or follow-ups of one request can exceed the whole allowance. Such a request
+ * claims all of it, or it could never pass. */
+static struct rk_claim claim_of(const struct write *write, const struct charge *charge,
+                                int part)
+{
+    uint64_t limit = charge->quota->max.parts[part], amount = charge->cost.parts[part];
+    uint64_t one_copy = write->one_copy.parts[part];
+    if (is_waiting(part) && amount > limit) amount = one_copy > limit ? one_copy : limit;
+    return (struct rk_claim){.resource =
+                                 is_waiting(part) ? RK_RESOURCE_WAITING : RK_RESOURCE_QUOTA,
+                             .purpose = purpose_of(write, charge, part),
+                             .standing = standing_of(write, limit, part),
+                             .amount = amount,
+                             .limit = limit,
+                             .used = rk_quota_usage(charge->quota).parts[part]};
+}
+
+/* The first part that the last measurement rejects, or FITS. */
+static int exceeded_part(const struct write *write, const struct charge *charge)
+{
+    for (int part = 0; part < RK_AMOUNT_PARTS; part++) {
+        if (charge->cost.parts[part] == 0 || charge->quota->max.parts[part] == 0) continue;
+        struct rk_claim claim = claim_of(write, charge, part);
+        if (rk_admit(&claim) == RK_REJECT) return part;
+    }
+    return FITS;
+}
+
+bool rk_write_fits(const struct write *write)
+{
+    for (uint32_t i = 0; i < write->charge_count; i++)
+        if (exceeded_part(write, &write->charges[i]) != FITS) return false;
+    return true;
+}
+
+static struct rk_amount unmeasured_of(const struct rk_quota_state *quota)
+{
+    struct rk_amount sum = {0};
+    for (int area = 0; area < RK_QUOTA_AREAS; area++) {
+        rk_amount_add(&sum, quota->gauges[area].in_flight);
+        rk_amount_add(&sum, quota->gauges[area].settled);
+        rk_amount_add(&sum, quota->gauges[area].measuring);
+    }
+    return sum;
+}
+
+static void measure_settled(struct rk_quota_state *quota)
+{
+    for (int area = 0; area < RK_QUOTA_AREAS; area++)
+        if (!rk_amount_is_zero(quota->gauges[area].settled))
+            rk_gauge_want(&quota->gauges[area]);
+}
+
+/* Other nodes cannot see this node's reservations, so those stay within a slice. */
+static enum rk_verdict judge_reserved(const struct write *write,
+                                      const struct charge *charge)
+{
+    struct rk_amount unmeasured = unmeasured_of(charge->quota);
+    enum rk_verdict verdict = RK_PROCEED;
+    for (int part = 0; part < RK_AMOUNT_PARTS; part++) {
+        if (charge->cost.parts[part] == 0 || charge->quota->max.parts[part] == 0 ||
+            unmeasured.parts[part] == 0)
+            continue;
+        struct rk_claim claim = claim_of(write, charge, part);
+        claim.reserved = unmeasured.parts[part];
+        uint64_t ahead = claim.reserved + claim.amount;
+        if (rk_admit(&claim) != RK_PROCEED ||
+            ahead > share_of(claim.limit, RK_QUOTA_SLICES))
+            verdict = RK_WAIT;
+        /* Measuring at half of the slice keeps a steady producer from waiting. */
+        if (verdict == RK_WAIT || ahead > share_of(claim.limit, 2 * RK_QUOTA_SLICES))
+            measure_settled(charge->quota);
+    }
+    return verdict;
+}
+
+static enum rk_verdict judge_charge(const struct write *write, const struct charge *charge)
+{
+    struct rk_quota_state *quota = charge->quota;
+    if (rk_amount_is_zero(quota->max) || rk_amount_is_zero(charge->cost)) return RK_PROCEED;
+    bool is_full = exceeded_part(write, charge) != FITS;
+    bool must_wait = quota->gauges[write->area].epoch == 0;
+    for (int area = 0; area < RK_QUOTA_AREAS; area++) {
+        struct rk_gauge *gauge = &quota->gauges[area];
+        if (rk_gauge_refresh(gauge) && !rk_gauge_is_slow(gauge)) must_wait = true;
+        /* The client may have just freed space. */
+        if (is_full && !rk_amount_is_zero(gauge->measured) &&
+            rk_gauge_await(gauge, write->epoch))
+            must_wait = true;
+    }
+    if (must_wait) return RK_WAIT;
+    return is_full ? RK_REJECT : judge_reserved(write, charge);
+}
+
+enum rk_verdict rk_write_judge(const struct write *write, const struct charge **worst)
+{
+    enum rk_verdict verdict = RK_PROCEED;
+    for (uint32_t i = 0; i < write->charge_count; i++) {
+        enum rk_verdict one = judge_charge(write, &write->charges[i]);
+        if (one <= verdict) continue;
+        verdict = one;
+        *worst = &write->charges[i];
+    }
+    return verdict;
+}
+
+/* The length of the prefix in an error, which must not split a UTF-8 sequence. */
+static int shown_size(struct rk_slice prefix)
+{
+    size_t size = prefix.size < 80 ? prefix.size : 80;
+    while (size > 0 && size < prefix.size && (prefix.data[size] & 0xc0) == 0x80)
+        size--;
+    return (int)size;
+}
+
+static const char *remedy_of(const struct rk_claim *claim)
+{
+    if (claim->amount > rk_claim_ceiling(claim)) return "send less in one request";
+    if (claim->resource == RK_RESOURCE_WAITING)
+        return "consume or purge the destinations in queue.outbox";
+    return "consume or delete data under the prefix";
+}
+
+void rk_write_rejection(struct rk_reply *out, const struct write *write,
+                        const struct charge *charge)
+{
+    struct rk_slice prefix = charge->quota->prefix;
+    int part = exceeded_part(write, charge);
+    RK_ASSERT(part != FITS);
+    struct rk_claim claim = claim_of(write, charge, part);
+    const char *unit = part % 2 == 0 ? "bytes" : "objects";
+    rk_broker_error(out, write->op, RK_EFULL, NULL,
+                    "quota \"%.*s\" exceeded: %" PRIu64 " of %" PRIu64
+                    " %s %s and this write adds %" PRIu64 "; %s, or raise %s_max",
+                    shown_size(prefix), (const char *)prefix.data, claim.used, claim.limit,
+                    unit, is_waiting(part) ? "wait in outboxes" : "are in use",
+                    charge->cost.parts[part], remedy_of(&claim), unit);
+    out->retry_after_ms = RETRY_AFTER_MS;
+}
+
+void rk_write_timeout(struct rk_reply *out, const struct write *write)
+{
+    struct rk_slice prefix = write->charges[0].quota->prefix;
+    rk_broker_error(out, write->op, RK_EUNAVAILABLE, NULL,
+                    "the usage of quota \"%.*s\" was not measured before the deadline; "
+                    "retry, or raise deadline_ms",
+                    shown_size(prefix), (const char *)prefix.data);
+}

@@ -1,0 +1,158 @@
+/* Before a write is rejected, lookups correct its estimate and its standing. The write may
+ * be a retry, replace a cache entry, concern a lock that exists, or go to a topic that is
+ * not the cause of the shortage. */
+#include "broker/quotas/write.h"
+
+static void set_cost(struct write *write, uint64_t bytes)
+{
+    for (uint32_t i = 0; i < write->charge_count; i++)
+        write->charges[i].cost = (struct rk_amount){.bytes = bytes};
+}
+
+static void start(struct write *write, const struct rk_request *request,
+                  rk_broker_done done)
+{
+    write->lookup_id = rk_broker_send(write->module->broker, request, done, write);
+    write->lookup = write->lookup_id != 0 ? LOOKUP_RUNNING : LOOKUP_DONE;
+}
+
+static struct write *ended(void *context)
+{
+    struct write *write = context;
+    write->lookup_id = 0;
+    write->lookup = LOOKUP_DONE;
+    return write;
+}
+
+static bool has_owner(const struct rk_reply *info, struct rk_slice owner)
+{
+    for (uint32_t i = 0; i < info->holder_count; i++)
+        if (rk_slice_is_equal(info->holders[i].owner, owner)) return true;
+    for (uint32_t i = 0; i < info->waiter_count; i++)
+        if (rk_slice_is_equal(info->waiters[i].owner, owner)) return true;
+    return false;
+}
+
+/* The engine grants no set of locks of which the owner already holds only some. */
+static void on_lock(void *context, const struct rk_reply *info)
+{
+    struct write *write = ended(context);
+    if (info->status != RK_OK) return;
+    if (has_owner(info, write->request->owner))
+        set_cost(write, 0);
+    else if (write->request->resource_count == 1 &&
+             info->holder_count + info->waiter_count > 0)
+        set_cost(write, write->charges[0].cost.bytes);
+}
+
+static void look_up_lock(struct write *write)
+{
+    struct rk_request request;
+    rk_request_init(&request, RK_OP_LOCK_INFO);
+    request.resource = write->request->resources[0].resource;
+    RK_SET(&request, RESOURCE);
+    start(write, &request, on_lock);
+}
+
+static void on_entry(void *context, const struct rk_reply *entry)
+{
+    struct write *write = ended(context);
+    if (entry->status == RK_OK && entry->found)
+        set_cost(write, rk_write_entry_growth(write, entry->value.bytes.size));
+}
+
+static void look_up_entry(struct write *write)
+{
+    struct rk_request request;
+    rk_request_init(&request, RK_OP_CACHE_GET);
+    request.keys = (struct rk_strings){&write->request->key, 1};
+    request.cache = write->request->cache;
+    request.consistency = RK_CONSISTENCY_LINEARIZABLE;
+    RK_SET(&request, KEYS);
+    RK_SET(&request, CONSISTENCY);
+    if (request.cache.size != 0) RK_SET(&request, CACHE);
+    start(write, &request, on_entry);
+}
+
+static bool comes_from_quota(const struct write *write)
+{
+    return write->op == RK_OP_DELIVER &&
+           rk_quotas_cover(write->module, write->request->messages[0].origin.source);
+}
+
+/* The outboxes of a topic with subscriptions hold what was delivered to it. Those of
+ * another topic hold follow-ups and dead letters, which may wait for this very delivery. */
+static bool is_drained(const struct rk_topic_stats *stats)
+{
+    return stats->ready + stats->delayed + stats->in_flight == 0 &&
+           (stats->subscriptions == 0 || stats->outbox == 0);
+}
+
+static void on_topic(void *context, const struct rk_reply *info)
+{
+    static const struct rk_topic_stats absent;
+    struct write *write = ended(context);
+    const struct rk_topic_stats *stats =
+        info->status == RK_ENOENT ? &absent : info->topic_stats;
+    if (stats == NULL) return;
+    write->knows_outboxes = true;
+    write->outboxes = (struct rk_amount){.waiting_bytes = stats->outbox_bytes,
+                                         .waiting_objects = stats->outbox};
+    write->feeds_drained_topic = comes_from_quota(write) && is_drained(stats);
+}
+
+static void look_up_topic(struct write *write)
+{
+    struct rk_request request;
+    bool is_needed = comes_from_quota(write);
+    for (uint32_t i = 0; i < write->charge_count; i++)
+        is_needed |= write->charges[i].cost.waiting_objects != 0;
+    write->lookup = LOOKUP_DONE;
+    write->knows_outboxes = false;
+    if (!is_needed) return;
+
+    const struct rk_quota_state *quota = write->charges[0].quota;
+    write->admitted_before = quota->admitted;
+    rk_amount_subtract(&write->admitted_before, quota->gauges[RK_QUOTA_TOPICS].in_flight);
+    rk_request_init(&request, RK_OP_QUEUE_INFO);
+    request.topic = write->topic;
+    RK_SET(&request, TOPIC);
+    start(write, &request, on_topic);
+}
+
+static void on_request_id(void *context, const struct rk_reply *reply)
+{
+    struct write *write = ended(context);
+    if (reply->status == RK_OK && reply->found)
+        set_cost(write, 0);
+    else
+        look_up_topic(write);
+}
+
+static void look_up(struct write *write)
+{
+    const struct rk_request *original = write->request;
+    struct rk_request request;
+    if (write->area == RK_QUOTA_LOCKS) {
+        look_up_lock(write);
+    } else if (write->area == RK_QUOTA_CACHES) {
+        look_up_entry(write);
+    } else if (write->op != RK_OP_QUEUE_ACK && rk_broker_watch_init(&request, original)) {
+        start(write, &request, on_request_id);
+    } else {
+        look_up_topic(write);
+    }
+}
+
+void rk_quota_look_up_held(struct rk_quota_state *quota)
+{
+    uint32_t steps = 0;
+    rk_list_each (link, &quota->held) {
+        struct write *write = RK_CONTAINER(link, struct write, link);
+        if (steps++ == RK_QUOTA_STEPS_MAX) return;
+        if (write->lookup == LOOKUP_NONE)
+            look_up(write);
+        else if (rk_write_is_outdated(write))
+            look_up_topic(write);
+    }
+}

@@ -1,0 +1,90 @@
+/* account.h - a node's account of memory and disk, and the admission of writes against it.
+ *
+ * The decisions are those of admission/admission.h; see docs/internals/admission.md. */
+#ifndef RK_HOST_SHARD_ACCOUNT_H
+#define RK_HOST_SHARD_ACCOUNT_H
+
+#include "host/loop/loop.h"
+#include "host/shard/call.h"
+#include "host/shard/shard.h"
+#include "state/command.h"
+#include "state/resources.h"
+
+enum { RK_WAITING_NAMES_MAX = 32 };
+
+/* The topics and caches whose writes had to wait in this walk over a group's calls. Later
+ * writes to them wait too, which keeps their order. */
+struct rk_waiters {
+    uint64_t hashes[RK_WAITING_NAMES_MAX];
+    uint32_t count;
+    bool has_any; /* a call waits for admission, with or without a name */
+};
+
+/* Sizes are logical bytes of all groups, and times are boot times. */
+struct rk_shard_account {
+    uint64_t surveyed_ms;
+    struct rk_outlook outlook;
+    struct rk_holdings holdings;
+    uint64_t hot_bytes, spillable_bytes;
+    uint64_t evictable_bytes;            /* in caches, at the last check for evictions */
+    uint64_t record_bytes, record_share; /* job records are not included */
+    uint64_t record_guarantee;           /* an owner with less holds little */
+    uint64_t quotas_revision;
+    uint32_t limited_quota_count;
+
+    struct rk_reservation reserved; /* by the calls in the logs of groups that advance */
+    struct rk_reservation applied;  /* since the survey, which does not include them */
+    uint64_t wanted_bytes; /* the most that a call has lacked since the last eviction */
+
+    uint64_t spill_pace; /* spillable bytes above which publishes wait; 0: none */
+    /* When something was last found that frees a resource; 0: never. */
+    uint64_t spilling_ms, evicting_ms, expiring_ms, compacting_ms;
+
+    /* The call that was admitted last, until it is proposed. */
+    const struct rk_call *admitted;
+    struct rk_reservation admitted_needs;
+    struct rk_slice admitted_owner;
+    uint8_t owner_bytes[RK_OWNER_SIZE_MAX];
+};
+
+/* --- account.c */
+
+/* Measures again, unless the last survey is recent. */
+void rk_shard_survey(struct rk_shard *shard);
+/* All reservations that a call to this group has to respect. */
+struct rk_reservation rk_group_reserved(const struct rk_group *group);
+/* The call is proposed. Sets the command's owner, which is valid until the next admission.
+ */
+void rk_call_reserve(struct rk_call *call, struct rk_command *command);
+/* Its entry is applied or lost. Harmless without a reservation. */
+void rk_call_release(struct rk_call *call);
+/* See command.h. The result is empty if the name is. */
+struct rk_slice rk_owner_make(uint8_t out[static RK_OWNER_SIZE_MAX], uint8_t letter,
+                              struct rk_slice name);
+struct rk_holdings rk_shard_owner_holdings(const struct rk_shard *shard,
+                                           struct rk_slice owner);
+static inline uint64_t rk_account_percent(const struct rk_shard_account *account,
+                                          uint32_t percent)
+{
+    return account->outlook.limit_bytes / 100 * percent;
+}
+
+/* --- admission.c */
+
+/* At the leader. RK_WAIT: the group is woken when the call should be checked again.
+ * RK_REJECT sets `why`. A nack may lose its reason. */
+enum rk_verdict rk_call_admit(struct rk_call *call, char why[RK_HOST_WHY_SIZE]);
+/* For locks in a store, which neither wait nor reserve. False sets `why`. */
+bool rk_shard_admits_lock(struct rk_shard *shard, enum rk_op op,
+                          char why[RK_HOST_WHY_SIZE]);
+
+/* --- rejections.c */
+
+/* Names the limit that rejects a claim, and a remedy. `kind` and `owner` are those of a
+ * claim on records. */
+void rk_explain_rejection(char why[RK_HOST_WHY_SIZE],
+                          const struct rk_shard_account *account, enum rk_op op,
+                          const struct rk_claim *claim, enum rk_holding kind,
+                          struct rk_slice owner);
+
+#endif

@@ -1,0 +1,83 @@
+/* rejections.c - the message of a write that admission rejects. */
+#include "host/shard/account.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+enum { OWNER_SHOWN_MAX = 40 };
+
+static const struct {
+    const char *name, *remedy;
+} kinds[RK_HOLDING_COUNT] = {
+    [RK_HOLDS_MESSAGES] = {"messages", "consume and ack messages, or purge a topic"},
+    [RK_HOLDS_CACHES] = {"cache entries", "delete cache entries"},
+    [RK_HOLDS_LOCKS] = {"locks", "release locks"},
+    [RK_HOLDS_PUBLISH_IDS] = {"publish IDs",
+                              "retry when they have expired, or drop their topic"},
+    [RK_HOLDS_JOBS] = {"job records", "retry when they have been evicted"},
+    [RK_HOLDS_WATERMARKS] = {"relay watermarks", "drop unused topics"},
+    [RK_HOLDS_FENCES] = {"stored fencing tokens", "retry in 10 minutes"},
+    [RK_HOLDS_SETTINGS] = {"topics and settings",
+                           "drop unused topics, caches or schedules"},
+    [RK_HOLDS_SESSIONS] = {"sessions", "close sessions"},
+    [RK_HOLDS_KEYED_RESPONSES] = {"idempotency records",
+                                  "omit the Idempotency-Key, or retry in 10 minutes"},
+    [RK_HOLDS_RESPONSES] = {"idempotency records",
+                            "reuse clients, or retry when the records have expired"},
+};
+
+static const char *memory_remedy(const struct rk_shard_account *account, enum rk_op op,
+                                 const struct rk_claim *claim)
+{
+    unsigned largest = 0;
+    if (claim->amount > rk_claim_ceiling(claim) / 4)
+        return op == RK_OP_QUEUE_REDRIVE ? "retry with a smaller limit"
+                                         : "send less in one request";
+    if (claim->resource == RK_RESOURCE_IN_FLIGHT)
+        return "ack or nack the messages in flight";
+    if (claim->resource == RK_RESOURCE_SPILLABLE)
+        return "retry later, or consume or purge the topic";
+    for (unsigned kind = 1; kind < RK_HOLDING_COUNT; kind++)
+        if (account->holdings.bytes[kind] > account->holdings.bytes[largest])
+            largest = kind;
+    return largest < RK_HOLDS_KEYED_RESPONSES
+               ? kinds[largest].remedy
+               : "retry when idempotency records have expired";
+}
+
+void rk_explain_rejection(char why[RK_HOST_WHY_SIZE],
+                          const struct rk_shard_account *account, enum rk_op op,
+                          const struct rk_claim *claim, enum rk_holding kind,
+                          struct rk_slice owner)
+{
+    bool is_disk = claim->resource == RK_RESOURCE_DISK;
+    const struct rk_fullest *fullest =
+        is_disk ? &account->outlook.by_disk : &account->outlook.by_memory;
+    const char *what = op == RK_OP_QUEUE_CONSUME   ? "consume"
+                       : op == RK_OP_QUEUE_REDRIVE ? "redrive"
+                                                   : "write";
+    char value[32] = "", of[OWNER_SHOWN_MAX + 16] = "";
+    if (fullest->setting != 0)
+        (void)snprintf(value, sizeof(value), "=%" PRIu64, fullest->setting);
+    if (owner.size > 1 && owner.size - 1 <= OWNER_SHOWN_MAX)
+        (void)snprintf(of, sizeof(of), " of %s \"%.*s\"",
+                       owner.data[0] == RK_OWNER_PREFIX ? "prefix" : "token",
+                       (int)owner.size - 1, (const char *)owner.data + 1);
+    if (is_disk)
+        (void)snprintf(
+            why, RK_HOST_WHY_SIZE,
+            "%s rejected: node %s is low on disk space (--disk-reserve-bytes%s); "
+            "consume or purge messages, or add disk space",
+            what, fullest->node, value);
+    else if (claim->resource == RK_RESOURCE_RECORDS)
+        (void)snprintf(
+            why, RK_HOST_WHY_SIZE,
+            "%s rejected: the %s%s exceed their share of memory (--memory-bytes%s); %s",
+            what, kinds[kind].name, of, value, kinds[kind].remedy);
+    else
+        (void)snprintf(
+            why, RK_HOST_WHY_SIZE,
+            "%s rejected: node %s is near its memory limit (--memory-bytes%s); %s; "
+            "quota.list shows what uses the memory",
+            what, fullest->node, value, memory_remedy(account, op, claim));
+}

@@ -1,0 +1,118 @@
+"""A node with little memory slows the writers that fill it, and recovers when they stop."""
+
+import contextlib
+import http.client
+import json
+
+import pytest
+
+from harness import mounts
+from harness.backlog_load import leader, resident_bytes
+from harness.rukun_cluster import Cluster, RpcError, wait_until
+
+pytestmark = pytest.mark.embedded("the data is in Redis")
+
+MEMORY = 128 << 20
+FLAGS = ["--memory-bytes", str(MEMORY)]
+RESOURCES_VERSION = 11
+
+
+@pytest.fixture
+def node():
+    with Cluster(1, FLAGS) as cluster:
+        yield (only := leader(cluster, RESOURCES_VERSION))
+        assert resident_bytes(only.process.pid, "VmHWM") <= MEMORY
+
+
+def drain(rpc, topic, count):
+    def batch():
+        return rpc.call("queue.consume", topic=topic, max=200, wait_ms=500).get("messages")
+
+    while count > 0:
+        messages = wait_until(batch, 60, f"{count} more messages of {topic}")
+        rpc.call("queue.ack", ids=[message["id"] for message in messages])
+        count -= len(messages)
+    assert count == 0
+
+
+def test_follow_ups_for_a_full_topic_move_to_disk(node):
+    count, size = 1500, 100_000
+    with node.connect() as rpc:
+        rpc.call("queue.configure", topic="parse", messages_max=50)
+        for _ in range(count // 500):
+            rpc.call("queue.publish", topic="fetch", messages=[{"data": 1}] * 500)
+        for _ in range(count // 20):
+            jobs = rpc.call("queue.consume", topic="fetch", max=20)["messages"]
+            follow_up = [{"topic": "parse", "data": bytes(size)}]
+            for call in [rpc.send("queue.ack", id=job["id"], publish=follow_up) for job in jobs]:
+                rpc.wait(call)
+        assert rpc.call("lock.acquire", resource="r", owner="o")["granted"]
+        drain(rpc, "parse", count)
+
+
+@pytest.mark.full
+def test_a_burst_to_many_subscribers_is_slowed(node):
+    subscribers, batches, size = 50, 40, 400
+    with node.connect(timeout=60) as rpc:
+        for number in range(subscribers):
+            rpc.call("queue.subscribe", topic="events", to=f"service{number}")
+        calls = [rpc.send("queue.publish", topic="events", messages=[{"data": 1}] * size,
+                          deadline_ms=60000) for _ in range(batches)]
+        accepted = 0
+        for call in calls:
+            try:
+                accepted += len(rpc.wait(call)["ids"])
+            except RpcError as error:
+                assert (error.code, error.problem["outcome"]) == ("full", "not_done")
+        assert accepted > 0
+        rpc.call("queue.publish", topic="other", data=1)
+        drain(rpc, f"service{subscribers - 1}", accepted)
+
+
+def work_with_keys(node, jobs, batch):
+    """Publishes, consumes and acks jobs of 10 KB over HTTP, each request with a new key."""
+    def post(operation, key, **fields):
+        connection.request("POST", f"/queue/{operation}", json.dumps(fields),
+                           {"Content-Type": "application/json", "Idempotency-Key": key})
+        response = connection.getresponse()
+        body = json.loads(response.read())
+        assert response.status == 200, (key, body)
+        return body
+
+    with contextlib.closing(http.client.HTTPConnection(node.http, timeout=60)) as connection:
+        for number in range(0, jobs, batch):
+            post("publish", f"p{number}", topic="jobs", messages=[{"data": "x" * 10000}] * batch)
+            messages = post("consume", f"c{number}", topic="jobs", max=batch)["messages"]
+            assert len(messages) == batch
+            post("ack", f"a{number}", ids=[message["id"] for message in messages])
+
+
+def test_a_keyed_worker_retains_no_messages(node):
+    work_with_keys(node, 14_000, batch=80)
+
+
+@pytest.mark.slow
+def test_a_keyed_worker_finishes_50000_jobs(node):
+    work_with_keys(node, 50_000, batch=1)
+
+
+@pytest.mark.slow
+def test_dead_lettering_a_full_disk_keeps_it_usable():
+    """Priorities leave a third of each segment dead, while the dead letters need new ones."""
+    mounts.need_mounts()
+    with mounts.DiskCluster(1, megabytes=600, flags=[*FLAGS, "--groups", "1"]) as cluster:
+        with leader(cluster, RESOURCES_VERSION).connect() as rpc:
+            messages = [{"data": bytes(1 << 17), "priority": n % 3} for n in range(24)]
+            count = 0
+            with pytest.raises(RpcError, match="disk space"):
+                while count < 10_000:
+                    count += len(rpc.call("queue.publish", topic="jobs", messages=messages)["ids"])
+            for _ in range(count // 8):
+                jobs = rpc.call("queue.consume", topic="jobs", max=8)["messages"]
+                rpc.call("queue.nack", ids=[job["id"] for job in jobs], dead=True)
+                rpc.call("lock.acquire", resource="r", owner="o")
+            left = rpc.call("queue.stats", topic="jobs")
+            drain(rpc, "jobs", left["ready"])
+            drain(rpc, "jobs/dead", count - left["ready"])
+            wait_until(lambda: cluster["n1"].metric("rukun_disk_full") == 0, 60, "disk space")
+            rpc.call("queue.publish", topic="jobs", messages=messages)

@@ -1,0 +1,81 @@
+/* The admission policy, as properties of its table. */
+#include "admission/admission.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+enum { LIMIT = 1000000 };
+
+static uint64_t ceiling(enum rk_resource resource, enum rk_purpose purpose,
+                        enum rk_standing standing)
+{
+    return rk_claim_ceiling(&(struct rk_claim){
+        .resource = resource, .purpose = purpose, .standing = standing, .limit = LIMIT});
+}
+
+static void test_holding_less_never_lowers_a_ceiling(void **state)
+{
+    (void)state;
+    for (enum rk_resource resource = 0; resource < RK_RESOURCE_COUNT; resource++)
+        for (enum rk_purpose purpose = 0; purpose < RK_PURPOSE_COUNT; purpose++)
+            for (enum rk_standing standing = 1; standing < RK_STANDING_COUNT; standing++)
+                assert_true(ceiling(resource, purpose, standing) >=
+                            ceiling(resource, purpose, standing - 1));
+}
+
+static void test_recovery_has_reserves(void **state)
+{
+    (void)state;
+    for (enum rk_resource resource = 0; resource < RK_RESOURCE_COUNT; resource++) {
+        assert_true(ceiling(resource, RK_FOR_FREEING, RK_HOLDS_LITTLE) == UINT64_MAX);
+        if (resource == RK_RESOURCE_PROPOSED) continue; /* it only makes requests wait */
+        assert_true(ceiling(resource, RK_FOR_MOVING, RK_HOLDS_LAST) == UINT64_MAX);
+    }
+    const enum rk_resource shared[] = {RK_RESOURCE_MEMORY, RK_RESOURCE_DISK};
+    for (size_t i = 0; i < 2; i++) {
+        uint64_t storing = ceiling(shared[i], RK_FOR_STORING, RK_HOLDS_LAST);
+        assert_true(ceiling(shared[i], RK_FOR_LOCKING, RK_HOLDS_MUCH) > storing);
+        assert_true(ceiling(shared[i], RK_FOR_MOVING, RK_HOLDS_LITTLE) > storing);
+        assert_true(ceiling(shared[i], RK_FOR_DRAINING, RK_HOLDS_LITTLE) > storing);
+    }
+}
+
+static void test_verdicts(void **state)
+{
+    (void)state;
+    struct rk_claim claim = {.resource = RK_RESOURCE_MEMORY,
+                             .purpose = RK_FOR_STORING,
+                             .limit = 1000,
+                             .used = 700,
+                             .amount = 100};
+    assert_int_equal(rk_admit(&claim), RK_PROCEED);
+    claim.reserved = 1;
+    assert_int_equal(rk_admit(&claim), RK_WAIT);
+    claim.amount = 101;
+    assert_int_equal(rk_admit(&claim), RK_REJECT);
+    claim.is_being_freed = true;
+    assert_int_equal(rk_admit(&claim), RK_WAIT);
+
+    claim.amount = 1;
+    claim.pace = 600;
+    assert_int_equal(rk_admit(&claim), RK_WAIT);
+    claim.standing = RK_HOLDS_LITTLE;
+    assert_int_equal(rk_admit(&claim), RK_PROCEED);
+
+    claim.used = 5000;
+    claim.amount = 0;
+    assert_int_equal(rk_admit(&claim), RK_PROCEED);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_holding_less_never_lowers_a_ceiling),
+        cmocka_unit_test(test_recovery_has_reserves),
+        cmocka_unit_test(test_verdicts),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
