@@ -1516,7 +1516,7 @@ paths:
     post:
       operationId: "queue.purge"
       summary: "Delete all messages of a topic"
-      description: "Deletes all ready, delayed and in-flight messages. The topic keeps its settings and its dead-letter queue.\n\nPermission: `queue.purge`. Built-in roles: `admin`, `app`. Recorded in the audit log."
+      description: "Deletes all ready, delayed and in-flight messages, and those that wait for the topic in outboxes. The topic keeps its settings and its dead-letter queue.\n\nPermission: `queue.purge`. Built-in roles: `admin`, `app`. Recorded in the audit log."
       tags:
         - "queue"
       parameters:
@@ -1610,7 +1610,7 @@ paths:
     post:
       operationId: "queue.drop"
       summary: "Delete a topic"
-      description: "Deletes a topic with its messages, dead-letter queue, job history and settings. If the topic is an SQS queue or an SNS topic, that is deleted too. The request also succeeds if the topic does not exist.\n\nPermission: `queue.drop`. Built-in roles: `admin`, `app`. Recorded in the audit log."
+      description: "Deletes a topic with its messages, dead-letter queue, job history and settings, and discards the messages that wait for it in outboxes. If the topic is an SQS queue or an SNS topic, that is deleted too. The request also succeeds if the topic does not exist.\n\nPermission: `queue.drop`. Built-in roles: `admin`, `app`. Recorded in the audit log."
       tags:
         - "queue"
       parameters:

@@ -53,6 +53,16 @@ def test_a_topic_is_deleted(cluster):
     assert node.post("/queue/drop", {"topic": unique("never")})["count"] == 0
 
 
+def test_publish_ids_go_with_their_topic(cluster):
+    topic, node = unique("drop"), cluster["n1"]
+    messages = [{"data": 1, "publish_id": "p"},
+                {"data": 2, "unique": {"key": "k", "scope": "window"}}]
+    for _ in range(2):
+        for _ in range(2):
+            assert node.post("/queue/publish", {"topic": topic, "messages": messages}).status == 200
+        assert node.post("/queue/drop", {"topic": topic})["count"] == 2
+
+
 def test_a_cache_is_deleted(cluster):
     cache, node = unique("drop"), cluster["n1"]
     assert node.post("/cache/configure", {"cache": cache, "ttl_ms": 3600000}).status == 200

@@ -149,7 +149,9 @@ static void do_consume(struct dice *dice)
     request.group_batch = once_in(dice, 2);
     request.details = once_in(dice, 2);
     call(dice, &request);
-    if (once_in(dice, 10))
+    /* Only Redis repeats deliveries that are no longer in flight. */
+    bool has_timed_out = RK_HAS(&request, VISIBILITY_MS) && request.visibility_ms == 0;
+    if (once_in(dice, 10) && !has_timed_out)
         (void)bench_call_as(dice->bench, &request, dice->bench->seq, dice->bench->seq);
 }
 
@@ -356,6 +358,10 @@ static void relay_outbox(struct dice *dice, struct rk_outbox_line line,
     RK_SET(&deliver, MESSAGES);
     for (uint32_t i = 0; i < deliver.message_count; i++)
         assert_int_equal(rk_message_decode(&messages[i], &reader, arena), RK_OK);
+    if (once_in(dice, 4)) {
+        deliver.objects_max = 0; /* a retry with more would store more */
+        RK_SET(&deliver, OBJECTS_MAX);
+    }
     uint64_t count = bench_call(dice->bench, &deliver)->count;
     if (count == 0) return;
     request.number = messages[count - 1].origin.seq;

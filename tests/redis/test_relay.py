@@ -98,6 +98,22 @@ def fill(node, redis, topic):
     return count
 
 
+def work_off(node, first, second, count):
+    """Runs both stages of a pipeline, and retries an ack that is rejected."""
+    jobs, done = [], []
+
+    def step():
+        jobs.extend(ok(node, "consume", topic=first, max=10)["messages"])
+        while jobs and node.post("/queue/ack", {"id": jobs[0]["id"], "publish": [
+                {"topic": second, "data": jobs[0]["message"]}]}).status == 200:
+            jobs.pop(0)
+        for last in ok(node, "consume", topic=second, max=10)["messages"]:
+            done.append(ok(node, "ack", id=last["id"]))
+        return len(done) == count
+
+    wait_until(step, 60, "the pipeline")
+
+
 @pytest.mark.parametrize("how", ["consume", "purge", "drop"])
 def test_a_pipeline_that_fills_redis_drains(nodes, redis, how):
     node, (source, first, second) = nodes["n1"], (f"{how}.{name}" for name in "abc")
@@ -105,15 +121,12 @@ def test_a_pipeline_that_fills_redis_drains(nodes, redis, how):
     ok(node, "subscribe", topic=source, to=first)
     assert node.post("/quota/set", {"prefix": how, "objects_max": 1000}).status == 200
     try:
-        count, done = fill(node, redis, source), 0
+        count = fill(node, redis, source)
         assert node.post("/queue/publish", {"topic": source, "data": 0}).status == 507
         if how != "consume":
             ok(nodes["n2"], how, topic=first)
-        while how == "consume" and done < count:
-            job = ok(nodes["n2"], "consume", topics=[first, second], wait_ms=30000)
-            follow_up = {"publish": [{"topic": second, "data": job["message"]}]}
-            ok(nodes["n3"], "ack", id=job["id"], **(follow_up if job["topic"] == first else {}))
-            done += job["topic"] == second
+        else:
+            work_off(nodes["n2"], first, second, count)
         wait_until(lambda: not redis("KEYS", f"q:{{{how}.*:outbox:*"))
         assert not redis("KEYS", f"q:{{{how}.*:msg")
         until_ok(node, "publish", topic=second, data="accepted again")

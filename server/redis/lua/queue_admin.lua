@@ -105,7 +105,10 @@ function admin.drop(topic)
     local count = 0
     for _, one in ipairs({topic, not topic.is_dead and topic_dead(topic) or nil}) do
         count = count + empty(one)
-        if not one.is_absent then set_usual(one) end
+        if not one.is_absent then
+            set_usual(one)
+            set(one, 'dropped', one.last) -- see window_find
+        end
         if one.tenants then
             one.tenants.configure(one,
                 {in_flight_max = 0, rate_max = 0, tenant_in_flight_max = 0, tenant_rate_max = 0})

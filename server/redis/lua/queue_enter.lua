@@ -7,12 +7,31 @@
 -- unique key, unique key, tenant.
 local SCOPE_WINDOW = '3'
 
--- The id that stands for a window under that key, while it does.
-local function window_find(key)
+-- The number of a message within its topic. core/api/delivery_id.h has the format of the ID.
+local function id_number(id)
+    local bytes, bits, count = '', 0, 0
+    for i = 2, #id do
+        local digit = id:byte(i)
+        bits, count = bits * 32 + (digit >= 97 and digit - 97 or digit - 24), count + 5
+        if count >= 8 then
+            count = count - 8
+            bytes, bits = bytes .. string.char(math.floor(bits / 2 ^ count)), bits % 2 ^ count
+        end
+    end
+    -- The version, the slot and the history come first. The number has the lowest 40 bits.
+    local low = bytes:match('^.[\128-\255]*.[\128-\255]*.(......)')
+    return low and number_read(low .. '\0', 1) % 2 ^ 40 or 0
+end
+
+-- The message ID under a deduplication key, unless its window has ended. queue.drop cannot find
+-- these keys, so it records the last number that it has made void.
+local function window_find(topic, key)
     local value = call('GET', key)
     if not value then return nil end
     local expires_at, id = value:match('^(%d+) (.*)$')
-    return now < expires_at + 0 and id or nil
+    if now >= expires_at + 0 then return nil end
+    local dropped = call('HGET', topic.base .. ':info', 'dropped')
+    return (not dropped or id_number(id) > dropped + 0) and id or nil
 end
 
 local function window_keep(topic, key, id)
@@ -34,9 +53,9 @@ end
 
 -- The id of the first message that this one repeats. Subscribers check unique keys themselves.
 local function repeated(topic, input)
-    local id = input.publish_id ~= '' and window_find(publish_id_key(topic, input))
+    local id = input.publish_id ~= '' and window_find(topic, publish_id_key(topic, input))
     if not id and input.scope ~= '0' and not topic.routed then
-        id = held_by(topic, input.unique) or window_find(window_key(topic, input))
+        id = held_by(topic, input.unique) or window_find(topic, window_key(topic, input))
     end
     return id
 end
@@ -87,7 +106,7 @@ local function publish_one(topic, input)
     end
     id = id or enter(topic, input)
     -- Also when a unique key refused it: a later repeat gets the same answer.
-    if input.publish_id ~= '' and not window_find(publish_id_key(topic, input)) then
+    if input.publish_id ~= '' and not window_find(topic, publish_id_key(topic, input)) then
         window_keep(topic, publish_id_key(topic, input), id)
     end
     return id

@@ -1611,9 +1611,9 @@ export interface QueueDeleteResult {
 /**
  * The request of `queue.drop`.
  *
- * Deletes a topic with its messages, dead-letter queue, job history and settings. If the topic is
- * an SQS queue or an SNS topic, that is deleted too. The request also succeeds if the topic does
- * not exist.
+ * Deletes a topic with its messages, dead-letter queue, job history and settings, and discards the
+ * messages that wait for it in outboxes. If the topic is an SQS queue or an SNS topic, that is
+ * deleted too. The request also succeeds if the topic does not exist.
  *
  * Permission: `queue.drop`. Built-in roles: `admin`, `app`. Recorded in the audit log.
  */
@@ -2302,8 +2302,8 @@ export interface QueuePublishResponse {
 /**
  * The request of `queue.purge`.
  *
- * Deletes all ready, delayed and in-flight messages. The topic keeps its settings and its
- * dead-letter queue.
+ * Deletes all ready, delayed and in-flight messages, and those that wait for the topic in outboxes.
+ * The topic keeps its settings and its dead-letter queue.
  *
  * Permission: `queue.purge`. Built-in roles: `admin`, `app`. Recorded in the audit log.
  */
