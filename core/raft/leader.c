@@ -349,8 +349,11 @@ static void handle_heartbeat_resp(struct rk_raft *raft, struct rk_raft_peer *pee
 {
     peer->is_active = true;
     peer->is_flow_paused = false;
+    /* A peer that resumes responds to many heartbeats at once, and each would cause a probe
+     * with entries. The next heartbeat causes the one that is left out here. */
+    bool is_deferred = peer->state == RK_RAFT_PROBE && rk_raft_is_loaded(raft);
     if ((peer->match < rk_raft_log_last(&raft->log) || peer->state == RK_RAFT_PROBE) &&
-        !leave_to_ready(raft, peer))
+        !is_deferred && !leave_to_ready(raft, peer))
         (void)rk_raft_send_append(raft, peer->id, true);
     /* The first one may be lost, or have come before the peer knew that it votes. */
     if (peer->id == raft->transferee && peer->match == rk_raft_log_last(&raft->log))

@@ -107,6 +107,8 @@ static void full_check(struct sim_node *node, uint32_t id,
             rk_request_decode(&request, command.request, &sim->arena) != RK_OK ||
             !rk_op_info(request.op)->grows || is_known(node, id, entries, i, &command))
             continue;
+        /* Outboxes must drain on a full disk, which may need a higher limit of a topic. */
+        if (request.op == RK_OP_DELIVER || request.op == RK_OP_QUEUE_CONFIGURE) continue;
         sim_fail(sim, "%s group %u takes %s while its disk is full", node->name, id,
                  rk_op_info(request.op)->name);
     }

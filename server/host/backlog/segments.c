@@ -283,12 +283,16 @@ enum rk_status rk_copy_found(struct rk_backlog *backlog, const struct rk_segment
                              bool is_spare)
 {
     size_t at;
-    if (locate(&at, &backlog->groups[id->group], id)) return RK_OK;
+    struct rk_backlog_group *group = &backlog->groups[id->group];
+    /* A shed segment keeps its record, also when its file could not be deleted. */
+    if (locate(&at, group, id) &&
+        (group->segments[at]->has_file || !group->segments[at]->is_obsolete))
+        return RK_OK;
     struct rk_copy *segment = obtain(backlog, id);
     if (segment == NULL) return RK_ENOMEM;
     rk_copy_file_set(backlog, segment, id->size);
     segment->is_stored = segment->is_spare = is_spare;
-    if (is_spare) backlog->groups[id->group].spare_beats = SPARE_BEATS;
+    if (is_spare) group->spare_beats = SPARE_BEATS;
     rk_copy_update(backlog, segment);
     return RK_OK;
 }

@@ -71,6 +71,7 @@ void rk_host_set_level(struct rk_host *host, enum rk_host_room room,
         rk_node_set_level(host->node, room, level);
         return;
     }
+    if (level != host->disk_level) rk_shard_forget_survey(host->shard);
     host->disk_level = level;
     rk_host_disk_level_update(host);
 }

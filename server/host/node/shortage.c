@@ -69,8 +69,10 @@ static bool is_spare(const struct rk_node *node, const struct rk_member *member,
 
 bool rk_member_limits_writes(const struct rk_node *node, const struct rk_member *member)
 {
+    /* A node that admits writes leads, even if it was spare at the last review. */
+    if (member == node->self) return true;
     /* A follower with a hung disk takes no further entries, and so never frees anything. */
-    if (member->is_disk_hung && member != node->self) return false;
+    if (member->is_disk_hung) return false;
     return rk_member_is_up(node, member) && !member->is_spare;
 }
 

@@ -41,6 +41,11 @@ static void divide_records(struct rk_shard_account *account,
         account->record_share / 2 / (owners > OWNERS_MIN ? owners : OWNERS_MIN);
 }
 
+void rk_shard_forget_survey(struct rk_shard *shard)
+{
+    shard->account.surveyed_ms = 0;
+}
+
 void rk_shard_survey(struct rk_shard *shard)
 {
     struct rk_shard_account *account = &shard->account;

@@ -131,6 +131,8 @@ void rk_shard_writing(struct rk_shard *shard);
 void rk_shard_written(struct rk_shard *shard);
 void rk_shard_end_turn(struct rk_shard *shard);
 uint64_t rk_shard_bytes(const struct rk_shard *shard); /* of state */
+/* The next admission measures again, because this node's disk level has changed. */
+void rk_shard_forget_survey(struct rk_shard *shard);
 uint32_t rk_shard_call_count(const struct rk_shard *shard);
 /* False: this node is to keep locks in a store, and that does not do its work. */
 bool rk_shard_has_store(const struct rk_shard *shard);

@@ -241,6 +241,15 @@ static void retry(struct sim *sim, struct sim_node *node, void *context, uint64_
     attempt(client, RETRY_US);
 }
 
+static bool must_retry(const struct load_client *client, enum rk_status status)
+{
+    /* Setting a dead_topic takes two writes. If only the second one is rejected, the
+     * outcome is unknown for as long as the shortage lasts. The operator still insists. */
+    if (status == RK_EUNKNOWN)
+        return client->role == NULL || !RK_HAS(&client->request, DEAD_TOPIC);
+    return status == RK_EUNAVAILABLE || status == RK_ENOTLEADER || status == RK_EDROPPED;
+}
+
 void overload_node_reply(struct sim_node *node, uint64_t call, const struct rk_reply *reply)
 {
     struct sim *sim = node->sim;
@@ -257,8 +266,7 @@ void overload_node_reply(struct sim_node *node, uint64_t call, const struct rk_r
             client->request.is_kept ? "keyed " : "", name, (int)client->request.topic.size,
             client->request.topic.size != 0 ? (const char *)client->request.topic.data : "",
             rk_status_text(status), client->outcome.text);
-    if (status == RK_EUNAVAILABLE || status == RK_EUNKNOWN || status == RK_ENOTLEADER ||
-        status == RK_EDROPPED) {
+    if (must_retry(client, status)) {
         sim_world_after(sim, 0, NULL, retry, client, 0);
         return;
     }
