@@ -102,6 +102,11 @@ void rk_raft_forbid_votes(struct rk_raft *raft)
         rk_raft_become_follower(raft, raft->term, RK_RAFT_NONE);
 }
 
+void rk_raft_drop_entries(struct rk_raft *raft, bool drops)
+{
+    raft->drops_entries = drops;
+}
+
 /* Reports only move the progress, which takes no memory: nothing would repeat them. */
 void rk_raft_report_unreachable(struct rk_raft *raft, uint64_t id)
 {

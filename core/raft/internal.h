@@ -115,6 +115,7 @@ struct rk_raft {
     size_t batch_count;
     bool is_apply_held; /* nothing is handed out for apply */
     bool is_apply_suspended;
+    bool drops_entries;
 
     struct rk_raft_hard_state last_hard; /* as of the last ready */
     uint64_t durable_term;               /* as last reported by rk_raft_persisted */

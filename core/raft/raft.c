@@ -284,6 +284,7 @@ static enum rk_status step_from_leader(struct rk_raft *raft,
     raft->leader = message->from;
     raft->has_evidence = false;
     raft->is_early_armed = false;
+    if (message->entry_count > 0 && raft->drops_entries) return RK_OK;
     if (message->type == RK_RAFT_MSG_APP) return rk_raft_handle_append(raft, message);
     if (message->type == RK_RAFT_MSG_HEARTBEAT)
         return rk_raft_handle_heartbeat(raft, message);

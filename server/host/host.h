@@ -116,6 +116,9 @@ struct rk_host_options {
     uint64_t bounds[RK_ROOM_COUNT]; /* in bytes, for who is refused; 0: not known */
     uint32_t machine_version; /* newest that this node takes part in; 0: all it knows */
     bool has_slices;          /* see rk_host_slice */
+    /* On a full disk, a follower may delete segments of its durable snapshot that a
+     * received snapshot makes obsolete. */
+    bool may_shed_segments;
     /* Sessions and locks are kept in a store, see store.h: io has its two effects. */
     bool has_store;
     /* How long grants are held back when the store may have lost some; 0: not at all. */
@@ -384,6 +387,15 @@ static inline void rk_host_entry_store(uint64_t *place, uint64_t entry)
 {
     __atomic_store_n(place, entry, __ATOMIC_RELAXED);
 }
+/* How far the node has replayed the log that it started with, in bytes. */
+struct rk_host_replay {
+    uint64_t done_size, left_size; /* the latter is an estimate */
+};
+/* False once the node has caught up. */
+bool rk_host_replay(const struct rk_host *host, struct rk_host_replay *out);
+enum { RK_HOST_ADVICE_SIZE = 160 };
+/* Writes which memory limit to set for a state of `size` bytes. */
+void rk_host_memory_advice(char out[RK_HOST_ADVICE_SIZE], uint64_t size);
 /* The entry that is being applied right now, or 0. Valid until rk_host_close; any thread
  * may load it atomically. */
 const uint64_t *rk_host_applying(const struct rk_host *host);

@@ -64,7 +64,8 @@ rukund_library(rk_rukund_auth
 rukund_library(rk_rukund_runtime
     SOURCES runtime/call_log.c runtime/calls.c runtime/calls_held.c runtime/documents.c
         runtime/consumers.c runtime/history.c
-        runtime/events.c runtime/metrics_page.c runtime/pressure.c ${ui_source}
+        runtime/events.c runtime/metrics_page.c runtime/pressure.c runtime/replay_meter.c
+        ${ui_source}
     DEPENDS rk_rukund_auth rk_rukund_engine rk_broker)
 rukund_library(rk_rukund_listener
     SOURCES listener/connection.c listener/listener.c listener/secure.c listener/unauthenticated.c

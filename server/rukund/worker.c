@@ -123,6 +123,11 @@ static void say_replace(struct rk_worker *worker)
 static void io_fatal(void *context, enum rk_status status, const char *text)
 {
     struct rk_worker *worker = context;
+    char advice[RK_HOST_ADVICE_SIZE], reason[1024];
+    if (status == RK_ENOMEM && rk_pressure_replay_advice(&worker->pressure, advice)) {
+        (void)snprintf(reason, sizeof(reason), "%s; to replay the log, %s", text, advice);
+        text = reason;
+    }
     rk_log_event(&worker->log, RK_LOG_ERROR, "fatal error; the node is exiting",
                  RK_LOG_TEXT("reason", text), RK_LOG_TEXT("code", rk_status_text(status)));
     if (status == RK_ECORRUPT) say_replace(worker);
@@ -247,6 +252,7 @@ static enum rk_status open_host(struct rk_worker *worker)
         .snapshot_bytes = config->snapshot_bytes,
         .verify_ms = config->verify_seconds * 1000,
         .has_slices = true,
+        .may_shed_segments = true,
         .has_store = !rk_engine_is_embedded(&worker->engine),
         .store_hold_ms = (uint32_t)config->redis_hold_ms,
         .side_bytes = part_of_memory(worker, SIDE_SHARE, SIDE_MIN, SIDE_MAX),

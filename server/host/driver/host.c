@@ -119,10 +119,15 @@ static enum rk_status disk_mint(struct rk_host *host, struct rk_storage_error *w
 static enum rk_status groups_recover(struct rk_host *host, struct rk_wal_recovered *found,
                                      struct rk_storage_error *why)
 {
+    rk_files_memory_warn(host->files, found);
     for (uint32_t id = 0; id <= host->loop.group_count; id++) {
         struct rk_wal_group *group = &found->groups[id];
         enum rk_status status =
             rk_files_open(host->files, id, group->is_present ? group : NULL, why);
+        if (status == RK_ENOMEM) {
+            rk_files_memory_explain(host->files, found, why);
+            host->has_memory_advice = true;
+        }
         if (status != RK_OK) return status;
     }
     return rk_node_begin(host->node, false);
@@ -218,8 +223,10 @@ enum rk_status rk_host_open(struct rk_host **out, const struct rk_host_options *
         if (status != RK_OK) fail(error, status, why.message);
     }
     if (status != RK_OK) {
+        if (status == RK_ENOMEM && !host->has_memory_advice)
+            fail(error, status, "out of memory");
         rk_host_close(host);
-        return status == RK_ENOMEM ? fail(error, status, "out of memory") : status;
+        return status;
     }
     *out = host;
     return RK_OK;

@@ -30,6 +30,7 @@ struct rk_host {
     uint64_t second_ms; /* and of each second */
     uint64_t stop_ms;
     enum rk_host_level disk_level; /* from rk_host_set_level */
+    bool has_memory_advice;        /* the error of rk_host_open says how much is needed */
     bool was_sated;                /* the last flush began with too much done already */
 
     /* They never move, so one status stays valid while another is taken. */

@@ -128,7 +128,8 @@ void rk_host_status(struct rk_host *host, struct rk_host_status *out)
     out->history = rk_host_history(host);
     out->map_version = (uint32_t)slots->version;
     out->has_quorum = !rk_node_is_removed(host->node) && has_quorum(host);
-    out->is_caught_up = rk_node_is_caught_up(host->node) && !loop->is_paused;
+    out->is_caught_up =
+        rk_node_is_caught_up(host->node) && !rk_node_self(host->node)->is_paused;
     out->members_version = rk_node_table_version(host->node);
     out->is_reconciled = rk_node_is_reconciled(host->node);
     struct rk_host_group_status *groups = host->group_status;
@@ -225,6 +226,15 @@ uint32_t rk_host_group_of(const struct rk_host *host, uint32_t slot)
 }
 
 /* --- the rest ------------------------------------------------------------------------ */
+
+bool rk_host_replay(const struct rk_host *host, struct rk_host_replay *out)
+{
+    *out = (struct rk_host_replay){0};
+    if (!host->loop.is_running || rk_node_is_caught_up(host->node)) return false;
+    for (uint32_t id = 0; id <= host->loop.group_count; id++)
+        rk_group_replay_add(rk_shard_group(host->shard, id), out);
+    return true;
+}
 
 uint64_t rk_host_members_version(const struct rk_host *host)
 {

@@ -23,6 +23,15 @@ void rk_files_free(struct rk_files *files); /* may be NULL; before node and shar
 enum rk_status rk_files_open(struct rk_files *files, uint32_t group,
                              struct rk_wal_group *found, struct rk_storage_error *error);
 
+/* Before the groups open: logs how much memory their snapshots need if that exceeds the
+ * limit, because a node that the kernel kills cannot say so. Blocks. */
+void rk_files_memory_warn(const struct rk_files *files,
+                          const struct rk_wal_recovered *found);
+/* The same for the error after opening has failed with RK_ENOMEM. */
+void rk_files_memory_explain(const struct rk_files *files,
+                             const struct rk_wal_recovered *found,
+                             struct rk_storage_error *error);
+
 /* At the start: looks whether the folder holds a backup to begin from; one that was
  * restored already goes. */
 enum rk_status rk_files_restore_open(struct rk_files *files, const char *data,

@@ -263,6 +263,7 @@ struct rk_files {
     uint64_t snapshot_bytes, side_bytes, slice_bytes, verify_ms;
     uint64_t memory_bytes; /* the node's limit; 0: none */
     bool is_memory_short;
+    bool may_shed_segments;
     bool has_slices;  /* see rk_host_slice */
     char damage[256]; /* what of the data failed a checksum; "": nothing */
 

@@ -7,6 +7,7 @@
 #include "host/files/files_internal.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 enum {
     BESIDE_PERCENT = 80, /* of the memory limit, which both states together may reach */
@@ -42,6 +43,86 @@ enum rk_status rk_files_survey(struct rk_snapshot_survey *out, struct rk_fs *fs,
         status = rk_storage_fail(error, RK_ENOMEM, "cannot list its segments");
     if (status != RK_OK) rk_buf_fini(&out->segments);
     return status;
+}
+
+/* --- the snapshots of a starting node ------------------------------------------------ */
+
+static struct rk_snapshot_id mark_of(const struct rk_wal_recovered *found, uint32_t id)
+{
+    return (struct rk_snapshot_id){id, found->groups[id].mark_index,
+                                   found->groups[id].mark_term};
+}
+
+/* Leaves out a file that cannot be read, which loading reports. */
+static struct rk_snapshot_survey marks_survey(const struct rk_files *files,
+                                              const struct rk_wal_recovered *found)
+{
+    struct rk_snapshot_survey all = {0}, one;
+    for (uint32_t id = 0; id <= files->loop->group_count; id++) {
+        if (found->groups[id].mark_index == 0 ||
+            rk_files_survey(&one, files->fs, files->snapshot_dir, mark_of(found, id),
+                            NULL) != RK_OK)
+            continue;
+        rk_buf_fini(&one.segments);
+        all.least_size += one.least_size;
+        all.usual_size += one.usual_size;
+    }
+    return all;
+}
+
+static uint64_t marks_file_size(const struct rk_files *files,
+                                const struct rk_wal_recovered *found)
+{
+    uint64_t total = 0;
+    for (uint32_t id = 0; id <= files->loop->group_count; id++) {
+        struct rk_snapshot_source *source = NULL;
+        uint64_t size = 0;
+        if (found->groups[id].mark_index != 0 &&
+            rk_snapshot_source_open(&source, &size, files->fs, files->snapshot_dir,
+                                    mark_of(found, id), NULL) == RK_OK)
+            total += size;
+        rk_snapshot_source_free(source);
+    }
+    return total;
+}
+
+void rk_host_memory_advice(char out[RK_HOST_ADVICE_SIZE], uint64_t size)
+{
+    enum { STEP_MIB = 64 };
+    /* The data should stay below the use at which eviction begins. */
+    uint64_t mib = ((size >> 20) * 3 / 2 / STEP_MIB + 2) * STEP_MIB;
+    (void)snprintf(out, RK_HOST_ADVICE_SIZE,
+                   "start the node with about --memory-bytes=%" PRIu64
+                   "MiB, and raise the limit of its container or ulimit to match",
+                   mib);
+}
+
+void rk_files_memory_warn(const struct rk_files *files,
+                          const struct rk_wal_recovered *found)
+{
+    char advice[RK_HOST_ADVICE_SIZE];
+    uint64_t limit = files->memory_bytes;
+    if (limit == 0 || FILE_FACTOR * marks_file_size(files, found) <= limit) return;
+    struct rk_snapshot_survey all = marks_survey(files, found);
+    if (all.least_size / 2 + all.usual_size / 2 <= limit) return;
+    rk_host_memory_advice(advice, all.usual_size);
+    rk_loop_log(files->loop, RK_LOG_ERROR,
+                "the snapshots need more memory than the limit; if the node is killed, %s",
+                advice);
+}
+
+void rk_files_memory_explain(const struct rk_files *files,
+                             const struct rk_wal_recovered *found,
+                             struct rk_storage_error *error)
+{
+    char advice[RK_HOST_ADVICE_SIZE];
+    uint64_t size = marks_survey(files, found).usual_size;
+    /* Whatever the estimate says, the limit was not enough. */
+    if (size < files->memory_bytes && files->memory_bytes != UINT64_MAX)
+        size = files->memory_bytes;
+    rk_host_memory_advice(advice, size);
+    rk_storage_fail(error, RK_ENOMEM, "out of memory while loading the snapshots; %s",
+                    advice);
 }
 
 /* --- received snapshots -------------------------------------------------------------- */

@@ -368,7 +368,8 @@ static void progress_check(struct rk_files_group *group)
 static void obsolete_segments_delete(struct rk_files_group *group)
 {
     struct rk_loop *loop = group->loop;
-    if (rk_node_self(group->files->node)->levels[RK_ROOM_DISK] == RK_LEVEL_CALM ||
+    if (!group->files->may_shed_segments ||
+        rk_node_self(group->files->node)->levels[RK_ROOM_DISK] == RK_LEVEL_CALM ||
         rk_entry_log_last(rk_group_log(group->of)) >= group->receive.id.index)
         return;
     uint64_t size = rk_backlog_shed(loop->backlog, group->id);

@@ -38,7 +38,6 @@ struct rk_loop {
     bool has_time;
     bool is_running;     /* born or adopted: its groups take part */
     bool is_dead;        /* fatal was reported */
-    bool is_paused;      /* log entries from leaders are dropped; see node/shortage.c */
     bool has_more;       /* the last flush left work */
     uint64_t flush_size; /* bytes applied in this turn, and of large proposals */
     uint64_t applying;   /* see rk_host_applying */

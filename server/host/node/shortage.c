@@ -137,7 +137,8 @@ static const char *pause_reason(const struct rk_node *node)
 static void pause_set(struct rk_node *node, const char *reason)
 {
     struct rk_loop *loop = node->loop;
-    node->self->is_paused = loop->is_paused = reason != NULL;
+    node->self->is_paused = reason != NULL;
+    rk_shard_pause(node->shard, reason != NULL);
     if (reason != NULL)
         rk_loop_log(loop, RK_LOG_ERROR,
                     "this node stops replicating and falls behind the cluster, because %s "

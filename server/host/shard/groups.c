@@ -158,7 +158,8 @@ enum rk_status rk_shard_open(struct rk_shard *shard, uint32_t id,
         return rk_storage_fail(error, status,
                                "group %u: the log, vote and snapshot are inconsistent", id);
     group->term = rk_raft_term(group->raft);
-    group->applied_bytes = rk_entry_log_bytes(group->log);
+    group->applied_bytes = group->start_bytes = rk_entry_log_bytes(group->log);
+    group->start_index = rk_entry_log_last(group->log);
     group->applied_entries =
         rk_entry_log_last(group->log) + 1 - rk_entry_log_first(group->log);
     group->stamp_ms = rk_machine_time(group->machine);
@@ -259,6 +260,15 @@ uint64_t rk_group_applied_bytes(const struct rk_group *group)
 uint64_t rk_group_applied_entries(const struct rk_group *group)
 {
     return group->applied_entries;
+}
+
+/* Entries from before the snapshot count as left, so the estimate is rather high. */
+void rk_group_replay_add(const struct rk_group *group, struct rk_host_replay *total)
+{
+    uint64_t done = group->applied_bytes - group->start_bytes;
+    total->done_size += done;
+    if (rk_machine_index(group->machine) < group->start_index && done < group->start_bytes)
+        total->left_size += group->start_bytes - done;
 }
 
 void rk_group_watch(struct rk_group *group, bool is_watched)
@@ -366,6 +376,25 @@ void rk_group_leader_check(struct rk_group *group)
     outside->leader_changed(outside->context, group);
 }
 
+/* The group tries again in the next iteration. During replay no request can free memory, so
+ * the node exits, which tells the operator how much it needs. */
+static void ready_failed(struct rk_group *group, enum rk_status status)
+{
+    enum { REPLAY_PATIENCE_MS = 3000 };
+    struct rk_loop *loop = group->loop;
+    uint64_t now = rk_loop_now(loop);
+    bool is_replaying = rk_machine_index(group->machine) < group->start_index;
+    if (group->failing_ms == 0) {
+        group->failing_ms = now;
+        rk_loop_log(loop, RK_LOG_WARN, "group %u: cannot process Raft output: %s",
+                    group->id, rk_status_text(status));
+    } else if (status == RK_ENOMEM && is_replaying &&
+               now - group->failing_ms >= REPLAY_PATIENCE_MS) {
+        rk_loop_fatal(loop, status, "group %u: no memory for the next log entries",
+                      group->id);
+    }
+}
+
 static bool run_once(struct rk_group *group)
 {
     struct rk_shard *shard = group->shard;
@@ -375,10 +404,10 @@ static bool run_once(struct rk_group *group)
     enum rk_status status = rk_raft_ready(group->raft, &ready);
     if (loop->is_dead) return false;
     if (status != RK_OK) {
-        rk_loop_log(loop, RK_LOG_WARN, "group %u: cannot process Raft output: %s",
-                    group->id, rk_status_text(status));
+        ready_failed(group, status);
         return false;
     }
+    group->failing_ms = 0;
     rk_group_leader_check(group);
     if (ready.has_append && !append(group, &ready)) return false;
     for (size_t i = 0; i < ready.message_count; i++)
@@ -482,10 +511,10 @@ void rk_group_receive(struct rk_group *group, uint64_t from, struct rk_slice byt
         loop->metrics.frames_dropped++;
         return;
     }
-    if (loop->is_paused && message.type == RK_RAFT_MSG_APP && message.entry_count > 0)
-        return;
-    /* The leader sends them again when the next append does not fit the log. */
-    if (message.entry_count > 0 && is_disk_behind(group->shard)) return;
+    /* The leader sends dropped entries again when its next append does not fit the log. */
+    if (message.entry_count > 0)
+        rk_raft_drop_entries(group->raft,
+                             group->shard->is_paused || is_disk_behind(group->shard));
     uint64_t last_index = rk_raft_last_index(group->raft);
     status = rk_raft_step(group->raft, &message);
     if (rk_raft_last_index(group->raft) > last_index) group->received_bytes += bytes.size;

@@ -90,6 +90,11 @@ void rk_shard_beat(struct rk_shard *shard)
     }
 }
 
+void rk_shard_pause(struct rk_shard *shard, bool is_paused)
+{
+    shard->is_paused = is_paused;
+}
+
 void rk_shard_timers(struct rk_shard *shard)
 {
     const struct rk_loop *loop = shard->loop;

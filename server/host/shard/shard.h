@@ -115,6 +115,8 @@ void rk_shard_free(struct rk_shard *shard); /* may be NULL */
 void rk_shard_start(struct rk_shard *shard);
 /* The process stood still; what is read now may have come long before. */
 void rk_shard_stood(struct rk_shard *shard, uint64_t ms);
+/* While paused, the groups drop the entries that their leaders send. */
+void rk_shard_pause(struct rk_shard *shard, bool is_paused);
 /* So many ticks have passed. */
 void rk_shard_tick(struct rk_shard *shard, uint64_t ticks);
 void rk_shard_beat(struct rk_shard *shard); /* with each heartbeat */
@@ -212,6 +214,7 @@ uint64_t rk_group_changed_ms(const struct rk_group *group); /* boot time, of the
 uint64_t rk_group_applied_bytes(const struct rk_group *group);
 uint64_t rk_group_applied_entries(const struct rk_group *group);
 
+void rk_group_replay_add(const struct rk_group *group, struct rk_host_replay *total);
 /* Returns the group's machine and puts an empty one in its place. A snapshot must replace
  * that before anything else runs. */
 struct rk_machine *rk_group_unload(struct rk_group *group, struct rk_machine *empty);

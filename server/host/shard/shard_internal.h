@@ -134,6 +134,8 @@ struct rk_group {
     struct rk_entry_log *log;
     struct rk_raft_conf_state conf;
     uint64_t applied_bytes, applied_entries; /* with those that the log had at the start */
+    uint64_t start_bytes, start_index;       /* the size and the last entry of that log */
+    uint64_t failing_ms; /* boot time since which rk_raft_ready fails; 0: it does not */
 
     uint64_t collecting;   /* raft's number of the last append in the batch being filled */
     uint64_t writing;      /* likewise of the batch at the disk */
@@ -203,6 +205,7 @@ struct rk_shard {
     struct rk_shard_outside outside;
     struct rk_group *groups[RK_HOST_GROUPS_MAX + 1];
     uint32_t pass_at;                         /* the group that is next */
+    bool is_paused;     /* see rk_shard_pause */
     bool has_new_table;                       /* group 0 has applied one */
     uint64_t uncommitted_bytes, memory_bytes; /* see rk_shard_options */
 

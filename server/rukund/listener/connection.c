@@ -11,6 +11,7 @@ enum {
     REQUESTS_PER_ITERATION = 32, /* of one connection */
     REJECTED_MAX = 64, /* that are sent the reason at a time; others are closed at once */
     RETRY_AFTER_MS = 1000,
+    CROWD_COUNT = 256, /* of connections; see rk_streams.is_crowded */
 };
 
 static void send_rejection(struct rk_connection *connection, const struct rk_reply *problem)
@@ -48,6 +49,12 @@ static struct rk_connection *connection_of(struct rk_stream *stream)
     return RK_CONTAINER(stream, struct rk_connection, stream);
 }
 
+static void client_count_add(struct rk_listeners *listeners, int change)
+{
+    listeners->client_count += (uint32_t)change;
+    listeners->services->streams->is_crowded = listeners->client_count > CROWD_COUNT;
+}
+
 void rk_connection_close(struct rk_connection *connection, bool is_lost)
 {
     struct rk_listener *listener = connection->listener;
@@ -63,6 +70,8 @@ void rk_connection_close(struct rk_connection *connection, bool is_lost)
         listener->listeners->rejected_count--;
     else
         listener->metrics.connections--;
+    client_count_add(listener->listeners, -1);
+    listener->listeners->unread_count -= !connection->has_input;
     rk_stream_close(&connection->stream);
     rk_free(connection);
 }
@@ -169,6 +178,8 @@ static size_t on_data(struct rk_stream *stream, struct rk_slice in)
     struct rk_connection *connection = connection_of(stream);
     const struct rk_listener *listener = connection->listener;
     size_t at = 0;
+    listener->listeners->unread_count -= !connection->has_input;
+    connection->has_input = true;
     for (int count = 0; at < in.size && !connection->is_closing && !stream->is_paused;
          count++) {
         if (count == REQUESTS_PER_ITERATION ||
@@ -237,7 +248,8 @@ static bool has_capacity(const struct rk_listener *listener, int fd)
 {
     uint64_t max = listener->connections_max;
     return (listener->protocol->defers_accept ||
-            fd < listener->listeners->descriptor_max) &&
+            (fd < listener->listeners->descriptor_max &&
+             rk_listeners_have_memory(listener->listeners))) &&
            (max == 0 || listener->metrics.connections < max);
 }
 
@@ -269,6 +281,8 @@ void rk_connection_accept(struct rk_listener *listener, int fd)
     rk_ip_print_peer(connection->address, fd);
     rk_list_init(&connection->behind);
     rk_list_push_back(&listener->connections, &connection->link);
+    client_count_add(listener->listeners, 1);
+    listener->listeners->unread_count++;
     if (!is_admitted) {
         listener->listeners->rejected_count++;
         rk_connection_set_timeout(connection, RK_LINGER_MS);

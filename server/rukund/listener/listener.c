@@ -16,7 +16,12 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-enum { DESCRIPTORS_RESERVED = 128 };
+enum {
+    DESCRIPTORS_RESERVED = 128,
+    PLAIN_SIZE = 5 << 10, /* of memory, for a connection with a waiting request */
+    TLS_SIZE = 24 << 10,
+    HANDSHAKE_SIZE = 48 << 10,
+};
 
 static struct rk_listener *listener_at(struct rk_list *link)
 {
@@ -201,10 +206,33 @@ static bool is_out_of_descriptors(const struct rk_listener *listener)
     return lowest >= listener->listeners->descriptor_max;
 }
 
-static void check_descriptors(struct rk_listener *listener)
+bool rk_listeners_have_memory(struct rk_listeners *listeners)
+{
+    const struct rk_services *services = listeners->services;
+    const struct rk_memory *memory = services->pressure->memory;
+    bool has_tls = listeners->secure.tls != NULL;
+    uint64_t size = has_tls ? TLS_SIZE : PLAIN_SIZE;
+    uint64_t unread_size = has_tls ? HANDSHAKE_SIZE : PLAIN_SIZE;
+    if (rk_memory_admits(memory, listeners->client_count * size,
+                         listeners->unread_count * unread_size))
+        return true;
+    uint64_t now_us = rk_clock_us();
+    if (now_us < listeners->memory_quiet_until_us) return false;
+    listeners->memory_quiet_until_us = now_us + RK_LISTENER_QUIET_US;
+    rk_log_event(services->log, RK_LOG_WARN,
+                 "not accepting more client connections for lack of memory; close idle "
+                 "connections, or raise --memory-bytes",
+                 RK_LOG_NUMBER("connections", listeners->client_count),
+                 RK_LOG_NUMBER("used", memory->used),
+                 RK_LOG_NUMBER("bound", memory->bound));
+    return false;
+}
+
+static void check_capacity(struct rk_listener *listener)
 {
     listener->is_deferring =
-        listener->protocol->defers_accept && is_out_of_descriptors(listener);
+        listener->protocol->defers_accept &&
+        (is_out_of_descriptors(listener) || !rk_listeners_have_memory(listener->listeners));
     if (listener->is_deferring) (void)evconnlistener_disable(listener->socket);
 }
 
@@ -229,7 +257,7 @@ void rk_listeners_resume(struct rk_listeners *listeners)
     rk_list_each (link, &listeners->all) {
         struct rk_listener *listener = listener_at(link);
         if (listener->socket == NULL) continue;
-        if (listener->is_deferring) check_descriptors(listener);
+        if (listener->is_deferring) check_capacity(listener);
         if (!listener->is_deferring) (void)evconnlistener_enable(listener->socket);
     }
 }
@@ -246,7 +274,7 @@ static void on_accept(struct evconnlistener *socket, evutil_socket_t fd,
         return;
     }
     rk_connection_accept(listener, fd);
-    check_descriptors(listener);
+    check_capacity(listener);
     rk_listeners_charge(listener->listeners);
 }
 

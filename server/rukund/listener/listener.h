@@ -109,8 +109,11 @@ struct rk_listeners {
     struct rk_map sources;   /* struct rk_source: addresses with unauthenticated clients */
     uint32_t rejected_count; /* connections that are being sent a rejection */
     uint64_t quiet_until_us; /* log rate limit for those */
-    int descriptor_max;      /* for clients; higher ones are reserved for files and peers */
-    bool is_throttled;       /* this iteration has no time left to accept */
+    uint32_t client_count;   /* connections of all client protocols */
+    uint32_t unread_count;   /* those without input so far, or in their TLS handshake */
+    uint64_t memory_quiet_until_us; /* log rate limit for lack of memory */
+    int descriptor_max; /* for clients; higher ones are reserved for files and peers */
+    bool is_throttled;  /* this iteration has no time left to accept */
 };
 
 /* One port. */
@@ -125,7 +128,7 @@ struct rk_listener {
     uint64_t connections_max;
     int fd; /* until `socket` owns it */
     struct evconnlistener *socket;
-    bool is_deferring;       /* out of descriptors: see rk_protocol.defers_accept */
+    bool is_deferring; /* out of descriptors or memory: see rk_protocol.defers_accept */
     struct rk_address bound; /* with the actual port */
     char advertised[RK_ADDRESS_MAX];
     struct rk_protocol_metrics metrics; /* pass to rk_calls_start */
@@ -150,6 +153,7 @@ struct rk_connection {
     bool is_closing;              /* input is discarded */
     bool is_reading;              /* inside the `read` hook */
     bool is_input_ended;
+    bool has_input; /* see rk_listeners.unread_count */
 };
 
 /* For the top level. */

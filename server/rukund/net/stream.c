@@ -38,8 +38,8 @@ void rk_streams_init(struct rk_streams *streams, struct event_base *base)
 static void give_back(const struct rk_stream *stream, struct rk_buf *buf)
 {
     rk_buf_reset(buf);
-    if (buf->capacity > (stream->is_counted ? RK_BUFFERS_SMALL / 2 : KEEP_BYTES))
-        rk_buf_fini(buf);
+    size_t client_size = stream->streams->is_crowded ? 0 : RK_BUFFERS_SMALL / 2;
+    if (buf->capacity > (stream->is_counted ? client_size : KEEP_BYTES)) rk_buf_fini(buf);
 }
 
 static void note_size(struct rk_stream *stream, bool has_moved)

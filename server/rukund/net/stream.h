@@ -41,6 +41,7 @@ struct rk_streams { /* of one loop */
     struct rk_list left; /* streams whose input is to be shown again, in that order */
     uint64_t turn;       /* its number */
     uint64_t bytes_in;
+    bool is_crowded; /* there are many clients, so they keep no empty buffers */
     uint64_t bytes_out;
     uint64_t plain_count;          /* that came with plain text where TLS is taken, too */
     void (*shaken)(void *context); /* after each step of shaking hands, which is work */

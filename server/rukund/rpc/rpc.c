@@ -93,6 +93,14 @@ static enum rk_flow flow(struct rk_connection *base)
     return is_low ? RK_FLOW_READ : RK_FLOW_KEEP;
 }
 
+/* HTTP needs no such check, because each of its connections has only one request. */
+static bool has_memory_to_wait(const struct rk_services *services)
+{
+    enum { WAIT_SIZE = 2560 }; /* here and on the leader, which serves other nodes too */
+    return rk_memory_admits(services->pressure->memory,
+                            (uint64_t)rk_calls_count(services->calls) * WAIT_SIZE, 0);
+}
+
 static void end_call(struct rpc_call *call)
 {
     struct rpc_connection *connection = call->connection;
@@ -208,6 +216,12 @@ void rk_rpc_start(struct rpc_connection *connection, const struct rk_rpc_message
         rk_rpc_refuse(connection, message, asked->info->op, asked->status,
                       asked->error.field[0] != '\0' ? asked->error.field : NULL, "%s",
                       asked->error.text);
+        return;
+    }
+    if (request->wait_ms > 0 && !has_memory_to_wait(rpc->services)) {
+        rk_rpc_refuse(connection, message, asked->info->op, RK_EBUSY, NULL,
+                      "this node lacks the memory (--memory-bytes) for another waiting "
+                      "request; retry later, or without wait_ms");
         return;
     }
     struct rpc_call *call = new_call(rpc);

@@ -86,6 +86,37 @@ static void check_memory(struct rk_pressure *pressure, uint64_t now_us, int64_t 
     rk_host_set_level(pressure->host, RK_ROOM_MEMORY, memory->level);
 }
 
+bool rk_pressure_replay_advice(const struct rk_pressure *pressure,
+                               char out[RK_HOST_ADVICE_SIZE])
+{
+    if (!pressure->is_replaying) return false;
+    uint64_t size = rk_replay_meter_estimate(&pressure->replay);
+    uint64_t limit = pressure->memory->bound;
+    rk_host_memory_advice(out, size > limit ? size : limit);
+    return true;
+}
+
+/* The node goes on, because it may get the memory. If the kernel kills it instead, this
+ * warning is all that the operator has. */
+static void check_replay(struct rk_pressure *pressure, int64_t live)
+{
+    const struct rk_memory *memory = pressure->memory;
+    struct rk_replay_sample sample = {.live_size = live > 0 ? (uint64_t)live : 0};
+    char advice[RK_HOST_ADVICE_SIZE];
+    pressure->is_replaying = rk_host_replay(pressure->host, &sample.log);
+    if (!pressure->is_replaying) return;
+    rk_replay_meter_add(&pressure->replay, sample);
+    if (memory->bound == 0 || memory->used <= memory->bound || sample.log.left_size == 0 ||
+        memory->used < 2 * pressure->replay_warned_size)
+        return;
+    pressure->replay_warned_size = memory->used;
+    (void)rk_pressure_replay_advice(pressure, advice);
+    rk_log_event(pressure->log, RK_LOG_ERROR,
+                 "replaying the log needs more memory than the limit",
+                 RK_LOG_NUMBER("used", memory->used), RK_LOG_NUMBER("bound", memory->bound),
+                 RK_LOG_TEXT("advice", advice));
+}
+
 /* The host shares these numbers with the other nodes, for /cluster. */
 static void report_usage(struct rk_pressure *pressure)
 {
@@ -112,6 +143,7 @@ void rk_pressure_check(struct rk_pressure *pressure, uint64_t now_us, int64_t li
 {
     check_disk(pressure);
     check_memory(pressure, now_us, live);
+    check_replay(pressure, live);
     check_buffers(pressure, now_us);
     report_usage(pressure);
     report_cpu(pressure, now_us);

@@ -6,6 +6,7 @@
 #define RK_RUKUND_PRESSURE_H
 
 #include "rukund/net/buffers.h"
+#include "rukund/runtime/replay_meter.h"
 #include "rukund/sys/cpu.h"
 #include "rukund/sys/disk.h"
 #include "rukund/sys/log.h"
@@ -25,10 +26,16 @@ struct rk_pressure {
     bool is_disk_full; /* as reported to the host */
     uint64_t logged_cut_count, logged_cut_us;
     struct rk_cpu_meter cpu;
+    struct rk_replay_meter replay;
+    bool is_replaying;
+    uint64_t replay_warned_size; /* the memory use at the last warning */
 };
 
 /* Runs at the start of each iteration. live: bytes in use by all threads. */
 void rk_pressure_check(struct rk_pressure *pressure, uint64_t now_us, int64_t live);
+/* Writes which memory limit lets the node replay its log. False: it has done that. */
+bool rk_pressure_replay_advice(const struct rk_pressure *pressure,
+                               char out[RK_HOST_ADVICE_SIZE]);
 /* Includes the earlier limit at which a node with a backlog rejects messages. */
 enum rk_host_level rk_pressure_disk_level(const struct rk_pressure *pressure);
 #endif

@@ -10,7 +10,7 @@ __attribute__((visibility("default"))) const char *malloc_conf =
     /* Threads free each other's blocks, so they share one arena, also for huge blocks. */
     "narenas:1,oversize_threshold:0"
     /* An idle thread keeps its cache, so that holds small blocks only. */
-    ",lg_tcache_max:12"
+    ",lg_tcache_max:13"
     /* A large free extent is split before new pages are touched. */
     ",lg_extent_max_active_fit:16"
     /* A huge page stays resident for one block, and so does a page after MADV_FREE. */

@@ -39,6 +39,10 @@ bool rk_memory_look(struct rk_memory *memory, uint64_t now_us, int64_t live);
  * part of it that is allocated. Resident memory at or above the limit counts in full. */
 uint64_t rk_memory_used(enum rk_memory_kind kind, uint64_t held, uint64_t needed,
                         uint64_t limit);
+/* Whether the node has memory for one more connection, or one more waiting request. `total`
+ * estimates the memory of all of that kind, and `unmeasured` the part that they have yet to
+ * allocate. A few are always admitted, so that clients can delete data on a full node. */
+bool rk_memory_admits(const struct rk_memory *memory, uint64_t total, uint64_t unmeasured);
 /* The lowest of the limits. */
 uint64_t rk_memory_bound(const struct rk_memory *memory);
 #endif

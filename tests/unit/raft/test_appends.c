@@ -238,6 +238,24 @@ static void test_held_appends(void **state)
     cluster_close(&cluster);
 }
 
+static void test_a_follower_that_drops_entries(void **state)
+{
+    (void)state;
+    cluster_open(&cluster, 3, 3, NULL);
+    cluster_elect(&cluster, 1);
+    struct node *leader = cluster_node(&cluster, 1), *follower = cluster_node(&cluster, 3);
+    rk_raft_drop_entries(follower->raft, true);
+    assert_int_equal(cluster_propose(leader, text), RK_OK);
+    cluster_tick(&cluster, 100);
+    assert_int_equal(leader->applied, 2);
+    assert_int_equal(rk_raft_last_index(follower->raft), 1);
+    assert_int_equal(rk_raft_leader(follower->raft), 1);
+    rk_raft_drop_entries(follower->raft, false);
+    cluster_tick(&cluster, 100);
+    assert_int_equal(follower->applied, 2);
+    cluster_close(&cluster);
+}
+
 /* Rule 20: what is held is not durable either. With nothing to write it does not matter. */
 static void test_held_for_too_long(void **state)
 {
@@ -407,6 +425,7 @@ int main(void)
         cmocka_unit_test(test_answers_of_a_former_term_wait),
         cmocka_unit_test(test_answers_end_with_their_entries),
         cmocka_unit_test(test_held_appends),
+        cmocka_unit_test(test_a_follower_that_drops_entries),
         cmocka_unit_test(test_held_for_too_long),
         cmocka_unit_test(test_saved_appends),
         cmocka_unit_test(test_large_entries_leave_in_turn),

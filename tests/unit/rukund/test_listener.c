@@ -99,6 +99,8 @@ static struct node {
     struct rk_calls calls;
     struct rk_access access;
     struct rk_buf text;
+    struct rk_memory memory;
+    struct rk_pressure pressure;
     struct rk_services services;
     struct rk_listeners *listeners;
     struct rk_listener *echo;
@@ -121,7 +123,9 @@ static void open_node(bool has_tls)
     assert_int_equal(
         rk_config_load(&node.config, has_tls ? 3 : 1, arguments, environment, error),
         RK_OK);
+    node.pressure.memory = &node.memory;
     node.services = (struct rk_services){.config = &node.config,
+                                         .pressure = &node.pressure,
                                          .log = &node.log,
                                          .metrics = &node.metrics,
                                          .reactor = &node.reactor,

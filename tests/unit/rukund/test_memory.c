@@ -49,6 +49,24 @@ static void free_address_space_is_available(void **state)
     assert_int_equal(rk_memory_used(RK_MEMORY_SPACE, LIMIT, 0, LIMIT), LIMIT / 4);
 }
 
+static bool admits(uint64_t used_size, uint64_t total, uint64_t unmeasured)
+{
+    const struct rk_memory memory = {.used = used_size, .bound = LIMIT};
+    return rk_memory_admits(&memory, total, unmeasured);
+}
+
+static void connections_get_a_smaller_share_of_a_fuller_node(void **state)
+{
+    (void)state;
+    assert_true(admits(3 * LIMIT, 300, 300));
+    assert_false(admits(9000, 400, 0));
+    assert_true(admits(8500, 2500, 0));
+    assert_false(admits(8500, 2500, 400));
+    assert_false(admits(7900, 2600, 0));
+    assert_true(admits(7400, 5000, 0));
+    assert_false(admits(0, 5100, 0));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -56,6 +74,7 @@ int main(void)
         cmocka_unit_test(deleting_data_lifts_a_rejection_without_freeing_a_page),
         cmocka_unit_test(the_figure_stays_close_to_resident_memory),
         cmocka_unit_test(free_address_space_is_available),
+        cmocka_unit_test(connections_get_a_smaller_share_of_a_fuller_node),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -255,6 +255,29 @@ static void a_catch_up_continues_after_a_restart(void **state)
     assert_int_equal(rk_memfs_used(rig.disk), 3 * RIG_SIZE);
 }
 
+static void shedding_deletes_only_what_a_received_snapshot_makes_obsolete(void **state)
+{
+    (void)state;
+    struct rk_segment_id obsolete = rig_create(1, 1, RIG_SIZE),
+                         kept = rig_create(1, 2, RIG_SIZE);
+    const struct rk_segment_id ids[] = {rig_id(1, 7, RIG_SIZE), kept};
+    (void)rig_snapshot(1);
+    assert_int_equal(rk_backlog_expect_ids(rig.backlog, 1, ids, 2), RK_OK);
+    assert_int_equal(rk_backlog_awaited(rig.backlog, 1), 1);
+    assert_int_equal(rk_backlog_shed(rig.backlog, 1), RIG_SIZE);
+    rig_run(0);
+    assert_int_equal(rig_file(&obsolete), RK_ENOENT);
+    assert_int_equal(rig_file(&kept), RK_OK);
+    assert_int_equal(rig_status().file_bytes, RIG_SIZE);
+    assert_false(rk_backlog_is_wanted(rig.backlog, &obsolete));
+
+    /* The transfer fails, so the old machine needs its segment again. */
+    assert_int_equal(rk_backlog_expect(rig.backlog, 1, NULL), RK_OK);
+    assert_int_equal(put(&obsolete, false), RK_OK);
+    rig_run(0);
+    assert_int_equal(rig_file(&obsolete), RK_OK);
+}
+
 static void the_scrub_finds_corruption_and_a_copy_repairs_it(void **state)
 {
     struct rk_segment_id ids[20];
@@ -347,6 +370,7 @@ int main(void)
         TEST(publishing_stops_before_the_disk_is_full),
         TEST(startup_checks_files_without_reading_them),
         TEST(a_catch_up_continues_after_a_restart),
+        TEST(shedding_deletes_only_what_a_received_snapshot_makes_obsolete),
         TEST(the_scrub_finds_corruption_and_a_copy_repairs_it),
         TEST(a_corrupt_file_is_never_served),
         TEST(a_lack_of_descriptors_is_not_corruption),
