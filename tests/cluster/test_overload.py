@@ -60,7 +60,7 @@ class Team:
         try:
             return self.must(method, **fields)
         except RpcError as error:
-            if error.code not in ("full", "busy", "quota", "stale", "gone"):
+            if error.code not in ("full", "busy", "stale", "gone"):
                 raise
             self.counts[f"{method} {error.code}"] += 1
             time.sleep(0.02)
@@ -89,7 +89,8 @@ def pipeline(team):
         if team.rng.random() < 0.3:
             team.may("queue.nack", id=job["id"], dead=True, reason="failed")
         else:
-            team.may("queue.ack", id=job["id"], publish=[{"topic": "a/parse", "data": bytes(50000)}])
+            follow_up = {"topic": "a/parse", "data": bytes(50000)}
+            team.may("queue.ack", id=job["id"], publish=[follow_up])
     if team.rng.random() < 0.002:
         team.may("queue.purge", topic=team.rng.choice(("a/parse", "a/failed")))
 
@@ -134,7 +135,8 @@ WORK = [("a", fan_out), ("a", pipeline), ("b", stalled_consumer), ("b", retained
 def set_up(admin):
     tokens = {}
     for name, quota in QUOTAS.items():
-        admin.must("role.set", name=name, rules=[f"{area}.* {name}/*" for area in ("queue", "cache", "lock")])
+        rules = [f"{area}.* {name}/" for area in ("queue", "cache", "lock")]
+        admin.must("role.set", name=name, rules=rules)
         tokens[name] = admin.must("token.create", name=name, role=name)["token"]
         admin.must("quota.set", prefix=f"{name}/", bytes_max=quota)
     for topic in SUBSCRIBERS:
@@ -181,11 +183,11 @@ def overload(cluster, tokens, counts, peaks):
 
 
 def is_drained(admin):
-    for topic in TOPICS:
+    for topic in TOPICS + [f"{topic}/dead" for topic in TOPICS]:
         while messages := admin.take(topic, max=1000):
             admin.may("queue.ack", ids=[message["id"] for message in messages])
     left = admin.must("queue.stats")
-    return not any(left.get(state) for state in ("ready", "delayed", "in_flight", "outbox"))
+    return not any(left.get(kind) for kind in ("ready", "delayed", "in_flight", "dead", "outbox"))
 
 
 @contextlib.contextmanager
@@ -209,9 +211,11 @@ def test_three_teams_overload_a_cluster_and_a_fourth_is_served(tmp_path):
             assert counts["rounds of the fourth team"] > 0 and counts["restarts"] > 0
             assert any(name.startswith("queue.publish") for name in counts), "no limit was reached"
             wait_until(lambda: is_drained(admin), 600, "every topic is empty")
-            wait_until(lambda: not any(map(segments, cluster)), 120, "the segments are deleted")
             for topic in ("a/events", "a/fetch", "b/jobs"):
-                admin.must("queue.publish", topic=topic, data=bytes(100_000))
+                admin.must("queue.publish", topic=topic, data=bytes(1000))
+            # Dead segments may stay while they take less than half of the data in memory.
+            admin.must("cache.drop", cache="c/pages")
+            wait_until(lambda: not any(map(segments, cluster)), 120, "the segments are deleted")
             for node in cluster:
                 note_peak(node, peaks)
         finally:
