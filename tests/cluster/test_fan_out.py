@@ -2,7 +2,6 @@
 
 import itertools
 import socket
-import time
 
 import pytest
 from harness.rukun_cluster import JSON, MSGPACK, wait_until
@@ -354,23 +353,14 @@ def test_routes_return_after_redis_lost_them(fresh):
 
 @pytest.mark.slow
 @pytest.mark.embedded("the outboxes are in Redis")
-def test_outboxes_that_filled_the_memory_can_be_consumed(fresh):
+def test_outboxes_larger_than_the_memory_can_be_consumed(fresh):
     (node,) = fresh(size=1, flags=["--memory-bytes", "100000000"]).wait_ready()
     ok(node, "/queue/configure", topic="copy", messages_max=1)
     ok(node, "/queue/subscribe", topic="source", to="copy")
-    count = rejected = 0
-    while rejected < 20:
-        status = node.post("/queue/publish", {"topic": "source", "data": "x" * 100_000}).status
-        assert status in (200, 507) and count < 2000
-        count, rejected = (count + 1, 0) if status == 200 else (count, rejected + 1)
-        time.sleep(0.1 if rejected else 0)
-    ok(node, "/queue/pause", topic="copy")
-    retries = node.metric("rukun_relay_retries_total")
+    for _ in range(1500):
+        ok(node, "/queue/publish", topic="source", data="x" * 100_000)
     ok(node, "/queue/configure", topic="copy", messages_max=0)
-    wait_until(lambda: node.metric("rukun_relay_retries_total") > retries + 2, what="retries")
-    assert ok(node, "/queue/info", topic="copy")["ready"] == 1
-    ok(node, "/queue/resume", topic="copy")
-    assert len(take(node, "copy", count)) == count
+    assert len(take(node, "copy", 1500)) == 1500
 
 
 def name_in_group(node, stem, group):

@@ -330,7 +330,8 @@ def test_a_subscriber_under_the_same_quota_stops_the_publisher_at_the_limit(rpc)
     rpc.call("queue.subscribe", topic=prefix + "t", to=prefix + "copy")
     rpc.call("queue.publish", topic=prefix + "t", messages=[{"data": 1}] * 3)
     wait_for_objects(rpc, prefix, 3)
-    assert "3 of 3 objects are in use" in rejection(rpc, "queue.publish", topic=prefix + "t", data=1)
+    assert "3 of 3 objects are in use" in rejection(
+        rpc, "queue.publish", topic=prefix + "t", data=1)
 
 
 def test_expired_copies_and_duplicates_pass_a_full_quota(rpc):
