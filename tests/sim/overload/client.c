@@ -243,10 +243,12 @@ static void retry(struct sim *sim, struct sim_node *node, void *context, uint64_
 
 static bool must_retry(const struct load_client *client, enum rk_status status)
 {
-    /* Setting a dead_topic takes two writes. If only the second one is rejected, the
-     * outcome is unknown for as long as the shortage lasts. The operator still insists. */
-    if (status == RK_EUNKNOWN)
-        return client->role == NULL || !RK_HAS(&client->request, DEAD_TOPIC);
+    /* These take several writes. If only a later one is rejected, the outcome is unknown
+     * for as long as the shortage lasts. The operator still insists. */
+    const struct rk_request *request = &client->request;
+    bool has_steps = RK_HAS(request, DEAD_TOPIC) || request->op == RK_OP_QUEUE_DROP ||
+                     request->op == RK_OP_QUEUE_PURGE;
+    if (status == RK_EUNKNOWN) return client->role == NULL || !has_steps;
     return status == RK_EUNAVAILABLE || status == RK_ENOTLEADER || status == RK_EDROPPED;
 }
 

@@ -75,9 +75,10 @@ enum remedy { REMEDY_CONSUME, REMEDY_PURGE, REMEDY_DROP };
 
 struct plan {
     uint64_t memory_bytes, disk_bytes;
-    bool quotas_fit; /* so the light team must not notice the others */
-    bool has_news;   /* the first team subscribes to the light one, and falls behind */
-    bool has_tokens; /* each team has one, named like its prefix */
+    uint64_t taken_bytes; /* of each disk, by another program when the producers stop */
+    bool quotas_fit;      /* so the light team must not notice the others */
+    bool has_news;        /* the first team subscribes to the light one, and falls behind */
+    bool has_tokens;      /* each team has one, named like its prefix */
     uint64_t load_us, fault_us;
     uint64_t load_bytes; /* producers stop when so much was accepted */
     enum minority_fault fault;

@@ -8,6 +8,7 @@
 
 /* With less, the buffers that have a fixed size would take most of the limit. */
 enum { DEFAULT_MEMORY_MIB = 32 };
+enum { JAM_EVERY = 10 }; /* seeds */
 
 /* What a heavy team mostly does. Any of them can have some traits of the others. */
 enum profile {
@@ -108,6 +109,24 @@ static void pick_team(struct sim *sim, const struct plan *plan, struct team *tea
     apply_profile(sim, team, (enum profile)sim_below(sim, PROFILE_COUNT));
 }
 
+/* Blocked pipelines fill the disks, so only the relay can free them. */
+static void plan_jam(struct sim *sim, struct plan *plan)
+{
+    plan->quotas_fit = false;
+    plan->taken_bytes = plan->memory_bytes / 4;
+    plan->remedy = REMEDY_CONSUME;
+    plan->load_bytes = plan->disk_bytes = 2 * plan->memory_bytes;
+    for (uint32_t i = 0; i < HEAVY_TEAMS; i++) {
+        struct team *team = &plan->teams[i];
+        struct team plain = {
+            .body_size = plan->memory_bytes / 512, .batch_count = 4, .gap_us = 10000};
+        memcpy(plain.prefix, team->prefix, sizeof(plain.prefix));
+        *team = plain;
+        apply_profile(sim, team, PROFILE_BLOCKED_PIPELINE);
+        team->stages[1].messages_max = 2;
+    }
+}
+
 void overload_plan(struct sim *sim, uint64_t memory_mib)
 {
     sim->overload = sim_alloc(1, sizeof(*sim->overload));
@@ -129,6 +148,7 @@ void overload_plan(struct sim *sim, uint64_t memory_mib)
                        (char)('a' + i));
         pick_team(sim, plan, &plan->teams[i]);
     }
+    if (sim->seed % JAM_EVERY == 2) plan_jam(sim, plan);
     plan->teams[LIGHT_TEAM] = (struct team){.prefix = "light/",
                                             .bytes_max = plan->memory_bytes / 64,
                                             .body_size = plan->memory_bytes / 8192,

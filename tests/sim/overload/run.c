@@ -114,6 +114,8 @@ static void overload(struct sim *sim)
     run_for(sim, rest_us / 2);
     if (plan->fault == MINORITY_RESTARTS) faults_end(sim);
     run_for(sim, rest_us / 2);
+    for (uint32_t i = 0; i < sim->config.nodes; i++)
+        rk_memfs_set_capacity(sim->nodes[i].disk, plan->disk_bytes - plan->taken_bytes);
     if (plan->fault == MINORITY_RETURNS_SHORT) return_short(sim);
     check_accounts(sim);
 }
