@@ -1,20 +1,42 @@
 #include "rukund/sys/heap.h"
 
 #include <jemalloc/jemalloc.h>
+#include <stdbool.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
-enum { GROWTH_SIZE = 4 << 20 };
+enum { GROWTH_SIZE = 64 << 20, SMALL_SPACE_GIB = 2 };
+
+/* Threads free each other's blocks, so they share one arena, also for huge blocks. */
+#define ONE_ARENA "narenas:1,oversize_threshold:0"
+/* An idle thread keeps its cache, so that holds small blocks only. A large free extent is
+ * split before new pages are touched. */
+#define REUSE "lg_tcache_max:13,lg_extent_max_active_fit:16"
+/* A huge page stays resident for one block, and so does a page after MADV_FREE. */
+#define RETURN  "thp:never,muzzy_decay_ms:0,dirty_decay_ms:5000"
+#define OPTIONS ONE_ARENA "," REUSE "," RETURN
 
 /* jemalloc reads this before main. The environment variable MALLOC_CONF overrides it. */
-__attribute__((visibility("default"))) const char *malloc_conf =
-    /* Threads free each other's blocks, so they share one arena, also for huge blocks. */
-    "narenas:1,oversize_threshold:0"
-    /* An idle thread keeps its cache, so that holds small blocks only. */
-    ",lg_tcache_max:13"
-    /* A large free extent is split before new pages are touched. */
-    ",lg_extent_max_active_fit:16"
-    /* A huge page stays resident for one block, and so does a page after MADV_FREE. */
-    ",thp:never,muzzy_decay_ms:0,dirty_decay_ms:5000";
+__attribute__((visibility("default"))) const char *malloc_conf = OPTIONS;
+
+static bool is_small(int resource)
+{
+    struct rlimit limit;
+    return getrlimit(resource, &limit) == 0 && limit.rlim_cur <= (rlim_t)SMALL_SPACE_GIB
+                                                                     << 30;
+}
+
+/* jemalloc normally keeps the address space of free pages, and fragments of it can use up a
+ * small limit. Unmapping them would exceed the kernel's number of mappings in a large heap.
+ */
+static void choose_options(void)
+{
+    if (is_small(RLIMIT_AS) || is_small(RLIMIT_DATA)) malloc_conf = OPTIONS ",retain:false";
+}
+
+/* Unlike a constructor, this runs before those of shared libraries, which allocate. */
+__attribute__((section(".preinit_array"),
+               used)) static void (*const preinit)(void) = choose_options;
 
 void rk_heap_prepare(void) {}
 

@@ -148,11 +148,13 @@ static enum rk_host_level weigh(struct rk_memory *memory, enum rk_memory_kind ki
 }
 
 static void return_free_pages(const struct rk_memory *memory, uint64_t now_us,
-                              uint64_t resident)
+                              const uint64_t held[RK_MEMORY_KINDS])
 {
-    uint64_t limit = memory->limits[RK_MEMORY_RESIDENT];
-    if (resident >= limit / 100 * PURGE_PERCENT)
-        rk_heap_purge(now_us, smaller(limit / KEEP_SHARE, KEEP_MAX));
+    bool is_near = false;
+    for (int kind = 0; kind < RK_MEMORY_KINDS; kind++)
+        is_near |= held[kind] >= memory->limits[kind] / 100 * PURGE_PERCENT;
+    if (is_near)
+        rk_heap_purge(now_us, smaller(rk_memory_bound(memory) / KEEP_SHARE, KEEP_MAX));
     rk_heap_decay(now_us);
 }
 
@@ -169,7 +171,7 @@ bool rk_memory_look(struct rk_memory *memory, uint64_t now_us, int64_t live)
                                            live > 0 ? (uint64_t)live : 0);
             if (own > level) level = own;
         }
-        return_free_pages(memory, now_us, held[RK_MEMORY_RESIDENT]);
+        return_free_pages(memory, now_us, held);
     }
     if (!rk_alloc_has_reserve()) {
         (void)rk_alloc_reserve(memory->reserve_size);
