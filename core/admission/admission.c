@@ -42,6 +42,7 @@ static const uint8_t ceilings[RK_RESOURCE_COUNT][RK_PURPOSE_COUNT][RK_STANDING_C
             },
         [RK_RESOURCE_DISK] =
             {
+                [RK_FOR_DRAINING] = {RK_DISK_TIGHT, ANY, ANY},
                 [RK_FOR_MOVING] = {RK_DISK_LOW, ANY, ANY},
                 [RK_FOR_LOCKING] = {RK_DISK_EXHAUSTED, RK_DISK_EXHAUSTED,
                                     RK_DISK_EXHAUSTED},

@@ -33,6 +33,7 @@ struct rk_growth {
     uint64_t shared_bytes;    /* further logical bytes, of copies that share their memory */
     uint64_t spillable_bytes; /* of waiting messages, including such copies */
     uint64_t in_flight_bytes;
+    uint64_t result_bytes; /* the part of `bytes` that is a job's result or progress */
     uint64_t thawed_bytes; /* the part of `bytes` that is loaded from disk */
     /* The parts of `bytes` that stay after the request's data is gone. */
     uint64_t record_bytes;
@@ -45,7 +46,8 @@ struct rk_growth {
      * until the next apply, from the machine. */
     struct rk_slice cache, name;
     /* What the request's topic holds already of the kind that the request adds: messages in
-     * flight for a consume, its outboxes for copies, and else its waiting messages. */
+     * flight for a consume, its outboxes for copies, and else its waiting messages, which
+     * for a delivery include those on disk. */
     uint64_t topic_bytes;
     bool has_ready; /* the destination of a delivery has messages for its consumers */
 };

@@ -36,6 +36,7 @@ enum {
     RK_WAL_BATCH_MAX = 48 << 20,         /* encoded bytes of one batch */
     RK_WAL_SEGMENT_FIRST = 4 << 20,      /* size of the first four segments */
     RK_WAL_SEGMENT_LATER = 64 << 20,     /* size of those after */
+    RK_WAL_LIVE_FACTOR = 4,              /* the log may take this multiple of live_bytes */
     RK_WAL_SEGMENTS_MIN = 4,             /* the log may always use that many */
 };
 

@@ -33,7 +33,8 @@ void rk_wal_add_spare(struct rk_wal *wal, struct rk_wal_segment *segment)
 uint64_t rk_wal_limit(const struct rk_wal *wal, uint64_t live_bytes)
 {
     uint64_t least = RK_WAL_SEGMENTS_MIN * wal->options.segment_first;
-    return live_bytes > least / 4 ? live_bytes * 4 : least;
+    return live_bytes > least / RK_WAL_LIVE_FACTOR ? live_bytes * RK_WAL_LIVE_FACTOR
+                                                   : least;
 }
 
 /* Whether a large segment fits and leaves as much again. */

@@ -17,6 +17,6 @@ rk_library(rk_host
         files/backup.c files/damage.c files/files.c files/loading.c files/receiving.c files/restore.c files/sending.c files/snapshots.c
         files/backup_segments.c files/restore_segments.c
         files/fetching.c files/repair.c files/serving.c
-        files/replay.c files/transfer.c files/work.c
+        files/log_size.c files/replay.c files/transfer.c files/work.c
     DEPENDS rk_admission rk_base rk_api rk_ring rk_raft rk_state rk_storage)
 target_include_directories(rk_host PUBLIC ${PROJECT_SOURCE_DIR}/server)

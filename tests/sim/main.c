@@ -291,7 +291,14 @@ static bool situation_find(const struct options *options)
     const char *name = sim_situation_names[options->expected];
     struct sim_counts counts = {0};
     for (uint64_t seed = options->from; seed <= options->to; seed++) {
+        const struct sim_counts before = counts;
         (void)seed_run(seed, options, &counts);
+        /* One search serves all situations. */
+        for (int other = 0; other < SIM_SITUATIONS; other++)
+            if (other != (int)options->expected &&
+                before.situations[other] < counts.situations[other])
+                printf("sim: seed %" PRIu64 " also reaches %s\n", seed,
+                       sim_situation_names[other]);
         if (counts.situations[options->expected] == 0) continue;
         printf("sim: seed %" PRIu64 " reaches %s\n", seed, name);
         return true;

@@ -123,6 +123,7 @@ static void grow_by_publish(struct rk_growth *growth, const struct rk_machine *m
         growth->topic_bytes = source->bytes;
     } else if (topic != NULL) {
         growth->topic_bytes = topic->spillable_bytes;
+        if (request->op == RK_OP_DELIVER) growth->topic_bytes += topic->cold.bytes;
         growth->has_ready = topic->state_counts[RK_MESSAGE_READY] != 0;
     }
     if (request->op == RK_OP_DELIVER)
@@ -214,6 +215,7 @@ static void grow_by_settling(struct rk_growth *growth, const struct rk_machine *
         growth->bytes += ids->count * (BURIAL_BYTES + 3 * request->reason.size);
     if (request->reason.size != 0) growth->purpose = RK_FOR_MOVING;
     if (request->value.encoding != RK_ENCODING_NONE && machine->queues->jobs.count != 0) {
+        growth->result_bytes = request->value.bytes.size;
         growth->bytes += request->value.bytes.size + 16;
         growth->shared_bytes += ids->count * (request->value.bytes.size + 16);
     }

@@ -379,7 +379,8 @@ static void batch_hand_over(struct rk_host *host)
     loop->filling =
         loop->writing == &host->batches[0] ? &host->batches[1] : &host->batches[0];
     loop->is_urgent = false;
-    loop->writing->live_bytes = rk_shard_bytes(host->shard);
+    loop->writing->live_bytes =
+        rk_files_log_basis(host->files, rk_shard_bytes(host->shard));
     rk_shard_writing(host->shard);
     rk_node_writing(host->node);
     loop->writing_ms = rk_loop_now(loop);

@@ -28,6 +28,7 @@ enum rk_status rk_files_new(struct rk_files **out, struct rk_loop *loop,
     files->side_bytes = options->side_bytes != 0 ? options->side_bytes : SIDE_BYTES;
     files->slice_bytes = options->slice_bytes != 0 ? options->slice_bytes : SLICE_BYTES;
     files->verify_ms = options->verify_ms;
+    files->log_factor = RK_WAL_LIVE_FACTOR;
     files->may_shed_segments = options->may_shed_segments;
     files->has_slices = options->has_slices;
     for (uint32_t id = 0; id <= RK_HOST_GROUPS_MAX; id++) {

@@ -52,6 +52,9 @@ void rk_files_run(struct rk_files *files); /* after that: begins jobs and ends t
 bool rk_files_have_more(const struct rk_files *files);
 /* A batch is durable. */
 void rk_files_written(struct rk_files *files, const struct rk_wal_batch *batch);
+/* The live_bytes of the next batch: less than the state if the disk is too small for the
+ * usual log. */
+uint64_t rk_files_log_basis(struct rk_files *files, uint64_t state_bytes);
 /* See struct rk_wal_space. */
 void rk_files_log_is_over(struct rk_files *files, uint32_t group, uint64_t index);
 /* While memory is short, snapshots are taken early to keep the log's index small. */

@@ -262,6 +262,7 @@ struct rk_files {
     char snapshot_dir[RK_FS_PATH_MAX];
     uint64_t snapshot_bytes, side_bytes, slice_bytes, verify_ms;
     uint64_t memory_bytes; /* the node's limit; 0: none */
+    double log_factor;     /* the log may take this multiple of the state */
     bool is_memory_short;
     bool may_shed_segments;
     bool has_slices;  /* see rk_host_slice */

@@ -26,7 +26,8 @@ static uint64_t threshold(const struct rk_files_group *group)
 {
     uint64_t configured = group->files->snapshot_bytes;
     if (configured != 0) return configured;
-    uint64_t live = 4 * rk_machine_bytes(rk_group_machine(group->of));
+    uint64_t live = (uint64_t)(group->files->log_factor *
+                               (double)rk_machine_bytes(rk_group_machine(group->of)));
     return live > THRESHOLD_MIN ? live : THRESHOLD_MIN;
 }
 
@@ -156,7 +157,8 @@ static enum rk_status compact(struct rk_files_group *group, uint64_t index)
 {
     uint64_t term;
     /* A follower that falls behind must not fill the leader's disk. */
-    bool is_low = rk_node_self(group->files->node)->levels[RK_ROOM_DISK] != RK_LEVEL_CALM;
+    bool is_low = rk_node_self(group->files->node)->levels[RK_ROOM_DISK] != RK_LEVEL_CALM ||
+                  group->files->log_factor < RK_WAL_LIVE_FACTOR;
     index = rk_files_held_index(group, index, threshold(group) + (is_low ? 0 : HOLD_SIZE));
     RK_ASSERT(index <= group->mark_index); /* rule 17: a snapshot has what is dropped */
     if (index < rk_entry_log_first(rk_group_log(group->of))) return RK_OK;

@@ -17,6 +17,7 @@ enum {
     CACHE_PACE_PERCENT = 74,
     REQUEST_COPIES = 2, /* in the log and on the way to disk and peers */
     DISK_COPIES = 3, /* of a relayed message: in the log, and in segments of two topics */
+    SMALL_RESULT_SIZE = 1024,
     WAIT_MAX_MS = 5000,
     /* For the last spill or eviction to show in every member's memory use. Waiting cache
      * writes hold memory too, so they give up first. */
@@ -85,22 +86,47 @@ static enum rk_disk_use disk_use_after(const struct review *review)
     return DISK_COPIES * bytes > account->outlook.disk_bytes ? RK_DISK_LOW : RK_DISK_FREE;
 }
 
+/* A snapshot must hold the messages in flight, and they are written again if they time out.
+ */
+static bool outgrows_disk(const struct review *review)
+{
+    const struct rk_shard_account *account = review->account;
+    uint64_t in_flight =
+        account->hot_bytes - account->spillable_bytes + review->reserved.in_flight_bytes;
+    return account->outlook.disk == RK_DISK_LOW && review->growth.thawed_bytes != 0 &&
+           DISK_COPIES * in_flight > account->outlook.disk_bytes;
+}
+
 static void claim_disk(struct review *review)
 {
     const struct rk_growth *growth = &review->growth;
-    bool is_loading = growth->thawed_bytes != 0;
-    /* What is loaded may be nacked and written again, before its old segment is gone. */
-    check(review, &(struct rk_claim){
-                      .resource = RK_RESOURCE_DISK,
-                      .purpose = growth->purpose,
-                      .standing = is_loading ? RK_HOLDS_MUCH : topic_standing(review),
-                      .amount = 1,
-                      .limit = 100,
-                      .used = disk_use_after(review),
-                      .pace = is_loading ? RK_DISK_LOW : 0,
-                      .is_being_freed =
-                          is_loading &&
-                          is_recent(review, review->account->compacting_ms, SETTLE_MS)});
+    const struct rk_host_metrics *metrics = &review->call->group->loop->metrics;
+    bool has_result = growth->result_bytes > SMALL_RESULT_SIZE;
+    /* An ack with a large result adds data, but its worker must be able to drain a topic.
+     */
+    struct rk_claim claim = {
+        .resource = RK_RESOURCE_DISK,
+        .purpose = has_result && growth->purpose == RK_FOR_FREEING ? RK_FOR_SETTINGS
+                                                                   : growth->purpose,
+        .standing = topic_standing(review),
+        .amount = 1,
+        .limit = 100,
+        .used = outgrows_disk(review) ? RK_DISK_TIGHT : disk_use_after(review)};
+    if (claim.used == RK_DISK_FREE) return;
+    if (growth->purpose == RK_FOR_DRAINING && growth->thawed_bytes == 0) return;
+    check(review, &claim);
+    if (growth->thawed_bytes == 0 && !has_result) return;
+    /* These take disk space before the old copies are gone, so they must not outrun the
+     * compactions and snapshots. */
+    check(review,
+          &(struct rk_claim){
+              .resource = RK_RESOURCE_DISK,
+              .amount = 1,
+              .used = review->account->outlook.disk,
+              .pace = RK_DISK_LOW,
+              .is_being_freed =
+                  is_recent(review, review->account->compacting_ms, SETTLE_MS) ||
+                  (review->may_wait && metrics->log_space > 2 * metrics->log_limit)});
 }
 
 static void claim_memory(struct review *review, enum rk_purpose purpose)

@@ -13,6 +13,7 @@ enum {
     PARTS = 4, /* one round evicts a part of the excess: the measurement lags */
     CACHES_KEEP_DIVISOR = 64,
     RECORDS_KEEP_DIVISOR = 256,
+    JOBS_DISK_DIVISOR = 4,      /* of the free space of a low disk */
     RECORDS_EVICT_PERCENT = 90, /* of their share */
 };
 
@@ -81,12 +82,23 @@ bool rk_shard_can_evict(const struct rk_shard *shard)
            2 * (shard->account.outlook.limit_bytes / CACHES_KEEP_DIVISOR);
 }
 
+/* Only snapshots free disk space, and the disk must have room for the next ones. */
+static void evict_for_disk(struct rk_shard *shard)
+{
+    struct rk_shard_account *account = &shard->account;
+    uint64_t bytes = excess(account->holdings.bytes[RK_HOLDS_JOBS],
+                            account->outlook.disk_bytes / JOBS_DISK_DIVISOR);
+    if (account->outlook.disk != RK_DISK_FREE && bytes != 0 &&
+        evict_all(shard, evict_jobs, bytes * shard->loop->group_count))
+        account->compacting_ms = rk_loop_now(shard->loop);
+}
+
 void rk_shard_evict(struct rk_shard *shard)
 {
     struct rk_shard_account *account = &shard->account;
     uint64_t now = rk_loop_now(shard->loop), used = account->outlook.used_bytes;
-    bool is_urgent =
-        account->wanted_bytes != 0 || used >= rk_account_percent(account, URGENT_PERCENT);
+    bool is_urgent = account->outlook.disk != RK_DISK_FREE || account->wanted_bytes != 0 ||
+                     used >= rk_account_percent(account, URGENT_PERCENT);
     if (now - shard->eviction_ms < (is_urgent ? URGENT_CHECK_MS : CHECK_MS)) return;
     shard->eviction_ms = now;
     account->evictable_bytes = 0;
@@ -99,6 +111,7 @@ void rk_shard_evict(struct rk_shard *shard)
     uint64_t records =
         excess(account->record_bytes, account->record_share / 100 * RECORDS_EVICT_PERCENT);
     bool is_short = bytes != 0;
+    evict_for_disk(shard);
     if (bytes < account->wanted_bytes) bytes = account->wanted_bytes;
     account->wanted_bytes = 0;
     if (records != 0 && evict_all(shard, evict_records, records))

@@ -67,8 +67,10 @@ void rk_explain_rejection(char why[RK_HOST_WHY_SIZE],
         (void)snprintf(
             why, RK_HOST_WHY_SIZE,
             "%s rejected: node %s is low on disk space (--disk-reserve-bytes%s); "
-            "consume or purge messages, or add disk space",
-            what, fullest->node, value);
+            "%s, or add disk space",
+            what, fullest->node, value,
+            op == RK_OP_QUEUE_CONSUME ? "ack the messages in flight"
+                                      : "consume or purge messages");
     else if (claim->resource == RK_RESOURCE_RECORDS)
         (void)snprintf(
             why, RK_HOST_WHY_SIZE,
