@@ -33,7 +33,7 @@ struct rk_growth {
     uint64_t shared_bytes;    /* further logical bytes, of copies that share their memory */
     uint64_t spillable_bytes; /* of waiting messages, including such copies */
     uint64_t in_flight_bytes;
-    uint64_t result_bytes; /* the part of `bytes` that is a job's result or progress */
+    uint64_t result_bytes; /* of a job's result, progress or failure reason */
     uint64_t thawed_bytes; /* the part of `bytes` that is loaded from disk */
     /* The parts of `bytes` that stay after the request's data is gone. */
     uint64_t record_bytes;

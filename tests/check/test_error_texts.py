@@ -11,8 +11,8 @@ TOKEN = re.compile(rf"/\*.*?\*/|'(?:\\.|[^'\\])'|((?:{STRING}\s*)+)", re.S)
 NOT_STORED = {"explain.c"}
 # Strings that users never see as an error.
 NOT_ERRORS = {"logical bytes follow memory", "it goes on, and nobody waits for it", "job drop",
-              "outbox entry", "keyed archive", "outbox source", "flow control", "an account has 16 bits",
-              " %.*s %"}
+              "outbox entry", "keyed archive", "outbox source", "flow control",
+              "an account has 16 bits", " %.*s %"}
 # Texts that the scan does not find as they are stored, with the literal in the source.
 SPELLED_AS = {"waiting closes the cycle %s": "waiting closes the cycle "}
 

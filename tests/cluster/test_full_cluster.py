@@ -96,6 +96,50 @@ def test_a_keyed_worker_finishes_50000_jobs(node):
     work_with_keys(node, 50_000, batch=1)
 
 
+@pytest.mark.full
+def test_progress_reports_slow_only_their_team(node):
+    with node.connect() as rpc:
+        rpc.call("quota.set", prefix="a/", bytes_max=16 << 20)
+        rpc.call("queue.configure", topic="a/jobs", keep_ms=600_000, visibility_ms=600_000)
+        with pytest.raises(RpcError, match='job records of prefix "a/"'):
+            for _ in range(40):
+                rpc.call("queue.publish", topic="a/jobs", messages=[{"data": 1}] * 1000)
+                jobs = rpc.call("queue.consume", topic="a/jobs", max=1000)["messages"]
+                for call in [rpc.send("queue.progress", id=job["id"], value="x" * 4000)
+                             for job in jobs]:
+                    rpc.wait(call)
+        rpc.call("queue.publish", topic="b/jobs", data=1)
+
+
+def report_result(rpc):
+    job = rpc.call("queue.consume", topic="kept")
+    rpc.call("queue.ack", id=job["id"], value=bytes(100_000))
+
+
+def report_failures(rpc):
+    jobs = rpc.call("queue.consume", topic="failing", max=100)["messages"]
+    rpc.call("queue.nack", ids=[job["id"] for job in jobs], dead=True, reason="x" * 1000)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("work", [report_result, report_failures])
+def test_workers_cannot_exhaust_a_full_disk(work):
+    mounts.need_mounts()
+    with mounts.DiskCluster(1, megabytes=200, flags=FLAGS) as cluster:
+        with leader(cluster, RESOURCES_VERSION).connect() as rpc:
+            rpc.call("queue.configure", topic="kept", keep_ms=600_000)
+            for topic in ["kept"] + ["failing"] * 100:
+                rpc.call("queue.publish", topic=topic, messages=[{"data": 1}] * 1000)
+            count = 0
+            with pytest.raises(RpcError, match="disk space"):
+                while count < 5000:
+                    rpc.call("queue.publish", topic="jobs", data=bytes(100_000))
+                    count += 1
+            for _ in range(1000):
+                work(rpc)
+            drain(rpc, "jobs", count)
+
+
 @pytest.mark.slow
 def test_dead_lettering_a_full_disk_keeps_it_usable():
     """Priorities leave a third of each segment dead, while the dead letters need new ones."""

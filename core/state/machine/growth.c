@@ -201,7 +201,9 @@ static void grow_by_settling(struct rk_growth *growth, const struct rk_machine *
 {
     const struct rk_strings *ids = &request->ids;
     bool has_follow_ups = request->op == RK_OP_QUEUE_ACK && request->message_count != 0;
-    if (ids->count != 0 && (has_follow_ups || command->is_kept)) {
+    bool has_text =
+        request->reason.size != 0 || request->value.encoding != RK_ENCODING_NONE;
+    if (ids->count != 0 && (has_follow_ups || has_text || command->is_kept)) {
         const struct rk_ref first = find_message(machine, ids->items[0]);
         if (rk_ref_exists(first)) growth->name = rk_topic_name(rk_ref_topic(first));
         if (rk_ref_exists(first) && has_follow_ups)
@@ -214,6 +216,7 @@ static void grow_by_settling(struct rk_growth *growth, const struct rk_machine *
     if (request->op == RK_OP_QUEUE_NACK || request->op == RK_OP_QUEUE_EXTEND)
         growth->bytes += ids->count * (BURIAL_BYTES + 3 * request->reason.size);
     if (request->reason.size != 0) growth->purpose = RK_FOR_MOVING;
+    growth->result_bytes = ids->count * request->reason.size;
     if (request->value.encoding != RK_ENCODING_NONE && machine->queues->jobs.count != 0) {
         growth->result_bytes = request->value.bytes.size;
         growth->bytes += request->value.bytes.size + 16;

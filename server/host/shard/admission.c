@@ -13,11 +13,14 @@ enum {
     LAST_DIVISOR = 32,    /* for all messages, if consuming those in memory frees nothing */
     LAST_REQUEST_DIVISOR = 16, /* for a request that then passes every ceiling */
 
+    LAST_WAITING_DIVISOR = 8, /* for waiting messages that a consume disregards */
+
     LITTLE_SPILLABLE_MAX = 1 << 20,
     CACHE_PACE_PERCENT = 74,
     REQUEST_COPIES = 2, /* in the log and on the way to disk and peers */
     DISK_COPIES = 3, /* of a relayed message: in the log, and in segments of two topics */
     SMALL_RESULT_SIZE = 1024,
+    SMALL_REQUEST_SIZE = 64 << 10,
     WAIT_MAX_MS = 5000,
     /* For the last spill or eviction to show in every member's memory use. Waiting cache
      * writes hold memory too, so they give up first. */
@@ -67,8 +70,17 @@ static enum rk_standing topic_standing(const struct review *review)
     bool is_starved = review->request.op == RK_OP_DELIVER && !review->growth.has_ready;
     if (review->growth.topic_bytes > limit / LITTLE_DIVISOR && !is_starved)
         return RK_HOLDS_MUCH;
-    return account->hot_bytes + account->applied.in_flight_bytes <= limit / LAST_DIVISOR &&
-                   review->needs.bytes <= limit / LAST_REQUEST_DIVISOR
+    /* A nack can go without its reason, so it never needs the last reserve. */
+    if (review->request.op == RK_OP_QUEUE_NACK ||
+        review->needs.bytes > limit / LAST_REQUEST_DIVISOR)
+        return RK_HOLDS_LITTLE;
+    /* A consumer cannot take the waiting messages of other topics instead. */
+    uint64_t others = review->request.op == RK_OP_QUEUE_CONSUME &&
+                              account->spillable_bytes <= limit / LAST_WAITING_DIVISOR
+                          ? account->spillable_bytes
+                          : 0;
+    return account->hot_bytes - others + account->applied.in_flight_bytes <=
+                   limit / LAST_DIVISOR
                ? RK_HOLDS_LAST
                : RK_HOLDS_LITTLE;
 }
@@ -114,8 +126,14 @@ static void claim_disk(struct review *review)
         .used = outgrows_disk(review) ? RK_DISK_TIGHT : disk_use_after(review)};
     if (claim.used == RK_DISK_FREE) return;
     if (growth->purpose == RK_FOR_DRAINING && growth->thawed_bytes == 0) return;
+    if (review->request.op == RK_OP_QUEUE_NACK && growth->result_bytes != 0) {
+        claim.purpose = RK_FOR_DRAINING;
+        claim.standing = RK_HOLDS_MUCH;
+    }
     check(review, &claim);
-    if (growth->thawed_bytes == 0 && !has_result) return;
+    if (growth->thawed_bytes == 0 && !has_result &&
+        review->call->request.size <= SMALL_REQUEST_SIZE)
+        return;
     /* These take disk space before the old copies are gone, so they must not outrun the
      * compactions and snapshots. */
     check(review,
@@ -251,6 +269,26 @@ static void claim_records(struct review *review, enum rk_holding kind, uint64_t 
     note(review, &claim, kind, owner);
 }
 
+/* The records of unfinished jobs cannot be evicted, so their texts count toward the share.
+ */
+static void claim_job_texts(struct review *review)
+{
+    const struct rk_shard_account *account = review->account;
+    uint8_t bytes[RK_OWNER_SIZE_MAX];
+    const struct rk_claim claim = {.resource = RK_RESOURCE_RECORDS,
+                                   .purpose = RK_FOR_STORING,
+                                   .amount = review->growth.result_bytes,
+                                   .limit = account->record_share,
+                                   .used = account->record_bytes +
+                                           account->holdings.bytes[RK_HOLDS_JOBS]};
+    if (review->request.op == RK_OP_QUEUE_ACK || rk_admit(&claim) == RK_PROCEED) return;
+    struct rk_slice owner = prefix_owner(review, bytes);
+    const struct rk_holdings held =
+        rk_shard_owner_holdings(review->call->group->shard, owner);
+    if (held.bytes[RK_HOLDS_JOBS] >= account->record_guarantee)
+        note(review, &claim, RK_HOLDS_JOBS, owner);
+}
+
 static void claim_all_records(struct review *review)
 {
     const struct rk_growth *growth = &review->growth;
@@ -306,6 +344,7 @@ static void claim_all(struct review *review)
         review->verdict = RK_PROCEED;
     claim_disk(review);
     claim_all_records(review);
+    if (review->growth.result_bytes != 0) claim_job_texts(review);
     claim_log(review);
 }
 
