@@ -70,13 +70,13 @@ static enum rk_standing topic_standing(const struct review *review)
     bool is_starved = review->request.op == RK_OP_DELIVER && !review->growth.has_ready;
     if (review->growth.topic_bytes > limit / LITTLE_DIVISOR && !is_starved)
         return RK_HOLDS_MUCH;
+    bool is_consume = review->request.op == RK_OP_QUEUE_CONSUME;
+    uint64_t bytes = is_consume ? review->growth.bytes : review->needs.bytes;
     /* A nack can go without its reason, so it never needs the last reserve. */
-    if (review->request.op == RK_OP_QUEUE_NACK ||
-        review->needs.bytes > limit / LAST_REQUEST_DIVISOR)
+    if (review->request.op == RK_OP_QUEUE_NACK || bytes > limit / LAST_REQUEST_DIVISOR)
         return RK_HOLDS_LITTLE;
     /* A consumer cannot take the waiting messages of other topics instead. */
-    uint64_t others = review->request.op == RK_OP_QUEUE_CONSUME &&
-                              account->spillable_bytes <= limit / LAST_WAITING_DIVISOR
+    uint64_t others = is_consume && account->spillable_bytes <= limit / LAST_WAITING_DIVISOR
                           ? account->spillable_bytes
                           : 0;
     return account->hot_bytes - others + account->applied.in_flight_bytes <=
