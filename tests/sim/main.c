@@ -120,6 +120,7 @@ static uint64_t seed_run(uint64_t seed, const struct options *options,
 {
     struct sim *sim = sim_new(seed, &options->fixed);
     sim->is_verbose = options->is_verbose;
+    sim->expected = options->expected;
     running = sim;
     (void)alarm(options->fixed.days != 0 ? 10 * SEED_SECONDS : SEED_SECONDS);
     (sim->overload != NULL ? overload_run : sim_run)(sim);

@@ -23,7 +23,7 @@ static void done(struct sim_client *client, struct sim_op *op, enum op_outcome o
         client->sim->counts.member_calls++;
 }
 
-static void ask(struct sim_client *client, enum rk_op kind, uint32_t slot)
+static struct sim_op *op_for(struct sim_client *client, enum rk_op kind, uint32_t slot)
 {
     struct sim_op *op = op_new(client, kind, done);
     op->request.name = op_text(op, "n%u", slot + 1);
@@ -33,7 +33,12 @@ static void ask(struct sim_client *client, enum rk_op kind, uint32_t slot)
         RK_SET(&op->request, PEER);
     }
     sim_say(client->sim, "the operator asks for %s n%u", rk_op_info(kind)->name, slot + 1);
-    op_send(op);
+    return op;
+}
+
+static void ask(struct sim_client *client, enum rk_op kind, uint32_t slot)
+{
+    op_send(op_for(client, kind, slot));
 }
 
 static uint32_t wished(const struct sim *sim, uint8_t wish)
@@ -158,4 +163,34 @@ bool sim_operator_is_done(struct sim *sim)
     else if (sim->was_operator_idle && is_replacing(sim))
         sim_situation_record(sim, SIM_REPLACE_AFTER_TIMEOUT);
     return false;
+}
+
+/* --- provoked situations ------------------------------------------------------------- */
+
+void sim_operator_remove(struct sim *sim, struct sim_node *node)
+{
+    uint64_t end_us = sim->now_us + LATE_US;
+    if (!is_idle(sim) || wished(sim, RK_MEMBER_VOTER) <= VOTERS_MIN) return;
+    ask(&sim->clients[sim->config.clients], RK_OP_CLUSTER_REMOVE, node->at);
+    while (sim_members_has(sim, node) && sim->now_us < end_us)
+        sim_run_until(sim, sim->now_us + 10000);
+}
+
+/* The request waits in a paused node until the operator has given up. */
+void sim_operator_replace_late(struct sim *sim)
+{
+    struct sim_client *client = &sim->clients[sim->config.clients];
+    struct sim_node *paused = &sim->nodes[0], *replaced = &sim->nodes[1];
+    if (!is_idle(sim) || !sim_members_has(sim, paused) || !sim_node_is_up(paused) ||
+        !sim_members_has(sim, replaced))
+        return;
+    struct sim_op *op = op_for(client, RK_OP_CLUSTER_REPLACE, replaced->at);
+    op->only = paused;
+    sim_node_pause(paused);
+    op_send(op);
+    op->give_up_us = sim->now_us;
+    while (client->op != NULL)
+        sim_run_until(sim, sim->now_us + 10000);
+    sim->was_operator_idle = is_idle(sim);
+    sim_node_resume(paused);
 }

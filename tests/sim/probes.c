@@ -276,6 +276,7 @@ void sim_freeze(struct sim *sim)
         former = leader;
     }
     if (former == NULL) return;
+    if (sim->expected == SIM_FROZEN_LEADER_IS_REMOVED) sim_operator_remove(sim, former);
     sim_node_resume(former);
     frozen_ask(sim, group, former, RK_OP_CACHE_GET, round);
     frozen_await(sim, group, "a leader that was frozen does not answer");

@@ -106,6 +106,7 @@ void sim_run(struct sim *sim)
     }
     if (config->days == 0) sim_clients_end(sim);
     end_us = sim->now_us + 60000000;
+    if (sim->expected == SIM_REPLACE_AFTER_TIMEOUT) sim_operator_replace_late(sim);
     while (!sim_operator_is_done(sim)) {
         if (sim->now_us > end_us) states_print(sim);
         if (sim->now_us > end_us)

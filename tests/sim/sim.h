@@ -317,10 +317,11 @@ struct sim {
     uint32_t cut[SIM_NODES_MAX][SIM_NODES_MAX]; /* how many faults cut this direction */
     struct sim_history histories[SIM_GROUPS_MAX];
     uint64_t applied_most[SIM_GROUPS_MAX];
-    uint64_t placement_epoch;   /* the highest that any node has reached */
-    uint64_t operator_until_us; /* an unanswered request may take effect until then */
-    bool was_operator_idle;     /* at the end of the run, before operator_until_us */
-    struct sim_echo *echoes;    /* NULL: the seed has none */
+    uint64_t placement_epoch;    /* the highest that any node has reached */
+    uint64_t operator_until_us;  /* an unanswered request may take effect until then */
+    enum sim_situation expected; /* the rarest ones are then provoked */
+    bool was_operator_idle;      /* at the end of the run, before operator_until_us */
+    struct sim_echo *echoes;     /* NULL: the seed has none */
     struct rk_arena arena;
     struct rk_host_peer peers[SIM_NODES_MAX];
     struct sim_members members;
@@ -517,6 +518,9 @@ void sim_ballots_opened(struct sim_node *node, uint32_t id);
 /* operator.c */
 void sim_operator_next(struct sim_client *client);
 bool sim_operator_is_done(struct sim *sim);
+/* These provoke situations, and do nothing unless the operator is idle. */
+void sim_operator_remove(struct sim *sim, struct sim_node *node);
+void sim_operator_replace_late(struct sim *sim);
 
 /* client.c */
 void sim_clients_start(struct sim *sim);
