@@ -170,8 +170,9 @@ RK_MUST_CHECK enum rk_status rk_packs_forget(struct rk_machine *machine,
 
 /* --- dedup_body.c */
 
-/* Completes the deliveries of a stored response, and removes those that have ended.
- * RK_ENOMEM. */
+/* Completes the deliveries of a stored response, and removes those that have ended. For
+ * protocol adapters, `found` is then set, and `count` is how many of their messages still
+ * exist. RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_response_refill(const struct rk_machine *machine,
                                                 struct rk_reply *reply,
                                                 struct rk_arena *arena);

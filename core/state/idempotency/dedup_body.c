@@ -71,8 +71,10 @@ enum rk_status rk_response_refill(const struct rk_machine *machine, struct rk_re
                 ? machine->classes[RK_OBJECT_MESSAGE]->redeliver(machine, arena, &line)
                 : RK_OK;
         if (status == RK_OK) reply->messages[count++] = line;
-        if (status != RK_OK && status != RK_EGONE) return status;
+        if (status == RK_ESTALE) reply->count++;
+        if (status != RK_OK && status != RK_EGONE && status != RK_ESTALE) return status;
     }
+    if (count != reply->message_count) reply->found = true;
     reply->message_count = count;
     return RK_OK;
 }

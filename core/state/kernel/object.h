@@ -133,7 +133,8 @@ struct rk_object_class {
     /* For objects that are blobs: the bytes that a stored response may share. */
     struct rk_slice (*payload)(const struct rk_object *object);
     /* For messages: completes a line of a stored response, which has only the delivery's
-     * ID. RK_EGONE: the delivery has ended. */
+     * ID. RK_EGONE: the message is gone. RK_ESTALE: it exists, but that delivery has ended.
+     */
     enum rk_status (*redeliver)(const struct rk_machine *machine, struct rk_arena *arena,
                                 struct rk_delivery_out *line);
     /* What it counts for in the meter, if not one object with its logical bytes. */

@@ -303,10 +303,12 @@ enum rk_status rk_message_redeliver(const struct rk_machine *machine,
     struct rk_delivery_id id;
     if (rk_delivery_id_parse(&id, line->id) != RK_OK || id.history != machine->history)
         return RK_EGONE;
-    const struct rk_message *message = rk_message_find(machine, &id).hot;
+    const struct rk_ref ref = rk_message_find(machine, &id);
+    const struct rk_message *message = ref.hot;
+    if (!rk_ref_exists(ref) || rk_ref_is_purged(ref)) return RK_EGONE;
     if (message == NULL || message->state != RK_MESSAGE_IN_FLIGHT ||
-        message->attempt != id.attempt || rk_message_is_purged(message))
-        return RK_EGONE;
+        message->attempt != id.attempt)
+        return RK_ESTALE;
     enum rk_status status = rk_message_show(machine, message, true, arena, line);
     line->published_at = stored.published_at;
     line->first_delivered_at = stored.first_delivered_at;

@@ -143,6 +143,11 @@ static void on_consumed(struct rk_sqs_exchange *exchange, const struct rk_reply 
     struct rk_request request;
     if (reply->status != RK_OK) {
         rk_sqs_fail_reply(exchange, reply);
+    } else if (receive->attempt_id.size != 0 && reply->found &&
+               (reply->count != 0 || reply->message_count == 0)) {
+        /* The embedded engine has left out the deliveries that have ended. */
+        receive->attempt_id = RK_SLICE_EMPTY;
+        consume(exchange);
     } else if (reply->message_count == 0) {
         respond_with(exchange, NULL);
     } else if (receive->wait_s != 0 && is_queue_deleted(exchange)) {
