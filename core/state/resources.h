@@ -12,6 +12,9 @@
 /* --- holdings; each function adds to *sum */
 
 void rk_machine_holdings(const struct rk_machine *machine, struct rk_holdings *sum);
+/* The part of RK_HOLDS_SETTINGS that is the caches' tables of removed keys. Their logical
+ * size is the largest that they can reach, which is far more than most of them take. */
+uint64_t rk_machine_cache_table_bytes(const struct rk_machine *machine);
 /* Of one owner (see command.h), or with an empty one of all that has none. A prefix owns
  * what no longer prefix covers. rk_machine_count_usage tells the machine the prefixes. */
 void rk_machine_owner_holdings(const struct rk_machine *machine, struct rk_slice owner,

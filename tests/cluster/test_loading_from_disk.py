@@ -40,11 +40,11 @@ def test_one_redrive_moves_all_large_dead_letters(fresh):
 
 
 @pytest.mark.full
-def test_a_redrive_through_the_relay_takes_one_step(fresh):
+def test_a_redrive_through_the_relay_moves_everything(fresh):
     node = fresh(size=1, flags=FLAGS).wait_ready()["n1"]
     bury(node, 60)
     response = ok(node, "/queue/redrive", topic="t", to="other")
-    assert response["more"] and 0 < response["count"] < 60
+    assert response == {"ok": True, "count": 60}
 
 
 @pytest.mark.parametrize("field", ["limit", "ids"])
@@ -103,10 +103,7 @@ def test_consumes_with_idempotency_keys_leave_memory_for_others(fresh):
     for number in range(3 * COUNT):
         response = node.post("/queue/consume", {"topic": "t"}, encoding=MSGPACK,
                              headers={"Idempotency-Key": f"k{number}"})
-        if response.status != 200:
-            break
+        assert response.status == 200, response
         ok(node, "/queue/ack", id=response["id"])
-    assert response.status == 507 and "omit the Idempotency-Key" in response["detail"], response
     ok(node, "/queue/publish", topic="other", data=1)
-    for _ in range(20):
-        ok(node, "/queue/ack", id=ok(node, "/queue/consume", topic="t")["id"])
+    assert ready_and_dead(node) == (0, 0)

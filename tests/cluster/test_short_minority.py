@@ -2,6 +2,7 @@
 disk space. It catches up once the data fits again."""
 
 import itertools
+import time
 
 import pytest
 from harness import mounts
@@ -60,6 +61,16 @@ def test_a_learner_with_too_little_memory_falls_behind_alone():
         assert peak(learner) < LIMIT
 
 
+def stays_short(node):
+    """Whether its memory level is still raised after it has applied everything and been idle."""
+    node.post("/cache/stats", {})
+    for _ in range(20):
+        if node.metric("rukun_memory_level") == 0:
+            return False
+        time.sleep(0.1)
+    return True
+
+
 @pytest.mark.full
 def test_a_learner_that_is_short_of_memory_is_not_promoted():
     with Cluster(size=1, flags=["--groups", "2"]) as cluster:
@@ -70,9 +81,9 @@ def test_a_learner_that_is_short_of_memory_is_not_promoted():
         assert leader.post("/cluster/add", {"name": "n2", "peer": learner.peer}).status == 200
         cluster.wait_ready()
         with leader.connect() as rpc:
-            while learner.metric("rukun_memory_level") == 0:
+            # Buffers can raise the level for a moment, so the data itself has to fill the memory.
+            while not stays_short(learner):
                 store(rpc, 1)
-                learner.post("/cache/stats", {})  # waits until it has applied them
             store(rpc, 2)
             assert leader.post("/cluster/promote", {"name": "n2"}).status == 200
             for _ in range(200):
@@ -94,7 +105,9 @@ def test_a_follower_frees_its_old_state_before_it_loads_a_snapshot():
             follower.post("/cache/stats", {})
             follower.stop()
             missed = leader.raft()["groups"][1]["last_index"] + 1
-            while leader.raft()["groups"][1]["first_index"] <= missed:
+            # Either of the others may lead when the follower returns.
+            while any(node.raft()["groups"][1]["first_index"] <= missed
+                      for node in cluster.running()):
                 rpc.call("cache.put", key="k", value=b"x" * 500_000)
             entries = rpc.call("cache.stats", cache="c")["entries"]
         follower.start()

@@ -54,6 +54,13 @@ uint64_t rk_machine_evictable_bytes(struct rk_machine *machine)
     return machine->caches->evictable_bytes;
 }
 
+uint64_t rk_machine_cache_table_bytes(const struct rk_machine *machine)
+{
+    uint64_t all = machine->kind_bytes[RK_OBJECT_CACHE];
+    uint64_t bare = machine->caches->by_name.count * (uint64_t)RK_CACHE_BYTES;
+    return all > bare ? all - bare : 0;
+}
+
 enum rk_status rk_cache_top(struct rk_machine *machine, const struct rk_request *request,
                             uint64_t now, struct rk_arena *arena, struct rk_reply *reply)
 {

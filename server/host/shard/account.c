@@ -56,15 +56,18 @@ void rk_shard_survey(struct rk_shard *shard)
     account->holdings = (struct rk_holdings){{0}};
     account->hot_bytes = account->spillable_bytes = 0;
     account->applied = (struct rk_reservation){0};
+    uint64_t table_bytes = 0;
     for (uint32_t id = 0; id <= shard->loop->group_count; id++) {
         struct rk_group *group = shard->groups[id];
         struct rk_backlog_totals totals;
         rk_machine_holdings(group->machine, &account->holdings);
+        table_bytes += rk_machine_cache_table_bytes(group->machine);
         rk_machine_backlog_totals(group->machine, &totals);
         account->hot_bytes += totals.all.hot_bytes;
         account->spillable_bytes += totals.all.spillable_bytes;
         if (group->waiters.has_any) rk_group_wake(group);
     }
+    account->holdings.bytes[RK_HOLDS_SETTINGS] -= table_bytes;
     divide_records(account, shard->groups[0]->machine);
 }
 
