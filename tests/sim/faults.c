@@ -420,10 +420,6 @@ static void full(struct sim *sim, struct sim_node *node)
     sim->counts.full++;
     node->is_limited = true;
     node->capacity = UINT64_MAX;
-    if (sim->expected == SIM_STUCK_DISK_FILLS) {
-        node->disk_stuck_until_us = sim->now_us + 8 * election_us(sim);
-        room = 0;
-    }
     fill_up(sim, node, NULL, room);
     sim_world_after(sim, sim_between(sim, 1, 20) * election_us(sim), node, has_room, NULL,
                     0);
