@@ -11,6 +11,9 @@ if(RK_JEMALLOC AND NOT RK_SANITIZE AND NOT RK_FUZZ)
     set(heap_source sys/heap_jemalloc.c)
     set(heap_library PkgConfig::JEMALLOC)
 endif()
+if(RK_SANITIZE OR RK_FUZZ)
+    set_source_files_properties(sys/memory.c PROPERTIES COMPILE_DEFINITIONS RK_SANITIZED)
+endif()
 
 # The page for operators is compiled in; the later scripts use the earlier ones.
 set(ui_folder ${PROJECT_SOURCE_DIR}/server/ui)

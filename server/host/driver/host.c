@@ -384,6 +384,7 @@ static void batch_hand_over(struct rk_host *host)
     rk_shard_writing(host->shard);
     rk_node_writing(host->node);
     loop->writing_ms = rk_loop_now(loop);
+    loop->writing_bytes = rk_wal_batch_size(loop->writing);
     loop->io.write(loop->io.context, host->wal, loop->writing);
 }
 

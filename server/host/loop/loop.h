@@ -44,6 +44,7 @@ struct rk_loop {
 
     struct rk_wal_batch *filling;
     struct rk_wal_batch *writing; /* NULL: none at the disk */
+    uint64_t writing_bytes;       /* its size then; the disk thread changes the batch */
     uint64_t writing_ms;          /* boot time at which the disk got it */
     bool is_urgent;               /* filling must be durable soon */
 

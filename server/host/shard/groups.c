@@ -490,7 +490,7 @@ static bool is_disk_behind(const struct rk_shard *shard)
     const struct rk_loop *loop = shard->loop;
     if (shard->memory_bytes == 0) return false;
     uint64_t bytes = rk_wal_batch_size(loop->filling);
-    if (loop->writing != NULL) bytes += rk_wal_batch_size(loop->writing);
+    if (loop->writing != NULL) bytes += loop->writing_bytes;
     for (uint32_t id = 0; id <= loop->group_count; id++)
         bytes += shard->groups[id]->received_bytes;
     return bytes > WINDOW_MIN && bytes > shard->memory_bytes / UNWRITTEN_DIVISOR;

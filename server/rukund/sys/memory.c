@@ -137,6 +137,10 @@ static enum rk_host_level weigh(struct rk_memory *memory, enum rk_memory_kind ki
                                 uint64_t held, uint64_t live)
 {
     uint64_t limit = memory->limits[kind];
+#ifdef RK_SANITIZED
+    /* Shadow memory and quarantined blocks are resident, but are not the node's data. */
+    if (kind == RK_MEMORY_RESIDENT) held = smaller(held, memory->bases[kind] + live);
+#endif
     uint64_t used = rk_memory_used(kind, held, memory->bases[kind] + live, limit);
     if (limit == UINT64_MAX) return RK_LEVEL_CALM;
     if (memory->bound == 0 ||
