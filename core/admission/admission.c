@@ -14,6 +14,7 @@ static const uint8_t ceilings[RK_RESOURCE_COUNT][RK_PURPOSE_COUNT][RK_STANDING_C
                 [RK_FOR_LOCKING] = {90, 90, 90},
                 [RK_FOR_SETTINGS] = {88, 88, 88},
                 [RK_FOR_STORING] = {80, 80, 80},
+                [RK_FOR_REASONS] = {80, 86, 86},
             },
         [RK_RESOURCE_SPILLABLE] =
             {
@@ -32,6 +33,8 @@ static const uint8_t ceilings[RK_RESOURCE_COUNT][RK_PURPOSE_COUNT][RK_STANDING_C
                 [RK_FOR_LOCKING] = {100, 175, 175},
                 [RK_FOR_SETTINGS] = {100, 150, 150},
                 [RK_FOR_STORING] = {100, 150, 150},
+                [RK_FOR_RESULTS] = {125, ANY, ANY},
+                [RK_FOR_REASONS] = {125, ANY, ANY},
             },
         [RK_RESOURCE_PROPOSED] =
             {
@@ -39,6 +42,7 @@ static const uint8_t ceilings[RK_RESOURCE_COUNT][RK_PURPOSE_COUNT][RK_STANDING_C
                 [RK_FOR_MOVING] = {100, 200, 200},
                 [RK_FOR_SETTINGS] = {100, 200, 200},
                 [RK_FOR_STORING] = {100, 200, 200},
+                [RK_FOR_REASONS] = {100, 200, 200},
             },
         [RK_RESOURCE_DISK] =
             {
@@ -48,6 +52,8 @@ static const uint8_t ceilings[RK_RESOURCE_COUNT][RK_PURPOSE_COUNT][RK_STANDING_C
                                     RK_DISK_EXHAUSTED},
                 [RK_FOR_SETTINGS] = {RK_DISK_FULL, RK_DISK_FULL, RK_DISK_FULL},
                 [RK_FOR_STORING] = {RK_DISK_LOW, RK_DISK_LOW, RK_DISK_LOW},
+                [RK_FOR_RESULTS] = {RK_DISK_FULL, RK_DISK_FULL, RK_DISK_FULL},
+                [RK_FOR_REASONS] = {RK_DISK_TIGHT, RK_DISK_TIGHT, RK_DISK_TIGHT},
             },
         [RK_RESOURCE_QUOTA] =
             {
@@ -89,4 +95,12 @@ enum rk_verdict rk_admit(const struct rk_claim *claim)
     return is_ahead && claim->is_being_freed && claim->standing == RK_HOLDS_MUCH
                ? RK_WAIT
                : RK_PROCEED;
+}
+
+/* The largest share ends below the use at which publishes are rejected. Waiting consumers
+ * could otherwise keep out the messages that they wait for. */
+uint64_t rk_waiters_share(uint64_t limit, uint64_t used)
+{
+    if (used < limit / 100 * 78) return limit / 2;
+    return used < limit / 100 * 88 ? limit / 4 : limit / 32;
 }

@@ -17,6 +17,8 @@ enum rk_purpose {
     RK_FOR_LOCKING,  /* locks and sessions */
     RK_FOR_SETTINGS, /* new topics, caches, subscriptions, schedules, tokens and roles */
     RK_FOR_STORING,  /* publishes and cache writes */
+    RK_FOR_RESULTS,  /* acks and progress reports with a large value */
+    RK_FOR_REASONS,  /* nacks with a reason, which they can go without */
     RK_PURPOSE_COUNT
 };
 
@@ -70,4 +72,7 @@ enum rk_verdict rk_admit(const struct rk_claim *claim);
 /* The most that `used` may be after the request; UINT64_MAX: there is no such limit. */
 uint64_t rk_claim_ceiling(const struct rk_claim *claim);
 
+/* The memory that connections may take, and likewise waiting requests, while `used` of
+ * `limit` is in use. Some is always left, so that clients can drain a full node. */
+uint64_t rk_waiters_share(uint64_t limit, uint64_t used);
 #endif

@@ -38,12 +38,15 @@ struct rk_growth {
     uint64_t in_flight_bytes;
     uint64_t result_bytes; /* of a job's result, progress or failure reason */
     uint64_t thawed_bytes; /* the part of `bytes` that is loaded from disk */
+    uint64_t job_bytes;    /* the part that is records of the jobs that it delivers */
     /* The parts of `bytes` that stay after the request's data is gone. */
     uint64_t record_bytes;
     uint32_t record_kinds; /* one bit per enum rk_holding */
     uint64_t response_bytes;
     bool needs_owner;  /* the command should name one */
     bool is_evictable; /* it adds an entry to a cache that evicts */
+    bool ends_jobs;    /* so their results can be evicted */
+    bool changes_routes;
 
     /* The name that it concerns, as for rk_quota_rules_match. Borrowed from the request or,
      * until the next apply, from the machine. */
@@ -52,7 +55,7 @@ struct rk_growth {
      * flight for a consume, its outboxes for copies, and else its waiting messages, which
      * for a delivery include those on disk. */
     uint64_t topic_bytes;
-    bool has_ready; /* the destination of a delivery has messages for its consumers */
+    bool is_starved; /* the destination of a delivery has no message for its consumers */
 };
 
 void rk_machine_growth(const struct rk_machine *machine, const struct rk_command *command,

@@ -17,8 +17,12 @@ struct rk_feed {
     uint64_t first, next;            /* numbers of those that are here: first <= n < next */
     uint64_t gone_index; /* the place of the last one that is not here any more */
     uint32_t gone_ordinal;
+    uint64_t bytes, bytes_max; /* of the records; a limit of 0: none */
 };
 
+/* Events with long names then go before their number is reached. A memory limit of 0: none.
+ */
+void rk_feed_limit(struct rk_feed *feed, uint64_t memory_bytes, uint32_t data_group_count);
 void rk_feed_fini(struct rk_feed *feed);
 /* The group's state is now that of `index`, and nobody was told how it came to that. */
 void rk_feed_jump(struct rk_feed *feed, uint64_t index);

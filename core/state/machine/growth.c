@@ -21,6 +21,7 @@ enum {
     /* What a response or record typically keeps, which is what a share is checked for. */
     KEPT_RESPONSE_BYTES = 256,
     KEPT_LINE_BYTES = 40,
+    SMALL_RESULT_SIZE = 1024,
 };
 
 static uint64_t smaller(uint64_t a, uint64_t b)
@@ -124,10 +125,11 @@ static void grow_by_publish(struct rk_growth *growth, const struct rk_machine *m
     } else if (topic != NULL) {
         growth->topic_bytes = topic->spillable_bytes;
         if (request->op == RK_OP_DELIVER) growth->topic_bytes += topic->cold.bytes;
-        growth->has_ready = topic->state_counts[RK_MESSAGE_READY] != 0;
     }
-    if (request->op == RK_OP_DELIVER)
-        growth->purpose = growth->spillable_bytes != 0 ? RK_FOR_MOVING : RK_FOR_FREEING;
+    if (request->op != RK_OP_DELIVER) return;
+    growth->purpose = growth->spillable_bytes != 0 ? RK_FOR_MOVING : RK_FOR_FREEING;
+    growth->is_starved =
+        is_fanout || topic == NULL || topic->state_counts[RK_MESSAGE_READY] == 0;
 }
 
 /* The most that `count` messages take, if all but the last two stay below `bytes_max`. A
@@ -165,11 +167,13 @@ static void grow_by_consume(struct rk_growth *growth, const struct rk_machine *m
     *line_count = count;
     if (machine->version < RK_RESOURCES_VERSION)
         growth->shared_bytes += growth->in_flight_bytes + count * RK_MESSAGE_BYTES;
-    /* Job records are not checked against a share, because they can be evicted. A
-     * visibility timeout of 0 adds an attempt to each. */
+    /* Job records are not checked against a share, because they can be evicted once their
+     * delivery has ended. A visibility timeout of 0 adds an attempt to each. */
+    uint64_t jobs = count * (RK_JOB_BYTES + topic->name_size + 128 +
+                             2 * (request->consumer.size + RK_CLIENT_NAME_MAX));
+    if (topic->settings.keep_ms != 0) growth->job_bytes = jobs;
     if (topic->settings.keep_ms != 0 || machine->queues->jobs.count != 0)
-        growth->bytes += count * (RK_JOB_BYTES + topic->name_size + 128 +
-                                  2 * (request->consumer.size + RK_CLIENT_NAME_MAX));
+        growth->bytes += jobs;
 }
 
 static struct rk_ref find_message(const struct rk_machine *machine, struct rk_slice text)
@@ -215,12 +219,15 @@ static void grow_by_settling(struct rk_growth *growth, const struct rk_machine *
     }
     if (request->op == RK_OP_QUEUE_NACK || request->op == RK_OP_QUEUE_EXTEND)
         growth->bytes += ids->count * (BURIAL_BYTES + 3 * request->reason.size);
-    if (request->reason.size != 0) growth->purpose = RK_FOR_MOVING;
+    if (request->reason.size != 0) growth->purpose = RK_FOR_REASONS;
+    growth->ends_jobs = request->op == RK_OP_QUEUE_ACK;
     growth->result_bytes = ids->count * request->reason.size;
     if (request->value.encoding != RK_ENCODING_NONE && machine->queues->jobs.count != 0) {
         growth->result_bytes = request->value.bytes.size;
         growth->bytes += request->value.bytes.size + 16;
         growth->shared_bytes += ids->count * (request->value.bytes.size + 16);
+        if (growth->purpose == RK_FOR_FREEING && growth->result_bytes > SMALL_RESULT_SIZE)
+            growth->purpose = RK_FOR_RESULTS;
     }
 }
 
@@ -371,7 +378,11 @@ void rk_machine_growth(const struct rk_machine *machine, const struct rk_command
     case RK_OP_CACHE_PUT:
     case RK_OP_CACHE_ADD:
     case RK_OP_CACHE_CONFIGURE: grow_by_cache_write(out, machine, request); break;
-    case RK_OP_ROUTES: out->bytes += RK_ROUTES_BYTES; /* fall through */
+    case RK_OP_ROUTES:
+        out->bytes += RK_ROUTES_BYTES;
+        out->changes_routes = true;
+        grow_by_other(out, command, request);
+        break;
     default:
         if (info->names == RK_NAMES_IDS)
             grow_by_settling(out, machine, command, request);

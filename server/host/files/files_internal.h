@@ -207,7 +207,7 @@ struct rk_snapshot_taking { /* one a node at a time */
     struct rk_raft_conf_state conf; /* as of id.index */
     struct rk_snapshot_encoder encoder;
     struct rk_buf ready[RK_HOST_BLOCKS]; /* blocks that wait for the disk: a ring */
-    uint32_t ready_at, ready_count;
+    uint32_t ready_at, ready_count, ready_max;
     bool is_encoded;                       /* all records are in blocks */
     bool has_machine;                      /* the machine still knows of it */
     struct rk_files_group *held;           /* its entries wait for the snapshot; or NULL */

@@ -18,6 +18,8 @@ enum {
     BEGIN_RETRY_MS = 1000,
     HOLD_SIZE = 64 << 20, /* of log, kept for slow followers above what it may grow by */
     INDEX_SHARE = 64,     /* of the memory limit, for the log's index in a shortage */
+    BLOCKS_SHARE =
+        128, /* for blocks that wait for the disk; each may take twice its size */
 };
 
 /* --- taking -------------------------------------------------------------------------- */
@@ -70,6 +72,13 @@ static void failed(struct rk_files *files, enum rk_status status, const char *wh
     give_up(files);
 }
 
+static uint32_t blocks_max(const struct rk_files *files)
+{
+    uint64_t count = files->memory_bytes / BLOCKS_SHARE / RK_SNAPSHOT_BLOCK_SIZE;
+    if (files->memory_bytes == 0 || count >= RK_HOST_BLOCKS) return RK_HOST_BLOCKS;
+    return count > 1 ? (uint32_t)count : 1;
+}
+
 static void begin(struct rk_files *files, struct rk_files_group *group,
                   uint64_t force_index)
 {
@@ -104,6 +113,7 @@ static void begin(struct rk_files *files, struct rk_files_group *group,
         RK_MUTANT(members_not_in_snapshot) ? group->mark_conf : *rk_group_conf(group->of);
     taking->force_index = force_index;
     taking->is_encoded = false;
+    taking->ready_max = blocks_max(files);
     taking->has_machine = true;
     taking->state_bytes = rk_machine_bytes(rk_group_machine(group->of));
     taking->bytes_before = bytes_since_mark(group);
@@ -225,7 +235,7 @@ static void mark(struct rk_files *files)
 static bool has_room(const struct rk_snapshot_taking *taking)
 {
     return taking->state == RK_TAKING_RECORDS && !taking->is_encoded &&
-           taking->ready_count < RK_HOST_BLOCKS;
+           taking->ready_count < taking->ready_max;
 }
 
 /* Where a block ends is decided by the records alone, not by how fast the disk is: nodes

@@ -118,8 +118,9 @@ static void look_at(struct rk_node *node, struct rk_call *call)
 void rk_node_relay_step(struct rk_node *node)
 {
     for (uint32_t i = 0; i < node->loop->calls_step && node->is_sweeping; i++) {
-        struct rk_call *call = rk_shard_call_at(node->shard, node->sweep_slot++);
-        node->is_sweeping = call != NULL;
+        node->is_sweeping = node->sweep_slot < rk_shard_call_slot_count(node->shard);
+        struct rk_call *call =
+            node->is_sweeping ? rk_shard_call_at(node->shard, node->sweep_slot++) : NULL;
         if (call != NULL) look_at(node, call);
     }
 }

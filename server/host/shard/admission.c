@@ -67,16 +67,13 @@ static enum rk_standing topic_standing(const struct review *review)
 {
     const struct rk_shard_account *account = review->account;
     uint64_t limit = account->outlook.limit_bytes;
-    bool is_starved = review->request.op == RK_OP_DELIVER && !review->growth.has_ready;
-    if (review->growth.topic_bytes > limit / LITTLE_DIVISOR && !is_starved)
+    if (review->growth.topic_bytes > limit / LITTLE_DIVISOR && !review->growth.is_starved)
         return RK_HOLDS_MUCH;
-    bool is_consume = review->request.op == RK_OP_QUEUE_CONSUME;
-    uint64_t bytes = is_consume ? review->growth.bytes : review->needs.bytes;
-    /* A nack can go without its reason, so it never needs the last reserve. */
-    if (review->request.op == RK_OP_QUEUE_NACK || bytes > limit / LAST_REQUEST_DIVISOR)
-        return RK_HOLDS_LITTLE;
+    bool delivers = review->growth.in_flight_bytes != 0;
+    uint64_t bytes = delivers ? review->growth.bytes : review->needs.bytes;
+    if (bytes > limit / LAST_REQUEST_DIVISOR) return RK_HOLDS_LITTLE;
     /* A consumer cannot take the waiting messages of other topics instead. */
-    uint64_t others = is_consume && account->spillable_bytes <= limit / LAST_WAITING_DIVISOR
+    uint64_t others = delivers && account->spillable_bytes <= limit / LAST_WAITING_DIVISOR
                           ? account->spillable_bytes
                           : 0;
     return account->hot_bytes - others + account->applied.in_flight_bytes <=
@@ -113,25 +110,17 @@ static void claim_disk(struct review *review)
 {
     const struct rk_growth *growth = &review->growth;
     const struct rk_host_metrics *metrics = &review->call->group->loop->metrics;
-    bool has_result = growth->result_bytes > SMALL_RESULT_SIZE;
-    /* An ack with a large result adds data, but its worker must be able to drain a topic.
-     */
-    struct rk_claim claim = {
-        .resource = RK_RESOURCE_DISK,
-        .purpose = has_result && growth->purpose == RK_FOR_FREEING ? RK_FOR_SETTINGS
-                                                                   : growth->purpose,
-        .standing = topic_standing(review),
-        .amount = 1,
-        .limit = 100,
-        .used = outgrows_disk(review) ? RK_DISK_TIGHT : disk_use_after(review)};
+    const struct rk_claim claim = {.resource = RK_RESOURCE_DISK,
+                                   .purpose = growth->purpose,
+                                   .standing = topic_standing(review),
+                                   .amount = 1,
+                                   .limit = 100,
+                                   .used = outgrows_disk(review) ? RK_DISK_TIGHT
+                                                                 : disk_use_after(review)};
     if (claim.used == RK_DISK_FREE) return;
     if (growth->purpose == RK_FOR_DRAINING && growth->thawed_bytes == 0) return;
-    if (review->request.op == RK_OP_QUEUE_NACK && growth->result_bytes != 0) {
-        claim.purpose = RK_FOR_DRAINING;
-        claim.standing = RK_HOLDS_MUCH;
-    }
     check(review, &claim);
-    if (growth->thawed_bytes == 0 && !has_result &&
+    if (growth->thawed_bytes == 0 && growth->result_bytes <= SMALL_RESULT_SIZE &&
         review->call->request.size <= SMALL_REQUEST_SIZE)
         return;
     /* These take disk space before the old copies are gone, so they must not outrun the
@@ -154,13 +143,15 @@ static void claim_memory(struct review *review, enum rk_purpose purpose)
     uint64_t settle_ms = growth->is_evictable ? CACHE_SETTLE_MS : SETTLE_MS;
     bool is_paced = growth->is_evictable && purpose != RK_FOR_FREEING &&
                     is_recent(review, account->evicting_ms, EVICTING_MS);
-    /* Delivering a message that is in memory already adds nothing to it. */
-    if (purpose == RK_FOR_DRAINING && growth->thawed_bytes == 0) return;
+    /* Delivering a message that is in memory already adds only its job record. */
+    if (purpose == RK_FOR_DRAINING && growth->thawed_bytes + growth->job_bytes == 0) return;
     const struct rk_claim claim = {
         .resource = RK_RESOURCE_MEMORY,
         .purpose = purpose,
         .standing = growth->is_evictable ? RK_HOLDS_MUCH : topic_standing(review),
-        .amount = review->needs.bytes,
+        .amount = purpose == RK_FOR_DRAINING && growth->thawed_bytes == 0
+                      ? growth->job_bytes
+                      : review->needs.bytes,
         .limit = account->outlook.limit_bytes,
         .used = account->outlook.used_bytes,
         .reserved = review->reserved.bytes + account->applied.bytes,
@@ -269,7 +260,7 @@ static void claim_records(struct review *review, enum rk_holding kind, uint64_t 
     note(review, &claim, kind, owner);
 }
 
-/* The records of unfinished jobs cannot be evicted, so their texts count toward the share.
+/* The records of jobs in flight cannot be evicted, so their texts count toward the share.
  */
 static void claim_job_texts(struct review *review)
 {
@@ -281,7 +272,7 @@ static void claim_job_texts(struct review *review)
                                    .limit = account->record_share,
                                    .used = account->record_bytes +
                                            account->holdings.bytes[RK_HOLDS_JOBS]};
-    if (review->request.op == RK_OP_QUEUE_ACK || rk_admit(&claim) == RK_PROCEED) return;
+    if (review->growth.ends_jobs || rk_admit(&claim) == RK_PROCEED) return;
     struct rk_slice owner = prefix_owner(review, bytes);
     const struct rk_holdings held =
         rk_shard_owner_holdings(review->call->group->shard, owner);
@@ -331,7 +322,7 @@ static void measure(struct review *review)
                                          REQUEST_COPIES * call->request.size,
                                 .spillable_bytes = growth->spillable_bytes,
                                 .in_flight_bytes = growth->in_flight_bytes,
-                                .route_changes = call->op == RK_OP_ROUTES};
+                                .route_changes = growth->changes_routes};
 }
 
 static void claim_all(struct review *review)
@@ -353,7 +344,7 @@ static bool drop_reason(struct review *review)
 {
     struct rk_call *call = review->call;
     struct rk_buf shorter;
-    if (call->op != RK_OP_QUEUE_NACK || !RK_HAS(&review->request, REASON)) return false;
+    if (review->growth.purpose != RK_FOR_REASONS) return false;
     RK_UNSET(&review->request, REASON);
     review->request.reason = RK_SLICE_EMPTY;
     rk_buf_init(&shorter);

@@ -154,7 +154,8 @@ uint64_t rk_call_deadline(const struct rk_loop *loop, const struct rk_request *r
 /* What it is called on peer links, and the call of that name; NULL: it is over. */
 uint64_t rk_call_id(const struct rk_call *call);
 struct rk_call *rk_shard_call(const struct rk_shard *shard, uint64_t id);
-/* For a walk with pauses. A slot that is not in use has state 0; NULL: past the last. */
+/* For a walk with pauses. NULL: the slot is not in use. */
+uint32_t rk_shard_call_slot_count(const struct rk_shard *shard);
 struct rk_call *rk_shard_call_at(const struct rk_shard *shard, uint32_t slot);
 /* The call of a forward that came before from the same node, if it is still open. */
 struct rk_call *rk_group_forward_find(struct rk_group *group, const struct rk_member *from,

@@ -54,6 +54,18 @@ static void crowd_put(struct rk_shard *shard, struct rk_crowd *crowd)
     rk_free(crowd);
 }
 
+/* Each node limits the waits of its own clients, but a leader holds those of all nodes. */
+static uint32_t waits_max(const struct rk_call *call)
+{
+    enum { FORWARDED_WAIT_SIZE = 1280 };
+    if (call->origin == NULL) return RK_HOST_WAITS_MAX;
+    const struct rk_outlook *outlook = &call->group->shard->account.outlook;
+    rk_shard_survey(call->group->shard);
+    uint64_t count =
+        rk_waiters_share(outlook->limit_bytes, outlook->used_bytes) / FORWARDED_WAIT_SIZE;
+    return count < RK_HOST_WAITS_MAX ? (uint32_t)count : RK_HOST_WAITS_MAX;
+}
+
 enum rk_status rk_crowd_join(struct rk_call *call, const struct rk_request *request,
                              struct rk_reply *error)
 {
@@ -64,8 +76,8 @@ enum rk_status rk_crowd_join(struct rk_call *call, const struct rk_request *requ
     struct rk_slice name = name_of(request, &field);
     struct rk_crowd *crowd = crowd_take(shard, field[0], name);
     if (crowd == NULL) return RK_ENOMEM;
-    uint32_t room =
-        shard->waiting < RK_HOST_WAITS_MAX ? RK_HOST_WAITS_MAX - shard->waiting : 0;
+    uint32_t most = waits_max(call);
+    uint32_t room = shard->waiting < most ? most - shard->waiting : 0;
     struct rk_slice client = rk_slice_of(call->key, call->client_size);
     /* What stands in the log already waits, whatever is said here. */
     if (crowd->count >= room &&
@@ -77,9 +89,11 @@ enum rk_status rk_crowd_join(struct rk_call *call, const struct rk_request *requ
         error->field = rk_slice_of_string(field);
         (void)snprintf(
             error->text, sizeof(error->text),
-            "%u requests are already waiting for %s \"%.*s\" on node %s; retry later",
+            "%u requests are already waiting for %s \"%.*s\" on node %s%s; retry later",
             crowd->count, field, (int)(name.size < 64 ? name.size : 64),
-            (const char *)name.data, loop->name);
+            (const char *)name.data, loop->name,
+            most < RK_HOST_WAITS_MAX ? ", which lacks the memory (--memory-bytes) for more"
+                                     : "");
         crowd_put(shard, crowd);
         return RK_EBUSY;
     }

@@ -2,7 +2,11 @@
 
 #include "base/alloc.h"
 
-enum { TEXT_COUNT = 6, TEXT_ALIGN = 16 };
+enum {
+    TEXT_COUNT = 6,
+    TEXT_ALIGN = 16,
+    MEMORY_DIVISOR = 16, /* for the feeds of all groups */
+};
 
 /* Every node records an event for most writes, so this form is a third of the size of a
  * struct rk_event. */
@@ -25,9 +29,15 @@ static struct rk_feed_record **place_of(const struct rk_feed *feed, uint64_t num
 static struct rk_feed_record *take_first(struct rk_feed *feed)
 {
     struct rk_feed_record *record = *place_of(feed, feed->first++);
+    feed->bytes -= sizeof(*record) + record->capacity;
     feed->gone_index = record->index;
     feed->gone_ordinal = record->ordinal;
     return record;
+}
+
+void rk_feed_limit(struct rk_feed *feed, uint64_t memory_bytes, uint32_t data_group_count)
+{
+    feed->bytes_max = memory_bytes / MEMORY_DIVISOR / (data_group_count + 1);
 }
 
 void rk_feed_fini(struct rk_feed *feed)
@@ -89,6 +99,10 @@ void rk_feed_put(struct rk_feed *feed, const struct rk_event *event)
         if (texts[i].size > 0) memcpy(at, texts[i].data, texts[i].size);
         at += texts[i].size;
     }
+    feed->bytes += sizeof(*record) + record->capacity;
+    while (feed->bytes_max != 0 && feed->bytes > feed->bytes_max &&
+           feed->first < feed->next)
+        rk_free(take_first(feed));
     *place_of(feed, feed->next++) = record;
     /* The record that is reused next is no longer in the CPU cache. */
     const struct rk_feed_record *oldest = *place_of(feed, feed->first);

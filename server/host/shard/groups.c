@@ -67,6 +67,7 @@ static struct rk_group *group_new(struct rk_shard *shard, uint32_t id)
     group->shard = shard;
     group->loop = shard->loop;
     group->id = id;
+    rk_feed_limit(&group->feed, shard->memory_bytes, shard->loop->group_count);
     rk_map_init(&group->calls);
     rk_map_init(&group->topics);
     rk_list_init(&group->routing);

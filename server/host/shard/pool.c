@@ -20,25 +20,63 @@ void rk_shard_calls_init(struct rk_shard *shard)
     rk_heap_init(&shard->timers, wakes_before);
 }
 
+enum { SPARE_CALLS_MAX = 1024, TRIM_STEP = 1024 };
+
+struct slot {
+    struct rk_call *call; /* owned; NULL: the slot is vacant */
+    uint64_t generation;  /* of a vacant slot's next call */
+    uint32_t next_vacant; /* as shard->vacant_slot */
+};
+
+static struct slot *slot_at(const struct rk_shard *shard, size_t index)
+{
+    return &RK_ARRAY_AT(&shard->call_slots, struct slot, index);
+}
+
+static bool add_vacant_slot(struct rk_shard *shard)
+{
+    if (rk_array_reserve(&shard->call_slots, shard->call_slot_count + 1,
+                         sizeof(struct slot)) != RK_OK)
+        return false;
+    /* Responses to the calls of an earlier process of this node may still arrive. */
+    *slot_at(shard, shard->call_slot_count) =
+        (struct slot){.generation = shard->loop->boot_id};
+    shard->vacant_slot = ++shard->call_slot_count;
+    return true;
+}
+
 static struct rk_call *pool_take(struct rk_shard *shard)
 {
-    struct rk_loop *loop = shard->loop;
     struct rk_call *call = shard->free_calls;
     if (call != NULL) {
         shard->free_calls = call->next_free;
+        shard->spare_count--;
         return call;
     }
-    if (rk_array_reserve(&shard->call_slots, shard->call_slot_count + 1,
-                         sizeof(struct rk_call *)) != RK_OK)
-        return NULL;
+    if (shard->vacant_slot == 0 && !add_vacant_slot(shard)) return NULL;
     call = rk_calloc(1, sizeof(*call));
     if (call == NULL) return NULL;
     rk_buf_init(&call->request);
-    call->slot = shard->call_slot_count;
-    /* Answers to calls of a former life of this node may still come. */
-    call->generation = loop->boot_id;
-    RK_ARRAY_AT(&shard->call_slots, struct rk_call *, shard->call_slot_count++) = call;
+    call->slot = shard->vacant_slot - 1;
+    struct slot *slot = slot_at(shard, call->slot);
+    call->generation = slot->generation;
+    slot->call = call;
+    shard->vacant_slot = slot->next_vacant;
     return call;
+}
+
+void rk_shard_calls_trim(struct rk_shard *shard)
+{
+    for (uint32_t i = 0; i < TRIM_STEP && shard->spare_count > SPARE_CALLS_MAX; i++) {
+        /* Under load, the pool keeps as many calls as are in use. */
+        if (shard->spare_count <= shard->call_count) return;
+        struct rk_call *call = pool_take(shard);
+        *slot_at(shard, call->slot) = (struct slot){.generation = call->generation,
+                                                    .next_vacant = shard->vacant_slot};
+        shard->vacant_slot = call->slot + 1;
+        rk_buf_fini(&call->request);
+        rk_free(call);
+    }
 }
 
 static void pool_put(struct rk_shard *shard, struct rk_call *call)
@@ -57,6 +95,7 @@ static void pool_put(struct rk_shard *shard, struct rk_call *call)
     call->generation = generation;
     call->next_free = shard->free_calls;
     shard->free_calls = call;
+    shard->spare_count++;
 }
 
 enum { SLOT_BITS = 20 };
@@ -71,15 +110,19 @@ struct rk_call *rk_shard_call(const struct rk_shard *shard, uint64_t id)
 {
     uint64_t slot = id & ((UINT64_C(1) << SLOT_BITS) - 1);
     if (slot >= shard->call_slot_count) return NULL;
-    struct rk_call *call = RK_ARRAY_AT(&shard->call_slots, struct rk_call *, slot);
-    return call->state != 0 && rk_call_id(call) == id ? call : NULL;
+    struct rk_call *call = rk_shard_call_at(shard, (uint32_t)slot);
+    return call != NULL && rk_call_id(call) == id ? call : NULL;
+}
+
+uint32_t rk_shard_call_slot_count(const struct rk_shard *shard)
+{
+    return shard->call_slot_count;
 }
 
 struct rk_call *rk_shard_call_at(const struct rk_shard *shard, uint32_t slot)
 {
-    return slot < shard->call_slot_count
-               ? RK_ARRAY_AT(&shard->call_slots, struct rk_call *, slot)
-               : NULL;
+    struct rk_call *call = slot_at(shard, slot)->call;
+    return call != NULL && call->state != 0 ? call : NULL;
 }
 
 static struct rk_lane *lane_take(struct rk_group *group)
@@ -242,8 +285,8 @@ void rk_shard_calls_free(struct rk_shard *shard)
 {
     rk_heap_fini(&shard->timers); /* it marks its members */
     for (uint32_t i = 0; i < shard->call_slot_count; i++) {
-        struct rk_call *call = RK_ARRAY_AT(&shard->call_slots, struct rk_call *, i);
-        rk_buf_fini(&call->request);
+        struct rk_call *call = slot_at(shard, i)->call;
+        if (call != NULL) rk_buf_fini(&call->request);
         rk_free(call);
     }
     for (uint32_t i = 0; i < shard->lane_count; i++)

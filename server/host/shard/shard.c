@@ -104,6 +104,7 @@ void rk_shard_timers(struct rk_shard *shard)
     if (loop->is_running) rk_shard_evict(shard);
     if (loop->is_running) rk_shard_spill(shard);
     rk_shard_calls_wake(shard);
+    rk_shard_calls_trim(shard);
     rk_shard_limiters_sweep(shard);
 }
 

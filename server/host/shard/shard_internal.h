@@ -209,8 +209,10 @@ struct rk_shard {
     bool has_new_table;                       /* group 0 has applied one */
     uint64_t uncommitted_bytes, memory_bytes; /* see rk_shard_options */
 
-    struct rk_array call_slots; /* pointers to owned calls, by slot */
+    struct rk_array call_slots; /* see pool.c */
     uint32_t call_slot_count;
+    uint32_t vacant_slot; /* 1 + the first slot whose call was freed; 0: none */
+    uint32_t spare_count; /* of free_calls */
     struct rk_call *free_calls;
     uint32_t call_count;
     struct rk_map numbers;
@@ -285,6 +287,8 @@ void rk_group_clock_applied(struct rk_group *group);
 
 /* pool.c, calls.c */
 void rk_shard_calls_init(struct rk_shard *shard);
+/* Frees some of the calls that a burst has left in the pool. */
+void rk_shard_calls_trim(struct rk_shard *shard);
 void rk_shard_calls_free(struct rk_shard *shard);
 enum rk_status rk_call_enter(struct rk_call *call); /* into the group's map by id */
 void rk_call_wake_at(struct rk_call *call, uint64_t boot_ms);

@@ -186,6 +186,15 @@ static uint32_t group_of(void *context, struct rk_slice key)
 
 /* --- changes ------------------------------------------------------------------------- */
 
+/* The number of groups is known only once the node has joined its cluster. */
+static void put_event(struct rk_redis_engine *engine, uint32_t group,
+                      const struct rk_event *event)
+{
+    rk_feed_limit(&engine->events.feeds[group], engine->base->memory_bound,
+                  rk_host_group_count(engine->base->host));
+    rk_redis_events_put(&engine->events, group, event);
+}
+
 static void on_changed(void *context, const struct rk_redis_caches_change *change)
 {
     struct rk_redis_engine *engine = context;
@@ -198,7 +207,7 @@ static void on_changed(void *context, const struct rk_redis_caches_change *chang
         .key = change->key,
         .is_stored = change->is_stored,
     };
-    rk_redis_events_put(&engine->events, group_of(engine, change->key), &event);
+    put_event(engine, group_of(engine, change->key), &event);
 }
 
 static void on_ready(void *context, struct rk_slice topic)
@@ -206,7 +215,7 @@ static void on_ready(void *context, struct rk_slice topic)
     struct rk_redis_engine *engine = context;
     const struct rk_event event = {.kind = RK_EVENT_TOPIC_READY, .topic = topic};
     uint32_t group = rk_host_group_of(engine->base->host, rk_slot_of_topic(topic));
-    rk_redis_events_put(&engine->events, group, &event);
+    put_event(engine, group, &event);
 }
 
 static void on_outbox(void *context, struct rk_slice topic, struct rk_slice to)

@@ -1,5 +1,6 @@
 #include "rukund/sys/memory.h"
 
+#include "admission/admission.h"
 #include "base/alloc.h"
 #include "rukund/sys/heap.h"
 #include "rukund/sys/memory_limit.h"
@@ -23,7 +24,6 @@ enum {
     PURGE_PERCENT = 66, /* of the limit: from here on, free pages are returned at once, */
     KEEP_SHARE = 64,    /* except for this share */
     KEEP_MAX = 16 << 20,
-    ALWAYS_SHARE = 32, /* see rk_memory_admits */
     RESERVE_SHARE = 32,
     RESERVE_MIN = 4 << 20,
     RESERVE_MAX = 64 << 20,
@@ -187,16 +187,8 @@ bool rk_memory_look(struct rk_memory *memory, uint64_t now_us, int64_t live)
     return has_changed;
 }
 
-/* The largest share ends below the use at which publishes are rejected. Waiting consumers
- * could otherwise keep out the messages that they wait for. */
 bool rk_memory_admits(const struct rk_memory *memory, uint64_t total, uint64_t unmeasured)
 {
-    static const struct {
-        uint64_t share, used_percent;
-    } tiers[] = {{4, 88}, {2, 78}};
-    if (memory->bound == 0 || total <= memory->bound / ALWAYS_SHARE) return true;
-    for (size_t i = 0; i < sizeof(tiers) / sizeof(tiers[0]); i++)
-        if (total <= memory->bound / tiers[i].share)
-            return memory->used + unmeasured < memory->bound / 100 * tiers[i].used_percent;
-    return false;
+    return memory->bound == 0 ||
+           total <= rk_waiters_share(memory->bound, memory->used + unmeasured);
 }

@@ -75,6 +75,40 @@ static void test_a_crowd_leaves_room(void **state)
     assert_int_equal(host->shard->crowds.count, 0);
 }
 
+/* Each follower stays within its own limit, but the leader holds the waits of both. */
+static void test_memory_limits_the_waits_that_a_leader_holds(void **state)
+{
+    (void)state;
+    enum { WAITS = 6000, LIMIT = 8 << 20 };
+    const uint64_t figures[RK_FIGURE_COUNT] = {[RK_FIGURE_MEMORY_BOUND] = LIMIT};
+    uint32_t leader = (uint32_t)cluster_leader(cluster, 1), rejected = 0;
+    const struct rk_shard *shard = cluster->nodes[leader].host->shard;
+    uint64_t first = 0;
+    char text[64];
+    rk_host_set_figures(cluster->nodes[leader].host, figures);
+    cluster_run(cluster, 200);
+    for (uint32_t i = 0; i < 2 * WAITS; i++) {
+        (void)snprintf(text, sizeof(text), "{\"topic\":\"t%u\",\"wait_ms\":3000}", i % 64);
+        uint64_t call =
+            cluster_call(cluster, (leader + 1 + i / 64 % 2) % 3, RK_OP_QUEUE_CONSUME, text);
+        if (i == 0) first = call;
+    }
+    cluster_run(cluster, 500);
+    assert_in_range(shard->waiting * sizeof(struct rk_call), LIMIT / 8, LIMIT / 4);
+    for (uint64_t call = first; call < first + 2 * WAITS; call++) {
+        const struct rk_reply *reply = cluster_answer(cluster, call, 5000);
+        if (reply->status == RK_OK) continue;
+        assert_int_equal(reply->status, RK_EBUSY);
+        assert_non_null(strstr(reply->text, "--memory-bytes"));
+        rejected++;
+    }
+    assert_in_range(rejected, 1, WAITS);
+    cluster_run(cluster, 200);
+    for (uint32_t node = 0; node < 3; node++)
+        assert_in_range(cluster->nodes[node].host->shard->spare_count, 0, 1024);
+    assert_true(cluster_ask(cluster, 0, RK_OP_LOCK_ACQUIRE, WAIT("free", "a"))->granted);
+}
+
 static bool is_known(uint32_t group, const char *client)
 {
     const struct rk_machine *machine = rk_host_machine(cluster->nodes[0].host, group);
@@ -179,6 +213,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_a_crowd_leaves_room, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_memory_limits_the_waits_that_a_leader_holds,
+                                        setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_client_that_closes_is_forgotten, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_leases_that_end_together_take_turns, setup,

@@ -70,6 +70,28 @@ static void test_what_is_gone_is_known_to_be_missing(void **state)
     rk_feed_fini(&feed);
 }
 
+static void test_events_with_long_names_stay_within_the_memory_limit(void **state)
+{
+    (void)state;
+    enum { MEMORY = 128 << 20, GROUPS = 9 };
+    static const uint8_t name[RK_NAME_MAX];
+    struct rk_event event = {.cache = rk_slice_of(name, sizeof(name)),
+                             .key = rk_slice_of(name, sizeof(name))};
+    struct rk_feed feed = {0};
+    uint64_t number = 0;
+    rk_feed_limit(&feed, MEMORY, GROUPS);
+    for (event.index = 1; event.index <= RK_FEED_EVENTS; event.index++)
+        rk_feed_put(&feed, &event);
+    uint64_t all_groups = (feed.next - feed.first) * 2 * sizeof(name) * (GROUPS + 1);
+    assert_in_range(all_groups, MEMORY / 32, MEMORY / 16);
+    assert_false(rk_feed_find(&feed, 1, 0, &number));
+    assert_int_equal(behind(&feed, RK_FEED_EVENTS - 1, 0)->index, RK_FEED_EVENTS);
+    for (uint64_t i = 0; i < RK_FEED_EVENTS; i++)
+        put(&feed, event.index + i, 0);
+    assert_int_equal(feed.next - feed.first, RK_FEED_EVENTS);
+    rk_feed_fini(&feed);
+}
+
 static void test_a_jump_is_seen_by_who_had_read_all(void **state)
 {
     (void)state;
@@ -195,6 +217,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_readers_go_on_behind_a_place),
         cmocka_unit_test(test_what_is_gone_is_known_to_be_missing),
+        cmocka_unit_test(test_events_with_long_names_stay_within_the_memory_limit),
         cmocka_unit_test(test_a_jump_is_seen_by_who_had_read_all),
         cmocka_unit_test(test_events_keep_all_fields_when_records_are_reused),
         cmocka_unit_test(test_without_memory_an_event_is_missing),

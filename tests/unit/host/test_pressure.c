@@ -1,4 +1,5 @@
 /* Memory and disk that fill: the fullest member that is up decides what is taken. */
+#include "state/resources.h"
 #include "cluster.h"
 
 #include <setjmp.h>
@@ -380,6 +381,40 @@ static void test_a_nack_loses_its_reason_rather_than_fail(void **state)
     assert_int_equal(dead->messages[1].headers.count, 0);
 }
 
+static uint64_t job_bytes(void)
+{
+    struct rk_holdings held = {{0}};
+    for (uint32_t id = 1; id <= cluster->groups; id++)
+        rk_machine_holdings(rk_host_machine(cluster->nodes[0].host, id), &held);
+    return held.bytes[RK_HOLDS_JOBS];
+}
+
+/* A consumer takes jobs and lets each one time out, so that none of them finishes. */
+static void test_records_of_unfinished_jobs_are_limited(void **state)
+{
+    (void)state;
+    enum { JOBS = 600, LIMIT = 1000000 };
+    const char *take = "{\"topic\":\"t0\",\"max\":20,\"visibility_ms\":5000}";
+    cluster_run(cluster, 3000);
+    assert_int_equal(cluster_ask(cluster, 0, RK_OP_QUEUE_CONFIGURE,
+                                 "{\"topic\":\"t0\",\"keep_ms\":600000}")
+                         ->status,
+                     RK_OK);
+    for (int i = 0; i < JOBS; i++)
+        assert_int_equal(publish(0, 0)->status, RK_OK);
+    for (int i = 0; i < JOBS / 40; i++)
+        assert_int_equal(cluster_ask(cluster, 0, RK_OP_QUEUE_CONSUME, take)->message_count,
+                         20);
+    uint64_t before = job_bytes();
+    report_use(LIMIT, 78);
+    const struct rk_reply *reply = cluster_ask(cluster, 0, RK_OP_QUEUE_CONSUME, take);
+    assert_int_equal(reply->status, RK_EFULL);
+    assert_int_equal(job_bytes(), before);
+    cluster_run(cluster, 15000);
+    assert_in_range(job_bytes(), 1, LIMIT / 100 * 7); /* what each owner may keep */
+    assert_int_equal(cluster_ask(cluster, 0, RK_OP_QUEUE_CONSUME, take)->message_count, 20);
+}
+
 static const struct rk_reply *keyed_write(const char *caller, uint32_t number)
 {
     char key[32];
@@ -468,6 +503,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_member_that_is_down, setup, teardown),
         cmocka_unit_test_setup_teardown(test_told_to_who_comes, setup, teardown),
         cmocka_unit_test_setup_teardown(test_caches_give_way, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_records_of_unfinished_jobs_are_limited, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(test_records_slow_only_their_owner, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_a_backlog_beyond_the_bound_can_be_taken, setup,
