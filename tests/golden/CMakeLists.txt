@@ -2,7 +2,8 @@
 if(NOT RK_TESTS)
     return()
 endif()
-add_executable(golden_record record.c broker.c golden.c node.c shapes.c workload.c)
+add_executable(golden_record record.c broker.c coverage.c golden.c node.c shapes.c
+    workload.c)
 target_link_libraries(golden_record PRIVATE rk_flags rk_host_cluster rk_memory_store)
 # A history of today's programs can be recorded, with all that they write.
 add_test(NAME golden_record

@@ -82,6 +82,8 @@ void workload_broker_request(struct rk_request *out, struct workload *workload,
 /* Appends a spill or a compaction, as a leader proposes them. False: there is none. */
 bool workload_backlog_request(struct rk_buf *out, struct workload *workload);
 
+/* Whether the group applies this operation. */
+bool workload_can(const struct workload *workload, enum rk_op op);
 void workload_open(struct workload *workload, uint32_t group, uint64_t seed);
 void workload_close(struct workload *workload);
 /* One moment: a request or what the leader does by itself; some entries. */

@@ -416,6 +416,10 @@ static void full(struct sim *sim, struct sim_node *node)
     uint64_t room = sim_chance(sim, 25)   ? 0
                     : sim_chance(sim, 50) ? sim_below(sim, reserve / 4)
                                           : sim_between(sim, reserve / 4, reserve);
+    if (sim->expected == SIM_STUCK_DISK_FILLS) {
+        node->disk_stuck_until_us = sim->now_us + 4 * election_us(sim);
+        room = 0;
+    }
     sim_say(sim, "%s: its disk has %u bytes left", node->name, (unsigned)room);
     sim->counts.full++;
     node->is_limited = true;
@@ -486,7 +490,9 @@ static void next(struct sim *sim, struct sim_node *node, void *context, uint64_t
             fault != FAULT_MEMBERS)
             faults[count++] = (enum fault)fault;
     if (count == 0) return;
-    if (sim->config.isolates_leaders && sim_chance(sim, 30))
+    if (sim->expected == SIM_STUCK_DISK_FILLS && has(sim, FAULT_FULL))
+        inflict(sim, FAULT_FULL);
+    else if (sim->config.isolates_leaders && sim_chance(sim, 30))
         leader_alone(sim);
     else
         inflict(sim, faults[sim_below(sim, count)]);

@@ -298,12 +298,15 @@ static void claim_log(struct review *review)
 {
     uint64_t limit = review->account->outlook.limit_bytes;
     bool is_small = review->needs.bytes <= limit / SMALL_REQUEST_DIVISOR;
+    /* Followers can commit entries while the leader's own disk falls behind. */
+    uint64_t pending = rk_shard_unwritten_bytes(review->call->group->shard);
+    if (pending < review->reserved.bytes) pending = review->reserved.bytes;
     check(review, &(struct rk_claim){.resource = RK_RESOURCE_PROPOSED,
                                      .purpose = review->growth.purpose,
                                      .standing = is_small ? RK_HOLDS_LITTLE : RK_HOLDS_MUCH,
                                      .amount = 1,
                                      .limit = limit / PROPOSED_DIVISOR,
-                                     .reserved = review->reserved.bytes});
+                                     .reserved = pending});
     if (review->call->group->reserved.route_changes != 0 &&
         review->growth.spillable_bytes != 0 && review->verdict == RK_PROCEED)
         review->verdict = RK_WAIT;

@@ -485,14 +485,19 @@ static bool has_large_entry(const struct rk_raft_message *message)
     return false;
 }
 
+uint64_t rk_shard_unwritten_bytes(const struct rk_shard *shard)
+{
+    const struct rk_loop *loop = shard->loop;
+    return rk_wal_batch_size(loop->filling) +
+           (loop->writing != NULL ? loop->writing_bytes : 0);
+}
+
 /* Whether so many entries wait for the disk that further ones must not take memory. */
 static bool is_disk_behind(const struct rk_shard *shard)
 {
-    const struct rk_loop *loop = shard->loop;
     if (shard->memory_bytes == 0) return false;
-    uint64_t bytes = rk_wal_batch_size(loop->filling);
-    if (loop->writing != NULL) bytes += loop->writing_bytes;
-    for (uint32_t id = 0; id <= loop->group_count; id++)
+    uint64_t bytes = rk_shard_unwritten_bytes(shard);
+    for (uint32_t id = 0; id <= shard->loop->group_count; id++)
         bytes += shard->groups[id]->received_bytes;
     return bytes > WINDOW_MIN && bytes > shard->memory_bytes / UNWRITTEN_DIVISOR;
 }

@@ -233,6 +233,8 @@ struct rk_shard {
 };
 
 /* groups.c */
+/* Of the log batches that are not durable yet. */
+uint64_t rk_shard_unwritten_bytes(const struct rk_shard *shard);
 void rk_group_free(struct rk_group *group);
 bool rk_group_is_idle(const struct rk_group *group); /* a turn would do nothing */
 /* Runs readies; true if it did something. */
