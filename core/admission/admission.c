@@ -38,10 +38,13 @@ static const uint8_t ceilings[RK_RESOURCE_COUNT][RK_PURPOSE_COUNT][RK_STANDING_C
             },
         [RK_RESOURCE_PROPOSED] =
             {
+                [RK_FOR_FREEING] = {150, ANY, ANY},
                 [RK_FOR_DRAINING] = {100, 200, 200},
                 [RK_FOR_MOVING] = {100, 200, 200},
+                [RK_FOR_LOCKING] = {150, ANY, ANY},
                 [RK_FOR_SETTINGS] = {100, 200, 200},
                 [RK_FOR_STORING] = {100, 200, 200},
+                [RK_FOR_RESULTS] = {150, ANY, ANY},
                 [RK_FOR_REASONS] = {100, 200, 200},
             },
         [RK_RESOURCE_DISK] =

@@ -1,4 +1,6 @@
 /* Memory and disk that fill: the fullest member that is up decides what is taken. */
+#include "host/driver/host_internal.h"
+#include "host/shard/shard_internal.h"
 #include "state/resources.h"
 #include "cluster.h"
 
@@ -381,6 +383,29 @@ static void test_a_nack_loses_its_reason_rather_than_fail(void **state)
     assert_int_equal(dead->messages[1].headers.count, 0);
 }
 
+/* The followers commit the entries meanwhile, so nothing else slows the leader down. */
+static void test_a_leader_with_a_hung_disk_stops_proposing(void **state)
+{
+    (void)state;
+    enum { SIZE = 20000, LIMIT = 4000000, WRITES = 60 };
+    static char text[SIZE + 64];
+    uint64_t call = 0;
+    cluster_run(cluster, 3000);
+    report_use(LIMIT, 10);
+    uint32_t group = publish(0, 0)->position_group;
+    struct node *leader = &cluster->nodes[cluster_leader(cluster, group)];
+    snprintf(text, sizeof(text), "{\"topic\":\"t0\",\"data\":\"%0*d\"}", SIZE, 0);
+    for (int i = 0; i < WRITES; i++) {
+        call = cluster_call(cluster, 0, RK_OP_QUEUE_PUBLISH, text);
+        for (int step = 0; step < 6; step++) {
+            cluster_step(cluster);
+            leader->batch_done_ms = cluster->now_ms + 2;
+        }
+    }
+    assert_in_range(rk_shard_unwritten_bytes(leader->host->shard), LIMIT / 64, LIMIT / 16);
+    assert_int_equal(cluster_answer(cluster, call, 2000)->status, RK_OK);
+}
+
 static uint64_t job_bytes(void)
 {
     struct rk_holdings held = {{0}};
@@ -503,6 +528,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_member_that_is_down, setup, teardown),
         cmocka_unit_test_setup_teardown(test_told_to_who_comes, setup, teardown),
         cmocka_unit_test_setup_teardown(test_caches_give_way, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_leader_with_a_hung_disk_stops_proposing,
+                                        setup, teardown),
         cmocka_unit_test_setup_teardown(test_records_of_unfinished_jobs_are_limited, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_records_slow_only_their_owner, setup,
