@@ -101,6 +101,12 @@ def test_a_full_redis_still_answers_those_who_would_fill():
         assert ok(node, "/cache/get", k="none", fill_ms=1000, wait_ms=1000)["found"] is False
         answer = node.post("/cache/add", {"k": "n", "delta": 1})
         assert (answer.status, answer["code"]) == (507, "full")
+        ok(node, "/cache/configure", ttl_ms=3600000, policy="none")
+        redis("CONFIG", "SET", "maxmemory", "0")
+        redis("HSET", "cache:settings", *[part for i in range(4096) for part in (f"c{i}", 1)])
+        redis("CONFIG", "SET", "maxmemory", "1")
+        ok(node, "/cache/configure", ttl_ms=7200000)
+        assert node.post("/cache/configure", {"cache": "new", "ttl_ms": 1}).status == 507
         redis("CONFIG", "SET", "maxmemory", "0")
         assert ok(node, "/cache/get", k="none", fill_ms=1000)["fill_token"]
         assert ok(node, "/cache/add", k="n", delta=1)["value"] == 2

@@ -285,6 +285,33 @@ def test_nothing_is_half_done_while_the_slot_moves():
         assert script(target, *batch) == ["ok"]
 
 
+def test_a_full_redis_has_a_reserve_for_locks(run, server):
+    """The reserve counts net growth, survives a change of leader, and ends with the shortage."""
+    def write(seq, changed, term=5):
+        return run("write", seq - 1, seq - 1, seq, seq, 1, *changes(changed), term=term)[2:]
+
+    large = "x" * (5 << 20)
+    run("claim")
+    assert write(1, {"1:0": large, "1:1": large}) == []
+    server("CONFIG", "SET", "maxmemory", 1)
+    try:
+        for seq in 2, 2, 3:
+            assert write(seq, {"1:2": large}) == [1]
+        assert run("prepare", 3, 3, 4, 4) == ["ok", "go on", 1]
+        run("stage", 4, "1:3", large)
+        assert run("apply", 4, 4, 1, 1, 3, 3) == ["ok", "", 2]
+        run("claim", 5, term=6)
+        assert write(5, {}, term=6) == [2]
+        assert write(6, {"1:0": ""}, term=6) == [1]
+        assert write(7, {"1:0": large}, term=6) == [2]
+        server("CONFIG", "SET", "maxmemory", 0)
+        assert write(8, {}, term=6) == []
+        server("CONFIG", "SET", "maxmemory", 1)
+        assert write(9, {}, term=6) == [1]
+    finally:
+        server("CONFIG", "SET", "maxmemory", 0)
+
+
 def test_a_full_redis_refuses_nothing_and_says_so(run, server):
     run("claim")
     run("write", 0, 0, 1, 111, 1, *changes({"1:0": "meta", "11:4": "lock"}, VIEW))

@@ -13,6 +13,7 @@ from harness.redis_server import Redis, wait_until
 from harness.rukun_cluster import Cluster, RpcError
 
 HOLD_MS = 3000
+USE_UP_RESERVE = "redis.call('HDEL', KEYS[1], '') redis.call('HSET', KEYS[1], 'overdraft', 2 ^ 30)"
 
 
 @pytest.fixture
@@ -307,6 +308,10 @@ def test_a_full_redis_takes_what_frees(cluster, store):
         wait_until(lambda: store("LLEN", "{lock}:held:waiters") == 2, what="both wait")
         store("CONFIG", "SET", "maxmemory", 1)
         wait_until(lambda: cluster.leader().metric("rukun_store_full") == 1, what="it is noticed")
+        fence_of(acquire(node, "reserve", "alice", lease_ms=1000))
+        assert node.post("/session/open", {"ttl_ms": 2000}).status == 200
+        store("EVAL", USE_UP_RESERVE, 1, "rukun:{lock}:meta")
+        assert node.post("/session/open", {"ttl_ms": 2000}).status in (200, 507)
         answer = acquire(node, "new", "alice")
         assert answer.status == 507 and answer["outcome"] == "not_done", answer
         assert node.post("/session/open", {"ttl_ms": 2000}).status == 507

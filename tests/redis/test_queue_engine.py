@@ -334,7 +334,8 @@ def test_a_full_redis_refuses_and_drains(alone):
     wait_until(lambda: answers(node), what="it runs again")
     wait_until(lambda: state() == (9, 0, 0), what="what is due is done")
     refused("/queue/publish", data=1)
-    refused("/queue/configure", retry_ms=1)
+    refused("/queue/configure", topic="new", retry_ms=1)
+    assert node.post("/queue/configure", {"topic": "full", "messages_max": 99}).status == 200
     settle(node, "ack", taken[0])
     again = consume(node, "full", max=10, visibility_ms=60000)["messages"]
     assert [line["message"] for line in again] == list(range(1, 9))
@@ -347,6 +348,7 @@ def test_a_full_redis_refuses_and_drains(alone):
     settle(node, "nack", again[2])
     settle(node, "delete", again[3])
     assert node.post("/queue/peek", {"topic": "full", "dead": True})["messages"][0]["message"] == 2
+    assert node.post("/queue/configure", {"topic": "full/dead", "ttl_ms": 3600000}).status == 200
     settle(node, "ack", consume(node, "full/dead"))
     assert node.post("/queue/purge", {"topic": "full"}).status == 200
     assert state() == (0, 0, 0)

@@ -250,6 +250,7 @@ GIVING_ON = {
     "remembered": lambda topics, held: topics.settle("ack", "t", held, client="c", seq=9, first=9),
     "info": lambda topics, held: topics.info("t"),
     "peek": lambda topics, held: topics.peek("t"),
+    "configure": lambda topics, held: topics.configure("t", retry_ms=1),
     "pause": lambda topics, held: topics.admin("pause", "t"),
     "resume": lambda topics, held: topics.admin("resume", "t"),
     "purge": lambda topics, held: topics.admin("purge", "t"),
@@ -295,7 +296,7 @@ def test_full_redis_gives_on(topics, full, op, due):
     topics.info("t")
 
 
-@pytest.mark.parametrize("op", ["publish", "new", "configure", "new setting"])
+@pytest.mark.parametrize("op", ["publish", "new", "new setting"])
 @pytest.mark.parametrize("is_due", [False, True])
 def test_full_redis_takes_nothing_more(topics, full, op, is_due):
     """What grows is refused before anything is written, also when something is due first."""
@@ -308,7 +309,7 @@ def test_full_redis_takes_nothing_more(topics, full, op, is_due):
         if op in ("publish", "new"):
             topics.publish("t" if op == "publish" else "n", "more", client="c", seq=2, first=2)
         else:
-            topics.configure("t" if op == "configure" else "n", retry_ms=1)
+            topics.configure("n", retry_ms=1)
     assert everything(topics.redis) == before
 
 

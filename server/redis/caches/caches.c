@@ -12,10 +12,11 @@ enum {
 
 extern const char rk_lua_cache_get[], rk_lua_cache_put[], rk_lua_cache_delete[],
     rk_lua_cache_touch[], rk_lua_cache_add[], rk_lua_cache_show[], rk_lua_cache_figures[],
-    rk_lua_cache_mark[];
+    rk_lua_cache_mark[], rk_lua_cache_setting[];
 extern const uint32_t rk_lua_cache_get_size, rk_lua_cache_put_size,
     rk_lua_cache_delete_size, rk_lua_cache_touch_size, rk_lua_cache_add_size,
-    rk_lua_cache_show_size, rk_lua_cache_figures_size, rk_lua_cache_mark_size;
+    rk_lua_cache_show_size, rk_lua_cache_figures_size, rk_lua_cache_mark_size,
+    rk_lua_cache_setting_size;
 
 uint64_t rk_redis_caches_now(void)
 {
@@ -486,6 +487,9 @@ static void scripts_init(struct rk_redis_caches *caches)
                                                       rk_lua_cache_figures_size, ""};
     caches->mark = (struct rk_redis_script){"cache_mark", rk_lua_cache_mark,
                                             rk_lua_cache_mark_size, ""};
+    caches->setting = (struct rk_redis_script){"cache_setting", rk_lua_cache_setting,
+                                               rk_lua_cache_setting_size, ""};
+    rk_redis_script_init(&caches->setting);
     rk_redis_script_init(&caches->mark);
     rk_redis_script_init(&caches->show);
     rk_redis_script_init(&caches->figures.script);

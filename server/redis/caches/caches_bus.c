@@ -122,23 +122,34 @@ static void on_configured(void *context, const struct rk_redis_result *result)
     rk_cache_call_check(call);
 }
 
-static void hash_send(struct rk_cache_call *call, const struct rk_slice *args,
+/* args: a hash, and then a field with its value, or for cache.drop the fields to delete. */
+static void hash_send(struct rk_cache_call *call, const struct rk_slice args[3],
                       uint32_t arg_count, rk_redis_done *done)
 {
+    struct rk_redis_caches *caches = call->caches;
     struct rk_cache_part *part = &call->parts[0];
     uint64_t now = rk_redis_caches_now();
-    struct rk_redis_command command = {
-        .args = args,
-        .arg_count = arg_count,
-        .key = args[1],
-        .ask = {.done = done,
-                .context = part,
-                .deadline_ms =
-                    call->deadline_ms > now ? (uint32_t)(call->deadline_ms - now) : 1,
-                .may_repeat = true,
-                .wait_replicas = call->caches->wait},
-    };
-    part->eval = rk_redis_send(call->caches->redis, &command);
+    const struct rk_redis_ask ask = {
+        .done = done,
+        .context = part,
+        .deadline_ms = call->deadline_ms > now ? (uint32_t)(call->deadline_ms - now) : 1,
+        .may_repeat = true,
+        .wait_replicas = caches->wait};
+    if (call->request.op == RK_OP_CACHE_DROP) {
+        const struct rk_slice words[] = {RK_SLICE_LITERAL("HDEL"), args[0], args[1],
+                                         args[2]};
+        struct rk_redis_command command = {
+            .args = words, .arg_count = 1 + arg_count, .key = args[0], .ask = ask};
+        part->eval = rk_redis_send(caches->redis, &command);
+    } else {
+        struct rk_redis_eval eval = {.script = &caches->setting,
+                                     .keys = args,
+                                     .key_count = 1,
+                                     .args = args + 1,
+                                     .arg_count = 2,
+                                     .ask = ask};
+        part->eval = rk_redis_eval(caches->redis, &eval);
+    }
     if (part->eval == 0)
         rk_cache_call_fail(call, RK_EBUSY, NULL,
                            "too many Redis commands are in flight; retry later");
@@ -159,12 +170,11 @@ static void ttl_send(struct rk_cache_call *call)
     if (!is_drop && !RK_HAS(&call->request, TTL_MS)) return;
     int size = snprintf(ttl, sizeof(ttl), "%" PRIu64, call->request.ttl_ms);
     const struct rk_slice args[] = {
-        is_drop ? RK_SLICE_LITERAL("HDEL") : RK_SLICE_LITERAL("HSET"),
         rk_slice_of_string(call->caches->settings_key),
         rk_cache_call_name(call),
         rk_slice_of(ttl, (size_t)size),
     };
-    hash_send(call, args, is_drop ? 3 : 4, on_configured);
+    hash_send(call, args, is_drop ? 2 : 3, on_configured);
 }
 
 static void on_carried(void *context, const struct rk_redis_result *result)
@@ -193,12 +203,11 @@ static void carried_send(struct rk_cache_call *call)
         return;
     }
     const struct rk_slice args[] = {
-        is_drop ? RK_SLICE_LITERAL("HDEL") : RK_SLICE_LITERAL("HSET"),
         rk_slice_of_string(call->caches->carried_key),
         rk_buf_slice(&fields[0]),
         is_drop ? rk_buf_slice(&fields[1]) : call->request.policy,
     };
-    hash_send(call, args, 4, on_carried);
+    hash_send(call, args, 3, on_carried);
 }
 
 void rk_cache_settings_forget(struct rk_cache_call *call)

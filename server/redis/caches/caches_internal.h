@@ -159,7 +159,7 @@ struct rk_redis_caches {
     uint32_t wait;
     uint64_t get_bytes;
     uint64_t history;
-    struct rk_redis_script get, put, remove, touch, add, show, mark;
+    struct rk_redis_script get, put, remove, touch, add, show, mark, setting;
     struct rk_cache_figures figures;
     struct rk_cache_counting counting;
     struct rk_cache_usage usage;

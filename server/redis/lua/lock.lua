@@ -10,6 +10,8 @@ local operation, format, cluster, term, history = unpack(ARGV, 1, 5)
 local ARGV, redis, unpack = ARGV, redis, unpack -- locals are faster than globals
 local SLICE = 1000 -- arguments of one command
 local BUSY = 100 -- arguments of a batch from which make_table pays off
+local RESERVE = 8 * 2 ^ 20 -- bytes by which the records may grow in a full Redis
+local RECORD_BYTES = 256 -- counted beside a record, for its field and its part of a view
 local at = 6 -- of the next argument
 local view = string.sub(meta, 1, #meta - #'rukun:{lock}:meta') .. '{lock}:'
 
@@ -19,7 +21,7 @@ local function take()
 end
 
 local held = redis.call('HMGET', meta, 'format', 'cluster', 'term', 'history', 'seq', 'batch',
-                        'index', 'restoring', 'kept')
+                        'index', 'restoring', 'kept', 'overdraft')
 local is_there = held[1] ~= false
 local held_term, held_history, seq, batch = held[3], held[4], held[5], held[6]
 
@@ -38,13 +40,26 @@ end
 -- decided, releases among it, and is never refused; who decides is told.
 local function is_full()
     local reply = redis.pcall('LPUSHX', never, '')
-    redis.call('HDEL', meta, '')
-    return type(reply) == 'table' and string.find(reply.err or '', 'OOM', 1, true) and 1 or 0
+    local lacks_memory = type(reply) == 'table' and string.find(reply.err or '', 'OOM', 1, true)
+    redis.call('HDEL', meta, lacks_memory and '' or 'overdraft')
+    return lacks_memory
 end
 
-local full = 0
+-- The net growth of the records since Redis became full, or nil if it is not. Redis keeps it, so
+-- that a new leader does not get a new reserve.
+local overdraft
 
-local function done(word) return {'ok', word or '', full} end
+-- The last element is 1 if Redis is full, and 2 if the reserve is used up as well.
+local function done(word)
+    return {'ok', word or '', not overdraft and 0 or overdraft < RESERVE and 1 or 2}
+end
+
+-- Counts a change of a record before it is made. An empty record is deleted.
+local function charge(field, record)
+    local function cost(size) return size > 0 and size + RECORD_BYTES or 0 end
+    local growth = cost(#record) - cost(redis.call('HSTRLEN', records, field))
+    if growth ~= 0 then overdraft = redis.call('HINCRBY', meta, 'overdraft', growth) end
+end
 
 local function regress(text) return {'regress', text} end
 
@@ -139,8 +154,14 @@ end
 -- may have the name of a deleted one, so the views come last.
 local function changes_put()
     if #ARGV > BUSY then make_table(records) end
-    call_on('HSET', records, section())
-    call_on('HDEL', records, section())
+    local _, written, last_written = section()
+    local _, deleted, last_deleted = section()
+    if overdraft then
+        for i = written, last_written, 2 do charge(ARGV[i], ARGV[i + 1]) end
+        for i = deleted, last_deleted do charge(ARGV[i], '') end
+    end
+    call_on('HSET', records, ARGV, written, last_written)
+    call_on('HDEL', records, ARGV, deleted, last_deleted)
     locks_forget(section())
     views_put()
 end
@@ -150,6 +171,7 @@ local function staged_put()
     local staged, written, deleted, ids = redis.call('HGETALL', staging), {}, {}, {}
     for i = 1, #staged, 2 do
         local field, record = staged[i], staged[i + 1]
+        if overdraft then charge(field, record) end
         if record == '' then
             deleted[#deleted + 1] = field
             ids[#ids + 1] = string.match(field, ':(%d+)$')
@@ -306,5 +328,5 @@ local operations = {claim = claim, write = write, begin = begin, stage = stage,
                     commit = commit, prepare = prepare, apply = apply, views = views}
 local refusal = why_not()
 if refusal then return refusal end
-full = is_full()
+overdraft = is_full() and tonumber(held[10] or 0) or nil
 return operations[operation]()

@@ -127,7 +127,7 @@ end
 local function main()
     local answer = repeated_answer()
     if answer then return answer end
-    begin(ARGV[1] == 'configure')
+    begin(ARGV[1] == 'configure' and topic_open(KEYS[1], ARGV[2] == '1').is_absent)
     forget()
     answer = admin[ARGV[1]](topic_begin())
     if answer[1] <= 0 then return remember(answer) end

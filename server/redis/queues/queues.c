@@ -99,8 +99,10 @@ void rk_topic_list(struct rk_ask *call, struct rk_slice name, rk_ask_heard *answ
     struct rk_slice args[] = {RK_SLICE_LITERAL("add"), name,
                               rk_store_text(store, RK_STORE_TOPICS_MAX),
                               RK_SLICE_LITERAL("force")};
-    /* The relay must be able to create its destination in a full Redis. */
-    uint32_t count = call->request.op == RK_OP_DELIVER ? 4 : 3;
+    /* A full Redis must list the relay's destination, and a dead-letter queue that exists
+     * already: see rk_topic_announce. */
+    enum rk_op op = call->request.op;
+    uint32_t count = op == RK_OP_DELIVER || op == RK_OP_QUEUE_INFO ? 4 : 3;
     rk_ask_eval(call, RK_SCRIPT_TOPICS, store->queues->topics_keys, 3, args, count,
                 answered);
 }

@@ -508,6 +508,7 @@ static struct rk_redis_sources sources_of(const struct rk_engine *base)
     return (struct rk_redis_sources){.redis = engine->redis,
                                      .caches = engine->caches,
                                      .store = engine->store,
+                                     .locks = engine->locks,
                                      .host = base->host,
                                      .wait = engine->url.wait};
 }

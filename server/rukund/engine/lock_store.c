@@ -32,6 +32,9 @@ enum step {
     STEP_VIEWS
 };
 
+/* Of Redis, as lock.lua numbers it. Locks and sessions have a reserve above maxmemory. */
+enum memory { MEMORY_FREE, MEMORY_RESERVE, MEMORY_EXHAUSTED };
+
 struct rk_lock_store {
     struct rk_lock_store_io io;
     struct rk_redis *redis;
@@ -43,8 +46,8 @@ struct rk_lock_store {
     uint64_t asked; /* of redis; 0: none */
     struct rk_host_store_claim claim;
     struct rk_host_store_batch batch;
-    bool is_full;  /* so the last step of the batch said */
-    uint32_t next; /* the first change of the next part */
+    enum memory memory; /* as the last step of the batch reported it */
+    uint32_t next;      /* the first change of the next part */
     struct rk_host_store_found found;
     uint64_t found_count;
     uint64_t masters_seen; /* when it was found */
@@ -137,7 +140,7 @@ static void answer(struct rk_lock_store *store, enum rk_status status, const cha
                                           .status = status,
                                           .text = text};
     if (status == RK_OK) answer.identity = identity_of(store);
-    if (status == RK_OK && !is_claim) answer.is_full = store->is_full;
+    if (status == RK_OK && !is_claim) answer.is_full = store->memory == MEMORY_EXHAUSTED;
     store->found.identity = answer.identity;
     store->step = STEP_IDLE;
     if (is_claim)
@@ -484,7 +487,7 @@ static void write_answered(void *context, const struct rk_redis_result *result)
     bool is_short = store->wait != 0 && result->status == RK_OK &&
                     (result->replicas < 0 || (uint32_t)result->replicas < store->wait);
     if (!is_done(store, result)) return;
-    store->is_full = number_of(result->reply, 2) != 0;
+    store->memory = (enum memory)number_of(result->reply, 2);
     if (is_short)
         answer(store, RK_EUNKNOWN,
                "fewer replicas acknowledged the write than wait= in --redis-url requires");
@@ -492,6 +495,11 @@ static void write_answered(void *context, const struct rk_redis_result *result)
         answer(store, RK_OK, "");
     else
         parts_go_on(store, result->reply);
+}
+
+bool rk_lock_store_is_full(const struct rk_lock_store *store)
+{
+    return store->memory != MEMORY_FREE;
 }
 
 void rk_lock_store_write(struct rk_lock_store *store,

@@ -44,4 +44,7 @@ void rk_lock_store_claim(struct rk_lock_store *store,
                          const struct rk_host_store_claim *claim);
 void rk_lock_store_write(struct rk_lock_store *store,
                          const struct rk_host_store_batch *batch);
+/* Whether Redis was at maxmemory at the last write. The host is notified only when the
+ * reserve is used up as well. */
+bool rk_lock_store_is_full(const struct rk_lock_store *store);
 #endif

@@ -2,6 +2,7 @@
 
 #include "redis/caches/caches.h"
 #include "redis/queues/store.h"
+#include "rukund/engine/lock_store.h"
 #include "rukund/metrics/metrics.h"
 
 /* What Redis promises of a write that it answered: the least that any master does. */
@@ -77,7 +78,7 @@ void rk_redis_print_metrics(const struct rk_redis_sources *from, struct rk_buf *
         {"rukun_redis_up", rk_redis_is_up(from->redis)},
         {"rukun_store_keeping", locks.is_keeping},
         {"rukun_store_up", locks.is_up},
-        {"rukun_store_full", locks.is_full},
+        {"rukun_store_full", locks.is_keeping && rk_lock_store_is_full(from->locks)},
         {"rukun_store_holding", locks.is_holding},
         {"rukun_store_seq", locks.seq},
         {"rukun_store_objects", locks.objects},

@@ -5,6 +5,7 @@
 
 #include "host/host.h"
 
+struct rk_lock_store;
 struct rk_redis;
 struct rk_redis_caches;
 struct rk_store;
@@ -13,6 +14,7 @@ struct rk_redis_sources { /* all borrowed */
     struct rk_redis *redis;
     struct rk_redis_caches *caches;
     struct rk_store *store;
+    struct rk_lock_store *locks;
     struct rk_host *host;
     uint32_t wait; /* replicas that must have a write */
 };
