@@ -78,7 +78,8 @@ class Topics:
     SCRIPTS = {op: f"queue_{file}.lua" for file, ops in {
         "publish": ["publish"], "consume": ["consume"],
         "settle": ["ack", "nack", "extend", "progress", "return", "delete"],
-        "admin": ["configure", "pause", "resume", "purge", "number"], "redrive": ["redrive"],
+        "admin": ["configure", "pause", "resume", "purge", "drop", "number"],
+        "redrive": ["redrive"],
         "deliver": ["deliver"],
         "relay": ["routes", "outbox", "outbox_read", "outbox_trim", "watch", "poll",
                   "watermark"],
@@ -194,7 +195,8 @@ def contents(redis):
 class Refused(Exception):
     def __init__(self, answer):
         super().__init__(f"{answer[0]} {answer[3:]}")
-        self.status, self.field, self.text, self.number = answer[0], *answer[3:6]
+        self.status = answer[0]
+        self.field, self.text, self.number = answer[3:6] or (b"", b"", 0)
 
 
 def crc32c(data, crc=0):

@@ -95,11 +95,11 @@ class Workload:
         pick = self.random.choice
         options = dict(max=pick([1, 1, 4, 4, 0]), visibility=pick(["", "", "", 5000, 90000, 40, 0]),
                        wait=pick(["", "", 30000]), bytes_max=pick([1 << 20, 10, 200]),
-                       flags=pick(["", "d", "gd"]), **self.request_id())
+                       flags=pick(["", "n", "dn", "gd"]), **self.request_id())
 
         def run():
             out = self.topics.consume("t", **options)
-            self.deliveries += [tuple(line[:2]) for line in out]
+            self.deliveries += [tuple(line[:2]) for line in out if isinstance(line, list)]
             return out, self.topics.left, self.topics.due
         return run
 
@@ -176,7 +176,7 @@ def topics(redis):
 
 
 @pytest.mark.parametrize("window", [0, 2])
-@pytest.mark.parametrize("ttl_ms, flags", [(0, ""), (60000, "d")])
+@pytest.mark.parametrize("ttl_ms, flags", [(0, "n"), (60000, "dn")])
 def test_a_plain_cycle_costs_few_commands_and_drops_old_records(topics, window, ttl_ms, flags):
     topics.configure("t", ttl_ms=ttl_ms)
     topics.redis("CONFIG", "RESETSTAT")

@@ -30,6 +30,7 @@ enum { TENANTS = 1, TENANT_RATES = 2, RELAY = 4, DEAD_TOPICS = 8 };
 struct dice {
     unsigned features;
     uint64_t routes_version;
+    uint64_t unanswered; /* the seq of a request that will be retried, or 0 */
     struct bench *bench;
     struct rk_random random;
     char ids[IDS_MAX][RK_DELIVERY_ID_SIZE]; /* of messages and deliveries, oldest go */
@@ -67,7 +68,11 @@ static void learn(struct dice *dice, struct rk_slice id)
 
 static void call(struct dice *dice, struct rk_request *request)
 {
-    const struct rk_reply *reply = bench_call(dice->bench, request);
+    struct bench *bench = dice->bench;
+    const struct rk_reply *reply =
+        dice->unanswered != 0
+            ? bench_call_as(bench, request, ++bench->seq, dice->unanswered)
+            : bench_call(bench, request);
     for (uint32_t i = 0; i < reply->ids.count; i++)
         learn(dice, reply->ids.items[i]);
     for (uint32_t i = 0; i < reply->message_count; i++)
@@ -135,6 +140,23 @@ static void do_publish(struct dice *dice)
         (void)bench_call_as(dice->bench, &request, dice->bench->seq, dice->bench->seq);
 }
 
+static void do_settle(struct dice *dice);
+static void do_rule(struct dice *dice);
+
+/* Some deliveries of the last consume may have ended when it is retried. */
+static void retry_later(struct dice *dice, struct rk_request *request)
+{
+    uint64_t seq = dice->unanswered = dice->bench->seq;
+    for (uint64_t left = pick(dice, 4); left > 0; left--) {
+        do_settle(dice);
+        bench_pass(dice->bench, pick(dice, 2) * pick(dice, 400));
+    }
+    if (once_in(dice, 4)) do_rule(dice);
+    bench_pass(dice->bench, 0);
+    dice->unanswered = 0;
+    (void)bench_call_as(dice->bench, request, seq, seq);
+}
+
 static void do_consume(struct dice *dice)
 {
     struct rk_request request = request_of(dice, RK_OP_QUEUE_CONSUME);
@@ -149,10 +171,8 @@ static void do_consume(struct dice *dice)
     request.group_batch = once_in(dice, 2);
     request.details = once_in(dice, 2);
     call(dice, &request);
-    /* Only Redis repeats deliveries that are no longer in flight. */
-    bool has_timed_out = RK_HAS(&request, VISIBILITY_MS) && request.visibility_ms == 0;
-    if (once_in(dice, 10) && !has_timed_out)
-        (void)bench_call_as(dice->bench, &request, dice->bench->seq, dice->bench->seq);
+    if (dice->bench->reply.message_count != 0 && once_in(dice, 3))
+        retry_later(dice, &request);
 }
 
 static void do_settle(struct dice *dice)
@@ -507,9 +527,8 @@ static void do_late(struct dice *dice, struct bounds *bounds)
     if (bounds->top != 0 && once_in(dice, 2))
         seq = bounds->top - pick(dice, bounds->top < LATE ? bounds->top : LATE);
     bool is_repeat = seq >= bounds->first && bounds->past[seq] != UNSEEN;
-    if (is_repeat && bounds->past[seq] == CONSUMED) return;
-    rk_request_init(&request, RK_OP_QUEUE_PUBLISH);
-    if (!is_repeat && once_in(dice, 3)) request.op = RK_OP_QUEUE_CONSUME;
+    bool is_consume = is_repeat ? bounds->past[seq] == CONSUMED : once_in(dice, 3);
+    rk_request_init(&request, is_consume ? RK_OP_QUEUE_CONSUME : RK_OP_QUEUE_PUBLISH);
     request.topic = text_slice(topics[0]);
     RK_SET(&request, TOPIC);
     if (request.op == RK_OP_QUEUE_PUBLISH) {
@@ -530,6 +549,7 @@ static void test_no_request_is_done_twice(void **state)
         struct dice *dice = calloc(1, sizeof(*dice));
         assert_non_null(dice);
         dice->bench = bench_new();
+        if (seed % 2 == 0) bench_raise(dice->bench, RK_MACHINE_VERSION);
         rk_random_init(&dice->random, seed);
         while (bounds.top < SEQS)
             do_late(dice, &bounds);

@@ -193,6 +193,12 @@ static bool on_has_relay(void *context)
     return rk_machine_version(bench->machine) >= 8;
 }
 
+static bool on_can_refill(void *context)
+{
+    const struct bench *bench = context;
+    return rk_machine_version(bench->machine) >= RK_RESOURCES_VERSION;
+}
+
 static void set_time(const struct bench *bench)
 {
     char text[24];
@@ -224,7 +230,8 @@ static void twin_open(struct bench *bench)
                .cluster = on_cluster,
                .leads = on_leads,
                .group_of = on_group_of,
-               .has_relay = on_has_relay},
+               .has_relay = on_has_relay,
+               .can_refill = on_can_refill},
     };
     RK_ASSERT(rk_store_new(&twin->store, &options) == RK_OK);
 }
@@ -445,7 +452,10 @@ static void ask_once(const struct rk_request *request, int64_t fail_after)
  * store says then, the same request is answered as if nothing had been. */
 static void ask_store(const struct rk_request *request)
 {
-    if (getenv("RUKUN_TWIN_FAILS") != NULL) {
+    /* These deliveries end at once, so on both engines a retry has another response. */
+    bool is_fleeting = request->op == RK_OP_QUEUE_CONSUME &&
+                       RK_HAS(request, VISIBILITY_MS) && request->visibility_ms == 0;
+    if (getenv("RUKUN_TWIN_FAILS") != NULL && !is_fleeting) {
         ask_once(request, (int64_t)(twin->calls % 53));
         enum rk_status status = twin->reply.status;
         if (status == RK_ENOMEM || status == RK_EBUSY || status == RK_EIO) twin->failed++;

@@ -35,7 +35,7 @@ local first_kept = 0 -- the highest first_unanswered of the client until now
 local forget_from    -- the same, if it rises
 
 -- The answer that this request got already, or why it gets none; nil: carry it out. Writes
--- nothing: a full Redis gives old answers, too.
+-- nothing: a full Redis gives old answers, too. A second result is the `short` of remember.
 local function repeated_answer()
     if ARGV[5] == '' then return nil end
     local key, seq, first = answers_key(), tonumber(ARGV[6]), tonumber(ARGV[7])
@@ -54,8 +54,9 @@ local function repeated_answer()
             ' was given and acknowledged')
     end
     if known[2] then
-        local answer, operation = cmsgpack.unpack(known[2]) -- older nodes store no operation
-        if operation == nil or operation == ARGV[1] then return answer end
+        -- Older nodes store no operation.
+        local answer, operation, short = cmsgpack.unpack(known[2])
+        if operation == nil or operation == ARGV[1] then return answer, short end
         return refuse(-6, 'seq', 'the request ID was already used for queue.' .. operation ..
             '; use a new Idempotency-Key or seq')
     end
@@ -80,12 +81,15 @@ local function forget(is_alone)
     end
 end
 
-local function remember(answer)
+-- short: what to store in place of the answer. An older node cannot expand it, and finds the
+-- status unknown_outcome instead.
+local function remember(answer, short)
     if ARGV[5] ~= '' then
         local key = answers_key()
         -- Requests may come late: the bound of one of them is no news.
         local first = text(math.max(first_kept, tonumber(ARGV[7])))
-        call('HSET', key, 'first', first, ARGV[6], cmsgpack.pack(answer, ARGV[1]))
+        call('HSET', key, 'first', first, ARGV[6],
+            short and cmsgpack.pack({-20, 0, 0}, ARGV[1], short) or cmsgpack.pack(answer, ARGV[1]))
         call('PEXPIRE', key, ARGV[8])
     end
     return answer

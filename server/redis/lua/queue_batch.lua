@@ -78,9 +78,10 @@ local function obsolete_delete()
     if obsolete and obsolete[1] then call('HDEL', record_key, unpack(obsolete)) end
 end
 
-local function record(a, response)
+local function record(a, response, short)
     if not record_key then return response end
-    call('HSET', record_key, 'first', record_first, a[6], pack(response, a[1]))
+    call('HSET', record_key, 'first', record_first, a[6],
+        short and pack({-20, 0, 0}, a[1], short) or pack(response, a[1]))
     obsolete_delete()
     call('PEXPIRE', record_key, a[8])
     return response
@@ -243,7 +244,8 @@ function fast.consume(a, last)
     local is_awaited = call('EXISTS', base .. ':back', base .. ':awaited') ~= 0
     if is_awaited and call('EXISTS', base .. ':back') == 1 then return nil end
     local until_ms = now + (a[10] ~= '' and a[10] or visibility_ms)
-    local published = last >= 14 and a[14]:find('d') and {}
+    local flags = last >= 14 and a[14] or ''
+    local published = flags:find('d') and {}
     local ids, states, has_ttl = take(base, max, poppable, a[11] + 0, published)
     if not ids or until_ms == now then return nil end
     local is_next_timer = not due or until_ms < due
@@ -253,7 +255,7 @@ function fast.consume(a, last)
         response[5] = call('ZRANGE', base .. ':due', '0', '0', 'WITHSCORES')[2] - now
     end
     call('HSET', info, 'poppable', text(poppable - #ids), 'delivered', text(delivered + #ids))
-    record(a, response)
+    record(a, response, flags:find('n') and ids)
     if is_awaited and is_next_timer then call('PUBLISH', a[4], base) end
     return response
 end

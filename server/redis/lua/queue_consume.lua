@@ -1,12 +1,15 @@
 -- queue.consume. ARGV after the common ones: 1 max, 2 visibility_ms or '', 3 bytes of bodies
 -- after the first message, 4 consumer, 5 for how long the caller waits, in ms, or '',
--- 6 optional flags: g for group_batch, d for details. The answer goes on with how many more there
--- are, in how many ms to look again (-1: nothing is due), and the deliveries: message id, attempt,
--- priority, group, body, tenant. With details, these follow: state, time of the publish, 0, time
--- of the first delivery, deliveries.
+-- 6 optional flags: g for group_batch, d for details, n to store only the names of the deliveries.
+-- The answer goes on with how many more there are, in how many ms to look again (-1: nothing is
+-- due), and the deliveries: message id, attempt, priority, group, body, tenant. With details, these
+-- follow: state, time of the publish, 0, time of the first delivery, deliveries. A retry gets a
+-- status in place of a delivery that has ended.
 local function arg(i) return ARGV[ARGS + i] end
 
 local is_group_batch, has_details = (arg(6) or ''):find('g'), (arg(6) or ''):find('d')
+-- Of each delivery: the message id alone, or id, attempt and home unless those are 1 and ''.
+local names = ARGV[5] ~= '' and (arg(6) or ''):find('n') and {}
 
 local function due_in(topic, rate_wait_ms)
     local bases, least = {topic.base}, rate_wait_ms and now + rate_wait_ms
@@ -38,6 +41,15 @@ local function job_taken(topic, m, consumer)
     call('HSET', key, unpack(fields))
 end
 
+local function delivery_show(topic, m)
+    local body = call('HGET', topic.base .. ':msg', m.id)
+    if not has_details or not m.first_at then
+        return {m.id, m.attempt, m.priority, m.group, body, m.tenant}
+    end
+    return {m.id, m.attempt, m.priority, m.group, body, m.tenant or '', m.state,
+        published_before(topic, m), 0, m.first_at, m.deliveries}
+end
+
 local function hand_out(topic, m, visibility_ms)
     if m.scope == '1' then unique_release(topic, m) end
     since_stop(topic, m)
@@ -66,10 +78,24 @@ local function hand_out(topic, m, visibility_ms)
     call('HSET', topic.flight, m.id,
         format('attempt=%.0f until=%.0f consumer=', m.attempt, now + visibility_ms) .. arg(4))
     message_save(topic, m)
-    local body = call('HGET', topic.base .. ':msg', m.id)
-    if not has_details then return {m.id, m.attempt, m.priority, m.group, body, m.tenant} end
-    return {m.id, m.attempt, m.priority, m.group, body, m.tenant or '', m.state,
-        published_before(topic, m), 0, m.first_at, m.deliveries}
+    if names then
+        names[#names + 1] = m.attempt == 1 and m.home == '' and m.id or {m.id, m.attempt, m.home}
+    end
+    return delivery_show(topic, m)
+end
+
+-- The answer to a retry. core/state has the same rule in rk_message_redeliver.
+local function refill(stored)
+    local topic, out = topic_begin(), {}
+    for i, name in ipairs(stored) do
+        local id, attempt, home = name, 1, ''
+        if type(name) == 'table' then id, attempt, home = unpack(name) end
+        local place, m = topic, message_load(topic, id)
+        if not m then place, m = find(job_home(topic, {home = home}), id) end
+        out[i] = not m and -12 or (m.state ~= 'F' or m.attempt ~= attempt) and -11 or
+            delivery_show(place, m)
+    end
+    return answer_of(topic.paused == 0 and topic.poppable or 0, -1, unpack(out))
 end
 
 -- core/state/queues/queues_deliver.c has the same function.
@@ -108,7 +134,8 @@ local function consume(topic, out, visibility_ms)
 end
 
 local function main()
-    local answer = repeated_answer()
+    local answer, stored = repeated_answer()
+    if stored then return refill(stored) end
     if answer then return answer end
     forget()
     local topic = topic_begin()
@@ -139,7 +166,7 @@ local function main()
         if rate_wait_ms and #out > 0 then topic.wakes = true end
     end
     answer = answer_of(left, due_in(topic, rate_wait_ms), unpack(out))
-    if #out > 0 then return remember(answer) end
+    if #out > 0 then return remember(answer, names) end
     forget(true)
     return answer
 end

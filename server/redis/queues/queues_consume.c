@@ -139,6 +139,7 @@ static void hand_back(struct rk_ask *call, const struct rk_reply *reply)
     struct rk_request request;
     uint32_t count =
         reply->message_count < RK_BATCH_MAX ? reply->message_count : RK_BATCH_MAX;
+    if (count == 0) return;
     for (uint32_t i = 0; i < count; i++)
         ids[i] = reply->messages[i].id;
     rk_request_init(&request, RK_OP_QUEUE_RETURN);
@@ -163,8 +164,15 @@ static enum rk_status deliveries_read(struct rk_ask *call, const struct redisRep
     out->messages = rk_arena_calloc(&store->replies, count + 1, sizeof(*out->messages));
     if (out->messages == NULL) return RK_ENOMEM;
     for (size_t i = 0; i < count; i++) {
+        const struct redisReply *line = reply->element[5 + i];
+        if (line->type ==
+            REDIS_REPLY_INTEGER) { /* it has ended, as in rk_response_refill */
+            out->found = true;
+            out->count += line->integer == RK_ESTALE;
+            continue;
+        }
         enum rk_status status =
-            rk_message_read(store, reply->element[5 + i], true, false, &out->messages[i]);
+            rk_message_read(store, line, true, false, &out->messages[out->message_count]);
         if (status != RK_OK) return status;
         out->message_count++;
     }
@@ -272,6 +280,17 @@ static void use_target_id(struct rk_args *args, const struct rk_request *request
     if (args->items[SEQ_AT].size == 0) args->items = NULL;
 }
 
+/* See lua/queue_consume.lua. */
+static struct rk_slice flags_of(char out[3], const struct rk_ask *call)
+{
+    const struct rk_store_io *io = &call->store->io;
+    size_t size = 0;
+    if (call->request.group_batch) out[size++] = 'g';
+    if (call->request.details) out[size++] = 'd';
+    if (io->can_refill != NULL && io->can_refill(io->context)) out[size++] = 'n';
+    return rk_slice_of(out, size);
+}
+
 static void look(struct rk_ask *call)
 {
     const struct rk_request *request = &call->request;
@@ -296,10 +315,8 @@ static void look(struct rk_ask *call)
         rk_args_number(&args, RK_AWAIT_MS);
     else
         rk_args_text(&args, "");
-    if (request->group_batch)
-        rk_args_text(&args, request->details ? "gd" : "g");
-    else if (request->details)
-        rk_args_text(&args, "d");
+    char flags[3];
+    rk_args_add(&args, flags_of(flags, call));
     call->is_looking = true;
     call->topic->looks++;
     rk_args_eval(&args, call, RK_SCRIPT_BATCH, NULL, looked);

@@ -48,6 +48,9 @@ struct rk_store_io {
     void (*outbox)(void *context, struct rk_slice topic, struct rk_slice to);
     /* Whether all nodes can use outboxes. May be NULL if there are no redrives. */
     bool (*has_relay)(void *context);
+    /* Whether all nodes can answer the retry of a consume whose stored response has no
+     * messages. May be NULL if they cannot. */
+    bool (*can_refill)(void *context);
 };
 
 struct rk_store_options {

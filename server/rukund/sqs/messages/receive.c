@@ -145,7 +145,7 @@ static void on_consumed(struct rk_sqs_exchange *exchange, const struct rk_reply 
         rk_sqs_fail_reply(exchange, reply);
     } else if (receive->attempt_id.size != 0 && reply->found &&
                (reply->count != 0 || reply->message_count == 0)) {
-        /* The embedded engine has left out the deliveries that have ended. */
+        /* The engine has left out the deliveries that have ended. */
         receive->attempt_id = RK_SLICE_EMPTY;
         consume(exchange);
     } else if (reply->message_count == 0) {
