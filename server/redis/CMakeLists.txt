@@ -58,7 +58,7 @@ rk_redis_embed(lua_relay queue_relay ${queue_parts} lua/queue_relay.lua)
 rk_redis_embed(lua_redrive queue_redrive ${queue_parts} lua/queue_redrive.lua)
 rk_redis_embed(lua_watch watch lua/watch.lua)
 rk_redis_embed(lua_admin queue_admin ${queue_parts} lua/queue_settings.lua lua/queue_admin.lua)
-rk_redis_embed(lua_read queue_read ${queue_parts} lua/queue_read.lua)
+rk_redis_embed(lua_read queue_read ${queue_parts} lua/queue_reclaim.lua lua/queue_read.lua)
 rk_library(rk_store
     SOURCES
         queues/queues.c queues/queues_consume.c queues/queues_figures.c queues/queues_ids.c queues/queues_jobs.c queues/queues_reply.c

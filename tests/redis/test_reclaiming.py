@@ -79,6 +79,68 @@ def test_releases_share_stored_consume_responses(topics, release):
     assert refused.value.status == UNKNOWN_OUTCOME
 
 
+def test_results_in_a_full_redis_displace_older_ones(topics):
+    taken = deliveries(topics, 100)
+    for delivery in taken[:40]:
+        topics.settle("ack", "t", delivery, value=RESULT)
+    set_maxmemory(topics)
+    for delivery in taken[40:70]:
+        assert topics.settle("ack", "t", delivery, value=RESULT) == 0
+        assert len(finished(topics)) < 40
+    assert finished(topics) == [id for id, _ in taken[60:70]]
+    assert topics.settle("ack", "t", *taken[70:], value=RESULT) == [0] * 30
+    assert finished(topics) == [id for id, _ in taken[90:]]
+    assert len(topics.redis("KEYS", "q:{t}:job:*")) == 10
+
+
+def test_one_ack_does_not_copy_its_result_far_beyond_maxmemory(topics, server):
+    taken = deliveries(topics, 300)
+    limit = int(server.info("used_memory")) + 4 * MIB
+    set_maxmemory(topics, limit)
+    assert topics.settle("ack", "t", *taken, value=RESULT) == [0] * 300
+    assert int(server.info("used_memory")) < limit + 2 * MIB
+    assert finished(topics)[-1] == taken[-1][0]
+
+
+def test_finished_jobs_make_way_for_cache_writes(topics, server):
+    small, large = deliveries(topics, 20, "small"), deliveries(topics, 100)
+    topics.settle("ack", "small", *small, value=BODY)
+    topics.settle("ack", "t", *large, value=RESULT)
+    for share, is_evicted in (0.8, False), (0.95, True):
+        limit = int(server.info("used_memory")) / share
+        set_maxmemory(topics, limit)
+        for topic in "small", "t":
+            topics.run("numbers", topic)
+        assert (len(finished(topics)) < 100) == is_evicted
+    assert 0.75 * limit < int(server.info("used_memory")) < 0.9 * limit
+    assert finished(topics)[-1] == large[-1][0] and len(finished(topics, "small")) == 20
+
+
+def test_a_nack_in_a_full_redis_loses_its_reason(topics):
+    taken = deliveries(topics, 2)
+    batch = Recorder(topics.redis)
+    for delivery in taken:  # the first one has written when the second one runs
+        batch.settle("nack", "t", delivery, reason="why")
+    set_maxmemory(topics)
+    assert batch.send() == [[0], [0]]
+    for id, _ in taken:
+        assert topics.redis("HGET", "q:{t}:msg", id) == BODY
+        assert b"why" not in b"".join(topics.redis("HVALS", b"q:{t}:job:" + id))
+
+
+def test_progress_in_a_full_redis_has_a_reserve(topics):
+    taken = deliveries(topics, 20)
+    topics.settle("progress", "t", taken[0], value=RESULT)
+    set_maxmemory(topics)
+    assert topics.settle("progress", "t", taken[0], value=RESULT) == 0
+    assert topics.settle("progress", "t", taken[1], value=BODY) == 0
+    with pytest.raises(RedisError, match="OOM"):
+        topics.settle("progress", "t", taken[1], value=RESULT)
+    assert topics.redis("HGET", b"q:{t}:job:" + taken[1][0], "progress") == BODY
+    topics.settle("ack", "t", *taken[5:])
+    assert topics.settle("progress", "t", taken[1], value=RESULT) == 0
+
+
 def test_a_full_redis_configures_only_existing_topics(topics):
     topics.configure("t", messages_max=1)
     set_maxmemory(topics)

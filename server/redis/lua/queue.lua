@@ -50,6 +50,15 @@ local function begin(grows)
     if grows then call('RPUSHX', KEYS[3], '') else call('UNLINK', KEYS[3]) end
 end
 
+-- Whether Redis is at maxmemory; false after the first write. If it is not, this takes the place of
+-- begin and costs no more.
+local function lacks_memory()
+    if has_begun then return false end
+    local reply = redis.pcall('RPUSHX', KEYS[3], '')
+    has_begun = type(reply) ~= 'table'
+    return not has_begun and reply.err:find('OOM', 1, true) ~= nil
+end
+
 -- %d is several times faster, but has only 32 bits on some platforms.
 local function text(number)
     return format(number * number < 2 ^ 60 and '%d' or '%.0f', number)

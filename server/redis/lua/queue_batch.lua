@@ -324,7 +324,9 @@ end
 local probe = redis.pcall('RPUSHX', KEYS[3], '')
 local is_writable = type(probe) ~= 'table'
 local server = is_writable and redis or {
-    pcall = redis.pcall,
+    pcall = function(command, ...)
+        return command == 'RPUSHX' and probe or redis.pcall(command, ...)
+    end,
     call = function(command, ...)
         if command == 'RPUSHX' then error(probe.err, 0) end
         return call(command, ...)

@@ -10,6 +10,7 @@
 local JOB_BYTES = 384                   -- counted beside its texts
 local JOB_TRIES_MAX = 8                 -- the oldest go
 local JOBS_ENDED_MAX = 64 * 2 ^ 20      -- bytes of those of a topic that ended; the oldest go
+local JOBS_EVICT_MAX = 2000             -- in one call
 
 local function strip(base)
     while base:sub(-5) == ':dead' do base = base:sub(1, -6) end
@@ -60,6 +61,33 @@ local function job_forget(home, line)
     call('ZREM', home.base .. ':ended', line)
     call('UNLINK', job_key(home, id))
     set(home, 'jobs_bytes', math.max(home.jobs_bytes - bytes, 0))
+end
+
+-- The bytes that count toward maxmemory, and that limit or 0. nil without the INFO permission.
+local function memory_read()
+    local info = redis.pcall('INFO', 'memory')
+    if type(info) ~= 'string' then return nil end
+    local function field(name) return tonumber(info:match('\n' .. name .. ':(%d+)')) or 0 end
+    return field('used_memory') - field('mem_not_counted_for_evict'), field('maxmemory')
+end
+
+-- Evicts `bytes` of the oldest finished jobs, while the topic has more than `kept` bytes of them.
+-- The newest one stays. True: JOBS_EVICT_MAX was not enough.
+local function jobs_evict(home, bytes, kept)
+    bytes = math.min(bytes, home.jobs_bytes - kept)
+    if bytes <= 0 then return false end
+    local ended, keys, freed = home.base .. ':ended', {}, 0
+    local lines = call('ZRANGE', ended, 0, math.min(math.ceil(bytes / JOB_BYTES), JOBS_EVICT_MAX))
+    while freed < bytes and #keys < #lines - 1 do
+        local id, size = lines[#keys + 1]:match('^%d+ (%S+) (%d+)$')
+        keys[#keys + 1], freed = job_key(home, id), freed + size
+    end
+    if #keys == 0 then return false end
+    begin()
+    call('UNLINK', unpack(keys))
+    call('ZREMRANGEBYRANK', ended, 0, #keys - 1)
+    set(home, 'jobs_bytes', math.max(home.jobs_bytes - freed, 0))
+    return #keys == JOBS_EVICT_MAX
 end
 
 -- how is done or removed. What is over goes by itself, as do the lines of all when the last is.

@@ -4,7 +4,7 @@
 -- 3 the id after which the page begins or '', 4 limit, 5 bytes of bodies after the first message,
 -- 6 the only state to show or ''.
 -- queue.tenants has its limit, usage a quota's prefix, and message_usage a message's id.
--- Beside what became due nothing changes.
+-- Beside what became due or is reclaimed nothing changes.
 local function arg(i) return ARGV[ARGS + i] end
 
 local LOOKS = 16                -- for the oldest, in each place
@@ -74,7 +74,9 @@ local function jobs_look(home, count)
     end
 end
 
+-- The answer ends with a 1 if the topic should be checked again soon.
 local function info(topic)
+    local has_more = jobs_reclaim(topic)
     local in_flight = call('HLEN', topic.flight)
     local dead = topic
     if not topic.is_dead then dead = topic_dead(topic) end
@@ -87,7 +89,7 @@ local function info(topic)
         topic.outbox_bytes or 0, topic.unrouted or 0, topic.subscriptions or 0,
         topic.tenants and topic.tenants.named_count(topic) or 0, topic.in_flight_max or 0,
         topic.rate_max or 0, topic.tenant_in_flight_max or 0, topic.tenant_rate_max or 0,
-        topic.dead_topic or '')
+        topic.dead_topic or '', has_more and 1 or nil)
 end
 
 local function show(topic, m)

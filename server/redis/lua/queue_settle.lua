@@ -9,6 +9,8 @@ local function arg(i) return ARGV[ARGS + i] end
 
 local follow_ups = ARGV[1] == 'ack' and arg(3) + 0 or 0
 local IDS = ARGS + 6 + follow_ups * (MESSAGE_ARGS + 1) -- where the first id is
+local id_count = math.floor((#ARGV - IDS + 1) / 2)
+local is_full -- whether Redis is at maxmemory
 
 local settle = {}
 local displaced = {} -- ids of jobs whose results are not stored; see find_displaced
@@ -54,8 +56,9 @@ function settle.nack(topic, m)
     -- An expiry has counted the failure already when the message is no more in flight.
     if m.state == 'F' then count_failure(topic, m) end
     m.settled = 's'
-    job_failed(topic, m, now, 'failed', arg(4))
-    if arg(4) ~= '' then note(topic, m, arg(4)) end
+    local reason = is_full and '' or arg(4)
+    job_failed(topic, m, now, 'failed', reason)
+    if reason ~= '' then note(topic, m, reason) end
     if (arg(2) == '1' and not topic.is_dead) or is_worn_out(topic, m) then
         return bury(topic, m, now)
     end
@@ -124,19 +127,28 @@ local function has_foreign(home)
     return false
 end
 
--- One ack may give a large result to more jobs than a topic keeps. The last ones would displace
--- the first ones at once, so those are never written: Redis would buffer every copy for its
--- append-only file and its replicas.
+-- How many bytes of results one ack may store.
+local function results_max()
+    if is_full then return SMALL_BYTES end
+    local used, limit = memory_read()
+    if not used or limit == 0 then return JOBS_ENDED_MAX end
+    return math.min(math.max(limit - used, SMALL_BYTES), JOBS_ENDED_MAX)
+end
+
+-- One ack may give a large result to more jobs than a topic or Redis can keep. The last ones would
+-- displace the first ones at once, so those are never written: Redis would buffer every copy for
+-- its append-only file and its replicas.
 local function find_displaced(home)
     local size, bytes, seen = #arg(5), 0, {}
-    local count = math.floor((#ARGV - IDS + 1) / 2)
-    if home.is_absent or size * count <= JOBS_ENDED_MAX then return end
-    for i = IDS + 2 * count - 2, IDS, -2 do
+    if home.is_absent or id_count == 1 or size * id_count <= SMALL_BYTES then return end
+    local bytes_max = math.max(results_max(), size)
+    if size * id_count <= bytes_max then return end
+    for i = IDS + 2 * id_count - 2, IDS, -2 do
         local topic, m = find(home, ARGV[i])
         local is_acked = status_of(topic, m, tonumber(ARGV[i + 1])) == 0
         if is_acked and not seen[m.id] and job_of(topic, m) then
             seen[m.id], bytes = true, bytes + size
-            displaced[m.id] = bytes > JOBS_ENDED_MAX
+            displaced[m.id] = bytes > bytes_max
         end
     end
 end
@@ -156,9 +168,23 @@ local function unwatched(home)
     return nil
 end
 
+-- A worker whose progress report fails may fail its job. A full Redis therefore accepts a report
+-- that is no larger than the last one, or than the job's part of SMALL_BYTES.
+local function progress_grows()
+    local size = #arg(5)
+    if size * call('ZCARD', KEYS[1] .. ':jobs') <= SMALL_BYTES or size <= JOB_BYTES then
+        return false
+    end
+    for i = IDS, #ARGV - 1, 2 do
+        if call('HSTRLEN', KEYS[1] .. ':job:' .. ARGV[i], 'progress') < size then return true end
+    end
+    return false
+end
+
 -- Whether a full Redis has to reject the request. A pipeline can free memory only if its acks
 -- pass, so follow-up messages are accepted while the outboxes that they enter hold little.
 local function grows()
+    if ARGV[1] == 'progress' then return progress_grows() end
     if follow_ups == 0 then return false end
     local base, bytes = call('HGET', KEYS[1] .. ':moved', ARGV[IDS]) or KEYS[1], 0
     for _, info in ipairs({base .. ':info', base .. ':dead:info'}) do
@@ -170,7 +196,8 @@ end
 local function main()
     local answer = repeated_answer()
     if answer then return answer end
-    begin(grows())
+    is_full = lacks_memory()
+    begin(is_full and grows())
     forget()
     local home = topic_begin()
     if has_foreign(home) then
@@ -190,6 +217,10 @@ local function main()
         local status = status_of(topic, m, tonumber(ARGV[i + 1]))
         if status == 0 then one(topic, m) end
         statuses[#statuses + 1] = status
+    end
+    if is_full and ARGV[1] == 'ack' then
+        -- Twice what the ack can have added, so that draining lowers the used memory.
+        jobs_evict(home, 2 * id_count * (JOB_BYTES + #arg(5)), SMALL_BYTES)
     end
     return remember(answer_of(unpack(statuses)))
 end

@@ -51,6 +51,8 @@ static void numbered(struct rk_ask *job, const struct redisReply *reply)
     bool needs_listing;
     if (!rk_script_ok(job, reply, &needs_listing)) return;
     rk_figures_told(job, reply);
+    if (rk_answer_number(reply, RK_INFO_AGAIN) != 0)
+        rk_topic_changed(job->store, job->topic);
     rk_ask_answer(job, &(struct rk_reply){.status = RK_OK});
 }
 

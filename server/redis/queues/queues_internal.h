@@ -17,6 +17,7 @@ enum {
     RK_INFO_SINCE = 23,   /* of an answer to queue.info: since when the oldest waits */
     RK_INFO_KEEP = 24,    /* likewise: keep_ms */
     RK_INFO_OUTBOX = 25,  /* likewise: outbox, outbox_bytes, unrouted and so on */
+    RK_INFO_AGAIN = 35,   /* likewise: 1 if the topic has more memory to reclaim */
     RK_MESSAGE_ARGS = 12, /* of a message in a script's arguments */
     RK_FIGURES_KEYS = 6,
     RK_FIGURES_MOST = 100,     /* topics for /metrics, until it says how many */
