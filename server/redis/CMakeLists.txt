@@ -57,7 +57,8 @@ rk_redis_embed(lua_deliver queue_deliver lua/queue_id_format.lua lua/queue.lua l
 rk_redis_embed(lua_relay queue_relay ${queue_parts} lua/queue_relay.lua)
 rk_redis_embed(lua_redrive queue_redrive ${queue_parts} lua/queue_redrive.lua)
 rk_redis_embed(lua_watch watch lua/watch.lua)
-rk_redis_embed(lua_admin queue_admin ${queue_parts} lua/queue_settings.lua lua/queue_admin.lua)
+rk_redis_embed(lua_admin queue_admin ${queue_parts} lua/queue_reclaim.lua
+    lua/queue_settings.lua lua/queue_admin.lua)
 rk_redis_embed(lua_read queue_read ${queue_parts} lua/queue_reclaim.lua lua/queue_read.lua)
 rk_library(rk_store
     SOURCES

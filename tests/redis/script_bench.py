@@ -68,7 +68,7 @@ def script(name, parts=PARTS, has_clock=True):
                  "queue_fanout.lua", "queue_enter.lua")
     if name in ("queue_admin.lua", "queue_import.lua"):
         parts = (*parts, "queue_settings.lua")
-    if name == "queue_read.lua":
+    if name in ("queue_admin.lua", "queue_read.lua"):
         parts = (*parts, "queue_reclaim.lua")
     return clock + "\n".join((LUA / part).read_text() for part in (*parts, name))
 

@@ -148,3 +148,36 @@ def test_a_full_redis_configures_only_existing_topics(topics):
     assert topics.info("t")["messages_max"] == 2
     with pytest.raises(RedisError, match="OOM"):
         topics.configure("new", messages_max=2)
+
+
+def test_a_drop_removes_publish_ids_in_steps(topics):
+    name, other = "t[1]*", "t1"  # as a pattern, the first name matches the second
+    topics.publish(other, BODY, publish_id="p")
+    [id] = topics.publish(name, BODY, publish_id="p", scope=3, unique="u")
+    topics.redis("EVAL", "for i = 1, 12000 do redis.call('SET', KEYS[1] .. i, ARGV[1]) end", 1,
+                 f"q:{{{name}}}:id:", b"%d %s" % (topics.now + 60000, id))
+
+    def windows():
+        return {key for key in topics.redis("KEYS", "*") if b":id:" in key or b":window:" in key}
+
+    topics.admin("drop", name)
+    assert 2000 < len(windows()) < 12000
+    [new] = topics.publish(name, BODY, publish_id="1")
+    for _ in range(15):
+        topics.run("numbers", name)
+    assert windows() == {b"q:{t1}:id:p", b"q:{t[1]*}:id:1"}
+    assert topics.publish(name, BODY, publish_id="1") == [new]
+    assert topics.redis("HEXISTS", f"q:{{{name}}}:info", "drop_cursor") == 0
+
+
+def test_a_drop_shortens_the_watermarks_that_are_not_used_again(topics):
+    topics.publish("t", BODY)
+    topics.run("watermark", "t", "source", 5, HISTORY)
+    topics.admin("drop", "t")
+    keys = topics.redis("KEYS", "q:{t}:mark:*")
+    assert len(keys) == 2 and all(0 < topics.redis("PTTL", key) < 601000 for key in keys)
+    # As if more steps were needed.
+    topics.redis("HSET", "q:{t}:info", "drop_cursor", 0, "dropped_at", topics.now)
+    topics.run("watermark", "t", "source", 6, HISTORY)
+    topics.run("numbers", "t")
+    assert all(topics.redis("PTTL", key) > 601000 for key in keys)

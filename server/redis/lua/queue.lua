@@ -263,6 +263,22 @@ local function number_read(bytes, at)
     end
 end
 
+-- The number of a message within its topic. core/api/delivery_id.h has the format of the ID.
+local function id_number(id)
+    local bytes, bits, count = '', 0, 0
+    for i = 2, #id do
+        local digit = id:byte(i)
+        bits, count = bits * 32 + (digit >= 97 and digit - 97 or digit - 24), count + 5
+        if count >= 8 then
+            count = count - 8
+            bytes, bits = bytes .. string.char(math.floor(bits / 2 ^ count)), bits % 2 ^ count
+        end
+    end
+    -- The version, the slot and the history come first. The number has the lowest 40 bits.
+    local low = bytes:match('^.[\128-\255]*.[\128-\255]*.(......)')
+    return low and number_read(low .. '\0', 1) % 2 ^ 40 or 0
+end
+
 local function number_write(number)
     local bytes = ''
     while number >= 128 do

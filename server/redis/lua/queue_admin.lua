@@ -108,6 +108,7 @@ function admin.drop(topic)
         if not one.is_absent then
             set_usual(one)
             set(one, 'dropped', one.last) -- see window_find
+            drop_reclaim_begin(one)
         end
         if one.tenants then
             one.tenants.configure(one,

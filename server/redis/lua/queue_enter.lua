@@ -7,24 +7,8 @@
 -- unique key, unique key, tenant.
 local SCOPE_WINDOW = '3'
 
--- The number of a message within its topic. core/api/delivery_id.h has the format of the ID.
-local function id_number(id)
-    local bytes, bits, count = '', 0, 0
-    for i = 2, #id do
-        local digit = id:byte(i)
-        bits, count = bits * 32 + (digit >= 97 and digit - 97 or digit - 24), count + 5
-        if count >= 8 then
-            count = count - 8
-            bytes, bits = bytes .. string.char(math.floor(bits / 2 ^ count)), bits % 2 ^ count
-        end
-    end
-    -- The version, the slot and the history come first. The number has the lowest 40 bits.
-    local low = bytes:match('^.[\128-\255]*.[\128-\255]*.(......)')
-    return low and number_read(low .. '\0', 1) % 2 ^ 40 or 0
-end
-
--- The message ID under a deduplication key, unless its window has ended. queue.drop cannot find
--- these keys, so it records the last number that it has made void.
+-- The message ID under a deduplication key, unless its window has ended. queue.drop deletes
+-- these keys only in steps, so it records the last number that it has made void.
 local function window_find(topic, key)
     local value = call('GET', key)
     if not value then return nil end

@@ -74,9 +74,14 @@ local function jobs_look(home, count)
     end
 end
 
+local function reclaim(topic)
+    local has_more = jobs_reclaim(topic)
+    return drop_reclaim(topic) or has_more
+end
+
 -- The answer ends with a 1 if the topic should be checked again soon.
 local function info(topic)
-    local has_more = jobs_reclaim(topic)
+    local has_more = ARGV[1] == 'numbers' and reclaim(topic)
     local in_flight = call('HLEN', topic.flight)
     local dead = topic
     if not topic.is_dead then dead = topic_dead(topic) end

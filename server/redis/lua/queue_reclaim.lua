@@ -12,3 +12,61 @@ local function jobs_reclaim(home)
     local kept = used > limit and math.min(limit / 256, SMALL_BYTES) or limit / 256
     return jobs_evict(home, used - JOBS_SHARE * limit, math.max(kept, JOBS_KEPT_MIN))
 end
+
+-- Publish IDs, deduplication windows and watermarks are keys of their own. An index of them would
+-- cost each publish a command, so after a drop SCAN finds them. The topic has `drop_cursor` until
+-- then. A key that a failover or slot migration hides from the scan expires as usual.
+local SCAN_COUNT, SCANS_MAX = 1000, 5
+local WATERMARK_MS = 7 * 86400000    -- RK_WATERMARK_MS
+local WATERMARK_DROPPED_MS = 600000  -- for deliveries that are in flight; RK_NAMES_IDLE_MS
+
+-- Frees those of the keys that predate the drop, and returns their number.
+local function leftovers_free(topic, keys, dropped, dropped_at)
+    local count = 0
+    for _, key in ipairs(keys) do
+        local kind = key:match('^:(%a+):', #topic.base + 1)
+        if kind == 'id' or kind == 'window' then
+            if topic.last == dropped or
+                id_number((call('GET', key) or ''):match('%S*$')) <= dropped then
+                count = count + call('UNLINK', key)
+            end
+        elseif kind == 'mark' then
+            local expires_at = tonumber((call('GET', key) or ''):match('until=(%d+)$'))
+            if expires_at and expires_at - WATERMARK_MS < dropped_at then
+                local left_ms = math.min(dropped_at + WATERMARK_DROPPED_MS, expires_at) - now
+                count = count + call('PEXPIRE', key, keep_ms(math.max(left_ms, 1)))
+            end
+        end
+    end
+    return count
+end
+
+-- A step goes on while it finds much. The scan of a large Redis for a few keys is thus slow, and
+-- cheap. dropped_at: watermarks that were last used before this time are affected.
+local function drop_reclaim_from(topic, cursor, dropped, dropped_at)
+    local pattern, is_dense = topic.base:gsub('[%*%?%[%]\\]', '\\%0') .. ':[imw]*', false
+    begin()
+    for _ = 1, SCANS_MAX do
+        local found = redis.pcall('SCAN', cursor, 'MATCH', pattern, 'COUNT', SCAN_COUNT)
+        cursor = found[1] or '0'
+        is_dense = leftovers_free(topic, found[2] or {}, dropped, dropped_at) >= SCAN_COUNT / 20
+        if cursor == '0' then
+            call('HDEL', topic.base .. ':info', 'drop_cursor', 'dropped_at')
+            return false
+        end
+        if not is_dense then break end
+    end
+    call('HSET', topic.base .. ':info', 'drop_cursor', cursor)
+    return is_dense
+end
+
+local function drop_reclaim_begin(topic)
+    call('HSET', topic.base .. ':info', 'dropped_at', now_text)
+    drop_reclaim_from(topic, '0', topic.last, now + 1)
+end
+
+local function drop_reclaim(topic)
+    local cursor, dropped, dropped_at =
+        unpack(call('HMGET', topic.base .. ':info', 'drop_cursor', 'dropped', 'dropped_at'))
+    return cursor and drop_reclaim_from(topic, cursor, dropped + 0, dropped_at + 0)
+end
