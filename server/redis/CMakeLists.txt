@@ -72,15 +72,15 @@ rk_library(rk_store
 
 # cache.* over it: entries in Redis, copies at the node.
 foreach(name cache_put cache_add)
-    rk_redis_embed(source ${name} lua/cache_headroom.lua lua/${name}.lua)
+    rk_redis_embed(source ${name} lua/caches/cache_headroom.lua lua/caches/${name}.lua)
     list(APPEND cache_scripts ${source})
 endforeach()
 foreach(name cache_get cache_delete cache_touch cache_show cache_setting)
-    rk_redis_embed(source ${name} lua/${name}.lua)
+    rk_redis_embed(source ${name} lua/caches/${name}.lua)
     list(APPEND cache_scripts ${source})
 endforeach()
 foreach(name cache_figures cache_mark)
-    rk_redis_embed(source ${name} lua/clock.lua lua/${name}.lua)
+    rk_redis_embed(source ${name} lua/clock.lua lua/caches/${name}.lua)
     list(APPEND cache_scripts ${source})
 endforeach()
 rk_library(rk_redis_caches
@@ -93,7 +93,7 @@ rk_library(rk_redis_caches
 rk_redis_embed(lua_import import lua/import.lua)
 rk_redis_embed(lua_queue_import queue_import ${queue_parts} lua/queue_settings.lua
     lua/queue_import.lua)
-rk_redis_embed(lua_cache_import cache_import lua/cache_import.lua)
+rk_redis_embed(lua_cache_import cache_import lua/caches/cache_import.lua)
 rk_library(rk_redis_migrate
     SOURCES migrate/export.c migrate/export_outboxes.c migrate/export_scan.c migrate/export_topics.c migrate/import.c migrate/import_caches.c migrate/import_outboxes.c migrate/import_topics.c migrate/offline.c ${lua_import} ${lua_queue_import} ${lua_cache_import}
     DEPENDS rk_store rk_redis_caches rk_redis rk_api rk_base)

@@ -121,7 +121,7 @@ def test_lines_of_topics_are_added_up_and_ranked(topics):
 
 def test_lines_of_caches(topics):
     redis = topics.redis
-    run = Script(redis, "cache_figures.lua", ["names", "lines", "size", "none"])
+    run = Script(redis, "caches/cache_figures.lua", ["names", "lines", "size", "none"])
 
     def lines(*args):
         answer = run(*args)[1:]

@@ -151,7 +151,8 @@ def test_scripts_of_caches_wait_or_are_whole(move):
 
     def run(connection, name):
         keys, args = calls[name]
-        text = "".join((LUA / f"cache_{part}.lua").read_text() for part in ("headroom", name))
+        text = "".join((LUA / f"caches/cache_{part}.lua").read_text()
+                       for part in ("headroom", name))
         return connection("EVAL", text, len(keys), *keys, *args)
 
     assert run(m.old, "put")[0] == b"ok"

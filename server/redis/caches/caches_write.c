@@ -34,7 +34,7 @@ static struct rk_slice flag(bool is_set)
     return is_set ? RK_SLICE_LITERAL("1") : RK_SLICE_EMPTY;
 }
 
-/* For lua/cache_headroom.lua: whether any master has a memory limit. */
+/* For lua/caches/cache_headroom.lua: whether any master has a memory limit. */
 static struct rk_slice limited_flag(const struct rk_redis_caches *caches)
 {
     for (uint32_t i = 1; i <= rk_redis_node_count(caches->redis); i++) {
