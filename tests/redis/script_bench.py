@@ -68,6 +68,8 @@ def script(name, parts=PARTS, has_clock=True):
                  "queue_fanout.lua", "queue_enter.lua")
     if name in ("queue_admin.lua", "queue_import.lua"):
         parts = (*parts, "queue_settings.lua")
+    if name in ("queue_admin.lua", "queue_read.lua"):
+        parts = (*parts, "queue_reclaim.lua")
     return clock + "\n".join((LUA / part).read_text() for part in (*parts, name))
 
 
@@ -78,7 +80,8 @@ class Topics:
     SCRIPTS = {op: f"queue_{file}.lua" for file, ops in {
         "publish": ["publish"], "consume": ["consume"],
         "settle": ["ack", "nack", "extend", "progress", "return", "delete"],
-        "admin": ["configure", "pause", "resume", "purge", "number"], "redrive": ["redrive"],
+        "admin": ["configure", "pause", "resume", "purge", "drop", "number"],
+        "redrive": ["redrive"],
         "deliver": ["deliver"],
         "relay": ["routes", "outbox", "outbox_read", "outbox_trim", "watch", "poll",
                   "watermark"],
@@ -194,7 +197,8 @@ def contents(redis):
 class Refused(Exception):
     def __init__(self, answer):
         super().__init__(f"{answer[0]} {answer[3:]}")
-        self.status, self.field, self.text, self.number = answer[0], *answer[3:6]
+        self.status = answer[0]
+        self.field, self.text, self.number = answer[3:6] or (b"", b"", 0)
 
 
 def crc32c(data, crc=0):

@@ -50,6 +50,15 @@ local function begin(grows)
     if grows then call('RPUSHX', KEYS[3], '') else call('UNLINK', KEYS[3]) end
 end
 
+-- Whether Redis is at maxmemory; false after the first write. If it is not, this takes the place of
+-- begin and costs no more.
+local function lacks_memory()
+    if has_begun then return false end
+    local reply = redis.pcall('RPUSHX', KEYS[3], '')
+    has_begun = type(reply) ~= 'table'
+    return not has_begun and reply.err:find('OOM', 1, true) ~= nil
+end
+
 -- %d is several times faster, but has only 32 bits on some platforms.
 local function text(number)
     return format(number * number < 2 ^ 60 and '%d' or '%.0f', number)
@@ -252,6 +261,22 @@ local function number_read(bytes, at)
         if byte < 128 then return number, at end
         scale = scale * 128
     end
+end
+
+-- The number of a message within its topic. core/api/delivery_id.h has the format of the ID.
+local function id_number(id)
+    local bytes, bits, count = '', 0, 0
+    for i = 2, #id do
+        local digit = id:byte(i)
+        bits, count = bits * 32 + (digit >= 97 and digit - 97 or digit - 24), count + 5
+        if count >= 8 then
+            count = count - 8
+            bytes, bits = bytes .. string.char(math.floor(bits / 2 ^ count)), bits % 2 ^ count
+        end
+    end
+    -- The version, the slot and the history come first. The number has the lowest 40 bits.
+    local low = bytes:match('^.[\128-\255]*.[\128-\255]*.(......)')
+    return low and number_read(low .. '\0', 1) % 2 ^ 40 or 0
 end
 
 local function number_write(number)

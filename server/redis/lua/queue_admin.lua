@@ -108,6 +108,7 @@ function admin.drop(topic)
         if not one.is_absent then
             set_usual(one)
             set(one, 'dropped', one.last) -- see window_find
+            drop_reclaim_begin(one)
         end
         if one.tenants then
             one.tenants.configure(one,
@@ -127,7 +128,7 @@ end
 local function main()
     local answer = repeated_answer()
     if answer then return answer end
-    begin(ARGV[1] == 'configure')
+    begin(ARGV[1] == 'configure' and topic_open(KEYS[1], ARGV[2] == '1').is_absent)
     forget()
     answer = admin[ARGV[1]](topic_begin())
     if answer[1] <= 0 then return remember(answer) end
