@@ -9,11 +9,9 @@
 
 enum { PATH_SIZE = 4096, LINE_SIZE = 8192, FIELDS_MAX = 64 };
 
-/* A hierarchy of control groups: where it is mounted, and which of its groups stands there.
- */
-struct hierarchy {
-    bool is_found;
-    char mount[PATH_SIZE], root[PATH_SIZE];
+/* A mount of a cgroup hierarchy: its path, and the group that is visible there. */
+struct mount {
+    const char *path, *group;
 };
 
 static uint64_t parse_limit(const char *text)
@@ -66,9 +64,24 @@ static bool has_word(const char *words, const char *word)
     return false;
 }
 
-/* "36 35 98:0 /root /mount options ... - type source options": the last three stand behind
- * a lone "-", since there is any number of fields before it. */
-static void mount_take(char *line, struct hierarchy *one, struct hierarchy *two)
+/* mountinfo writes a space, tab, newline or backslash in a path as three octal digits. */
+static const char *unescape(char *path)
+{
+    char *out = path;
+    for (const char *at = path; *at != '\0'; out++) {
+        bool is_escape = at[0] == '\\' && strspn(at + 1, "01234567") >= 3;
+        *out = is_escape ? (char)((at[1] - '0') << 6 | (at[2] - '0') << 3 | (at[3] - '0'))
+                         : at[0];
+        at += is_escape ? 4 : 1;
+    }
+    *out = '\0';
+    return path;
+}
+
+/* "36 35 98:0 /root /mount options ... - type source options": the last three follow a
+ * lone "-", since there is any number of fields before it. False: the line is not a mount
+ * of this version's memory controller. *out points into the line. */
+static bool mount_parse(struct mount *out, char *line, bool is_two)
 {
     char *fields[FIELDS_MAX], *rest = NULL;
     int count = 0, end = 0;
@@ -77,39 +90,27 @@ static void mount_take(char *line, struct hierarchy *one, struct hierarchy *two)
         fields[count++] = field;
     while (end < count && strcmp(fields[end], "-") != 0)
         end++;
-    if (end < 6 || end + 3 >= count) return;
-    bool is_two = strcmp(fields[end + 1], "cgroup2") == 0;
-    bool is_one =
-        strcmp(fields[end + 1], "cgroup") == 0 && has_word(fields[end + 3], "memory");
-    struct hierarchy *to = is_two ? two : one;
-    if ((!is_one && !is_two) || to->is_found) return;
-    to->is_found = true;
-    (void)snprintf(to->root, sizeof(to->root), "%s", fields[3]);
-    (void)snprintf(to->mount, sizeof(to->mount), "%s", fields[4]);
+    if (end < 6 || end + 3 >= count) return false;
+    if (strcmp(fields[end + 1], is_two ? "cgroup2" : "cgroup") != 0) return false;
+    *out = (struct mount){.path = unescape(fields[4]), .group = unescape(fields[3])};
+    return is_two || has_word(fields[end + 3], "memory");
 }
 
-static void mounts_find(const char *root, struct hierarchy *one, struct hierarchy *two)
+/* The path of a group below the mount. NULL: the mount does not contain it. */
+static const char *path_below(const struct mount *mount, const char *group)
 {
-    char path[PATH_SIZE], line[LINE_SIZE];
-    (void)snprintf(path, sizeof(path), "%s/proc/self/mountinfo", root);
-    FILE *file = fopen(path, "re");
-    if (file == NULL) return;
-    while (fgets(line, sizeof(line), file) != NULL)
-        mount_take(line, one, two);
-    (void)fclose(file);
+    size_t size = strcmp(mount->group, "/") == 0 ? 0 : strlen(mount->group);
+    if (strncmp(group, mount->group, size) != 0) return NULL;
+    return group[size] == '\0' || group[size] == '/' ? group + size : NULL;
 }
 
-/* From the process's group up to the one that is mounted: each bounds all below it. */
-static uint64_t lowest(const char *root, const struct hierarchy *in, const char *group,
+/* From the process's group up to the one that is mounted: each limits all below it. */
+static uint64_t lowest(const char *root, const struct mount *mount, const char *below,
                        bool is_two)
 {
-    char path[2 * PATH_SIZE + LINE_SIZE];
-    size_t skip = strcmp(in->root, "/") == 0 ? 0 : strlen(in->root);
-    /* A container may see its own group as the root and be told the path outside. */
-    bool is_below = strncmp(group, in->root, skip) == 0;
-    (void)snprintf(path, sizeof(path), "%s%s%s", root, in->mount,
-                   is_below ? group + skip : "");
-    size_t top = strlen(root) + strlen(in->mount);
+    char path[PATH_SIZE + 2 * LINE_SIZE];
+    (void)snprintf(path, sizeof(path), "%s%s%s", root, mount->path, below);
+    size_t top = strlen(root) + strlen(mount->path);
     uint64_t limit = UINT64_MAX;
     for (;;) {
         uint64_t own = read_limit(path, is_two ? "memory.max" : "memory.limit_in_bytes");
@@ -124,12 +125,35 @@ static uint64_t lowest(const char *root, const struct hierarchy *in, const char 
     }
 }
 
+/* The lowest limit in all mounts that contain the group. A container may be told a path
+ * from outside, which none contains. Its own group is then that of the first mount. */
+static uint64_t group_limit(const char *root, const char *group, bool is_two)
+{
+    char path[PATH_SIZE], line[LINE_SIZE];
+    uint64_t limit = UINT64_MAX, first = UINT64_MAX;
+    bool is_first = true, is_contained = false;
+    (void)snprintf(path, sizeof(path), "%s/proc/self/mountinfo", root);
+    FILE *file = fopen(path, "re");
+    if (file == NULL) return limit;
+    while (fgets(line, sizeof(line), file) != NULL) {
+        struct mount mount;
+        if (!mount_parse(&mount, line, is_two)) continue;
+        if (is_first) first = lowest(root, &mount, "", is_two);
+        is_first = false;
+        const char *below = path_below(&mount, group);
+        if (below == NULL) continue;
+        is_contained = true;
+        uint64_t own = lowest(root, &mount, below, is_two);
+        if (own < limit) limit = own;
+    }
+    (void)fclose(file);
+    return is_contained ? limit : first;
+}
+
 uint64_t rk_memory_group_limit(const char *root)
 {
-    struct hierarchy one = {0}, two = {0};
     char path[PATH_SIZE], line[LINE_SIZE];
     uint64_t limit = UINT64_MAX;
-    mounts_find(root, &one, &two);
     (void)snprintf(path, sizeof(path), "%s/proc/self/cgroup", root);
     FILE *file = fopen(path, "re");
     if (file == NULL) return limit;
@@ -142,9 +166,8 @@ uint64_t rk_memory_group_limit(const char *root)
         *group++ = '\0';
         group[strcspn(group, "\n")] = '\0';
         bool is_two = names[0] == '\0' && strcmp(line, "0") == 0;
-        const struct hierarchy *in = is_two ? &two : &one;
-        if (!in->is_found || (!is_two && !has_word(names, "memory"))) continue;
-        uint64_t own = lowest(root, in, group, is_two);
+        if (!is_two && !has_word(names, "memory")) continue;
+        uint64_t own = group_limit(root, group, is_two);
         if (own < limit) limit = own;
     }
     (void)fclose(file);

@@ -62,6 +62,26 @@ static const struct given givens[] = {
       {"/cg/memory/memory.stat",
        "rss 5\nhierarchical_memory_limit 80\nhierarchical_memsw_limit 70\n"}},
      80},
+    /* The kernel escapes spaces and backslashes in mountinfo, but not in the group. */
+    {"0::/a b/c\n",
+     "30 23 0:26 /a\\040b /my\\040c\\134g rw - cgroup2 cgroup2 rw\n",
+     {{"/my c\\g/c/memory.max", "70\n"}},
+     70},
+    /* The first mount shows another group, whose name is even a prefix of this one. */
+    {"0::/ab/c\n",
+     "29 23 0:26 /a /other rw - cgroup2 cgroup2 rw\n" V2,
+     {{"/other/memory.max", "10\n"}, {"/cg/ab/c/memory.max", "60\n"}},
+     60},
+    /* A later mount shows more of the parents. */
+    {"0::/a/b\n",
+     "29 23 0:26 /a/b /own rw - cgroup2 cgroup2 rw\n" V2,
+     {{"/own/memory.max", "60\n"}, {"/cg/a/memory.max", "50\n"}},
+     50},
+    /* No mount contains the group: the first one is taken for it. */
+    {"0::/x\n",
+     "29 23 0:26 /docker/y /cg rw - cgroup2 cgroup2 rw\n",
+     {{"/cg/memory.max", "40\n"}},
+     40},
 };
 
 static void put(const char *root, const char *path, const char *text)
