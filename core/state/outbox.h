@@ -25,4 +25,9 @@ bool rk_machine_source_next(const struct rk_machine *machine, struct rk_slice af
 bool rk_machine_convert_request(const struct rk_machine *machine, uint64_t bytes,
                                 struct rk_buf *out);
 
+struct rk_residency;
+/* Where the entries of a topic's outboxes are, in O(its outboxes). See state/backlog.h. */
+void rk_machine_outbox_residency(const struct rk_machine *machine, struct rk_slice topic,
+                                 struct rk_residency *out);
+
 #endif

@@ -102,6 +102,23 @@ def test_doctor_lists_the_largest_topics(node):
 
 
 @embedded
+def test_doctor_counts_outboxes():
+    with Cluster(size=1, flags=["--memory-bytes", "128MiB", "--groups", "1"]) as nodes:
+        node = nodes.wait_ready()["n1"]
+        for number in range(12):  # more than doctor lists
+            ok(node, "/queue/publish", topic=f"small{number}", data=1)
+        ok(node, "/queue/configure", topic="slow", messages_max=1)
+        for topic in COUNTS:
+            ok(node, "/queue/subscribe", topic=topic, to="slow")
+        fill(node)
+        text = doctor(node)[1]
+        assert re.search(r"^LARGEST TOPICS .*\na/mail .*\nb/images ", text, re.M), text
+        line = found(node)["a/mail"]
+        assert line["disk_messages"] > 0
+        assert line["memory_bytes"] + line["disk_bytes"] >= line["outbox"] * SIZE > 0
+
+
+@embedded
 @pytest.mark.slow
 def test_a_token_sees_only_its_own_topics(fresh, tmp_path, monkeypatch):
     (tmp_path / "token").write_text(ADMIN)

@@ -12,6 +12,7 @@ enum {
     GROWTH_PERCENT = 25, /* a warning if the disk allows the backlog less growth */
     TOPICS_SHOWN = 10,
     SEARCH_STEPS_MAX = 500, /* each examines 2,000 topics */
+    TABLE_PAGE = 1000,
 };
 
 static const json_t *backlog_of(const struct diagnosis *diagnosis, const json_t *node)
@@ -121,41 +122,79 @@ static double usage_size(const json_t *usage)
     return document_number(usage, "memory_bytes") + document_number(usage, "disk_bytes");
 }
 
+static double outbox_size(const json_t *topic)
+{
+    return document_number(topic, "outbox_bytes");
+}
+
 /* Keeps the TOPICS_SHOWN largest topics, the largest first. */
-static void topics_insert(json_t *topics, const json_t *found)
+static void topics_insert(json_t *topics, json_t *found, double (*size)(const json_t *))
 {
     const char *name = document_text(found, "topic");
+    if (size(found) == 0) return;
     size_t at = json_array_size(topics);
     for (size_t i = 0; i < at; i++)
         if (strcmp(document_text(json_array_get(topics, i), "topic"), name) == 0) return;
-    while (at > 0 && usage_size(json_array_get(topics, at - 1)) < usage_size(found))
+    while (at > 0 && size(json_array_get(topics, at - 1)) < size(found))
         at--;
-    (void)json_array_insert_new(topics, at, usage_new("topic", name, found));
+    (void)json_array_insert(topics, at, found);
     (void)json_array_remove(topics, TOPICS_SHOWN);
 }
 
+struct scan {
+    const char *operation, *sort, *prefix;
+    uint64_t limit;
+    double (*size)(const json_t *topic);
+};
+
 /* A failed request adds no topics, because the token may lack the permission. */
-static void topics_search(json_t *topics, const struct cli *cli, const char *sort)
+static void topics_scan(json_t *topics, const struct cli *cli, struct scan scan)
 {
     json_t *page = NULL;
     for (int step = 0; step < SEARCH_STEPS_MAX; step++) {
         const char *after = json_string_value(json_object_get(page, "after"));
         if (step > 0 && after == NULL) break;
-        struct cli_field fields[] = {{"limit", NULL, TOPICS_SHOWN, false},
-                                     {"sort", sort, 0, false},
+        struct cli_field fields[] = {{"limit", NULL, scan.limit, false},
+                                     {"sort", scan.sort, 0, false},
+                                     {"prefix", scan.prefix, 0, false},
                                      {"after", after, 0, false}};
-        char *request = cli_object(fields, 3);
+        char *request = cli_object(fields, 4);
         rukun_error err;
         rukun_error_init(&err);
         json_decref(page);
-        page = request != NULL ? cli_ask(cli, "queue.find", request, &err) : NULL;
+        page = request != NULL ? cli_ask(cli, scan.operation, request, &err) : NULL;
         free(request);
         const json_t *found = json_object_get(page, "topics");
         for (size_t i = 0; i < json_array_size(found); i++)
-            if (usage_size(json_array_get(found, i)) > 0)
-                topics_insert(topics, json_array_get(found, i));
+            topics_insert(topics, json_array_get(found, i), scan.size);
     }
     json_decref(page);
+}
+
+/* The ranking by "bytes" counts neither dead letters nor outboxes. */
+static json_t *largest_topics(const struct cli *cli)
+{
+    json_t *topics = json_array(), *sources = json_array(), *usages = json_array(), *topic;
+    size_t i;
+    topics_scan(topics, cli,
+                (struct scan){"queue.find", "bytes", NULL, TOPICS_SHOWN, usage_size});
+    topics_scan(topics, cli,
+                (struct scan){"queue.find", "dead", NULL, TOPICS_SHOWN, usage_size});
+    topics_scan(sources, cli,
+                (struct scan){"queue.table", NULL, NULL, TABLE_PAGE, outbox_size});
+    json_array_foreach(sources, i, topic)
+    {
+        const char *name = document_text(topic, "topic");
+        topics_scan(topics, cli, (struct scan){"queue.find", "name", name, 1, usage_size});
+    }
+    json_array_foreach(topics, i, topic)
+    {
+        const char *name = document_text(topic, "topic");
+        (void)json_array_append_new(usages, usage_new("topic", name, topic));
+    }
+    json_decref(topics);
+    json_decref(sources);
+    return usages;
 }
 
 json_t *diagnosis_backlog(const struct diagnosis *diagnosis, const struct cli *cli)
@@ -175,11 +214,7 @@ json_t *diagnosis_backlog(const struct diagnosis *diagnosis, const struct cli *c
         json_decref(nodes);
         return NULL;
     }
-    json_t *topics = json_array();
-    if (cli->client != NULL) {
-        topics_search(topics, cli, "bytes");
-        topics_search(topics, cli, "dead"); /* "bytes" does not count dead letters */
-    }
+    json_t *topics = cli->client != NULL ? largest_topics(cli) : json_array();
     return json_pack("{s:o,s:o}", "nodes", nodes, "topics", topics);
 }
 

@@ -5,6 +5,7 @@
 
 #include "base/slot.h"
 #include "state/figures.h"
+#include "state/outbox.h"
 #include "state/outbox/outboxes.h"
 
 enum {
@@ -116,6 +117,23 @@ bool rk_machine_topic_residency(const struct rk_machine *machine, struct rk_slic
     *out = (struct rk_residency){0};
     if (found != NULL) residency_add(out, found, 1);
     return found != NULL;
+}
+
+void rk_machine_outbox_residency(const struct rk_machine *machine, struct rk_slice topic,
+                                 struct rk_residency *out)
+{
+    const struct rk_source *source = rk_source_find(machine, topic);
+    struct rk_names_walk walk;
+    *out = (struct rk_residency){0};
+    if (source == NULL || source->entry_count == 0) return;
+    rk_names_walk_begin(&walk, &source->outboxes, RK_SLICE_EMPTY, RK_SLICE_EMPTY);
+    for (struct rk_name_node *node; (node = rk_names_walk_next(&walk)) != NULL;) {
+        const struct rk_outbox *outbox = RK_CONTAINER(node, struct rk_outbox, name_node);
+        if (outbox->queue != NULL)
+            residency_add(out, outbox->queue, 1);
+        else
+            out->hot_bytes += outbox->bytes;
+    }
 }
 
 static uint64_t since(struct rk_ref ref, uint64_t now, uint64_t most)

@@ -4,6 +4,7 @@
 #include "base/slot.h"
 #include "host/host.h"
 #include "state/backlog.h"
+#include "state/outbox.h"
 
 static void usage_add(struct rk_topic_usage *sum, const struct rk_residency *part)
 {
@@ -39,6 +40,8 @@ void rk_topic_usage(struct rk_topic_usage *out, const struct rk_host *host,
     *out = (struct rk_topic_usage){0};
     if (machine == NULL) return;
     if (rk_machine_topic_residency(machine, topic, &part)) usage_add(out, &part);
+    rk_machine_outbox_residency(machine, topic, &part);
+    usage_add(out, &part);
     if (rk_topic_base(topic).size != topic.size) return;
 
     RK_ASSERT(topic.size + suffix.size <= sizeof(dead));

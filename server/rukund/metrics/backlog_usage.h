@@ -18,7 +18,7 @@ struct rk_node_backlog {
 /* O(groups). */
 void rk_node_backlog(struct rk_node_backlog *out, struct rk_host *host,
                      const struct rk_host_backlog *store);
-/* A topic together with its dead letters. Zero if there is neither. */
+/* A topic together with its dead letters and outboxes. Zero if there are none. */
 void rk_topic_usage(struct rk_topic_usage *out, const struct rk_host *host,
                     struct rk_slice topic);
 #endif
