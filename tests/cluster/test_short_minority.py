@@ -2,7 +2,6 @@
 disk space. It catches up once the data fits again."""
 
 import itertools
-import time
 
 import pytest
 from harness import mounts
@@ -62,12 +61,11 @@ def test_a_learner_with_too_little_memory_falls_behind_alone():
 
 
 def stays_short(node):
-    """Whether its memory level is still raised after it has applied everything and been idle."""
-    node.post("/cache/stats", {})
-    for _ in range(20):
+    """Whether its memory level stays raised for many reads, which wait until it has caught up."""
+    for _ in range(300):
+        node.post("/cache/stats", {})
         if node.metric("rukun_memory_level") == 0:
             return False
-        time.sleep(0.1)
     return True
 
 
