@@ -1,8 +1,10 @@
 """Nodes whose memory is full: publishes are rejected, other requests go on, and a node that is
 killed at that moment restarts within the same limit.
 
-Waiting messages move to disk, so these tests fill the memory with messages in flight."""
+Waiting messages move to disk, so these tests fill the memory with messages in flight. Those may
+take only half of it, and a cache that never evicts takes the rest."""
 
+import itertools
 import os
 import shutil
 import threading
@@ -16,6 +18,7 @@ pytestmark = pytest.mark.skipif(not shutil.which("prlimit"), reason="no prlimit"
 
 BODY = "m" * 1000
 DAY_MS = 86400_000
+KEYS = itertools.count()
 
 
 class Callers:
@@ -74,6 +77,10 @@ class Callers:
             taken = self._ask(number, "/queue/consume", topic=f"full{number}", max=200,
                               visibility_ms=DAY_MS)
             assert taken.status in (200, 507), taken
+            if taken.status == 507:
+                stored = self._ask(number, "/cache/put", cache="ballast", key=str(next(KEYS)),
+                                   value=BODY * 500)
+                assert stored.status in (200, 507), stored
 
     def lock(self, number):
         name = f"lock{number}"
@@ -107,6 +114,7 @@ def test_a_full_memory_hurts_only_who_fills_it(megabytes, seconds):
         cluster.start()
         cluster.wait_ready()
         with cluster["n1"].connect() as rpc:
+            rpc.call("cache.configure", cache="ballast", policy="none", bytes_max=1 << 30)
             for number in range(2 * (10 + seconds // 8)):  # A consumer takes under 100 per second.
                 rpc.call("queue.publish", topic=f"waiting{number % 2}",
                          messages=[{"data": BODY}] * 1000)
