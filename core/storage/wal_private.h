@@ -85,7 +85,7 @@ RK_MUST_CHECK enum rk_status rk_wal_roll(struct rk_wal *wal,
 void rk_wal_recycle(struct rk_wal *wal);
 /* Finds the oldest segment that is needed. */
 void rk_wal_find_oldest(struct rk_wal *wal);
-/* Removes one spare file above the bound. */
+/* Removes one spare file that is above the bound, or short although there is space. */
 RK_MUST_CHECK enum rk_status rk_wal_shrink(struct rk_wal *wal, bool *out_removed,
                                            struct rk_storage_error *error);
 uint64_t rk_wal_limit(const struct rk_wal *wal, uint64_t live_bytes);

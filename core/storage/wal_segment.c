@@ -1,9 +1,16 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "storage/wal_private.h"
+#include "storage/wal_release.h"
 
 #include <inttypes.h>
 #include <stdio.h>
+
+enum {
+    PAGE = 4096,
+    SHORT_MIN = 16 << 10, /* the size of a segment on a full disk: at least this, */
+    SHORT_DIVISOR = 4,    /* and this part of the free space, which snapshots need too */
+};
 
 static const char fill_name[] = "fill.tmp";
 
@@ -37,12 +44,17 @@ uint64_t rk_wal_limit(const struct rk_wal *wal, uint64_t live_bytes)
                                                    : least;
 }
 
-/* Whether a large segment fits and leaves as much again. */
-static bool has_space(const struct rk_wal *wal, uint64_t size)
+static uint64_t free_bytes(const struct rk_wal *wal, uint64_t if_unknown)
 {
     struct rk_fs_space space;
-    return wal->fs->space(wal->fs, &space, wal->dir) == RK_OK &&
-           space.free_bytes / 2 >= size;
+    return wal->fs->space(wal->fs, &space, wal->dir) == RK_OK ? space.free_bytes
+                                                              : if_unknown;
+}
+
+/* Whether a segment fits and leaves as much again. */
+static bool has_space(const struct rk_wal *wal, uint64_t size)
+{
+    return free_bytes(wal, 0) / 2 >= size;
 }
 
 /* Large segments where the bound leaves room for them, or where the log is large anyway; on
@@ -59,7 +71,18 @@ static uint64_t next_size(const struct rk_wal *wal)
     return is_large && has_space(wal, later) ? later : first;
 }
 
-static enum rk_status fill_begin(struct rk_wal *wal, struct rk_storage_error *error)
+/* The size to try after a segment of `size` bytes did not fit. 0: there is none. */
+static uint64_t smaller_size(const struct rk_wal *wal, uint64_t size)
+{
+    if (size > wal->options.segment_first) return wal->options.segment_first;
+    if (size <= SHORT_MIN) return 0;
+    uint64_t space = free_bytes(wal, size);
+    uint64_t part = (space < size ? space : size) / SHORT_DIVISOR / PAGE * PAGE;
+    return part > SHORT_MIN ? part : SHORT_MIN;
+}
+
+static enum rk_status fill_begin(struct rk_wal *wal, uint64_t size,
+                                 struct rk_storage_error *error)
 {
     struct rk_wal_segment *segment = rk_calloc(1, sizeof(*segment));
     if (segment == NULL)
@@ -75,7 +98,7 @@ static enum rk_status fill_begin(struct rk_wal *wal, struct rk_storage_error *er
         rk_free(segment);
         return status;
     }
-    wal->fill = (struct rk_wal_fill){.segment = segment, .size = next_size(wal)};
+    wal->fill = (struct rk_wal_fill){.segment = segment, .size = size};
     return RK_OK;
 }
 
@@ -109,7 +132,12 @@ enum rk_status rk_wal_fill_step(struct rk_wal *wal, uint64_t bytes,
 {
     enum rk_status status = RK_OK;
     if (wal->fill.segment == NULL) {
-        status = fill_begin(wal, error);
+        uint64_t size = next_size(wal);
+        /* An attempt would take the last free space away from snapshots for a while. */
+        if (free_bytes(wal, size) < size)
+            return rk_storage_fail(error, RK_EFULL, "%s: no space for the next segment",
+                                   wal->dir);
+        status = fill_begin(wal, size, error);
         if (status != RK_OK) return status;
     }
     struct rk_wal_fill *fill = &wal->fill;
@@ -133,16 +161,27 @@ enum rk_status rk_wal_fill_step(struct rk_wal *wal, uint64_t bytes,
     return status;
 }
 
+/* Makes a spare segment at once. The write that needs it cannot wait for space, so a
+ * smaller segment will do. */
+static enum rk_status fill_now(struct rk_wal *wal, struct rk_storage_error *error)
+{
+    uint64_t size = wal->fill.segment != NULL ? wal->fill.size : next_size(wal);
+    enum rk_status status = RK_EFULL;
+    while (status == RK_EFULL && size != 0) {
+        status = wal->fill.segment != NULL ? RK_OK : fill_begin(wal, size, error);
+        if (status == RK_OK) status = rk_wal_fill_step(wal, UINT64_MAX, error);
+        if (status == RK_EFULL) size = smaller_size(wal, size);
+    }
+    return status;
+}
+
 /* A spare segment, made now if none is ready. */
 static enum rk_status take_spare(struct rk_wal *wal, struct rk_wal_segment **out,
                                  struct rk_storage_error *error)
 {
-    if (rk_list_is_empty(&wal->spare)) wal->stats.fill_stalls++;
-    while (rk_list_is_empty(&wal->spare)) {
-        /* A large one may have been begun when there was more space. */
-        bool is_large = wal->fill.size > wal->options.segment_first;
-        enum rk_status status = rk_wal_fill_step(wal, UINT64_MAX, error);
-        if (status == RK_EFULL && is_large) continue;
+    if (rk_list_is_empty(&wal->spare)) {
+        wal->stats.fill_stalls++;
+        enum rk_status status = fill_now(wal, error);
         if (status != RK_OK) return status;
     }
     struct rk_wal_segment *segment = rk_wal_segment_of(rk_list_first(&wal->spare));
@@ -247,30 +286,64 @@ void rk_wal_recycle(struct rk_wal *wal)
     }
 }
 
-enum rk_status rk_wal_shrink(struct rk_wal *wal, bool *out_removed,
-                             struct rk_storage_error *error)
+static enum rk_status spare_remove(struct rk_wal *wal, struct rk_wal_segment *segment,
+                                   struct rk_storage_error *error)
 {
-    *out_removed = false;
-    uint64_t bytes = wal->used_bytes + wal->spare_bytes;
-    if (wal->spare_count < 2 || bytes <= rk_wal_limit(wal, wal->live_bytes)) return RK_OK;
-    /* The largest goes: what is left over from a burst. */
-    struct rk_wal_segment *largest = NULL;
-    rk_list_each (link, &wal->spare) {
-        struct rk_wal_segment *segment = rk_wal_segment_of(link);
-        if (largest == NULL || segment->size > largest->size) largest = segment;
-    }
-    RK_ASSERT(largest != NULL);
-    enum rk_status status = wal->fs->unlink(wal->fs, largest->path);
+    enum rk_status status = wal->fs->unlink(wal->fs, segment->path);
     bool is_gone = status == RK_OK; /* never to be used again, whatever the sync says */
     if (is_gone) status = wal->fs->sync_dir(wal->fs, wal->dir);
     if (status != RK_OK)
-        rk_storage_fail(error, status, "cannot remove %s: %s", largest->path,
+        rk_storage_fail(error, status, "cannot remove %s: %s", segment->path,
                         rk_storage_reason(status));
     if (!is_gone) return status;
-    rk_list_remove(&largest->link);
+    rk_list_remove(&segment->link);
     wal->spare_count--;
-    wal->spare_bytes -= largest->size;
-    rk_wal_segment_free(wal, largest);
-    *out_removed = status == RK_OK;
+    wal->spare_bytes -= segment->size;
+    rk_wal_segment_free(wal, segment);
     return status;
+}
+
+/* A spare segment that is left over from a full disk or from a burst. NULL: none. */
+static struct rk_wal_segment *surplus(const struct rk_wal *wal)
+{
+    uint64_t first = wal->options.segment_first;
+    struct rk_wal_segment *largest = NULL;
+    rk_list_each (link, &wal->spare) {
+        struct rk_wal_segment *segment = rk_wal_segment_of(link);
+        if (segment->size < first && has_space(wal, first)) return segment;
+        if (largest == NULL || segment->size > largest->size) largest = segment;
+    }
+    bool is_over = wal->used_bytes + wal->spare_bytes > rk_wal_limit(wal, wal->live_bytes);
+    return wal->spare_count >= 2 && is_over ? largest : NULL;
+}
+
+enum rk_status rk_wal_shrink(struct rk_wal *wal, bool *out_removed,
+                             struct rk_storage_error *error)
+{
+    struct rk_wal_segment *segment = surplus(wal);
+    enum rk_status status = segment != NULL ? spare_remove(wal, segment, error) : RK_OK;
+    *out_removed = segment != NULL && status == RK_OK;
+    return status;
+}
+
+enum rk_status rk_wal_release(struct rk_wal *wal, uint64_t *out,
+                              struct rk_storage_error *error)
+{
+    struct rk_wal_segment *current = rk_wal_current(wal);
+    rk_list_each_safe (link, &wal->spare) {
+        enum rk_status status = spare_remove(wal, rk_wal_segment_of(link), error);
+        if (status != RK_OK) return status;
+    }
+    uint64_t unused = current->size > wal->offset ? current->size - wal->offset : 0;
+    uint64_t cut = unused / 2 / PAGE * PAGE;
+    *out = unused - cut;
+    if (cut == 0) return RK_OK;
+    enum rk_status status = wal->fs->truncate(current->file, current->size - cut);
+    if (status == RK_OK) status = wal->fs->datasync(current->file);
+    if (status != RK_OK)
+        return rk_storage_fail(error, status, "cannot truncate %s: %s", current->path,
+                               rk_storage_reason(status));
+    current->size -= cut;
+    wal->used_bytes -= cut;
+    return RK_OK;
 }

@@ -120,6 +120,24 @@ static void say_replace(struct rk_worker *worker)
                  RK_LOG_TEXT("command", command));
 }
 
+/* The node needs a log segment, the next one, and a snapshot of its largest group. */
+static void say_free_space(struct rk_worker *worker)
+{
+    char text[128];
+    uint64_t largest = 0;
+    const struct rk_machine *machine;
+    for (uint32_t id = 0;
+         worker->host != NULL && (machine = rk_host_machine(worker->host, id)) != NULL;
+         id++)
+        if (rk_machine_bytes(machine) > largest) largest = rk_machine_bytes(machine);
+    (void)snprintf(text, sizeof(text),
+                   "the disk has no space for the log; free at least %llu MiB on it, then "
+                   "start the node",
+                   (unsigned long long)((largest + 2 * RK_WAL_SEGMENT_FIRST) >> 20) + 1);
+    rk_log_event(&worker->log, RK_LOG_ERROR, text,
+                 RK_LOG_TEXT("data", worker->config->data));
+}
+
 static void io_fatal(void *context, enum rk_status status, const char *text)
 {
     struct rk_worker *worker = context;
@@ -131,6 +149,7 @@ static void io_fatal(void *context, enum rk_status status, const char *text)
     rk_log_event(&worker->log, RK_LOG_ERROR, "fatal error; the node is exiting",
                  RK_LOG_TEXT("reason", text), RK_LOG_TEXT("code", rk_status_text(status)));
     if (status == RK_ECORRUPT) say_replace(worker);
+    if (status == RK_EFULL) say_free_space(worker);
     /* An entry of a newer version needs an upgrade, not a recovery. */
     if (status != RK_EUNSUPPORTED) rk_crash_loop_dying();
     /* At once: nothing that was not durable may be acknowledged any more. */
@@ -285,6 +304,7 @@ static enum rk_status open_host(struct rk_worker *worker)
                      RK_LOG_TEXT("data", config->data), RK_LOG_TEXT("reason", error),
                      RK_LOG_TEXT("code", rk_status_text(status)));
     if (status == RK_ECORRUPT) say_replace(worker);
+    if (status == RK_EFULL) say_free_space(worker);
     return status;
 }
 

@@ -18,6 +18,10 @@ enum rk_status rk_backlog_new(struct rk_backlog **out, struct rk_loop *loop,
 void rk_backlog_free(struct rk_backlog *backlog); /* may be NULL */
 /* Lists the files without reading them. Call it before the first group opens. Blocks. */
 enum rk_status rk_backlog_scan(struct rk_backlog *backlog, struct rk_storage_error *error);
+/* Deletes files that no snapshot needs, until `size` bytes are freed. Replay creates those
+ * segments again, and keeps them in memory while the disk is full. Call it after all groups
+ * are open and before the first entry is applied. Blocks. Returns the bytes freed. */
+uint64_t rk_backlog_release(struct rk_backlog *backlog, uint64_t size);
 const char *rk_backlog_dir(const struct rk_backlog *backlog);
 void rk_backlog_status(const struct rk_backlog *backlog, struct rk_host_backlog *out);
 

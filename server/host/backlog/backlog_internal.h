@@ -143,7 +143,8 @@ struct rk_backlog {
     uint64_t scrub_number; /* of the segment verified last */
     struct rk_fs_space space;
     bool is_disk_low;
-    uint32_t log_budget; /* lines about corrupt files until the next beat */
+    uint64_t hysteresis_bytes; /* required in addition while the disk is low */
+    uint32_t log_budget;       /* lines about corrupt files until the next beat */
     struct rk_storage_error write_error, corrupt_error;
 };
 

@@ -19,9 +19,14 @@ static uint64_t smaller(uint64_t a, uint64_t b)
     return a < b ? a : b;
 }
 
+/* What the node has yet to write. */
+struct pending {
+    uint64_t message_bytes, snapshot_bytes;
+};
+
 /* Draining frees space only through a snapshot, which needs every segment on disk. So all
  * that is in memory must still fit when publishing stops, beside the largest snapshot. */
-static uint64_t pending_bytes(const struct rk_backlog *backlog)
+static struct pending pending_of(const struct rk_backlog *backlog)
 {
     uint64_t spillable = 0, largest = 0;
     for (uint32_t id = 0; id <= backlog->loop->group_count; id++) {
@@ -32,29 +37,44 @@ static uint64_t pending_bytes(const struct rk_backlog *backlog)
         spillable += totals.all.spillable_bytes;
         if (rk_machine_bytes(machine) > largest) largest = rk_machine_bytes(machine);
     }
-    return backlog->totals.unwritten_bytes + spillable + largest;
+    return (struct pending){backlog->totals.unwritten_bytes + spillable, largest};
 }
 
-static uint64_t required_bytes(const struct rk_backlog *backlog)
+static uint64_t margin_bytes(const struct rk_backlog *backlog)
+{
+    return smaller(backlog->space.total_bytes / MARGIN_SHARE, MARGIN_MAX);
+}
+
+static uint64_t required_bytes(const struct rk_backlog *backlog, struct pending pending)
 {
     const struct rk_host_metrics *metrics = &backlog->loop->metrics;
-    uint64_t margin = smaller(backlog->space.total_bytes / MARGIN_SHARE, MARGIN_MAX);
+    uint64_t margin = margin_bytes(backlog);
     uint64_t log_growth =
         metrics->log_limit - smaller(metrics->log_space, metrics->log_limit);
-    uint64_t hysteresis = backlog->is_disk_low ? margin / 8 : 0;
-    return backlog->reserve_bytes + pending_bytes(backlog) + margin +
-           smaller(log_growth, margin) + hysteresis;
+    return backlog->reserve_bytes + pending.message_bytes + pending.snapshot_bytes +
+           margin + smaller(log_growth, margin) + backlog->hysteresis_bytes;
+}
+
+/* On a low disk the waiting messages leave memory, and so both the current snapshots and
+ * the next one. That gain must not end the state, since new messages would undo it at once.
+ */
+static uint64_t hysteresis_bytes(const struct rk_backlog *backlog, struct pending pending)
+{
+    uint64_t margin = margin_bytes(backlog);
+    return smaller(margin / 8 + 2 * pending.message_bytes, margin);
 }
 
 void rk_space_review(struct rk_backlog *backlog)
 {
-    uint64_t required = required_bytes(backlog);
+    struct pending pending = pending_of(backlog);
+    uint64_t required = required_bytes(backlog, pending);
     /* Without a backlog the disk reserve alone decides. */
     bool is_low = backlog->totals.file_count > 0 && backlog->space.free_bytes < required;
     backlog->loop->metrics.backlog_required_bytes =
         backlog->totals.file_count > 0 ? required : 0;
     if (is_low == backlog->is_disk_low) return;
     backlog->is_disk_low = is_low;
+    backlog->hysteresis_bytes = is_low ? hysteresis_bytes(backlog, pending) : 0;
     if (is_low)
         rk_loop_log(backlog->loop, RK_LOG_WARN,
                     "disk is almost full (%" PRIu64 " bytes free, %" PRIu64
@@ -65,6 +85,31 @@ void rk_space_review(struct rk_backlog *backlog)
         rk_loop_log(backlog->loop, RK_LOG_INFO,
                     "the backlog has enough disk space again (%" PRIu64 " bytes free)",
                     backlog->space.free_bytes);
+}
+
+static uint64_t group_release(struct rk_backlog_group *group, uint64_t size, bool is_spare)
+{
+    struct rk_backlog *backlog = group->backlog;
+    uint64_t freed = 0;
+    for (size_t at = group->count; at-- > 0 && freed < size;) {
+        struct rk_copy *segment = group->segments[at];
+        if (segment->is_live || segment->is_spare != is_spare || !segment->has_file ||
+            rk_backlog_file_remove(backlog->fs, backlog->dir, &segment->id, NULL) != RK_OK)
+            continue;
+        freed += segment->file_size;
+        rk_copy_forget(backlog, segment);
+    }
+    return freed;
+}
+
+uint64_t rk_backlog_release(struct rk_backlog *backlog, uint64_t size)
+{
+    uint64_t freed = 0;
+    for (uint32_t id = 0; id <= backlog->loop->group_count; id++)
+        freed += group_release(&backlog->groups[id], UINT64_MAX, false);
+    for (uint32_t id = 0; id <= backlog->loop->group_count && freed < size; id++)
+        freed += group_release(&backlog->groups[id], size - freed, true);
+    return freed;
 }
 
 bool rk_backlog_is_disk_low(const struct rk_backlog *backlog)

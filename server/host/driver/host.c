@@ -1,10 +1,15 @@
 #include "host/driver/host_internal.h"
 
 #include "base/mutant.h"
+#include "storage/wal_release.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 
-enum { PASSES = 8 }; /* over all groups in one flush */
+enum {
+    PASSES = 8,        /* over all groups in one flush */
+    START_DIVISOR = 4, /* of a log segment: the free space that a starting node wants */
+};
 
 static bool set_text(char *out, size_t size, const char *text)
 {
@@ -133,6 +138,29 @@ static enum rk_status groups_recover(struct rk_host *host, struct rk_wal_recover
     return rk_node_begin(host->node, false);
 }
 
+/* Consumes and purges free space only through a snapshot. On a full disk, the node makes
+ * space for that and for its log from what it can do without. */
+static enum rk_status space_make(struct rk_host *host, uint64_t segment_size,
+                                 struct rk_storage_error *why)
+{
+    struct rk_fs_space before, after;
+    uint64_t wanted = segment_size / START_DIVISOR, log_room = 0;
+    if (host->fs->space(host->fs, &before, host->wal_dir) != RK_OK ||
+        before.free_bytes >= wanted)
+        return RK_OK;
+    enum rk_status status = rk_wal_release(host->wal, &log_room, why);
+    if (status != RK_OK || host->fs->space(host->fs, &after, host->wal_dir) != RK_OK)
+        return status;
+    uint64_t room = after.free_bytes + log_room;
+    room += rk_backlog_release(host->loop.backlog, room < wanted ? wanted - room : 0);
+    rk_loop_log(
+        &host->loop, RK_LOG_WARN,
+        "the disk is full; the node starts with %" PRIu64
+        " bytes for its log and snapshots; free space, or purge or consume messages",
+        room);
+    return RK_OK;
+}
+
 static enum rk_status recover(struct rk_host *host, const struct rk_host_options *options,
                               struct rk_storage_error *why)
 {
@@ -168,6 +196,8 @@ static enum rk_status recover(struct rk_host *host, const struct rk_host_options
     if (status == RK_OK && beginning.digest != 0)
         rk_node_beginning_is(host->node, &beginning);
     if (status == RK_OK && loop->number != 0) status = groups_recover(host, found, why);
+    if (status == RK_OK && loop->number != 0)
+        status = space_make(host, wal_options.segment_first, why);
     rk_wal_recovered_fini(found);
     rk_free(found);
     return status;

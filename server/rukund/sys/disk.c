@@ -164,6 +164,7 @@ static void *run(void *context)
 {
     struct rk_disk *disk = context;
     bool is_alive = true;
+    poll_reserve(disk); /* on a full disk, even the first batch may need the reserve */
     (void)pthread_mutex_lock(&disk->mutex);
     while (is_alive) {
         uint64_t wait_ms = disk->is_tended ? RK_RESERVE_POLL_MS : RK_WAL_IDLE_MS;

@@ -5,6 +5,7 @@
 #include "base/alloc.h"
 #include "base/crc32c.h"
 #include "storage/wal_format.h"
+#include "storage/wal_release.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -273,6 +274,44 @@ static void test_small_segments_on_a_nearly_full_disk(void **state)
     driver_fini(&driver);
 }
 
+/* After a release, the log goes on in short segments, and later replaces them. */
+static void test_release_and_short_segments(void **state)
+{
+    (void)state;
+    struct driver driver;
+    uint64_t room = 0, first = 256 << 10;
+    bool is_more = true;
+    driver_init(&driver, 13);
+    driver.options.segment_first = driver.options.segment_later = first;
+    assert_int_equal(driver_open(&driver, NULL), RK_OK);
+    assert_int_equal(rk_wal_tend(driver.wal, true, &is_more, NULL), RK_OK);
+    reopen(&driver);
+    uint64_t used = rk_memfs_used(driver.memfs);
+    assert_int_equal(rk_wal_release(driver.wal, &room, NULL), RK_OK);
+    assert_in_range(room, first / 2 - 4096, first / 2 + 4096);
+    assert_true(used - rk_memfs_used(driver.memfs) > first + first / 4);
+
+    rk_memfs_set_capacity(driver.memfs, rk_memfs_used(driver.memfs) + first / 2);
+    for (int i = 0; i < 100; i++) {
+        driver_append(&driver, 0, 1, 1, 1900);
+        assert_int_equal(driver_write(&driver), RK_OK);
+    }
+    reopen(&driver);
+    driver_check(&driver, false);
+
+    rk_memfs_set_capacity(driver.memfs, 4 * first);
+    driver_hard(&driver, 0, (struct rk_raft_hard_state){.term = 1, .commit = 100});
+    driver_snapshot(&driver, 0, 100);
+    assert_int_equal(driver_write(&driver), RK_OK);
+    for (int i = 0; i < 100; i++)
+        assert_int_equal(rk_wal_tend(driver.wal, true, &is_more, NULL), RK_OK);
+    rk_wal_space(driver.wal, 0, &driver.space);
+    assert_int_equal(driver.space.file_bytes - driver.space.used_bytes, first);
+    reopen(&driver);
+    driver_check(&driver, false);
+    driver_fini(&driver);
+}
+
 /* The bytes of version 1, as written by the first release. */
 static const uint8_t golden_head[] = {
 #include "golden_segment.inc"
@@ -450,6 +489,7 @@ int main(void)
         cmocka_unit_test(test_grows_and_shrinks),
         cmocka_unit_test(test_full_disk),
         cmocka_unit_test(test_small_segments_on_a_nearly_full_disk),
+        cmocka_unit_test(test_release_and_short_segments),
         cmocka_unit_test(test_golden_write),
         cmocka_unit_test(test_golden_read),
         cmocka_unit_test(test_unknown_version),

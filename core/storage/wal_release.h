@@ -1,0 +1,13 @@
+/* wal_release.h - returns preallocated space of the write-ahead log to a full disk. */
+#ifndef RK_STORAGE_WAL_RELEASE_H
+#define RK_STORAGE_WAL_RELEASE_H
+
+#include "storage/wal.h"
+
+/* Deletes the spare segments, and cuts off half of the unused end of the current one. Call
+ * it after rk_wal_open and before the first write. *out: the bytes that the log can still
+ * take without new space.
+ * RK_EIO, RK_EFULL: the log is intact, but must not be written. */
+RK_MUST_CHECK enum rk_status rk_wal_release(struct rk_wal *wal, uint64_t *out,
+                                            struct rk_storage_error *error);
+#endif

@@ -1,0 +1,82 @@
+"""A node restarts on a disk without a free byte, after its reserve is used up."""
+
+import contextlib
+import re
+
+import pytest
+from harness import mounts
+from harness.backlog_load import Backlog, leader, segments
+from harness.resident import MIB
+from harness.rukun_cluster import wait_until
+
+pytestmark = pytest.mark.embedded("messages are in Redis")
+
+
+@pytest.fixture
+def cluster():
+    mounts.need_mounts()
+    flags = ["--memory-bytes", "64MiB", "--groups", "1"]
+    with mounts.DiskCluster(1, flags=flags) as nodes:
+        yield nodes
+
+
+def take_all_space(cluster, node):
+    (node.data / "reserve").unlink(missing_ok=True)
+    cluster.disk(node).fill()
+
+
+def exhaust_log(cluster, node):
+    """Requests that add no data are accepted until the node cannot write its log."""
+    disk = cluster.disk(node)
+    node.process.allow_exit(70)
+    with contextlib.suppress(OSError, EOFError), node.connect() as rpc:
+        while True:
+            take_all_space(cluster, node)
+            keys = [f"{n:0500}" for n in range(100)]
+            for number in [rpc.send("cache.delete", key=key) for key in keys]:
+                rpc.wait(number)
+    node.wait_exit(70)
+    disk.fill()
+
+
+def check_space_returns(cluster, node):
+    wait_until(lambda: not segments(node), 60, "the segments are deleted")
+    assert node.is_running and cluster.disk(node).free() > MIB
+
+
+def test_a_purge_frees_space_with_the_help_of_the_preallocated_log(cluster):
+    node = leader(cluster)
+    with node.connect() as rpc:
+        Backlog("jobs", size=16_000, batch=25).publish(rpc, 600)
+    wait_until(lambda: segments(node), 30, "messages move to disk")
+    assert node.get("/snapshot").status == 200
+    node.stop()
+    take_all_space(cluster, node)
+    node.start()
+    assert leader(cluster).post("/queue/purge", {"topic": "jobs"}).status == 200
+    check_space_returns(cluster, node)
+
+
+@pytest.mark.full
+def test_consumers_free_space_after_the_log_was_exhausted(cluster):
+    node, backlog = leader(cluster), Backlog("jobs", size=16_000, batch=25)
+    with node.connect() as rpc:
+        backlog.publish(rpc, 750)
+    wait_until(lambda: len(segments(node)) > 1, 30, "messages move to disk")
+    exhaust_log(cluster, node)
+    node.start()
+    with leader(cluster).connect() as rpc:
+        assert backlog.drain(rpc) == 750
+    check_space_returns(cluster, node)
+
+
+def test_a_node_says_how_much_space_it_needs(cluster):
+    node = leader(cluster)
+    assert node.post("/cache/put", {"key": "kept", "value": 1}).status == 200
+    exhaust_log(cluster, node)
+    advice = re.search(r"free at least (\d+) MiB", node.log_text())
+    assert advice and int(advice[1]) < 16, node.log_text()
+    cluster.disk(node).make_space()
+    cluster.disk(node).fill(keep=int(advice[1]) * MIB)
+    node.start()
+    assert leader(cluster).post("/cache/get", {"key": "kept"})["value"] == 1
