@@ -1,8 +1,10 @@
 """The peak of a node's resident memory, as the kernel reports it, stays within --memory-bytes."""
 
 import contextlib
+import itertools
 import resource
 import ssl
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from harness.authority import Authority
@@ -90,3 +92,48 @@ def test_long_polls_on_thousands_of_tls_connections(tmp_path):
             assert count > 2000 and "for lack of memory" in node.log_text()
             check_publishes(rpc)
         wait_until(node.is_ready, 30, "connections are accepted again")
+
+
+def put(key, size=20_000):
+    return "cache.put", {"cache": "c", "key": str(key), "value": b"x" * size}
+
+
+@pytest.mark.full
+def test_a_restart_does_not_add_up_the_peaks_of_the_groups():
+    """The topics are large one after the other, but their groups replay at the same time."""
+    with Cluster(size=1, flags=LIMIT_FLAGS) as cluster:
+        node = cluster.wait_ready()["n1"]
+        with node.connect() as rpc:
+            rpc.call("cache.configure", cache="c", policy="none", bytes_max=1 << 30)
+            pipeline(rpc, map(put, range(2800)), window=50)  # allows a long log
+            assert node.get("/snapshot", timeout=60).status == 200
+            for topic in map(str, range(14)):
+                for _ in range(9):
+                    rpc.call("queue.publish", topic=topic, data=b"x" * 1_000_000)
+                rpc.call("queue.purge", topic=topic)
+        node.kill()
+        node.start()
+        cluster.wait_ready()
+        print("peak", peak(node) * 100 // LIMIT, "%")
+        assert peak(node) < LIMIT
+
+
+@pytest.mark.full
+def test_a_backup_of_a_full_node_whose_values_are_being_replaced():
+    with Cluster(size=1, flags=[*LIMIT_FLAGS, "--groups", "1"]) as cluster:
+        node = cluster.wait_ready()["n1"]
+        with node.connect() as rpc, ThreadPoolExecutor() as pool:
+            rpc.call("cache.configure", cache="c", policy="none", bytes_max=1 << 30)
+            locks = (("lock.acquire", {"resource": f"{n:0400}", "owner": f"{n:0200}",
+                                       "lease_ms": 600_000}) for n in itertools.count())
+            for calls in map(put, itertools.count()), locks:
+                with pytest.raises(RpcError, match="memory"):
+                    pipeline(rpc, calls, window=50)
+            before = peak(node)
+            backup = pool.submit(node.get, "/snapshot", timeout=120)
+            keys = (n * 7919 % 4000 for n in itertools.count())
+            while not backup.done():
+                pipeline(rpc, map(put, itertools.islice(keys, 50)))
+            assert backup.result().status == 200
+        print("peak", before * 100 // LIMIT, "% before and", peak(node) * 100 // LIMIT, "% after")
+        assert peak(node) < LIMIT

@@ -206,6 +206,7 @@ void rk_files_run(struct rk_files *files)
     rk_backlog_tick(files->loop->backlog);
     rk_files_repair_run(files);
     rk_files_backlog_run(files);
+    rk_files_peaks_note(files);
     rk_files_snapshots_run(files);
     if (!files->loop->is_dead) rk_files_transfers_run(files);
 }

@@ -242,6 +242,8 @@ struct rk_files_group {
     struct rk_raft_conf_state mark_conf;
     uint64_t marked_bytes, marked_entries; /* of what was applied: before the mark */
     uint64_t mark_state_bytes;             /* logical size of the state at the mark */
+    /* Its largest size since the mark, and since the start of the latest snapshot. */
+    uint64_t peak_bytes, next_peak_bytes;
     uint64_t suspect_ms; /* boot time at which its snapshot was last doubted; 0: never */
     bool is_suspect;     /* it is to be read back next */
     const struct rk_wal_batch *clean_batch; /* when it is durable older snapshots go */
@@ -288,6 +290,12 @@ struct rk_files {
 enum rk_status rk_files_load(struct rk_fs *fs, const char *dir, struct rk_snapshot_id id,
                              uint32_t machine_version, struct rk_machine **out,
                              struct rk_storage_error *error);
+
+/* log_size.c */
+/* Records the peak size of each group's state. Call it after entries were applied. */
+void rk_files_peaks_note(struct rk_files *files);
+/* The group to take a snapshot of so that a replay fits into memory. NULL: it fits. */
+struct rk_files_group *rk_files_due_by_replay(struct rk_files *files);
 
 /* loading.c */
 /* Reads the whole file. The caller frees out->segments. Any thread. */

@@ -1,10 +1,15 @@
-/* log_size.c - fits the write-ahead log to the disk.
+/* log_size.c - fits the write-ahead log to the disk, and its replay to the memory limit.
  *
  * A log of four times the state keeps the cost of snapshots low. On a small disk it would
  * take the space that those snapshots need, and nothing could shorten it any more. */
 #include "host/files/files_internal.h"
 
-enum { ROOM_DIVISOR = 4 }; /* of the space that the log has or could take */
+enum {
+    ROOM_DIVISOR = 4,    /* of the space that the log has or could take */
+    REPLAY_PERCENT = 75, /* of the memory limit; the rest is for the buffers of a replay */
+    EXCESS_DIVISOR =
+        16, /* of the limit: a replay may always need this much more than now */
+};
 
 static const double FACTOR_MIN = 0.5;
 
@@ -20,4 +25,37 @@ uint64_t rk_files_log_basis(struct rk_files *files, uint64_t state_bytes)
     double factor = (double)room / (double)state_bytes;
     files->log_factor = factor > FACTOR_MIN ? factor : FACTOR_MIN;
     return (uint64_t)((double)state_bytes * files->log_factor / RK_WAL_LIVE_FACTOR);
+}
+
+void rk_files_peaks_note(struct rk_files *files)
+{
+    for (uint32_t id = 0; id <= files->loop->group_count; id++) {
+        struct rk_files_group *group = &files->groups[id];
+        uint64_t bytes = rk_machine_bytes(rk_group_machine(group->of));
+        if (bytes > group->peak_bytes) group->peak_bytes = bytes;
+        if (bytes > group->next_peak_bytes) group->next_peak_bytes = bytes;
+    }
+}
+
+/* After a restart, each group passes through all its sizes since its snapshot. The groups
+ * replay independently, so peaks that were hours apart can coincide. No order of replay
+ * avoids that, because a newer snapshot of one group is loaded beside the older entries of
+ * another. The running node therefore takes snapshots that leave the peaks behind. */
+struct rk_files_group *rk_files_due_by_replay(struct rk_files *files)
+{
+    const uint64_t *figures = rk_node_self(files->node)->figures;
+    uint64_t limit = figures[RK_FIGURE_MEMORY_BOUND], total = 0, most = 0;
+    struct rk_files_group *due = NULL;
+    for (uint32_t id = 0; id <= files->loop->group_count; id++) {
+        struct rk_files_group *group = &files->groups[id];
+        uint64_t bytes = rk_machine_bytes(rk_group_machine(group->of));
+        uint64_t excess = group->peak_bytes > bytes ? group->peak_bytes - bytes : 0;
+        total += excess;
+        if (excess <= most) continue;
+        most = excess;
+        due = group;
+    }
+    bool fits = limit == 0 || total <= limit / EXCESS_DIVISOR ||
+                figures[RK_FIGURE_MEMORY_USED] + total <= limit / 100 * REPLAY_PERCENT;
+    return fits ? NULL : due;
 }

@@ -18,6 +18,8 @@ enum {
     BEGIN_RETRY_MS = 1000,
     HOLD_SIZE = 64 << 20, /* of log, kept for slow followers above what it may grow by */
     INDEX_SHARE = 64,     /* of the memory limit, for the log's index in a shortage */
+    SHORT_DIVISOR = 8,    /* of what a snapshot may keep aside, in a shortage */
+    SHORT_BLOCKS = 2,     /* that may wait for the disk then */
 };
 
 /* --- taking -------------------------------------------------------------------------- */
@@ -106,6 +108,7 @@ static void begin(struct rk_files *files, struct rk_files_group *group,
     taking->is_encoded = false;
     taking->has_machine = true;
     taking->state_bytes = rk_machine_bytes(rk_group_machine(group->of));
+    group->next_peak_bytes = taking->state_bytes;
     taking->bytes_before = bytes_since_mark(group);
     taking->entries_before = rk_group_applied_entries(group->of) - group->marked_entries;
     work->id = header.id;
@@ -211,6 +214,7 @@ static void mark(struct rk_files *files)
         return;
     }
     group->mark_state_bytes = taking->state_bytes;
+    group->peak_bytes = group->next_peak_bytes;
     group->marked_bytes += taking->bytes_before;
     group->marked_entries += taking->entries_before;
     group->clean_batch = loop->filling;
@@ -221,11 +225,17 @@ static void mark(struct rk_files *files)
                 taking->id.index);
 }
 
-/* Blocks may wait for a disk that is slower than the encoder. */
+/* Blocks may wait for a disk that is slower than the encoder. One with a large record
+ * counts as several. */
 static bool has_room(const struct rk_snapshot_taking *taking)
 {
-    return taking->state == RK_TAKING_RECORDS && !taking->is_encoded &&
-           taking->ready_count < RK_HOST_BLOCKS;
+    if (taking->state != RK_TAKING_RECORDS || taking->is_encoded) return false;
+    size_t count = 0;
+    for (uint32_t i = 0; i < taking->ready_count; i++) {
+        size_t size = taking->ready[(taking->ready_at + i) % RK_HOST_BLOCKS].size;
+        count += size > RK_SNAPSHOT_BLOCK_SIZE ? size / RK_SNAPSHOT_BLOCK_SIZE : 1;
+    }
+    return count < (taking->group->files->is_memory_short ? SHORT_BLOCKS : RK_HOST_BLOCKS);
 }
 
 /* Where a block ends is decided by the records alone, not by how fast the disk is: nodes
@@ -250,12 +260,17 @@ static void encode_on(struct rk_files *files)
         failed(files, status, "cannot encode the records");
 }
 
+static uint64_t side_limit(const struct rk_files *files)
+{
+    return files->is_memory_short ? files->side_bytes / SHORT_DIVISOR : files->side_bytes;
+}
+
 /* What is written meanwhile fills the side faster than it empties. */
 static bool is_aside_filling(const struct rk_files *files)
 {
     struct rk_snapshot_progress progress;
     rk_machine_snapshot_progress(rk_group_machine(files->taking.group->of), &progress);
-    return progress.side_bytes > files->side_bytes / 4;
+    return progress.side_bytes > side_limit(files) / 4;
 }
 
 static void write_on(struct rk_files *files)
@@ -298,7 +313,7 @@ static void slice(struct rk_files *files)
 static uint64_t aside_max(const struct rk_files *files,
                           const struct rk_snapshot_progress *progress)
 {
-    uint64_t half = files->side_bytes / 2;
+    uint64_t half = side_limit(files) / 2;
     if (progress->out_bytes >= progress->all_bytes) return 2 * half;
     return half + (uint64_t)((double)half * (double)progress->out_bytes /
                              (double)progress->all_bytes);
@@ -457,9 +472,10 @@ static struct rk_files_group *due(struct rk_files *files)
 {
     uint32_t id;
     struct rk_files_group *group = due_by_log(files);
-    if (group != NULL || !rk_backlog_wants_snapshot(files->loop->backlog, &id))
-        return group;
-    return &files->groups[id];
+    if (group != NULL) return group;
+    if (rk_backlog_wants_snapshot(files->loop->backlog, &id)) return &files->groups[id];
+    group = rk_files_due_by_replay(files);
+    return group != NULL && may_begin(group) ? group : NULL;
 }
 
 /* A cleanup would remove a snapshot that is being taken. It keeps the file of mark_index,

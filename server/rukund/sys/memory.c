@@ -23,6 +23,10 @@ enum {
     PURGE_PERCENT = 66, /* of the limit: from here on, free pages are returned at once, */
     KEEP_SHARE = 64,    /* except for this share */
     KEEP_MAX = 16 << 20,
+    KEEP_END_PERCENT = 88, /* from here on, none are kept */
+    /* From here on, free heap does not count as available. The rest is for the buffers of
+     * snapshots, and of the requests that a full node still accepts. */
+    CREDIT_END_PERCENT = 92,
     ALWAYS_SHARE = 32, /* see rk_memory_admits */
     RESERVE_SHARE = 32,
     RESERVE_MIN = 4 << 20,
@@ -129,6 +133,8 @@ uint64_t rk_memory_used(enum rk_memory_kind kind, uint64_t held, uint64_t needed
     uint64_t credit = held > needed ? (held - needed) / 4 * 3 : 0;
     if (kind != RK_MEMORY_RESIDENT) return held - credit;
     uint64_t headroom = limit > held ? limit - held : 0;
+    uint64_t end = limit / 100 * CREDIT_END_PERCENT;
+    credit = smaller(credit, end > held ? end - held : 0);
     return held - smaller(credit, smaller(limit / CREDIT_SHARE, headroom / 2));
 }
 
@@ -157,8 +163,11 @@ static void return_free_pages(const struct rk_memory *memory, uint64_t now_us,
     bool is_near = false;
     for (int kind = 0; kind < RK_MEMORY_KINDS; kind++)
         is_near |= held[kind] >= memory->limits[kind] / 100 * PURGE_PERCENT;
-    if (is_near)
-        rk_heap_purge(now_us, smaller(rk_memory_bound(memory) / KEEP_SHARE, KEEP_MAX));
+    uint64_t keep_size = smaller(rk_memory_bound(memory) / KEEP_SHARE, KEEP_MAX);
+    if (held[RK_MEMORY_RESIDENT] / KEEP_END_PERCENT >=
+        memory->limits[RK_MEMORY_RESIDENT] / 100)
+        keep_size = 0;
+    if (is_near) rk_heap_purge(now_us, keep_size);
     rk_heap_decay(now_us);
 }
 

@@ -20,7 +20,7 @@ static void every_level_begins_before_resident_memory_reaches_the_limit(void **s
     for (uint64_t needed = 0; needed <= LIMIT; needed += 100) {
         assert_int_not_equal(rk_host_level_of(RK_LEVEL_CALM, used(8700, needed), LIMIT),
                              RK_LEVEL_CALM);
-        assert_int_equal(rk_host_level_of(RK_LEVEL_CALM, used(9400, needed), LIMIT),
+        assert_int_equal(rk_host_level_of(RK_LEVEL_CALM, used(9150, needed), LIMIT),
                          RK_LEVEL_FULL);
         assert_int_equal(used(LIMIT, needed), LIMIT);
         assert_int_equal(used(2 * LIMIT, needed), 2 * LIMIT);
