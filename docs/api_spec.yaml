@@ -12581,7 +12581,7 @@ components:
         memory_bytes:
           type: "integer"
           format: "int64"
-          description: "Memory that its messages and dead letters use on each node. Embedded engine only."
+          description: "Memory that its messages, dead letters and outboxes use on each node. Embedded engine only."
         disk_bytes:
           type: "integer"
           format: "int64"

@@ -252,12 +252,17 @@ def test_caches_are_told_as_by_the_embedded_engine(nodes):
     assert ok(a, "/cache/get", cache="big", k="none")["found"] is False
     token = ok(a, "/cache/get", cache="big", k="filled", fill_ms=5000)["fill_token"]
     ok(a, "/cache/put", cache="big", k="filled", v=1, fill_token=token)
-    top = ok(a, "/cache/top", limit=1)["caches"][0]
-    assert (top["cache"], top["entries"], top["hits"], top["misses"], top["fills"]) == (
-        "big", 31, 1, 2, 1)
+
+    # A SCAN during the puts also counts entries that the node has yet to report.
+    def recounted(path, **fields):
+        rows = ok(a, path, **fields)["caches"]
+        return rows[0]["entries"] == 31 and rows
+
+    [top] = wait_until(lambda: recounted("/cache/top", limit=1), what="31 entries")
+    assert (top["cache"], top["hits"], top["misses"], top["fills"]) == ("big", 1, 2, 1)
     assert 31000 < top["bytes"] < 60000
-    caches = ok(a, "/cache/list", contains="IG")["caches"]
-    assert [(row["cache"], row["entries"]) for row in caches] == [("big", 31)]
+    [row] = wait_until(lambda: recounted("/cache/list", contains="IG"), what="31 entries")
+    assert row["cache"] == "big"
     wait_until(lambda: ok(b, "/cache/stats", cache="big")["entries"] == 31)
     wait_told(nodes, 'rukun_cache_entries{cache="big"}', 31)
     wait_told(nodes, 'rukun_cache_hits_total{cache="big"}', 1)

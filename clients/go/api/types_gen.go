@@ -1642,7 +1642,7 @@ type FoundTopic struct {
 	Dead int64 `msgpack:"dead"`
 	// Size in bytes, including overhead.
 	Bytes int64 `msgpack:"bytes"`
-	// Memory that its messages and dead letters use on each node. Embedded engine only.
+	// Memory that its messages, dead letters and outboxes use on each node. Embedded engine only.
 	MemoryBytes int64 `msgpack:"memory_bytes,omitempty"`
 	// Estimated size of those that are on disk. Embedded engine only.
 	DiskBytes int64 `msgpack:"disk_bytes,omitempty"`

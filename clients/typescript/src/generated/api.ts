@@ -1729,7 +1729,7 @@ export interface FoundTopic {
   dead: number;
   /** Size in bytes, including overhead. */
   bytes: number;
-  /** Memory that its messages and dead letters use on each node. Embedded engine only. */
+  /** Memory that its messages, dead letters and outboxes use on each node. Embedded engine only. */
   memory_bytes?: number;
   /** Estimated size of those that are on disk. Embedded engine only. */
   disk_bytes?: number;
