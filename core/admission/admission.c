@@ -15,6 +15,7 @@ static const uint8_t ceilings[RK_RESOURCE_COUNT][RK_PURPOSE_COUNT][RK_STANDING_C
                 [RK_FOR_SETTINGS] = {88, 88, 88},
                 [RK_FOR_STORING] = {80, 80, 80},
                 [RK_FOR_REASONS] = {80, 86, 86},
+                [RK_FOR_RETRIES] = {92, ANY, ANY},
             },
         [RK_RESOURCE_SPILLABLE] =
             {

@@ -63,6 +63,7 @@ def test_long_polls_on_few_connections():
         assert peak(node) < LIMIT
         assert rejections and all(problem["code"] == "busy" for problem in rejections)
         check_publishes(rpc)
+        assert rpc.call("queue.consume", topic="other", wait_ms=1000)["message"] == 1
 
 
 @pytest.mark.slow

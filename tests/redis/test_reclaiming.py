@@ -116,6 +116,21 @@ def test_finished_jobs_make_way_for_cache_writes(topics, server):
     assert finished(topics)[-1] == large[-1][0] and len(finished(topics, "small")) == 20
 
 
+def test_many_topics_do_not_each_keep_a_large_result(topics, server):
+    names = [f"t{number}" for number in range(8)]
+    for name in names:
+        topics.settle("ack", name, *deliveries(topics, 1, name), value=RESULT * 20)
+    limit = int(server.info("used_memory")) - 2 * len(RESULT) * 20
+    for age_ms, is_evicted in (29_000, False), (2_000, True):
+        set_maxmemory(topics, 0)
+        topics.at(topics.now + age_ms)
+        set_maxmemory(topics, limit)
+        for name in names:
+            topics.run("numbers", name)
+        assert (not finished(topics, names[0])) == is_evicted
+    assert int(server.info("used_memory")) < 0.9 * limit
+
+
 def test_a_nack_in_a_full_redis_loses_its_reason(topics):
     taken = deliveries(topics, 2)
     batch = Recorder(topics.redis)

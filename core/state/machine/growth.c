@@ -5,6 +5,7 @@
 #include "base/mutant.h"
 #include "base/slot.h"
 #include "state/caches/caches.h"
+#include "state/definitions.h"
 #include "state/idempotency/dedup.h"
 #include "state/queues/flow.h"
 #include "state/queues/jobs.h"
@@ -310,6 +311,19 @@ static void grow_by_other(struct rk_growth *growth, const struct rk_command *com
     }
 }
 
+/* A small change, such as the time of an SQS purge in the definition of its queue. */
+static bool changes_definition(const struct rk_machine *machine,
+                               const struct rk_request *request)
+{
+    enum { GROWTH_MAX = 256 };
+    const struct rk_definition *old =
+        request->number < RK_DEFINITION_KIND_END
+            ? rk_definition_find(machine, (enum rk_definition_kind)request->number,
+                                 request->topic)
+            : NULL;
+    return old != NULL && request->value.bytes.size <= old->value.size + GROWTH_MAX;
+}
+
 static enum rk_purpose purpose_of(const struct rk_op_info *info)
 {
     if (info->effect == RK_EFFECT_STORES) return RK_FOR_STORING;
@@ -378,6 +392,10 @@ void rk_machine_growth(const struct rk_machine *machine, const struct rk_command
     case RK_OP_CACHE_PUT:
     case RK_OP_CACHE_ADD:
     case RK_OP_CACHE_CONFIGURE: grow_by_cache_write(out, machine, request); break;
+    case RK_OP_DEFINITION_PUT:
+        if (changes_definition(machine, request)) out->purpose = RK_FOR_FREEING;
+        grow_by_other(out, command, request);
+        break;
     case RK_OP_ROUTES:
         out->bytes += RK_ROUTES_BYTES;
         out->changes_routes = true;

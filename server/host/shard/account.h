@@ -10,7 +10,11 @@
 #include "state/command.h"
 #include "state/resources.h"
 
-enum { RK_WAITING_NAMES_MAX = 32 };
+enum {
+    RK_WAITING_NAMES_MAX = 32,
+    RK_LAST_REQUEST_DIVISOR =
+        16, /* of the memory limit: more cannot use the last reserve */
+};
 
 /* The topics and caches whose writes had to wait in this walk over a group's calls. Later
  * writes to them wait too, which keeps their order. */
@@ -29,6 +33,7 @@ struct rk_shard_account {
     uint64_t evictable_bytes;            /* in caches, at the last check for evictions */
     uint64_t record_bytes, record_share; /* job records are not included */
     uint64_t record_guarantee;           /* an owner with less holds little */
+    uint64_t jobs_floor; /* the job records that an owner keeps in the current eviction */
     uint64_t quotas_revision;
     uint32_t limited_quota_count;
 
@@ -72,7 +77,7 @@ static inline uint64_t rk_account_percent(const struct rk_shard_account *account
 /* --- admission.c */
 
 /* At the leader. RK_WAIT: the group is woken when the call should be checked again.
- * RK_REJECT sets `why`. A nack may lose its reason. */
+ * RK_REJECT sets `why`. A nack may lose its reason, and a consume its `max`. */
 enum rk_verdict rk_call_admit(struct rk_call *call, char why[RK_HOST_WHY_SIZE]);
 /* For locks in a store, which neither wait nor reserve. False sets `why`. */
 bool rk_shard_admits_lock(struct rk_shard *shard, enum rk_op op,

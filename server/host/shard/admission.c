@@ -11,12 +11,12 @@ enum {
     SMALL_REQUEST_DIVISOR = 4096,
     LITTLE_DIVISOR = 256, /* for a topic that holds little */
     LAST_DIVISOR = 32,    /* for all messages, if consuming those in memory frees nothing */
-    LAST_REQUEST_DIVISOR = 16, /* for a request that then passes every ceiling */
 
     LAST_WAITING_DIVISOR = 8, /* for waiting messages that a consume disregards */
 
     LITTLE_SPILLABLE_MAX = 1 << 20,
     CACHE_PACE_PERCENT = 74,
+    RESULT_PACE_PERCENT = 90,
     REQUEST_COPIES = 2, /* in the log and on the way to disk and peers */
     DISK_COPIES = 3, /* of a relayed message: in the log, and in segments of two topics */
     SMALL_RESULT_SIZE = 1024,
@@ -62,6 +62,11 @@ static enum rk_verdict check(struct review *review, const struct rk_claim *claim
     return note(review, claim, RK_HOLDS_MESSAGES, RK_SLICE_EMPTY);
 }
 
+static uint64_t last_request_bytes(const struct review *review)
+{
+    return review->account->outlook.limit_bytes / RK_LAST_REQUEST_DIVISOR;
+}
+
 /* A destination without ready messages must get some, or its outboxes could never drain. */
 static enum rk_standing topic_standing(const struct review *review)
 {
@@ -71,7 +76,7 @@ static enum rk_standing topic_standing(const struct review *review)
         return RK_HOLDS_MUCH;
     bool delivers = review->growth.in_flight_bytes != 0;
     uint64_t bytes = delivers ? review->growth.bytes : review->needs.bytes;
-    if (bytes > limit / LAST_REQUEST_DIVISOR) return RK_HOLDS_LITTLE;
+    if (bytes > last_request_bytes(review)) return RK_HOLDS_LITTLE;
     /* A consumer cannot take the waiting messages of other topics instead. */
     uint64_t others = delivers && account->spillable_bytes <= limit / LAST_WAITING_DIVISOR
                           ? account->spillable_bytes
@@ -141,21 +146,25 @@ static void claim_memory(struct review *review, enum rk_purpose purpose)
     struct rk_shard_account *account = review->account;
     const struct rk_growth *growth = &review->growth;
     uint64_t settle_ms = growth->is_evictable ? CACHE_SETTLE_MS : SETTLE_MS;
-    bool is_paced = growth->is_evictable && purpose != RK_FOR_FREEING &&
+    bool is_result = purpose == RK_FOR_RESULTS;
+    /* These writes must not outrun the evictions that make up for them. */
+    bool is_paced = ((growth->is_evictable && purpose != RK_FOR_FREEING) || is_result) &&
                     is_recent(review, account->evicting_ms, EVICTING_MS);
+    uint32_t pace_percent = is_result ? RESULT_PACE_PERCENT : CACHE_PACE_PERCENT;
     /* Delivering a message that is in memory already adds only its job record. */
     if (purpose == RK_FOR_DRAINING && growth->thawed_bytes + growth->job_bytes == 0) return;
     const struct rk_claim claim = {
         .resource = RK_RESOURCE_MEMORY,
         .purpose = purpose,
-        .standing = growth->is_evictable ? RK_HOLDS_MUCH : topic_standing(review),
+        .standing =
+            growth->is_evictable || is_result ? RK_HOLDS_MUCH : topic_standing(review),
         .amount = purpose == RK_FOR_DRAINING && growth->thawed_bytes == 0
                       ? growth->job_bytes
                       : review->needs.bytes,
         .limit = account->outlook.limit_bytes,
         .used = account->outlook.used_bytes,
         .reserved = review->reserved.bytes + account->applied.bytes,
-        .pace = is_paced ? rk_account_percent(account, CACHE_PACE_PERCENT) : 0,
+        .pace = is_paced ? rk_account_percent(account, pace_percent) : 0,
         .is_being_freed =
             is_recent(review, account->evicting_ms, settle_ms) ||
             is_recent(review, account->spilling_ms, settle_ms) ||
@@ -280,6 +289,22 @@ static void claim_job_texts(struct review *review)
         note(review, &claim, RK_HOLDS_JOBS, owner);
 }
 
+/* The share of records is no use if other data has taken that memory. */
+static void claim_response_memory(struct review *review, enum rk_holding kind)
+{
+    const struct rk_outlook *outlook = &review->account->outlook;
+    struct rk_claim claim = {.resource = RK_RESOURCE_MEMORY,
+                             .purpose = RK_FOR_RETRIES,
+                             .amount = review->growth.response_bytes,
+                             .limit = outlook->limit_bytes,
+                             .used = outlook->used_bytes};
+    if (rk_admit(&claim) == RK_PROCEED) return;
+    struct rk_slice owner = command_owner(review);
+    if (held_by(review, owner, kind) < outlook->limit_bytes / LITTLE_DIVISOR)
+        claim.standing = RK_HOLDS_LITTLE;
+    note(review, &claim, kind, owner);
+}
+
 static void claim_all_records(struct review *review)
 {
     const struct rk_growth *growth = &review->growth;
@@ -287,9 +312,10 @@ static void claim_all_records(struct review *review)
     for (unsigned kind = RK_HOLDS_FIRST_RECORD; growth->record_kinds >> kind != 0; kind++)
         if ((growth->record_kinds >> kind & 1) != 0)
             claim_records(review, (enum rk_holding)kind, growth->record_bytes);
-    if (growth->response_bytes != 0 && !call->has_node_id)
-        claim_records(review, call->is_kept ? RK_HOLDS_KEYED_RESPONSES : RK_HOLDS_RESPONSES,
-                      growth->response_bytes);
+    if (growth->response_bytes == 0 || call->has_node_id) return;
+    enum rk_holding kind = call->is_kept ? RK_HOLDS_KEYED_RESPONSES : RK_HOLDS_RESPONSES;
+    claim_records(review, kind, growth->response_bytes);
+    claim_response_memory(review, kind);
 }
 
 /* The number of copies of a message is known only when earlier route changes are applied.
@@ -342,14 +368,21 @@ static void claim_all(struct review *review)
     claim_log(review);
 }
 
-/* A nack is more important than its reason. False: it has none, or no memory is left. */
-static bool drop_reason(struct review *review)
+/* Rather than fail, a nack goes without its reason, and a consume takes one message. False:
+ * the request cannot ask for less, or no memory is left. */
+static bool ask_for_less(struct review *review)
 {
     struct rk_call *call = review->call;
     struct rk_buf shorter;
-    if (review->growth.purpose != RK_FOR_REASONS) return false;
-    RK_UNSET(&review->request, REASON);
-    review->request.reason = RK_SLICE_EMPTY;
+    if (review->growth.purpose == RK_FOR_REASONS) {
+        RK_UNSET(&review->request, REASON);
+        review->request.reason = RK_SLICE_EMPTY;
+    } else if (review->growth.in_flight_bytes != 0 && review->request.max > 1 &&
+               review->growth.bytes > last_request_bytes(review)) {
+        review->request.max = 1;
+    } else {
+        return false;
+    }
     rk_buf_init(&shorter);
     rk_request_encode(&shorter, &review->request);
     bool is_encoded = rk_buf_check(&shorter) == RK_OK;
@@ -420,7 +453,7 @@ enum rk_verdict rk_call_admit(struct rk_call *call, char why[RK_HOST_WHY_SIZE])
     do {
         measure(&review);
         claim_all(&review);
-    } while (review.verdict == RK_REJECT && drop_reason(&review));
+    } while (review.verdict == RK_REJECT && ask_for_less(&review));
 
     /* A request that was applied before gets its stored response, and adds nothing. */
     if (review.verdict != RK_PROCEED && rk_call_is_repeated(call, group->machine))

@@ -66,6 +66,14 @@ static uint32_t waits_max(const struct rk_call *call)
     return count < RK_HOST_WAITS_MAX ? (uint32_t)count : RK_HOST_WAITS_MAX;
 }
 
+/* A consume does not have to wait if the topic has a message for it. */
+static bool has_message(const struct rk_call *call, const struct rk_request *request,
+                        const struct rk_crowd *crowd)
+{
+    return (request->op == RK_OP_QUEUE_CONSUME || request->op == RK_OP_TOPIC_WATCH) &&
+           rk_machine_ready_count(call->group->machine, request->topic) > crowd->count;
+}
+
 enum rk_status rk_crowd_join(struct rk_call *call, const struct rk_request *request,
                              struct rk_reply *error)
 {
@@ -80,20 +88,24 @@ enum rk_status rk_crowd_join(struct rk_call *call, const struct rk_request *requ
     uint32_t room = shard->waiting < most ? most - shard->waiting : 0;
     struct rk_slice client = rk_slice_of(call->key, call->client_size);
     /* What stands in the log already waits, whatever is said here. */
-    if (crowd->count >= room &&
+    if (crowd->count >= room && !has_message(call, request, crowd) &&
         !rk_machine_remembers(call->group->machine, client, call->seq)) {
         rk_host_reply_init(error, request->op);
         error->status = RK_EBUSY;
         error->outcome = RK_OUTCOME_NOT_DONE;
         error->retry_after_ms = RK_HOST_FULL_AGAIN_MS;
         error->field = rk_slice_of_string(field);
-        (void)snprintf(
-            error->text, sizeof(error->text),
-            "%u requests are already waiting for %s \"%.*s\" on node %s%s; retry later",
-            crowd->count, field, (int)(name.size < 64 ? name.size : 64),
-            (const char *)name.data, loop->name,
-            most < RK_HOST_WAITS_MAX ? ", which lacks the memory (--memory-bytes) for more"
-                                     : "");
+        if (most < RK_HOST_WAITS_MAX)
+            (void)snprintf(error->text, sizeof(error->text),
+                           "node %s lacks the memory (--memory-bytes) for another waiting "
+                           "request; retry later, or without wait_ms",
+                           loop->name);
+        else
+            (void)snprintf(
+                error->text, sizeof(error->text),
+                "%u requests are already waiting for %s \"%.*s\" on node %s; retry later",
+                crowd->count, field, (int)(name.size < 64 ? name.size : 64),
+                (const char *)name.data, loop->name);
         crowd_put(shard, crowd);
         return RK_EBUSY;
     }

@@ -10,7 +10,9 @@ enum {
     URGENT_CHECK_MS = 10,
     EVICT_PERCENT = 72, /* of the memory limit; low enough to end a level that began */
     URGENT_PERCENT = 74,
-    PARTS = 4, /* one round evicts a part of the excess: the measurement lags */
+    CRITICAL_PERCENT = 84, /* from here on, no job records are guaranteed */
+    FLOOR_STEP = 4,        /* by which the job records that an owner keeps are divided */
+    PARTS = 4,             /* one round evicts a part of the excess: the measurement lags */
     CACHES_KEEP_DIVISOR = 64,
     RECORDS_KEEP_DIVISOR = 256,
     JOBS_DISK_DIVISOR = 4,      /* of the free space of a low disk */
@@ -43,13 +45,13 @@ static bool has_many_jobs(void *context, struct rk_slice topic)
     struct rk_slice prefix = rk_machine_quota_prefix(group->machine, RK_SLICE_EMPTY, topic);
     struct rk_holdings held = rk_shard_owner_holdings(
         group->shard, rk_owner_make(bytes, RK_OWNER_PREFIX, prefix));
-    return held.bytes[RK_HOLDS_JOBS] > group->shard->account.record_guarantee;
+    return held.bytes[RK_HOLDS_JOBS] > group->shard->account.jobs_floor;
 }
 
 static bool evict_jobs(struct rk_group *group, uint64_t bytes, struct rk_buf *out)
 {
     const struct rk_shard_account *account = &group->shard->account;
-    return account->holdings.bytes[RK_HOLDS_JOBS] > account->record_guarantee &&
+    return account->holdings.bytes[RK_HOLDS_JOBS] > account->jobs_floor &&
            rk_machine_evict_jobs(group->machine, bytes, has_many_jobs, group, out);
 }
 
@@ -71,6 +73,25 @@ static bool evict_all(struct rk_shard *shard, eviction *evict, uint64_t bytes)
     return is_found;
 }
 
+/* Owners keep their guarantee, unless there are too many of them or other data has taken
+ * that memory. Those who hold most then still lose their records first. */
+static bool evict_all_jobs(struct rk_shard *shard, uint64_t bytes)
+{
+    struct rk_shard_account *account = &shard->account;
+    uint64_t total = account->holdings.bytes[RK_HOLDS_JOBS];
+    bool is_critical =
+        account->outlook.used_bytes >= rk_account_percent(account, CRITICAL_PERCENT) &&
+        total > account->outlook.limit_bytes / RECORDS_KEEP_DIVISOR;
+    account->jobs_floor = account->record_guarantee;
+    while (!evict_all(shard, evict_jobs, bytes)) {
+        if (account->jobs_floor == 0 ||
+            (!is_critical && total <= account->record_share / 2))
+            return false;
+        account->jobs_floor /= FLOOR_STEP;
+    }
+    return true;
+}
+
 static uint64_t excess(uint64_t used, uint64_t limit)
 {
     return used > limit ? used - limit : 0;
@@ -89,7 +110,7 @@ static void evict_for_disk(struct rk_shard *shard)
     uint64_t bytes = excess(account->holdings.bytes[RK_HOLDS_JOBS],
                             account->outlook.disk_bytes / JOBS_DISK_DIVISOR);
     if (account->outlook.disk != RK_DISK_FREE && bytes != 0 &&
-        evict_all(shard, evict_jobs, bytes * shard->loop->group_count))
+        evict_all_jobs(shard, bytes * shard->loop->group_count))
         account->compacting_ms = rk_loop_now(shard->loop);
 }
 
@@ -119,6 +140,6 @@ void rk_shard_evict(struct rk_shard *shard)
     if (bytes != 0 && evict_all(shard, evict_caches, bytes)) account->evicting_ms = now;
     /* One large request may displace cache entries, but nothing else. */
     if (!is_short || rk_shard_can_evict(shard)) return;
-    if (evict_all(shard, evict_records, bytes) || evict_all(shard, evict_jobs, bytes))
+    if (evict_all(shard, evict_records, bytes) || evict_all_jobs(shard, bytes))
         account->evicting_ms = now;
 }

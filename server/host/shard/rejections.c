@@ -30,11 +30,12 @@ static const char *memory_remedy(const struct rk_shard_account *account, enum rk
                                  const struct rk_claim *claim)
 {
     unsigned largest = 0;
-    if (claim->amount > rk_claim_ceiling(claim) / 4)
-        return op == RK_OP_QUEUE_REDRIVE ? "retry with a smaller limit"
-                                         : "send less in one request";
-    if (claim->resource == RK_RESOURCE_IN_FLIGHT)
+    if (op == RK_OP_QUEUE_CONSUME &&
+        (claim->resource == RK_RESOURCE_IN_FLIGHT || claim->standing == RK_HOLDS_MUCH))
         return "ack or nack the messages in flight";
+    if (op != RK_OP_QUEUE_CONSUME && claim->amount > claim->limit / RK_LAST_REQUEST_DIVISOR)
+        return op == RK_OP_QUEUE_REDRIVE ? "retry with a smaller limit"
+                                         : "send less in one request, or delete data";
     if (claim->resource == RK_RESOURCE_SPILLABLE)
         return "retry later, or consume or purge the topic";
     for (unsigned kind = 1; kind < RK_HOLDING_COUNT; kind++)
@@ -71,7 +72,7 @@ void rk_explain_rejection(char why[RK_HOST_WHY_SIZE],
             what, fullest->node, value,
             op == RK_OP_QUEUE_CONSUME ? "ack the messages in flight"
                                       : "consume or purge messages");
-    else if (claim->resource == RK_RESOURCE_RECORDS)
+    else if (claim->resource == RK_RESOURCE_RECORDS || claim->purpose == RK_FOR_RETRIES)
         (void)snprintf(
             why, RK_HOST_WHY_SIZE,
             "%s rejected: the %s%s exceed their share of memory (--memory-bytes%s); %s",

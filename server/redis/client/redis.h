@@ -78,8 +78,8 @@ struct rk_redis_options {
 
 /* Replaces the OOM error of Redis, which names a script hash but no remedy. */
 #define RK_REDIS_FULL_TEXT                                                                 \
-    "Redis is full (OOM); consume or purge messages, delete cache entries, or raise "      \
-    "maxmemory"
+    "Redis is full (OOM); consume or purge messages, delete cache entries, drop "          \
+    "unused topics, or raise maxmemory"
 
 struct rk_redis_result {
     /* RK_OK: reply is Redis's answer, never an error reply.

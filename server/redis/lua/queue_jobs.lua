@@ -72,22 +72,25 @@ local function memory_read()
 end
 
 -- Evicts `bytes` of the oldest finished jobs, while the topic has more than `kept` bytes of them.
--- The newest one stays. True: JOBS_EVICT_MAX was not enough.
-local function jobs_evict(home, bytes, kept)
+-- The newest one stays, or with `ended_by` those that ended after that time. True: it stopped early.
+local function jobs_evict(home, bytes, kept, ended_by)
     bytes = math.min(bytes, home.jobs_bytes - kept)
     if bytes <= 0 then return false end
     local ended, keys, freed = home.base .. ':ended', {}, 0
     local lines = call('ZRANGE', ended, 0, math.min(math.ceil(bytes / JOB_BYTES), JOBS_EVICT_MAX))
-    while freed < bytes and #keys < #lines - 1 do
+    local is_recent = false
+    while freed < bytes and #keys < #lines - (ended_by and 0 or 1) do
         local id, size = lines[#keys + 1]:match('^%d+ (%S+) (%d+)$')
+        is_recent = ended_by and tonumber(call('HGET', job_key(home, id), 'ended') or 0) > ended_by
+        if is_recent then break end
         keys[#keys + 1], freed = job_key(home, id), freed + size
     end
-    if #keys == 0 then return false end
+    if #keys == 0 then return is_recent end
     begin()
     call('UNLINK', unpack(keys))
     call('ZREMRANGEBYRANK', ended, 0, #keys - 1)
     set(home, 'jobs_bytes', math.max(home.jobs_bytes - freed, 0))
-    return #keys == JOBS_EVICT_MAX
+    return is_recent or #keys >= JOBS_EVICT_MAX
 end
 
 -- how is done or removed. What is over goes by itself, as do the lines of all when the last is.

@@ -101,6 +101,10 @@ static bool has_memory_to_wait(const struct rk_services *services)
                             (uint64_t)rk_calls_count(services->calls) * WAIT_SIZE, 0);
 }
 
+static const char no_memory_to_wait[] = "this node lacks the memory (--memory-bytes) for "
+                                        "another waiting request; retry later, or without "
+                                        "wait_ms";
+
 static void end_call(struct rpc_call *call)
 {
     struct rpc_connection *connection = call->connection;
@@ -114,7 +118,12 @@ static void on_done(struct rk_call *base, const struct rk_reply *reply)
 {
     struct rpc_call *call = RK_CONTAINER(base, struct rpc_call, call);
     struct rpc_connection *connection = call->connection;
+    struct rk_reply busy;
     rk_rpc_right_done(call, reply);
+    if (call->is_denied_wait && reply->status == RK_OK && reply->message_count == 0) {
+        rk_reply_problem(&busy, reply->op, RK_EBUSY, NULL, "%s", no_memory_to_wait);
+        reply = &busy;
+    }
     if (!call->is_notification) rk_rpc_write_reply(connection, true, call->id, reply);
     end_call(call);
 }
@@ -218,12 +227,13 @@ void rk_rpc_start(struct rpc_connection *connection, const struct rk_rpc_message
                       asked->error.text);
         return;
     }
-    if (request->wait_ms > 0 && !has_memory_to_wait(rpc->services)) {
-        rk_rpc_refuse(connection, message, asked->info->op, RK_EBUSY, NULL,
-                      "this node lacks the memory (--memory-bytes) for another waiting "
-                      "request; retry later, or without wait_ms");
+    bool is_denied_wait = request->wait_ms > 0 && !has_memory_to_wait(rpc->services);
+    if (is_denied_wait && request->op != RK_OP_QUEUE_CONSUME) {
+        rk_rpc_refuse(connection, message, asked->info->op, RK_EBUSY, NULL, "%s",
+                      no_memory_to_wait);
         return;
     }
+    if (is_denied_wait) asked->request.wait_ms = 0;
     struct rpc_call *call = new_call(rpc);
     if (call == NULL) {
         rk_rpc_refuse(connection, message, asked->info->op, RK_ENOMEM, NULL,
@@ -238,6 +248,7 @@ void rk_rpc_start(struct rpc_connection *connection, const struct rk_rpc_message
     call->connection = connection;
     call->id = message->id;
     call->is_notification = message->kind == RK_RPC_NOTIFICATION;
+    call->is_denied_wait = is_denied_wait;
     call->is_wait = request->wait_ms > 0 || request->fill_ms > 0;
     connection->in_flight++;
     if (!call->is_wait) set_busy_count(connection, connection->busy_count + 1);

@@ -58,6 +58,7 @@ struct rpc_call {
     uint64_t id;
     bool is_notification;
     bool is_wait;
+    bool is_denied_wait; /* a consume that takes ready messages, but may not wait for any */
     struct rpc_right *right; /* that it may get, or NULL */
 };
 

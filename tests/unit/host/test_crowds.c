@@ -75,6 +75,23 @@ static void test_a_crowd_leaves_room(void **state)
     assert_int_equal(host->shard->crowds.count, 0);
 }
 
+/* The limit falls below the number of requests that wait already. */
+static void check_ready_messages_are_delivered(uint32_t leader, uint64_t limit)
+{
+    const uint64_t figures[RK_FIGURE_COUNT] = {
+        [RK_FIGURE_MEMORY_USED] = limit / 100 * 89, [RK_FIGURE_MEMORY_BOUND] = limit};
+    const struct rk_reply *reply =
+        cluster_ask(cluster, 0, RK_OP_QUEUE_PUBLISH, "{\"topic\":\"other\",\"data\":1}");
+    uint32_t follower = ((uint32_t)cluster_leader(cluster, reply->position_group) + 1) % 3;
+    rk_host_set_figures(cluster->nodes[leader].host, figures);
+    cluster_run(cluster, 20);
+    const char *consume = "{\"topic\":\"other\",\"wait_ms\":100}";
+    assert_int_equal(
+        cluster_ask(cluster, follower, RK_OP_QUEUE_CONSUME, consume)->message_count, 1);
+    assert_int_equal(cluster_ask(cluster, follower, RK_OP_QUEUE_CONSUME, consume)->status,
+                     RK_EBUSY);
+}
+
 /* Each follower stays within its own limit, but the leader holds the waits of both. */
 static void test_memory_limits_the_waits_that_a_leader_holds(void **state)
 {
@@ -95,6 +112,7 @@ static void test_memory_limits_the_waits_that_a_leader_holds(void **state)
     }
     cluster_run(cluster, 500);
     assert_in_range(shard->waiting * sizeof(struct rk_call), LIMIT / 8, LIMIT / 4);
+    check_ready_messages_are_delivered(leader, LIMIT);
     for (uint64_t call = first; call < first + 2 * WAITS; call++) {
         const struct rk_reply *reply = cluster_answer(cluster, call, 5000);
         if (reply->status == RK_OK) continue;

@@ -1,7 +1,6 @@
 /* Memory and disk that fill: the fullest member that is up decides what is taken. */
 #include "host/driver/host_internal.h"
 #include "host/shard/shard_internal.h"
-#include "state/resources.h"
 #include "cluster.h"
 
 #include <setjmp.h>
@@ -406,70 +405,6 @@ static void test_a_leader_with_a_hung_disk_stops_proposing(void **state)
     assert_int_equal(cluster_answer(cluster, call, 2000)->status, RK_OK);
 }
 
-static uint64_t job_bytes(void)
-{
-    struct rk_holdings held = {{0}};
-    for (uint32_t id = 1; id <= cluster->groups; id++)
-        rk_machine_holdings(rk_host_machine(cluster->nodes[0].host, id), &held);
-    return held.bytes[RK_HOLDS_JOBS];
-}
-
-/* A consumer takes jobs and lets each one time out, so that none of them finishes. */
-static void test_records_of_unfinished_jobs_are_limited(void **state)
-{
-    (void)state;
-    enum { JOBS = 600, LIMIT = 1000000 };
-    const char *take = "{\"topic\":\"t0\",\"max\":20,\"visibility_ms\":5000}";
-    cluster_run(cluster, 3000);
-    assert_int_equal(cluster_ask(cluster, 0, RK_OP_QUEUE_CONFIGURE,
-                                 "{\"topic\":\"t0\",\"keep_ms\":600000}")
-                         ->status,
-                     RK_OK);
-    for (int i = 0; i < JOBS; i++)
-        assert_int_equal(publish(0, 0)->status, RK_OK);
-    for (int i = 0; i < JOBS / 40; i++)
-        assert_int_equal(cluster_ask(cluster, 0, RK_OP_QUEUE_CONSUME, take)->message_count,
-                         20);
-    uint64_t before = job_bytes();
-    report_use(LIMIT, 78);
-    const struct rk_reply *reply = cluster_ask(cluster, 0, RK_OP_QUEUE_CONSUME, take);
-    assert_int_equal(reply->status, RK_EFULL);
-    assert_int_equal(job_bytes(), before);
-    cluster_run(cluster, 15000);
-    assert_in_range(job_bytes(), 1, LIMIT / 100 * 7); /* what each owner may keep */
-    assert_int_equal(cluster_ask(cluster, 0, RK_OP_QUEUE_CONSUME, take)->message_count, 20);
-}
-
-static const struct rk_reply *keyed_write(const char *caller, uint32_t number)
-{
-    char key[32];
-    struct rk_request *request =
-        cluster_request(cluster, RK_OP_CACHE_PUT, "{\"k\":\"a\",\"v\":1}");
-    snprintf(key, sizeof(key), "%s-%u", caller, number);
-    request->client = rk_slice_of_string(key);
-    request->caller = rk_slice_of_string(caller);
-    request->seq = 1;
-    request->is_kept = true;
-    return cluster_answer(cluster, cluster_send(cluster, number % 3, request), 5000);
-}
-
-static void test_records_slow_only_their_owner(void **state)
-{
-    (void)state;
-    const struct rk_reply *reply;
-    uint32_t count = 0;
-    cluster_run(cluster, 3000);
-    report_use(400000, 10);
-    while ((reply = keyed_write("busy", count))->status == RK_OK)
-        assert_true(++count < 4000);
-    assert_int_equal(reply->status, RK_EFULL);
-    assert_non_null(strstr(reply->text, "idempotency records of token \"busy\""));
-    assert_int_equal(keyed_write("busy", 0)->status, RK_OK); /* a retry */
-    for (uint32_t i = 0; i < 3; i++)
-        assert_int_equal(keyed_write("quiet", i)->status, RK_OK);
-    all_publish(RK_OK);
-}
-
 /* Each write is a batch of its own, so each extends the log's index. */
 static void write_without_adding_data(uint32_t count)
 {
@@ -530,10 +465,6 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_caches_give_way, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_leader_with_a_hung_disk_stops_proposing,
                                         setup, teardown),
-        cmocka_unit_test_setup_teardown(test_records_of_unfinished_jobs_are_limited, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_records_slow_only_their_owner, setup,
-                                        teardown),
         cmocka_unit_test_setup_teardown(test_a_backlog_beyond_the_bound_can_be_taken, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_cache_writes_wait_for_evictions, setup,

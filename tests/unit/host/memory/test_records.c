@@ -1,0 +1,171 @@
+/* Job records and stored responses on a node that is short of memory. */
+#include "../cluster.h"
+
+#include "state/resources.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+static struct cluster *cluster;
+
+static int setup(void **state)
+{
+    (void)state;
+    cluster = cluster_new((struct cluster_options){.nodes = 3, .groups = 3});
+    cluster_settle(cluster, 5000);
+    cluster_run(cluster, 3000); /* the newest machine version */
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    (void)state;
+    cluster_free(cluster);
+    return 0;
+}
+
+static void report_use(uint64_t limit, uint64_t percent)
+{
+    const uint64_t figures[RK_FIGURE_COUNT] = {
+        [RK_FIGURE_MEMORY_USED] = limit / 100 * percent, [RK_FIGURE_MEMORY_BOUND] = limit};
+    rk_host_set_figures(cluster->nodes[1].host, figures);
+    cluster_run(cluster, 20);
+}
+
+__attribute__((format(printf, 2, 3))) static const struct rk_reply *
+ask(enum rk_op op, const char *format, ...)
+{
+    char text[4096];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(text, sizeof(text), format, arguments);
+    va_end(arguments);
+    return cluster_ask(cluster, 0, op, text);
+}
+
+static void add_jobs(int count)
+{
+    assert_true(
+        ask(RK_OP_QUEUE_CONFIGURE, "{\"topic\":\"t\",\"keep_ms\":600000}")->status ==
+        RK_OK);
+    for (int i = 0; i < count; i++)
+        assert_true(ask(RK_OP_QUEUE_PUBLISH, "{\"topic\":\"t\",\"data\":1}")->status ==
+                    RK_OK);
+}
+
+static uint64_t job_bytes(void)
+{
+    struct rk_holdings held = {{0}};
+    for (uint32_t id = 1; id <= cluster->groups; id++)
+        rk_machine_holdings(rk_host_machine(cluster->nodes[0].host, id), &held);
+    return held.bytes[RK_HOLDS_JOBS];
+}
+
+static const struct rk_reply *take(int count)
+{
+    return ask(RK_OP_QUEUE_CONSUME, "{\"topic\":\"t\",\"max\":%d,\"visibility_ms\":5000}",
+               count);
+}
+
+/* A consumer takes jobs and lets each one time out, so that none of them finishes. */
+static void test_records_of_unfinished_jobs_are_limited(void **state)
+{
+    (void)state;
+    enum { JOBS = 600, LIMIT = 1000000 };
+    add_jobs(JOBS);
+    for (int i = 0; i < JOBS / 40; i++)
+        assert_int_equal(take(20)->message_count, 20);
+    uint64_t before = job_bytes();
+    report_use(LIMIT, 78);
+    const struct rk_reply *reply = take(20);
+    assert_int_equal(reply->status, RK_EFULL);
+    assert_non_null(strstr(reply->text, "ack or nack the messages in flight"));
+    assert_int_equal(job_bytes(), before);
+    cluster_run(cluster, 15000);
+    assert_in_range(job_bytes(), 1, LIMIT / 100 * 7); /* what each owner may keep */
+    assert_int_equal(take(20)->message_count, 20);
+}
+
+static void test_results_lose_their_guarantee_when_memory_is_critical(void **state)
+{
+    (void)state;
+    enum { JOBS = 20, LIMIT = 1000000 };
+    add_jobs(JOBS);
+    for (int i = 0; i < JOBS; i++) {
+        struct rk_slice id = take(1)->messages[0].id;
+        assert_true(ask(RK_OP_QUEUE_ACK, "{\"id\":\"%.*s\",\"value\":\"%02000d\"}",
+                        (int)id.size, (const char *)id.data, 0)
+                        ->status == RK_OK);
+    }
+    uint64_t before = job_bytes();
+    report_use(LIMIT, 83);
+    cluster_run(cluster, 1000);
+    assert_int_equal(job_bytes(), before);
+    report_use(LIMIT, 85);
+    cluster_run(cluster, 1000);
+    assert_in_range(job_bytes(), 0, LIMIT / 256);
+}
+
+static const struct rk_reply *keyed_write(const char *caller, uint32_t number)
+{
+    char key[32];
+    struct rk_request *request =
+        cluster_request(cluster, RK_OP_CACHE_PUT, "{\"k\":\"a\",\"v\":1}");
+    snprintf(key, sizeof(key), "%s-%u", caller, number);
+    request->client = rk_slice_of_string(key);
+    request->caller = rk_slice_of_string(caller);
+    request->seq = 1;
+    request->is_kept = true;
+    return cluster_answer(cluster, cluster_send(cluster, number % 3, request), 5000);
+}
+
+static void check_only_busy_is_rejected(uint32_t count_max)
+{
+    const struct rk_reply *reply;
+    uint32_t count = 0;
+    while ((reply = keyed_write("busy", count))->status == RK_OK)
+        assert_true(++count < count_max);
+    assert_int_equal(reply->status, RK_EFULL);
+    assert_non_null(strstr(reply->text, "idempotency records of token \"busy\""));
+    assert_int_equal(keyed_write("busy", 0)->status, RK_OK); /* a retry */
+    for (uint32_t i = 0; i < 3; i++)
+        assert_int_equal(keyed_write("quiet", i)->status, RK_OK);
+}
+
+static void test_records_slow_only_their_owner(void **state)
+{
+    (void)state;
+    report_use(400000, 10);
+    check_only_busy_is_rejected(4000);
+    for (int i = 0; i < 12; i++)
+        assert_true(ask(RK_OP_QUEUE_PUBLISH, "{\"topic\":\"t%d\",\"data\":1}", i)->status ==
+                    RK_OK);
+}
+
+/* These writes replace a value, so only their responses take memory. */
+static void test_responses_stop_when_other_data_has_taken_their_share(void **state)
+{
+    (void)state;
+    assert_int_equal(keyed_write("first", 0)->status, RK_OK);
+    report_use(1000000, 93);
+    check_only_busy_is_rejected(100);
+    assert_int_equal(ask(RK_OP_CACHE_PUT, "{\"k\":\"a\",\"v\":2}")->status, RK_OK);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_records_of_unfinished_jobs_are_limited, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(
+            test_results_lose_their_guarantee_when_memory_is_critical, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_records_slow_only_their_owner, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(
+            test_responses_stop_when_other_data_has_taken_their_share, setup, teardown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
