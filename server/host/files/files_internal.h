@@ -351,9 +351,9 @@ void rk_files_ack_receive(struct rk_files *files, struct rk_member *from,
 void rk_files_request_receive(struct rk_files *files, struct rk_member *from,
                               struct rk_slice body);
 /* How far the log may be compacted: to index, or less for a peer that is sent a snapshot or
- * catches up after one. Nobody is waited for beyond a log of size_max bytes. */
+ * catches up after one. With is_too_much, no peer is waited for any longer. */
 uint64_t rk_files_held_index(struct rk_files_group *group, uint64_t index,
-                             uint64_t size_max);
+                             bool is_too_much);
 
 /* receiving.c */
 bool rk_files_receive_start(struct rk_files_group *group); /* a job, if any */

@@ -53,13 +53,11 @@ static const struct rk_raft_progress *progress_of(const struct rk_raft_status *s
 
 /* Without this a slow follower would be sent one snapshot after the other: when it has one,
  * what follows would be gone again. */
-uint64_t rk_files_held_index(struct rk_files_group *group, uint64_t index,
-                             uint64_t size_max)
+uint64_t rk_files_held_index(struct rk_files_group *group, uint64_t index, bool is_too_much)
 {
     const struct rk_node *node = group->files->node;
     struct rk_raft_status status;
     rk_raft_status(rk_group_raft(group->of), &status);
-    bool is_too_much = rk_entry_log_bytes(rk_group_log(group->of)) > size_max;
     uint64_t wanted = index;
     for (uint32_t i = 0; i < rk_node_member_count(node); i++) {
         const struct rk_member *to = rk_node_member(node, i);

@@ -156,14 +156,23 @@ static uint64_t compact_index(const struct rk_snapshot_taking *taking)
     return index > taking->id.index ? taking->id.index : index;
 }
 
+/* A follower that falls behind must not fill the leader's disk. The groups share the WAL's
+ * files, so a few entries of a quiet group keep all that the others wrote after them. */
+static bool is_log_too_long(const struct rk_files_group *group)
+{
+    const struct rk_host_metrics *metrics = &group->loop->metrics;
+    bool is_low = rk_node_self(group->files->node)->levels[RK_ROOM_DISK] != RK_LEVEL_CALM ||
+                  group->files->log_factor < RK_WAL_LIVE_FACTOR;
+    uint64_t extra = is_low ? 0 : HOLD_SIZE;
+    return rk_entry_log_bytes(rk_group_log(group->of)) > threshold(group) + extra ||
+           metrics->log_space > 2 * metrics->log_limit + extra * group->loop->group_count;
+}
+
 /* Compacts in the log batch that is being filled. */
 static enum rk_status compact(struct rk_files_group *group, uint64_t index)
 {
     uint64_t term;
-    /* A follower that falls behind must not fill the leader's disk. */
-    bool is_low = rk_node_self(group->files->node)->levels[RK_ROOM_DISK] != RK_LEVEL_CALM ||
-                  group->files->log_factor < RK_WAL_LIVE_FACTOR;
-    index = rk_files_held_index(group, index, threshold(group) + (is_low ? 0 : HOLD_SIZE));
+    index = rk_files_held_index(group, index, is_log_too_long(group));
     RK_ASSERT(index <= group->mark_index); /* rule 17: a snapshot has what is dropped */
     if (index < rk_entry_log_first(rk_group_log(group->of))) return RK_OK;
     enum rk_status status = rk_entry_log_term(rk_group_log(group->of), &term, index);

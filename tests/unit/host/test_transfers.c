@@ -88,6 +88,36 @@ static struct cluster *open_lagging(void)
     return cluster;
 }
 
+/* Group 1 keeps a few entries for the stalled node, while locks fill the shared files. */
+static void test_a_stalled_transfer_does_not_fill_the_disk_of_the_leader(void **state)
+{
+    (void)state;
+    struct cluster *cluster = cluster_new((struct cluster_options){
+        .nodes = 3, .groups = 1, .snapshot_bytes = 1 << 20, .segment_bytes = 16 << 10});
+    char text[1024];
+    cluster_settle(cluster, 3000);
+    cluster_kill(cluster, 2, RK_MEMFS_CRASH_KEEP_ALL);
+    cluster_settle(cluster, 3000);
+    for (int i = 0; i < 12; i++)
+        (void)cluster_answer(cluster, put_large(cluster, 0, 0), 5000);
+    (void)cluster_ask(cluster, 0, RK_OP_CACHE_DELETE, "{\"k\":\"large0\"}");
+    lanes_set(&cluster->nodes[2], NEVER_MS);
+    cluster_start(cluster, 2);
+    cluster_settle(cluster, 1000);
+    cluster_run(cluster, 500);
+    assert_true(bytes_sent(cluster) > 0);
+    (void)cluster_ask(cluster, 0, RK_OP_CACHE_PUT, "{\"k\":\"held\",\"v\":1}");
+    struct rk_host *leader = cluster->nodes[cluster_leader(cluster, 1)].host;
+    rk_host_set_level(leader, RK_ROOM_DISK, RK_LEVEL_HIGH);
+    (void)snprintf(text, sizeof(text), "{\"resource\":\"%0500d\",\"owner\":\"%0400d\"}", 0,
+                   0);
+    for (int i = 0; i < 1200; i++)
+        assert_true(cluster_ask(cluster, 0, RK_OP_LOCK_ACQUIRE, text)->granted);
+    const struct rk_host_metrics *metrics = rk_host_metrics(leader);
+    assert_in_range(metrics->log_space, 1, 3 * metrics->log_limit);
+    cluster_free(cluster);
+}
+
 static uint64_t term_of(struct cluster *cluster, uint32_t node, uint32_t group)
 {
     struct rk_host_status status;
@@ -283,6 +313,7 @@ static void test_anything_may_happen_meanwhile(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_stalled_transfer_does_not_fill_the_disk_of_the_leader),
         cmocka_unit_test(test_a_receiver_whose_disk_hangs),
         cmocka_unit_test(test_a_sender_whose_disk_hangs),
         cmocka_unit_test(test_a_job_that_outlives_its_receiving),
