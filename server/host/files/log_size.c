@@ -5,8 +5,10 @@
 #include "host/files/files_internal.h"
 
 enum {
-    ROOM_DIVISOR = 4,    /* of the space that the log has or could take */
-    REPLAY_PERCENT = 75, /* of the memory limit; the rest is for the buffers of a replay */
+    THRESHOLD_MIN = 16 << 20,
+    HOLD_SIZE = 64 << 20, /* of a group's log, kept for slow followers beyond that */
+    ROOM_DIVISOR = 4,     /* of the space that the log has or could take */
+    REPLAY_PERCENT = 75,  /* of the memory limit; the rest is for the buffers of a replay */
     EXCESS_DIVISOR =
         16, /* of the limit: a replay may always need this much more than now */
 };
@@ -25,6 +27,28 @@ uint64_t rk_files_log_basis(struct rk_files *files, uint64_t state_bytes)
     double factor = (double)room / (double)state_bytes;
     files->log_factor = factor > FACTOR_MIN ? factor : FACTOR_MIN;
     return (uint64_t)((double)state_bytes * files->log_factor / RK_WAL_LIVE_FACTOR);
+}
+
+uint64_t rk_files_snapshot_threshold(const struct rk_files_group *group)
+{
+    uint64_t configured = group->files->snapshot_bytes;
+    if (configured != 0) return configured;
+    uint64_t live = (uint64_t)(group->files->log_factor *
+                               (double)rk_machine_bytes(rk_group_machine(group->of)));
+    return live > THRESHOLD_MIN ? live : THRESHOLD_MIN;
+}
+
+/* A follower that falls behind must not fill the leader's disk. The groups share the WAL's
+ * files, so a few entries of a quiet group keep all that the others wrote after them. */
+bool rk_files_is_log_too_long(const struct rk_files_group *group)
+{
+    const struct rk_host_metrics *metrics = &group->loop->metrics;
+    bool is_low = rk_node_self(group->files->node)->levels[RK_ROOM_DISK] != RK_LEVEL_CALM ||
+                  group->files->log_factor < RK_WAL_LIVE_FACTOR;
+    uint64_t extra = is_low ? 0 : HOLD_SIZE;
+    return rk_entry_log_bytes(rk_group_log(group->of)) >
+               rk_files_snapshot_threshold(group) + extra ||
+           metrics->log_space > 2 * metrics->log_limit + extra * group->loop->group_count;
 }
 
 void rk_files_peaks_note(struct rk_files *files)

@@ -12,27 +12,16 @@
 enum {
     SLICE_DISCARDS = 256, /* records freed at once, of a snapshot that was given up */
     SCRATCH_MAX = 256 << 10,
-    THRESHOLD_MIN = 16 << 20,
     SHRINK_MIN = 512 << 10, /* a smaller gain is not worth a snapshot */
     RETRY_MS = 10000,
     BEGIN_RETRY_MS = 1000,
-    HOLD_SIZE = 64 << 20, /* of log, kept for slow followers above what it may grow by */
-    INDEX_SHARE = 64,     /* of the memory limit, for the log's index in a shortage */
-    SHORT_DIVISOR = 8,    /* of what a snapshot may keep aside, in a shortage */
-    SHORT_BLOCKS = 2,     /* that may wait for the disk then */
-    BLOCKS_SHARE = 128,   /* of the memory limit, for such blocks at other times */
+    INDEX_SHARE = 64,   /* of the memory limit, for the log's index in a shortage */
+    SHORT_DIVISOR = 8,  /* of what a snapshot may keep aside, in a shortage */
+    SHORT_BLOCKS = 2,   /* that may wait for the disk then */
+    BLOCKS_SHARE = 128, /* of the memory limit, for such blocks at other times */
 };
 
 /* --- taking -------------------------------------------------------------------------- */
-
-static uint64_t threshold(const struct rk_files_group *group)
-{
-    uint64_t configured = group->files->snapshot_bytes;
-    if (configured != 0) return configured;
-    uint64_t live = (uint64_t)(group->files->log_factor *
-                               (double)rk_machine_bytes(rk_group_machine(group->of)));
-    return live > THRESHOLD_MIN ? live : THRESHOLD_MIN;
-}
 
 static uint64_t bytes_since_mark(const struct rk_files_group *group)
 {
@@ -150,29 +139,17 @@ static uint64_t compact_index(const struct rk_snapshot_taking *taking)
     const struct rk_files_group *group = taking->group;
     uint64_t average =
         taking->entries_before == 0 ? 1 : taking->bytes_before / taking->entries_before + 1;
-    uint64_t tail = threshold(group) / 4 / average;
+    uint64_t tail = rk_files_snapshot_threshold(group) / 4 / average;
     uint64_t index = taking->id.index > tail ? taking->id.index - tail : 0;
     if (taking->force_index > index) index = taking->force_index;
     return index > taking->id.index ? taking->id.index : index;
-}
-
-/* A follower that falls behind must not fill the leader's disk. The groups share the WAL's
- * files, so a few entries of a quiet group keep all that the others wrote after them. */
-static bool is_log_too_long(const struct rk_files_group *group)
-{
-    const struct rk_host_metrics *metrics = &group->loop->metrics;
-    bool is_low = rk_node_self(group->files->node)->levels[RK_ROOM_DISK] != RK_LEVEL_CALM ||
-                  group->files->log_factor < RK_WAL_LIVE_FACTOR;
-    uint64_t extra = is_low ? 0 : HOLD_SIZE;
-    return rk_entry_log_bytes(rk_group_log(group->of)) > threshold(group) + extra ||
-           metrics->log_space > 2 * metrics->log_limit + extra * group->loop->group_count;
 }
 
 /* Compacts in the log batch that is being filled. */
 static enum rk_status compact(struct rk_files_group *group, uint64_t index)
 {
     uint64_t term;
-    index = rk_files_held_index(group, index, is_log_too_long(group));
+    index = rk_files_held_index(group, index, rk_files_is_log_too_long(group));
     RK_ASSERT(index <= group->mark_index); /* rule 17: a snapshot has what is dropped */
     if (index < rk_entry_log_first(rk_group_log(group->of))) return RK_OK;
     enum rk_status status = rk_entry_log_term(rk_group_log(group->of), &term, index);
@@ -478,7 +455,9 @@ static struct rk_files_group *due_by_log(struct rk_files *files)
     if (files->looked_at == loop->metrics.applied) return NULL;
     for (uint32_t id = 0; id <= loop->group_count; id++) {
         struct rk_files_group *group = &files->groups[id];
-        if (bytes_since_mark(group) <= threshold(group) && !has_shrunk(group)) continue;
+        if (bytes_since_mark(group) <= rk_files_snapshot_threshold(group) &&
+            !has_shrunk(group))
+            continue;
         if (may_begin(group)) return group;
         has_waiting = true;
     }
