@@ -2,6 +2,8 @@
  * the outcome, and leave a rejection to their role. */
 #include "overload.h"
 
+#include "api/request_parts.h"
+#include "api/table.h"
 #include "base/assert.h"
 
 #include <stdarg.h>
@@ -166,6 +168,17 @@ static void identify(struct load_client *client)
         request->first_unanswered = sibling->request.seq;
 }
 
+/* The state machine ignores an optional field that has a value but no bit in `given`. */
+static void mark_given(struct rk_request *request)
+{
+    const struct rk_op_info *info = rk_op_info(request->op);
+    for (uint32_t i = 0; i < info->rule_count; i++) {
+        uint16_t field = info->rules[i].field;
+        if (rk_field_is_tracked(field) && rk_request_carries(request, field))
+            rk_fields_add(request->given, field);
+    }
+}
+
 void load_send(struct load_client *client, bool is_keyed)
 {
     struct sim *sim = client->sim;
@@ -181,6 +194,7 @@ void load_send(struct load_client *client, bool is_keyed)
     } else {
         identify(client);
     }
+    mark_given(request);
     if (rk_request_check(request, &error) != RK_OK)
         sim_fail(sim, "an invalid request for %s: %s", rk_op_info(request->op)->name,
                  error.text);
