@@ -29,9 +29,12 @@ def exhaust_log(cluster, node):
     """Requests that add no data are accepted until the node cannot write its log."""
     disk = cluster.disk(node)
     node.process.allow_exit(70)
+    node.pause()  # or a snapshot could use the space of the deleted reserve
+    take_all_space(cluster, node)
+    node.resume()
     with contextlib.suppress(OSError, EOFError), node.connect() as rpc:
         while True:
-            take_all_space(cluster, node)
+            disk.fill()
             keys = [f"{n:0500}" for n in range(100)]
             for number in [rpc.send("cache.delete", key=key) for key in keys]:
                 rpc.wait(number)
@@ -64,6 +67,8 @@ def test_consumers_free_space_after_the_log_was_exhausted(cluster):
         backlog.publish(rpc, 750)
     wait_until(lambda: len(segments(node)) > 1, 30, "messages move to disk")
     exhaust_log(cluster, node)
+    # The node makes space by deleting segments, which it can only while no snapshot needs them.
+    assert not list((node.data / "snap").glob("00001-*.snap"))
     node.start()
     with leader(cluster).connect() as rpc:
         assert backlog.drain(rpc) == 750
