@@ -107,6 +107,11 @@ void rk_raft_drop_entries(struct rk_raft *raft, bool drops)
     raft->drops_entries = drops;
 }
 
+void rk_raft_hold_campaigns(struct rk_raft *raft, bool is_held)
+{
+    raft->is_campaign_held = is_held;
+}
+
 /* Reports only move the progress, which takes no memory: nothing would repeat them. */
 void rk_raft_report_unreachable(struct rk_raft *raft, uint64_t id)
 {

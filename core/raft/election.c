@@ -103,7 +103,7 @@ bool rk_raft_is_promotable(const struct rk_raft *raft)
     /* Rules 16, 18 and 20: not with a snapshot to install, lost data or a hung disk. */
     return (rk_raft_conf_has_voter(conf, raft->id) || RK_MUTANT(learner_campaigns)) &&
            !raft->options.must_not_vote && !rk_raft_log_has_snapshot(&raft->log) &&
-           !rk_raft_is_stalled(raft);
+           !rk_raft_is_stalled(raft) && !raft->is_campaign_held;
 }
 
 /* Rule 15. What can not be read, or is more than is looked at in one go, counts as a

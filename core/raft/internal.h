@@ -116,6 +116,7 @@ struct rk_raft {
     bool is_apply_held; /* nothing is handed out for apply */
     bool is_apply_suspended;
     bool drops_entries;
+    bool is_campaign_held;
 
     struct rk_raft_hard_state last_hard; /* as of the last ready */
     uint64_t durable_term;               /* as last reported by rk_raft_persisted */

@@ -388,6 +388,8 @@ void rk_raft_forbid_votes(struct rk_raft *raft);
 /* While set, a follower ignores appends with entries as if they were lost, except that they
  * still show that the leader is alive. */
 void rk_raft_drop_entries(struct rk_raft *raft, bool drops);
+/* While set, the node starts no campaign. It still votes. */
+void rk_raft_hold_campaigns(struct rk_raft *raft, bool is_held);
 /* The last message to that peer probably got lost. */
 void rk_raft_report_unreachable(struct rk_raft *raft, uint64_t id);
 /* How sending the snapshot to that peer ended. */

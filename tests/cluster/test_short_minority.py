@@ -144,6 +144,22 @@ def test_a_follower_with_a_full_disk_falls_behind_alone():
 
 
 @pytest.mark.full
+def test_a_leader_whose_disk_stays_full_falls_behind_alone():
+    mounts.need_mounts()
+    with mounts.DiskCluster(flags=["--groups", "1"]) as cluster:
+        leader, follower = follower_of(cluster.wait_ready())
+        cluster.disk(leader).fill()
+        wait_until(lambda: PAUSED in leader.log_text(), 30, "the leader pauses")
+        wait_until(lambda: follower.post("/cache/put", {"key": "k", "value": 1}).status == 200)
+        with follower.connect() as rpc:
+            store(rpc, 24)
+            check_accepts_writes(rpc)
+        cluster.disk(leader).make_space()
+        cluster.wait_ready(timeout=60)
+        assert leader.post("/cache/get", {"key": "k"})["value"] == 1
+
+
+@pytest.mark.full
 def test_a_follower_deletes_obsolete_segments_to_make_space_for_new_ones():
     """Either backlog takes less than half of a disk."""
     mounts.need_mounts()

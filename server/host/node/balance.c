@@ -203,6 +203,15 @@ bool rk_node_step_aside(struct rk_node *node, struct rk_group *group)
     return step_aside(rk_node_group(node, group));
 }
 
+/* A failed transfer blocks proposals, so attempts are spaced out. */
+void rk_node_give_up_lead(struct rk_node_group *group)
+{
+    const struct rk_loop *loop = group->loop;
+    if (rk_group_is_leader(group->of) &&
+        rk_loop_now(loop) - group->transfer_ms >= 2 * (uint64_t)loop->election_timeout_ms)
+        (void)step_aside(group);
+}
+
 /* Entries are committed without this disk as long as a majority of the others works. But
  * what is led from here could not be led on for long: a leader whose log hangs gives up. */
 void rk_node_disk_check(struct rk_node *node)
@@ -233,10 +242,7 @@ void rk_node_stalls_check(struct rk_node *node)
         struct rk_node_group *group = &node->groups[id];
         if (!rk_group_is_stalled(group->of)) continue;
         stalled |= (uint64_t)1 << (id - 1);
-        /* A failed transfer blocks proposals, so attempts are spaced out. */
-        if (rk_group_is_leader(group->of) && rk_loop_now(loop) - group->transfer_ms >=
-                                                 2 * (uint64_t)loop->election_timeout_ms)
-            (void)step_aside(group);
+        rk_node_give_up_lead(group);
     }
     if (stalled == node->self->stalled_groups) return;
     node->self->stalled_groups = stalled;

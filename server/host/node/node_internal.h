@@ -76,9 +76,10 @@ struct rk_node {
     bool is_stopping;
     bool is_behind; /* it needed a snapshot or paused, and has not caught up since */
     uint64_t oversize_until_ms; /* boot time; see rk_node_snapshot_is_oversize */
-    uint64_t compact_ms;        /* boot time of the next compaction for paused members */
-    uint32_t compact_at;        /* the group of the last one */
-    bool is_removed;            /* the table has this node's number no more */
+    uint64_t withdraw_ms; /* boot time; 0 unless a minority with this node has full disks */
+    uint64_t compact_ms;  /* boot time of the next compaction for paused members */
+    uint32_t compact_at;  /* the group of the last one */
+    bool is_removed;      /* the table has this node's number no more */
     bool is_clock_off;
     bool is_caught_up;   /* see readiness.c */
     uint64_t applied_ms; /* boot time at which the backlog was applied; 0: not yet */
@@ -216,6 +217,8 @@ bool rk_node_can_lead(const struct rk_node_group *group, const struct rk_member 
 /* Of the members that can lead this group, the one that leads the most groups, or NULL. */
 struct rk_member *rk_node_main_leader(const struct rk_node_group *group);
 void rk_node_balance(struct rk_node *node);
+/* Tries to transfer the group to another member, if this node leads it. */
+void rk_node_give_up_lead(struct rk_node_group *group);
 /* With each heartbeat: a disk that hangs here is to be nobody's business. */
 void rk_node_disk_check(struct rk_node *node);
 /* Reports the groups that are stalled here, and transfers their leadership. */

@@ -5,6 +5,7 @@
  * other voters form a majority. Such a spare member has to protect itself: when it is full,
  * it pauses, which means that it drops the entries that leaders send. It then misses the
  * entries that free data too, so leaders compact their logs and send it snapshots instead.
+ * A member whose disk stays full makes itself spare.
  */
 #include "host/node/node_internal.h"
 
@@ -18,6 +19,7 @@ enum {
 
     COMPACT_MS = 2000,   /* between two compactions for paused members */
     OVERSIZE_MS = 15000, /* a node stays paused after a snapshot did not fit */
+    WITHDRAW_MS = 5000,  /* with a full disk, while a majority has space */
     ANY_LEVEL = -1,
 };
 
@@ -53,18 +55,24 @@ static bool has_majority(const struct rk_node *node, const struct rk_raft_member
     return voters->count == 0 || count > voters->count / 2;
 }
 
-static bool is_spare(const struct rk_node *node, const struct rk_member *member, int room)
+static bool others_suffice(const struct rk_node *node, const struct rk_member *member,
+                           int room)
 {
-    if (!member->is_catching_up && !is_learner(node, member)) return false;
     for (uint32_t id = 0; id <= node->loop->group_count; id++) {
-        const struct rk_group *group = node->groups[id].of;
-        const struct rk_raft_conf_state *conf = rk_group_conf(group);
-        if (rk_node_leader(node, group) == member ||
-            !has_majority(node, &conf->voters, member, room) ||
+        const struct rk_raft_conf_state *conf = rk_group_conf(node->groups[id].of);
+        if (!has_majority(node, &conf->voters, member, room) ||
             !has_majority(node, &conf->voters_outgoing, member, room))
             return false;
     }
     return true;
+}
+
+static bool is_spare(const struct rk_node *node, const struct rk_member *member, int room)
+{
+    if (!member->is_catching_up && !is_learner(node, member)) return false;
+    for (uint32_t id = 0; id <= node->loop->group_count; id++)
+        if (rk_node_leader(node, node->groups[id].of) == member) return false;
+    return others_suffice(node, member, room);
 }
 
 bool rk_member_limits_writes(const struct rk_node *node, const struct rk_member *member)
@@ -85,9 +93,8 @@ bool rk_member_is_fuller(const struct rk_node *node, const struct rk_member *mem
 
 /* --- this node ----------------------------------------------------------------------- */
 
-/* If the others are full too, the node has to follow them to apply what frees data. An
- * older leader would wait for the space of a paused node forever. */
-bool rk_node_may_pause(const struct rk_node *node, enum rk_host_room room)
+/* An older leader would wait for the space of a paused node forever. */
+static bool all_support_pause(const struct rk_node *node)
 {
     for (uint32_t i = 0; i < node->member_count; i++) {
         const struct rk_member *member = node->members[i];
@@ -95,7 +102,13 @@ bool rk_node_may_pause(const struct rk_node *node, enum rk_host_room room)
             !member->supports_pause)
             return false;
     }
-    return is_spare(node, node->self, (int)room);
+    return true;
+}
+
+/* If the others are full too, the node has to follow them to apply what frees data. */
+bool rk_node_may_pause(const struct rk_node *node, enum rk_host_room room)
+{
+    return all_support_pause(node) && is_spare(node, node->self, (int)room);
 }
 
 void rk_node_fell_behind(struct rk_node *node)
@@ -108,6 +121,23 @@ void rk_node_fell_behind(struct rk_node *node)
 void rk_node_snapshot_is_oversize(struct rk_node *node)
 {
     node->oversize_until_ms = rk_loop_now(node->loop) + OVERSIZE_MS;
+}
+
+/* If only a minority is full, something else has taken its space, and deleting data may not
+ * help. The node gives up its groups and falls behind, so that it can pause. */
+static void withdraw_check(struct rk_node *node)
+{
+    uint64_t now = rk_loop_now(node->loop);
+    if (node->self->levels[RK_ROOM_DISK] != RK_LEVEL_FULL || !node->loop->is_running ||
+        !all_support_pause(node) || !others_suffice(node, node->self, RK_ROOM_DISK)) {
+        node->withdraw_ms = 0;
+        return;
+    }
+    if (node->withdraw_ms == 0) node->withdraw_ms = now + WITHDRAW_MS;
+    if (now < node->withdraw_ms) return;
+    rk_node_fell_behind(node);
+    for (uint32_t id = 0; id <= node->loop->group_count; id++)
+        rk_node_give_up_lead(&node->groups[id]);
 }
 
 static void catch_up_check(struct rk_node *node)
@@ -154,6 +184,7 @@ void rk_node_shortage_check(struct rk_node *node)
     uint64_t flags = rk_node_flags(node);
     if (node->is_removed) return;
     if (node->is_behind && !self->is_paused) catch_up_check(node);
+    withdraw_check(node);
     self->is_catching_up = node->is_behind || !node->is_caught_up;
     const char *reason = pause_reason(node);
     if ((reason != NULL) != self->is_paused) pause_set(node, reason);

@@ -305,6 +305,22 @@ static void test_node_with_lost_data_neither_votes_nor_leads(void **state)
     cluster_close(&cluster);
 }
 
+static void test_a_node_that_holds_its_campaigns_still_votes(void **state)
+{
+    (void)state;
+    cluster_open(&cluster, 3, 3, NULL);
+    struct node *held = cluster_node(&cluster, 3);
+    rk_raft_hold_campaigns(held->raft, true);
+    assert_int_equal(rk_raft_campaign(held->raft), RK_OK);
+    cluster_settle(&cluster);
+    assert_null(cluster_leader(&cluster));
+    cluster_cut(&cluster, 1, 2, true);
+    cluster_tick(&cluster, 60);
+    assert_non_null(cluster_leader(&cluster));
+    assert_ptr_not_equal(cluster_leader(&cluster), held);
+    cluster_close(&cluster);
+}
+
 static uint64_t early_seed;
 
 /* An election timeout that would not do, so that only evidence can be quick enough. */
@@ -434,6 +450,7 @@ int main(void)
         cmocka_unit_test(test_transfer_is_given_up),
         cmocka_unit_test(test_hung_disk_loses_the_leadership),
         cmocka_unit_test(test_node_with_lost_data_neither_votes_nor_leads),
+        cmocka_unit_test(test_a_node_that_holds_its_campaigns_still_votes),
         cmocka_unit_test(test_early_vote),
         cmocka_unit_test(test_evidence_of_one_disturbs_nothing),
         cmocka_unit_test(test_killed_leader_is_replaced_in_time),
