@@ -5,7 +5,7 @@
 enum { ANY = 0 };
 
 /* In percent of the limit, by standing. A missing row sets no ceiling. */
-static const uint8_t ceilings[RK_RESOURCE_COUNT][RK_PURPOSE_COUNT][RK_STANDING_COUNT] =
+static const uint16_t ceilings[RK_RESOURCE_COUNT][RK_PURPOSE_COUNT][RK_STANDING_COUNT] =
     {
         [RK_RESOURCE_MEMORY] =
             {
@@ -62,7 +62,7 @@ static const uint8_t ceilings[RK_RESOURCE_COUNT][RK_PURPOSE_COUNT][RK_STANDING_C
         [RK_RESOURCE_QUOTA] =
             {
                 [RK_FOR_DRAINING] = {100, 100, 100},
-                [RK_FOR_MOVING] = {200, 200, ANY},
+                [RK_FOR_MOVING] = {200, 300, ANY},
                 [RK_FOR_LOCKING] = {100, 100, 100},
                 [RK_FOR_STORING] = {100, 200, 200},
             },

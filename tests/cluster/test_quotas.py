@@ -275,6 +275,22 @@ def test_jobs_that_multiply_stop_at_twice_the_quota(rpc):
     assert [rpc.call("queue.ack", **ack)["ack"] for _ in "12"] == [True, True]
 
 
+def test_a_later_stage_drains_when_the_first_has_used_up_the_reserve(rpc):
+    prefix = new_quota(rpc, objects_max=4)
+
+    def ack(stage, count):
+        job = rpc.call("queue.consume", topic=f"{prefix}{stage}", wait_ms=15000)
+        return {"id": job["id"], "publish": [{"topic": f"{prefix}{stage + 1}", "data": 1}] * count}
+
+    rpc.call("queue.publish", topic=prefix + "0", messages=[{"data": 1}] * 4)
+    for count in range(5, 9):
+        rpc.call("queue.ack", **ack(0, 2))
+        wait_for_objects(rpc, prefix, count)
+    rpc.call("queue.ack", **ack(1, 2))
+    wait_until(lambda: rpc.call("queue.stats", topic=prefix + "2")["ready"] == 2)
+    assert "9 of 4 objects" in rejection(rpc, "queue.ack", **ack(1, 2))
+
+
 def test_a_single_follow_up_counts_by_its_net_growth(cluster, rpc):
     prefix = new_quota(rpc, bytes_max=10_000)
     rpc.call("queue.publish", topic=prefix + "in", messages=[{"data": "x" * 2900}] * 3)

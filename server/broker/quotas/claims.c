@@ -35,7 +35,12 @@ static enum rk_purpose purpose_of(const struct write *write, const struct charge
 static enum rk_standing standing_of(const struct write *write, uint64_t limit, int part)
 {
     if (write->is_last) return RK_HOLDS_LAST;
-    if (!is_waiting(part) || !write->knows_outboxes) return RK_HOLDS_MUCH;
+    if (!is_waiting(part))
+        return write->drained_count != 0 &&
+                       write->drained_count == write->request->message_count
+                   ? RK_HOLDS_LITTLE
+                   : RK_HOLDS_MUCH;
+    if (!write->knows_outboxes) return RK_HOLDS_MUCH;
     uint64_t held = write->outboxes.parts[part] +
                     write->charges[0].quota->admitted.parts[part] -
                     write->admitted_before.parts[part];

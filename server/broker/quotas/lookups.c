@@ -88,12 +88,26 @@ static bool is_drained(const struct rk_topic_stats *stats)
            (stats->subscriptions == 0 || stats->outbox == 0);
 }
 
-static void on_topic(void *context, const struct rk_reply *info)
+/* NULL: the lookup has failed. */
+static const struct rk_topic_stats *stats_of(const struct rk_reply *info)
 {
     static const struct rk_topic_stats absent;
+    return info->status == RK_ENOENT ? &absent : info->topic_stats;
+}
+
+static void ask_for_topic(struct write *write, struct rk_slice topic, rk_broker_done done)
+{
+    struct rk_request request;
+    rk_request_init(&request, RK_OP_QUEUE_INFO);
+    request.topic = topic;
+    RK_SET(&request, TOPIC);
+    start(write, &request, done);
+}
+
+static void on_topic(void *context, const struct rk_reply *info)
+{
     struct write *write = ended(context);
-    const struct rk_topic_stats *stats =
-        info->status == RK_ENOENT ? &absent : info->topic_stats;
+    const struct rk_topic_stats *stats = stats_of(info);
     if (stats == NULL) return;
     write->knows_outboxes = true;
     write->outboxes = (struct rk_amount){.waiting_bytes = stats->outbox_bytes,
@@ -103,7 +117,6 @@ static void on_topic(void *context, const struct rk_reply *info)
 
 static void look_up_topic(struct write *write)
 {
-    struct rk_request request;
     bool is_needed = comes_from_quota(write);
     for (uint32_t i = 0; i < write->charge_count; i++)
         is_needed |= write->charges[i].cost.waiting_objects != 0;
@@ -114,10 +127,26 @@ static void look_up_topic(struct write *write)
     const struct rk_quota_state *quota = write->charges[0].quota;
     write->admitted_before = quota->admitted;
     rk_amount_subtract(&write->admitted_before, quota->gauges[RK_QUOTA_TOPICS].in_flight);
-    rk_request_init(&request, RK_OP_QUEUE_INFO);
-    request.topic = write->topic;
-    RK_SET(&request, TOPIC);
-    start(write, &request, on_topic);
+    ask_for_topic(write, write->topic, on_topic);
+}
+
+/* An early stage of a pipeline can use up the reserve for acks. The later stages free it,
+ * so an ack whose follow-ups go to drained topics gets a further one. */
+static void on_next_stage(void *context, const struct rk_reply *info)
+{
+    struct write *write = ended(context);
+    const struct rk_request *ack = write->request;
+    if (stats_of(info) != NULL && is_drained(stats_of(info))) {
+        struct rk_slice topic = ack->messages[write->drained_count].topic;
+        while (write->drained_count < ack->message_count &&
+               rk_slice_is_equal(ack->messages[write->drained_count].topic, topic))
+            write->drained_count++;
+        if (write->drained_count < ack->message_count) {
+            ask_for_topic(write, ack->messages[write->drained_count].topic, on_next_stage);
+            return;
+        }
+    }
+    look_up_topic(write);
 }
 
 static void on_request_id(void *context, const struct rk_reply *reply)
@@ -137,7 +166,9 @@ static void look_up(struct write *write)
         look_up_lock(write);
     } else if (write->area == RK_QUOTA_CACHES) {
         look_up_entry(write);
-    } else if (write->op != RK_OP_QUEUE_ACK && rk_broker_watch_init(&request, original)) {
+    } else if (write->op == RK_OP_QUEUE_ACK) {
+        ask_for_topic(write, original->messages[0].topic, on_next_stage);
+    } else if (rk_broker_watch_init(&request, original)) {
         start(write, &request, on_request_id);
     } else {
         look_up_topic(write);

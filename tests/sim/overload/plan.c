@@ -86,7 +86,7 @@ static void apply_profile(struct sim *sim, struct team *team, enum profile profi
 static void pick_team(struct sim *sim, const struct plan *plan, struct team *team)
 {
     uint64_t memory = plan->memory_bytes;
-    /* With its reserve and its waiting copies, a team can hold four times its quota. */
+    /* With its reserve and its waiting copies, a team can hold five times its quota. */
     team->bytes_max = plan->quotas_fit ? memory / PICK(sim, 24, 32, 64)
                                        : PICK(sim, 0, 0, memory / 2, 2 * memory);
     team->objects_max = PICK(sim, 0, 0, 0, 2000);
