@@ -64,5 +64,7 @@ void rk_machine_cache_totals(struct rk_machine *machine, struct rk_cache_stats *
 /* For locks: those with most waiters, and no others. */
 uint32_t rk_machine_waited_locks(struct rk_machine *machine, uint32_t max,
                                  struct rk_listed *out);
+/* Whether the lock is held, waited for or closed. */
+bool rk_machine_has_lock(const struct rk_machine *machine, struct rk_slice name);
 void rk_machine_lock_totals(const struct rk_machine *machine, struct rk_lock_totals *out);
 #endif

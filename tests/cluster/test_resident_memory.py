@@ -64,6 +64,7 @@ def test_long_polls_on_few_connections():
         assert rejections and all(problem["code"] == "busy" for problem in rejections)
         check_publishes(rpc)
         assert rpc.call("queue.consume", topic="other", wait_ms=1000)["message"] == 1
+        assert rpc.call("lock.acquire", resource="free", owner="me", wait_ms=1000)["fence"]
 
 
 @pytest.mark.slow

@@ -27,6 +27,11 @@ uint32_t rk_machine_waited_locks(struct rk_machine *machine, uint32_t max,
     return count;
 }
 
+bool rk_machine_has_lock(const struct rk_machine *machine, struct rk_slice name)
+{
+    return rk_lock_find(machine, name) != NULL;
+}
+
 void rk_machine_lock_totals(const struct rk_machine *machine, struct rk_lock_totals *out)
 {
     *out = machine->locks->totals;

@@ -1,5 +1,7 @@
 #include "host/shard/shard_internal.h"
 
+#include "state/figures.h"
+
 #include <stdio.h>
 
 /* Calls that wait, by what they wait for. None may have more than what is left of the room
@@ -66,12 +68,17 @@ static uint32_t waits_max(const struct rk_call *call)
     return count < RK_HOST_WAITS_MAX ? (uint32_t)count : RK_HOST_WAITS_MAX;
 }
 
-/* A consume does not have to wait if the topic has a message for it. */
-static bool has_message(const struct rk_call *call, const struct rk_request *request,
-                        const struct rk_crowd *crowd)
+/* Whether the topic has a message for the request, or all its locks are free. */
+static bool needs_no_wait(const struct rk_call *call, const struct rk_request *request,
+                          const struct rk_crowd *crowd)
 {
-    return (request->op == RK_OP_QUEUE_CONSUME || request->op == RK_OP_TOPIC_WATCH) &&
-           rk_machine_ready_count(call->group->machine, request->topic) > crowd->count;
+    const struct rk_machine *machine = call->group->machine;
+    if (request->op == RK_OP_QUEUE_CONSUME || request->op == RK_OP_TOPIC_WATCH)
+        return rk_machine_ready_count(machine, request->topic) > crowd->count;
+    if (request->op != RK_OP_LOCK_ACQUIRE || crowd->count != 0) return false;
+    for (uint32_t i = 0; i < request->resource_count; i++)
+        if (rk_machine_has_lock(machine, request->resources[i].resource)) return false;
+    return true;
 }
 
 enum rk_status rk_crowd_join(struct rk_call *call, const struct rk_request *request,
@@ -88,7 +95,7 @@ enum rk_status rk_crowd_join(struct rk_call *call, const struct rk_request *requ
     uint32_t room = shard->waiting < most ? most - shard->waiting : 0;
     struct rk_slice client = rk_slice_of(call->key, call->client_size);
     /* What stands in the log already waits, whatever is said here. */
-    if (crowd->count >= room && !has_message(call, request, crowd) &&
+    if (crowd->count >= room && !needs_no_wait(call, request, crowd) &&
         !rk_machine_remembers(call->group->machine, client, call->seq)) {
         rk_host_reply_init(error, request->op);
         error->status = RK_EBUSY;

@@ -101,6 +101,14 @@ static bool has_memory_to_wait(const struct rk_services *services)
                             (uint64_t)rk_calls_count(services->calls) * WAIT_SIZE, 0);
 }
 
+/* Most acquires never wait, so other clients' long polls must not keep them out. */
+static bool may_wait(const struct rpc_connection *connection, enum rk_op op)
+{
+    enum { ACQUIRES_GUARANTEED = 2 };
+    return (op == RK_OP_LOCK_ACQUIRE && connection->acquire_count < ACQUIRES_GUARANTEED) ||
+           has_memory_to_wait(connection->rpc->services);
+}
+
 static const char no_memory_to_wait[] = "this node lacks the memory (--memory-bytes) for "
                                         "another waiting request; retry later, or without "
                                         "wait_ms";
@@ -109,6 +117,7 @@ static void end_call(struct rpc_call *call)
 {
     struct rpc_connection *connection = call->connection;
     connection->in_flight--;
+    connection->acquire_count -= call->call.op == RK_OP_LOCK_ACQUIRE;
     if (!call->is_wait) set_busy_count(connection, connection->busy_count - 1);
     free_call(connection->rpc, call);
     rk_connection_update(&connection->base);
@@ -227,7 +236,7 @@ void rk_rpc_start(struct rpc_connection *connection, const struct rk_rpc_message
                       asked->error.text);
         return;
     }
-    bool is_denied_wait = request->wait_ms > 0 && !has_memory_to_wait(rpc->services);
+    bool is_denied_wait = request->wait_ms > 0 && !may_wait(connection, request->op);
     if (is_denied_wait && request->op != RK_OP_QUEUE_CONSUME) {
         rk_rpc_refuse(connection, message, asked->info->op, RK_EBUSY, NULL, "%s",
                       no_memory_to_wait);
@@ -251,6 +260,7 @@ void rk_rpc_start(struct rpc_connection *connection, const struct rk_rpc_message
     call->is_denied_wait = is_denied_wait;
     call->is_wait = request->wait_ms > 0 || request->fill_ms > 0;
     connection->in_flight++;
+    connection->acquire_count += request->op == RK_OP_LOCK_ACQUIRE;
     if (!call->is_wait) set_busy_count(connection, connection->busy_count + 1);
     rk_list_push_back(&connection->calls, &call->link);
     rk_rpc_right_ask(call, request);

@@ -127,6 +127,17 @@ static void test_memory_limits_the_waits_that_a_leader_holds(void **state)
     assert_true(cluster_ask(cluster, 0, RK_OP_LOCK_ACQUIRE, WAIT("free", "a"))->granted);
 }
 
+static void test_a_free_lock_is_granted_when_no_request_may_wait(void **state)
+{
+    (void)state;
+    uint32_t leader = (uint32_t)cluster_leader(cluster, 0), other = (leader + 1) % 3;
+    cluster->nodes[leader].host->shard->waiting += RK_HOST_WAITS_MAX;
+    assert_true(cluster_ask(cluster, other, RK_OP_LOCK_ACQUIRE, WAIT("r", "a"))->granted);
+    assert_int_equal(
+        cluster_ask(cluster, other, RK_OP_LOCK_ACQUIRE, WAIT("r", "b"))->status, RK_EBUSY);
+    cluster->nodes[leader].host->shard->waiting -= RK_HOST_WAITS_MAX;
+}
+
 static bool is_known(uint32_t group, const char *client)
 {
     const struct rk_machine *machine = rk_host_machine(cluster->nodes[0].host, group);
@@ -233,6 +244,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_crowd_leaves_room, setup, teardown),
         cmocka_unit_test_setup_teardown(test_memory_limits_the_waits_that_a_leader_holds,
                                         setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            test_a_free_lock_is_granted_when_no_request_may_wait, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_client_that_closes_is_forgotten, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_leases_that_end_together_take_turns, setup,
