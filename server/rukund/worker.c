@@ -582,6 +582,7 @@ int rk_worker_run(const struct rk_config *config)
     rk_log_event(&worker.log, RK_LOG_INFO, "starting", RK_LOG_TEXT("version", RK_VERSION),
                  RK_LOG_TEXT("data", config->data),
                  RK_LOG_NUMBER("pid", (uint64_t)getpid()));
+    rk_pressure_check_value_size(&worker.pressure, config->max_value_bytes);
     bool is_open = worker.listeners != NULL &&
                    rk_protocols_bind(worker.listeners, config) && open_data(&worker) &&
                    open_loop(&worker) == RK_OK && rk_secure_open(worker.listeners) &&

@@ -76,3 +76,15 @@ def test_a_backlog_drains_when_another_program_fills_the_disk():
             cluster.disk(node).fill()
             fill(rpc, backlog)
             check_recovery(cluster, rpc, backlog)
+
+
+def test_a_large_fan_out_leaves_the_disk_to_others():
+    """The copies of one publish take a fortieth of the disk."""
+    with open_cluster(1, 320, 64) as cluster, leader(cluster).connect() as rpc:
+        for number in range(40):
+            rpc.call("queue.subscribe", topic="fan", to=f"leaf{number}")
+        with pytest.raises(RpcError, match="disk"):
+            for _ in range(40):
+                rpc.call("queue.publish", topic="fan", data=b"x" * 200_000)
+                wait_until(lambda: not rpc.call("queue.outbox", topic="fan")["outboxes"])
+                assert leader(cluster).post("/cache/put", {"key": "k", "value": 1}).status == 200

@@ -1,12 +1,14 @@
 """What frees memory still works on a node that locks and a pinned cache have filled."""
 
+import concurrent.futures
+import contextlib
 import itertools
 
 import pytest
 
 from harness.backlog_load import leader
 from harness.resident import LIMIT, LIMIT_FLAGS, MIB, peak, pipeline
-from harness.rukun_cluster import RpcError, wait_until
+from harness.rukun_cluster import Cluster, RpcError, wait_until
 from harness.sqs_client import Client, SqsCluster
 
 pytestmark = pytest.mark.embedded("the data is in Redis")
@@ -15,15 +17,20 @@ RESOURCES_VERSION = 11
 LARGE_COUNT = 12
 
 
-def fill(rpc):
+def fill_cache(rpc):
     rpc.call("cache.configure", cache="pinned", policy="none", bytes_max=1 << 32)
     puts = (("cache.put", {"cache": "pinned", "key": f"k{n}", "value": b"v" * 20_000})
             for n in range(LIMIT // 20_000))
+    with pytest.raises(RpcError, match="memory"):
+        pipeline(rpc, puts, 20)
+
+
+def fill(rpc):
+    fill_cache(rpc)
     locks = (("lock.acquire", {"resource": f"{n:0500}", "owner": "o" * 500, "lease_ms": 3600_000})
              for n in range(LIMIT // 1000))
-    for calls, window in (puts, 20), (locks, 200):
-        with pytest.raises(RpcError, match="memory"):
-            pipeline(rpc, calls, window)
+    with pytest.raises(RpcError, match="memory"):
+        pipeline(rpc, locks, 200)
 
 
 @pytest.fixture(scope="module")
@@ -55,3 +62,44 @@ def test_a_batch_of_large_messages_shrinks_to_fit(full):
             batch = wait_until(lambda: rpc.call("queue.consume", topic="large", max=10)["messages"])
             rpc.call("queue.ack", ids=[message["id"] for message in batch])
     assert peak(node) < LIMIT
+
+
+@pytest.mark.full
+def test_large_publishes_that_wait_for_a_quota_stay_within_the_limit():
+    batch = [{"data": b"x" * (MIB - 1000)}] * 3
+    with Cluster(size=1, flags=LIMIT_FLAGS) as cluster, contextlib.ExitStack() as stack:
+        node = leader(cluster, RESOURCES_VERSION)
+        clients = [stack.enter_context(node.connect()) for _ in range(16)]
+        clients[0].call("quota.set", prefix="team/", bytes_max=8 * MIB)
+        for _ in range(2):
+            clients[0].call("queue.publish", topic="team/jobs", messages=batch)
+        fill(clients[0])
+
+        def publish(rpc):
+            for _ in range(10):
+                with pytest.raises(RpcError, match="exceeded|memory"):
+                    rpc.call("queue.publish", topic="team/jobs", messages=batch)
+
+        with concurrent.futures.ThreadPoolExecutor(len(clients)) as pool:
+            list(pool.map(publish, clients))
+        assert peak(node) < LIMIT
+
+
+@pytest.mark.full
+def test_values_above_the_advised_size_move_through_a_pipeline():
+    value = b"x" * (3 * MIB - 100)
+    with Cluster(size=1, flags=[*LIMIT_FLAGS, "--max-value-bytes", "3MiB"]) as cluster:
+        node = leader(cluster, RESOURCES_VERSION)
+        assert "--max-value-bytes is too large" in node.log_text()
+        with node.connect() as rpc:
+            for _ in range(3):
+                rpc.call("queue.publish", topic="first", data=value)
+            fill_cache(rpc)
+
+            def take(topic):
+                return rpc.call("queue.consume", topic=topic, wait_ms=15_000)["id"]
+
+            for _ in range(3):
+                rpc.call("queue.ack", id=take("first"),
+                         publish=[{"topic": "second", "data": value}])
+                rpc.call("queue.ack", id=take("second"))

@@ -16,6 +16,7 @@ enum {
     NOTIFY_PERCENT = 50, /* from which the members learn of each change in memory use */
     TIGHT_SHARE = 16,    /* of a disk: half of the margin in backlog/space.c */
     TIGHT_MAX = 128 << 20,
+    LOW_TIGHTS = 4, /* that margin, and as much again for the log to grow */
     LEVEL_BITS = 2,
     LEVEL_MASK = (1 << LEVEL_BITS) - 1,
 };
@@ -70,17 +71,21 @@ static uint64_t memory_setting(const struct rk_member *member)
     return configured != 0 ? configured : member->figures[RK_FIGURE_MEMORY_BOUND];
 }
 
+static uint64_t tight_bytes(const struct rk_member *member)
+{
+    uint64_t bytes = member->figures[RK_FIGURE_DISK_SIZE] / TIGHT_SHARE;
+    return bytes < TIGHT_MAX ? bytes : TIGHT_MAX;
+}
+
 static enum rk_disk_use disk_use(const struct rk_member *member)
 {
     uint64_t free_bytes = member->figures[RK_FIGURE_DISK_FREE];
     uint64_t reserve = member->bounds[RK_ROOM_DISK];
-    uint64_t tight = member->figures[RK_FIGURE_DISK_SIZE] / TIGHT_SHARE;
     if (member->levels[RK_ROOM_DISK] == RK_LEVEL_CALM) return RK_DISK_FREE;
     if (member->levels[RK_ROOM_DISK] == RK_LEVEL_FULL)
         return free_bytes > reserve / 2 ? RK_DISK_FULL : RK_DISK_EXHAUSTED;
     if (free_bytes <= reserve) return RK_DISK_FULL;
-    return free_bytes - reserve < (tight < TIGHT_MAX ? tight : TIGHT_MAX) ? RK_DISK_TIGHT
-                                                                          : RK_DISK_LOW;
+    return free_bytes - reserve < tight_bytes(member) ? RK_DISK_TIGHT : RK_DISK_LOW;
 }
 
 static uint64_t disk_bytes(const struct rk_member *member)
@@ -110,7 +115,9 @@ struct rk_outlook rk_node_outlook(const struct rk_node *node)
             out.disk = disk_use(member);
             out.by_disk = (struct rk_fullest){member->name, member->bounds[RK_ROOM_DISK]};
         }
-        if (has_least) out.disk_bytes = disk_bytes(member);
+        if (!has_least) continue;
+        out.disk_bytes = disk_bytes(member);
+        out.disk_margin = LOW_TIGHTS * tight_bytes(member);
     }
     return out;
 }

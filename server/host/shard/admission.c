@@ -15,10 +15,12 @@ enum {
     LAST_WAITING_DIVISOR = 8, /* for waiting messages that a consume disregards */
 
     LITTLE_SPILLABLE_MAX = 1 << 20,
+    LAST_REQUEST_PERCENT = 92, /* up to which a larger request may use the last reserve */
     CACHE_PACE_PERCENT = 74,
     RESULT_PACE_PERCENT = 90,
     REQUEST_COPIES = 2, /* in the log and on the way to disk and peers */
     DISK_COPIES = 3, /* of a relayed message: in the log, and in segments of two topics */
+    FAN_OUT_MARGIN_FACTOR = 8, /* of a publish's copies, up to the disk's margin */
     SMALL_RESULT_SIZE = 1024,
     SMALL_REQUEST_SIZE = 64 << 10,
     WAIT_MAX_MS = 5000,
@@ -64,7 +66,11 @@ static enum rk_verdict check(struct review *review, const struct rk_claim *claim
 
 static uint64_t last_request_bytes(const struct review *review)
 {
-    return review->account->outlook.limit_bytes / RK_LAST_REQUEST_DIVISOR;
+    const struct rk_shard_account *account = review->account;
+    uint64_t least = account->outlook.limit_bytes / RK_LAST_REQUEST_DIVISOR;
+    uint64_t end = rk_account_percent(account, LAST_REQUEST_PERCENT);
+    uint64_t used = account->outlook.used_bytes + review->reserved.bytes;
+    return end > used + least ? end - used : least;
 }
 
 /* A destination without ready messages must get some, or its outboxes could never drain. */
@@ -88,7 +94,8 @@ static enum rk_standing topic_standing(const struct review *review)
 }
 
 /* The copies of a fan-out share their memory but not their disk space, so one publish can
- * take more than the margin that is left when the disk counts as low. */
+ * take more than the margin that is left when the disk counts as low. A large one must not
+ * even reach that margin, because the writes of all other teams would then be rejected. */
 static enum rk_disk_use disk_use_after(const struct review *review)
 {
     const struct rk_shard_account *account = review->account;
@@ -97,7 +104,10 @@ static enum rk_disk_use disk_use_after(const struct review *review)
         return account->outlook.disk;
     uint64_t bytes = review->growth.spillable_bytes + review->reserved.spillable_bytes +
                      account->applied.spillable_bytes + account->spillable_bytes;
-    return DISK_COPIES * bytes > account->outlook.disk_bytes ? RK_DISK_LOW : RK_DISK_FREE;
+    uint64_t margin = FAN_OUT_MARGIN_FACTOR * review->growth.spillable_bytes;
+    if (margin > account->outlook.disk_margin) margin = account->outlook.disk_margin;
+    return DISK_COPIES * bytes + margin > account->outlook.disk_bytes ? RK_DISK_LOW
+                                                                      : RK_DISK_FREE;
 }
 
 /* A snapshot must hold the messages in flight, and they are written again if they time out.

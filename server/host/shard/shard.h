@@ -39,8 +39,9 @@ struct rk_outlook {
      * the percentage at which it begins. */
     uint64_t used_bytes;
     enum rk_disk_use disk;
-    uint64_t
-        disk_bytes; /* the least that is free beyond the reserve; UINT64_MAX: unknown */
+    /* The least that is free beyond the reserve. UINT64_MAX: unknown. */
+    uint64_t disk_bytes;
+    uint64_t disk_margin; /* the part of that which is left when the disk becomes low */
     struct rk_fullest by_memory, by_disk;
 };
 

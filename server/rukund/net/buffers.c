@@ -6,7 +6,7 @@ enum { TURN_MAX = 16 }; /* connections that are ended in a turn, and resumed */
 
 void rk_buffers_init(struct rk_buffers *buffers)
 {
-    *buffers = (struct rk_buffers){.limit = UINT64_MAX};
+    *buffers = (struct rk_buffers){.readers_max = RK_BUFFERS_READERS, .limit = UINT64_MAX};
     rk_list_init(&buffers->accounts);
     rk_list_init(&buffers->line);
     rk_list_init(&buffers->readers);
@@ -70,7 +70,7 @@ static void resume_first(struct rk_buffers *buffers)
 {
     struct rk_account *account = RK_CONTAINER(buffers->line.next, struct rk_account, place);
     leave_place(account);
-    if (buffers->reader_count < RK_BUFFERS_READERS) {
+    if (buffers->reader_count < buffers->readers_max) {
         account->is_let = true;
         account->let_us = buffers->let_us = buffers->now_us;
         rk_list_push_back(&buffers->readers, &account->place);
@@ -91,7 +91,7 @@ void rk_buffers_run(struct rk_buffers *buffers, uint64_t now_us)
     for (int i = 0; i < TURN_MAX && !rk_list_is_empty(&buffers->line); i++) {
         /* A request is copied several times on its way through the log. */
         if (buffers->under_way > buffers->limit / 8 ||
-            (is_short(buffers) && buffers->reader_count == RK_BUFFERS_READERS))
+            (is_short(buffers) && buffers->reader_count >= buffers->readers_max))
             break;
         /* Those who are at it end first, but cannot keep all others out. */
         if (!rk_buffers_may_grow(buffers) && now_us - buffers->let_us < RK_BUFFERS_STILL_US)

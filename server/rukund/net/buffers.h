@@ -26,6 +26,7 @@ struct rk_buffers {
     struct rk_list line;     /* those that wait to be read */
     struct rk_list readers;  /* those that were let read, the earliest first */
     uint32_t reader_count;
+    uint32_t readers_max; /* from 1 to RK_BUFFERS_READERS; its owner's to change */
     uint64_t size;
     uint64_t under_way; /* bytes of large requests that are read and not answered */
     uint64_t limit;     /* its owner's to change */

@@ -7,6 +7,7 @@ enum {
         70,             /* of the memory limit, so that buffers never evict cache entries */
     BUFFERS_SHARE = 16, /* buffers get at least this fraction of the limit, */
     BUFFERS_BODIES = 3, /* and space for this many of the largest requests */
+    VALUE_SHARE = 128,  /* of the memory limit, for which the reserves are sized */
     LOG_INTERVAL_US = 10000000,
 };
 
@@ -38,17 +39,35 @@ enum rk_host_level rk_pressure_disk_level(const struct rk_pressure *pressure)
     return RK_LEVEL_CALM;
 }
 
-/* When memory was just measured. */
+void rk_pressure_check_value_size(const struct rk_pressure *pressure, uint64_t size_max)
+{
+    uint64_t limit = rk_memory_bound(pressure->memory);
+    if (size_max <= limit / VALUE_SHARE) return;
+    rk_log_event(pressure->log, RK_LOG_WARN,
+                 "--max-value-bytes is too large for the memory limit, which many such "
+                 "values at once can exceed; lower it, or raise --memory-bytes",
+                 RK_LOG_NUMBER("limit", limit),
+                 RK_LOG_NUMBER("required", size_max * VALUE_SHARE));
+}
+
+/* When memory was just measured. If the free memory does not hold several large requests,
+ * fewer are read at a time. There is always space for one. */
 static void limit_buffers(struct rk_pressure *pressure)
 {
     const struct rk_memory *memory = pressure->memory;
     struct rk_buffers *buffers = pressure->buffers;
     if (memory->bound == 0) return;
-    uint64_t least = BUFFERS_BODIES * pressure->body_size_max;
+    uint64_t body = pressure->body_size_max, least = BUFFERS_BODIES * body;
+    uint64_t others = memory->used > buffers->size ? memory->used - buffers->size : 0;
+    uint64_t spare = memory->bound > others ? (memory->bound - others) / 4 * 3 : 0;
+    if (least > spare) least = spare > body + body / 8 ? spare : body + body / 8;
     if (least < memory->bound / BUFFERS_SHARE) least = memory->bound / BUFFERS_SHARE;
     uint64_t end = memory->bound / 100 * BUFFERS_PERCENT;
-    uint64_t others = memory->used > buffers->size ? memory->used - buffers->size : 0;
     buffers->limit = end > others + least ? end - others : least;
+    buffers->readers_max =
+        buffers->limit >= BUFFERS_BODIES * body
+            ? RK_BUFFERS_READERS
+            : (uint32_t)(RK_BUFFERS_READERS * buffers->limit / (BUFFERS_BODIES * body));
 }
 
 static void check_buffers(struct rk_pressure *pressure, uint64_t now_us)

@@ -31,6 +31,8 @@ struct rk_pressure {
     uint64_t replay_warned_size; /* the memory use at the last warning */
 };
 
+/* Warns if values of this size could take the node past its memory limit. */
+void rk_pressure_check_value_size(const struct rk_pressure *pressure, uint64_t size_max);
 /* Runs at the start of each iteration. live: bytes in use by all threads. */
 void rk_pressure_check(struct rk_pressure *pressure, uint64_t now_us, int64_t live);
 /* Writes which memory limit lets the node replay its log. False: it has done that. */

@@ -68,3 +68,11 @@ void rk_heap_purge(uint64_t now_us, uint64_t keep_size)
     (void)now_us;
     if (dirty_size() > keep_size) (void)mallctl("arena.0.purge", NULL, NULL, NULL, 0);
 }
+
+void rk_heap_set_eager(bool is_eager)
+{
+    ssize_t decay_ms = 0;
+    size_t size = sizeof(decay_ms);
+    if (!is_eager && mallctl("opt.dirty_decay_ms", &decay_ms, &size, NULL, 0) != 0) return;
+    (void)mallctl("arena.0.dirty_decay_ms", NULL, NULL, &decay_ms, sizeof(decay_ms));
+}

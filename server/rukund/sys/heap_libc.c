@@ -42,3 +42,9 @@ void rk_heap_purge(uint64_t now_us, uint64_t keep_size)
     trimmed_us = now_us;
     rest_until_us = now_us + TRIM_RESTS * (rk_clock_us() - start_us);
 }
+
+/* glibc has no such mode. */
+void rk_heap_set_eager(bool is_eager)
+{
+    (void)is_eager;
+}
