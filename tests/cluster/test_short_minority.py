@@ -2,6 +2,7 @@
 disk space. It catches up once the data fits again."""
 
 import itertools
+import time
 
 import pytest
 from harness import mounts
@@ -153,7 +154,11 @@ def test_a_leader_whose_disk_stays_full_falls_behind_alone():
         wait_until(lambda: follower.post("/cache/put", {"key": "k", "value": 1}).status == 200)
         with follower.connect() as rpc:
             store(rpc, 24)
-            check_accepts_writes(rpc)
+            # The followers exchange their status once a second.
+            for _ in range(500):
+                check_accepts_writes(rpc)
+                time.sleep(0.01)
+        assert "replicating again" not in leader.log_text()
         cluster.disk(leader).make_space()
         cluster.wait_ready(timeout=60)
         assert leader.post("/cache/get", {"key": "k"})["value"] == 1

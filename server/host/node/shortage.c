@@ -20,6 +20,7 @@ enum {
     COMPACT_MS = 2000,   /* between two compactions for paused members */
     OVERSIZE_MS = 15000, /* a node stays paused after a snapshot did not fit */
     WITHDRAW_MS = 5000,  /* with a full disk, while a majority has space */
+    FOLLOWER_SILENCE_MS = 2000,
     ANY_LEVEL = -1,
 };
 
@@ -40,6 +41,17 @@ static bool is_learner(const struct rk_node *node, const struct rk_member *membe
     return false;
 }
 
+/* Followers hear from each other only once a second. A node that took its peer for down in
+ * between would end its pause. */
+static bool is_running(const struct rk_node *node, const struct rk_member *member)
+{
+    uint64_t silent_ms = rk_loop_now(node->loop) - member->heard_ms;
+    for (uint32_t id = 0; id <= node->loop->group_count; id++)
+        if (rk_group_is_leader(node->groups[id].of)) return rk_member_is_up(node, member);
+    return rk_member_is_up(node, member) ||
+           (member->heard_ms != 0 && silent_ms <= FOLLOWER_SILENCE_MS);
+}
+
 /* Whether a majority is running and up to date without `member`. Unless `room` is
  * ANY_LEVEL, members that are full in that resource do not count. */
 static bool has_majority(const struct rk_node *node, const struct rk_raft_members *voters,
@@ -48,7 +60,7 @@ static bool has_majority(const struct rk_node *node, const struct rk_raft_member
     uint32_t count = 0;
     for (uint32_t i = 0; i < voters->count; i++) {
         const struct rk_member *other = rk_node_member_by_number(node, voters->ids[i]);
-        count += other != NULL && other != member && rk_member_is_up(node, other) &&
+        count += other != NULL && other != member && is_running(node, other) &&
                  !other->is_catching_up &&
                  (room == ANY_LEVEL || other->levels[room] < RK_LEVEL_FULL);
     }
