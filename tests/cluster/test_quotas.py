@@ -260,6 +260,23 @@ def test_a_drained_topic_gets_one_message_beyond_its_quota(cluster, rpc):
     assert rpc.call("queue.info", topic=to + "t")["ready"] == 1
 
 
+def test_many_empty_subscribers_do_not_multiply_a_quota(cluster, rpc):
+    prefix, count = new_quota(rpc, bytes_max=100_000), 30
+    topics = [f"{prefix}leaf{number}" for number in range(count)]
+    for topic in topics:
+        rpc.call("queue.subscribe", topic=prefix + "fan", to=topic)
+    rpc.call("queue.publish", topic=prefix + "fan", data="x" * 50_000)
+    label = f'rukun_quota_rejected_total{{prefix="{prefix}"}} '
+    wait_until(lambda: any(line.startswith(label) and line != label + "0" for node in cluster
+                           for line in node.get("/metrics").body.decode().splitlines()))
+    while topics:
+        ready = [topic for topic in topics if rpc.call("queue.stats", topic=topic)["ready"]]
+        assert len(ready) <= 12
+        for topic in ready:
+            rpc.call("queue.ack", id=rpc.call("queue.consume", topic=topic)["id"])
+            topics.remove(topic)
+
+
 def test_jobs_that_multiply_stop_at_twice_the_quota(rpc):
     prefix = new_quota(rpc, objects_max=4)
     topic = prefix + "crawl"

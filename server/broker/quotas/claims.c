@@ -69,6 +69,8 @@ static struct rk_claim claim_of(const struct write *write, const struct charge *
     uint64_t limit = charge->quota->max.parts[part], amount = charge->cost.parts[part];
     uint64_t one_copy = write->one_copy.parts[part];
     if (is_waiting(part) && amount > limit) amount = one_copy > limit ? one_copy : limit;
+    /* Acks stop below the last ceiling, so a message of any size can pass after them. */
+    if (write->is_last && charge->is_move && !is_waiting(part) && amount != 0) amount = 1;
     return (struct rk_claim){.resource =
                                  is_waiting(part) ? RK_RESOURCE_WAITING : RK_RESOURCE_QUOTA,
                              .purpose = purpose_of(write, charge, part),
