@@ -62,7 +62,7 @@ static const uint16_t ceilings[RK_RESOURCE_COUNT][RK_PURPOSE_COUNT][RK_STANDING_
         [RK_RESOURCE_QUOTA] =
             {
                 [RK_FOR_DRAINING] = {100, 100, 100},
-                [RK_FOR_MOVING] = {200, 300, ANY},
+                [RK_FOR_MOVING] = {200, 300, 325},
                 [RK_FOR_LOCKING] = {100, 100, 100},
                 [RK_FOR_STORING] = {100, 200, 200},
             },
@@ -107,4 +107,10 @@ uint64_t rk_waiters_share(uint64_t limit, uint64_t used)
 {
     if (used < limit / 100 * 78) return limit / 2;
     return used < limit / 100 * 88 ? limit / 4 : limit / 32;
+}
+
+bool rk_waiters_reserve_admits(uint64_t limit, uint32_t count, uint32_t own)
+{
+    enum { FEW = 16, LIMIT_PER_REQUEST = 64 << 10 };
+    return own < FEW && count < limit / LIMIT_PER_REQUEST;
 }

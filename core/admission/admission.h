@@ -76,4 +76,7 @@ uint64_t rk_claim_ceiling(const struct rk_claim *claim);
 /* The memory that connections may take, and likewise waiting requests, while `used` of
  * `limit` is in use. Some is always left, so that clients can drain a full node. */
 uint64_t rk_waiters_share(uint64_t limit, uint64_t used);
+/* When that share is used up, clients with few waiting requests get a reserve, so that one
+ * client cannot keep out the others. `count` requests use it, and the client has `own`. */
+bool rk_waiters_reserve_admits(uint64_t limit, uint32_t count, uint32_t own);
 #endif

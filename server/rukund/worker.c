@@ -498,6 +498,7 @@ void rk_worker_init(struct rk_worker *worker, const struct rk_config *config)
         .memory = &worker->memory,
         .buffers = &worker->buffers,
         .body_size_max = config->max_body_bytes,
+        .value_size_max = config->max_value_bytes,
         .disk_bound =
             config->reserve_bytes != 0 ? config->reserve_bytes : RK_RESERVE_DEFAULT,
     };
@@ -582,7 +583,7 @@ int rk_worker_run(const struct rk_config *config)
     rk_log_event(&worker.log, RK_LOG_INFO, "starting", RK_LOG_TEXT("version", RK_VERSION),
                  RK_LOG_TEXT("data", config->data),
                  RK_LOG_NUMBER("pid", (uint64_t)getpid()));
-    rk_pressure_check_value_size(&worker.pressure, config->max_value_bytes);
+    rk_pressure_check_value_size(&worker.pressure);
     bool is_open = worker.listeners != NULL &&
                    rk_protocols_bind(worker.listeners, config) && open_data(&worker) &&
                    open_loop(&worker) == RK_OK && rk_secure_open(worker.listeners) &&

@@ -83,7 +83,7 @@ def test_a_large_fan_out_leaves_the_disk_to_others():
     with open_cluster(1, 320, 64) as cluster, leader(cluster).connect() as rpc:
         for number in range(40):
             rpc.call("queue.subscribe", topic="fan", to=f"leaf{number}")
-        with pytest.raises(RpcError, match="disk"):
+        with pytest.raises(RpcError, match="a copy for each subscriber"):
             for _ in range(40):
                 rpc.call("queue.publish", topic="fan", data=b"x" * 200_000)
                 wait_until(lambda: not rpc.call("queue.outbox", topic="fan")["outboxes"])

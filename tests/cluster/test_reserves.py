@@ -65,20 +65,23 @@ def test_a_batch_of_large_messages_shrinks_to_fit(full):
 
 
 @pytest.mark.full
-def test_large_publishes_that_wait_for_a_quota_stay_within_the_limit():
-    batch = [{"data": b"x" * (MIB - 1000)}] * 3
+def test_concurrent_large_publishes_stay_within_the_limit():
+    batch = [{"data": b"x" * (MIB - 1000)}] * 2
+    headers = {f"h{number}": "v" * 50 for number in range(64)}
     with Cluster(size=1, flags=LIMIT_FLAGS) as cluster, contextlib.ExitStack() as stack:
         node = leader(cluster, RESOURCES_VERSION)
         clients = [stack.enter_context(node.connect()) for _ in range(16)]
         clients[0].call("quota.set", prefix="team/", bytes_max=8 * MIB)
-        for _ in range(2):
+        for _ in range(3):
             clients[0].call("queue.publish", topic="team/jobs", messages=batch)
         fill(clients[0])
 
         def publish(rpc):
-            for _ in range(10):
+            for messages in [batch] * 5 + [batch * 4]:
                 with pytest.raises(RpcError, match="exceeded|memory"):
-                    rpc.call("queue.publish", topic="team/jobs", messages=batch)
+                    rpc.call("queue.publish", topic="team/jobs", messages=messages)
+            fields = {"topic": "t", "messages": [{"data": 1, "headers": headers}] * 1000}
+            assert node.post("/queue/publish", fields).status == 507
 
         with concurrent.futures.ThreadPoolExecutor(len(clients)) as pool:
             list(pool.map(publish, clients))

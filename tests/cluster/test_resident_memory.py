@@ -65,6 +65,7 @@ def test_long_polls_on_few_connections():
         check_publishes(rpc)
         assert rpc.call("queue.consume", topic="other", wait_ms=1000)["message"] == 1
         assert rpc.call("lock.acquire", resource="free", owner="me", wait_ms=1000)["fence"]
+        assert rpc.call("queue.consume", topic="empty", wait_ms=10)["message"] is None
 
 
 @pytest.mark.slow

@@ -9,6 +9,8 @@
  * the next (Choudhury and Hahne's dynamic thresholds). Calls that do not wait have room of
  * their own. */
 
+enum { CLIENT_AREA = 'c' }; /* the others are the first letters of fields */
+
 struct rk_crowd {
     struct rk_map_node node; /* shard->crowds */
     uint32_t count;
@@ -81,6 +83,26 @@ static bool needs_no_wait(const struct rk_call *call, const struct rk_request *r
     return true;
 }
 
+/* The call waits in the reserve, where it counts for its client instead of its name. */
+static bool join_reserve(struct rk_call *call, struct rk_slice client)
+{
+    struct rk_shard *shard = call->group->shard;
+    /* Each request without an ID of its own gets a different one from its node. */
+    if (call->has_node_id) client = rk_slice_of(call->caller, call->caller_size);
+    struct rk_crowd *crowd = crowd_take(shard, CLIENT_AREA, client);
+    if (crowd == NULL) return false;
+    if (!rk_waiters_reserve_admits(shard->account.outlook.limit_bytes, shard->reserve_count,
+                                   crowd->count)) {
+        crowd_put(shard, crowd);
+        return false;
+    }
+    crowd->count++;
+    shard->waiting++;
+    shard->reserve_count++;
+    call->crowd = crowd;
+    return true;
+}
+
 enum rk_status rk_crowd_join(struct rk_call *call, const struct rk_request *request,
                              struct rk_reply *error)
 {
@@ -97,6 +119,10 @@ enum rk_status rk_crowd_join(struct rk_call *call, const struct rk_request *requ
     /* What stands in the log already waits, whatever is said here. */
     if (crowd->count >= room && !needs_no_wait(call, request, crowd) &&
         !rk_machine_remembers(call->group->machine, client, call->seq)) {
+        if (most < RK_HOST_WAITS_MAX && join_reserve(call, client)) {
+            crowd_put(shard, crowd);
+            return RK_OK;
+        }
         rk_host_reply_init(error, request->op);
         error->status = RK_EBUSY;
         error->outcome = RK_OUTCOME_NOT_DONE;
@@ -129,6 +155,7 @@ void rk_crowd_leave(struct rk_call *call)
     call->crowd = NULL;
     crowd->count--;
     call->group->shard->waiting--;
+    call->group->shard->reserve_count -= crowd->name[0] == CLIENT_AREA;
     crowd_put(call->group->shard, crowd);
 }
 

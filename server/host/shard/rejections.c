@@ -64,7 +64,14 @@ void rk_explain_rejection(char why[RK_HOST_WHY_SIZE],
         (void)snprintf(of, sizeof(of), " of %s \"%.*s\"",
                        owner.data[0] == RK_OWNER_PREFIX ? "prefix" : "token",
                        (int)owner.size - 1, (const char *)owner.data + 1);
-    if (is_disk)
+    if (is_disk && op != RK_OP_QUEUE_CONSUME && account->outlook.disk == RK_DISK_FREE)
+        (void)snprintf(
+            why, RK_HOST_WHY_SIZE,
+            "write rejected: node %s lacks the disk space for a copy for each "
+            "subscriber; send less in one request, consume or purge messages, or "
+            "add disk space",
+            fullest->node);
+    else if (is_disk)
         (void)snprintf(
             why, RK_HOST_WHY_SIZE,
             "%s rejected: node %s is low on disk space (--disk-reserve-bytes%s); "

@@ -216,10 +216,11 @@ struct rk_shard {
     struct rk_call *free_calls;
     uint32_t call_count;
     struct rk_map numbers;
-    struct rk_map crowds; /* of calls that wait, by what they wait for */
-    uint32_t waiting;     /* of them all */
-    uint64_t stood_ms;    /* how long the process stood still, if it did just now, */
-    uint64_t stood_at_ms; /* and when it went on */
+    struct rk_map crowds;   /* of calls that wait, by what they wait for */
+    uint32_t waiting;       /* of them all */
+    uint32_t reserve_count; /* of them; see rk_waiters_reserve_admits */
+    uint64_t stood_ms;      /* how long the process stood still, if it did just now, */
+    uint64_t stood_at_ms;   /* and when it went on */
     struct rk_lock_rounds lock_rounds;
     struct rk_shard_account account;
     uint64_t eviction_ms; /* boot time of the last check */

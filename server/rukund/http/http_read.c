@@ -125,6 +125,10 @@ void rk_http_read(struct http_request *in, enum rk_op op, enum rk_encoding encod
 {
     struct rk_request request;
     struct rk_api_error error = {RK_OK, "", ""};
+    if (!rk_pressure_may_decode(in->http->services->pressure, body.size)) {
+        rk_http_problem(in, RK_EFULL, NULL, "%s", rk_pressure_too_large);
+        return;
+    }
     if (body.size >= RK_CONVERT_LEAST) {
         if (!read_aside(in, op, encoding))
             rk_http_problem(in, RK_ENOMEM, NULL,

@@ -14,7 +14,9 @@ void rk_buffers_init(struct rk_buffers *buffers)
 
 static bool is_short(const struct rk_buffers *buffers)
 {
-    return buffers->size + buffers->under_way > buffers->limit / 4;
+    /* With fewer readers, the limit has no space for the beginnings of many requests. */
+    uint64_t divisor = buffers->readers_max < RK_BUFFERS_READERS ? 16 : 4;
+    return buffers->size + buffers->under_way > buffers->limit / divisor;
 }
 
 static void enter_accounts(struct rk_account *account)
@@ -86,7 +88,12 @@ void rk_buffers_run(struct rk_buffers *buffers, uint64_t now_us)
         cut(next_to_end(buffers));
     rk_list_each_safe (link, &buffers->readers) {
         struct rk_account *account = RK_CONTAINER(link, struct rk_account, place);
-        if (now_us - account->let_us >= RK_BUFFERS_READ_US) leave_place(account);
+        /* Where few may read, another reader would exceed the limit. */
+        bool is_kept = buffers->readers_max < RK_BUFFERS_READERS &&
+                       now_us - account->let_us < RK_BUFFERS_STILL_US &&
+                       account->size > buffers->limit / 16;
+        if (now_us - account->let_us >= RK_BUFFERS_READ_US && !is_kept)
+            leave_place(account);
     }
     for (int i = 0; i < TURN_MAX && !rk_list_is_empty(&buffers->line); i++) {
         /* A request is copied several times on its way through the log. */

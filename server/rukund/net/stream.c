@@ -45,9 +45,12 @@ static void give_back(const struct rk_stream *stream, struct rk_buf *buf)
 static void note_size(struct rk_stream *stream, bool has_moved)
 {
     size_t out_size = stream->is_busy ? stream->out.capacity : stream->out.size;
+    size_t in_size = stream->in.capacity;
+    /* The buffer doubles as it grows, which must not take its reader over the limit. */
+    if (stream->account.is_let && in_size > stream->in.size + READ_CHUNK_LARGE)
+        in_size = stream->in.size + READ_CHUNK_LARGE;
     rk_account_set(&stream->account,
-                   stream->in.capacity + stream->held_size + out_size + stream->queue_size,
-                   has_moved);
+                   in_size + stream->held_size + out_size + stream->queue_size, has_moved);
 }
 
 static void show_input(struct rk_stream *stream)

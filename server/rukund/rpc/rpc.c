@@ -1,5 +1,6 @@
 #include "rukund/rpc/rpc_internal.h"
 
+#include "admission/admission.h"
 #include "base/alloc.h"
 
 #include <sys/socket.h>
@@ -13,6 +14,7 @@ enum {
 
 static void free_call(struct rk_rpc *rpc, struct rpc_call *call)
 {
+    rpc->reserve_count -= call->is_in_reserve;
     rk_list_remove(&call->link);
     rk_rpc_right_done(call, NULL);
     if (rpc->spare_count == SPARE_MAX) {
@@ -93,20 +95,20 @@ static enum rk_flow flow(struct rk_connection *base)
     return is_low ? RK_FLOW_READ : RK_FLOW_KEEP;
 }
 
+enum wait_right { WAIT_ALLOWED, WAIT_IN_RESERVE, WAIT_DENIED };
+
 /* HTTP needs no such check, because each of its connections has only one request. */
-static bool has_memory_to_wait(const struct rk_services *services)
+static enum wait_right wait_right_of(const struct rpc_connection *connection)
 {
     enum { WAIT_SIZE = 2560 }; /* here and on the leader, which serves other nodes too */
-    return rk_memory_admits(services->pressure->memory,
-                            (uint64_t)rk_calls_count(services->calls) * WAIT_SIZE, 0);
-}
-
-/* Most acquires never wait, so other clients' long polls must not keep them out. */
-static bool may_wait(const struct rpc_connection *connection, enum rk_op op)
-{
-    enum { ACQUIRES_GUARANTEED = 2 };
-    return (op == RK_OP_LOCK_ACQUIRE && connection->acquire_count < ACQUIRES_GUARANTEED) ||
-           has_memory_to_wait(connection->rpc->services);
+    const struct rk_services *services = connection->rpc->services;
+    const struct rk_memory *memory = services->pressure->memory;
+    if (rk_memory_admits(memory, (uint64_t)rk_calls_count(services->calls) * WAIT_SIZE, 0))
+        return WAIT_ALLOWED;
+    return rk_waiters_reserve_admits(memory->bound, connection->rpc->reserve_count,
+                                     connection->in_flight - connection->busy_count)
+               ? WAIT_IN_RESERVE
+               : WAIT_DENIED;
 }
 
 static const char no_memory_to_wait[] = "this node lacks the memory (--memory-bytes) for "
@@ -117,7 +119,6 @@ static void end_call(struct rpc_call *call)
 {
     struct rpc_connection *connection = call->connection;
     connection->in_flight--;
-    connection->acquire_count -= call->call.op == RK_OP_LOCK_ACQUIRE;
     if (!call->is_wait) set_busy_count(connection, connection->busy_count - 1);
     free_call(connection->rpc, call);
     rk_connection_update(&connection->base);
@@ -236,7 +237,8 @@ void rk_rpc_start(struct rpc_connection *connection, const struct rk_rpc_message
                       asked->error.text);
         return;
     }
-    bool is_denied_wait = request->wait_ms > 0 && !may_wait(connection, request->op);
+    enum wait_right right = request->wait_ms > 0 ? wait_right_of(connection) : WAIT_ALLOWED;
+    bool is_denied_wait = right == WAIT_DENIED;
     if (is_denied_wait && request->op != RK_OP_QUEUE_CONSUME) {
         rk_rpc_refuse(connection, message, asked->info->op, RK_EBUSY, NULL, "%s",
                       no_memory_to_wait);
@@ -260,7 +262,8 @@ void rk_rpc_start(struct rpc_connection *connection, const struct rk_rpc_message
     call->is_denied_wait = is_denied_wait;
     call->is_wait = request->wait_ms > 0 || request->fill_ms > 0;
     connection->in_flight++;
-    connection->acquire_count += request->op == RK_OP_LOCK_ACQUIRE;
+    call->is_in_reserve = right == WAIT_IN_RESERVE;
+    rpc->reserve_count += call->is_in_reserve;
     if (!call->is_wait) set_busy_count(connection, connection->busy_count + 1);
     rk_list_push_back(&connection->calls, &call->link);
     rk_rpc_right_ask(call, request);
@@ -297,6 +300,17 @@ void rk_rpc_refuse_message(struct rpc_connection *connection)
     rk_connection_finish(&connection->base, RK_LINGER_MS);
 }
 
+static bool refuse_for_memory(struct rpc_connection *connection, struct rk_slice bytes)
+{
+    struct rk_rpc_message message;
+    if (rk_pressure_may_decode(connection->rpc->services->pressure, bytes.size) ||
+        rk_rpc_message_parse(&message, bytes) != RK_OK)
+        return false;
+    rk_rpc_refuse(connection, &message, RK_OP_NONE, RK_EFULL, NULL, "%s",
+                  rk_pressure_too_large);
+    return true;
+}
+
 /* One message of `in`; the bytes used, 0 when there is no whole one or no use going on. */
 static size_t take_message(struct rk_connection *base, struct rk_slice in)
 {
@@ -326,6 +340,8 @@ static size_t take_message(struct rk_connection *base, struct rk_slice in)
         rk_connection_finish(&connection->base, RK_LINGER_MS);
         return 0;
     }
+    if (status == RK_OK && refuse_for_memory(connection, rk_slice_of(in.data, scan.at)))
+        return scan.at;
     if (status == RK_OK && scan.seen > ITEMS_MAX && connection->is_greeted &&
         rk_rpc_read_aside(connection, rk_slice_of(in.data, scan.at)))
         return scan.at;

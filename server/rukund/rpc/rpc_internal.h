@@ -20,6 +20,7 @@ struct rk_rpc {
     uint64_t turn_size;   /* bytes of values that were encoded in this turn */
     struct rk_list spare; /* freed calls, for the next */
     uint32_t spare_count;
+    uint32_t reserve_count;                 /* see rk_waiters_reserve_admits */
     struct rk_buf hello_text, hello_packed; /* the last answer to a hello, as msgpack too */
 };
 
@@ -42,9 +43,8 @@ struct rpc_connection {
     uint32_t right_count;
     struct rk_answers answers;
     uint32_t in_flight;
-    uint32_t busy_count;    /* of them, those that do not wait for something to happen */
-    uint32_t acquire_count; /* of them, the lock acquires */
-    size_t reply_size;      /* of the largest answers of late */
+    uint32_t busy_count; /* of them, those that do not wait for something to happen */
+    size_t reply_size;   /* of the largest answers of late */
     struct rk_msgpack_scan scan; /* of the message that is coming in */
     struct rpc_reading *reading; /* a large one, or NULL */
     bool is_greeted;
@@ -60,6 +60,7 @@ struct rpc_call {
     bool is_notification;
     bool is_wait;
     bool is_denied_wait; /* a consume that takes ready messages, but may not wait for any */
+    bool is_in_reserve;  /* counted in rk_rpc.reserve_count */
     struct rpc_right *right; /* that it may get, or NULL */
 };
 

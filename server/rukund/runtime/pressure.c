@@ -7,6 +7,7 @@ enum {
         70,             /* of the memory limit, so that buffers never evict cache entries */
     BUFFERS_SHARE = 16, /* buffers get at least this fraction of the limit, */
     BUFFERS_BODIES = 3, /* and space for this many of the largest requests */
+    REQUEST_COPIES = 6, /* as read, as decoded, and on the way to the leader */
     VALUE_SHARE = 128,  /* of the memory limit, for which the reserves are sized */
     LOG_INTERVAL_US = 10000000,
 };
@@ -39,8 +40,9 @@ enum rk_host_level rk_pressure_disk_level(const struct rk_pressure *pressure)
     return RK_LEVEL_CALM;
 }
 
-void rk_pressure_check_value_size(const struct rk_pressure *pressure, uint64_t size_max)
+void rk_pressure_check_value_size(const struct rk_pressure *pressure)
 {
+    uint64_t size_max = pressure->value_size_max;
     uint64_t limit = rk_memory_bound(pressure->memory);
     if (size_max <= limit / VALUE_SHARE) return;
     rk_log_event(pressure->log, RK_LOG_WARN,
@@ -48,6 +50,19 @@ void rk_pressure_check_value_size(const struct rk_pressure *pressure, uint64_t s
                  "values at once can exceed; lower it, or raise --memory-bytes",
                  RK_LOG_NUMBER("limit", limit),
                  RK_LOG_NUMBER("required", size_max * VALUE_SHARE));
+}
+
+const char rk_pressure_too_large[] =
+    "request rejected: this node is too near its memory limit (--memory-bytes) for a "
+    "request "
+    "of this size; send less in one request, or consume or delete data";
+
+/* One value must always pass, also in base64, or a pipeline could not move. */
+bool rk_pressure_may_decode(const struct rk_pressure *pressure, uint64_t size)
+{
+    const struct rk_memory *memory = pressure->memory;
+    return memory->level == RK_LEVEL_CALM || size <= pressure->value_size_max / 2 * 3 ||
+           memory->used + REQUEST_COPIES * size <= memory->bound + pressure->buffers->size;
 }
 
 /* When memory was just measured. If the free memory does not hold several large requests,
@@ -58,16 +73,16 @@ static void limit_buffers(struct rk_pressure *pressure)
     struct rk_buffers *buffers = pressure->buffers;
     if (memory->bound == 0) return;
     uint64_t body = pressure->body_size_max, least = BUFFERS_BODIES * body;
+    uint64_t one = body + body / 4;
     uint64_t others = memory->used > buffers->size ? memory->used - buffers->size : 0;
-    uint64_t spare = memory->bound > others ? (memory->bound - others) / 4 * 3 : 0;
-    if (least > spare) least = spare > body + body / 8 ? spare : body + body / 8;
+    uint64_t spare = memory->bound > others ? (memory->bound - others) / 2 : 0;
+    if (least > spare) least = spare > one ? spare : one;
     if (least < memory->bound / BUFFERS_SHARE) least = memory->bound / BUFFERS_SHARE;
     uint64_t end = memory->bound / 100 * BUFFERS_PERCENT;
     buffers->limit = end > others + least ? end - others : least;
+    uint64_t count = buffers->limit / one;
     buffers->readers_max =
-        buffers->limit >= BUFFERS_BODIES * body
-            ? RK_BUFFERS_READERS
-            : (uint32_t)(RK_BUFFERS_READERS * buffers->limit / (BUFFERS_BODIES * body));
+        count < RK_BUFFERS_READERS ? (uint32_t)count : RK_BUFFERS_READERS;
 }
 
 static void check_buffers(struct rk_pressure *pressure, uint64_t now_us)

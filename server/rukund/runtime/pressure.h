@@ -19,7 +19,7 @@ struct rk_pressure {
     const struct rk_disk *disk;
     struct rk_memory *memory;
     struct rk_buffers *buffers; /* their limit follows the free memory */
-    uint64_t body_size_max;
+    uint64_t body_size_max, value_size_max;
     uint64_t disk_bound; /* with less free space, writes that add data are rejected */
     uint64_t warm_size;  /* see rk_alloc_keep_warm */
 
@@ -32,7 +32,11 @@ struct rk_pressure {
 };
 
 /* Warns if values of this size could take the node past its memory limit. */
-void rk_pressure_check_value_size(const struct rk_pressure *pressure, uint64_t size_max);
+void rk_pressure_check_value_size(const struct rk_pressure *pressure);
+/* Whether the free memory holds the copies that a request of this size needs. If not, the
+ * caller rejects it with RK_EFULL and rk_pressure_too_large. */
+bool rk_pressure_may_decode(const struct rk_pressure *pressure, uint64_t size);
+extern const char rk_pressure_too_large[];
 /* Runs at the start of each iteration. live: bytes in use by all threads. */
 void rk_pressure_check(struct rk_pressure *pressure, uint64_t now_us, int64_t live);
 /* Writes which memory limit lets the node replay its log. False: it has done that. */

@@ -15,9 +15,8 @@ void rk_heap_save_address_space(void);
 /* Returns some of the pages that have been free for a few seconds. Call it often. */
 void rk_heap_decay(uint64_t now_us);
 /* Returns all free pages, unless they are known to take at most `keep_size` bytes. */
-void rk_heap_purge(uint64_t now_us,
-                   uint64_t keep_size); /* While set, the allocator returns pages to the
-                                           kernel as soon as they are free. */
+void rk_heap_purge(uint64_t now_us, uint64_t keep_size);
+/* While set, the allocator returns pages to the kernel as soon as they are free. */
 void rk_heap_set_eager(bool is_eager);
 
 #endif

@@ -193,7 +193,7 @@ bool rk_memory_look(struct rk_memory *memory, uint64_t now_us, int64_t live)
     if (now_us < memory->short_until_us) level = RK_LEVEL_FULL;
     bool has_changed = level != memory->level;
     /* A few large requests could otherwise take the rest between two measurements. */
-    if (has_changed) rk_heap_set_eager(level == RK_LEVEL_FULL);
+    if (has_changed) rk_heap_set_eager(level != RK_LEVEL_CALM);
     memory->level = level;
     return has_changed;
 }

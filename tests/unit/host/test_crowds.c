@@ -112,6 +112,9 @@ static void test_memory_limits_the_waits_that_a_leader_holds(void **state)
     }
     cluster_run(cluster, 500);
     assert_in_range(shard->waiting * sizeof(struct rk_call), LIMIT / 8, LIMIT / 4);
+    const char *light = "{\"topic\":\"t0\",\"wait_ms\":10,\"client\":\"light\",\"seq\":1}";
+    assert_int_equal(
+        cluster_ask(cluster, (leader + 1) % 3, RK_OP_QUEUE_CONSUME, light)->status, RK_OK);
     check_ready_messages_are_delivered(leader, LIMIT);
     for (uint64_t call = first; call < first + 2 * WAITS; call++) {
         const struct rk_reply *reply = cluster_answer(cluster, call, 5000);
