@@ -182,3 +182,16 @@ def test_the_scrub_repairs_idle_segments(fresh):
 
         wait_until(lambda: all(map(is_repaired, paths)), 60, "the repair of both copies")
         backlog.drain(rpc)
+
+
+@pytest.mark.slow
+def test_dead_segments_that_are_small_beside_the_state_are_deleted_too(fresh):
+    node = leader(fresh(size=1, flags=[*SMALL, "--groups", "1"]))
+    with node.connect() as rpc:
+        for number in range(24):
+            rpc.call("cache.put", key=str(number), value=bytes(1_000_000))
+        while len(segments(node)) < 2:
+            rpc.call("queue.publish", topic="jobs", data=bytes(100_000))
+        assert node.get("/snapshot").status == 200
+        rpc.call("queue.purge", topic="jobs")
+    wait_until(lambda: not segments(node), 60, "the segments are deleted")

@@ -133,10 +133,13 @@ bool rk_backlog_wants_snapshot(struct rk_backlog *backlog, uint32_t *out)
             continue;
         /* A restart would stop at a corrupt segment that only the old snapshot needs. */
         uint64_t gain = group->marked_corrupt > 0 ? UINT64_MAX : group->marked_bytes;
-        bool is_quiet = now - group->removed_ms >= QUIET_MS;
-        bool is_worth = gain >= rk_machine_bytes(group->machine) /
-                                    (is_short ? SHORT_GAIN_SHARE : GAIN_SHARE) ||
-                        (is_short && is_quiet);
+        uint64_t quiet_count = (now - group->removed_ms) / QUIET_MS;
+        bool is_quiet = quiet_count != 0;
+        /* The longer the group is quiet, the smaller a gain will do. */
+        uint64_t share =
+            is_short ? SHORT_GAIN_SHARE : GAIN_SHARE * (is_quiet ? quiet_count : 1);
+        bool is_worth =
+            gain >= rk_machine_bytes(group->machine) / share || (is_short && is_quiet);
         if (gain <= best || !is_worth || !(is_over || is_quiet || gain == UINT64_MAX))
             continue;
         best = gain;
