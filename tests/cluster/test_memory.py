@@ -163,15 +163,14 @@ def come_and_go(cluster, seconds, rate=1000):
         began, count, due = time.monotonic(), 0, 0
         while time.monotonic() - began < seconds:
             due = int((time.monotonic() - began) * rate)
-            numbers = []
-            for _ in range(min(due - count, 500)):
-                who = f"c{os.getpid()}-{time.monotonic_ns()}"
-                fields = {"resource": f"r{count % 100}", "owner": who, "client": who}
-                numbers.append(rpc.send("lock.acquire", seq=1, deadline_ms=5000, **fields))
-                numbers.append(rpc.send("lock.release", seq=2, deadline_ms=5000, **fields))
-                count += 1
-            for number in numbers:
-                assert "busy" not in str(rpc.wait(number))
+            names = [f"c{os.getpid()}-{time.monotonic_ns()}" for _ in range(min(due - count, 500))]
+            # A change of leader can reorder pipelined requests, so the releases come afterwards.
+            for seq, method in enumerate(("lock.acquire", "lock.release"), 1):
+                numbers = [rpc.send(method, resource=f"r{at}", owner=who, client=who, seq=seq)
+                           for at, who in enumerate(names)]
+                for number in numbers:
+                    assert "busy" not in str(rpc.wait(number))
+            count += len(names)
             time.sleep(0.01)
     return count
 

@@ -125,11 +125,11 @@ def test_caches_and_locks_by_calls(cluster):
 
 @pytest.mark.slow
 def test_a_scrape_does_not_look_at_all_topics():
-    """100,000 of them are told of within 50 ms, of which no turn of the loop takes 10."""
+    """100,000 of them take less than 50 ms of CPU time, of which no turn of the loop takes 10."""
     done = subprocess.run([ROOT / "tests" / "bench" / "scrape"], capture_output=True, text=True,
                           timeout=400 * SLOW, check=False, env=script_environment())
     assert done.returncode == 0, done.stderr[-3000:]
     assert done.stdout.startswith("100,000 topics")
-    median, turn = (float(re.search(pattern, done.stdout)[1]) for pattern in (
-        r"median ([\d.]+) ms", r"longest event loop iteration: ([\d.]+) ms"))
-    assert 0 < median < 50 * SLOW and 0 < turn < 10 * SLOW, done.stdout
+    total, turn = (float(re.search(pattern, done.stdout)[1]) for pattern in (
+        r"([\d.]+) ms of the node's CPU", r"longest event loop iteration: ([\d.]+) ms"))
+    assert 0 < total < 50 * SLOW and 0 < turn < 10 * SLOW, done.stdout

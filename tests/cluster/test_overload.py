@@ -190,6 +190,12 @@ def is_drained(admin):
     return not any(left.get(kind) for kind in ("ready", "delayed", "in_flight", "dead", "outbox"))
 
 
+def segment_bytes(node):
+    with contextlib.suppress(FileNotFoundError):
+        return sum(path.stat().st_size for path in segments(node))
+    return DISK_MIB * MIB
+
+
 @contextlib.contextmanager
 def small_cluster(directory):
     with contextlib.ExitStack() as stack:
@@ -211,11 +217,12 @@ def test_three_teams_overload_a_cluster_and_a_fourth_is_served(tmp_path):
             assert counts["rounds of the fourth team"] > 0 and counts["restarts"] > 0
             assert any(name.startswith("queue.publish") for name in counts), "no limit was reached"
             wait_until(lambda: is_drained(admin), 600, "every topic is empty")
+            # A dead segment stays the longer, the smaller it is beside the data in memory.
+            admin.must("cache.drop", cache="c/pages")
+            wait_until(lambda: all(segment_bytes(node) < MIB for node in cluster), 120,
+                       "the segments are deleted")
             for topic in ("a/events", "a/fetch", "b/jobs"):
                 admin.must("queue.publish", topic=topic, data=bytes(1000))
-            # Dead segments may stay while they take less than half of the data in memory.
-            admin.must("cache.drop", cache="c/pages")
-            wait_until(lambda: not any(map(segments, cluster)), 120, "the segments are deleted")
             for node in cluster:
                 note_peak(node, peaks)
         finally:

@@ -8,7 +8,6 @@ import io
 import json
 import re
 import threading
-import time
 import urllib.parse
 
 from harness import mounts
@@ -334,18 +333,17 @@ class TestBrowser:
                 node.post("/queue/publish", {"topic": f"small/{number}", "data": 1}).status == 200
             )
 
-        def stays_full():
-            """The first rejection can be for buffers that the node frees a moment later."""
-            for _ in range(10):
-                if node.post("/queue/publish", body | {"topic": "reports"}).status != 507:
-                    # Only messages in flight stay in memory.
-                    node.post("/queue/consume",
-                              {"topic": "reports", "max": 100, "visibility_ms": 600000})
-                    return False
-                time.sleep(0.5)
-            return True
-
-        wait_until(stays_full, 120, "it is full", pause=0)
+        # Only messages in flight stay in memory, and only up to half of it. Locks take the rest.
+        body["topic"] = "reports"
+        for _ in range(20):
+            wait_until(lambda: node.post("/queue/publish", body).status == 200)
+            node.post("/queue/consume", {"topic": "reports", "max": 100, "visibility_ms": 600000})
+        for number in range(2000):
+            locks = [{"resource": f"{number}/{n:0500}"} for n in range(64)]
+            fields = {"resources": locks, "owner": "o", "lease_ms": 600000}
+            if node.post("/lock/acquire", fields).status == 507:
+                break
+        assert node.post("/queue/publish", body).status == 507
         page = browser.open(f"http://{nodes['n2'].http}/ui")
         problems = "document.querySelector('.problems')?.innerText"
         page.wait(f"/Node n. is (near|at) its memory limit/.test({problems})")
