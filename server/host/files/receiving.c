@@ -115,6 +115,17 @@ static void received_ack(struct rk_files_group *group)
 
 /* What comes next in the file waits for the transfer lane: at most as much as a sender has
  * under way without an acknowledgement. */
+/* While memory is short, all groups share one window, and a hung disk gets no more data.
+ * The sender repeats what is dropped. */
+static bool has_memory_for(const struct rk_files *files, size_t size)
+{
+    uint64_t held = size;
+    if (!files->is_memory_short) return true;
+    for (uint32_t id = 0; id <= files->loop->group_count; id++)
+        held += files->groups[id].receive.storing + files->groups[id].receive.waiting.size;
+    return held <= RK_FILES_WINDOW_SIZE && !rk_node_self(files->node)->is_disk_hung;
+}
+
 static void chunk_take(struct rk_files_group *group, const struct chunk *chunk)
 {
     struct rk_snapshot_receive *receive = &group->receive;
@@ -128,7 +139,9 @@ static void chunk_take(struct rk_files_group *group, const struct chunk *chunk)
     }
     size_t skip = (size_t)(next - chunk->offset);
     struct rk_slice bytes = rk_slice_of(chunk->bytes.data + skip, chunk->bytes.size - skip);
-    if (held + bytes.size > RK_FILES_WINDOW_SIZE) return;
+    if (held + bytes.size > RK_FILES_WINDOW_SIZE ||
+        !has_memory_for(group->files, bytes.size))
+        return;
     rk_buf_reset(&receive->message);
     rk_buf_append_slice(&receive->message, chunk->message);
     rk_buf_append_slice(&receive->waiting, bytes);
