@@ -129,7 +129,7 @@ def test_a_redrive_returns_no_dead_letter_to_a_foreign_topic(cluster):
 
 def test_an_ack_that_waits_for_a_quota_keeps_its_permissions(cluster):
     team = caller(cluster, "crawler", "queue.* crawl/")
-    follow_ups = [{"topic": "crawl/next", "data": 2}] * 3
+    follow_ups = [{"topic": "crawl/next", "data": 2}] * 4
     admin(cluster, "queue.publish", topic="private", data=1)
     foreign = admin(cluster, "queue.consume", topic="private")["id"]
     admin(cluster, "quota.set", prefix="crawl/", objects_max=1)
