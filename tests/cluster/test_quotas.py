@@ -264,6 +264,7 @@ def test_many_empty_subscribers_do_not_multiply_a_quota(cluster, rpc):
     prefix, count = new_quota(rpc, bytes_max=100_000), 30
     topics = [f"{prefix}leaf{number}" for number in range(count)]
     for topic in topics:
+        rpc.call("queue.configure", topic=topic, visibility_ms=60_000)
         rpc.call("queue.subscribe", topic=prefix + "fan", to=topic)
     rpc.call("queue.publish", topic=prefix + "fan", data="x" * 50_000)
     label = f'rukun_quota_rejected_total{{prefix="{prefix}"}} '
@@ -304,7 +305,8 @@ def test_a_later_stage_drains_when_the_first_has_used_up_the_reserve(rpc):
         rpc.call("queue.ack", **ack(0, 2))
         wait_for_objects(rpc, prefix, count)
     rpc.call("queue.ack", **ack(1, 2))
-    wait_until(lambda: rpc.call("queue.stats", topic=prefix + "2")["ready"] == 2)
+    assert rpc.call("queue.consume", topic=prefix + "2", wait_ms=15000)["message"] == 1
+    wait_for_objects(rpc, prefix, 9)
     assert "9 of 4 objects" in rejection(rpc, "queue.ack", **ack(1, 2))
 
 

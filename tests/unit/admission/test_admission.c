@@ -32,7 +32,13 @@ static void test_recovery_has_reserves(void **state)
     for (enum rk_resource resource = 0; resource < RK_RESOURCE_COUNT; resource++) {
         assert_true(ceiling(resource, RK_FOR_FREEING, RK_HOLDS_LITTLE) == UINT64_MAX);
         if (resource == RK_RESOURCE_PROPOSED) continue; /* it only makes requests wait */
-        assert_true(ceiling(resource, RK_FOR_MOVING, RK_HOLDS_LAST) == UINT64_MAX);
+        uint64_t last = ceiling(resource, RK_FOR_MOVING, RK_HOLDS_LAST);
+        /* A quota protects other teams, so even its last reserve ends. */
+        if (resource == RK_RESOURCE_QUOTA)
+            assert_in_range(last, ceiling(resource, RK_FOR_MOVING, RK_HOLDS_LITTLE) + 1,
+                            UINT64_MAX - 1);
+        else
+            assert_true(last == UINT64_MAX);
     }
     const enum rk_resource shared[] = {RK_RESOURCE_MEMORY, RK_RESOURCE_DISK};
     for (size_t i = 0; i < 2; i++) {
