@@ -156,8 +156,9 @@ enum rk_transfer {
 
 /* What a snapshot file shows without being loaded. */
 struct rk_snapshot_survey {
-    struct rk_buf segments;          /* of struct rk_segment_id */
-    uint64_t least_size, usual_size; /* estimates of the memory that its state takes */
+    struct rk_buf segments; /* of struct rk_segment_id */
+    /* Estimates of the memory that its state takes. */
+    uint64_t least_size, usual_size, most_size;
 };
 
 /* While the work is under way all but the first part is its thread's. */
@@ -170,9 +171,10 @@ struct rk_host_work {
     uint32_t at;               /* of the send in its group */
 
     enum rk_work_kind kind;
-    bool is_urgent;  /* WRITE: others wait for it */
-    bool is_survey;  /* RECEIVED: the snapshot is not loaded yet */
-    bool keep_newer; /* CLEAN: a received snapshot waits to be installed */
+    bool is_urgent;      /* WRITE: others wait for it */
+    bool is_survey;      /* RECEIVED, a result: the snapshot is not loaded yet */
+    bool keep_newer;     /* CLEAN: a received snapshot waits to be installed */
+    uint64_t room_bytes; /* RECEIVED: see rk_files_room_beside */
     enum rk_status status;
     struct rk_fs *fs;
     const char *dir;
@@ -306,8 +308,8 @@ struct rk_files_group *rk_files_due_by_replay(struct rk_files *files);
 enum rk_status rk_files_survey(struct rk_snapshot_survey *out, struct rk_fs *fs,
                                const char *dir, struct rk_snapshot_id id,
                                struct rk_storage_error *error);
-/* Whether the received snapshot surely fits into memory beside the group's state. */
-bool rk_files_fits_beside(const struct rk_files_group *group);
+/* The memory that a snapshot may take beside the old state. UINT64_MAX: any amount. */
+uint64_t rk_files_room_beside(const struct rk_files *files);
 /* Whether it would exceed the memory limit even in place of that state. */
 bool rk_files_is_oversize(const struct rk_files_group *group);
 /* Frees the group's state, then sets receive.machine. Blocks. A failure is fatal. */

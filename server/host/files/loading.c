@@ -11,10 +11,11 @@
 
 enum {
     BESIDE_PERCENT = 80, /* of the memory limit, which both states together may reach */
-    FILE_FACTOR = 4,     /* the state takes up to about this multiple of its file */
+    FILE_FACTOR = 4,     /* the state usually takes up to this multiple of its file */
     FULL_PERCENT = 90,
     RECORD_USUAL = 320, /* bytes of memory that an object takes beyond its record */
     RECORD_LEAST = 64,
+    RECORD_MOST = 640,
 };
 
 /* --- on any thread ------------------------------------------------------------------- */
@@ -35,6 +36,7 @@ enum rk_status rk_files_survey(struct rk_snapshot_survey *out, struct rk_fs *fs,
         if (status != RK_OK || is_end) break;
         out->least_size += record.size + RECORD_LEAST;
         out->usual_size += record.size + RECORD_USUAL;
+        out->most_size += record.size + record.size / 4 + RECORD_MOST;
         if (rk_record_segment(&segment, id.group, record))
             rk_buf_append(&out->segments, &segment, sizeof(segment));
     }
@@ -127,13 +129,13 @@ void rk_files_memory_explain(const struct rk_files *files,
 
 /* --- received snapshots -------------------------------------------------------------- */
 
-bool rk_files_fits_beside(const struct rk_files_group *group)
+uint64_t rk_files_room_beside(const struct rk_files *files)
 {
-    const uint64_t *figures = rk_node_self(group->files->node)->figures;
-    uint64_t limit = figures[RK_FIGURE_MEMORY_BOUND];
-    return limit == 0 ||
-           figures[RK_FIGURE_MEMORY_USED] + FILE_FACTOR * group->receive.size <=
-               limit / 100 * BESIDE_PERCENT;
+    const uint64_t *figures = rk_node_self(files->node)->figures;
+    uint64_t limit = figures[RK_FIGURE_MEMORY_BOUND] / 100 * BESIDE_PERCENT;
+    uint64_t used = figures[RK_FIGURE_MEMORY_USED];
+    if (limit == 0) return UINT64_MAX;
+    return limit > used ? limit - used : 0;
 }
 
 /* The sender holds the same data. If that takes less than this node's limit, an estimate

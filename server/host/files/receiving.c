@@ -466,7 +466,7 @@ static bool finish_start(struct rk_files_group *group)
     if (work == NULL || group->dying != NULL) return false;
     receive->state = RK_RECEIVE_FINISHING;
     work->id = receive->id;
-    work->is_survey = !rk_files_fits_beside(group);
+    work->room_bytes = rk_files_room_beside(group->files);
     work->sink = receive->file.sink;
     receive->file.sink = NULL;
     rk_files_work_start(group->files, work, RK_WORK_RECEIVED);

@@ -54,8 +54,14 @@ static enum rk_status received_run(struct rk_host_work *work)
     enum rk_status status = rk_snapshot_sink_finish(work->sink, &work->error);
     work->sink = NULL;
     if (status != RK_OK) return status;
-    if (work->is_survey)
-        return rk_files_survey(&work->survey, work->fs, work->dir, work->id, &work->error);
+    /* The size of the file says little: a lock takes many times its record. */
+    work->is_survey = work->room_bytes != UINT64_MAX;
+    if (work->is_survey) {
+        status =
+            rk_files_survey(&work->survey, work->fs, work->dir, work->id, &work->error);
+        if (status != RK_OK || work->survey.most_size > work->room_bytes) return status;
+        work->is_survey = false;
+    }
     return rk_files_load(work->fs, work->dir, work->id, work->machine_version,
                          &work->machine, &work->error);
 }
