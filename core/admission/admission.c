@@ -114,3 +114,10 @@ bool rk_waiters_reserve_admits(uint64_t limit, uint32_t count, uint32_t own)
     enum { FEW = 16, LIMIT_PER_REQUEST = 64 << 10 };
     return own < FEW && count < limit / LIMIT_PER_REQUEST;
 }
+
+/* One value must always pass, also in base64, or a pipeline could not move. */
+bool rk_request_fits(uint64_t size, uint64_t value_size_max, uint64_t limit, uint64_t used)
+{
+    enum { COPIES = 6 }; /* as read, as decoded, and on the way to the leader */
+    return size <= value_size_max / 2 * 3 || used + COPIES * size <= limit;
+}

@@ -79,4 +79,6 @@ uint64_t rk_waiters_share(uint64_t limit, uint64_t used);
 /* When that share is used up, clients with few waiting requests get a reserve, so that one
  * client cannot keep out the others. `count` requests use it, and the client has `own`. */
 bool rk_waiters_reserve_admits(uint64_t limit, uint32_t count, uint32_t own);
+/* Whether a node that is short of memory may decode a request of this size. */
+bool rk_request_fits(uint64_t size, uint64_t value_size_max, uint64_t limit, uint64_t used);
 #endif

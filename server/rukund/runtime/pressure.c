@@ -1,5 +1,6 @@
 #include "rukund/runtime/pressure.h"
 
+#include "admission/admission.h"
 #include "base/alloc.h"
 
 enum {
@@ -7,7 +8,6 @@ enum {
         70,             /* of the memory limit, so that buffers never evict cache entries */
     BUFFERS_SHARE = 16, /* buffers get at least this fraction of the limit, */
     BUFFERS_BODIES = 3, /* and space for this many of the largest requests */
-    REQUEST_COPIES = 6, /* as read, as decoded, and on the way to the leader */
     VALUE_SHARE = 128,  /* of the memory limit, for which the reserves are sized */
     LOG_INTERVAL_US = 10000000,
 };
@@ -54,15 +54,14 @@ void rk_pressure_check_value_size(const struct rk_pressure *pressure)
 
 const char rk_pressure_too_large[] =
     "request rejected: this node is too near its memory limit (--memory-bytes) for a "
-    "request "
-    "of this size; send less in one request, or consume or delete data";
+    "request of this size; send less in one request, or consume or delete data";
 
-/* One value must always pass, also in base64, or a pipeline could not move. */
 bool rk_pressure_may_decode(const struct rk_pressure *pressure, uint64_t size)
 {
     const struct rk_memory *memory = pressure->memory;
-    return memory->level == RK_LEVEL_CALM || size <= pressure->value_size_max / 2 * 3 ||
-           memory->used + REQUEST_COPIES * size <= memory->bound + pressure->buffers->size;
+    return memory->level == RK_LEVEL_CALM ||
+           rk_request_fits(size, pressure->value_size_max,
+                           memory->bound + pressure->buffers->size, memory->used);
 }
 
 /* When memory was just measured. If the free memory does not hold several large requests,

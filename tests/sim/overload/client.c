@@ -2,6 +2,7 @@
  * the outcome, and leave a rejection to their role. */
 #include "overload.h"
 
+#include "admission/admission.h"
 #include "api/request_parts.h"
 #include "api/table.h"
 #include "base/assert.h"
@@ -125,11 +126,29 @@ void load_name_held(struct load_client *client, uint32_t first)
 
 /* --- sending ------------------------------------------------------------------------- */
 
+/* As in rukund, which rejects such a request before the broker sees it. */
+static bool is_too_large(const struct sim_node *node, const struct rk_request *request)
+{
+    const struct sim_overload *overload = node->sim->overload;
+    const struct node_usage *usage = &overload->nodes[node->at];
+    uint64_t size = request->value.bytes.size, limit = overload->plan.memory_bytes;
+    for (uint32_t i = 0; i < request->message_count; i++)
+        size += request->messages[i].data.bytes.size;
+    return usage->level != RK_LEVEL_CALM &&
+           !rk_request_fits(size, limit / VALUE_SHARE, limit, usage->heap_bytes);
+}
+
 static void arrive(struct sim *sim, struct sim_node *node, void *context, uint64_t number)
 {
     struct load_client *client = context;
     if (client->call != number) return;
     sim->counts.calls++;
+    if (is_too_large(node, &client->request)) {
+        const struct rk_reply reply = {.status = RK_EFULL,
+                                       .text = "the request is too large"};
+        overload_node_reply(node, number, &reply);
+        return;
+    }
     sim_node_touch(node);
     rk_broker_call(node->broker, number, &client->request);
 }

@@ -19,6 +19,7 @@ enum {
     HELD_MAX = 16,
     ID_SIZE = 96,
     TOPICS_MAX = 512,
+    VALUE_SHARE = 128, /* of the memory limit, for the largest value */
     SECOND_US = 1000000,
 };
 

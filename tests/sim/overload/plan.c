@@ -153,7 +153,7 @@ void overload_plan(struct sim *sim, uint64_t memory_mib)
                                             .bytes_max = plan->memory_bytes / 64,
                                             .body_size = plan->memory_bytes / 8192,
                                             .batch_count = 1};
-    sim->overload->filler = sim_alloc(1, plan->memory_bytes / 128);
+    sim->overload->filler = sim_alloc(1, plan->memory_bytes / VALUE_SHARE);
 }
 
 void overload_free(struct sim *sim)
