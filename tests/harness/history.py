@@ -225,7 +225,8 @@ class Delivery:
     @property
     def free_from(self):
         """The earliest time of another delivery."""
-        return min(self.hidden_until, self.let_go)
+        # The engines count whole milliseconds, so a timeout can end up to 1 ms early.
+        return min(self.hidden_until - MS, self.let_go)
 
     def is_acked_before(self, other):
         return self.acked is not None and self.acked["end"] < other.start
