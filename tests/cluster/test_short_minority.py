@@ -147,7 +147,7 @@ def test_a_follower_with_a_full_disk_falls_behind_alone():
 @pytest.mark.full
 def test_a_leader_whose_disk_stays_full_falls_behind_alone():
     mounts.need_mounts()
-    with mounts.DiskCluster(flags=["--groups", "1"]) as cluster:
+    with mounts.DiskCluster(megabytes=192, flags=["--groups", "1"]) as cluster:
         leader, follower = follower_of(cluster.wait_ready())
         cluster.disk(leader).fill()
         wait_until(lambda: PAUSED in leader.log_text(), 30, "the leader pauses")
