@@ -154,7 +154,7 @@ def test_a_leader_whose_disk_stays_full_falls_behind_alone():
         wait_until(lambda: follower.post("/cache/put", {"key": "k", "value": 1}).status == 200)
         with follower.connect() as rpc:
             store(rpc, 24)
-            # The followers exchange their status once a second.
+            # The pause must hold across several status messages, which come once a second.
             for _ in range(500):
                 check_accepts_writes(rpc)
                 time.sleep(0.01)

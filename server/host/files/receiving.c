@@ -113,8 +113,6 @@ static void received_ack(struct rk_files_group *group)
     ack(group, receive->from, receive->id, offset, RK_ACK_GOING);
 }
 
-/* What comes next in the file waits for the transfer lane: at most as much as a sender has
- * under way without an acknowledgement. */
 /* While memory is short, all groups share one window, and a hung disk gets no more data.
  * The sender repeats what is dropped. */
 static bool has_memory_for(const struct rk_files *files, size_t size)
@@ -126,6 +124,8 @@ static bool has_memory_for(const struct rk_files *files, size_t size)
     return held <= RK_FILES_WINDOW_SIZE && !rk_node_self(files->node)->is_disk_hung;
 }
 
+/* What comes next in the file waits for the transfer lane: at most as much as a sender has
+ * under way without an acknowledgement. */
 static void chunk_take(struct rk_files_group *group, const struct chunk *chunk)
 {
     struct rk_snapshot_receive *receive = &group->receive;

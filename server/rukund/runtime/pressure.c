@@ -9,6 +9,8 @@ enum {
     BUFFERS_SHARE = 16, /* buffers get at least this fraction of the limit, */
     BUFFERS_BODIES = 3, /* and space for this many of the largest requests */
     VALUE_SHARE = 128,  /* of the memory limit, for which the reserves are sized */
+    /* A batch of acks or deletes must pass, however small --max-value-bytes is. */
+    DECODE_ALWAYS_SIZE = 3 << 19,
     LOG_INTERVAL_US = 10000000,
 };
 
@@ -59,7 +61,7 @@ const char rk_pressure_too_large[] =
 bool rk_pressure_may_decode(const struct rk_pressure *pressure, uint64_t size)
 {
     const struct rk_memory *memory = pressure->memory;
-    return memory->level == RK_LEVEL_CALM ||
+    return memory->level == RK_LEVEL_CALM || size <= DECODE_ALWAYS_SIZE ||
            rk_request_fits(size, pressure->value_size_max,
                            memory->bound + pressure->buffers->size, memory->used);
 }

@@ -31,7 +31,7 @@ struct rk_pressure {
     uint64_t replay_warned_size; /* the memory use at the last warning */
 };
 
-/* Warns if values of this size could take the node past its memory limit. */
+/* Warns if the largest allowed values could take the node past its memory limit. */
 void rk_pressure_check_value_size(const struct rk_pressure *pressure);
 /* Whether the free memory holds the copies that a request of this size needs. If not, the
  * caller rejects it with RK_EFULL and rk_pressure_too_large. */
