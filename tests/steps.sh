@@ -43,7 +43,8 @@ upgrades       1500 full    front build build-releases
 planted        3600 all     back
 long           $((3600 * scale)) all back  build
 clangall       1800 all     front build-clang
-slow           $((5400 * scale)) all front build
+soak           $((3600 * scale)) all front build
+slow           $((3600 * scale)) all front build
 allengines     $((3600 * scale)) all front build
 sdksall        $((1800 * scale)) all front build
 conformanceall 3600 all     front build
@@ -205,10 +206,15 @@ step_frameworks() {
 placement_test=tests/cluster/test_placement.py
 step_placement() { workers=0 run_pytest "$placement_test" -m slow; }
 
+# Each of these files takes more than ten minutes, so they start together.
+soak_suites=(tests/cluster/test_{overload,backlog,memory,full_cluster}.py)
+step_soak() { run_pytest "${soak_suites[@]}" -m slow; }
+
 step_slow() {
     local directory
     for directory in cluster redis cli bindings; do
-        variant "$directory" run_pytest "tests/$directory" -m slow --ignore "$placement_test"
+        variant "$directory" run_pytest "tests/$directory" -m slow --ignore "$placement_test" \
+            "${soak_suites[@]/#/--ignore=}"
     done
 }
 

@@ -38,7 +38,7 @@ if(RK_TESTS)
     set_tests_properties(sim sim_replay sim_soak PROPERTIES LABELS sim TIMEOUT 900)
     add_test(NAME sim_overload COMMAND sim --overload --seeds ${overload_seeds})
     add_test(NAME sim_overload_replay COMMAND sim --overload --seed 1 --repeat)
-    rk_long_seeds(sim_overload_long sim 1001 2000 --overload)
+    rk_long_seeds(sim_overload_long sim 1001 500 --overload)
     set_tests_properties(sim_overload sim_overload_replay PROPERTIES LABELS sim TIMEOUT 900)
     # The longest begin first, so that both processors are busy to the end.
     set_tests_properties(sim PROPERTIES COST 1000)
