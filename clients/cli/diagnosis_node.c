@@ -198,7 +198,8 @@ static void check_disk(struct diagnosis *diagnosis, const json_t *node)
                        limit > 0 ? " until " : "", limit > 0 ? enough : "",
                        limit > 0 ? " are free" : "");
         diagnosis_add(diagnosis, FINDING_WRONG, name, advice,
-                      "the disk of node %s is full%s: writes that add data are rejected",
+                      "the disk of node %s is full%s: it falls behind, or writes that add "
+                      "data are rejected if no majority has space",
                       name, figures);
     } else if (has_figures && free_bytes < LOW_DISK * limit) {
         diagnosis_add(diagnosis, FINDING_NOTE, name,

@@ -37,8 +37,8 @@ groups:
         annotations:
           summary: "Rukun node {{ $labels.instance }} is low on disk space"
           description: >-
-            The cluster rejects writes that add data while a node's data disk is full. Free up
-            space, enlarge the disk or purge unused topics.
+            A node whose data disk is full falls behind. If no majority has space, the cluster
+            rejects writes that add data. Free up space, enlarge the disk or purge unused topics.
       - alert: RukunBacklogFillsDisk
         expr: >-
           deriv(rukun_backlog_file_bytes[15m]) * 4 * 3600

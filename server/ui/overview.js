@@ -23,7 +23,7 @@ function problems(health, cluster, stats, quotas) {
     if (node.up && node.memory === "full") says(`Node ${visible(node.name)} is at its memory limit. The cluster rejects writes that add data. Consume or purge messages, or raise --memory-bytes.`, "nodes");
     else if (node.up && node.memory === "high") says(`Node ${visible(node.name)} is near its memory limit. The cluster rejects publishes and cache writes. Consume or purge messages, or raise --memory-bytes.`, "nodes");
     const left = node.disk_size ? ` (${bytes(node.disk_free)} free of ${bytes(node.disk_size)})` : "", enough = node.disk_bound ? bytes(2 * node.disk_bound) : "enough space";
-    if (node.up && node.disk === "full") says(`The data disk of node ${visible(node.name)} is full${left}. The cluster rejects writes that add data. Free up space or enlarge the disk. Writes resume when ${enough} is free.`, "nodes");
+    if (node.up && node.disk === "full") says(`The data disk of node ${visible(node.name)} is full${left}. The node falls behind, or the cluster rejects writes that add data if no majority has space. Free up space or enlarge the disk. The node recovers when ${enough} is free.`, "nodes");
     else if (node.up && node.disk === "high") says(`Node ${visible(node.name)} cannot store more of the backlog${left}. The cluster rejects publishes and cache writes. Consume or purge messages, or enlarge the disk.`, "nodes");
     else if (node.up && isDiskLow(node)) says(`The data disk of node ${visible(node.name)} is nearly full${left}. Free up space before the cluster starts to reject writes.`, "nodes");
   }

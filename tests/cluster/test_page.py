@@ -378,7 +378,7 @@ class TestBrowser:
             page.wait("document.querySelector('.problems')?.innerText.includes('node n3 is full')")
             said = page.run("document.querySelector('.problems').innerText")
             assert re.search(r"\([\d.]+ ([KM]i)?B free of 96 MiB\)", said), said
-            assert "Free up space" in said and "Writes resume when 32 MiB is free" in said
+            assert "Free up space" in said and "recovers when 32 MiB is free" in said
             page.click("View")
             page.wait("document.querySelector('td .bad')?.innerText.endsWith('free of 96 MiB')")
             row = page.run("document.querySelector('td .bad').closest('tr').innerText")
