@@ -3216,6 +3216,7 @@ paths:
               example:
                 cluster: "a787fe1a6ba2cf12c626ed6488c4a1b2"
                 history: "3d006a98538caa4b"
+                quorum: true
                 map_version: 1
                 engine: "embedded"
                 durability: "fsync on a majority"
@@ -12956,10 +12957,17 @@ components:
       properties:
         cluster:
           type: "string"
-          description: "ID of the cluster; empty before bootstrap."
+          description: "ID of the cluster; empty before bootstrap. A restored cluster keeps the first 16 digits."
         history:
           type: "string"
           description: "ID of the cluster's data; empty before bootstrap."
+        restored_at:
+          type: "integer"
+          format: "int64"
+          description: "When the cluster was restored from a backup, in seconds since 1970."
+        quorum:
+          type: "boolean"
+          description: "Whether the responding node reaches a leader for every group, and Redis if it is the engine."
         map_version:
           type: "integer"
           format: "int64"

@@ -331,6 +331,7 @@ struct rk_host_status {
     uint64_t number;
     const char *cluster; /* id, hex; "" before birth */
     uint64_t history;
+    uint64_t restored_at; /* from a backup, in seconds since 1970; 0: never */
     uint32_t map_version;
     bool has_quorum;   /* every group has a leader that was confirmed by a majority */
     bool is_caught_up; /* the log and the machine version; stays true once it is */

@@ -605,10 +605,14 @@ func (ClusterInfoRequest) Method() string { return "cluster.info" }
 
 // ClusterInfoResponse is the response of `cluster.info`.
 type ClusterInfoResponse struct {
-	// ID of the cluster; empty before bootstrap.
+	// ID of the cluster; empty before bootstrap. A restored cluster keeps the first 16 digits.
 	Cluster string `msgpack:"cluster"`
 	// ID of the cluster's data; empty before bootstrap.
 	History string `msgpack:"history"`
+	// When the cluster was restored from a backup, in seconds since 1970.
+	RestoredAt int64 `msgpack:"restored_at,omitempty"`
+	// Whether the responding node reaches a leader for every group, and Redis if it is the engine.
+	Quorum bool `msgpack:"quorum,omitempty"`
 	// Version of the slot map.
 	MapVersion int64 `msgpack:"map_version"`
 	// Storage engine: embedded or redis.

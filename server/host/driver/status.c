@@ -121,9 +121,10 @@ void rk_host_status(struct rk_host *host, struct rk_host_status *out)
     rk_backlog_status(loop->backlog, &out->backlog);
     nodes_fill(host, out);
     if (!loop->is_running) return;
-    const struct rk_cluster_id cluster = rk_node_identity(host->node).cluster;
+    const struct rk_node_identity identity = rk_node_identity(host->node);
     snprintf(host->cluster_text, sizeof(host->cluster_text), "%016" PRIx64 "%016" PRIx64,
-             cluster.high, cluster.low);
+             identity.cluster.high, identity.cluster.low);
+    out->restored_at = identity.restored_at;
     out->cluster = host->cluster_text;
     out->history = rk_host_history(host);
     out->map_version = (uint32_t)slots->version;

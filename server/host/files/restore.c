@@ -361,6 +361,7 @@ enum rk_status rk_files_restore_open(struct rk_files *files, const char *data,
     if (status != RK_OK) return status;
     out->digest = rk_backup_reader_digest(backup);
     out->group_count = rk_backup_reader_header(backup)->group_count - 1;
+    out->origin = rk_backup_reader_header(backup)->cluster_high;
     rk_backup_reader_free(backup);
     rk_loop_log(
         loop, RK_LOG_INFO,

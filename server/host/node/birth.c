@@ -75,6 +75,8 @@ static void mint(struct rk_node *node)
     if (node->beginning.digest != 0) {
         loop->group_count = node->beginning.group_count;
         node->beginning.index_floor = rk_node_time_floor(node);
+        /* Clients recognize a restore of their cluster by this half of the ID. */
+        if (node->beginning.origin != 0) node->cluster.high = node->beginning.origin;
     }
     struct rk_member_table table = {.version = 1,
                                     .next_number = node->member_count + 1,

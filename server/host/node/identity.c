@@ -139,6 +139,14 @@ void rk_node_disk_mint(struct rk_node *node)
     while (node->disk == 0);
 }
 
+struct rk_node_identity rk_node_identity(const struct rk_node *node)
+{
+    const struct rk_beginning *from = &node->beginning;
+    uint64_t restored_at = from->digest != 0 ? YEAR_2020 + (from->index_floor >> 20) : 0;
+    return (struct rk_node_identity){node->cluster, node->cluster_name, node->history,
+                                     from->digest, restored_at};
+}
+
 uint64_t rk_node_time_floor(const struct rk_node *node)
 {
     uint64_t seconds = node->loop->now.wall_ms / 1000;

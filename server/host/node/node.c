@@ -190,12 +190,6 @@ void rk_node_tell(struct rk_node *node)
         if (node->members[i] != node->self) rk_node_about_send(node, node->members[i]);
 }
 
-struct rk_node_identity rk_node_identity(const struct rk_node *node)
-{
-    return (struct rk_node_identity){node->cluster, node->cluster_name, node->history,
-                                     node->beginning.digest};
-}
-
 const struct rk_slot_map *rk_node_slots(const struct rk_node *node)
 {
     return &node->slots;

@@ -23,6 +23,7 @@ struct rk_beginning {
     uint64_t digest;      /* 0: none */
     uint64_t index_floor; /* of the restored groups; decided at the birth */
     uint32_t group_count; /* data groups of the backup */
+    uint64_t origin;      /* the high half of its cluster's ID; 0: unknown */
 };
 
 struct rk_node_outside {
@@ -159,6 +160,7 @@ struct rk_node_identity {
     const char *cluster_name;
     uint64_t history; /* that the cluster was born with */
     uint64_t backup;  /* digest of the backup that the history began from; 0: none */
+    uint64_t restored_at; /* in seconds since 1970; 0: not restored */
 };
 /* The node record of the log. Its slices point into the decoded bytes. */
 struct rk_node_record {

@@ -120,6 +120,8 @@ void rk_document_cluster(struct rk_buf *out, const struct rk_services *services,
     rk_buf_append_string(out, ",\"history\":\"");
     if (status.history != 0) rk_buf_printf(out, "%llx", (unsigned long long)status.history);
     rk_buf_append_string(out, "\"");
+    if (status.restored_at != 0) number_field(out, "restored_at", status.restored_at);
+    bool_field(out, "quorum", status.has_quorum);
     number_field(out, "map_version", status.map_version);
     if (is_hello) {
         text_field(out, "node", status.name);

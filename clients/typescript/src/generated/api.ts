@@ -627,10 +627,16 @@ export type ClusterInfoRequest = Record<string, never>;
 
 /** The response of `cluster.info`. */
 export interface ClusterInfoResponse {
-  /** ID of the cluster; empty before bootstrap. */
+  /** ID of the cluster; empty before bootstrap. A restored cluster keeps the first 16 digits. */
   cluster: string;
   /** ID of the cluster's data; empty before bootstrap. */
   history: string;
+  /** When the cluster was restored from a backup, in seconds since 1970. */
+  restored_at?: number;
+  /**
+   * Whether the responding node reaches a leader for every group, and Redis if it is the engine.
+   */
+  quorum?: boolean;
   /** Version of the slot map. */
   map_version: number;
   /** Storage engine: embedded or redis. */
