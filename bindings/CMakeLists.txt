@@ -25,8 +25,8 @@ function(rk_binding target language folder)
                 -I${CMAKE_CURRENT_SOURCE_DIR} -I${PROJECT_SOURCE_DIR}/clients/c/include
                 -outdir ${CMAKE_CURRENT_BINARY_DIR} -o ${generated}
                 ${CMAKE_CURRENT_SOURCE_DIR}/rukun.i
-        DEPENDS rukun.i losses.h options.h python/interpreter.h lua_versions.h ${language}/${language}.i ${language}/async.i
-                python/follow_ups.i ${public_headers}
+        DEPENDS rukun.i hooks.h losses.h options.h python/interpreter.h lua_versions.h ${language}/${language}.i ${language}/async.i
+                ${language}/hooks.i python/follow_ups.i ${public_headers}
         COMMENT "SWIG: rukun for ${language}"
         VERBATIM)
     add_library(${target} MODULE ${generated})
@@ -69,9 +69,9 @@ set(lua_folder ${CMAKE_CURRENT_BINARY_DIR}/lua)
 rk_binding(rukun_lua lua ${lua_folder}/rukun)
 target_include_directories(rukun_lua PRIVATE ${RK_LUA_INCLUDE} ${LUA_INCLUDE_DIRS})
 rk_copied(rukun_lua lua/rukun ${lua_folder}/rukun
-    init.lua async.lua cache.lua calls.lua failures.lua held.lua jobs.lua
+    init.lua async.lua cache.lua calls.lua failures.lua held.lua hooks.lua jobs.lua
     json.lua msgpack.lua options.lua queue.lua resty.lua
-    resty_calls.lua resty_leases.lua values.lua versions.lua)
+    resty_calls.lua resty_cluster.lua resty_leases.lua values.lua versions.lua)
 endif()
 
 if(NOT RK_PYTHON)
@@ -86,7 +86,7 @@ target_link_libraries(rukun_python PRIVATE Python3::Module)
 file(REMOVE ${python_folder}/rukun/aio.py)
 rk_copied(rukun_python python/rukun ${python_folder}/rukun
     __init__.py _rukun.pyi _typing.py aio/__init__.py aio/cache.py aio/calls.py aio/election.py
-    callers.py connecting.py dropped.py grants.py
+    callers.py hooks.py retries.py settling.py watching.py dropped.py grants.py
     aio/lock.py aio/queue.py cache.py client.py election.py errors.py greenlets.py lock.py
     failures.py paging.py pauses.py restarts.py runner.py termination.py
     losses.py near.py notices.py process.py queue.py serializers.py testing.py

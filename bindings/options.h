@@ -9,7 +9,7 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "losses.h"
+#include "hooks.h"
 #include "rukun.h"
 
 enum option_kind {
@@ -21,6 +21,7 @@ enum option_kind {
     OPTION_BOOLEAN, /* int, 0 or 1 */
     OPTION_MODE,    /* rukun_mode: true is shared */
     OPTION_LOST,    /* on_lost: true is loss_note */
+    OPTION_HOOK,    /* a callback of the client: true is that of hooks.h */
     OPTION_HEADERS, /* names and texts, in this thread's own array */
     OPTION_SCOPE,   /* rukun_unique_scope: its word on the wire */
     OPTION_TOPICS,  /* a list of names, in this thread's own array */
@@ -52,6 +53,11 @@ static const struct option client_options[] = {
     OPTION(rukun_options, ca, TEXT),
     OPTION(rukun_options, cert, TEXT),
     OPTION(rukun_options, key, TEXT),
+    OPTION(rukun_options, token_file, TEXT),
+    OPTION(rukun_options, lazy, BOOLEAN),
+    OPTION(rukun_options, on_state, HOOK),
+    OPTION(rukun_options, on_token_needed, HOOK),
+    OPTION(rukun_options, on_call, HOOK),
     OPTION_END,
 };
 

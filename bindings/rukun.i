@@ -32,6 +32,8 @@
 /* Options, errors, messages and texts travel as values of the language. */
 %ignore rukun_error;
 %ignore rukun_options;
+%ignore rukun_connection;
+%ignore rukun_call_info;
 %ignore rukun_lock_opts;
 %ignore rukun_publish_opts;
 %ignore rukun_consume_opts;
@@ -74,12 +76,28 @@ struct rukun_completions {};
 
 #if defined(SWIGPYTHON)
 %include "python/python.i"
+%include "python/hooks.i"
 %include "python/async.i"
 %include "python/follow_ups.i"
 #else
 %include "lua/lua.i"
+%include "lua/hooks.i"
 %include "lua/async.i"
 #endif
+
+%inline %{
+/* Identifies the client in the reports of its calls. */
+static uint64_t client_address(rukun_client *client)
+{
+    return (uintptr_t)client;
+}
+
+/* Changes whenever the client needs a new token. */
+static uint64_t client_token_requests(rukun_client *client)
+{
+    return atomic_load(token_counter(client));
+}
+%}
 
 %include "rukun.h"
 %include "rukun/lock.h"

@@ -110,6 +110,9 @@ static void option_take(lua_State *L, int index, const struct option *option, vo
     case OPTION_LOST:
         *(lost_function *)at = lua_toboolean(L, index) ? loss_note : NULL;
         break;
+    case OPTION_HOOK:
+        if (lua_toboolean(L, index)) hook_set(opts, option->offset);
+        break;
     case OPTION_HEADERS: *(const rukun_header **)at = headers_take(L, index); break;
     case OPTION_TOPICS: *(const char *const **)at = topics_take(L, index); break;
     case OPTION_ORDER: {
@@ -219,7 +222,7 @@ static const char lost_key;
 static void losses_tell(lua_State *L)
 {
     uint64_t count = loss_count;
-    if (count == 0 || !lua_checkstack(L, 4)) return;
+    if ((count == 0 && ended_calls.count == 0) || !lua_checkstack(L, 4)) return;
     kept_push(L, &lost_key);
     if (lua_type(L, -1) != LUA_TFUNCTION) {
         lua_pop(L, 1);

@@ -88,6 +88,9 @@ static PyObject *completions_take(rukun_completions *completions)
     PyObject *list = PyList_New(0);
     rukun_pending *ended;
     while (list != NULL && (ended = rukun_completions_next(completions)) != NULL) {
+        if (ended_calls.count != 0) calls_report(ended);
+        /* The caller of a completed call must get its result, whatever the hook raised. */
+        if (PyErr_Occurred() != NULL) PyErr_WriteUnraisable(NULL);
         PyObject *outcome = outcome_of(ended);
         PyObject *item = NULL;
         if (outcome != NULL) item = Py_BuildValue("(NN)", PyLong_FromVoidPtr(ended), outcome);

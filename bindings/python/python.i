@@ -212,6 +212,9 @@ static void option_take(PyObject *object, const struct option *option, void *opt
     case OPTION_LOST:
         *(lost_function *)at = PyObject_IsTrue(object) > 0 ? loss_note : NULL;
         break;
+    case OPTION_HOOK:
+        if (PyObject_IsTrue(object) > 0) hook_set(opts, option->offset);
+        break;
     case OPTION_HEADERS: *(const rukun_header **)at = headers_take(object); break;
     case OPTION_TOPICS: *(const char *const **)at = topics_take(object); break;
     case OPTION_ORDER: {
@@ -527,6 +530,7 @@ OUT(rukun_near)
     $1 = &temp;
 }
 %typemap(argout) rukun_error *err {
+    if (ended_calls.count != 0) calls_report(NULL);
     if (call_failed(result, $1, &$result)) SWIG_fail;
 }
 

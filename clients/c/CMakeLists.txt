@@ -7,16 +7,25 @@ pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
 set(client_sources
     src/util/holds.c src/util/platform.c src/util/process.c src/util/released.c
     src/net/channel.c src/net/endpoint.c src/net/envelope.c src/net/fetch.c src/net/here.c
-    src/net/http.c
-    src/by_id.c src/cache.c src/call.c src/client.c src/drive.c src/failure.c src/fills.c
-    src/io.c src/keepalive.c src/latch.c src/learn.c src/leases.c src/link.c src/lookup.c
-    src/lost.c src/mismatch.c src/near.c src/near_stream.c src/near_table.c src/options.c
-    src/queue.c src/route.c src/send.c src/session.c src/settle.c src/told.c src/topology.c
-    src/watch.c
+    src/net/http.c src/net/token_file.c
+    src/shared/client.c src/shared/error.c src/shared/latch.c src/shared/options.c
+    src/transport/failure.c src/transport/link.c src/transport/lookup.c src/transport/mismatch.c
+    src/transport/output.c src/transport/token.c src/transport/watch.c
+    src/topology/discovery.c src/topology/health.c src/topology/nodes.c src/topology/switching.c
+    src/topology/topology.c
+    src/call/by_id.c src/call/call.c src/call/drive.c src/call/hook.c src/call/loop.c
+    src/call/route.c src/call/send.c
+    src/session/session.c
+    src/queue/failure.c src/queue/keepalive.c src/queue/queue.c src/queue/settle.c
+    src/cache/cache.c src/cache/fills.c src/cache/near.c src/cache/near_stream.c
+    src/cache/near_table.c
     src/jobs/limit.c src/jobs/list.c src/jobs/redrive.c src/jobs/request.c src/jobs/schedule.c
     src/jobs/topic.c
-    src/lock/acquire.c src/lock/election.c src/lock/extend.c src/lock/holders.c src/lock/lock.c
-    src/async/async.c src/async/completions.c src/async/jobs.c)
+    src/lock/acquire.c src/lock/election.c src/lock/extend.c src/lock/holders.c
+    src/lock/leases.c src/lock/lock.c src/lock/lost.c src/lock/told.c
+    src/operation/named.c
+    src/async/async.c src/async/completions.c src/async/jobs.c
+    src/client.c src/layers.c src/thread.c)
 
 add_library(rukun_client_objects OBJECT ${client_sources})
 target_link_libraries(rukun_client_objects

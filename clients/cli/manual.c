@@ -46,6 +46,8 @@ const struct manual_entry manual_variables[] = {
                         "7501 to 7503 if only "
                         "those are open."},
     {"RUKUN_TOKEN", "Access token, if the cluster requires authentication."},
+    {"RUKUN_TOKEN_FILE", "File with the access token, used if `RUKUN_TOKEN` is not set. A "
+                         "running command reads it again when the token is rotated."},
     {"RUKUN_CA", "CA certificate file for verifying the nodes. Setting it enables TLS for "
                  "endpoints without a scheme."},
     {"RUKUN_CERT", "Client certificate file for mTLS."},

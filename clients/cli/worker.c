@@ -120,6 +120,29 @@ static void export_delivery(const rukun_deliveries *deliveries)
     setenv("RUKUN_TENANT", tenant != NULL ? tenant : "", 1);
 }
 
+static rukun_status settle_once(const struct worker *worker, int result, uint64_t delay_ms,
+                                const char *reason, rukun_error *err)
+{
+    return result == 0
+               ? rukun_queue_ack(worker->client, worker->delivery, err)
+               : rukun_queue_fail(worker->client, worker->delivery, delay_ms, reason, err);
+}
+
+/* Outlasts an outage, unless the worker is stopping. It then has one more deadline. */
+static rukun_status settle(const struct worker *worker, int result, uint64_t delay_ms,
+                           const char *reason, rukun_error *err)
+{
+    if (spawn_stops() == 0) {
+        rukun_retry before = rukun_retry_use(RUKUN_RETRY_UNTIL_SETTLED);
+        spawn_wait_begin();
+        rukun_status status = settle_once(worker, result, delay_ms, reason, err);
+        spawn_wait_end();
+        (void)rukun_retry_use(before);
+        if (status != RUKUN_ECANCELLED) return status;
+    }
+    return settle_once(worker, result, delay_ms, reason, err);
+}
+
 /* The command's exit code. Exit 0 acknowledges, anything else gives the message back: with
  * the topic's delay, or at once when it was the worker that had to end. */
 static int work(struct worker *worker, rukun_deliveries *deliveries, bool *is_started)
@@ -154,11 +177,8 @@ static int work(struct worker *worker, rukun_deliveries *deliveries, bool *is_st
                 "rukun: delivery %s is no longer valid (redelivered or deleted); its "
                 "command was stopped\n",
                 worker->delivery);
-    else if (result == 0)
-        status = rukun_queue_ack(worker->client, worker->delivery, &err);
     else
-        status = rukun_queue_fail(worker->client, worker->delivery,
-                                  is_cut ? 0 : RUKUN_WAIT_FOREVER, reason, &err);
+        status = settle(worker, result, is_cut ? 0 : RUKUN_WAIT_FOREVER, reason, &err);
     rukun_keepalive_free(worker->keepalive);
     if (status != RUKUN_OK) (void)cli_fail(&err);
     return result;

@@ -1,4 +1,4 @@
-"""A caller who is alone with his client runs its loop himself (clients/c/src/drive.c): whoever
+"""A caller who is alone with his client runs its loop himself (clients/c/src/call/drive.c): whoever
 comes beside him, and what comes while he waits, finds all as it is with the client's thread."""
 
 import signal

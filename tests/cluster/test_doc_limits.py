@@ -46,7 +46,6 @@ def from_constants():
     caches = constants("core/state/caches/caches.h")
     machine, tokens = constants("core/state/machine.h"), constants("core/state/tokens.h")
     shard, pressure = constants("server/host/shard/shard.h"), "server/host/node/pressure.c"
-    client = constants("clients/c/src/internal.h")
     return {
         "Name of a lock": request("RK_NAME_MAX"),
         "`publish_id`": request("RK_NAME_MAX"),
@@ -98,8 +97,8 @@ def from_constants():
             constant("server/rukund/http/http_internal.h", "HTTP_UNAUTHENTICATED_BODY_MAX")],
         "Session TTL in the SDKs": constants("clients/c/src/client.c")(
             "SESSION_TTL_MIN_MS", "SESSION_TTL_MAX_MS"),
-        "Endpoints": client("RK_ENDPOINTS_MAX"),
-        "Calls in flight": client("RK_CALLS_MAX"),
+        "Endpoints": constants("clients/c/src/topology/discovery.h")("RK_ENDPOINTS_MAX"),
+        "Calls in flight": constants("clients/c/src/call/call.h")("RK_CALLS_MAX"),
         "Size of a response": request("RK_ANSWER_MAX"),
         "Election": [constant("clients/c/src/lock/election.c", "VALUE_MAX")],
         "Response to an SDK": machine("RK_RETRY_MARGIN_MS"),

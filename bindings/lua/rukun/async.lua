@@ -15,6 +15,7 @@
 
 local core = require "rukun._rukun"
 local calls = require "rukun.calls"
+local hooks = require "rukun.hooks"
 local versions = require "rukun.versions"
 
 local Loop = {}
@@ -61,10 +62,11 @@ function Loop:spawn(run, ...)
 end
 
 -- For rukun.calls: starts a call; what it gave.
-function Loop:await(start, ...)
+function Loop:await(retry, start, ...)
     local arguments = versions.pack(...)
     arguments[arguments.n + 1] = completions_of(self)
-    local number, message, code, details = start(versions.unpack(arguments, 1, arguments.n + 1))
+    local number, message, code, details =
+        calls.with_retry(retry, start, versions.unpack(arguments, 1, arguments.n + 1))
     if not number then return nil, message, code, details end
     local task = self.tasks[coroutine.running()]
     self.waiting[number], task.number = task, number
@@ -75,6 +77,7 @@ local function take(self, number, ...)
     if not number then return false end
     local task = self.waiting[number]
     self.waiting[number], task.number = nil, nil
+    hooks.report_calls()
     resume(task, ...)
     return true
 end

@@ -208,6 +208,20 @@ local function remembered(self, key, compute, options)
     return result
 end
 
+-- The calls of the function itself keep their deadlines.
+local function remembered_while_available(self, key, compute, options)
+    local before = core.retry_use(core.RETRY_WHILE_AVAILABLE)
+    local function compute_as_before()
+        core.retry_use(before)
+        local result = compute()
+        core.retry_use(core.RETRY_WHILE_AVAILABLE)
+        return result
+    end
+    return versions.finally(function() core.retry_use(before) end, function()
+        return remembered(self, key, compute_as_before, options)
+    end)
+end
+
 local memoize_known = values.set("ttl", "stale", "name", "wait", "key", "on_error")
 
 -- Which text tells calls apart.
@@ -245,8 +259,9 @@ function Cache:memoize(f, options)
             found = f(versions.unpack(arguments, 1, arguments.n))
             return found
         end
-        local value, message, code = remembered(self, key, compute, options)
-        if not options.on_error or not message then return value, message, code end
+        if not options.on_error then return remembered(self, key, compute, options) end
+        local value, message, code = remembered_while_available(self, key, compute, options)
+        if not message then return value, message, code end
         options.on_error(message, code)
         if found == nil then found = compute() end
         if found == nil then return nil end

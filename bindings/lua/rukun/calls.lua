@@ -2,7 +2,9 @@
 -- is started, and the coroutine rests until it has ended. All else is as it is.
 
 local core = require "rukun._rukun"
+local hooks = require "rukun.hooks"
 local json = require "rukun.json"
+local versions = require "rukun.versions"
 
 local calls = setmetatable({}, { __index = core })
 
@@ -21,7 +23,31 @@ function calls.task_number()
     return numbers[running]
 end
 
-local function same(...) return ... end
+-- The rukun_retry setting of each coroutine. In Lua 5.1, the main one has no identity.
+local retries, MAIN = setmetatable({}, { __mode = "k" }), {}
+
+--- Sets how long this coroutine's calls are retried, and returns the former setting.
+function calls.retry_use(retry)
+    local running = coroutine.running() or MAIN
+    local before = retries[running]
+    retries[running] = retry
+    return before
+end
+
+local function restore_retry(ok, ...)
+    core.retry_use(core.RETRY_UNTIL_DEADLINE)
+    if not ok then error((...), 0) end
+    return ...
+end
+
+--- Calls a function of the private module that does not yield, with that setting.
+function calls.with_retry(retry, call, ...)
+    if not retry then return call(...) end
+    core.retry_use(retry)
+    return restore_retry(pcall(call, ...))
+end
+
+local function same(...) return ... end return ... end
 local function done(result, ...) if result == nil then return nil, ... end return true end
 local function first(ids, ...) if ids == nil then return nil, ... end return ids[1] end
 local function found(value, ...) if value == 0 then return nil end return value, ... end
@@ -36,10 +62,23 @@ for name, shape in pairs {
     limit_take = same, call = same,
 } do
     local block, start = core[name], core[name .. "_start"]
+    local function attempt(...)
+        local running = coroutine.running()
+        local loop, retry = calls.loops[running], retries[running or MAIN]
+        if not loop then return calls.with_retry(retry, block, ...) end
+        return shape(loop:await(retry, start, ...))
+    end
+    local function repeat_with_new_token(arguments, ...)
+        local _, _, code, details = ...
+        if code == "unauthorized" and hooks.renew_tokens() and details.outcome == "not_done" and
+            name ~= "lock_release" then
+            return attempt(versions.unpack(arguments, 1, arguments.n))
+        end
+        return ...
+    end
     calls[name] = function(...)
-        local loop = calls.loops[coroutine.running()]
-        if not loop then return block(...) end
-        return shape(loop:await(start, ...))
+        if not hooks.has_token_functions then return attempt(...) end
+        return repeat_with_new_token(versions.pack(...), attempt(...))
     end
 end
 
@@ -67,7 +106,10 @@ local function call_in_task(client, operation, fields)
 end
 
 function calls.queue_reject(client, id, reason)
-    if not calls.loops[coroutine.running()] then return core.queue_reject(client, id, reason) end
+    local running = coroutine.running()
+    if not calls.loops[running] then
+        return calls.with_retry(retries[running or MAIN], core.queue_reject, client, id, reason)
+    end
     return call_in_task(client, "queue.nack", { id = id, dead = true, reason = reason })
 end
 

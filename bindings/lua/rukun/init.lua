@@ -16,6 +16,7 @@
 
 local core = require "rukun.calls"
 local held = require "rukun.held"
+local hooks = require "rukun.hooks"
 local jobs = require "rukun.jobs"
 local json = require "rukun.json"
 local new_cache = require "rukun.cache"
@@ -47,10 +48,12 @@ local states = {
 local watched = setmetatable({}, { __mode = "k" })
 local seen = 0
 
--- Behind every call of the library; count: how many locks were lost in this process.
+-- Runs after every call of the library. count changes with each lost lock and connection state.
 local function tell_losses(count)
+    hooks.report_calls()
     if count == seen then return end
     seen = count
+    hooks.report_states()
     local lost = {}
     for lock, on_lost in pairs(watched) do
         if lock.process ~= core.process_id() then
@@ -280,9 +283,16 @@ function Client:cluster()
     return self:call("cluster.info")
 end
 
+--- A table with state ("connecting", "connected", "unavailable" or "closed"), cluster, reason and
+--- switches. No I/O.
+function Client:connection()
+    return core.client_connection(self.handle)
+end
+
 --- Ends the session: its locks are free at once.
 function Client:close()
     core.client_close(self.handle)
+    hooks.report_states()
     held.sweep()
 end
 
@@ -293,21 +303,36 @@ function Client:__tostring()
 end
 
 local client_known = values.set("endpoints", "name", "token", "session_ttl", "deadline",
-                                "forward", "ca", "cert", "key")
+                                "forward", "ca", "cert", "key", "token_file", "lazy", "on_state",
+                                "on_call")
 
 --- A client; or nil, message, code (connect: no endpoint answered within the deadline).
 --- options: endpoints ("host:port,host:port" or a list; default RUKUN_ENDPOINTS, else
 --- 127.0.0.1:7500 or, where nothing listens there, 7501 to 7503), name, token,
 --- session_ttl (10), deadline (10), forward;
 --- for TLS files in PEM: ca (RUKUN_CA), cert (RUKUN_CERT), key (RUKUN_KEY).
+--- token can be a function, which is called again when a call is rejected as unauthorized.
+--- token_file (RUKUN_TOKEN_FILE) is read for each connection. lazy: do not wait for the cluster.
+--- on_state gets client:connection() when it changes. on_call gets a table with operation,
+--- duration, code and outcome for each request.
 function rukun.connect(options)
     options = values.check(options, client_known)
     local endpoints = options.endpoints
     if type(endpoints) == "table" then endpoints = table.concat(endpoints, ",") end
+    local given = { on_state = options.on_state, on_call = options.on_call, token = options.token }
+    if given.on_state then values.callable(given.on_state, "on_state") end
+    if given.on_call then values.callable(given.on_call, "on_call") end
+    if type(options.token) == "function" then
+        given.get_token, given.token = options.token, options.token()
+    end
     local handle, message, code, details = core.client_open({
         endpoints = endpoints,
         name = options.name,
-        token = options.token,
+        token = given.token,
+        token_file = options.token_file,
+        lazy = options.lazy,
+        on_state = given.on_state,
+        on_call = given.on_call,
         forward = options.forward,
         ca = options.ca,
         cert = options.cert,
@@ -316,7 +341,9 @@ function rukun.connect(options)
         deadline_ms = values.milliseconds(options.deadline, "deadline"),
     })
     if not handle then return nil, message, code, details end
-    return setmetatable({ handle = handle }, Client)
+    local client = setmetatable({ handle = handle }, Client)
+    hooks.add(client, given)
+    return client
 end
 
 return rukun

@@ -8,6 +8,8 @@ local values = require "rukun.values"
 local VISIBILITY_DEFAULT_MS = 30000
 local VISIBILITY_CACHE_SECONDS = 10
 
+local outages = values.set("unavailable", "connect", "unknown_outcome", "not_leader", "dropped")
+
 local function publish_options(given)
     return {
         publish_id = given.id,
@@ -304,17 +306,20 @@ function Queue:run(handle, options)
                    keepalive = options.visibility ~= nil or can_keep_alive(self) }
     while true do
         local jobs, message, code, details = self:take(take)
-        if not jobs and not (type(details) == "table" and details.retryable) then
+        if not jobs and not outages[code] and not (type(details) == "table" and details.retryable)
+        then
             if code then return nil, message, code, details end
         end
         for _, job in ipairs(jobs or {}) do
+            local before = core.retry_use(core.RETRY_UNTIL_SETTLED)
             local ok, result, reason = failures.call(handle, job)
             if ok and not job.is_settled then
                 finish(job)
-            elseif not ok then
-                if not job.is_settled then job:nack(nil, reason) end
-                if options.on_error then options.on_error(result, job) end
+            elseif not job.is_settled then
+                job:nack(nil, reason)
             end
+            core.retry_use(before)
+            if not ok and options.on_error then options.on_error(result, job) end
             if ok and result == false then return true end
         end
     end

@@ -82,6 +82,7 @@ end
 
 --- Seconds left of the lease by this worker's clock, counted from when it was asked for.
 function Lock:left()
+    if self.switches ~= self.calls.cluster.switches then return 0 end
     return math.max(0, self.ends - leases.now())
 end
 
@@ -101,7 +102,8 @@ end
 
 local function new_lock(calls, name, owner, answer, change)
     local lock = setmetatable({ calls = calls, name = name, owner = owner, fence = answer.fence,
-                                lease_ms = answer.lease_ms }, Lock)
+                                lease_ms = answer.lease_ms, switches = calls.cluster.switches },
+                              Lock)
     leases.confirm(lock, change)
     -- The lease began with the grant, at some time since it was asked for. After a long wait
     -- too little of it would be left by this count, so it begins anew.
@@ -340,6 +342,32 @@ function Client:call(operation, fields)
     return self.calls:call(operation, route_of(operation, fields), fields, fields.wait_ms)
 end
 
+--- A table with state ("connecting", "connected" or "unavailable"), cluster, reason and switches,
+--- as the calls of this worker have found them. No I/O.
+function Client:connection()
+    return self.calls.cluster:connection()
+end
+
+-- The only line that is neither empty nor a comment.
+local function read_token(path)
+    local file, why = io.open(path, "rb")
+    local text = file and file:read(4096)
+    if file then file:close() end
+    local tokens = {}
+    for line in (text or ""):gsub("^\239\187\191", ""):gmatch("[^\r\n]+") do
+        tokens[#tokens + 1] = line:match("^[%s\"']*([^%s#\"'].-)[%s\"']*$")
+    end
+    if #tokens == 1 then return tokens[1] end
+    error("token_file: " .. (why or path .. " must contain exactly one token"), 0)
+end
+
+local function token_of(options)
+    if not options.token_file then return options.token end
+    if options.token then error("token_file: cannot be combined with token", 3) end
+    read_token(options.token_file)
+    return function() return read_token(options.token_file) end
+end
+
 -- The addresses, and whether they are for TLS.
 local function nodes_of(endpoints)
     if type(endpoints) == "table" then endpoints = table.concat(endpoints, ",") end
@@ -358,17 +386,21 @@ local function nodes_of(endpoints)
     return nodes, scheme == "https"
 end
 
-local client_known = set("endpoints", "token", "deadline", "idle", "pool_size", "server_name")
+local client_known = set("endpoints", "token", "deadline", "idle", "pool_size", "server_name",
+                         "token_file", "on_state", "on_call")
 
 --- A client. No I/O. options: endpoints (HTTP addresses: "host:port", "https://host:port", with
 --- commas or as a list; default 127.0.0.1:7400), token, deadline (10 seconds for a call, its own
 --- wait not counted), idle (60: how long an unused connection is kept), pool_size (32 connections
 --- a node), server_name (the name in the nodes' certificates, where addresses are numbers).
+--- token_file, on_state, on_call and a function as token: see rukun.connect.
 function resty.new(options)
     options = check(options, client_known)
     local nodes, is_tls = nodes_of(options.endpoints or "127.0.0.1:7400")
     return setmetatable({ calls = new_calls(nodes, {
-        token = options.token,
+        token = token_of(options),
+        on_state = options.on_state,
+        on_call = options.on_call,
         deadline_ms = milliseconds(options.deadline or 10, "deadline"),
         idle_ms = milliseconds(options.idle or 60, "idle"),
         pool_size = options.pool_size or 32,

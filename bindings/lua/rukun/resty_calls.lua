@@ -3,6 +3,7 @@
 
 local json = require "rukun.json"
 local leases = require "rukun.resty_leases"
+local new_cluster = require "rukun.resty_cluster"
 
 local ngx = ngx
 local now = leases.now
@@ -13,6 +14,8 @@ local DOWN_SECONDS = 2 -- for which a node that did not answer is left out
 local CONNECT_MS = 1000
 local MARGIN_MS = 500 -- the node gives up first, and says why
 local ABANDONED_SECONDS = 60 -- after its deadline, a call that never returned counts as over
+
+local HEAD = "Content-Type: application/json\r\nAccept: application/json\r\n"
 
 local Calls = {}
 Calls.__index = Calls
@@ -81,7 +84,8 @@ local function connect(self, address)
     local name = self.is_tls and (self.server_name or host)
     local ok, problem = socket:connect(host, tonumber(port), {
         -- What was kept is taken as it is, so only by who wants the same name of it.
-        pool = table.concat({ "rukun", process_id(), address, tostring(name) }, "/"),
+        pool = table.concat({ "rukun", process_id(), address, tostring(name),
+                              self.pools[address] or 0 }, "/"),
         pool_size = self.pool_size })
     if ok and name then
         ok, problem = socket:sslhandshake(nil, name, true)
@@ -123,8 +127,10 @@ local function is_down(self, address)
     return (self.down[address] or 0) > now()
 end
 
--- The node is avoided for a while, and no longer counts as the leader of any group.
+-- The node is avoided for a while, and no longer counts as the leader of any group. A new pool of
+-- connections lets a load balancer pick another node.
 local function avoid(self, address)
+    if not is_down(self, address) then self.pools[address] = (self.pools[address] or 0) + 1 end
     self.down[address] = now() + DOWN_SECONDS
     for group, leader in pairs(self.leaders) do
         if leader == address then self.leaders[group] = nil end
@@ -202,6 +208,20 @@ local function settle(identity, seq)
     end
 end
 
+-- tokens ----------------------------------------------------------------------------------
+
+-- Returns whether the token has changed.
+local function renew_token(self)
+    local ok, token = pcall(self.get_token)
+    if not ok or type(token) ~= "string" or token:find("%c") then
+        ngx.log(ngx.ERR, "rukun: cannot get a token: ", ok and "it is invalid" or tostring(token))
+        return false
+    end
+    local before = self.authorization
+    self.authorization = "Authorization: Bearer " .. token .. "\r\n"
+    return self.authorization ~= before
+end
+
 -- calls -----------------------------------------------------------------------------------
 
 local again = { unavailable = true, dropped = true, unknown_outcome = true, busy = true }
@@ -242,22 +262,28 @@ end
 local function travel(self, operation, name, next_body, ends)
     local path = "POST /" .. operation:gsub("%.", "/") .. " HTTP/1.1\r\n"
     local hops, is_forwarding, is_lost, problem = 0, not name, false, "no node responded"
+    local has_renewed = false
+    if self.get_token and self.authorization == "" then renew_token(self) end
     while true do
         ngx.update_time() -- socket timeouts count from the time that nginx has cached
         local left_ms = math.floor((ends - now()) * 1000)
         if left_ms <= 0 then break end
-        local address, body = choose(self, name), next_body()
+        local address, body, authorization = choose(self, name), next_body(), self.authorization
         local head = table.concat({
-            path, self.head, "Content-Length: ", #body, "\r\nRukun-Deadline-Ms: ", left_ms, "\r\n",
+            path, HEAD, self.authorization, "Content-Length: ", #body, "\r\nRukun-Deadline-Ms: ",
+            left_ms, "\r\nRukun-Cluster: ", self.cluster:expected(), "\r\n",
             is_forwarding and "" or "Rukun-Forward: off\r\n" })
         local status, headers, text = ask(self, address, head, body, left_ms)
         local answer = status and json.decode(text)
-        if not status and text.is_kept then
+        if status and self.cluster:responded(address, headers["rukun-cluster"]) then
+            self.down, self.groups, self.group_count, self.leaders = {}, {}, 0, {}
+        elseif not status and text.is_kept then
             is_lost = true -- it had ended meanwhile, which says nothing of the node: again
         elseif not status then
             is_lost = is_lost or text.is_lost
             problem = address .. ": " .. tostring(headers)
             avoid(self, address)
+            self.cluster:failed(problem)
             is_forwarding = true
             ngx.sleep(0.02)
         elseif not answer then
@@ -273,9 +299,14 @@ local function travel(self, operation, name, next_body, ends)
             -- A node that was removed, or is cut off from the others, responds like this forever.
             if answer.code == "unavailable" or answer.code == "unknown_outcome" then
                 avoid(self, address)
+                self.cluster:failed(problem)
             end
             ngx.sleep(math.min(0.1, left_ms / 1000))
+        elseif status == 401 and self.get_token and
+            (authorization ~= self.authorization or not has_renewed and renew_token(self)) then
+            has_renewed = true
         else
+            self.cluster:served()
             if not is_forwarding and status < 400 then learn(self, name, headers, address) end
             if status >= 400 then return take_problem(answer, address, is_lost) end
             return answer
@@ -330,6 +361,12 @@ function Calls:change(operation, name, fields, wait_ms, ends_at)
     end
     if change and (answer or details.outcome ~= "unknown") then leases.resolve(change) end
     if details then details.request_id = seq end
+    if self.on_call then
+        local ok, problem = pcall(self.on_call, {
+            operation = operation, duration = now() - started, code = code,
+            outcome = details and details.outcome or "done" })
+        if not ok then ngx.log(ngx.ERR, "rukun: on_call failed: ", tostring(problem)) end
+    end
     return answer, message, code, details, change
 end
 
@@ -341,20 +378,23 @@ function Calls:call(operation, name, fields, wait_ms)
     return answer, message, code, details
 end
 
---- nodes: a list of "host:port". options: deadline_ms, idle_ms, pool_size, token, is_tls,
---- server_name.
+--- nodes: a list of "host:port". options: deadline_ms, idle_ms, pool_size, token (a string or a
+--- function), is_tls, server_name, on_state, on_call.
 return function(nodes, options)
-    local head = { "Content-Type: application/json\r\nAccept: application/json\r\n" }
-    if options.token then head[2] = "Authorization: Bearer " .. options.token .. "\r\n" end
+    local get_token = type(options.token) == "function" and options.token or nil
     return setmetatable({
         nodes = nodes,
         turn = 1,
-        head = table.concat(head),
+        cluster = new_cluster(nodes, options.on_state),
+        on_call = options.on_call,
+        get_token = get_token,
+        authorization = options.token and not get_token and
+            "Authorization: Bearer " .. options.token .. "\r\n" or "",
         deadline_ms = options.deadline_ms,
         idle_ms = options.idle_ms,
         pool_size = options.pool_size,
         is_tls = options.is_tls,
         server_name = options.server_name,
-        down = {}, groups = {}, group_count = 0, leaders = {},
+        down = {}, pools = {}, groups = {}, group_count = 0, leaders = {},
     }, Calls)
 end

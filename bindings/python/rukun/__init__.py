@@ -31,6 +31,7 @@ from .errors import (
     RateLimited, SessionExpired, StaleDelivery, StaleFence, TooLarge, Unauthorized, Unavailable,
     Unsupported, UnsupportedMedia, VersionMismatch, VoidToken,
 )
+from .hooks import CallInfo, Connection
 from .limiter import Decision, Limiter
 from .lock import Lock
 from .messages import Message, carry
@@ -51,5 +52,6 @@ __all__ = [
     "ProtocolError", "Queue", "Serializer", "SessionExpired", "StaleDelivery",
     "StaleFence", "TooLarge", "TypedSerializer", "Unauthorized", "Unavailable",
     "Unsupported", "UnsupportedMedia", "VersionMismatch", "VoidToken", "carry", "deadline",
-    "Decision", "Limiter", "Message", "Queues", "RateLimited", "Schedule",
+    "Decision", "Limiter", "Message", "Queues", "RateLimited", "Schedule", "CallInfo",
+    "Connection",
 ]

@@ -6,6 +6,7 @@ import atexit
 import contextlib
 import json
 import os
+import threading
 import types
 import weakref
 from collections.abc import Callable, Generator, Iterable
@@ -13,8 +14,8 @@ from typing import Any
 
 from . import _rukun, errors, grants, greenlets, losses, paging, process, records, schedule, values
 from .cache import Cache
-from .connecting import Connector
 from .election import Election
+from .hooks import CallInfo, Connection, Hooks
 from .limiter import Limiter
 from .lock import Lock
 from .near import Near, NearCache
@@ -73,7 +74,11 @@ class Client:
     endpoints: "host:port,host:port" or a list of such; by default RUKUN_ENDPOINTS, else
         127.0.0.1:7500 or, where nothing listens there, 7501 to 7503. The rest of the cluster is found from any of them.
     name: what lists show for this client; by default program and pid.
-    token: by default RUKUN_TOKEN.
+    token: by default RUKUN_TOKEN. A function is called at the start, and again in the thread
+        "rukun-connection" whenever a node rejects the token.
+    token_file: instead of token; read for each connection. By default RUKUN_TOKEN_FILE.
+    on_state: called with a `Connection` in that thread when the state or the cluster changes.
+    on_call: called with a `CallInfo` after each request, with the caller's context variables.
     ca: for TLS, a file (PEM) with the authorities to trust; by default RUKUN_CA, else those of
         the system. With it endpoints speak TLS unless they say "tcp://" or "http://".
     cert, key: files with what this client shows to nodes; by default RUKUN_CERT, RUKUN_KEY.
@@ -92,27 +97,33 @@ class Client:
     client of its own."""
 
     def __init__(self, endpoints: str | Iterable[str] | None = None, *,
-                 name: str | None = None, token: str | None = None,
+                 name: str | None = None, token: str | Callable[[], str] | None = None,
                  session_ttl: Duration = 10.0, deadline: Duration = 10.0, forward: bool = True,
                  connect: bool = True, ca: str | os.PathLike[str] | None = None,
                  cert: str | os.PathLike[str] | None = None,
                  key: str | os.PathLike[str] | None = None,
-                 serializer: Serializer | None = None):
+                 serializer: Serializer | None = None,
+                 token_file: str | os.PathLike[str] | None = None,
+                 on_state: Callable[[Connection], object] | None = None,
+                 on_call: Callable[[CallInfo], object] | None = None):
+        self._hooks = Hooks(token if callable(token) else None, on_state, on_call)
         self._codec = Codec(serializer)
         if endpoints is not None and not isinstance(endpoints, str):
             endpoints = ",".join(values.texts(endpoints, "endpoints"))
         self._options = values.options(
-            endpoints=endpoints, name=name, token=token, forward=forward,
+            endpoints=endpoints, name=name, token=None if callable(token) else token,
+            forward=forward, lazy=not connect,
             **{what: None if file is None else os.fspath(file)
-               for what, file in (("ca", ca), ("cert", cert), ("key", key))},
+               for what, file in (("ca", ca), ("cert", cert), ("key", key),
+                                  ("token_file", token_file))},
             session_ttl_ms=values.milliseconds(session_ttl, "session_ttl"),
             deadline_ms=values.milliseconds(deadline, "deadline"))
         greenlets.adapt()
         self._is_lazy = not connect
-        self._connector = process.Local(Connector)
+        self._opening = process.Local(threading.Lock)
         self._pid = os.getpid()
         self._process = process.current()
-        self._pointer = _rukun.client_open(self._options) if connect else None
+        self._pointer = self._hooks.open(self._options) if connect else None
         self._is_closed = False
         self._interrupts = 0
         self._near: dict[str, NearCache] = {}
@@ -133,17 +144,25 @@ class Client:
     def _open(self) -> Any:
         """For this process, by the first thread that needs it."""
         greenlets.adapt()
-        self._connector.get().run(self._connect, self._options["deadline_ms"])
+        with self._opening.get():
+            self._connect()
         return self._pointer
 
     def _connect(self) -> None:
         if not self._is_closed and not self._is_connected:
-            self._pointer = _rukun.client_open(self._options)
+            self._pointer = self._hooks.open(self._options)
             self._process = process.current()
             if self._is_closed:  # by another thread meanwhile
                 _rukun.client_close(self._pointer)
         if self._is_closed:
             raise errors.make(_rukun.ECLOSED, "the client is closed")
+
+    @property
+    def connection(self) -> Connection:
+        """The state of the connection. No I/O."""
+        if self._is_connected:
+            return Connection(*_rukun.client_connection(self._pointer))
+        return Connection("closed" if self._is_closed else "connecting")
 
     def close(self) -> None:
         """Ends the session: its locks are free at once. Calls that wait end with Closed. In
@@ -300,7 +319,7 @@ class Client:
     def __repr__(self) -> str:
         name = self._options.get("name")
         state = "closed" if self._is_closed else \
-            "open" if self._is_connected else "not connected"
+            "open" if self.connection.cluster else "not connected"
         return f"<rukun.Client {'' if name is None else repr(name) + ' '}{state}>"
 
     def __enter__(self) -> Client:

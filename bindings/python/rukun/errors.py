@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import contextlib
+from collections.abc import Iterator
 from typing import Any
 
 from . import _rukun
@@ -285,3 +287,17 @@ def _factory(*arguments: Any) -> Error:
 
 
 _rukun.error_factory_use(_factory)
+
+
+def is_outage(error: Error) -> bool:
+    """Whether the cluster was unreachable or had no leader."""
+    return isinstance(error, (Unavailable, CannotConnect, OutcomeUnknown, NotLeader, Dropped))
+
+
+@contextlib.contextmanager
+def ignoring_outage() -> Iterator[None]:
+    try:
+        yield
+    except Error as error:
+        if not is_outage(error):
+            raise

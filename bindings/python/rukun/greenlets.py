@@ -14,7 +14,7 @@ import weakref
 from collections.abc import Callable
 from typing import Any
 
-from . import _rukun, arrivals, errors, process
+from . import _rukun, arrivals, errors, hooks, process
 
 
 def _nothing(_: Any) -> None:
@@ -27,7 +27,8 @@ _STARTED: dict[str, Callable[[Any], Any]] = {
     "lock_release": _nothing,
     "queue_publish": lambda ids: ids[0], "queue_publish_many": lambda ids: ids,
     "queue_consume": lambda deliveries: deliveries,
-    "queue_ack": _nothing, "queue_nack": _nothing, "queue_fail": _nothing,
+    "queue_ack": _nothing, "queue_ack_publish": _nothing,
+    "queue_nack": _nothing, "queue_fail": _nothing,
     "queue_extend": _nothing,
     "cache_put": lambda version: version, "cache_get": lambda value: value or None,
     "near_get": lambda value: value or None, "cache_delete": bool,
@@ -61,6 +62,7 @@ def adapt() -> None:
     _rukun.cache_put_start = functools.partial(greenlets._under_deadline, _rukun.cache_put_start)
     _rukun.cache_get_start = functools.partial(greenlets._under_deadline, _rukun.cache_get_start)
     _rukun.deadline_use = greenlets.deadline_use
+    _rukun.retry_use = greenlets.retry_use
     _rukun.cancel_use = greenlets.cancel_use
     _rukun.cancel = _Cancel
 
@@ -97,6 +99,7 @@ class _Ended:
         for number, outcome in _rukun.completions_take(self.queue):
             if number in self.arrivals:
                 self.arrivals.pop(number).record(outcome)
+            hooks.drop_context(number)
             self.waiting.pop(number).set(outcome)
         if not self.waiting or self.process != process.current():
             self.watcher.stop()
@@ -129,6 +132,7 @@ class _Greenlets:
         self._start_thread = monkey.get_original("_thread", "start_new_thread")
         self._own = local.local()
         self._deadline_use = _rukun.deadline_use
+        self._retry_use = _rukun.retry_use
         self._cancel_use = _rukun.cancel_use
         self._cancel = _rukun.cancel
         self._hubs: process.Local[weakref.WeakKeyDictionary[Any, _Ended]] = \
@@ -141,14 +145,21 @@ class _Greenlets:
         self._own.deadline = span
         return before
 
+    def retry_use(self, retry: int) -> int:
+        before: int = getattr(self._own, "retry", 0)
+        self._own.retry = retry
+        return before
+
     def cancel_use(self, cancel: _Cancel | None) -> None:
         self._own.cancel = cancel
 
     def _under_deadline(self, function: Callable[..., Any], *arguments: Any) -> Any:
         before = self._deadline_use(getattr(self._own, "deadline", 0))
+        retry = self._retry_use(getattr(self._own, "retry", 0))
         try:
             return function(*arguments)
         finally:
+            self._retry_use(retry)
             self._deadline_use(before)
 
     def _wait(self, result: Any, end: Callable[[], object]) -> None:
@@ -182,6 +193,7 @@ class _Greenlets:
             number = self._under_deadline(start, *arguments, ended.queue)
             result = self._result()
             ended.add(number, result)
+            hooks.keep_context(number)
             arrival = None
             if name.startswith("lock_acquire"):
                 arrival = ended.arrivals[number] = arrivals.Arrival(arguments[2])
@@ -205,11 +217,13 @@ class _Greenlets:
         @functools.wraps(function)
         def call(*arguments: Any) -> Any:
             result, cancel = self._result(), self._cancel()
+            retry = getattr(self._own, "retry", 0)
             outcome: list[tuple[Any, BaseException | None]] = []
             ended = self._hub().loop.async_(ref=ref)
 
             def run() -> None:
                 self._cancel_use(cancel)
+                self._own.retry = retry
                 try:
                     outcome.append((self._under_deadline(function, *arguments), None))
                 except BaseException as error:

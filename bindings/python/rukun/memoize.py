@@ -8,7 +8,7 @@ import hashlib
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any
 
-from . import _rukun, errors, paging, process, values
+from . import _rukun, errors, paging, process, retries, values
 from .memoize_copies import READ, Copy
 from .memoize_keys import Arguments, Keys, Named
 from .memoize_space import Space
@@ -100,7 +100,7 @@ class Call:
     def result(self, on_error: OnError | None) -> Any:
         computation = self._computation
         try:
-            return self._get()
+            return retries.call_with_fallback(on_error is not None, self._get)
         except errors.Error as error:
             if on_error is None or computation.has_failed:
                 raise
@@ -110,7 +110,7 @@ class Call:
 
     def _compute(self) -> Any:
         with self._computation.running():
-            self._computation.result = self._function()
+            self._computation.result = retries.call_with_fallback(False, self._function)
         return self._computation.result
 
     def _get(self) -> Any:

@@ -15,6 +15,7 @@ from . import _rukun, errors, failures, filters, paging, process, records, resta
 from .messages import Message, ack_arguments, publish_options
 from .messages import carry as carry  # noqa: F401 (rukun.queue.carry is a released name)
 from .runner import Runner
+from .settling import Settler
 from .values import Duration
 
 if TYPE_CHECKING:
@@ -67,6 +68,7 @@ class Job:
         self._received = received
         self._data: Any = ...
         self._is_kept = False
+        self._settler: Settler | None = None  # of the worker that runs the job
         self._may_ack = True  # False once the application has tried anything but a plain ack
         self._process = process.current()  # that settles it implicitly
         self.is_settled = False
@@ -87,12 +89,21 @@ class Job:
         publish: follow-up messages, which are published if and only if the ack is accepted."""
         if publish is not None:
             self._may_ack = False
-            _rukun.queue_ack_publish(self._client._handle(), self.id,
-                                     *ack_arguments(self._client._codec, result, publish))
+            self._settle(_rukun.queue_ack_publish, self.id,
+                         *ack_arguments(self._client._codec, result, publish))
         elif result is None:
-            _rukun.queue_ack(self._client._handle(), self.id)
+            self._settle(_rukun.queue_ack, self.id)
         else:
-            self._client.call("queue.ack", id=self.id, value=self._client._codec.to_json(result))
+            self._settle(_rukun.call, "queue.ack", self._ack_request(result))
+
+    def _ack_request(self, result: Any) -> str:
+        return values.to_json({"id": self.id, "value": self._client._codec.to_json(result)})
+
+    def _settle(self, function: Callable[..., Any], *arguments: Any) -> None:
+        if self._settler is None:
+            function(self._client._handle(), *arguments)
+        else:
+            self._settler.call(function, self._client._handle(), *arguments)
         self.is_settled = True
 
     def progress(self, value: Any) -> None:
@@ -108,16 +119,14 @@ class Job:
         reason: any text, or an exception, which is recorded with a short traceback. It is cut
             to 1024 bytes. `Queue.job`, `Queue.peek`, the CLI and the web UI show it."""
         self._may_ack = False
-        _rukun.queue_fail(self._client._handle(), self.id,
-                          values.wait_milliseconds(delay, "delay"), failures.reason_of(reason))
-        self.is_settled = True
+        self._settle(_rukun.queue_fail, self.id, values.wait_milliseconds(delay, "delay"),
+                     failures.reason_of(reason))
 
     def reject(self, reason: str | BaseException | None = None) -> None:
         """It can never be done: a dead letter at once. The reason, as of `nack`, stays
         with the message as its header "rukun-reason"; `Queue.peek(dead=True)` shows it."""
         self._may_ack = False
-        _rukun.queue_reject(self._client._handle(), self.id, failures.reason_of(reason))
-        self.is_settled = True
+        self._settle(_rukun.queue_reject, self.id, failures.reason_of(reason))
 
     def release(self) -> None:
         """Gives the message back as if it had not been handed out: it counts neither as a

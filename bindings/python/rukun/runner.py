@@ -12,6 +12,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 from . import _rukun, errors, notices, termination, values
+from .settling import Settler
 
 if TYPE_CHECKING:
     from .queue import Consumer, Job
@@ -30,15 +31,26 @@ def check_handler(handle: object, concurrency: int) -> None:
         raise TypeError("concurrency: expected int, got NoneType")
 
 
+def settler_of(source: Consumer) -> Settler:
+    return Settler(source._client._options["deadline_ms"] / 1000)
+
+
+def pause_after(error: errors.Error, pause: float) -> float:
+    """The pause before the next poll. In an outage, the poll itself waits for the cluster."""
+    return 0.1 if errors.is_outage(error) else min(max(pause * 2, 0.1), RETRY_SECONDS_MAX)
+
+
 class Runner:
     """The threads of one `run`.
 
     grace: the seconds for which running handlers can continue after a stop.
-    fatal: errors that end the run if no poll has succeeded yet. Others are retried."""
+    fatal: errors that end the run if no poll has succeeded yet. Others are retried.
+    on_tick: called several times per second, in the thread of `run`."""
 
     def __init__(self, source: Consumer, handle: Callable[[Job], Any], concurrency: int,
                  visibility: float | None, stop: threading.Event | None, *,
-                 grace: float = math.inf, fatal: tuple[type[errors.Error], ...] = ()):
+                 grace: float = math.inf, fatal: tuple[type[errors.Error], ...] = (),
+                 on_tick: Callable[[], None] = lambda: None):
         check_handler(handle, concurrency)
         if inspect.iscoroutinefunction(handle):
             raise TypeError("handle: an async function requires a rukun.aio queue")
@@ -49,6 +61,8 @@ class Runner:
         self._stop = stop or threading.Event()
         self._grace = grace
         self._fatal = fatal
+        self._on_tick = on_tick
+        self._settler = settler_of(source)
         self._failure: Exception | None = None
         self._is_ending = threading.Event()
         self._is_terminated = False
@@ -62,12 +76,13 @@ class Runner:
         with termination.on_sigterm(self._terminate):
             if self._visibility is None:
                 # An error, such as a missing permission, reaches the caller.
-                self._source._visibility()
+                with errors.ignoring_outage():
+                    self._source._visibility()
             poller = threading.Thread(target=self._poll, daemon=True, name="rukun-poll")
             try:
                 poller.start()
                 while poller.is_alive() and not self._is_terminated and not self._stop.wait(0.2):
-                    pass
+                    self._on_tick()
             finally:
                 self._finish(poller)
         if self._failure is not None:
@@ -93,6 +108,7 @@ class Runner:
         with self._changed:
             self._changed.notify()
         self._cancel.set()
+        self._settler.stop()
         log.info("rukun: %s: stopping, with %d jobs running", self._source._label,
                  len(self._running))
         if poller.is_alive():
@@ -100,6 +116,7 @@ class Runner:
         for thread in self._threads:
             left = max(until - time.monotonic(), 0)
             thread.join(None if left > threading.TIMEOUT_MAX else left)
+        self._settler.close()
 
     def _poll(self) -> None:
         try:
@@ -125,7 +142,7 @@ class Runner:
             return 0 if self._is_stopping else self._concurrency - len(self._running)
 
     def _take(self, count: int) -> list[Job]:
-        pause = 0.1
+        pause = 0.0
         while not self._is_stopping:
             _rukun.cancel_use(self._cancel)
             try:
@@ -137,8 +154,7 @@ class Runner:
                 if isinstance(error, (errors.Cancelled, errors.Closed, *self._fatal)):
                     raise
                 log.warning("rukun: %s: cannot consume: %s", self._source._label, error)
-                self._is_ending.wait(pause)
-                pause = min(pause * 2, RETRY_SECONDS_MAX)
+                self._is_ending.wait(pause := pause_after(error, pause))
             finally:
                 _rukun.cancel_use(None)  # requeueing must not be cancelled
         return []
@@ -173,6 +189,7 @@ class Runner:
                 self._changed.notify()
 
     def _process(self, job: Job) -> None:
+        job._settler = self._settler
         try:
             with job:
                 self._call_handler(job)

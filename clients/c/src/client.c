@@ -1,104 +1,22 @@
-/* client.c - life of a client, its options, errors and the small public functions. */
-#include "drive.h"
+/* client.c - opens and closes a client, and reads its options. */
+#include "layers.h"
+#include "call/call.h"
+#include "shared/options.h"
+#include "topology/discovery.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <signal.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/alloc.h"
-#include "base/token.h"
 #include "net/here.h"
-#include "options.h"
 #include "pem/trust.h"
 
 #define SESSION_TTL_MIN_MS 1000
 #define SESSION_TTL_MAX_MS 3600000
-
-const char *rukun_status_name(rukun_status status)
-{
-    return rk_status_info((enum rk_status)status)->wire;
-}
-
-const char *rukun_version(void)
-{
-    return RUKUN_VERSION_TEXT;
-}
-
-enum rk_status rk_error_set(rukun_error *err, enum rk_status status, const char *format,
-                            ...)
-{
-    if (err == NULL || err->struct_size < sizeof(*err)) return status;
-    rukun_error_init(err);
-    err->code = (rukun_status)status;
-    err->retryable = rk_status_info(status)->is_retryable;
-    err->outcome = status == RK_EUNKNOWN ? RUKUN_OUTCOME_UNKNOWN : RUKUN_NOT_DONE;
-    va_list args;
-    va_start(args, format);
-    (void)vsnprintf(err->message, sizeof(err->message), format, args);
-    va_end(args);
-    (void)rk_token_mask(err->message, strlen(err->message));
-    return status;
-}
-
-enum rk_status rk_error_of_api(rukun_error *err, const struct rk_api_error *error)
-{
-    (void)rk_error_set(err, error->status, "%s", error->text);
-    if (err != NULL && err->struct_size >= sizeof(*err))
-        (void)snprintf(err->field, sizeof(err->field), "%s", error->field);
-    return error->status;
-}
-
-void rk_error_set_unknown(rukun_error *err)
-{
-    if (err != NULL && err->struct_size >= sizeof(*err))
-        err->outcome = RUKUN_OUTCOME_UNKNOWN;
-}
-
-void rk_error_copy(rukun_error *err, const rukun_error *from)
-{
-    if (err != NULL && err->struct_size >= sizeof(*err)) *err = *from;
-}
-
-void rk_client_retain(struct rukun_client *client)
-{
-    atomic_fetch_add(&client->references, 1);
-}
-
-void rk_client_release(struct rukun_client *client)
-{
-    if (atomic_fetch_sub(&client->references, 1) != 1) return;
-    rk_wakeup_fini(&client->wakeup);
-    rk_trust_free(client->trust);
-    rk_leases_fini(&client->leases);
-    rk_keepalives_fini(&client->keepalives);
-    pthread_mutex_destroy(&client->lock);
-    pthread_cond_destroy(&client->changed);
-    rk_drive_fini(&client->drive);
-    rk_free(client);
-}
-
-enum rk_status rk_client_check(const struct rukun_client *client, rukun_error *err)
-{
-    if (client == NULL) return rk_error_set(err, RK_EINVAL, "client is NULL");
-    if (client->process != rukun_process_id())
-        return rk_error_set(err, RK_EFORK,
-                            "client was opened in process %ld and used in process %ld; "
-                            "open a new client after "
-                            "fork()",
-                            rk_process_pid(client->process), (long)getpid());
-    return RK_OK;
-}
-
-void rk_client_wake(struct rukun_client *client)
-{
-    rk_wakeup_signal(&client->wakeup);
-    rk_drive_want_back(client);
-}
 
 static const char *given(const char *option, const char *variable)
 {
@@ -121,7 +39,7 @@ static enum rk_status trust_take(struct rukun_client *client, const rukun_option
             err, RK_EINVAL,
             "endpoints: cannot mix TLS (tls://, https://) and plaintext (tcp://, http://)");
     if (said[RK_TLS_NO] || (!said[RK_TLS_YES] && trusted.ca == NULL)) return RK_OK;
-    enum rk_status status = rk_trust_new(&client->trust, &trusted, error);
+    enum rk_status status = rk_trust_new(&client->transport->trust, &trusted, error);
     if (status == RK_OK) return RK_OK;
     if (status != RK_EINVAL) return rk_error_set(err, status, "%s", error);
     return rk_error_set(err, status, "%.220s; check %s", error,
@@ -142,10 +60,7 @@ static enum rk_status endpoints_take(struct rukun_client *client, const char *te
             return rk_error_set(err, RK_EINVAL, "endpoints: at most %d are allowed",
                                 RK_ENDPOINTS_MAX);
         said[endpoint.tls] = true;
-        struct rk_link *link = NULL;
-        if (!endpoint.is_http) link = rk_link_of(client, endpoint.address);
-        if (link != NULL) link->is_known = link->is_endpoint = true;
-        if (link == NULL && !rk_learn_add(client, endpoint.address))
+        if (!rk_discovery_add(client, &endpoint))
             return rk_error_set(err, RK_ENOMEM, "out of memory");
     }
     if (status == RK_EINVAL)
@@ -196,67 +111,19 @@ static enum rk_status options_take(struct rukun_client *client, const rukun_opti
     client->values = (enum rk_encoding)opts->values;
     client->is_forwarding = opts->forward != 0;
     client->interrupted = opts->interrupted;
-    client->interrupted_context = opts->context;
-    const char *typed = opts->token != NULL ? opts->token : getenv("RUKUN_TOKEN");
-    struct rk_slice token = rk_token_trim(rk_slice_of_string(typed != NULL ? typed : ""));
-    if (token.size >= sizeof(client->token))
-        return rk_error_set(err, RK_ERANGE,
-                            "token: longer than %zu bytes; check RUKUN_TOKEN",
-                            sizeof(client->token) - 1);
-    (void)snprintf(client->token, sizeof(client->token), "%.*s", (int)token.size,
-                   (const char *)token.data);
+    client->on_state = opts->on_state;
+    client->on_call = opts->on_call;
+    client->on_token_needed = opts->on_token_needed;
+    client->context = opts->context;
+    enum rk_status status = rk_token_init(client, opts, err);
+    if (status != RK_OK) return status;
     names_set(client, opts->name);
     const char *endpoints = opts->endpoints;
     if (endpoints == NULL) endpoints = getenv("RUKUN_ENDPOINTS");
     if (endpoints == NULL || *endpoints == '\0') endpoints = rk_endpoints_here();
     bool said[RK_TLS_NO + 1] = {false};
-    enum rk_status status = endpoints_take(client, endpoints, said, err);
+    status = endpoints_take(client, endpoints, said, err);
     return status == RK_OK ? trust_take(client, opts, said, err) : status;
-}
-
-static struct rukun_client *client_alloc(void)
-{
-    struct rukun_client *client = rk_calloc(1, sizeof(*client));
-    if (client == NULL) return NULL;
-    atomic_init(&client->references, 1);
-    client->process = rukun_process_id();
-    client->wakeup.fd = -1;
-    client->next_seq = 1;
-    client->next_rpc_id = 1;
-    rk_drive_init(&client->drive);
-    rk_list_init(&client->submitted);
-    rk_list_init(&client->abandoned);
-    rk_list_init(&client->unanswered);
-    rk_list_init(&client->queued);
-    rk_list_init(&client->found);
-    rk_holds_init(&client->holds);
-    rk_leases_init(&client->leases);
-    rk_keepalives_init(&client->keepalives);
-    rk_buf_init(&client->told.after);
-    pthread_mutex_init(&client->lock, NULL);
-    rk_cond_init(&client->changed);
-    uint64_t seeds[2] = {0, 0};
-    if (!rk_entropy(seeds, sizeof(seeds)))
-        seeds[0] = rk_now_ms() ^ ((uint64_t)getpid() << 32);
-    rk_random_init(&client->random, seeds[0]);
-    (void)snprintf(client->id, sizeof(client->id), "c%016llx",
-                   (unsigned long long)(seeds[1] ^ seeds[0]));
-    return client;
-}
-
-/* (lock) Reports why no cluster document has arrived. */
-static enum rk_status open_failure(const struct rukun_client *client, uint64_t deadline_ms,
-                                   rukun_error *err)
-{
-    enum rk_status status =
-        client->open_status == RK_OK ? RK_ECONNECT : client->open_status;
-    const char *why = client->open_text[0] != '\0' ? client->open_text : "no response";
-    if (status == RK_EAUTH && strstr(why, "RUKUN_TOKEN") == NULL)
-        return rk_error_set(err, status, "%.220s; set RUKUN_TOKEN to a valid token", why);
-    if (status == RK_EAUTH || status == RK_EPROTO || client->has_only_mismatches)
-        return rk_error_set(err, status, "%s", why);
-    return rk_error_set(err, status, "cannot connect within %llu ms: %s",
-                        (unsigned long long)deadline_ms, why);
 }
 
 /* Until the first cluster document came or the deadline passed. */
@@ -266,15 +133,15 @@ static enum rk_status wait_for_cluster(struct rukun_client *client, rukun_error 
     if (until < deadline_ms) until = UINT64_MAX;
     enum rk_status status = RK_OK;
     pthread_mutex_lock(&client->lock);
-    while (client->topology.group_count == 0 && client->open_status != RK_EAUTH &&
-           client->open_status != RK_EPROTO && !client->has_only_mismatches) {
+    const char *cluster = client->health->connection.cluster;
+    while (cluster[0] == '\0' && !rk_failure_is_final(&client->transport->failure, 0)) {
         uint64_t now = rk_now_ms();
         if (now >= until) break;
         uint64_t slice = until - now < 50 ? until - now : 50;
         rk_cond_wait_ms(&client->changed, &client->lock, slice);
         if (client->interrupted != NULL) {
             pthread_mutex_unlock(&client->lock);
-            int is_interrupted = client->interrupted(client->interrupted_context);
+            int is_interrupted = client->interrupted(client->context);
             pthread_mutex_lock(&client->lock);
             if (is_interrupted) {
                 status = rk_error_set(err, RK_ECANCELLED, "interrupted");
@@ -282,8 +149,8 @@ static enum rk_status wait_for_cluster(struct rukun_client *client, rukun_error 
             }
         }
     }
-    if (status == RK_OK && client->topology.group_count == 0)
-        status = open_failure(client, deadline_ms, err);
+    if (status == RK_OK && cluster[0] == '\0')
+        status = rk_failure_report(&client->transport->failure, deadline_ms, err);
     pthread_mutex_unlock(&client->lock);
     return status;
 }
@@ -297,7 +164,7 @@ rukun_status rukun_client_open(rukun_client **out, const rukun_options *opts,
     rukun_options_init(&own);
     enum rk_status status = RK_OPTIONS_TAKE(&own, opts, "options", err);
     if (status != RK_OK) return (rukun_status)status;
-    struct rukun_client *client = client_alloc();
+    struct rukun_client *client = rk_client_new();
     if (client == NULL) return (rukun_status)rk_error_set(err, RK_ENOMEM, "out of memory");
     status = options_take(client, &own, err);
     if (status != RK_OK) goto fail;
@@ -306,6 +173,8 @@ rukun_status rukun_client_open(rukun_client **out, const rukun_options *opts,
                               strerror(errno));
         goto fail;
     }
+    if (own.on_token_needed != NULL && own.token == NULL)
+        own.on_token_needed(own.context, client);
     /* With all signals blocked: they are for threads that the program knows of. */
     sigset_t all, before;
     sigfillset(&all);
@@ -318,7 +187,7 @@ rukun_status rukun_client_open(rukun_client **out, const rukun_options *opts,
         goto fail;
     }
     client->has_thread = true;
-    status = wait_for_cluster(client, err);
+    if (!own.lazy) status = wait_for_cluster(client, err);
     if (status != RK_OK) goto fail;
     *out = client;
     return RUKUN_OK;
@@ -340,10 +209,10 @@ void rukun_client_close(rukun_client *client)
         rk_client_wake(client);
         pthread_join(client->thread, NULL);
     }
-    for (uint32_t i = 0; i < client->link_count; i++)
-        rk_link_free(client->links[i]);
-    client->link_count = 0;
-    rk_learn_stop(client);
+    for (uint32_t i = 0; i < client->transport->link_count; i++)
+        rk_link_free(client->transport->links[i]);
+    client->transport->link_count = 0;
+    rk_discovery_stop(client);
 }
 
 void rukun_client_free(rukun_client *client)

@@ -11,18 +11,38 @@
 
 #include "base/token.h"
 #include "c/src/net/http.h"
+#include "c/src/net/token_file.h"
 #include "pem/pem.h"
 
-static bool take_token(char out[CONNECTION_TOKEN_SIZE])
+static bool copy_token(char out[CONNECTION_TOKEN_SIZE], struct rk_slice token,
+                       char error[CONNECTION_ERROR_SIZE])
 {
-    const char *typed = getenv("RUKUN_TOKEN");
-    struct rk_slice token = rk_token_trim(rk_slice_of_string(typed != NULL ? typed : ""));
-    if (token.size >= CONNECTION_TOKEN_SIZE) return false;
+    if (token.size >= CONNECTION_TOKEN_SIZE) {
+        (void)snprintf(error, CONNECTION_ERROR_SIZE, "RUKUN_TOKEN is longer than %d bytes",
+                       CONNECTION_TOKEN_SIZE - 1);
+        return false;
+    }
     /* A line break would end an HTTP header. No valid token has one. */
     for (size_t i = 0; i < token.size; i++)
         out[i] = (char)(token.data[i] < ' ' ? '?' : token.data[i]);
     out[token.size] = '\0';
     return true;
+}
+
+static bool take_token(char out[CONNECTION_TOKEN_SIZE], char error[CONNECTION_ERROR_SIZE])
+{
+    _Static_assert((int)CONNECTION_ERROR_SIZE >= (int)RK_TOKEN_FILE_WHY_SIZE,
+                   "the reason must fit");
+    const char *typed = getenv("RUKUN_TOKEN"), *file = rk_token_file_of_environment();
+    if (file == NULL)
+        return copy_token(
+            out, rk_token_trim(rk_slice_of_string(typed != NULL ? typed : "")), error);
+    struct rk_buf token;
+    rk_buf_init(&token);
+    bool is_taken = rk_token_file_read(&token, file, error) &&
+                    copy_token(out, rk_buf_slice(&token), error);
+    rk_buf_fini(&token);
+    return is_taken;
 }
 
 bool connection_settings_init(struct connection_settings *out, const char *endpoints,
@@ -47,11 +67,7 @@ bool connection_settings_init(struct connection_settings *out, const char *endpo
                                            : "TLS and plaintext schemes cannot be mixed");
         return false;
     }
-    if (!take_token(out->token)) {
-        (void)snprintf(error, CONNECTION_ERROR_SIZE, "RUKUN_TOKEN is longer than %d bytes",
-                       CONNECTION_TOKEN_SIZE - 1);
-        return false;
-    }
+    if (!take_token(out->token, error)) return false;
     bool has_ca = files.ca != NULL && files.ca[0] != '\0';
     if (said[RK_TLS_NO] || (!said[RK_TLS_YES] && !has_ca)) return true;
     if (rk_trust_new(&out->trust, &files, error) == RK_OK) return true;

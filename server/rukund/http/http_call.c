@@ -115,6 +115,25 @@ static bool take_idempotency_key(struct http_request *in, struct rk_request *req
     return true;
 }
 
+/* Lets a client without a handshake notice that an address leads to another cluster. */
+static bool check_cluster(struct http_request *in, const char *expected)
+{
+    struct rk_host_status status;
+    uint32_t node_count = 0;
+    rk_host_status(in->http->services->host, &status);
+    for (uint32_t i = 0; i < status.node_count; i++)
+        node_count += strcmp(status.nodes[i].role, "removed") != 0;
+    if (status.cluster[0] != '\0')
+        rk_buf_printf(&in->connection->response_headers,
+                      "Rukun-Cluster: %s;nodes=%u;restored_at=%llu\r\n", status.cluster,
+                      node_count, (unsigned long long)status.restored_at);
+    if (strcmp(expected, "*") == 0 || strcmp(expected, status.cluster) == 0) return true;
+    rk_http_problem(in, RK_EUNAVAILABLE, "Rukun-Cluster",
+                    "node %s does not belong to cluster \"%.40s\"; use another node",
+                    status.name, expected);
+    return false;
+}
+
 /* What headers say about the call; answers and returns false when one is wrong. */
 static bool take_headers(struct http_request *in, struct rk_request *request)
 {
@@ -122,6 +141,8 @@ static bool take_headers(struct http_request *in, struct rk_request *request)
     const char *deadline = rk_http_field(in, NULL, "Rukun-Deadline-Ms");
     const char *position = rk_http_field(in, NULL, "Rukun-Position");
     const char *forward = rk_http_field(in, NULL, "Rukun-Forward");
+    const char *cluster = rk_http_field(in, NULL, "Rukun-Cluster");
+    if (cluster != NULL && !check_cluster(in, cluster)) return false;
     if (key != NULL && !take_idempotency_key(in, request, key)) return false;
     if (deadline != NULL &&
         (!take_number(deadline, &request->deadline_ms) || request->deadline_ms == 0 ||

@@ -1,6 +1,6 @@
 /* What a near cache keeps: never a copy from before a change that it was told of, whatever
  * comes first. */
-#include "near_table.h"
+#include "cache/near_table.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

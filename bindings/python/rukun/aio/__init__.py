@@ -21,10 +21,11 @@ from .. import client as _client
 from .. import near as _near
 from .. import paging, records, values
 from .. import schedule as _schedule
+from ..hooks import Connection
 from ..queues import Order
 from ..values import Duration
 from .cache import Cache, NearCache
-from .calls import Calls, in_thread
+from .calls import Calls, in_loop, in_thread
 from .election import Election, Leadership
 from .limiter import Limiter
 from .lock import Lock
@@ -41,7 +42,11 @@ async def connect(endpoints: str | Iterable[str] | None = None, *, waits: int | 
 
     waits: how many calls may wait for a lock or a message at once. Further calls raise Busy,
         because queueing them could deadlock. None: no limit.
-    calls: ignored, and accepted for compatibility."""
+    calls: ignored, and accepted for compatibility.
+
+    `on_state` runs in this event loop, and can be an async function."""
+    if callable(options.get("on_state")):
+        options["on_state"] = in_loop(options["on_state"])
     return Client(await in_thread(_client.Client, endpoints, undo=_client.Client.close,
                                   **options), waits)
 
@@ -52,6 +57,10 @@ class Client:
     def __init__(self, inner: _client.Client, waits: int | None = None):
         self._inner = inner
         self._calls = Calls(inner, waits)
+
+    @property
+    def connection(self) -> Connection:
+        return self._inner.connection
 
     async def close(self) -> None:
         await self._calls.close()

@@ -14,8 +14,9 @@ import weakref
 from collections.abc import Callable
 from typing import Any, TypeVar
 
-from .. import _rukun, errors, process, values
+from .. import _rukun, errors, hooks, process, retries, values
 from .. import client as _client
+from ..settling import Settler
 
 R = TypeVar("R")
 
@@ -38,6 +39,7 @@ class _Ended:
     def take(self) -> None:
         futures = self.futures
         for number, outcome in _rukun.completions_take(self.queue):
+            hooks.drop_context(number)
             if number in self.observers:
                 self.observers.pop(number)(outcome)
             future = futures.pop(number, None)
@@ -50,6 +52,13 @@ class _Ended:
                 future.set_exception(outcome)
             else:
                 future.set_result(outcome)
+
+    def start(self, start: Callable[..., int], arguments: tuple[Any, ...]) -> int:
+        retry = retries.of_task.get()
+        number: int = retries.call_with(retry, start, *arguments, self.queue) if retry else \
+            start(*arguments, self.queue)
+        hooks.keep_context(number)
+        return number
 
     def connected(self, attempt: asyncio.Future[Any]) -> None:
         self.connecting = None
@@ -119,7 +128,7 @@ class Calls:
         already, by the coroutine undo(outcome)."""
         loop = asyncio.get_running_loop()
         ended = self._loops.get(loop) or self._begin(loop)
-        number = start(*arguments, ended.queue)
+        number = ended.start(start, arguments)
         future = ended.futures[number] = loop.create_future()
         if observe is not None:
             ended.observers[number] = observe
@@ -143,13 +152,39 @@ class Calls:
         """The same for a call that is made to its end, whoever cancels its task meanwhile."""
         loop = asyncio.get_running_loop()
         ended = self._loops.get(loop) or self._begin(loop)
-        number = start(*arguments, ended.queue)
+        number = ended.start(start, arguments)
         future = ended.futures[number] = loop.create_future()
         try:
             return await future
         except asyncio.CancelledError:
             await ended.over(number, future)
             raise
+
+    async def settle(self, settler: Settler, start: Callable[..., int], *arguments: Any) -> None:
+        """Like `finish`, for a worker's ack or nack. After a cancellation, it continues for one
+        more deadline."""
+        loop = asyncio.get_running_loop()
+        ended = self._loops.get(loop) or self._begin(loop)
+        future = loop.create_future()
+        numbers: list[int] = []  # holds that of the call until it ends
+
+        def give_up() -> None:
+            for number in numbers:
+                _rukun.pending_cancel(number)
+
+        with settler.pending(lambda: loop.call_soon_threadsafe(give_up)):
+            number = retries.call_with(settler.retry, start, *arguments, ended.queue)
+            hooks.keep_context(number)
+            numbers.append(number)
+            ended.futures[number] = future
+            ended.observers[number] = lambda _: numbers.clear()
+            try:
+                await future
+            except asyncio.CancelledError:
+                timer = loop.call_later(settler.deadline, give_up)
+                await ended.over(number, future)
+                timer.cancel()
+                raise
 
     async def wait(self, start: Callable[..., int], *arguments: Any,
                    undo: Callable[[Any], Any] | None = None,
@@ -239,6 +274,23 @@ async def in_thread(function: Callable[..., R], *arguments: Any,
         if future.exception() is None and undo is not None:
             await until_over(_start_thread(functools.partial(undo, future.result())))
         raise
+
+
+def in_loop(callback: Callable[[R], object]) -> Callable[[R], None]:
+    """Returns a function for any thread, which runs the callback in the current event loop."""
+    loop = asyncio.get_running_loop()
+    tasks: set[asyncio.Future[Any]] = set()
+
+    def run(argument: R) -> None:
+        result = callback(argument)
+        if inspect.isawaitable(result):
+            tasks.add(task := asyncio.ensure_future(result))
+            task.add_done_callback(tasks.discard)
+
+    def schedule(argument: R) -> None:
+        with contextlib.suppress(RuntimeError):  # the loop is closed
+            loop.call_soon_threadsafe(run, argument)
+    return schedule
 
 
 async def awaited(result: Any) -> Any:

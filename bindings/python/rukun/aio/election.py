@@ -64,7 +64,13 @@ class Election:
         fence, began = 0, time.monotonic()
         seconds = None if wait is None else values.seconds(wait, "wait")
         while seconds is None or time.monotonic() - began < seconds:
-            leader = await self.leader()
+            try:
+                leader = await self.leader()
+            except errors.Error as error:
+                is_over = seconds is not None and time.monotonic() - began >= seconds
+                if is_over or not errors.is_outage(error):
+                    raise
+                leader = None
             if leader is not None and leader.fence != fence:
                 fence, began = leader.fence, time.monotonic()
                 yield leader

@@ -7,7 +7,7 @@ import contextlib
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
-from .. import _rukun, errors, paging, process
+from .. import _rukun, errors, paging, process, retries
 from ..memoize import NO_TOKEN, TRIES_MAX, Computation, OnError, Settings
 from ..memoize_copies import READ, Copy
 from .calls import awaited
@@ -39,7 +39,8 @@ class Call:
             raise errors.make(_rukun.ECLOSED, "client is closed")
         computation = self._computation
         try:
-            return await self._get()
+            with retries.task_fallback(on_error is not None):
+                return await self._get()
         except errors.Error as error:
             if on_error is None or computation.has_failed:
                 raise
@@ -48,7 +49,7 @@ class Call:
             computation.result if computation.has_result else await self._compute())
 
     async def _compute(self) -> Any:
-        with self._computation.running():
+        with self._computation.running(), retries.task_fallback(False):
             self._computation.result = await awaited(self._function())
         return self._computation.result
 

@@ -69,15 +69,22 @@ class Job:
 
     async def ack(self, result: Any = None, *,
                   publish: Message | Iterable[Message] | None = None) -> None:
-        codec = self._calls.client._codec
         if publish is not None:
             self._inner._may_ack = False
-            await self._calls.run(_rukun.queue_ack_publish_start, await self._handle(), self.id,
-                                  *ack_arguments(codec, result, publish))
+            await self._settle(self._calls.run, _rukun.queue_ack_publish_start, self.id,
+                               *ack_arguments(self._calls.client._codec, result, publish))
         elif result is not None:
-            await self._calls.call("queue.ack", id=self.id, value=codec.to_json(result))
+            await self._settle(self._calls.run, _rukun.call_start, "queue.ack",
+                               self._inner._ack_request(result))
         else:
-            await self._calls.run(_rukun.queue_ack_start, await self._handle(), self.id)
+            await self._settle(self._calls.run, _rukun.queue_ack_start, self.id)
+
+    async def _settle(self, outside_worker: Callable[..., Awaitable[Any]],
+                      start: Callable[..., int], *arguments: Any) -> None:
+        if self._inner._settler is None:
+            await outside_worker(start, await self._handle(), *arguments)
+        else:
+            await self._calls.settle(self._inner._settler, start, await self._handle(), *arguments)
         self._inner.is_settled = True
 
     async def progress(self, value: Any) -> None:
@@ -87,17 +94,16 @@ class Job:
     async def nack(self, delay: Duration | None = None,
                    reason: str | BaseException | None = None) -> None:
         self._inner._may_ack = False
-        await self._calls.run(_rukun.queue_fail_start, await self._handle(), self.id,
-                              values.wait_milliseconds(delay, "delay"), failures.reason_of(reason))
-        self._inner.is_settled = True
+        await self._settle(self._calls.run, _rukun.queue_fail_start, self.id,
+                           values.wait_milliseconds(delay, "delay"), failures.reason_of(reason))
 
     async def reject(self, reason: str | BaseException | None = None) -> None:
         self._inner._may_ack = False
-        await self._calls.call("queue.nack", id=self.id, dead=True,
-                               **values.options(reason=failures.reason_of(reason)))
-        self._inner.is_settled = True
+        fields = values.options(id=self.id, dead=True, reason=failures.reason_of(reason))
+        await self._settle(self._calls.run, _rukun.call_start, "queue.nack", values.to_json(fields))
 
     async def _return(self) -> None:
+        self._inner._settler = None  # requeueing is not worth waiting for
         try:
             await self._calls.run(_return_start, await self._handle(), self.id)
         except _RETURN_UNSUPPORTED as first:
@@ -154,10 +160,8 @@ class Job:
     async def _leave(self, delay: float | None, reason: str | BaseException) -> None:
         """As failed."""
         try:
-            await self._calls.finish(_rukun.queue_fail_start, await self._handle(), self.id,
-                                     values.wait_milliseconds(delay, "delay"),
-                                     failures.reason_of(reason))
-            self._inner.is_settled = True
+            await self._settle(self._calls.finish, _rukun.queue_fail_start, self.id,
+                               values.wait_milliseconds(delay, "delay"), failures.reason_of(reason))
         except errors.Error as error:
             _queue.log.debug("rukun: cannot requeue %s: %s", self.id, error)
 
@@ -177,8 +181,7 @@ class Job:
             await self._leave(None, _queue.SETTLING_FAILED)
             return
         if error is None:
-            await self._calls.finish(_rukun.queue_ack_start, await self._handle(), self.id)
-            self._inner.is_settled = True
+            await self._settle(self._calls.finish, _rukun.queue_ack_start, self.id)
             return
         if isinstance(error, asyncio.CancelledError):
             await _together()
@@ -422,6 +425,7 @@ class _Runner:
         self._visibility = visibility
         self._loop = asyncio.get_running_loop()
         self._stop = stop
+        self._settler = runner.settler_of(queue._inner)
         self._is_stopping = False
         self._is_cancelling = False  # this runner cancels its handlers
         self._idle: set[asyncio.Task[Any] | None] = set()  # workers that wait for a job
@@ -431,7 +435,8 @@ class _Runner:
             # SIGTERM is watched first, or only the other runs would see one that arrives now.
             if self._visibility is None:
                 # An error, such as a missing permission, reaches the caller.
-                await self._queue._visibility()
+                with errors.ignoring_outage():
+                    await self._queue._visibility()
             workers = [asyncio.ensure_future(self._work()) for _ in range(concurrency)]
             tasks = [asyncio.ensure_future(self._watch_stop()), *workers]
             try:
@@ -443,6 +448,7 @@ class _Runner:
                     task.cancel()
                 for task in tasks:
                     await until_over(task)
+                self._settler.close()
 
     def _terminate(self) -> None:
         self._is_stopping = True
@@ -458,6 +464,7 @@ class _Runner:
         finally:
             stopped.cancel()
         self._is_stopping = True
+        self._settler.stop()
         for worker in filter(None, self._idle):
             worker.cancel()
 
@@ -482,7 +489,7 @@ class _Runner:
                 await self._process(job)
 
     async def _take(self) -> list[Job]:
-        pause = 0.1
+        pause = 0.0
         while not self._is_stopping:
             try:
                 return await self._queue.take(visibility=self._visibility,
@@ -492,11 +499,11 @@ class _Runner:
             except errors.Error as error:
                 _queue.log.warning("rukun: %s: cannot consume: %s", self._queue._inner._label,
                                    error)
-                await asyncio.sleep(pause)
-                pause = min(pause * 2, runner.RETRY_SECONDS_MAX)
+                await asyncio.sleep(pause := runner.pause_after(error, pause))
         return []
 
     async def _process(self, job: Job) -> None:
+        job._inner._settler = self._settler
         try:
             async with job:
                 await self._call_handler(job)

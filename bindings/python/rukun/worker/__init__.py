@@ -22,6 +22,7 @@ import os
 import socket
 import sys
 import threading
+import time
 from collections.abc import Awaitable, Callable, Iterable, Iterator
 from typing import Any, TypeVar
 
@@ -30,6 +31,7 @@ from ..client import Client, deadline
 from ..messages import Message
 from ..queue import Job
 from ..queues import Order
+from ..retries import call_with_fallback
 from ..values import Duration
 from .loop import Loop
 
@@ -80,6 +82,8 @@ class Worker:
         self.shutdown_timeout = shutdown_timeout
         self._handlers: dict[str, _Handler] = {}
         self._has_unfinished_jobs = False
+        self._declared_switches = 0
+        self._declare_after = 0.0
 
     def handler(self, topic: str, *, retries: int | None = None, backoff: Duration | None = None,
                 backoff_max: Duration | None = None, dead_topic: str | None = None,
@@ -137,7 +141,8 @@ class Worker:
         defaults = _retry_settings(retries, backoff, None)
         threads = runner.Runner(source, functools.partial(self._handle, event), self.concurrency,
                                 values.seconds(self.visibility, "visibility"), event, grace=grace,
-                                fatal=_FATAL)
+                                fatal=_FATAL,
+                                on_tick=functools.partial(self._declare_again, names, defaults))
         terminated: list[bool] = []
         self._loop, self._has_unfinished_jobs = Loop(), False
         try:
@@ -159,9 +164,7 @@ class Worker:
         pause = 0.0
         while not is_stopped_after(pause):
             try:
-                self.client._handle()
-                for topic in topics:
-                    self._declare(topic, defaults)
+                self._declare_all(topics, defaults)
                 return True
             except _FATAL:
                 raise
@@ -169,6 +172,23 @@ class Worker:
                 log.warning("rukun: the worker cannot start yet: %s", error)
                 pause = 1.0
         return False
+
+    def _declare_all(self, topics: list[str], defaults: dict[str, Any]) -> None:
+        switches = self.client.connection.switches
+        for topic in topics:
+            self._declare(topic, defaults)
+        self._declared_switches = switches
+
+    def _declare_again(self, topics: list[str], defaults: dict[str, Any]) -> None:
+        """A restored cluster lacks the settings and schedules that are newer than its backup."""
+        if self.client.connection.switches == self._declared_switches or \
+                time.monotonic() < self._declare_after:
+            return
+        try:
+            call_with_fallback(True, lambda: self._declare_all(topics, defaults))
+        except errors.Error as error:
+            log.warning("rukun: the worker cannot declare its settings yet: %s", error)
+            self._declare_after = time.monotonic() + 1
 
     def _declare(self, topic: str, defaults: dict[str, Any]) -> None:
         handler = self._handlers[topic]

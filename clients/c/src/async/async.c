@@ -7,8 +7,7 @@
 #include "base/alloc.h"
 
 rukun_status rk_pending_begin(const struct rk_begin *begin, enum rk_gives gives,
-                              uint32_t goes, enum rk_status status, struct rk_call *call,
-                              rukun_error *err)
+                              enum rk_status status, struct rk_call *call, rukun_error *err)
 {
     if (begin->out != NULL) *begin->out = NULL;
     if (status != RK_OK) return (rukun_status)status;
@@ -19,7 +18,6 @@ rukun_status rk_pending_begin(const struct rk_begin *begin, enum rk_gives gives,
         return (rukun_status)status;
     }
     pending->gives = gives;
-    pending->goes = goes;
     pending->call = call;
     if (begin->out != NULL) *begin->out = pending;
     rk_pending_start(pending);
@@ -94,7 +92,7 @@ rukun_status rukun_lock_release_start(rukun_pending **out, rukun_lock *lock,
     struct rk_begin begin = {out, lock->client, to, context};
     struct rk_call *call = NULL;
     enum rk_status status = rk_release_call(&call, lock, err);
-    return rk_pending_begin(&begin, RK_GIVES_NOTHING, 0, status, call, err);
+    return rk_pending_begin(&begin, RK_GIVES_NOTHING, status, call, err);
 }
 
 /* status is the result of beginning the operation. */
@@ -146,7 +144,7 @@ rukun_status rukun_queue_publish_start(rukun_pending **out, rukun_client *client
     struct rk_begin begin = {out, client, to, context};
     struct rk_call *call = NULL;
     enum rk_status status = rk_publish_call(&call, client, topic, message, opts, err);
-    return rk_pending_begin(&begin, RK_GIVES_IDS, 0, status, call, err);
+    return rk_pending_begin(&begin, RK_GIVES_IDS, status, call, err);
 }
 
 rukun_status rukun_queue_publish_many_start(rukun_pending **out, rukun_client *client,
@@ -160,17 +158,7 @@ rukun_status rukun_queue_publish_many_start(rukun_pending **out, rukun_client *c
     struct rk_call *call = NULL;
     enum rk_status status =
         rk_publish_many_call(&call, client, topic, messages, count, opts, err);
-    return rk_pending_begin(&begin, RK_GIVES_IDS, 0, status, call, err);
-}
-
-/* One request waits at most so long: a longer wait is several of the same. */
-static uint64_t wait_share(uint64_t wait_ms, uint32_t *goes)
-{
-    const uint64_t most = RK_DEADLINE_MAX_MS / 2;
-    *goes = 0;
-    if (wait_ms <= most) return wait_ms;
-    *goes = wait_ms / most < UINT32_MAX ? (uint32_t)(wait_ms / most) : UINT32_MAX;
-    return *goes < UINT32_MAX ? wait_ms / (*goes + 1) + 1 : most;
+    return rk_pending_begin(&begin, RK_GIVES_IDS, status, call, err);
 }
 
 rukun_status rukun_queue_consume_start(rukun_pending **out, rukun_client *client,
@@ -180,10 +168,8 @@ rukun_status rukun_queue_consume_start(rukun_pending **out, rukun_client *client
 {
     struct rk_begin begin = {out, client, to, context};
     struct rk_call *call = NULL;
-    uint32_t goes = 0;
-    uint64_t wait_ms = wait_share(opts != NULL ? opts->wait_ms : 0, &goes);
-    enum rk_status status = rk_consume_call(&call, client, topic, opts, wait_ms, err);
-    return rk_pending_begin(&begin, RK_GIVES_DELIVERIES, goes, status, call, err);
+    enum rk_status status = rk_consume_call(&call, client, topic, opts, err);
+    return rk_pending_begin(&begin, RK_GIVES_DELIVERIES, status, call, err);
 }
 
 rukun_status rukun_queue_ack_start(rukun_pending **out, rukun_client *client,
@@ -193,7 +179,7 @@ rukun_status rukun_queue_ack_start(rukun_pending **out, rukun_client *client,
     struct rk_begin begin = {out, client, to, context};
     struct rk_call *call = NULL;
     enum rk_status status = rk_settle_call(&call, client, RK_OP_QUEUE_ACK, id, 0, err);
-    return rk_pending_begin(&begin, RK_GIVES_NOTHING, 0, status, call, err);
+    return rk_pending_begin(&begin, RK_GIVES_NOTHING, status, call, err);
 }
 
 rukun_status rukun_queue_ack_publish_start(rukun_pending **out, rukun_client *client,
@@ -206,7 +192,7 @@ rukun_status rukun_queue_ack_publish_start(rukun_pending **out, rukun_client *cl
     struct rk_call *call = NULL;
     enum rk_status status =
         rk_ack_publish_call(&call, client, id, job_result, follow_ups, count, err);
-    return rk_pending_begin(&begin, RK_GIVES_NOTHING, 0, status, call, err);
+    return rk_pending_begin(&begin, RK_GIVES_NOTHING, status, call, err);
 }
 
 rukun_status rukun_queue_nack_start(rukun_pending **out, rukun_client *client,
@@ -217,7 +203,7 @@ rukun_status rukun_queue_nack_start(rukun_pending **out, rukun_client *client,
     struct rk_call *call = NULL;
     enum rk_status status =
         rk_settle_call(&call, client, RK_OP_QUEUE_NACK, id, delay_ms, err);
-    return rk_pending_begin(&begin, RK_GIVES_NOTHING, 0, status, call, err);
+    return rk_pending_begin(&begin, RK_GIVES_NOTHING, status, call, err);
 }
 
 rukun_status rukun_queue_fail_start(rukun_pending **out, rukun_client *client,
@@ -227,7 +213,7 @@ rukun_status rukun_queue_fail_start(rukun_pending **out, rukun_client *client,
     struct rk_begin begin = {out, client, to, context};
     struct rk_call *call = NULL;
     enum rk_status status = rk_fail_call(&call, client, id, delay_ms, reason, err);
-    return rk_pending_begin(&begin, RK_GIVES_NOTHING, 0, status, call, err);
+    return rk_pending_begin(&begin, RK_GIVES_NOTHING, status, call, err);
 }
 
 rukun_status rukun_queue_extend_start(rukun_pending **out, rukun_client *client,
@@ -239,7 +225,7 @@ rukun_status rukun_queue_extend_start(rukun_pending **out, rukun_client *client,
     struct rk_call *call = NULL;
     enum rk_status status =
         rk_settle_call(&call, client, RK_OP_QUEUE_EXTEND, id, visibility_ms, err);
-    return rk_pending_begin(&begin, RK_GIVES_NOTHING, 0, status, call, err);
+    return rk_pending_begin(&begin, RK_GIVES_NOTHING, status, call, err);
 }
 
 /* --- caches */
@@ -252,7 +238,7 @@ rukun_status rukun_cache_put_start(rukun_pending **out, rukun_client *client,
     struct rk_begin begin = {out, client, to, context};
     struct rk_call *call = NULL;
     enum rk_status status = rk_put_call(&call, client, cache, key, value, opts, err);
-    return rk_pending_begin(&begin, RK_GIVES_VERSION, 0, status, call, err);
+    return rk_pending_begin(&begin, RK_GIVES_VERSION, status, call, err);
 }
 
 rukun_status rukun_cache_get_start(rukun_pending **out, rukun_client *client,
@@ -262,7 +248,7 @@ rukun_status rukun_cache_get_start(rukun_pending **out, rukun_client *client,
     struct rk_begin begin = {out, client, to, context};
     struct rk_call *call = NULL;
     enum rk_status status = rk_get_call(&call, client, cache, key, err);
-    return rk_pending_begin(&begin, RK_GIVES_VALUE, 0, status, call, err);
+    return rk_pending_begin(&begin, RK_GIVES_VALUE, status, call, err);
 }
 
 static enum rk_status near_read_new(struct rk_near_read **out, struct rk_call **call,
@@ -317,7 +303,7 @@ rukun_status rukun_cache_delete_start(rukun_pending **out, rukun_client *client,
     struct rk_begin begin = {out, client, to, context};
     struct rk_call *call = NULL;
     enum rk_status status = rk_delete_call(&call, client, cache, key, if_version, err);
-    return rk_pending_begin(&begin, RK_GIVES_DELETED, 0, status, call, err);
+    return rk_pending_begin(&begin, RK_GIVES_DELETED, status, call, err);
 }
 
 rukun_status rukun_cache_add_start(rukun_pending **out, rukun_client *client,
@@ -329,7 +315,7 @@ rukun_status rukun_cache_add_start(rukun_pending **out, rukun_client *client,
     struct rk_call *call = NULL;
     enum rk_status status =
         rk_add_call(&call, client, cache, key, delta, initial, ttl_ms, err);
-    return rk_pending_begin(&begin, RK_GIVES_NUMBER, 0, status, call, err);
+    return rk_pending_begin(&begin, RK_GIVES_NUMBER, status, call, err);
 }
 
 /* --- all else */
@@ -341,5 +327,5 @@ rukun_status rukun_call_start(rukun_pending **out, rukun_client *client,
     struct rk_begin begin = {out, client, to, context};
     struct rk_call *call = NULL;
     enum rk_status status = rk_named_call(&call, client, operation, request, err);
-    return rk_pending_begin(&begin, RK_GIVES_TEXT, 0, status, call, err);
+    return rk_pending_begin(&begin, RK_GIVES_TEXT, status, call, err);
 }

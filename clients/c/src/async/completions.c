@@ -151,9 +151,8 @@ static void end(struct rukun_pending *pending)
 static void call_done(struct rk_call *call, void *context)
 {
     struct rukun_pending *pending = context;
-    if (pending->goes > 0 && call->status == RK_OK && !call->is_problem &&
-        !has_messages(call)) {
-        pending->goes--;
+    if (call->op == RK_OP_QUEUE_CONSUME && call->status == RK_OK && !call->is_problem &&
+        rk_call_has_wait_left(call) && !has_messages(call)) {
         rk_call_again(call);
         return;
     }
@@ -203,6 +202,8 @@ void rk_pending_start(struct rukun_pending *pending)
     struct rukun_completions *queue = pending->to;
     struct rk_call *call = pending->call;
     bool is_under_way = call != NULL || pending->acquire != NULL;
+    pending->op = call != NULL ? call->op : RK_OP_LOCK_ACQUIRE;
+    if (is_under_way) pending->began_us = rk_hook_begin(pending->client);
     pthread_mutex_lock(&queue->lock);
     if (is_under_way)
         rk_list_push_back(&queue->under_way, &pending->link);
@@ -467,6 +468,12 @@ rukun_pending *rukun_completions_next(rukun_completions *queue)
     struct rukun_pending *pending = take_ended(queue);
     while (pending != NULL && continue_upgrade(pending))
         pending = take_ended(queue);
+    if (pending != NULL && pending->began_us != 0) {
+        rukun_error err;
+        rukun_error_init(&err);
+        enum rk_status status = (enum rk_status)rukun_pending_result(pending, &err);
+        rk_hook_report(pending->client, pending->op, pending->began_us, status, &err);
+    }
     return pending;
 }
 

@@ -3,11 +3,11 @@
 #ifndef RUKUN_COMPLETIONS_H
 #define RUKUN_COMPLETIONS_H
 
-#include "calls.h"
+#include "cache/cache.h"
+#include "cache/near.h"
 #include "jobs/jobs.h"
 #include "lock/extend.h"
-#include "locks.h"
-#include "near.h"
+#include "operation/named.h"
 #include "rukun/async.h"
 
 /* What an answer is turned into. */
@@ -35,7 +35,8 @@ struct rukun_pending {
     bool has_ended;    /* (to) */
     bool is_cancelled; /* (to) */
     bool is_forgotten; /* (to) nobody will ask for it */
-    uint32_t goes;     /* requests that follow when this one's wait is over */
+    enum rk_op op;     /* for on_call */
+    uint64_t began_us; /* likewise; 0: there is nothing to report */
     /* One of both; after the end the call holds the answer. */
     struct rk_call *call;
     struct rk_acquire *acquire;
@@ -65,7 +66,7 @@ struct rk_begin {
 
 /* async.c: starts the call, unless `status` says that it could not be built. */
 rukun_status rk_pending_begin(const struct rk_begin *begin, enum rk_gives gives,
-                              uint32_t goes, enum rk_status status, struct rk_call *call,
+                              enum rk_status status, struct rk_call *call,
                               rukun_error *err);
 
 /* Something that is not started yet. */

@@ -9,7 +9,7 @@ rukun_status rukun_queue_configure_start(rukun_pending **out, rukun_client *clie
     struct rk_begin begin = {out, client, to, context};
     struct rk_call *call = NULL;
     enum rk_status status = rk_configure_call(&call, client, topic, opts, err);
-    return rk_pending_begin(&begin, RK_GIVES_NOTHING, 0, status, call, err);
+    return rk_pending_begin(&begin, RK_GIVES_NOTHING, status, call, err);
 }
 
 rukun_status rukun_queue_redrive_start(rukun_pending **out, rukun_client *client,
@@ -20,7 +20,7 @@ rukun_status rukun_queue_redrive_start(rukun_pending **out, rukun_client *client
     struct rk_begin begin = {out, client, to, context};
     struct rk_call *call = NULL;
     enum rk_status status = rk_redrive_call(&call, client, topic, opts, err);
-    return rk_pending_begin(&begin, RK_GIVES_COUNT, 0, status, call, err);
+    return rk_pending_begin(&begin, RK_GIVES_COUNT, status, call, err);
 }
 
 rukun_status rukun_queue_subscribe_start(rukun_pending **out, rukun_client *client,
@@ -31,7 +31,7 @@ rukun_status rukun_queue_subscribe_start(rukun_pending **out, rukun_client *clie
     struct rk_begin begin = {out, client, to, context};
     struct rk_call *call = NULL;
     enum rk_status status = rk_subscribe_call(&call, client, topic, to_topic, filter, err);
-    return rk_pending_begin(&begin, RK_GIVES_NOTHING, 0, status, call, err);
+    return rk_pending_begin(&begin, RK_GIVES_NOTHING, status, call, err);
 }
 
 rukun_status rukun_queue_unsubscribe_start(rukun_pending **out, rukun_client *client,
@@ -42,7 +42,7 @@ rukun_status rukun_queue_unsubscribe_start(rukun_pending **out, rukun_client *cl
     struct rk_begin begin = {out, client, to, context};
     struct rk_call *call = NULL;
     enum rk_status status = rk_unsubscribe_call(&call, client, topic, to_topic, err);
-    return rk_pending_begin(&begin, RK_GIVES_DELETED, 0, status, call, err);
+    return rk_pending_begin(&begin, RK_GIVES_DELETED, status, call, err);
 }
 
 rukun_status rukun_queue_subscriptions_start(rukun_pending **out, rukun_client *client,
@@ -54,7 +54,7 @@ rukun_status rukun_queue_subscriptions_start(rukun_pending **out, rukun_client *
     struct rk_call *call = NULL;
     enum rk_status status =
         rk_page_call(&call, client, RK_OP_QUEUE_SUBSCRIPTIONS, topic, opts, err);
-    return rk_pending_begin(&begin, RK_GIVES_LIST, 0, status, call, err);
+    return rk_pending_begin(&begin, RK_GIVES_LIST, status, call, err);
 }
 
 rukun_status rukun_queue_tenants_start(rukun_pending **out, rukun_client *client,
@@ -65,7 +65,7 @@ rukun_status rukun_queue_tenants_start(rukun_pending **out, rukun_client *client
     struct rk_begin begin = {out, client, to, context};
     struct rk_call *call = NULL;
     enum rk_status status = rk_tenants_call(&call, client, topic, limit, err);
-    return rk_pending_begin(&begin, RK_GIVES_LIST, 0, status, call, err);
+    return rk_pending_begin(&begin, RK_GIVES_LIST, status, call, err);
 }
 
 rukun_status rukun_queue_outbox_start(rukun_pending **out, rukun_client *client,
@@ -77,7 +77,7 @@ rukun_status rukun_queue_outbox_start(rukun_pending **out, rukun_client *client,
     struct rk_call *call = NULL;
     enum rk_status status =
         rk_page_call(&call, client, RK_OP_QUEUE_OUTBOX, topic, opts, err);
-    return rk_pending_begin(&begin, RK_GIVES_LIST, 0, status, call, err);
+    return rk_pending_begin(&begin, RK_GIVES_LIST, status, call, err);
 }
 
 rukun_status rukun_queue_consumers_start(rukun_pending **out, rukun_client *client,
@@ -87,7 +87,7 @@ rukun_status rukun_queue_consumers_start(rukun_pending **out, rukun_client *clie
     struct rk_begin begin = {out, client, to, context};
     struct rk_call *call = NULL;
     enum rk_status status = rk_name_call(&call, client, RK_OP_QUEUE_CONSUMERS, topic, err);
-    return rk_pending_begin(&begin, RK_GIVES_LIST, 0, status, call, err);
+    return rk_pending_begin(&begin, RK_GIVES_LIST, status, call, err);
 }
 
 rukun_status rukun_queue_peek_start(rukun_pending **out, rukun_client *client,
@@ -97,7 +97,7 @@ rukun_status rukun_queue_peek_start(rukun_pending **out, rukun_client *client,
     struct rk_begin begin = {out, client, to, context};
     struct rk_call *call = NULL;
     enum rk_status status = rk_peek_call(&call, client, topic, opts, err);
-    return rk_pending_begin(&begin, RK_GIVES_LIST, 0, status, call, err);
+    return rk_pending_begin(&begin, RK_GIVES_LIST, status, call, err);
 }
 
 rukun_status rukun_lock_holders_start(rukun_pending **out, rukun_client *client,
@@ -107,7 +107,7 @@ rukun_status rukun_lock_holders_start(rukun_pending **out, rukun_client *client,
     struct rk_begin begin = {out, client, to, context};
     struct rk_call *call = NULL;
     enum rk_status status = rk_name_call(&call, client, RK_OP_LOCK_INFO, resource, err);
-    return rk_pending_begin(&begin, RK_GIVES_LIST, 0, status, call, err);
+    return rk_pending_begin(&begin, RK_GIVES_LIST, status, call, err);
 }
 
 rukun_status rukun_schedule_set_start(rukun_pending **out, rukun_client *client,
@@ -121,7 +121,7 @@ rukun_status rukun_schedule_set_start(rukun_pending **out, rukun_client *client,
     struct rk_call *call = NULL;
     enum rk_status status =
         rk_schedule_set_call(&call, client, name, topic, message, opts, err);
-    return rk_pending_begin(&begin, RK_GIVES_NUMBER, 0, status, call, err);
+    return rk_pending_begin(&begin, RK_GIVES_NUMBER, status, call, err);
 }
 
 rukun_status rukun_schedule_pause_start(rukun_pending **out, rukun_client *client,
@@ -131,7 +131,7 @@ rukun_status rukun_schedule_pause_start(rukun_pending **out, rukun_client *clien
     struct rk_begin begin = {out, client, to, context};
     struct rk_call *call = NULL;
     enum rk_status status = rk_name_call(&call, client, RK_OP_SCHEDULE_PAUSE, name, err);
-    return rk_pending_begin(&begin, RK_GIVES_NOTHING, 0, status, call, err);
+    return rk_pending_begin(&begin, RK_GIVES_NOTHING, status, call, err);
 }
 
 rukun_status rukun_schedule_resume_start(rukun_pending **out, rukun_client *client,
@@ -141,7 +141,7 @@ rukun_status rukun_schedule_resume_start(rukun_pending **out, rukun_client *clie
     struct rk_begin begin = {out, client, to, context};
     struct rk_call *call = NULL;
     enum rk_status status = rk_name_call(&call, client, RK_OP_SCHEDULE_RESUME, name, err);
-    return rk_pending_begin(&begin, RK_GIVES_NOTHING, 0, status, call, err);
+    return rk_pending_begin(&begin, RK_GIVES_NOTHING, status, call, err);
 }
 
 rukun_status rukun_schedule_run_start(rukun_pending **out, rukun_client *client,
@@ -151,7 +151,7 @@ rukun_status rukun_schedule_run_start(rukun_pending **out, rukun_client *client,
     struct rk_begin begin = {out, client, to, context};
     struct rk_call *call = NULL;
     enum rk_status status = rk_name_call(&call, client, RK_OP_SCHEDULE_RUN, name, err);
-    return rk_pending_begin(&begin, RK_GIVES_IDS, 0, status, call, err);
+    return rk_pending_begin(&begin, RK_GIVES_IDS, status, call, err);
 }
 
 rukun_status rukun_schedule_delete_start(rukun_pending **out, rukun_client *client,
@@ -161,7 +161,7 @@ rukun_status rukun_schedule_delete_start(rukun_pending **out, rukun_client *clie
     struct rk_begin begin = {out, client, to, context};
     struct rk_call *call = NULL;
     enum rk_status status = rk_name_call(&call, client, RK_OP_SCHEDULE_DELETE, name, err);
-    return rk_pending_begin(&begin, RK_GIVES_DELETED, 0, status, call, err);
+    return rk_pending_begin(&begin, RK_GIVES_DELETED, status, call, err);
 }
 
 rukun_status rukun_schedule_list_start(rukun_pending **out, rukun_client *client,
@@ -173,7 +173,7 @@ rukun_status rukun_schedule_list_start(rukun_pending **out, rukun_client *client
     struct rk_call *call = NULL;
     enum rk_status status =
         rk_page_call(&call, client, RK_OP_SCHEDULE_LIST, prefix, opts, err);
-    return rk_pending_begin(&begin, RK_GIVES_LIST, 0, status, call, err);
+    return rk_pending_begin(&begin, RK_GIVES_LIST, status, call, err);
 }
 
 rukun_status rukun_limit_take_start(rukun_pending **out, rukun_client *client,
@@ -183,7 +183,7 @@ rukun_status rukun_limit_take_start(rukun_pending **out, rukun_client *client,
     struct rk_begin begin = {out, client, to, context};
     struct rk_call *call = NULL;
     enum rk_status status = rk_limit_take_call(&call, client, name, opts, err);
-    return rk_pending_begin(&begin, RK_GIVES_LIMIT, 0, status, call, err);
+    return rk_pending_begin(&begin, RK_GIVES_LIMIT, status, call, err);
 }
 
 rukun_status rukun_quota_set_start(rukun_pending **out, rukun_client *client,
@@ -193,7 +193,7 @@ rukun_status rukun_quota_set_start(rukun_pending **out, rukun_client *client,
     struct rk_begin begin = {out, client, to, context};
     struct rk_call *call = NULL;
     enum rk_status status = rk_quota_set_call(&call, client, prefix, opts, err);
-    return rk_pending_begin(&begin, RK_GIVES_NOTHING, 0, status, call, err);
+    return rk_pending_begin(&begin, RK_GIVES_NOTHING, status, call, err);
 }
 
 rukun_status rukun_quota_delete_start(rukun_pending **out, rukun_client *client,
@@ -203,7 +203,7 @@ rukun_status rukun_quota_delete_start(rukun_pending **out, rukun_client *client,
     struct rk_begin begin = {out, client, to, context};
     struct rk_call *call = NULL;
     enum rk_status status = rk_name_call(&call, client, RK_OP_QUOTA_DELETE, prefix, err);
-    return rk_pending_begin(&begin, RK_GIVES_DELETED, 0, status, call, err);
+    return rk_pending_begin(&begin, RK_GIVES_DELETED, status, call, err);
 }
 
 rukun_status rukun_quota_list_start(rukun_pending **out, rukun_client *client,
@@ -214,5 +214,5 @@ rukun_status rukun_quota_list_start(rukun_pending **out, rukun_client *client,
     struct rk_call *call = NULL;
     enum rk_status status =
         rk_page_call(&call, client, RK_OP_QUOTA_LIST, prefix, opts, err);
-    return rk_pending_begin(&begin, RK_GIVES_LIST, 0, status, call, err);
+    return rk_pending_begin(&begin, RK_GIVES_LIST, status, call, err);
 }

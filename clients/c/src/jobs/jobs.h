@@ -5,7 +5,7 @@
 #ifndef RUKUN_JOBS_JOBS_H
 #define RUKUN_JOBS_JOBS_H
 
-#include "calls.h"
+#include "queue/queue.h"
 
 /* Sets a text field of a request unless the text is NULL. The request check reports a
  * required field that is missing. */

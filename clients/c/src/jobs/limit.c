@@ -1,7 +1,7 @@
 /* limit.c - rate limiters and quotas. */
 #include "jobs/jobs.h"
 
-#include "options.h"
+#include "shared/options.h"
 
 enum rk_status rk_limit_take_call(struct rk_call **out, rukun_client *client,
                                   const char *name, const rukun_limit_opts *opts,

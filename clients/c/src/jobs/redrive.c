@@ -1,7 +1,7 @@
 /* redrive.c - requeues dead letters, one page per request. */
 #include "jobs/jobs.h"
 
-#include "options.h"
+#include "shared/options.h"
 
 #define UNCOUNTED UINT64_MAX
 

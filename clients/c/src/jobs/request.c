@@ -1,7 +1,7 @@
 /* request.c - builds the simple requests, and waits for responses that are scalars. */
 #include "jobs/jobs.h"
 
-#include "options.h"
+#include "shared/options.h"
 
 void rk_request_about(struct rk_request *out, enum rk_op op, const char *name)
 {

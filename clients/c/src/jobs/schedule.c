@@ -1,7 +1,7 @@
 /* schedule.c - schedules. */
 #include "jobs/jobs.h"
 
-#include "options.h"
+#include "shared/options.h"
 
 static enum rk_status timing_fill(struct rk_request *request,
                                   const rukun_schedule_opts *opts, rukun_error *err)

@@ -1,7 +1,7 @@
 /* topic.c - settings, subscriptions and inspection of topics. */
 #include "jobs/jobs.h"
 
-#include "options.h"
+#include "shared/options.h"
 
 #define SETTING(FIELD, member)                                                             \
     {                                                                                      \

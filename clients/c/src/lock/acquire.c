@@ -1,8 +1,8 @@
 /* acquire.c - the way to a lock: the request, a lease that is known from when on it counts,
  * and what is left to do when nobody knows whether it was granted. All steps after the
  * first are the I/O thread's. */
-#include "drive.h"
-#include "locks.h"
+#include "lock/locks.h"
+#include "call/drive.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -14,8 +14,7 @@ enum { REPEATS_MAX = 3 };
 struct rk_acquire {
     struct rukun_lock *lock;
     rukun_lock_opts opts;
-    uint32_t goes;        /* requests that follow when this one's wait is over */
-    uint32_t repeats;     /* requests repeated because the owner released their grant */
+    uint32_t repeats;     /* requests repeated because their result was of no use */
     struct rk_call *call; /* of the grant. It is kept until the grant is undone, so that
                            * nodes still know its number */
     uint64_t granted_ms;  /* when the response with the grant arrived */
@@ -65,7 +64,7 @@ static void undo_done(struct rk_call *call, void *context)
         bool is_needed = undo->is_reentrant || !rk_lease_is_in_use(call->client, &request);
         if (is_needed && rk_lease_call_new(&release, call->client, &request, 0,
                                            RK_LEASE_COUNTED, NULL) == RK_OK)
-            rk_call_start_background(release, rk_lock_released, NULL);
+            rk_call_start_persistent(release, rk_lock_released, NULL);
     }
     rk_arena_fini(&arena);
     rk_call_free(call);
@@ -84,7 +83,7 @@ static void undo_start(struct rk_call *granting, const struct rukun_lock *lock,
     }
     undo->call = granting;
     undo->is_reentrant = is_reentrant;
-    granting->lock = NULL;
+    granting->session = NULL;
     undo->resource = rk_strdup(lock->resource);
     undo->owner = rk_strdup(lock->owner);
     memcpy(undo->session, lock->session, sizeof(undo->session));
@@ -96,8 +95,11 @@ static void undo_start(struct rk_call *granting, const struct rukun_lock *lock,
     request.target_seq = granting->open.seq;
     RK_SET(&request, TARGET_SEQ);
     request.forward = true;
-    if (undo->resource == NULL || undo->owner == NULL ||
-        rk_call_background(client, &request, undo_done, undo) != RK_OK)
+    struct rk_call *call = NULL;
+    if (undo->resource != NULL && undo->owner != NULL &&
+        rk_call_new(&call, client, &request, 0, NULL) == RK_OK)
+        rk_call_start_persistent(call, undo_done, undo);
+    else
         undo_free(undo);
 }
 
@@ -129,6 +131,40 @@ static void hold_after_wait(struct rk_acquire *acquire, uint64_t confirmed_ms)
                  confirmed_ms > end_ms ? confirmed_ms : end_ms, end_max_ms);
 }
 
+/* Whether the wait continues after its session or its grant has expired. */
+static bool may_wait_again(const struct rk_acquire *acquire)
+{
+    return acquire->call->wait_until_ms > rk_now_ms() && !acquire->at->is_abandoned &&
+           !rk_client_is_closing(acquire->lock->client);
+}
+
+/* The earlier request holds nothing, or only under a session that is being closed. */
+static void wait_again(struct rk_acquire *acquire)
+{
+    struct rukun_lock *lock = acquire->lock;
+    pthread_mutex_lock(&lock->client->lock);
+    rk_lease_forget(lock);
+    atomic_store(&lock->is_released, true);
+    atomic_store(&lock->hold.is_lost, false);
+    lock->session[0] = '\0';
+    acquire->call->is_abandoned = acquire->at->is_abandoned;
+    acquire->at = acquire->call;
+    pthread_mutex_unlock(&lock->client->lock);
+    rk_call_again(acquire->call);
+}
+
+static bool has_lost_session(const struct rukun_lock *lock)
+{
+    return lock->session[0] != '\0' &&
+           rk_session_left_ms(lock->client, lock->session_number) == 0;
+}
+
+/* After an outage, most of the lease may have passed since the request was created. */
+static bool is_outdated(const struct rk_call *renewal, const struct rk_reply *reply)
+{
+    return renewal->attempts > 1 && rk_now_ms() - renewal->started_ms > reply->lease_ms / 2;
+}
+
 static void renewed(struct rk_call *call, void *context)
 {
     struct rk_acquire *acquire = context;
@@ -139,6 +175,17 @@ static void renewed(struct rk_call *call, void *context)
     rukun_error_init(&err);
     rk_arena_init(&arena);
     enum rk_status status = rk_call_result(call, &arena, &reply, &err);
+    rk_arena_fini(&arena);
+    if (status == RK_ESESSION) rk_session_lose(lock->client, lock->session_number);
+    if ((status == RK_ENOTOWNER || has_lost_session(lock)) && may_wait_again(acquire)) {
+        wait_again(acquire);
+        rk_call_free(call);
+        return;
+    }
+    if (status == RK_OK && is_outdated(call, &reply) && acquire->repeats++ < REPEATS_MAX) {
+        rk_call_again(call);
+        return;
+    }
     if (status == RK_OK) {
         rk_lease_confirmed(lock, call, reply.lease_ms);
         hold_after_wait(acquire, call->started_ms + reply.lease_ms);
@@ -150,7 +197,6 @@ static void renewed(struct rk_call *call, void *context)
     } else {
         abandon_grant(lock, &err);
     }
-    rk_arena_fini(&arena);
     rk_call_free(call);
     end(acquire, status, &err);
 }
@@ -176,6 +222,9 @@ static void renew(struct rk_acquire *acquire)
         end(acquire, status, &err);
         return;
     }
+    if (call->deadline_ms < acquire->call->deadline_ms)
+        call->deadline_ms = acquire->call->deadline_ms;
+    call->retry = acquire->call->retry;
     call->done = renewed;
     call->done_context = acquire;
     call->has_caller = true;
@@ -214,18 +263,21 @@ static void answered(struct rk_call *call, void *context)
     rukun_error_init(&err);
     rk_arena_init(&arena);
     enum rk_status status = rk_call_result(call, &arena, &reply, &err);
-    if (status == RK_OK && !acquire->opts.reentrant && acquire->repeats < REPEATS_MAX &&
-        rk_lease_is_being_released(call, reply.fence)) {
+    if (status == RK_ESESSION && call->session != NULL)
+        rk_session_lose(lock->client, lock->session_number);
+    if ((status == RK_OK || status == RK_ESESSION) && has_lost_session(lock) &&
+        may_wait_again(acquire)) {
+        wait_again(acquire);
+    } else if (status == RK_OK && !acquire->opts.reentrant &&
+               acquire->repeats < REPEATS_MAX &&
+               rk_lease_is_being_released(call, reply.fence)) {
         acquire->repeats++;
         rk_call_again(call);
     } else if (status == RK_OK) {
         granted(acquire, &reply);
-    } else if (status == RK_ETIMEOUT && acquire->goes > 0) {
-        acquire->goes--;
+    } else if (status == RK_ETIMEOUT && rk_call_has_wait_left(call)) {
         rk_call_again(call);
     } else {
-        if (status == RK_ESESSION && call->lock != NULL)
-            rk_session_lose(lock->client, lock->session_number);
         bool is_unsure = err.outcome == RUKUN_OUTCOME_UNKNOWN || status == RK_ECANCELLED;
         if (is_unsure && call->was_sent) {
             err.outcome = RUKUN_OUTCOME_UNKNOWN;
@@ -237,19 +289,6 @@ static void answered(struct rk_call *call, void *context)
     rk_arena_fini(&arena);
 }
 
-/* One request waits at most as long as one can: a longer wait is several of the same. */
-static uint64_t wait_share(struct rk_acquire *acquire, uint64_t wait_ms)
-{
-    if (wait_ms <= RK_DEADLINE_MAX_MS) return wait_ms;
-    uint64_t goes = wait_ms / RK_DEADLINE_MAX_MS;
-    if (goes >= UINT32_MAX) { /* in effect for ever */
-        acquire->goes = UINT32_MAX;
-        return RK_DEADLINE_MAX_MS;
-    }
-    acquire->goes = (uint32_t)goes;
-    return wait_ms / (goes + 1) + 1;
-}
-
 enum rk_status rk_acquire_new(struct rk_acquire **out, struct rukun_lock *lock,
                               const rukun_lock_opts *opts, rk_acquire_done done,
                               void *context, rukun_error *err)
@@ -259,7 +298,6 @@ enum rk_status rk_acquire_new(struct rk_acquire **out, struct rukun_lock *lock,
     if (acquire == NULL) return rk_error_set(err, RK_ENOMEM, "out of memory");
     acquire->lock = lock;
     acquire->opts = *opts;
-    acquire->opts.wait_ms = wait_share(acquire, opts->wait_ms);
     if (opts->owner != NULL) acquire->opts.owner = lock->owner;
     acquire->done = done;
     acquire->context = context;
@@ -280,7 +318,8 @@ enum rk_status rk_acquire_new(struct rk_acquire **out, struct rukun_lock *lock,
     call->done = answered;
     call->done_context = acquire;
     call->has_caller = true;
-    if (opts->lease_ms == 0) call->lock = lock;
+    if (opts->lease_ms == 0) call->session = lock->session;
+    call->session_number = &lock->session_number;
     acquire->call = call;
     acquire->at = call;
     *out = acquire;
@@ -290,9 +329,9 @@ enum rk_status rk_acquire_new(struct rk_acquire **out, struct rukun_lock *lock,
 void rk_acquire_start(struct rk_acquire *acquire)
 {
     struct rukun_client *client = acquire->lock->client;
-    if (acquire->call->lock == NULL) { /* else there is a session first */
+    if (acquire->call->session == NULL) { /* else there is a session first */
         pthread_mutex_lock(&client->lock);
-        client->is_locking = true;
+        client->locks->is_locking = true;
         pthread_mutex_unlock(&client->lock);
     }
     rk_call_submit(acquire->call);
@@ -325,10 +364,9 @@ enum rk_status rk_acquire_check(struct rukun_lock *lock, rukun_error *err)
         rk_lost_watch(lock);
         return RK_OK;
     }
-    if (rk_io_is_closing(lock->client))
+    if (rk_client_is_closing(lock->client))
         status = rk_error_set(err, RK_ECLOSED, "client is closed");
-    else if (lock->session[0] != '\0' &&
-             rk_session_left_ms(lock->client, lock->session_number) == 0)
+    else if (has_lost_session(lock))
         status = rk_error_set(
             err, RK_ESESSION,
             "the session expired while waiting for lock %.128s; acquire it again",
@@ -359,7 +397,10 @@ enum rk_status rk_lock_acquire(struct rukun_lock *lock, const rukun_lock_opts *o
                                rukun_error *err)
 {
     struct rukun_client *client = lock->client;
-    struct blocked blocked = {.client = client, .err = err};
+    rukun_error own;
+    rukun_error_init(&own);
+    struct blocked blocked = {.client = client, .err = &own};
+    uint64_t began_us = rk_hook_begin(client);
     struct rk_acquire *acquire = NULL;
     enum rk_status status =
         rk_acquire_new(&acquire, lock, opts, blocked_done, &blocked, err);
@@ -379,5 +420,8 @@ enum rk_status rk_lock_acquire(struct rukun_lock *lock, const rukun_lock_opts *o
     }
     rk_drive_end(client);
     pthread_mutex_unlock(&client->lock);
-    return blocked.status == RK_OK ? rk_acquire_check(lock, err) : blocked.status;
+    status = blocked.status == RK_OK ? rk_acquire_check(lock, &own) : blocked.status;
+    if (status != RK_OK) rk_error_copy(err, &own);
+    rk_hook_report(client, RK_OP_LOCK_ACQUIRE, began_us, status, &own);
+    return status;
 }

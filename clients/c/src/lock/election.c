@@ -1,12 +1,11 @@
 /* election.c - the leader is who holds a lock, and its value is a part of its owner's name:
  * so the two change together, and one question gives both. */
-#include "locks.h"
+#include "lock/locks.h"
+#include "shared/options.h"
 
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
-
-#include "options.h"
 
 enum { VALUE_MAX = 400, LOOK_MS = 200, SLICE_MS = 50 };
 
@@ -45,7 +44,7 @@ enum rk_status rk_candidate_init(struct rk_candidate *out, rukun_client *client,
                             "an election does not accept the options mode, "
                             "lease, owner, limit and reentrant");
     pthread_mutex_lock(&client->lock);
-    uint64_t number = ++client->owner_count;
+    uint64_t number = ++client->locks->owner_count;
     pthread_mutex_unlock(&client->lock);
     (void)snprintf(out->owner, sizeof(out->owner), "%s.%llu=%s", client->id,
                    (unsigned long long)number, value);
@@ -136,7 +135,7 @@ static bool pause_for(struct rukun_client *client, uint64_t ms, uint64_t interru
         is_wanted = client->interrupts == interrupts && !client->is_closing;
         pthread_mutex_unlock(&client->lock);
         if (is_wanted && client->interrupted != NULL)
-            is_wanted = client->interrupted(client->interrupted_context) == 0;
+            is_wanted = client->interrupted(client->context) == 0;
     }
     return is_wanted;
 }
@@ -155,10 +154,13 @@ rukun_status rukun_election_observe(rukun_client *client, const char *election,
     for (;;) {
         status = leader_of(client, name, leader, &own, err);
         if (fence != NULL) *fence = own;
-        if (status != RK_OK && status != RK_ENOENT) return (rukun_status)status;
+        if (status != RK_OK && status != RK_ENOENT && !rk_status_is_outage(status))
+            return (rukun_status)status;
         if (status == RK_OK && own != after) return RUKUN_OK;
         uint64_t waited_ms = rk_now_ms() - started_ms;
-        if (wait_ms != RUKUN_WAIT_FOREVER && waited_ms >= wait_ms)
+        bool is_over = wait_ms != RUKUN_WAIT_FOREVER && waited_ms >= wait_ms;
+        if (is_over && rk_status_is_outage(status)) return (rukun_status)status;
+        if (is_over)
             return (rukun_status)rk_error_set(err, RK_ETIMEOUT,
                                               "the leader did not change within %llu ms",
                                               (unsigned long long)wait_ms);

@@ -7,8 +7,8 @@ static void note_not_held(struct rukun_lock *lock)
 {
     struct rukun_client *client = lock->client;
     pthread_mutex_lock(&client->lock);
-    rk_holds_answer(&client->holds, rk_slice_of_string(lock->resource), lock->fence, 0,
-                    false);
+    rk_holds_answer(&client->locks->holds, rk_slice_of_string(lock->resource), lock->fence,
+                    0, false);
     pthread_mutex_unlock(&client->lock);
 }
 

@@ -5,7 +5,7 @@
 #ifndef RUKUN_EXTEND_H
 #define RUKUN_EXTEND_H
 
-#include "locks.h"
+#include "lock/locks.h"
 
 struct rk_extend {
     struct rukun_lock *lock; /* borrowed */

@@ -1,11 +1,11 @@
 /* lock.c - locks: handles with an owner of their own, known to be held by this clock. */
-#include "locks.h"
+#include "lock/locks.h"
+#include "shared/options.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #include "base/alloc.h"
-#include "options.h"
 
 struct rk_request rk_lock_release_request(const char *resource, const char *owner,
                                           const char *session, uint64_t fence)
@@ -69,7 +69,7 @@ static void owner_print(struct rukun_lock *lock, const rukun_lock_opts *opts,
         (void)snprintf(thread, sizeof(thread), "t%llu",
                        (unsigned long long)thread_number());
     pthread_mutex_lock(&client->lock);
-    uint64_t number = ++client->owner_count;
+    uint64_t number = ++client->locks->owner_count;
     pthread_mutex_unlock(&client->lock);
     int size = snprintf(lock->owner, sizeof(lock->owner), "%s/%s.%s", client->name,
                         client->id, thread);
@@ -116,7 +116,7 @@ void rk_lock_hold(struct rukun_lock *lock, const rukun_lock_opts *opts, uint64_t
     if (opts->max_hold_ms != 0 && end_max_ms < lock->hold.end_max_ms)
         lock->hold.end_max_ms = end_max_ms;
     if (!atomic_load(&lock->hold.is_lost))
-        rk_holds_add(&client->holds, &lock->hold, now + client->session_ttl_ms / 3);
+        rk_holds_add(&client->locks->holds, &lock->hold, now + client->session_ttl_ms / 3);
     pthread_mutex_unlock(&client->lock);
 }
 
@@ -128,7 +128,8 @@ void rk_lock_renamed(struct rukun_lock *lock, uint64_t fence)
     lock->fence = fence;
     lock->hold.fence = fence;
     if (!atomic_load(&lock->hold.is_lost))
-        rk_holds_add(&client->holds, &lock->hold, rk_now_ms() + client->session_ttl_ms / 3);
+        rk_holds_add(&client->locks->holds, &lock->hold,
+                     rk_now_ms() + client->session_ttl_ms / 3);
     pthread_mutex_unlock(&client->lock);
 }
 
@@ -352,7 +353,7 @@ rukun_status rukun_lock_check(const rukun_lock *lock, rukun_error *err)
     const char *how = "lost: its lease expired";
     if (atomic_load(&lock->hold.is_lost)) how = "lost: the cluster revoked it";
     if (rk_now_ms() >= lock->hold.end_ms) how = "lost: max_hold elapsed";
-    if (rk_io_is_closing(lock->client)) how = "lost: its client is closed";
+    if (rk_client_is_closing(lock->client)) how = "lost: its client is closed";
     if (atomic_load(&lock->is_released)) how = "released";
     return (rukun_status)rk_error_set(err, RK_ELOST, "lock %.128s with fence %llu is %s",
                                       lock->resource, (unsigned long long)lock->fence, how);
@@ -403,9 +404,10 @@ enum rk_status rk_lock_hand_over(struct rukun_lock *lock, struct rk_slice to,
     /* If the request never arrived, the session would keep a lock that nobody uses. */
     request = give_back(lock);
     if (is_unknown && release_call_new(&call, lock, &request, NULL) == RK_OK)
-        rk_call_start_background(call, rk_lock_released, NULL);
+        rk_call_start_persistent(call, rk_lock_released, NULL);
     pthread_mutex_lock(&client->lock);
-    if (is_unknown || status == RK_ENOTOWNER) rk_holds_drop(&client->holds, &lock->hold);
+    if (is_unknown || status == RK_ENOTOWNER)
+        rk_holds_drop(&client->locks->holds, &lock->hold);
     atomic_store(&lock->is_released, false);
     rk_client_wake(client);
     pthread_mutex_unlock(&client->lock);
@@ -440,7 +442,7 @@ bool rk_lock_let_go(struct rukun_lock *lock, rk_call_done done, void *context)
     struct rk_request request = give_back(lock);
     struct rk_call *call = NULL;
     if (release_call_new(&call, lock, &request, NULL) != RK_OK) return false;
-    rk_call_start_background(call, done, context);
+    rk_call_start_persistent(call, done, context);
     return true;
 }
 

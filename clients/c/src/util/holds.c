@@ -58,6 +58,15 @@ void rk_holds_drop_session(struct rk_holds *holds, struct rk_slice session)
     }
 }
 
+void rk_holds_drop_all(struct rk_holds *holds)
+{
+    rk_list_each_safe (link, &holds->due)
+        rk_holds_drop(holds, RK_CONTAINER(link, struct rk_hold, link));
+    for (int i = 0; i < RK_HOLDS_EARLY; i++)
+        holds->early[i] = 0;
+    holds->unsure_fence = 0;
+}
+
 static void note_early(struct rk_holds *holds, uint64_t fence)
 {
     uint64_t *place = &holds->early[holds->early_count++ % RK_HOLDS_EARLY];

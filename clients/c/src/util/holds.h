@@ -57,6 +57,8 @@ void rk_holds_remove(struct rk_hold *hold);
 /* Marks one hold, or all holds of a session, as lost. */
 void rk_holds_drop(struct rk_holds *holds, struct rk_hold *hold);
 void rk_holds_drop_session(struct rk_holds *holds, struct rk_slice session);
+/* The same for all holds. Also forgets the fencing tokens, which are another cluster's. */
+void rk_holds_drop_all(struct rk_holds *holds);
 /* A node said that this owner lost the lock under this fence. */
 void rk_holds_lose(struct rk_holds *holds, struct rk_slice resource, struct rk_slice owner,
                    struct rk_slice session, uint64_t fence);

@@ -27,7 +27,7 @@
 #include "base/list.h"
 #endif
 
-uint64_t rk_now_ms(void)
+uint64_t rk_now_us(void)
 {
     struct timespec now;
 #ifdef CLOCK_BOOTTIME
@@ -35,7 +35,12 @@ uint64_t rk_now_ms(void)
 #else
     clock_gettime(CLOCK_MONOTONIC, &now);
 #endif
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+    return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
+}
+
+uint64_t rk_now_ms(void)
+{
+    return rk_now_us() / 1000;
 }
 
 bool rk_entropy(void *out, size_t size)

@@ -15,6 +15,7 @@
 /* CLOCK_BOOTTIME, or CLOCK_MONOTONIC on systems without it. The clock counts the time that
  * the machine is suspended on Linux and macOS. */
 uint64_t rk_now_ms(void);
+uint64_t rk_now_us(void);
 
 /* Fills `out` with unpredictable bytes. Returns false if the system has none. */
 bool rk_entropy(void *out, size_t size);

@@ -2,6 +2,7 @@
 #include "driver.h"
 
 #include <inttypes.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -22,12 +23,40 @@ static rukun_status cache_put(struct command *command)
     return status;
 }
 
+/* The near cache of the command's client and cache. It stays open until the driver exits.
+ */
+static rukun_near *near_of(struct command *command)
+{
+    static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
+    static json_t *opened;
+    char key[600];
+    const char *cache = text_of(command, "cache");
+    (void)snprintf(key, sizeof(key), "%p/%s", (void *)command->client, cache);
+    pthread_mutex_lock(&mutex);
+    if (opened == NULL) opened = json_object();
+    rukun_near *near = NULL;
+    const char *known = json_string_value(json_object_get(opened, key));
+    if (known != NULL)
+        memcpy(&near, known, sizeof(void *));
+    else if (rukun_near_open(&near, command->client, cache, NULL, &command->err) ==
+             RUKUN_OK)
+        json_object_set_new(opened, key,
+                            json_stringn_nocheck((char *)&near, sizeof(void *)));
+    else
+        die("cannot open a near cache", command->err.message);
+    pthread_mutex_unlock(&mutex);
+    return near;
+}
+
 static rukun_status cache_get(struct command *command)
 {
     rukun_value *value = NULL;
     rukun_status status =
-        rukun_cache_get(&value, command->client, text_of(command, "cache"),
-                        text_of(command, "key"), &command->err);
+        flag_of(command, "near")
+            ? rukun_near_get(&value, near_of(command), text_of(command, "key"),
+                             &command->err)
+            : rukun_cache_get(&value, command->client, text_of(command, "cache"),
+                              text_of(command, "key"), &command->err);
     result_set(command, "found", json_boolean(value != NULL));
     if (value == NULL) return status;
     size_t size = 0;

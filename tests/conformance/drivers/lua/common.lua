@@ -157,7 +157,9 @@ end
 
 -- caches ---------------------------------------------------------------------------------
 
-local function cache_of(command) return clients[command.client]:cache(command.cache) end
+local function cache_of(command)
+    return clients[command.client]:cache(command.cache, { near = command.near })
+end
 
 operations["cache.put"] = function(command)
     local value, raw = decode(command.value)

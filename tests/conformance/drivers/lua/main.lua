@@ -37,7 +37,7 @@ end
 function operations.connect(command)
     clients[command.id] = check(rukun.connect({
         endpoints = command.endpoints, token = command.token, name = command.name,
-        ca = command.ca, cert = command.cert, key = command.key,
+        ca = command.ca, cert = command.cert, key = command.key, token_file = command.token_file,
         deadline = seconds(command.deadline_ms), session_ttl = seconds(command.session_ttl_ms),
     }))
 end

@@ -11,7 +11,7 @@ local POLL_SECONDS = 0.002
 
 function operations.connect(command)
     clients[command.id] = resty.new({
-        endpoints = command.endpoints, token = command.token,
+        endpoints = command.endpoints, token = command.token, token_file = command.token_file,
         deadline = protocol.seconds(command.deadline_ms),
         server_name = "localhost", -- nginx cannot verify an IP address
     })

@@ -97,7 +97,7 @@ class Commands:
     async def connect(self, command: Fields) -> None:
         self.clients[command["id"]] = await done(self.open_client(**options(
             command, "endpoints", "token", "ca", "cert", "key", "name", "deadline_ms",
-            "session_ttl_ms")))
+            "session_ttl_ms", "token_file")))
 
     async def close(self, command: Fields) -> None:
         await done(self.client(command).close())
@@ -269,7 +269,7 @@ class Commands:
     # Caches
 
     def cache(self, command: Fields) -> Any:
-        return self.client(command).cache(command["cache"])
+        return self.client(command).cache(command["cache"], near=command.get("near", False))
 
     def memoized(self, command: Fields, function: Callable[[], Any]) -> Any:
         return self.cache(command).memoize(name="fill", key=lambda: command["key"],

@@ -1,0 +1,143 @@
+"""The callbacks of a client: `on_state`, `on_call` and a function that supplies the token."""
+
+from __future__ import annotations
+
+import contextvars
+import inspect
+import logging
+import weakref
+from collections.abc import Callable
+from typing import Any, Literal, NamedTuple
+
+from . import _rukun
+from .watching import Watcher
+
+log = logging.getLogger("rukun")
+
+
+class Connection(NamedTuple):
+    """The state of a client's connection to its cluster.
+
+    cluster: the cluster's ID; empty until a node has responded.
+    reason: why the state is "unavailable"; otherwise empty.
+    switches: how often the client has followed a restored or replaced cluster."""
+
+    state: Literal["connecting", "connected", "unavailable", "closed"]
+    cluster: str = ""
+    reason: str = ""
+    switches: int = 0
+
+
+class CallInfo(NamedTuple):
+    """A request that has ended.
+
+    duration: in seconds, including retries and waiting.
+    code: the error code, or None after a success."""
+
+    operation: str
+    duration: float
+    code: str | None
+    outcome: Literal["done", "not_done", "unknown"]
+
+
+class Hooks:
+    def __init__(self, token: Callable[[], str] | None,
+                 on_state: Callable[[Connection], object] | None,
+                 on_call: Callable[[CallInfo], object] | None):
+        for name, hook in ("token", token), ("on_state", on_state), ("on_call", on_call):
+            if hook is not None and (not callable(hook) or inspect.iscoroutinefunction(hook)):
+                raise TypeError(f"{name}: expected a plain function, got {hook!r}")
+        self._token, self._on_state, self.on_call = token, on_state, on_call
+        self._handle: Any = None
+        self._reported = Connection("connecting")
+        self._token_requests = 0
+
+    def open(self, options: dict[str, Any]) -> Any:
+        """Opens the client in this process."""
+        options = options | {"on_token_needed": self._token is not None,
+                             "on_state": self._on_state is not None,
+                             "on_call": self.on_call is not None}
+        if self._token is not None:
+            options["token"] = self._new_token()
+        handle = self._handle = _rukun.client_open(options)
+        address = _rukun.client_address(handle)
+        self._reported = Connection("connecting")
+        if self.on_call is not None:
+            _with_on_call[address] = self
+        if self._token is not None or self._on_state is not None:
+            self._token_requests = 0  # so that a request since the start is not missed
+            _watcher.add(weakref.ref(self), None)
+            _rukun.losses_wake()
+        return handle
+
+    def _new_token(self) -> str:
+        assert self._token is not None
+        token = self._token()
+        if not isinstance(token, str):
+            raise TypeError(f"token: the function returned {type(token).__name__}, not str")
+        return token
+
+    def _renew_token(self) -> None:
+        requests = _rukun.client_token_requests(self._handle)
+        if requests != self._token_requests:
+            self._token_requests = requests
+            try:
+                _rukun.client_set_token(self._handle, self._new_token())
+            except Exception:
+                log.exception("rukun: cannot get a new token")
+
+    def _report_state(self, connection: Connection) -> None:
+        before, self._reported = self._reported, connection
+        if self._on_state is not None and \
+                (connection.state, connection.switches) != (before.state, before.switches):
+            try:
+                self._on_state(connection)
+            except Exception:
+                log.exception("rukun: on_state failed")
+
+    def run_due(self) -> bool:
+        """Returns False once the client is closed."""
+        connection = Connection(*_rukun.client_connection(self._handle))
+        if self._token is not None and connection.state != "closed":
+            self._renew_token()
+        self._report_state(connection)
+        return connection.state != "closed"
+
+
+def _run_due(subjects: dict[weakref.ref[Hooks], None]) -> None:
+    for reference in list(subjects):
+        hooks = reference()
+        if hooks is None or not hooks.run_due():
+            subjects.pop(reference, None)
+
+
+_watcher = Watcher("rukun-connection", _run_due)
+_with_on_call: weakref.WeakValueDictionary[int, Hooks] = weakref.WeakValueDictionary()
+_contexts: dict[int, contextvars.Context] = {}
+
+
+def keep_context(pending: int) -> None:
+    """Makes `on_call` see the current context variables, such as a trace, when a call that does
+    not block ends. Call `drop_context` afterwards."""
+    if _with_on_call:
+        _contexts[pending] = contextvars.copy_context()
+
+
+def drop_context(pending: int) -> None:
+    _contexts.pop(pending, None)
+
+
+def _report_call(address: int, pending: int, operation: str, microseconds: int, code: str | None,
+                 is_unknown: int) -> None:
+    hooks, context = _with_on_call.get(address), _contexts.pop(pending, None)
+    if hooks is None or hooks.on_call is None:
+        return
+    call = CallInfo(operation, microseconds / 1e6, code,
+                    "done" if code is None else "unknown" if is_unknown else "not_done")
+    try:
+        (contextvars.copy_context() if context is None else context).run(hooks.on_call, call)
+    except Exception:
+        log.exception("rukun: on_call failed")
+
+
+_rukun.call_reporter_use(_report_call)

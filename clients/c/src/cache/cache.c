@@ -1,0 +1,270 @@
+/* cache.c - the calls of caches. */
+#include "cache/cache.h"
+#include "cache/value.h"
+#include "shared/options.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/alloc.h"
+
+static enum rk_status begin(struct rk_request *request, enum rk_op op, rukun_client *client,
+                            const char *cache, const char *key, rukun_error *err)
+{
+    enum rk_status status = rk_client_check(client, err);
+    if (status != RK_OK) return status;
+    if (key == NULL) return rk_error_set(err, RK_EINVAL, "key is NULL");
+    memset(request, 0, sizeof(*request));
+    request->op = op;
+    request->forward = true;
+    request->key = rk_slice_of_string(key);
+    RK_SET(request, KEY);
+    if (cache != NULL && cache[0] != '\0') {
+        request->cache = rk_slice_of_string(cache);
+        RK_SET(request, CACHE);
+    }
+    return RK_OK;
+}
+
+static enum rk_status put_opts_take(struct rk_request *request, const rukun_put_opts *given,
+                                    rukun_error *err)
+{
+    rukun_put_opts own, *opts = &own;
+    rukun_put_opts_init(opts);
+    enum rk_status status = RK_OPTIONS_TAKE(opts, given, "opts", err);
+    if (status != RK_OK) return status;
+#define TAKE(member, NAME)                                                                 \
+    if (opts->member != 0) {                                                               \
+        request->member = opts->member;                                                    \
+        RK_SET(request, NAME);                                                             \
+    }
+    TAKE(ttl_ms, TTL_MS)
+    TAKE(soft_ttl_ms, SOFT_TTL_MS)
+    TAKE(if_version, IF_VERSION)
+    TAKE(fence, FENCE)
+#undef TAKE
+    if (opts->if_absent) {
+        request->if_absent = true;
+        RK_SET(request, IF_ABSENT);
+    }
+    if (opts->fence_name != NULL) {
+        request->fence_name = rk_slice_of_string(opts->fence_name);
+        RK_SET(request, FENCE_NAME);
+    }
+    return RK_OK;
+}
+
+enum rk_status rk_put_call(struct rk_call **out, struct rukun_client *client,
+                           const char *cache, const char *key, const rukun_message *value,
+                           const rukun_put_opts *opts, rukun_error *err)
+{
+    struct rk_request request;
+    enum rk_status status = begin(&request, RK_OP_CACHE_PUT, client, cache, key, err);
+    if (status != RK_OK) return status;
+    if (value == NULL || (value->data == NULL && value->size != 0))
+        return rk_error_set(err, RK_EINVAL, "value is NULL");
+    if (value->encoding < RUKUN_JSON || value->encoding > RUKUN_RAW)
+        return rk_error_set(
+            err, RK_ERANGE,
+            "encoding: must be RUKUN_JSON, RUKUN_MSGPACK or RUKUN_RAW, got %d",
+            (int)value->encoding);
+    request.value.bytes = rk_slice_of(value->data, value->size);
+    request.value.encoding = (uint8_t)value->encoding;
+    RK_SET(&request, VALUE);
+    if (opts != NULL) status = put_opts_take(&request, opts, err);
+    return status == RK_OK ? rk_call_new(out, client, &request, 0, err) : status;
+}
+
+rukun_status rukun_cache_put(rukun_client *client, const char *cache, const char *key,
+                             const rukun_message *value, const rukun_put_opts *opts,
+                             uint64_t *version, rukun_error *err)
+{
+    struct rk_call *call = NULL;
+    enum rk_status status = rk_put_call(&call, client, cache, key, value, opts, err);
+    if (status != RK_OK) return (rukun_status)status;
+    struct rk_arena arena;
+    rk_arena_init(&arena);
+    struct rk_reply reply;
+    status = rk_call_wait(call, &arena, &reply, err);
+    if (status == RK_OK) {
+        if (version != NULL) *version = reply.version;
+        rk_call_free(call);
+    }
+    rk_arena_fini(&arena);
+    return (rukun_status)status;
+}
+
+enum rk_status rk_get_call(struct rk_call **out, struct rukun_client *client,
+                           const char *cache, const char *key, rukun_error *err)
+{
+    return rk_get_call_as(out, client, cache, key, false, err);
+}
+
+enum rk_status rk_get_call_as(struct rk_call **out, struct rukun_client *client,
+                              const char *cache, const char *key, bool must_confirm,
+                              rukun_error *err)
+{
+    struct rk_request request;
+    enum rk_status status = begin(&request, RK_OP_CACHE_GET, client, cache, key, err);
+    if (status != RK_OK) return status;
+    request.keys.items = &request.key;
+    request.keys.count = 1;
+    if (must_confirm) {
+        request.consistency = RK_CONSISTENCY_LINEARIZABLE;
+        RK_SET(&request, CONSISTENCY);
+    }
+    return rk_call_new(out, client, &request, 0, err);
+}
+
+/* How long the answer stays true by itself, counted from when it was asked for. */
+static uint64_t until(const struct rk_call *call, const struct rk_reply *reply)
+{
+    uint64_t left = reply->ttl_ms != 0 ? reply->ttl_ms : UINT64_MAX;
+    if (reply->lease_ms != 0 && reply->lease_ms < left) left = reply->lease_ms;
+    return left < UINT64_MAX - call->started_ms ? call->started_ms + left : UINT64_MAX;
+}
+
+enum rk_status rk_value_take(rukun_value **out, struct rk_call *call,
+                             struct rk_arena *arena, struct rk_reply *reply,
+                             rukun_error *err)
+{
+    rukun_value *value = rk_calloc(1, sizeof(*value));
+    if (value == NULL || rk_call_value(call->client, &reply->value, arena) != RK_OK) {
+        rk_free(value);
+        return rk_error_set(err, RK_ENOMEM, "out of memory");
+    }
+    atomic_init(&value->references, 1);
+    value->call = call;
+    value->arena = *arena; /* moved */
+    rk_arena_init(arena);
+    value->data = reply->value.bytes;
+    value->encoding = (rukun_encoding)reply->value.encoding;
+    value->version = reply->version;
+    value->is_stale = reply->stale;
+    value->until_ms = until(call, reply);
+    *out = value;
+    return RK_OK;
+}
+
+rukun_status rukun_cache_get(rukun_value **out, rukun_client *client, const char *cache,
+                             const char *key, rukun_error *err)
+{
+    if (out == NULL) return (rukun_status)rk_error_set(err, RK_EINVAL, "out is NULL");
+    *out = NULL;
+    struct rk_call *call = NULL;
+    enum rk_status status = rk_get_call(&call, client, cache, key, err);
+    if (status != RK_OK) return (rukun_status)status;
+    struct rk_arena arena;
+    rk_arena_init(&arena);
+    struct rk_reply reply;
+    status = rk_call_wait(call, &arena, &reply, err);
+    if (status == RK_OK) {
+        if (reply.found) status = rk_value_take(out, call, &arena, &reply, err);
+        if (*out == NULL) rk_call_free(call);
+    }
+    rk_arena_fini(&arena);
+    return (rukun_status)status;
+}
+
+const void *rukun_value_data(const rukun_value *value, size_t *size)
+{
+    if (size != NULL) *size = value != NULL ? value->data.size : 0;
+    return value != NULL && value->data.data != NULL ? (const void *)value->data.data : "";
+}
+
+rukun_encoding rukun_value_encoding(const rukun_value *value)
+{
+    return value != NULL ? value->encoding : RUKUN_RAW;
+}
+
+uint64_t rukun_value_version(const rukun_value *value)
+{
+    return value != NULL ? value->version : 0;
+}
+
+int rukun_value_is_stale(const rukun_value *value)
+{
+    return value != NULL && value->is_stale;
+}
+
+void rukun_value_free(rukun_value *value)
+{
+    if (value == NULL ||
+        atomic_fetch_sub_explicit(&value->references, 1, memory_order_acq_rel) != 1)
+        return;
+    rk_call_free(value->call);
+    rk_arena_fini(&value->arena);
+    rk_free(value);
+}
+
+enum rk_status rk_delete_call(struct rk_call **out, struct rukun_client *client,
+                              const char *cache, const char *key, uint64_t if_version,
+                              rukun_error *err)
+{
+    struct rk_request request;
+    enum rk_status status = begin(&request, RK_OP_CACHE_DELETE, client, cache, key, err);
+    if (status != RK_OK) return status;
+    request.keys.items = &request.key;
+    request.keys.count = 1;
+    if (if_version != 0) {
+        request.if_version = if_version;
+        RK_SET(&request, IF_VERSION);
+    }
+    return rk_call_new(out, client, &request, 0, err);
+}
+
+rukun_status rukun_cache_delete(rukun_client *client, const char *cache, const char *key,
+                                uint64_t if_version, int *deleted, rukun_error *err)
+{
+    struct rk_call *call = NULL;
+    enum rk_status status = rk_delete_call(&call, client, cache, key, if_version, err);
+    if (status != RK_OK) return (rukun_status)status;
+    struct rk_arena arena;
+    rk_arena_init(&arena);
+    struct rk_reply reply;
+    status = rk_call_wait(call, &arena, &reply, err);
+    if (status == RK_OK) {
+        if (deleted != NULL) *deleted = reply.deleted;
+        rk_call_free(call);
+    }
+    rk_arena_fini(&arena);
+    return (rukun_status)status;
+}
+
+enum rk_status rk_add_call(struct rk_call **out, struct rukun_client *client,
+                           const char *cache, const char *key, int64_t delta,
+                           int64_t initial, uint64_t ttl_ms, rukun_error *err)
+{
+    struct rk_request request;
+    enum rk_status status = begin(&request, RK_OP_CACHE_ADD, client, cache, key, err);
+    if (status != RK_OK) return status;
+    request.delta = delta;
+    RK_SET(&request, DELTA);
+    request.initial = initial;
+    RK_SET(&request, INITIAL);
+    if (ttl_ms != 0) {
+        request.ttl_ms = ttl_ms;
+        RK_SET(&request, TTL_MS);
+    }
+    return rk_call_new(out, client, &request, 0, err);
+}
+
+rukun_status rukun_cache_add(rukun_client *client, const char *cache, const char *key,
+                             int64_t delta, int64_t initial, uint64_t ttl_ms,
+                             int64_t *value, rukun_error *err)
+{
+    struct rk_call *call = NULL;
+    enum rk_status status =
+        rk_add_call(&call, client, cache, key, delta, initial, ttl_ms, err);
+    if (status != RK_OK) return (rukun_status)status;
+    struct rk_arena arena;
+    rk_arena_init(&arena);
+    struct rk_reply reply;
+    status = rk_call_wait(call, &arena, &reply, err);
+    if (status == RK_OK) {
+        if (value != NULL) *value = reply.number_value;
+        rk_call_free(call);
+    }
+    rk_arena_fini(&arena);
+    return (rukun_status)status;
+}

@@ -1,0 +1,44 @@
+/* cache.h - builds the calls of caches and reads their responses, for both the blocking and
+ * the non-blocking interface. */
+#ifndef RUKUN_CACHE_CACHE_H
+#define RUKUN_CACHE_CACHE_H
+
+#include "call/call.h"
+
+/* cache.c */
+enum rk_status rk_put_call(struct rk_call **out, struct rukun_client *client,
+                           const char *cache, const char *key, const rukun_message *value,
+                           const rukun_put_opts *opts, rukun_error *err);
+enum rk_status rk_get_call(struct rk_call **out, struct rukun_client *client,
+                           const char *cache, const char *key, rukun_error *err);
+/* must_confirm: a majority is asked, however much this client has seen. */
+enum rk_status rk_get_call_as(struct rk_call **out, struct rukun_client *client,
+                              const char *cache, const char *key, bool must_confirm,
+                              rukun_error *err);
+enum rk_status rk_delete_call(struct rk_call **out, struct rukun_client *client,
+                              const char *cache, const char *key, uint64_t if_version,
+                              rukun_error *err);
+enum rk_status rk_add_call(struct rk_call **out, struct rukun_client *client,
+                           const char *cache, const char *key, int64_t delta,
+                           int64_t initial, uint64_t ttl_ms, rukun_error *err);
+/* Of an answer that found one; on RK_OK the call and the arena are the value's. */
+enum rk_status rk_value_take(rukun_value **out, struct rk_call *call,
+                             struct rk_arena *arena, struct rk_reply *reply,
+                             rukun_error *err);
+
+/* fills.c */
+struct rk_fills { /* (io) */
+    struct rk_list abandoned;
+    uint32_t count;
+};
+
+/* (io) Remembers a cancelled fill that has no response yet. Without memory, or after too
+ * many others, it is forgotten and its token expires. */
+void rk_fills_abandon(const struct rk_call *call);
+/* Releases the token of a cancelled fill that already has its response. */
+void rk_fills_release(const struct rk_call *call);
+/* Handles a response whose call has ended. */
+void rk_fills_respond(struct rukun_client *client, uint64_t rpc_id, bool is_problem,
+                      struct rk_slice body);
+void rk_fills_fini(struct rukun_client *client);
+#endif

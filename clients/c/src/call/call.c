@@ -1,0 +1,522 @@
+/* call.c - the callers' side of a call: build, hand over, wait, decode. */
+#include "call/drive.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+#include "base/alloc.h"
+#include "net/envelope.h"
+
+/* Moves the entries of a msgpack map out of it: at sending the call's own fields join them.
+ */
+static enum rk_status fields_take(struct rk_buf *fields, uint32_t *count,
+                                  const struct rk_buf *map)
+{
+    if (map->size == 0) return RK_ENOMEM;
+    struct rk_slice pairs = rk_buf_slice(map);
+    if (!rk_take_header(&pairs, RK_IN_MAP, count)) return RK_EPROTO;
+    rk_buf_append_slice(fields, pairs);
+    return rk_buf_check(fields);
+}
+
+/* Why the request has no msgpack form: the first value that is not what it is said to be.
+ */
+static enum rk_status explain(const struct rk_request *request, enum rk_status status,
+                              rukun_error *err)
+{
+    struct rk_api_error problem;
+    char name[32] = "value";
+    struct rk_value value = request->value;
+    for (uint32_t i = 0; i <= request->message_count; i++) {
+        if (value.encoding != RK_ENCODING_NONE && rk_value_check(value, &problem) != RK_OK)
+            return rk_error_set(err, problem.status, "%s: %s", name, problem.text);
+        if (i == request->message_count) break;
+        value = request->messages[i].data;
+        (void)snprintf(name, sizeof(name),
+                       request->op == RK_OP_QUEUE_ACK ? "publish[%u]"
+                       : request->is_bulk             ? "messages[%u]"
+                                                      : "message",
+                       i);
+    }
+    if (status == RK_ESIZE)
+        return rk_error_set(err, status,
+                            "request exceeds the limit of %d bytes; send less at once",
+                            RK_MSGPACK_MAX);
+    return rk_error_set(err, status, "request cannot be encoded");
+}
+
+/* Where a value has numbers that msgpack would round there are two forms: which nodes know
+ * the exact one is seen at sending. */
+static enum rk_status fields_fill(struct rk_call *call, const struct rk_request *request,
+                                  rukun_error *err)
+{
+    struct rk_buf map;
+    rk_buf_init(&map);
+    bool is_exact = rk_request_to_msgpack_exact(&map, request);
+    enum rk_status status = rk_buf_check(&map);
+    if (status == RK_OK && is_exact) {
+        status = fields_take(&call->exact, &call->exact_count, &map);
+        rk_buf_reset(&map);
+        rk_request_to_msgpack(&map, request);
+        if (status == RK_OK) status = rk_buf_check(&map);
+    }
+    if (status == RK_OK) {
+        call->depth = rk_msgpack_depth(rk_buf_slice(&map));
+        status = call->depth == UINT32_MAX
+                     ? RK_ESIZE
+                     : fields_take(&call->fields, &call->field_count, &map);
+    }
+    rk_buf_fini(&map);
+    return status == RK_OK ? RK_OK : explain(request, status, err);
+}
+
+static enum rk_status fields_fill_without_wait(struct rk_call *call,
+                                               const struct rk_request *request,
+                                               rukun_error *err)
+{
+    struct rk_request rest = *request;
+    rest.wait_ms = 0;
+    RK_UNSET(&rest, WAIT_MS);
+    return fields_fill(call, &rest, err);
+}
+
+static _Thread_local uint64_t thread_deadline_ms; /* 0: the client's counts */
+static _Thread_local rukun_retry thread_retry;
+
+uint64_t rukun_deadline_use(uint64_t deadline_ms)
+{
+    uint64_t before = thread_deadline_ms;
+    thread_deadline_ms = deadline_ms;
+    return before;
+}
+
+rukun_retry rukun_retry_use(rukun_retry retry)
+{
+    rukun_retry before = thread_retry;
+    thread_retry = retry;
+    return before;
+}
+
+uint64_t rk_deadline_ms(const struct rukun_client *client)
+{
+    return thread_deadline_ms != 0 ? thread_deadline_ms : client->default_deadline_ms;
+}
+
+static uint64_t later(uint64_t time_ms, uint64_t span_ms)
+{
+    return span_ms < UINT64_MAX - time_ms ? time_ms + span_ms : UINT64_MAX;
+}
+
+static void times_set(struct rk_call *call, uint64_t wait_ms)
+{
+    call->retry = thread_retry;
+    if (call->retry == RUKUN_RETRY_UNTIL_SETTLED &&
+        (thread_deadline_ms != 0 || !rk_op_settles(call->op)))
+        call->retry = RUKUN_RETRY_UNTIL_DEADLINE;
+    call->started_ms = rk_now_ms();
+    call->wait_until_ms = later(call->started_ms, wait_ms > 0 ? wait_ms : call->wait_ms);
+    call->deadline_ms =
+        call->retry == RUKUN_RETRY_UNTIL_SETTLED
+            ? UINT64_MAX
+            : later(later(call->started_ms, wait_ms), rk_deadline_ms(call->client));
+}
+
+static struct rk_slice subject_of(const struct rk_request *request)
+{
+    if (request->op == RK_OP_QUEUE_CONSUME) return request->topic;
+    bool has_id = rk_op_settles(request->op) && request->ids.count == 1;
+    return has_id ? request->ids.items[0] : RK_SLICE_EMPTY;
+}
+
+void rk_call_number(struct rk_call *call)
+{
+    struct rukun_client *client = call->client;
+    if (!call->is_write) return;
+    rk_list_remove(&call->open.link);
+    call->open.seq = client->calls->next_seq++;
+    rk_list_push_back(&client->calls->unanswered, &call->open.link);
+}
+
+enum rk_status rk_call_new(struct rk_call **out, struct rukun_client *client,
+                           struct rk_request *request, uint64_t wait_ms, rukun_error *err)
+{
+    *out = NULL;
+    struct rk_api_error problem;
+    memset(&problem, 0, sizeof(problem));
+    enum rk_status status = rk_request_check(request, &problem);
+    if (status != RK_OK) {
+        problem.status = status;
+        return rk_error_of_api(err, &problem);
+    }
+    const struct rk_op_info *info = rk_op_info(request->op);
+    struct rk_slice subject = subject_of(request);
+    struct rk_call *call = rk_calloc(1, sizeof(*call) + subject.size + 1);
+    if (call == NULL) return rk_error_set(err, RK_ENOMEM, "out of memory");
+    if (subject.size > 0) memcpy(call->subject, subject.data, subject.size);
+    call->client = client;
+    rk_client_retain(client);
+    rk_buf_init(&call->fields);
+    rk_buf_init(&call->exact);
+    rk_buf_init(&call->body);
+    call->op = request->op;
+    call->is_write = info->is_write || request->op == RK_OP_LIMIT_TAKE;
+    call->is_wait = request->wait_ms > 0 || request->fill_ms > 0;
+    call->wait_ms = request->wait_ms;
+    times_set(call, wait_ms);
+    status = call->wait_ms > 0 ? fields_fill_without_wait(call, request, err)
+                               : fields_fill(call, request, err);
+    if (status != RK_OK) {
+        rk_call_free(call);
+        return status;
+    }
+    pthread_mutex_lock(&client->lock);
+    call->group = rk_topology_group(client, request, info);
+    call->switches = client->topology->switches;
+    client->calls->features->created(call, request);
+    rk_call_number(call);
+    pthread_mutex_unlock(&client->lock);
+    *out = call;
+    return RK_OK;
+}
+
+void rk_call_free(struct rk_call *call)
+{
+    if (call == NULL) return;
+    struct rukun_client *client = call->client;
+    /* In the child of a fork: a thread that is not here may have had the lock. */
+    if (rk_client_check(client, NULL) != RK_OK) return;
+    client->calls->features->freed(call);
+    pthread_mutex_lock(&client->lock);
+    rk_list_remove(&call->open.link);
+    pthread_mutex_unlock(&client->lock);
+    rk_buf_fini(&call->fields);
+    rk_buf_fini(&call->exact);
+    rk_buf_fini(&call->body);
+    rk_free(call);
+    rk_client_release(client);
+}
+
+bool rk_call_try_submit(struct rk_call *call)
+{
+    struct rukun_client *client = call->client;
+    pthread_mutex_lock(&client->lock);
+    if (client->is_closed) {
+        pthread_mutex_unlock(&client->lock);
+        return false;
+    }
+    bool is_first =
+        rk_list_is_empty(&client->calls->submitted) && !client->drive.is_starting;
+    rk_list_push_back(&client->calls->submitted, &call->submit);
+    pthread_mutex_unlock(&client->lock);
+    if (is_first) rk_client_wake(client);
+    return true;
+}
+
+void rk_call_submit(struct rk_call *call)
+{
+    if (!rk_call_try_submit(call)) rk_io_finish(call, RK_ECLOSED, "client is closed");
+}
+
+void rk_call_abandon(struct rk_call *call)
+{
+    bool is_known = call->is_abandoned;
+    call->is_abandoned = true;
+    if (!call->is_done && !is_known)
+        rk_list_push_back(&call->client->calls->abandoned, &call->abandon);
+}
+
+bool rk_call_has_wait_left(const struct rk_call *call)
+{
+    return call->wait_until_ms > later(call->started_ms, call->wait_ms) &&
+           call->wait_until_ms > rk_now_ms();
+}
+
+void rk_call_again(struct rk_call *call)
+{
+    struct rukun_client *client = call->client;
+    uint64_t now = rk_now_ms();
+    call->started_ms = now;
+    call->was_sent = false;
+    call->attempts = 0;
+    call->unsure_count = 0;
+    call->retry_ms = 0;
+    call->last_status = RK_OK;
+    call->last_text[0] = '\0';
+    rk_buf_reset(&call->body);
+    pthread_mutex_lock(&client->lock);
+    call->is_done = false;
+    bool is_abandoned = call->is_abandoned; /* as it ended */
+    if (is_abandoned) rk_list_push_back(&client->calls->abandoned, &call->abandon);
+    rk_call_number(call);
+    client->calls->features->repeated(call);
+    pthread_mutex_unlock(&client->lock);
+    rk_io_queue(call);
+    if (is_abandoned) rk_client_wake(client);
+}
+
+static void left_done(struct rk_call *call, void *context);
+
+/* Continues a resumable call that got no response. It keeps its number, so the cluster
+ * applies it at most once. */
+static bool resume(struct rk_call *call)
+{
+    struct rukun_client *client = call->client;
+    bool is_unanswered = call->status == RK_ECANCELLED || call->status == RK_EUNKNOWN ||
+                         call->status == RK_EUNAVAILABLE || call->status == RK_ECONNECT;
+    if (!call->is_resumable || !is_unanswered) return false;
+    pthread_mutex_lock(&client->lock);
+    call->is_resumable = call->is_done = call->has_caller = false;
+    call->is_abandoned = false;
+    call->waiter = NULL;
+    client->calls->features->repeated(call);
+    pthread_mutex_unlock(&client->lock);
+    call->started_ms = rk_now_ms();
+    rk_call_start_persistent(call, left_done, NULL);
+    return true;
+}
+
+/* Ends a cancelled call. Messages or a fill token that arrived meanwhile are released. */
+static void left_done(struct rk_call *call, void *context)
+{
+    (void)context;
+    if (resume(call)) return;
+    if (call->status == RK_OK && !call->is_problem)
+        call->client->calls->features->discarded(call);
+    rk_call_free(call);
+}
+
+static enum rk_status run(struct rk_call *call, rukun_error *err)
+{
+    struct rukun_client *client = call->client;
+    struct rk_latch waiter = {0};
+    call->waiter = &waiter;
+    call->has_caller = true;
+    pthread_mutex_lock(&client->lock);
+    uint64_t interrupts = client->interrupts;
+    pthread_mutex_unlock(&client->lock);
+    bool is_driving = rk_drive_begin(client);
+    rk_call_submit(call);
+    if (is_driving) rk_drive_run(client, &waiter);
+    pthread_mutex_lock(&client->lock);
+    bool is_undoable = call->op == RK_OP_QUEUE_CONSUME || rk_call_is_fill(call);
+    bool is_taken = rk_latch_wait(&waiter, client, interrupts, is_undoable);
+    rk_drive_end(client);
+    bool is_done = waiter.is_done;
+    if (!is_taken) { /* the I/O thread frees it */
+        call->waiter = NULL;
+        call->done = left_done;
+        rk_call_abandon(call);
+    }
+    bool is_unknown = call->was_sent || call->is_resumable;
+    pthread_mutex_unlock(&client->lock);
+    if (is_taken) return RK_OK;
+    if (is_done)
+        left_done(call, NULL);
+    else
+        rk_client_wake(client);
+    (void)rk_error_set(err, RK_ECANCELLED, "cancelled by the caller");
+    if (is_unknown) rk_error_set_unknown(err);
+    return RK_ECANCELLED;
+}
+
+/* What this client has seen: later reads are not older. */
+static void position_take(struct rukun_client *client, const struct rk_reply *reply)
+{
+    struct rk_position_item one;
+    struct rk_position position = rk_reply_position(reply, &one);
+    if (position.history == 0) return;
+    pthread_mutex_lock(&client->lock);
+    if (client->calls->position_history != reply->position_history) {
+        memset(client->calls->positions, 0, sizeof(client->calls->positions));
+        client->calls->position_history = reply->position_history;
+    }
+    for (uint32_t i = 0; i < position.count; i++) {
+        if (position.items[i].group >= RK_GROUPS_MAX) continue;
+        uint64_t *at = &client->calls->positions[position.items[i].group];
+        if (position.items[i].index > *at) *at = position.items[i].index;
+    }
+    pthread_mutex_unlock(&client->lock);
+}
+
+/* Whether this rejection comes from applying the request. The cluster gives every attempt
+ * under one number the same result, so it also covers earlier attempts. Any other error,
+ * such as a revoked token or a full node, describes the last attempt only. */
+static bool is_result_of_apply(enum rk_status status)
+{
+    switch (status) {
+    case RK_EEXIST:
+    case RK_EHELD:
+    case RK_ETIMEOUT:
+    case RK_EDEADLOCK:
+    case RK_ENOTOWNER:
+    case RK_ESTALE:
+    case RK_EGONE:
+    case RK_ESESSION:
+    case RK_EVERSION:
+    case RK_EFENCE:
+    case RK_EVOID:
+    case RK_EPAUSED: return true;
+    default: return false;
+    }
+}
+
+enum rk_status rk_call_decode(struct rk_call *call, struct rk_arena *arena,
+                              struct rk_reply *reply)
+{
+    memset(reply, 0, sizeof(*reply));
+    reply->op = call->op;
+    if (call->status != RK_OK) {
+        reply->status = call->status;
+        (void)snprintf(reply->text, sizeof(reply->text), "%s", call->text);
+        reply->outcome =
+            call->status == RK_EUNKNOWN ? RK_OUTCOME_UNKNOWN : RK_OUTCOME_NOT_DONE;
+    } else {
+        enum rk_status status = rk_reply_from_msgpack(reply, call->op, call->is_problem,
+                                                      rk_buf_slice(&call->body), arena);
+        if (status != RK_OK) return status;
+        position_take(call->client, reply);
+    }
+    if (reply->status != RK_OK && call->is_write && call->unsure_count > 0 &&
+        !is_result_of_apply(reply->status))
+        reply->outcome = RK_OUTCOME_UNKNOWN;
+    call->client->calls->features->decoded(call, reply);
+    return RK_OK;
+}
+
+enum rk_status rk_call_value(const struct rukun_client *client, struct rk_value *value,
+                             struct rk_arena *arena)
+{
+    bool is_document =
+        value->encoding == RK_ENCODING_JSON || value->encoding == RK_ENCODING_MSGPACK;
+    if (!is_document || value->encoding == client->values) return RK_OK;
+    struct rk_value converted;
+    enum rk_status status = rk_value_convert(&converted, *value, client->values, arena);
+    if (status == RK_OK) *value = converted;
+    return status == RK_ECONVERT ? RK_OK : status;
+}
+
+rukun_status rukun_message_check(const rukun_message *message, rukun_error *err)
+{
+    if (message == NULL || (message->data == NULL && message->size != 0) ||
+        message->encoding < RUKUN_JSON || message->encoding > RUKUN_RAW)
+        return (rukun_status)rk_error_set(err, RK_EINVAL,
+                                          "message is NULL or has an invalid encoding");
+    struct rk_api_error problem;
+    struct rk_value value = {rk_slice_of(message->data, message->size),
+                             (uint8_t)message->encoding};
+    if (rk_value_check(value, &problem) == RK_OK) return RUKUN_OK;
+    return (rukun_status)rk_error_of_api(err, &problem);
+}
+
+enum rk_status rk_error_of_reply(rukun_error *err, const struct rk_call *call,
+                                 const struct rk_reply *reply)
+{
+    enum rk_status status = reply->status;
+    (void)rk_error_set(err, status, "%s",
+                       reply->text[0] != '\0' ? reply->text
+                                              : rk_status_info(status)->title);
+    if (err == NULL || err->struct_size < sizeof(*err)) return status;
+    err->request_id = call->open.seq;
+    err->outcome =
+        reply->outcome == RK_OUTCOME_UNKNOWN ? RUKUN_OUTCOME_UNKNOWN : RUKUN_NOT_DONE;
+    err->retry_after_ms = reply->retry_after_ms;
+    (void)snprintf(err->node, sizeof(err->node), "%s", call->last_node);
+    (void)snprintf(err->field, sizeof(err->field), "%.*s", (int)reply->field.size,
+                   (const char *)reply->field.data);
+    return status;
+}
+
+enum rk_status rk_call_result(struct rk_call *call, struct rk_arena *arena,
+                              struct rk_reply *reply, rukun_error *err)
+{
+    enum rk_status status = rk_call_decode(call, arena, reply);
+    if (status == RK_OK)
+        return reply->status == RK_OK ? RK_OK : rk_error_of_reply(err, call, reply);
+    (void)rk_error_set(err, status, "cannot decode the node's response");
+    if (call->is_write) rk_error_set_unknown(err);
+    return status;
+}
+
+static enum rk_status finish(struct rk_call *call, struct rk_arena *arena,
+                             struct rk_reply *reply, rukun_error *err)
+{
+    enum rk_status status = run(call, err);
+    if (status != RK_OK) return status; /* abandoned: not ours any more */
+    status = rk_call_result(call, arena, reply, err);
+    if (status == RK_OK) return RK_OK;
+    if (resume(call))
+        rk_error_set_unknown(err);
+    else
+        rk_call_free(call);
+    return status;
+}
+
+enum rk_status rk_call_wait(struct rk_call *call, struct rk_arena *arena,
+                            struct rk_reply *reply, rukun_error *err)
+{
+    struct rukun_client *client = call->client;
+    if (client->on_call == NULL) return finish(call, arena, reply, err);
+    enum rk_op op = call->op;
+    uint64_t began_us = rk_hook_begin(client);
+    rukun_error own;
+    rukun_error_init(&own);
+    enum rk_status status = finish(call, arena, reply, &own);
+    if (status != RK_OK) rk_error_copy(err, &own);
+    rk_hook_report(client, op, began_us, status, &own);
+    return status;
+}
+
+enum rk_status rk_call_wait_status(struct rk_call *call, rukun_error *err)
+{
+    struct rk_arena arena;
+    rk_arena_init(&arena);
+    struct rk_reply reply;
+    enum rk_status status = rk_call_wait(call, &arena, &reply, err);
+    if (status == RK_OK) rk_call_free(call);
+    rk_arena_fini(&arena);
+    return status;
+}
+
+enum rk_status rk_call_run(struct rk_call **out, struct rukun_client *client,
+                           struct rk_request *request, uint64_t wait_ms,
+                           struct rk_arena *arena, struct rk_reply *reply, rukun_error *err)
+{
+    *out = NULL;
+    struct rk_call *call = NULL;
+    enum rk_status status = rk_call_new(&call, client, request, wait_ms, err);
+    if (status != RK_OK) return status;
+    status = rk_call_wait(call, arena, reply, err);
+    if (status == RK_OK) *out = call;
+    return status;
+}
+
+/* The call is the library's own, whatever the thread has set for its calls. */
+static void start(struct rk_call *call, uint64_t deadline_ms, rk_call_done done,
+                  void *context)
+{
+    call->deadline_ms = deadline_ms;
+    call->retry = RUKUN_RETRY_UNTIL_DEADLINE;
+    call->done = done;
+    call->done_context = context;
+    rk_call_submit(call);
+}
+
+void rk_call_start_background(struct rk_call *call, rk_call_done done, void *context)
+{
+    start(call, call->started_ms + call->client->default_deadline_ms, done, context);
+}
+
+void rk_call_start_persistent(struct rk_call *call, rk_call_done done, void *context)
+{
+    start(call, UINT64_MAX, done, context);
+}
+
+enum rk_status rk_call_background(struct rukun_client *client, struct rk_request *request,
+                                  rk_call_done done, void *context)
+{
+    struct rk_call *call = NULL;
+    enum rk_status status = rk_call_new(&call, client, request, 0, NULL);
+    if (status == RK_OK) rk_call_start_background(call, done, context);
+    return status;
+}

@@ -1,0 +1,48 @@
+/* queue.h - builds the calls of queues and reads their responses, for both the blocking and
+ * the non-blocking interface. */
+#ifndef RUKUN_QUEUE_QUEUE_H
+#define RUKUN_QUEUE_QUEUE_H
+
+#include "call/call.h"
+
+/* queue.c. An error leaves *out as it is. */
+enum rk_status rk_publish_call(struct rk_call **out, struct rukun_client *client,
+                               const char *topic, const rukun_message *message,
+                               const rukun_publish_opts *opts, rukun_error *err);
+enum rk_status rk_publish_many_call(struct rk_call **out, struct rukun_client *client,
+                                    const char *topic, const rukun_message *messages,
+                                    size_t count, const rukun_publish_opts *opts,
+                                    rukun_error *err);
+/* The message with its options and headers. It borrows from both, and from the arena. */
+enum rk_status rk_message_fill(struct rk_message_in *out, const rukun_message *message,
+                               const rukun_publish_opts *opts, struct rk_arena *arena,
+                               rukun_error *err);
+/* A long wait takes several requests; see rk_call_has_wait_left. */
+enum rk_status rk_consume_call(struct rk_call **out, struct rukun_client *client,
+                               const char *topic, const rukun_consume_opts *opts,
+                               rukun_error *err);
+/* settle.c: ack, nack, extend, return. ms: of the delay (RUKUN_WAIT_FOREVER: the topic's),
+ * or the timeout. */
+enum rk_status rk_settle_call(struct rk_call **out, struct rukun_client *client,
+                              enum rk_op op, const char *id, uint64_t ms, rukun_error *err);
+enum rk_status rk_ack_publish_call(struct rk_call **out, struct rukun_client *client,
+                                   const char *id, const rukun_message *job_result,
+                                   const rukun_follow_up *follow_ups, size_t count,
+                                   rukun_error *err);
+/* failure.c: see rukun_queue_fail. */
+enum rk_status rk_fail_call(struct rk_call **out, struct rukun_client *client,
+                            const char *id, uint64_t delay_ms, const char *reason,
+                            rukun_error *err);
+/* out has room for RUKUN_ID_SIZE bytes. */
+enum rk_status rk_id_take(char *out, struct rk_slice id, rukun_error *err);
+/* On RK_OK the call and what is in the arena are the deliveries'. */
+enum rk_status rk_deliveries_take(rukun_deliveries **out, struct rk_call *call,
+                                  struct rk_arena *arena, const struct rk_reply *reply,
+                                  rukun_error *err);
+struct rk_call *rk_deliveries_call(const rukun_deliveries *deliveries);
+
+/* Nobody takes the messages in this answer to a consume: others get them at once. done (may
+ * be NULL) frees the call that tells so. False: there is nothing to tell, or no memory. */
+bool rk_queue_hand_back(struct rukun_client *client, struct rk_slice body,
+                        rk_call_done done, void *context);
+#endif

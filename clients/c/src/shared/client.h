@@ -1,0 +1,95 @@
+/* client.h - what all layers of librukun share: the client, its mutex and its event loop.
+ *
+ * There are two kinds of threads. Callers build a call, submit it and wait for it. The I/O
+ * thread owns everything marked (io). Whatever both use is guarded by client->lock and
+ * marked (lock). Each layer keeps its state in a struct that lower layers cannot see. */
+#ifndef RUKUN_SHARED_CLIENT_H
+#define RUKUN_SHARED_CLIENT_H
+
+#include "base/random.h"
+#include "shared/error.h"
+#include "util/platform.h"
+#include "util/process.h"
+
+#include <stdatomic.h>
+
+/* Who runs the loop: see call/drive.c (lock). */
+struct rk_drive {
+    pthread_cond_t back;   /* the thread waits for it here while it is lent */
+    atomic_bool is_lent;   /* to callers, one at a time */
+    atomic_bool is_wanted; /* back, as soon as nobody runs it */
+    bool is_driven;        /* by a caller */
+    bool is_starting;      /* who will take in what is submitted without being woken */
+    uint32_t callers;      /* that block now */
+    uint32_t alone;        /* calls in a row without another one beside or time between */
+    uint64_t ended_ms;     /* the last one */
+    uint64_t count;
+};
+
+struct rukun_client {
+    atomic_int references;
+    void (*destroy)(struct rukun_client *client);
+    uint64_t process; /* rukun_process_id() */
+    char name[128];
+    char session_name[328]; /* also has the process and the host */
+    char id[40];            /* of requests: random */
+    uint64_t session_ttl_ms;
+    uint64_t default_deadline_ms;
+    bool is_forwarding;
+    enum rk_encoding values; /* the form in which callers want them */
+    int (*interrupted)(void *context);
+    void (*on_state)(void *context, const rukun_connection *connection);
+    void (*on_call)(void *context, const rukun_call_info *call);
+    void (*on_token_needed)(void *context, rukun_client *client);
+    void *context;
+
+    pthread_t thread;
+    bool has_thread;
+    struct rk_wakeup wakeup;
+    pthread_mutex_t lock;
+    pthread_cond_t changed; /* topology learnt, session opened, closed */
+
+    /* (lock) */
+    struct rk_drive drive;
+    bool is_closing;
+    bool is_closed;
+    uint64_t interrupts;
+
+    /* (io) */
+    struct event_base *base;
+    struct event *timer;
+    struct rk_random random;
+
+    struct rk_transport *transport;
+    struct rk_topology *topology;
+    struct rk_discovery *discovery;
+    struct rk_health *health;
+    struct rk_calls *calls;
+    struct rk_session *session;
+    struct rk_keepalives *keepalives;
+    struct rk_fills *fills;
+    struct rk_near_stream *near;
+    struct rk_locks *locks;
+};
+
+static inline uint64_t rk_sooner(uint64_t a_ms, uint64_t b_ms)
+{
+    return a_ms < b_ms ? a_ms : b_ms;
+}
+
+void rk_client_retain(struct rukun_client *client);
+void rk_client_release(struct rukun_client *client);
+enum rk_status rk_client_check(const struct rukun_client *client, rukun_error *err);
+/* Makes the I/O thread run an iteration of its loop. */
+void rk_client_wake(struct rukun_client *client);
+bool rk_client_is_closing(struct rukun_client *client);
+
+/* latch.c */
+/* (lock) The end has come. Gives the lock up. */
+void rk_latch_open(struct rk_latch *waiter, struct rukun_client *client);
+/* (lock) Until the end, or for a while. */
+void rk_latch_sleep(struct rk_latch *waiter, struct rukun_client *client);
+/* (lock) False if the call is interrupted before its end or, if is_undoable, after it. */
+bool rk_latch_wait(struct rk_latch *waiter, struct rukun_client *client,
+                   uint64_t interrupts, bool is_undoable);
+#endif

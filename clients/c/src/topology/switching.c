@@ -1,0 +1,61 @@
+/* switching.c - decides whether a different cluster is the successor of the client's. */
+#include "topology/discovery.h"
+
+#include <string.h>
+
+enum {
+    SILENCE_MS = 2000,  /* long enough to dial every known address several times */
+    ORIGIN_DIGITS = 16, /* of a cluster ID, which a restore keeps */
+};
+
+static bool is_member_responding(const struct rukun_client *client)
+{
+    const struct rk_transport *transport = client->transport;
+    for (uint32_t i = 0; i < transport->link_count; i++)
+        if (transport->links[i]->state == RK_LINK_READY) return true;
+    return rk_now_ms() < client->discovery->member_ms + SILENCE_MS;
+}
+
+static bool was_left(const struct rk_discovery *discovery, const char *cluster)
+{
+    for (uint32_t i = 0; i < RK_CLUSTERS_LEFT_MAX; i++)
+        if (strcmp(discovery->left[i], cluster) == 0) return true;
+    return false;
+}
+
+static bool advertises(const struct rk_topology *topology, const char *address)
+{
+    for (uint32_t i = 0; i < topology->node_count; i++)
+        if (strcmp(topology->nodes[i].rpc, address) == 0) return true;
+    return false;
+}
+
+/* Counting the nodes rules out an empty node behind an address that all nodes share. */
+static bool has_replaced_all(const struct rukun_client *client,
+                             const struct rk_topology *other)
+{
+    const struct rk_topology *own = client->topology;
+    const struct rk_discovery *discovery = client->discovery;
+    bool has_addresses = true, has_endpoints = true;
+    for (uint32_t i = 0; i < own->node_count; i++)
+        has_addresses &= advertises(other, own->nodes[i].rpc);
+    for (uint32_t i = 0; i < discovery->endpoint_count; i++)
+        has_endpoints &= strcmp(discovery->endpoints[i].cluster, other->cluster) == 0;
+    return other->node_count >= own->node_count && (has_addresses || has_endpoints);
+}
+
+const char *rk_switch_objection(struct rukun_client *client,
+                                const struct rk_topology *other)
+{
+    const struct rk_topology *own = client->topology;
+    bool is_related = strncmp(own->cluster, other->cluster, ORIGIN_DIGITS) == 0;
+    bool is_successor =
+        is_related ? other->restored_at != 0 && other->restored_at >= own->restored_at
+                   : has_replaced_all(client, other);
+    if (!is_successor || was_left(client->discovery, other->cluster))
+        return "the node does not belong to this client's cluster; to use its cluster, "
+               "open a new client";
+    return is_member_responding(client)
+               ? "the node does not belong to this client's cluster"
+               : NULL;
+}
