@@ -151,6 +151,23 @@ function pages.retried()
     refused("version_mismatch", cache:put("version_mismatch", 1))
 end
 
+-- The test replaces the cluster at the only endpoint, and the token in the file, between calls.
+function pages.connection()
+    local seen = {}
+    local own = resty.new({
+        endpoints = ngx.var.arg_nodes, token_file = ngx.var.arg_file, deadline = 30,
+        on_state = function(connection) seen[#seen + 1] = connection.switches end,
+        on_call = function(call) seen[#seen + 1] = call.operation .. " " .. call.outcome end,
+    })
+    local lock = assert(own:lock("a", { lease = 600 }))
+    same(seen, { 0, "lock.acquire done" })
+    while own:connection().switches == 0 do
+        assert(own:queue("beat"):publish(1))
+        ngx.sleep(0.05)
+    end
+    same({ seen[#seen - 1], own:connection().state, lock:left() }, { 1, "connected", 0 })
+end
+
 return function(endpoints)
     client = client or resty.new({ endpoints = endpoints, deadline = 20 })
     pages[ngx.var.uri:sub(2)]()

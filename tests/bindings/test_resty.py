@@ -3,12 +3,14 @@
 import os
 import pathlib
 import re
+import secrets
 import shutil
 import socket
 import subprocess
 import threading
 import urllib.error
 import urllib.request
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from harness.authority import Authority
@@ -191,3 +193,25 @@ def test_each_call_is_done_once_while_nodes_die(nginx, cluster):
     for thread in threads:
         thread.join(60)
     assert sorted(counted) == list(range(1, 161))
+
+
+def test_a_client_follows_a_replaced_cluster_with_a_new_token(nginx, tmp_path):
+    file = tmp_path / "token"
+
+    def start():
+        node.extra = ["--admin-token-file", file]
+        file.write_text(token := f"root.{secrets.token_hex(32)}")
+        node.start()
+        return {"Authorization": f"Bearer {token}"}
+
+    with Cluster(1, start=False) as cluster, ThreadPoolExecutor(1) as pool:
+        node = cluster["n1"]
+        headers = start()
+        cluster.wait_ready()
+        page = pool.submit(nginx.get, f"connection?nodes={node.http}&file={file}")
+        wait_until(lambda: node.post("/queue/stats", {"topic": "beat"},
+                                     headers=headers).status == 200)
+        node.kill()
+        node.wipe()
+        start()
+        assert page.result() == "done\n", nginx.log()

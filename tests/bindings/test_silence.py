@@ -19,6 +19,8 @@ def test_long_waits_stay_where_they_are(node, client):
 def test_a_silent_node_is_left(node, client):
     """One that does not answer the question either; the call comes again, with its number."""
     node.answers |= {"cache.put": SILENCE, "lock.info": SILENCE}
+    answer = node.answer
+    node.answer = lambda name, fields: SILENCE if name == "cluster.info" else answer(name, fields)
     thread = threading.Thread(target=lambda: client.cache().put("k", 1), daemon=True)
     thread.start()
     first, second = node.wait_asked("cache.put", 2, 3)[:2]

@@ -29,8 +29,14 @@ def test_a_grant_after_the_session_has_expired(sdk: Sdk, kind: str) -> None:
     successor = sdk.connect().lock(name)
     keepalives.release()
     grant.release()
-    assert command.error().code == ("lost" if shared else "session_expired")
+    if shared:
+        assert command.error().code == "lost"
+    else:
+        sdk.wait_for_waiters(name, 1)  # under a new session
+        assert not command.finished.is_set()
     assert sdk.holders(name) == [successor.fence]
+    successor.release()
+    assert shared or Lock(command).fence > successor.fence
     assert client.lock(sdk.name("next")).is_held
 
 

@@ -12,7 +12,7 @@ from harness.redis_server import Redis
 from harness.rukun_cluster import Cluster
 
 PACKAGES = ["pytest", "pytest-rerunfailures", "pytest-subtests", "pytest-timeout", "pydantic",
-            "redis", "gevent", "eventlet", "msgpack", "django-tasks==0.12.0",
+            "redis", "gevent", "eventlet", "msgpack", "django-tasks==0.12.0", "opentelemetry-sdk",
             *(f"{name}=={version}" for name, version in VERSIONS.items())]
 
 

@@ -47,7 +47,7 @@ function calls.with_retry(retry, call, ...)
     return restore_retry(pcall(call, ...))
 end
 
-local function same(...) return ... end return ... end
+local function same(...) return ... end
 local function done(result, ...) if result == nil then return nil, ... end return true end
 local function first(ids, ...) if ids == nil then return nil, ... end return ids[1] end
 local function found(value, ...) if value == 0 then return nil end return value, ... end

@@ -269,13 +269,14 @@ local function travel(self, operation, name, next_body, ends)
         local left_ms = math.floor((ends - now()) * 1000)
         if left_ms <= 0 then break end
         local address, body, authorization = choose(self, name), next_body(), self.authorization
+        local expected = self.cluster:expected()
         local head = table.concat({
             path, HEAD, self.authorization, "Content-Length: ", #body, "\r\nRukun-Deadline-Ms: ",
-            left_ms, "\r\nRukun-Cluster: ", self.cluster:expected(), "\r\n",
+            left_ms, "\r\nRukun-Cluster: ", expected, "\r\n",
             is_forwarding and "" or "Rukun-Forward: off\r\n" })
         local status, headers, text = ask(self, address, head, body, left_ms)
         local answer = status and json.decode(text)
-        if status and self.cluster:responded(address, headers["rukun-cluster"]) then
+        if status and self.cluster:responded(address, headers["rukun-cluster"], expected) then
             self.down, self.groups, self.group_count, self.leaders = {}, {}, 0, {}
         elseif not status and text.is_kept then
             is_lost = true -- it had ended meanwhile, which says nothing of the node: again
@@ -283,7 +284,7 @@ local function travel(self, operation, name, next_body, ends)
             is_lost = is_lost or text.is_lost
             problem = address .. ": " .. tostring(headers)
             avoid(self, address)
-            self.cluster:failed(problem)
+            self.cluster:failed(address, problem)
             is_forwarding = true
             ngx.sleep(0.02)
         elseif not answer then
@@ -299,7 +300,7 @@ local function travel(self, operation, name, next_body, ends)
             -- A node that was removed, or is cut off from the others, responds like this forever.
             if answer.code == "unavailable" or answer.code == "unknown_outcome" then
                 avoid(self, address)
-                self.cluster:failed(problem)
+                self.cluster:failed(address, problem)
             end
             ngx.sleep(math.min(0.1, left_ms / 1000))
         elseif status == 401 and self.get_token and

@@ -8,6 +8,8 @@ local UNAVAILABLE_SECONDS = 2
 local SILENCE_SECONDS = 2 -- of the own cluster, before the client follows another one
 local ORIGIN_DIGITS = 16 -- of a cluster ID, which a restore keeps
 
+local NOBODY = { nodes = 0 }
+
 local Cluster = {}
 Cluster.__index = Cluster
 
@@ -31,7 +33,8 @@ function Cluster:served()
 end
 
 --- An attempt has found no node that serves.
-function Cluster:failed(reason)
+function Cluster:failed(address, reason)
+    self.responders[address] = self.responders[address] or NOBODY
     self.trouble_since = self.trouble_since or now()
     self.silent_since = self.silent_since or now()
     if self.state ~= "unavailable" and now() >= self.trouble_since + UNAVAILABLE_SECONDS then
@@ -46,20 +49,35 @@ local function is_successor(self, other)
         return other.restored_at > 0 and other.restored_at >= own.restored_at
     end
     for _, address in ipairs(self.endpoints) do
-        if self.responders[address] ~= other.id then return false end
+        if (self.responders[address] or NOBODY).id ~= other.id then return false end
     end
     return other.nodes >= own.nodes
 end
 
---- Takes the Rukun-Cluster header of a response. Returns true if the client has switched.
-function Cluster:responded(address, header)
+-- A cluster with fewer nodes than the client has endpoints may be an empty node at one of them.
+-- The client then asks all endpoints, and joins the largest cluster.
+local function join(self)
+    local largest, is_complete = NOBODY, true
+    for _, address in ipairs(self.endpoints) do
+        local responder = self.responders[address]
+        is_complete = is_complete and responder ~= nil
+        if responder and responder.nodes > largest.nodes then largest = responder end
+    end
+    if is_complete or largest.nodes >= #self.endpoints then self.own = largest end
+end
+
+--- Takes the Rukun-Cluster header of a response to a request that expected this cluster. Returns
+--- true if the node has rejected the request only because the client had not joined its cluster.
+function Cluster:responded(address, header, expected)
     local id, nodes, restored_at = (header or ""):match("^(%x+);nodes=(%d+);restored_at=(%d+)")
     if not id then return false end
     local other = { id = id, nodes = tonumber(nodes), restored_at = tonumber(restored_at) }
-    self.responders[address] = id
-    if not self.own or self.own.id == id then
+    self.responders[address] = other
+    if not self.own then join(self) end
+    if not self.own then return true end
+    if self.own.id == id then
         self.own, self.silent_since = other, nil
-        return false
+        return expected ~= id and expected ~= "*"
     end
     if not self.silent_since or now() < self.silent_since + SILENCE_SECONDS or
         not is_successor(self, other) then
@@ -74,7 +92,7 @@ end
 
 --- The value of the Rukun-Cluster header of a request.
 function Cluster:expected()
-    return self.own and self.own.id or "*"
+    return self.own and self.own.id or #self.endpoints == 1 and "*" or "none"
 end
 
 return function(endpoints, on_state)

@@ -10,7 +10,7 @@ import threading
 import types
 import weakref
 from collections.abc import Callable, Generator, Iterable
-from typing import Any
+from typing import Any, Literal
 
 from . import _rukun, errors, grants, greenlets, losses, paging, process, records, schedule, values
 from .cache import Cache
@@ -90,6 +90,8 @@ class Client:
 
     connect: False: connects with the first call, and anew in each process that uses it. So a
         module can make it before the cluster is up, and before a server forks its workers.
+        "background": connects now, without waiting. Unlike with False, a wait for a lock or a
+        message continues however late the cluster comes up.
 
     CannotConnect: no endpoint answered within the deadline.
 
@@ -99,7 +101,8 @@ class Client:
     def __init__(self, endpoints: str | Iterable[str] | None = None, *,
                  name: str | None = None, token: str | Callable[[], str] | None = None,
                  session_ttl: Duration = 10.0, deadline: Duration = 10.0, forward: bool = True,
-                 connect: bool = True, ca: str | os.PathLike[str] | None = None,
+                 connect: bool | Literal["background"] = True,
+                 ca: str | os.PathLike[str] | None = None,
                  cert: str | os.PathLike[str] | None = None,
                  key: str | os.PathLike[str] | None = None,
                  serializer: Serializer | None = None,
@@ -112,7 +115,8 @@ class Client:
             endpoints = ",".join(values.texts(endpoints, "endpoints"))
         self._options = values.options(
             endpoints=endpoints, name=name, token=None if callable(token) else token,
-            forward=forward, lazy=not connect,
+            forward=forward, lazy=not connect or connect == "background",
+            must_connect=not connect,
             **{what: None if file is None else os.fspath(file)
                for what, file in (("ca", ca), ("cert", cert), ("key", key),
                                   ("token_file", token_file))},

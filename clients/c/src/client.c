@@ -111,6 +111,7 @@ static enum rk_status options_take(struct rukun_client *client, const rukun_opti
     client->values = (enum rk_encoding)opts->values;
     client->is_forwarding = opts->forward != 0;
     client->interrupted = opts->interrupted;
+    client->must_connect = opts->must_connect != 0;
     client->on_state = opts->on_state;
     client->on_call = opts->on_call;
     client->on_token_needed = opts->on_token_needed;

@@ -114,12 +114,12 @@ static void times_set(struct rk_call *call, uint64_t wait_ms)
     if (call->retry == RUKUN_RETRY_UNTIL_SETTLED &&
         (thread_deadline_ms != 0 || !rk_op_settles(call->op)))
         call->retry = RUKUN_RETRY_UNTIL_DEADLINE;
+    call->connect_ms = rk_deadline_ms(call->client);
     call->started_ms = rk_now_ms();
     call->wait_until_ms = later(call->started_ms, wait_ms > 0 ? wait_ms : call->wait_ms);
-    call->deadline_ms =
-        call->retry == RUKUN_RETRY_UNTIL_SETTLED
-            ? UINT64_MAX
-            : later(later(call->started_ms, wait_ms), rk_deadline_ms(call->client));
+    call->deadline_ms = call->retry == RUKUN_RETRY_UNTIL_SETTLED
+                            ? UINT64_MAX
+                            : later(later(call->started_ms, wait_ms), call->connect_ms);
 }
 
 static struct rk_slice subject_of(const struct rk_request *request)

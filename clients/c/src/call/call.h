@@ -73,6 +73,7 @@ struct rk_call {
     uint64_t wait_ms;
     uint64_t wait_until_ms;   /* UINT64_MAX: forever */
     uint64_t deadline_ms;     /* monotonic; UINT64_MAX: none */
+    uint64_t connect_ms;      /* the deadline without the wait, as a duration */
     uint64_t denied_until_ms; /* a limit.take is repeated after a denial until then */
     /* (io) */
     uint64_t rpc_id;

@@ -153,8 +153,10 @@ static void give_up_connecting(struct rk_call *call)
 {
     rukun_error err;
     rukun_error_init(&err);
-    enum rk_status status = rk_failure_report(&call->client->transport->failure,
-                                              call->deadline_ms - call->started_ms, &err);
+    uint64_t span_ms = call->client->must_connect ? call->connect_ms
+                                                  : call->deadline_ms - call->started_ms;
+    enum rk_status status =
+        rk_failure_report(&call->client->transport->failure, span_ms, &err);
     rk_io_finish(call, status, err.message);
 }
 
@@ -195,13 +197,15 @@ static void give_up_with_fallback(struct rk_list *calls)
 }
 
 /* Ends the calls that are not to wait for their deadline. */
-static void give_up_early(struct rukun_client *client)
+static void give_up_early(struct rukun_client *client, uint64_t now)
 {
     const struct rk_transport *transport = client->transport;
     if (!transport->failure.has_cluster) {
         rk_list_each_safe (at, &client->calls->queued) {
             struct rk_call *call = RK_CONTAINER(at, struct rk_call, link);
-            if (rk_failure_is_final(&transport->failure, call->started_ms))
+            bool is_late = client->must_connect && now > call->started_ms &&
+                           now - call->started_ms >= call->connect_ms;
+            if (is_late || rk_failure_is_final(&transport->failure, call->started_ms))
                 give_up_connecting(call);
         }
     }
@@ -252,7 +256,7 @@ void rk_io_turn(struct rukun_client *client, bool is_thread)
     rk_discovery_tick(client, now);
     rk_health_update(client, now);
     if (is_thread) rk_health_report(client);
-    give_up_early(client);
+    give_up_early(client, now);
     client->calls->features->tick(client, now, is_thread);
     rk_nodes_tick(client, now);
     rk_route_pump(client, now);

@@ -36,6 +36,7 @@ struct rukun_client {
     uint64_t session_ttl_ms;
     uint64_t default_deadline_ms;
     bool is_forwarding;
+    bool must_connect;
     enum rk_encoding values; /* the form in which callers want them */
     int (*interrupted)(void *context);
     void (*on_state)(void *context, const rukun_connection *connection);

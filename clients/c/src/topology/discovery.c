@@ -65,6 +65,12 @@ bool rk_discovery_add(struct rukun_client *client, const struct rk_endpoint *end
     return endpoint->is_http ? use_http(client, known) : use_rpc(client, known->address);
 }
 
+void rk_discovery_failed(struct rukun_client *client, const char *address)
+{
+    struct rk_known_endpoint *endpoint = rk_discovery_find(client, address);
+    if (endpoint != NULL) endpoint->has_failed = true;
+}
+
 /* The protocol of an endpoint is settled once a cluster has responded there. */
 static bool is_protocol_open(const struct rk_known_endpoint *endpoint)
 {
@@ -181,7 +187,9 @@ static void on_found(void *context, struct addrinfo *found, const char *why)
     learner->lookup = NULL;
     learner->found = found;
     learner->next = found;
-    if (found == NULL) note(learner, why);
+    if (found != NULL) return;
+    note(learner, why);
+    rk_discovery_failed(learner->client, learner->address);
 }
 
 static void hang_up(struct rk_learner *learner)
@@ -208,6 +216,7 @@ static void learner_tick(struct rk_learner *learner, uint64_t now)
     if (learner->next == NULL && learner->found != NULL) {
         reset(learner);
         learner->has_failed = true;
+        rk_discovery_failed(learner->client, learner->address);
         learner->retry_ms = now + PAUSE_MS;
     }
     if (learner->next == NULL && now >= learner->retry_ms) {

@@ -12,6 +12,8 @@ struct rk_learner;
 struct rk_known_endpoint {
     char address[RK_ADDRESS_SIZE];
     char cluster[RK_CLUSTER_ID_SIZE]; /* that last responded there */
+    uint32_t node_count;              /* of that cluster */
+    bool has_failed;                  /* an attempt, at least once */
     struct rk_learner *learner;       /* NULL: the port is not known to speak HTTP */
 };
 
@@ -30,6 +32,8 @@ bool rk_discovery_add(struct rukun_client *client, const struct rk_endpoint *end
 /* NULL: the address is not an endpoint. */
 struct rk_known_endpoint *rk_discovery_find(struct rukun_client *client,
                                             const char *address);
+/* An attempt to connect to this address has failed. */
+void rk_discovery_failed(struct rukun_client *client, const char *address);
 /* Tries HTTP too at an endpoint that did not respond to RPC. */
 void rk_discovery_not_rpc(struct rk_link *link);
 /* Gives up the first connection if every endpoint has a TLS mismatch. */
@@ -39,6 +43,9 @@ void rk_discovery_tick(struct rukun_client *client, uint64_t now);
 void rk_discovery_stop(struct rukun_client *client);
 
 /* switching.c */
+/* Returns NULL if a client without a cluster may join this one now, or else the reason. */
+const char *rk_join_objection(const struct rukun_client *client,
+                              const struct rk_topology *first);
 /* Returns NULL if the client may follow this other cluster now, or else the reason. */
 const char *rk_switch_objection(struct rukun_client *client,
                                 const struct rk_topology *other);

@@ -1,10 +1,13 @@
-/* switching.c - decides whether a different cluster is the successor of the client's. */
+/* switching.c - decides which cluster a client joins, and whether another is its successor.
+ */
 #include "topology/discovery.h"
+#include "topology/health.h"
 
 #include <string.h>
 
 enum {
     SILENCE_MS = 2000,  /* long enough to dial every known address several times */
+    JOIN_MS = 500,      /* that a new client waits for a silent endpoint */
     ORIGIN_DIGITS = 16, /* of a cluster ID, which a restore keeps */
 };
 
@@ -42,6 +45,23 @@ static bool has_replaced_all(const struct rukun_client *client,
     for (uint32_t i = 0; i < discovery->endpoint_count; i++)
         has_endpoints &= strcmp(discovery->endpoints[i].cluster, other->cluster) == 0;
     return other->node_count >= own->node_count && (has_addresses || has_endpoints);
+}
+
+/* A cluster with fewer nodes than the client has endpoints may be an empty node at one of
+ * them. The other endpoints get the chance to show a larger one. */
+const char *rk_join_objection(const struct rukun_client *client,
+                              const struct rk_topology *first)
+{
+    const struct rk_discovery *discovery = client->discovery;
+    if (first->node_count >= discovery->endpoint_count) return NULL;
+    bool may_wait = rk_now_ms() < client->health->trouble_ms + JOIN_MS;
+    for (uint32_t i = 0; i < discovery->endpoint_count; i++) {
+        const struct rk_known_endpoint *other = &discovery->endpoints[i];
+        bool is_pending = other->node_count == 0 && !other->has_failed;
+        if (other->node_count > first->node_count || (is_pending && may_wait))
+            return "the node's cluster has fewer nodes than there are endpoints";
+    }
+    return NULL;
 }
 
 const char *rk_switch_objection(struct rukun_client *client,

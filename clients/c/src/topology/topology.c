@@ -164,8 +164,13 @@ static const char *merge(struct rukun_client *client, const char *address,
         !take_slots(&next, json_object_get(document, "slots")))
         return NO_DOCUMENT;
     struct rk_known_endpoint *endpoint = rk_discovery_find(client, address);
-    if (endpoint != NULL) memcpy(endpoint->cluster, next.cluster, sizeof(next.cluster));
-    const char *objection = is_other ? rk_switch_objection(client, &next) : NULL;
+    if (endpoint != NULL) {
+        memcpy(endpoint->cluster, next.cluster, sizeof(next.cluster));
+        endpoint->node_count = next.node_count;
+    }
+    const char *objection = NULL;
+    if (own->group_count == 0) objection = rk_join_objection(client, &next);
+    if (is_other) objection = rk_switch_objection(client, &next);
     if (objection == NULL) adopt(client, &next);
     return objection;
 }

@@ -1,0 +1,219 @@
+"""The connection state, hooks, token sources and fallbacks of librukun, through Python."""
+
+import asyncio
+import contextvars
+import queue
+import socket
+import threading
+
+import pytest
+import rukun
+import rukun.aio
+from fake_node import SILENCE, FakeNode, Problem, delivery
+from harness.hangs import NEVER, must_return
+from harness.roles import Roles
+from harness.rukun_cluster import Cluster, wait_until
+
+
+def unavailable(_):
+    raise Problem("unavailable", 503, retryable=True)
+
+
+def describe(node, **fields):
+    """Changes the cluster document of a fake node."""
+    def answer(operation, request):
+        result = FakeNode.answer(node, operation, request)
+        return result | fields if operation in ("hello", "cluster.info") else result
+    node.answer = answer
+
+
+def disconnect(node):
+    for stream in node.streams:
+        stream.shutdown(socket.SHUT_RDWR)
+    node.streams.clear()
+
+
+def test_a_client_starts_while_the_cluster_is_down_and_reports_each_state():
+    changes, locks = queue.Queue(), queue.Queue()
+    with Cluster(1, start=False) as cluster:
+        node = cluster["n1"]
+        client = rukun.Client(node.rpc, connect="background", deadline=0.2, on_state=changes.put)
+        threading.Thread(target=lambda: locks.put(client.lock("a").acquire()), daemon=True).start()
+        down = changes.get(timeout=30)
+        assert down.state == "unavailable" and node.rpc in down.reason and down.cluster == ""
+        node.start()
+        assert changes.get(timeout=30) == ("connected", node.map()["cluster"], "", 0)
+        assert locks.get(timeout=30).fence > 0
+        node.kill()
+        assert changes.get(timeout=30).state == client.connection.state == "unavailable"
+        client.close()
+        assert changes.get(timeout=30).state == client.connection.state == "closed"
+
+
+def test_a_fallback_does_not_wait_for_the_deadline(node):
+    node.answers |= {"cache.get": SILENCE, "lock.info": {}}
+    describe(node, quorum=False)
+    errors = []
+    with rukun.Client(node.address, deadline=NEVER) as client:
+        cached = client.cache().memoize(ttl=1, name="f", on_error=errors.append)(
+            lambda: rukun._rukun.retry_use(0))
+        assert must_return(cached) == rukun._rukun.RETRY_UNTIL_DEADLINE  # the function's own calls
+
+        async def compute():
+            return 42
+        cache = rukun.aio.Client(client).cache()
+        cached = cache.memoize(ttl=1, on_error=errors.append)(compute)
+        assert must_return(asyncio.run, cached()) == 42
+    assert [type(error) for error in errors] == [rukun.Unavailable, rukun.CannotConnect]
+
+
+ORIGIN = "a" * 16
+MEMBERS = [{"name": f"n{i}", "rpc": f"127.0.0.1:{i}", "up": True} for i in (2, 3)]
+
+
+@pytest.mark.parametrize("other, is_followed", [
+    ({"cluster": ORIGIN + "2" * 16, "restored_at": 200}, True),
+    ({"cluster": ORIGIN + "2" * 16, "restored_at": 50}, False),
+    ({"cluster": ORIGIN + "2" * 16}, False),
+    ({"cluster": "b" * 32}, False),
+], ids=["later restore", "earlier restore", "original", "empty node"])
+def test_only_a_successor_is_followed(node, other, is_followed):
+    node.answers |= {"lock.acquire": node.grant, "lock.check": {"held": True},
+                     "queue.publish": {"id": "m1"}}
+    own = {"cluster": ORIGIN + "1" * 16, "restored_at": 100,
+           "nodes": [{"name": "n1", "rpc": node.address, "up": True}, *MEMBERS]}
+    describe(node, **own)
+    with rukun.Client(node.address, deadline=NEVER) as client:
+        lock = client.lock("a", lease=600).acquire()
+        describe(node, **other)
+        disconnect(node)
+        if not is_followed:
+            wait_until(lambda: client.connection.state == "unavailable", what="the outage")
+            with rukun.deadline(1), pytest.raises(rukun.CannotConnect):
+                client.queue("t").publish(1)
+            assert not node.asked("queue.publish") and client.connection.switches == 0
+            return
+        must_return(client.queue("t").publish, 1)
+        assert client.connection == ("connected", other["cluster"], "", 1)
+        assert lock.state == "lost"
+        describe(node, **own | {"restored_at": 300})
+        disconnect(node)
+        wait_until(lambda: client.connection.state == "unavailable", what="the outage")
+        with rukun.deadline(1), pytest.raises(rukun.CannotConnect):
+            client.queue("t").publish(2)
+
+
+def test_a_client_stays_while_a_member_responds(node):
+    with FakeNode() as restored:
+        describe(node, cluster=ORIGIN + "1" * 16, quorum=False)
+        node.answers["queue.publish"] = unavailable
+        describe(restored, cluster=ORIGIN + "2" * 16, restored_at=1)
+        answer, restored.answer = restored.answer, lambda *_: {"cluster": ""}
+        with rukun.Client(f"{node.address},{restored.address}", deadline=3) as client:
+            restored.answer = answer
+            pytest.raises(rukun.Error, client.queue("t").publish, 1)
+            assert len(restored.streams) > 1 and client.connection.switches == 0
+
+
+def test_the_call_hook_runs_once_in_the_context_of_the_caller(node):
+    responses = iter([unavailable, lambda _: {"id": "m1"}, lambda _: {"id": "m2"}])
+    node.answers |= {"queue.publish": lambda fields: next(responses)(fields),
+                     "lock.acquire": node.grant, "cache.put": SILENCE}
+    request, calls = contextvars.ContextVar("request"), []
+
+    def on_call(call):
+        calls.append((request.get(), call.operation, call.code, call.outcome))
+        assert call.code != "unknown_outcome" or call.duration >= 0.04
+        raise RuntimeError("a failing hook must not fail the call")
+
+    async def publish():
+        request.set("task")
+        await rukun.aio.Client(client).queue("t").publish(2)
+
+    request.set("thread")
+    with rukun.Client(node.address, on_call=on_call) as client:
+        client.queue("t").publish(1)
+        client.lock("a").acquire().release()
+        pytest.raises(rukun.NotFound, client.queue("t").info)
+        with rukun.deadline(0.05):
+            pytest.raises(rukun.OutcomeUnknown, client.cache().put, "k", 1)
+        asyncio.run(publish())
+    assert calls == [("thread", "queue.publish", None, "done"),
+                     ("thread", "lock.acquire", None, "done"),
+                     ("thread", "lock.release", None, "done"),
+                     ("thread", "queue.info", "not_found", "not_done"),
+                     ("thread", "cache.put", "unknown_outcome", "unknown"),
+                     ("task", "queue.publish", None, "done")]
+
+
+@pytest.mark.parametrize("kind", ["threads", "asyncio"])
+def test_a_worker_repeats_its_ack_and_keeps_the_job_alive(node, kind):
+    jobs, stop = [{"messages": [delivery(1)]}], threading.Event()
+
+    def ack(_):
+        if len(node.asked("queue.extend")) < 3:
+            raise Problem(["full", "busy", "unavailable"][len(node.asked("queue.ack")) % 3], 503)
+        stop.set()
+        return {"ok": True}
+    node.answers |= {"queue.consume": lambda _: jobs.pop() if jobs else SILENCE, "queue.ack": ack,
+                     "queue.extend": {"ok": True, "results": []}, "lock.info": {}}
+
+    async def run_tasks():
+        stopped = asyncio.Event()
+        running = asyncio.ensure_future(rukun.aio.Client(client).queue("t").run(
+            lambda job: asyncio.sleep(0), visibility=0.6, concurrency=1, stop=stopped))
+        await asyncio.to_thread(stop.wait, 30)
+        stopped.set()
+        await running
+
+    with rukun.Client(node.address, deadline=0.2, connect=False) as client:
+        if kind == "asyncio":
+            must_return(asyncio.run, run_tasks())
+        else:
+            must_return(client.queue("t").run, lambda job: None, visibility=0.6, stop=stop)
+    assert stop.is_set() and not node.asked("queue.nack")
+
+
+def test_a_stopping_worker_gives_up_its_ack(node):
+    jobs, stop = [{"messages": [delivery(1)]}], threading.Event()
+    node.answers |= {"queue.consume": lambda _: jobs.pop() if jobs else SILENCE, "lock.info": {},
+                     "queue.ack": lambda fields: stop.set() or unavailable(fields)}
+    with rukun.Client(node.address, deadline=0.2, connect=False) as client:
+        must_return(client.queue("t").run, lambda job: None, visibility=30, stop=stop)
+    assert len(node.asked("queue.ack")) > 1
+
+
+@pytest.fixture(scope="module")
+def roles():
+    with Cluster(1) as cluster, Roles(cluster.wait_ready()["n1"].rpc) as made:
+        yield made
+
+
+@pytest.mark.parametrize("source", ["file", "variable", "function"])
+def test_a_token_is_replaced_during_a_wait(roles, tmp_path, monkeypatch, source):
+    first, second = (roles.token(f"queue.* {source}") for _ in range(2))
+    file, jobs = tmp_path / "token", queue.Queue()
+    file.write_bytes(b"\xef\xbb\xbf" + first.encode() + b"\r\n")
+    monkeypatch.setenv("RUKUN_TOKEN_FILE", str(file) if source == "variable" else "/missing")
+    options = {"file": {"token_file": file}, "variable": {},
+               "function": {"token": lambda: file.read_text("utf-8-sig")}}[source]
+    with rukun.Client(roles.address, deadline=NEVER, **options) as client:
+        topic = client.queue(source)
+        threading.Thread(target=lambda: jobs.put(topic.take(wait=None)), daemon=True).start()
+        wait_until(lambda: any(each["waiting"] for each in roles.admin.queue(source).consumers()))
+        file.write_text(second)
+        roles.admin.call("token.revoke", name=first.partition(".")[0])
+        must_return(topic.publish, "after")
+        assert [job.data for job in jobs.get(timeout=30)] == ["after"]
+        roles.admin.call("token.revoke", name=second.partition(".")[0])
+        with pytest.raises(rukun.Unauthorized):
+            must_return(topic.info)
+
+
+@pytest.mark.parametrize("content, cause", [
+    (None, "No such file"), ("", "is empty"), ("a\nb\n", "exactly one")])
+def test_a_bad_token_file_is_named(node, tmp_path, content, cause):
+    if content is not None:
+        (tmp_path / "token").write_text(content)
+    with pytest.raises(rukun.Invalid, match=f"{tmp_path}/token: .*{cause}"):
+        rukun.Client(node.address, token_file=tmp_path / "token")
