@@ -26,7 +26,8 @@ type FillOptions struct {
 	// Default: 30 seconds.
 	Wait time.Duration
 	// OnError, if set, receives an error of the cache, and Fill then returns the computed value
-	// without caching it. By default, Fill returns the error.
+	// without caching it. While the client is unavailable, that happens without waiting for the
+	// deadline. By default, Fill returns the error.
 	OnError func(error)
 }
 
@@ -75,12 +76,20 @@ type fill struct {
 	value         Value
 }
 
+func (f *fill) invoke(ctx context.Context, request api.Request, response any, options callOptions) error {
+	options.hasFallback = f.options.OnError != nil
+	return f.cache.client.invoke(ctx, request, response, options)
+}
+
 // get sets f.value.
 func (f *fill) get(ctx context.Context) error {
 	// A plain read is cheaper than a request for a fill token.
-	entry, err := f.cache.Entry(ctx, f.key)
+	var entry api.CacheGetResponse
+	err := f.invoke(ctx, &api.CacheGetRequest{Cache: f.cache.name, Key: f.key}, &entry, callOptions{})
 	if err != nil || entry.Found && !entry.Stale {
-		f.value = entry.Value
+		if err == nil {
+			f.value = entry.Value
+		}
 		return err
 	}
 	defer func() {
@@ -123,7 +132,7 @@ func (f *fill) waitForTurn(ctx context.Context) (response api.CacheGetResponse, 
 			f.release(ctx, late.FillToken)
 		}
 	}
-	err = f.cache.client.invoke(ctx, &request, &response, callOptions{undo: undo})
+	err = f.invoke(ctx, &request, &response, callOptions{undo: undo})
 	return response, err
 }
 
@@ -143,7 +152,7 @@ func (f *fill) store(ctx context.Context) error {
 	if f.options.Stale > 0 {
 		request.SoftTTLMs = millis(f.options.TTL)
 	}
-	err := f.cache.client.Call(ctx, &request, nil)
+	err := f.invoke(ctx, &request, nil, callOptions{})
 	if err == nil {
 		f.token = ""
 	}

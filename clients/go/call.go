@@ -51,9 +51,20 @@ type callOptions struct {
 	final func(*Error) bool
 	// counted marks the release of a hold that the cluster has counted separately.
 	counted bool
+	// hasFallback ends the call as soon as the client is unavailable.
+	hasFallback bool
 }
 
-func (c *Client) invoke(ctx context.Context, request api.Request, response any, options callOptions) error {
+// invoke is send for a call that the call hook gets to see.
+func (c *Client) invoke(ctx context.Context, request api.Request, response any, options callOptions) (err error) {
+	if c.config.onCall != nil && request != nil {
+		defer c.reportCall(ctx, request.Method(), time.Now(), &err)
+	}
+	return c.send(ctx, request, response, options)
+}
+
+// send runs one call with its retries.
+func (c *Client) send(ctx context.Context, request api.Request, response any, options callOptions) error {
 	k, err := c.newCall(ctx, request, options)
 	if err != nil {
 		return err
@@ -79,6 +90,7 @@ type call struct {
 
 	started, deadline time.Time
 	sent              time.Time // of the latest attempt
+	switches          int64     // the cluster's Switches at the latest attempt
 	attempts          int
 	unsure            int    // attempts that no node has reported as not done
 	inFlight          bool   // an attempt was pending when the call ended

@@ -85,6 +85,12 @@ func (p *positions) merge(result []byte) {
 	}
 }
 
+func (p *positions) reset() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.history, p.indexes = "", nil
+}
+
 // of returns the position for a read in one group, or "" if the client has seen nothing there.
 func (p *positions) of(group int) string {
 	p.mu.Lock()

@@ -22,9 +22,10 @@ const (
 
 // callLimits are the things that can end a call before it has a response.
 type callLimits struct {
-	ctx      context.Context
-	closing  <-chan struct{} // nil for a background call
-	deadline <-chan time.Time
+	ctx         context.Context
+	closing     <-chan struct{} // nil for a background call
+	unavailable <-chan struct{} // nil unless the call has a fallback
+	deadline    <-chan time.Time
 	// retryUntil is the deadline of a write by package clock. Timers stop during a suspend, and a
 	// retry that comes after the idempotency record has expired would apply the write again.
 	retryUntil time.Duration
@@ -43,6 +44,11 @@ func (k *call) run(ctx context.Context, response any) *Error {
 	}
 	if !k.client.isBackground(ctx) {
 		limits.closing = k.client.closing
+	}
+	if k.options.hasFallback {
+		if limits.unavailable = k.client.cluster.Unavailable(); isClosed(limits.unavailable) {
+			return k.interruption(&limits)
+		}
 	}
 	result, err := k.retry(&limits)
 	if err != nil {
@@ -111,6 +117,8 @@ func (k *call) pause(limits *callLimits, delay time.Duration, changed <-chan str
 	case <-changed:
 	case <-limits.ctx.Done():
 	case <-limits.closing:
+	case <-limits.unavailable:
+		return k.interruption(limits)
 	case <-limits.deadline:
 		return k.interruption(limits)
 	}
@@ -123,7 +131,7 @@ func (k *call) pause(limits *callLimits, delay time.Duration, changed <-chan str
 
 // attempt sends the request once and waits for the reply.
 func (k *call) attempt(limits *callLimits, route *cluster.Route) (transport.Reply, *Error) {
-	k.sent = time.Now()
+	k.sent, k.switches = time.Now(), route.Switches
 	k.request.Extra, k.request.MaxWaits = k.commonFields(route), route.MaxWaits
 	replies := make(chan transport.Reply, 1)
 	id, err := route.Conn.Send(&k.request, func(reply transport.Reply) { replies <- reply })
@@ -138,9 +146,14 @@ func (k *call) attempt(limits *callLimits, route *cluster.Route) (transport.Repl
 	k.unsure++
 	select {
 	case reply := <-replies:
+		// A node without a quorum also responds to cluster.info.
+		if reply.Err == nil && k.request.Method != (api.ClusterInfoRequest{}).Method() {
+			k.client.cluster.Responded(route, reply.Problem)
+		}
 		return reply, nil
 	case <-limits.ctx.Done():
 	case <-limits.closing:
+	case <-limits.unavailable:
 	case <-limits.deadline:
 	}
 	k.inFlight = true
@@ -209,6 +222,8 @@ func (k *call) interruption(limits *callLimits) *Error {
 		return closedError()
 	case cause == context.Canceled:
 		return contextError(limits.ctx)
+	case cause == nil && isClosed(limits.unavailable):
+		return newError(ErrUnavailable, "%s failed because the cluster is unavailable: %s", k.request.Method, k.client.cluster.Trouble())
 	}
 	code, reason := ErrConnect, k.trouble
 	switch {
@@ -224,10 +239,7 @@ func (k *call) interruption(limits *callLimits) *Error {
 	} else if reason == "" && k.inFlight {
 		reason = "the node did not respond"
 	} else if reason == "" {
-		reason = "no node that can serve it is reachable"
-		if failure := k.client.cluster.LastFailure(); failure != "" {
-			reason += ": " + failure
-		}
+		reason = k.client.cluster.Trouble()
 	}
 	err := newError(code, "%s timed out after %d ms: %s", k.request.Method, time.Since(k.started).Milliseconds(), reason)
 	err.cause = cause
@@ -274,6 +286,10 @@ func (k *call) retryDelay(ctx context.Context, route *cluster.Route, reply trans
 			}
 			k.renumber()
 			backoff = minDuration(backoff, left)
+		}
+	case ErrUnauthorized:
+		if !k.client.cluster.RenewToken(ctx, route) {
+			return 0, err
 		}
 	case ErrCancelled:
 		if !k.isBrokenWait() {

@@ -29,6 +29,7 @@ type Client struct {
 	positions  positions
 	locks      *lockTable
 	keepalives keepalives
+	notifier   stateNotifier
 
 	closing        chan struct{} // closed when Close starts
 	closeOnce      sync.Once
@@ -45,6 +46,7 @@ type Client struct {
 // Connect returns a client once a node has described the cluster. It keeps trying unreachable
 // endpoints until ctx ends or the client's deadline passes. It fails at once if a node rejects the
 // token, or if the TLS settings fit no endpoint. ctx does not affect the returned client.
+// See also WithLazyConnect.
 func Connect(ctx context.Context, options ...Option) (*Client, error) {
 	config, err := newConfig(options)
 	if err != nil {
@@ -64,15 +66,28 @@ func Connect(ctx context.Context, options ...Option) (*Client, error) {
 	}
 	c.backgroundCtx, c.stopBackground = context.WithCancel(context.WithValue(context.Background(), backgroundKey{}, c))
 	c.locks = newLockTable(c)
-	c.cluster = cluster.New(transport.Dialer{
-		Name: config.name, Token: config.token, Credentials: credentials, OnEvent: c.locks.handleEvent,
-	}, endpoints)
-	c.config.token = "" // otherwise a log statement that prints the client would reveal it
+	c.notifier.callback = config.onState
+	c.cluster = cluster.New(cluster.Config{
+		Dialer:    transport.Dialer{Name: config.name, Credentials: credentials, OnEvent: c.locks.handleEvent},
+		Endpoints: endpoints, Patience: config.patience, Token: config.token.reader(config.deadline),
+		OnSwitch: c.leaveCluster, OnStatus: c.notifier.add,
+	})
+	c.config.token = tokenSource{} // otherwise a log statement that prints the client would reveal it
+	c.cluster.Start()
+	if config.lazy {
+		return c, nil
+	}
 	if err := c.discover(ctx); err != nil {
 		c.Close()
 		return nil, err
 	}
 	return c, nil
+}
+
+// leaveCluster drops what was valid only in the cluster that the client has just left.
+func (c *Client) leaveCluster() {
+	c.locks.leaveCluster()
+	c.positions.reset()
 }
 
 func (c *Client) discover(ctx context.Context) error {
@@ -86,6 +101,8 @@ func (c *Client) discover(ctx context.Context) error {
 	switch {
 	case failure == nil:
 		return nil
+	case failure.Kind == transport.NoToken:
+		return newError(ErrUnauthorized, "%s", failure.Reason)
 	case failure.Kind == transport.Unauthorized:
 		return unauthorizedError(failure)
 	case failure.Kind == transport.Incompatible:
@@ -151,9 +168,11 @@ func (c *Client) drain() bool {
 	return c.active == 0
 }
 
-func (c *Client) isClosing() bool {
+func (c *Client) isClosing() bool { return isClosed(c.closing) }
+
+func isClosed(channel <-chan struct{}) bool {
 	select {
-	case <-c.closing:
+	case <-channel:
 		return true
 	default:
 		return false

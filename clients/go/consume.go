@@ -69,6 +69,7 @@ type TakeOptions struct {
 
 // Take returns one batch of jobs, which the caller must settle. The batch is empty if no message
 // arrived within the wait. If ctx ends, messages that arrive at the same moment are requeued.
+// The wait outlasts an outage.
 func (c *Consumer) Take(ctx context.Context, options ...TakeOptions) ([]*Job, error) {
 	o, err := only(options)
 	if err != nil {
@@ -82,16 +83,23 @@ func (c *Consumer) take(ctx, parent context.Context, o TakeOptions) (jobs []*Job
 	if c.err != nil {
 		return nil, c.err
 	}
+	budget := c.client.newWaitBudget(o.Wait)
 	if o.Keepalive && o.Visibility == 0 {
-		if o.Visibility, err = c.topicVisibility(ctx); err != nil {
+		if o.Visibility, err = c.awaitVisibility(ctx, &budget); err != nil {
 			return nil, err
 		}
 	}
 	request := c.newRequest(o)
-	for started, wait := time.Now(), o.Wait; ; wait = o.Wait - time.Since(started) {
+	defer c.client.reportCall(ctx, request.Method(), budget.started, &err)
+	for {
 		sent := time.Now()
-		request.WaitMs = waitMillis(wait)
-		response, err := fetch[api.QueueConsumeResponse](ctx, c.client, &request)
+		request.WaitMs = budget.next()
+		var response api.QueueConsumeResponse
+		k, err := c.client.newCall(ctx, &request, callOptions{})
+		if err == nil {
+			err = k.await(ctx, &response, &budget)
+			k.finish()
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -103,21 +111,10 @@ func (c *Consumer) take(ctx, parent context.Context, o TakeOptions) (jobs []*Job
 			}
 			jobs = append(jobs, job)
 		}
-		if len(jobs) > 0 || wait <= maxWait {
+		if len(jobs) > 0 || budget.isLast {
 			return jobs, nil
 		}
 	}
-}
-
-// waitMillis returns as much of a wait as one request can have.
-func waitMillis(wait time.Duration) int64 {
-	switch {
-	case wait < 0:
-		return 0
-	case wait > maxWait:
-		return millis(maxWait)
-	}
-	return millis(wait)
 }
 
 func (c *Consumer) newRequest(o TakeOptions) api.QueueConsumeRequest {
@@ -140,6 +137,15 @@ func (c *Consumer) newRequest(o TakeOptions) api.QueueConsumeRequest {
 	return request
 }
 
+// awaitVisibility is topicVisibility for a wait, which outlasts an outage.
+func (c *Consumer) awaitVisibility(ctx context.Context, budget *waitBudget) (time.Duration, error) {
+	for {
+		if timeout, err := c.topicVisibility(ctx); !isOutage(err) || !budget.isWaiting() {
+			return timeout, err
+		}
+	}
+}
+
 // topicVisibility returns the shortest visibility timeout of the topics.
 func (c *Consumer) topicVisibility(ctx context.Context) (time.Duration, error) {
 	if c.err != nil {
@@ -150,7 +156,8 @@ func (c *Consumer) topicVisibility(ctx context.Context) (time.Duration, error) {
 	}
 	shortest := Forever
 	for _, topic := range c.topics {
-		info, err := c.client.Queue(topic).Info(ctx)
+		var info api.QueueInfoResponse
+		err := c.client.send(ctx, &api.QueueInfoRequest{Topic: topic}, &info, callOptions{})
 		if err != nil && codeOf(err) != ErrNotFound {
 			return 0, err
 		}
@@ -200,7 +207,8 @@ type Jobs struct {
 	err      error
 }
 
-// Consume returns an iterator over jobs, which runs until ctx ends. The caller must close it.
+// Consume returns an iterator over jobs, which runs until ctx ends, also through an outage. The
+// caller must close it.
 func (c *Consumer) Consume(ctx context.Context, options ...ConsumeOptions) *Jobs {
 	o, err := only(options)
 	if o.IdleTimeout == 0 {
@@ -213,17 +221,20 @@ func (c *Consumer) Consume(ctx context.Context, options ...ConsumeOptions) *Jobs
 // closes the iterator.
 func (it *Jobs) Next() bool {
 	it.leaveCurrent()
+	budget := it.consumer.client.newWaitBudget(it.options.IdleTimeout)
 	for it.err == nil && !it.closed {
 		switch {
 		case it.ctx.Err() != nil:
 			it.err = contextError(it.ctx)
 		case len(it.fetched) == 0:
-			it.err = it.refill()
+			it.err = it.refill(&budget)
 			it.closed = len(it.fetched) == 0
 		default:
 			job := it.fetched[0]
 			if err := it.refresh(job); isLoss(err) {
 				it.fetched = it.fetched[1:]
+			} else if isOutage(err) && budget.isWaiting() {
+				continue
 			} else if it.err = err; err == nil {
 				it.current, it.fetched = job, it.fetched[1:]
 				return true
@@ -248,14 +259,14 @@ func (it *Jobs) Close() {
 	it.fetched, it.closed = nil, true
 }
 
-func (it *Jobs) refill() (err error) {
+func (it *Jobs) refill(budget *waitBudget) (err error) {
 	o := it.options
 	if it.timeout = o.Visibility; it.timeout == 0 && o.Max > 1 {
-		if it.timeout, err = it.consumer.topicVisibility(it.ctx); err != nil {
+		if it.timeout, err = it.consumer.awaitVisibility(it.ctx, budget); err != nil {
 			return err
 		}
 	}
-	it.fetched, err = it.consumer.Take(it.ctx, TakeOptions{Wait: o.IdleTimeout, Max: o.Max,
+	it.fetched, err = it.consumer.Take(it.ctx, TakeOptions{Wait: budget.waitLeft(), Max: o.Max,
 		Visibility: o.Visibility, Keepalive: o.Keepalive})
 	it.received = time.Now()
 	return err

@@ -78,30 +78,34 @@ func candidateValue(owner string) string {
 
 // Leader returns the current leader. It fails with ErrNotFound if there is none.
 func (e *Election) Leader(ctx context.Context) (Leader, error) {
+	return e.leader(ctx, e.client.invoke)
+}
+
+func (e *Election) leader(ctx context.Context, send func(context.Context, api.Request, any, callOptions) error) (Leader, error) {
 	name, err := e.lockName()
 	if err != nil {
 		return Leader{}, err
 	}
-	holders, err := e.client.Holders(ctx, name)
-	if err != nil {
+	var info api.LockInfoResponse
+	if err := send(ctx, api.LockInfoRequest{Resource: name}, &info, callOptions{}); err != nil {
 		return Leader{}, err
 	}
-	if len(holders) == 0 {
+	if len(info.Holders) == 0 {
 		return Leader{}, newError(ErrNotFound, "election %s has no leader", e.name)
 	}
-	return Leader{candidateValue(holders[0].Owner), holders[0].Fence}, nil
+	return Leader{candidateValue(info.Holders[0].Owner), info.Holders[0].Fence}, nil
 }
 
-// Observe calls notify with the current leader, and then with each new one. It returns the first
-// error of notify or of a request, or an error when ctx ends. It polls five times per second, so
-// it can miss a shorter term.
+// Observe calls notify with the current leader, and then with each new one. It outlasts an outage.
+// It returns the first error of notify, a rejection by the cluster, or an error when ctx ends. It
+// polls five times per second, so it can miss a shorter term.
 func (e *Election) Observe(ctx context.Context, notify func(Leader) error) error {
-	for known := int64(0); ; {
-		leader, err := e.Leader(ctx)
-		if codeOf(err) == ErrNotFound {
+	for known := (Leader{}); ; {
+		leader, err := e.leader(ctx, e.client.send)
+		if code := codeOf(err); code == ErrNotFound || code == ErrBusy || isOutage(err) {
 			err = nil
-		} else if err == nil && leader.Fence != known {
-			known, err = leader.Fence, notify(leader)
+		} else if err == nil && leader != known { // another cluster can repeat a fencing token
+			known, err = leader, notify(leader)
 		}
 		if err == nil {
 			err = e.client.sleep(ctx, observeInterval)

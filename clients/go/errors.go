@@ -117,10 +117,18 @@ func withUnknownOutcome(err error) error {
 	return &changed
 }
 
-// codeOf returns "" for nil and for errors of other packages.
-func codeOf(err error) Code {
+// asError returns nil for nil and for errors of other packages.
+func asError(err error) *Error {
 	var known *Error
 	if errors.As(err, &known) {
+		return known
+	}
+	return nil
+}
+
+// codeOf returns "" for nil and for errors of other packages.
+func codeOf(err error) Code {
+	if known := asError(err); known != nil {
 		return known.Code
 	}
 	return ""

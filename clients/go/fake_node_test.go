@@ -24,6 +24,40 @@ type fakeCluster struct {
 	foreign  atomic.Int64 // the node that belongs to another cluster, or -1
 	requests chan *fakeRequest
 	events   chan *fakeRequest // subscriptions, after their response
+
+	mu      sync.Mutex
+	sockets []net.Conn
+	isDown  bool
+	edit    func(node int, document fields) // changes each cluster document
+	token   string                          // if set, hello requires it
+	hellos  map[int]int                     // by node
+	closed  []any                           // the IDs of the closed sessions
+}
+
+// locked runs a function that uses the fields below mu.
+func (f *fakeCluster) locked(use func()) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	use()
+}
+
+// stop closes all connections, and each new one until start is called.
+func (f *fakeCluster) stop() {
+	f.locked(func() {
+		f.isDown = true
+		for _, socket := range f.sockets {
+			socket.Close()
+		}
+	})
+}
+
+func (f *fakeCluster) start(edit func(node int, document fields)) {
+	f.locked(func() { f.isDown, f.edit = false, edit })
+}
+
+func (f *fakeCluster) hellosAt(node int) (count int) {
+	f.locked(func() { count = f.hellos[node] })
+	return count
 }
 
 type fakeRequest struct {
@@ -36,6 +70,7 @@ type fakeRequest struct {
 
 func newFakeCluster(t *testing.T, size int) *fakeCluster {
 	f := &fakeCluster{t: t, requests: make(chan *fakeRequest, 4096), events: make(chan *fakeRequest, 64)}
+	f.hellos = map[int]int{}
 	f.frozen.Store(-1)
 	f.foreign.Store(-1)
 	listeners := make([]net.Listener, size)
@@ -73,6 +108,11 @@ func (f *fakeCluster) elect(node int64) {
 
 func (f *fakeCluster) serve(node int, socket net.Conn) {
 	defer socket.Close()
+	f.locked(func() {
+		if f.sockets = append(f.sockets, socket); f.isDown {
+			socket.Close()
+		}
+	})
 	reader := msgpack.NewReader(socket, msgpack.MaxSize)
 	for encoded, err := reader.Next(); err == nil; encoded, err = reader.Next() {
 		var message []any
@@ -80,14 +120,28 @@ func (f *fakeCluster) serve(node int, socket net.Conn) {
 			continue
 		}
 		r := &fakeRequest{node, socket, message[1], message[2].(string), message[3].([]any)[0].(fields)}
+		isRejected := false
+		f.locked(func() {
+			if r.method == "hello" {
+				f.hellos[node]++
+				isRejected = f.token != "" && r.fields["token"] != f.token
+			} else if r.method == "session.close" {
+				f.closed = append(f.closed, r.fields["session"])
+			}
+		})
 		switch {
+		case isRejected:
+			r.reject(rukun.ErrUnauthorized)
 		case r.method == "hello" || r.method == "cluster.info":
 			r.respond(f.document(node))
 		case r.method == "session.open":
 			r.respond(fields{"session": fmt.Sprint("s", r.fields["seq"]), "ttl_ms": r.fields["ttl_ms"]})
 		case r.method == "events":
 			r.respond(fields{"gap": r.fields["position"] == nil, "position": "a:0=1"})
-			f.events <- r
+			select {
+			case f.events <- r:
+			default:
+			}
 		case r.method == "session.keepalive" || r.method == "session.close" || r.id == int64(0):
 			r.respond(fields{})
 		default:
@@ -104,10 +158,16 @@ func (f *fakeCluster) document(node int) fields {
 	for id := 0; id < 2; id++ {
 		groups = append(groups, fields{"id": id, "term": f.term.Load(), "leader": fmt.Sprint("n", f.leader.Load())})
 	}
-	return fields{
+	document := fields{
 		"cluster": fmt.Sprint(f.foreign.Load() == int64(node)), "node": fmt.Sprint("n", node), "nodes": nodes, "groups": groups,
 		"slots": [][]int{{0, 4095, 1}}, "events": true, "message_bytes": 1 << 20, "message_depth": 16,
 	}
+	f.locked(func() {
+		if f.edit != nil {
+			f.edit(node, document)
+		}
+	})
+	return document
 }
 
 // expect returns the next scripted request, which must have the given method.

@@ -35,8 +35,10 @@ type Job struct {
 	client    *Client
 	ctx       context.Context
 	keepalive *keepalive // nil if there is none.
+	runner    *runner    // nil unless a worker runs the job.
 	kept      atomic.Bool
 	settled   atomic.Bool
+	abandoned atomic.Bool           // A stopping worker has given up on settling it.
 	settleErr atomic.Pointer[error] // Of the last attempt to settle that failed.
 }
 
@@ -63,6 +65,8 @@ type AckOptions struct {
 }
 
 // Ack completes the message. It fails with ErrStaleDelivery if the message was redelivered.
+//
+// In a worker, Ack, Nack and Reject keep trying through an outage or backpressure, until ctx ends.
 func (j *Job) Ack(ctx context.Context, options ...AckOptions) error {
 	request := api.QueueAckRequest{ID: j.ID}
 	o, err := only(options)
@@ -75,8 +79,9 @@ func (j *Job) Ack(ctx context.Context, options ...AckOptions) error {
 	if err != nil {
 		return j.record(err)
 	}
-	j.StopKeepalive()
-	return j.record(j.client.Call(ctx, &request, nil))
+	return j.settle(ctx, request.Method(), func(timeout time.Duration) error {
+		return j.client.send(ctx, &request, nil, callOptions{timeout: timeout})
+	})
 }
 
 // Nack counts a failure. The message is redelivered after the topic's backoff, or dead-lettered
@@ -98,25 +103,30 @@ func (j *Job) Reject(ctx context.Context, reason error) error {
 
 func (j *Job) nack(ctx context.Context, request api.QueueNackRequest) error {
 	request.ID = j.ID
-	j.StopKeepalive()
+	return j.settle(ctx, request.Method(), func(timeout time.Duration) error {
+		return j.client.sendNack(ctx, request, timeout)
+	})
+}
+
+func (c *Client) sendNack(ctx context.Context, request api.QueueNackRequest, timeout time.Duration) error {
 	// An older node rejects the reason as an unknown field. During a rolling upgrade, a newer node
 	// reports the operation as unavailable. The nack matters more than its reason.
 	dropReason := false
-	first := j.client.invoke(ctx, &request, nil, callOptions{final: func(err *Error) bool {
+	first := c.send(ctx, &request, nil, callOptions{timeout: timeout, final: func(err *Error) bool {
 		isTooNew := err.Code == ErrUnavailable && strings.HasPrefix(err.Detail, request.Method()+": ")
 		dropReason = request.Reason != "" && (isTooNew || err.Code == ErrInvalid)
 		return dropReason
 	}})
 	if !dropReason {
-		return j.record(first)
+		return first
 	}
 	request.Reason = ""
-	return j.record(j.client.nackInstead(ctx, first, &request))
+	return c.nackInstead(ctx, first, &request)
 }
 
 // nackInstead sends a nack in place of a request that has failed with the error first.
 func (c *Client) nackInstead(ctx context.Context, first error, request *api.QueueNackRequest) error {
-	err := c.Call(ctx, request, nil)
+	err := c.send(ctx, request, nil, callOptions{})
 	if errors.Is(first, ErrUnknownOutcome) {
 		return withUnknownOutcome(err)
 	}
@@ -125,10 +135,11 @@ func (c *Client) nackInstead(ctx context.Context, first error, request *api.Queu
 
 // Release requeues the message immediately, without counting a failure. If ctx has ended, Release
 // returns an error with an unknown outcome and continues in the background.
-func (j *Job) Release(ctx context.Context) error {
+func (j *Job) Release(ctx context.Context) (err error) {
+	defer j.client.reportCall(ctx, api.QueueReturnRequest{}.Method(), time.Now(), &err)
 	j.StopKeepalive()
 	c, id := j.client, j.ID
-	err := c.returnDelivery(ctx, id)
+	err = c.returnDelivery(ctx, id)
 	if err != nil && ctx.Err() != nil {
 		c.background(func(ctx context.Context) { _ = c.returnDelivery(ctx, id) })
 		err = withUnknownOutcome(err)
@@ -140,7 +151,7 @@ func (j *Job) Release(ctx context.Context) error {
 // with an older member reports it as unavailable.
 func (c *Client) returnDelivery(ctx context.Context, id string) error {
 	options := callOptions{timeout: minDuration(c.config.deadline, requeueTimeout)}
-	first := c.invoke(ctx, &api.QueueReturnRequest{ID: id}, nil, options)
+	first := c.send(ctx, &api.QueueReturnRequest{ID: id}, nil, options)
 	switch codeOf(first) {
 	case ErrNotFound, ErrInvalid, ErrMethodNotAllowed, ErrUnavailable, ErrUnsupported:
 		return c.nackInstead(ctx, first, &api.QueueNackRequest{ID: id, DelayMs: new(int64)})

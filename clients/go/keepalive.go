@@ -36,6 +36,7 @@ type keepalive struct {
 	visibility time.Duration
 	batch      *extensionBatch // nil while a request is in flight, and after the end.
 	loss       error
+	settling   int // Acks and nacks in flight.
 }
 
 type extensionKey struct {
@@ -141,6 +142,14 @@ func (s *keepalives) stop(k *keepalive) {
 	delete(s.active, k)
 }
 
+// addSettling counts an ack or nack in flight. An extension that fails meanwhile is not a loss,
+// because that request may be what has ended the delivery.
+func (s *keepalives) addSettling(k *keepalive, delta int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	k.settling += delta
+}
+
 // setVisibility never postpones the next extension, because the caller's own request may fail.
 func (s *keepalives) setVisibility(k *keepalive, visibility time.Duration) {
 	s.mu.Lock()
@@ -179,7 +188,7 @@ func (s *keepalives) extend(chunk []*keepalive, visibility time.Duration) {
 	}
 	sent := time.Now()
 	var response api.QueueExtendResponse
-	err := s.client.invoke(context.Background(), &request, &response, callOptions{timeout: timeout})
+	err := s.client.send(context.Background(), &request, &response, callOptions{timeout: timeout})
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -197,7 +206,7 @@ func (s *keepalives) extend(chunk []*keepalive, visibility time.Duration) {
 		switch code := Code(result.Code); {
 		case result.OK:
 			s.schedule(k, s.dueAfter(sent, inEffect))
-		case code == ErrStaleDelivery || code == ErrGone:
+		case (code == ErrStaleDelivery || code == ErrGone) && k.settling == 0:
 			s.lose(k, code)
 		default:
 			s.schedule(k, now+minDuration(inEffect/6, extendRetryMax))

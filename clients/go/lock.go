@@ -265,7 +265,14 @@ func (c workContext) Err() error {
 // Release releases the lock. It fails with ErrNotOwner if the lock has expired or was released
 // before. If ctx ends or the cluster does not respond in time, the release continues in the
 // background, so "defer lock.Release(ctx)" works with a cancelled context too.
-func (l *Lock) Release(ctx context.Context) error {
+func (l *Lock) Release(ctx context.Context) (err error) {
+	if c := l.table.client; c.config.onCall != nil {
+		defer c.reportCall(ctx, api.LockReleaseRequest{}.Method(), time.Now(), &err)
+	}
+	return l.release(ctx)
+}
+
+func (l *Lock) release(ctx context.Context) error {
 	c := l.table.client
 	ctx, cancel := l.releaseContext(ctx)
 	defer cancel()
@@ -314,7 +321,12 @@ func (l *Lock) releaseInBackground() {
 
 // Extend restarts the lock's own lease with a new length, or with the same length if lease is 0.
 // A shorter lease counts from the start of this call, even if the call fails.
-func (l *Lock) Extend(ctx context.Context, lease time.Duration) error {
+func (l *Lock) Extend(ctx context.Context, lease time.Duration) (err error) {
+	defer l.table.client.reportCall(ctx, api.LockRenewRequest{}.Method(), time.Now(), &err)
+	return l.extend(ctx, lease)
+}
+
+func (l *Lock) extend(ctx context.Context, lease time.Duration) error {
 	if lease != 0 && !isValidLease(lease) {
 		return newError(ErrOutOfBounds, "lease: %v is out of range (100ms to 24h)", lease)
 	}
@@ -367,26 +379,26 @@ func (l *Lock) knownFence() int64 {
 // Upgrade waits until the other holders of a shared lock have gone, and makes it exclusive under
 // a new fencing token. The only option that applies is Wait. It fails with ErrDeadlock if another
 // holder is upgrading too. After an error, rely only on the shared lock.
-func (l *Lock) Upgrade(ctx context.Context, options ...LockOption) error {
+func (l *Lock) Upgrade(ctx context.Context, options ...LockOption) (err error) {
 	if l.isMulti {
 		return newError(ErrUnsupported, "cannot upgrade a lock on multiple resources")
 	}
-	wait, started := newLockOptions(options).wait, time.Now()
+	budget := l.table.client.newWaitBudget(newLockOptions(options).wait)
+	defer l.table.client.reportCall(ctx, api.LockAcquireRequest{}.Method(), budget.started, &err)
 	for {
 		if err := l.Err(); err != nil {
 			return err
 		}
-		waitMs, isLastWait := nextWait(wait, started)
-		err := l.requestUpgrade(ctx, waitMs)
+		err := l.requestUpgrade(ctx, budget.next())
 		if err == nil {
 			break
 		}
-		if isLastWait || err.Code != ErrWaitTimeout {
+		if budget.isLast || err.Code != ErrWaitTimeout {
 			return err
 		}
 	}
 	if l.session == nil { // the lease restarted with the grant, at an unknown time
-		return withUnknownOutcome(l.Extend(ctx, 0))
+		return withUnknownOutcome(l.extend(ctx, 0))
 	}
 	return withUnknownOutcome(l.Err())
 }

@@ -3,19 +3,22 @@ package rukun
 import (
 	"context"
 	"errors"
-	"time"
 
 	"rukun.invalid/rukun/api"
 	"rukun.invalid/rukun/internal/clock"
+	"rukun.invalid/rukun/internal/cluster"
 )
 
 // Lock waits for the named lock until ctx ends, and acquires it. The caller must release it.
 // ctx limits only the acquisition. If that is cancelled, the client also cancels the request, and
 // releases a grant that came too late.
 //
-// It fails with ErrDeadlock if waiting would close a cycle, and with ErrSessionExpired if the
-// client lost its session, and so its other locks, during the wait. It fails with ErrLockLost if
-// the lock expired or was revoked before its grant arrived.
+// The wait outlasts an outage. If the client's session expires meanwhile, its other locks are lost,
+// and the call waits again under a new session, at the end of the line.
+//
+// It fails with ErrDeadlock if waiting would close a cycle. It fails with ErrLockLost if the lock
+// expired or was revoked before its grant arrived, and with ErrSessionExpired if the session was
+// closed then.
 func (c *Client) Lock(ctx context.Context, name string, options ...LockOption) (*Lock, error) {
 	o := newLockOptions(options)
 	o.request.Resource = name
@@ -86,42 +89,66 @@ func (c *Client) Holders(ctx context.Context, name string) ([]api.LockInfoHolder
 // maxOvertaken limits how often an acquisition is repeated because of the owner's earlier release.
 const maxOvertaken = 3
 
-func (c *Client) acquire(ctx context.Context, o *lockOptions, names []string) (*Lock, error) {
+func (c *Client) acquire(ctx context.Context, o *lockOptions, names []string) (_ *Lock, err error) {
 	if o.err != nil {
 		return nil, o.err
 	}
 	request := &o.request
 	hasEvents := request.LeaseMs == 0 || request.Owner == ""
 	values := c.chooseOwner(ctx, request, names[0])
-	started := time.Now()
-	for overtaken := 0; ; {
-		session, err := c.locks.prepare(ctx, request.LeaseMs == 0)
-		if err != nil {
-			return nil, err
+	budget := c.newWaitBudget(o.wait)
+	defer c.reportCall(ctx, request.Method(), budget.started, &err)
+	for overtaken, restarts := 0, 0; ; {
+		session, sessionErr := c.locks.prepare(ctx, request.LeaseMs == 0, &budget)
+		if sessionErr != nil {
+			return nil, sessionErr
 		}
 		l := &Lock{
 			table: c.locks, names: names, owner: request.Owner, session: session, values: values,
 			isMulti: request.Resources != nil, hasEvents: hasEvents, lease: fromMillis(request.LeaseMs),
 		}
-		var isLastWait bool
-		request.Session = l.sessionID()
-		request.WaitMs, isLastWait = nextWait(o.wait, started)
-		switch err := l.request(ctx, request, overtaken < maxOvertaken); {
-		case err == nil:
-			return l.ifHeld()
+		request.Session, request.WaitMs = l.sessionID(), budget.next()
+		unavailable := c.cluster.Unavailable()
+		err := l.request(ctx, request, &budget, overtaken < maxOvertaken)
+		isGranted := err == nil
+		if isGranted {
+			if err = l.checkGrant(); err == nil {
+				return l, nil
+			}
+		}
+		switch {
 		case err == errOvertaken:
 			overtaken++
-		case isLastWait || codeOf(err) != ErrWaitTimeout || ctx.Err() != nil:
+		case ctx.Err() != nil:
+			return nil, err
+		case codeOf(err) == ErrWaitTimeout && !budget.isLast:
+		case l.mayStartAgain(err, isGranted, isClosed(unavailable)) && budget.left() > 0:
+			if err := c.sleep(ctx, cluster.Backoff(restarts, firstRetryDelay, maxRetryDelay)); err != nil {
+				return nil, err
+			}
+			restarts++
+		default:
 			return nil, err
 		}
 	}
 }
 
-// ifHeld rejects a grant that is already lost, such as one that arrived during a pause.
-func (l *Lock) ifHeld() (*Lock, error) {
+// mayStartAgain reports whether an outage or the expiry of its session has ended an acquisition.
+func (l *Lock) mayStartAgain(err error, isGranted, wasUnavailable bool) bool {
+	switch codeOf(err) {
+	case ErrSessionExpired:
+		return l.session != nil && (!isGranted || wasUnavailable || l.session.endReason != reasonSessionEnded)
+	case ErrLockLost, ErrNotOwner:
+		return wasUnavailable
+	}
+	return isOutage(err) && l.fence != 0 // the grant could not be confirmed, and is being released
+}
+
+// checkGrant rejects a grant that is already lost, such as one that arrived during a pause.
+func (l *Lock) checkGrant() error {
 	err := l.Err()
 	if err == nil || l.lacksOnlySafeTime() {
-		return l, nil
+		return nil
 	}
 	hasSessionEnded := l.session != nil && l.session.ctx.Err() != nil
 	if hasSessionEnded {
@@ -135,7 +162,7 @@ func (l *Lock) ifHeld() (*Lock, error) {
 	case hasSessionEnded:
 		err = withUnknownOutcome(newError(ErrSessionExpired, "the session ended while lock %s was being acquired", l.names[0]))
 	}
-	return nil, err
+	return err
 }
 
 // lacksOnlySafeTime is true for a very short lease that the margin for clock drift has used up, and
@@ -150,20 +177,11 @@ func (l *Lock) lacksOnlySafeTime() bool {
 	return l.lossReason == reasonExpired && l.grantedLease <= 2*drift && clock.Now() < l.safeUntil+drift
 }
 
-// nextWait returns the wait_ms of the next request. A long wait takes several requests.
-func nextWait(limit time.Duration, started time.Time) (waitMs int64, isLast bool) {
-	if limit <= 0 {
-		return 0, true
-	}
-	left := limit - time.Since(started)
-	return positiveMillis(minDuration(left, maxWait)), left <= maxWait
-}
-
 // errOvertaken means that the request repeated a grant which a release of the same owner ends.
 var errOvertaken = errors.New("the grant is being released")
 
 // request sends one lock.acquire and, if it is granted, makes l a held lock.
-func (l *Lock) request(ctx context.Context, request *api.LockAcquireRequest, mayRepeat bool) error {
+func (l *Lock) request(ctx context.Context, request *api.LockAcquireRequest, budget *waitBudget, mayRepeat bool) error {
 	t := l.table
 	requested := clock.Now()
 	k, err := t.client.newCall(ctx, request, callOptions{})
@@ -171,13 +189,14 @@ func (l *Lock) request(ctx context.Context, request *api.LockAcquireRequest, may
 		return err
 	}
 	var grant api.LockAcquireResponse
-	if err := k.run(ctx, &grant); err != nil {
+	if err := k.await(ctx, &grant, budget); err != nil {
 		return l.requestFailed(k, request.Reentrant, err)
 	}
 	defer k.finish()
 	if !t.add(l, k.change, grant.Fence, request.Reentrant, mayRepeat) {
 		return errOvertaken
 	}
+	t.checkCluster(l, k)
 	lease, maxHold := fromMillis(grant.LeaseMs), fromMillis(request.MaxHoldMs)
 	t.confirmLease(l, k.change, requested, lease)
 	granted := clock.Now()
@@ -214,7 +233,8 @@ func (l *Lock) requestFailed(k *call, reentrant bool, err *Error) *Error {
 		err.Detail = "lock " + l.names[0] + " was not granted before the context's deadline"
 	}
 	// The call stays open until the undo ends, because the cluster must still know its request ID.
-	undoing := err.Outcome == OutcomeUnknown && l.table.client.background(func(ctx context.Context) {
+	// The end of a session undoes its requests too.
+	undoing := err.Outcome == OutcomeUnknown && err.Code != ErrSessionExpired && l.table.client.background(func(ctx context.Context) {
 		defer k.finish()
 		l.undoRequest(ctx, k, reentrant)
 	})

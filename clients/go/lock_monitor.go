@@ -350,10 +350,10 @@ func (t *lockTable) check(l *Lock, timeout time.Duration) {
 	)
 	ctx, options := context.Background(), callOptions{timeout: timeout}
 	if renew {
-		err = t.client.invoke(ctx, api.LockRenewRequest{Resource: l.names[0], Owner: l.owner, Session: l.sessionID()}, &renewed, options)
+		err = t.client.send(ctx, api.LockRenewRequest{Resource: l.names[0], Owner: l.owner, Session: l.sessionID()}, &renewed, options)
 	}
 	if !renew || codeOf(err) == ErrForbidden {
-		err = t.client.invoke(ctx, api.LockCheckRequest{Resource: l.names[0], Owner: l.owner, Session: l.sessionID()}, &checked, options)
+		err = t.client.send(ctx, api.LockCheckRequest{Resource: l.names[0], Owner: l.owner, Session: l.sessionID()}, &checked, options)
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -16,6 +16,7 @@ const (
 	reasonMaxHold       = "max_hold elapsed"
 	reasonRevoked       = "the cluster revoked it"
 	reasonOwnerReleased = "its owner released it"
+	reasonSwitched      = "the client switched to another cluster"
 	reasonClosed        = "its client is closed"
 )
 
@@ -42,6 +43,7 @@ type lockTable struct {
 	nextExpiry time.Duration // no lock expires or is forgotten before this
 	session    *session
 	opening    *sessionOpening
+	unclosed   string // the ID of a lost session that the cluster may still consider alive
 	events     eventStream
 }
 
@@ -184,6 +186,15 @@ func (t *lockTable) add(l *Lock, change *grantChange, fence int64, reentrant, ma
 	}
 	t.watch(l)
 	return true
+}
+
+// checkCluster ends a lock that was added after the client had left the cluster that granted it.
+func (t *lockTable) checkCluster(l *Lock, acquisition *call) {
+	if acquisition.switches != t.client.cluster.Switches() {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.lose(l, reasonSwitched)
+	}
 }
 
 // activate completes an acquisition. If there is a maxHold, it ends between the two given times.

@@ -10,14 +10,12 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"rukun.invalid/rukun/internal/secret"
 	"rukun.invalid/rukun/internal/transport"
 )
 
 const (
-	maxDeadline  = 10 * time.Minute
-	maxNameSize  = 127
-	maxTokenSize = 255
+	maxDeadline = 10 * time.Minute
+	maxNameSize = 127
 )
 
 // Option configures Connect. An option overrides its environment variable.
@@ -25,7 +23,7 @@ type Option func(*config)
 
 type config struct {
 	endpoints     string
-	token         string
+	token         tokenSource
 	ca, cert, key string
 	tls           *tls.Config
 	deadline      time.Duration
@@ -33,6 +31,10 @@ type config struct {
 	name          string
 	sessionName   string // also has the process and the host
 	injectHeaders func(context.Context, map[string]string)
+	lazy          bool
+	onState       func(StateChange)
+	onCall        func(context.Context, CallInfo)
+	patience      time.Duration // see cluster.Config
 }
 
 // WithEndpoints sets the addresses of one or more nodes, such as "10.0.0.1:7500", "tls://node-1:7500"
@@ -40,9 +42,6 @@ type config struct {
 func WithEndpoints(endpoints ...string) Option {
 	return func(c *config) { c.endpoints = strings.Join(endpoints, ",") + "," } // never selects the default
 }
-
-// WithToken sets the access token. The default is RUKUN_TOKEN.
-func WithToken(token string) Option { return func(c *config) { c.token = token } }
 
 // WithCA sets the PEM file with the CA certificates to trust, and enables TLS unless an endpoint
 // starts with tcp:// or http://. The default is RUKUN_CA, or else the system's CAs.
@@ -76,22 +75,25 @@ func WithSessionTTL(ttl time.Duration) Option { return func(c *config) { c.sessi
 // name and process ID.
 func WithName(name string) Option { return func(c *config) { c.name = name } }
 
+// WithLazyConnect makes Connect return without contacting the cluster, so that a program can start
+// during an outage. The client connects in the background, and calls wait as in any other outage.
+func WithLazyConnect() Option { return func(c *config) { c.lazy = true } }
+
 func newConfig(options []Option) (config, error) {
 	c := config{
-		endpoints: os.Getenv("RUKUN_ENDPOINTS"), token: os.Getenv("RUKUN_TOKEN"),
+		endpoints: os.Getenv("RUKUN_ENDPOINTS"), token: tokenFromEnvironment(),
 		ca: os.Getenv("RUKUN_CA"), cert: os.Getenv("RUKUN_CERT"), key: os.Getenv("RUKUN_KEY"),
-		deadline: 10 * time.Second, sessionTTL: 10 * time.Second,
+		deadline: 10 * time.Second, sessionTTL: 10 * time.Second, patience: 2 * time.Second,
 	}
 	for _, option := range options {
 		option(&c)
 	}
-	c.token = secret.TrimToken(c.token)
 	switch {
 	case c.deadline < time.Millisecond || c.deadline > maxDeadline:
 		return c, newError(ErrOutOfBounds, "WithDeadline: %v is out of range (1ms to 10m)", c.deadline)
 	case c.sessionTTL < time.Second || c.sessionTTL > time.Hour:
 		return c, newError(ErrOutOfBounds, "WithSessionTTL: %v is out of range (1s to 1h)", c.sessionTTL)
-	case len(c.token) > maxTokenSize:
+	case len(c.token.fixed) > maxTokenSize:
 		return c, newError(ErrOutOfBounds, "token: longer than %d bytes; check RUKUN_TOKEN", maxTokenSize)
 	case len(c.name) > maxNameSize || !utf8.ValidString(c.name):
 		return c, newError(ErrOutOfBounds, "WithName: %.40q is not UTF-8 of at most %d bytes", c.name, maxNameSize)

@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -18,13 +19,14 @@ const (
 
 // runner is one run of a worker. One long poll asks for as many jobs as there are free slots.
 type runner struct {
-	consumer *Consumer
-	handler  Handler
-	options  WorkerOptions
-	prepare  func(context.Context) error // If set, it must succeed before the first poll.
-	started  bool                        // A poll has succeeded.
-	slots    chan struct{}               // One item for each slot in use.
-	active   sync.WaitGroup
+	consumer  *Consumer
+	handler   Handler
+	options   WorkerOptions
+	declare   func(context.Context) error // If set, it runs before the first poll and after each switch.
+	started   bool                        // A poll has succeeded.
+	slots     chan struct{}               // One item for each slot in use.
+	active    sync.WaitGroup
+	stoppedAt atomic.Pointer[time.Time] // When the polling ended.
 
 	mu sync.Mutex
 	// running has the jobs whose handlers have not returned. Whoever removes a job settles it.
@@ -39,6 +41,8 @@ func newRunner(consumer *Consumer, handler Handler, options WorkerOptions) *runn
 func (r *runner) run(ctx context.Context) error {
 	detached := withoutHolder(withoutCancel(ctx))
 	err := r.poll(ctx, detached)
+	now := time.Now()
+	r.stoppedAt.Store(&now)
 	if shutdownErr := r.shutDown(detached); err == nil {
 		return shutdownErr
 	}
@@ -47,19 +51,59 @@ func (r *runner) run(ctx context.Context) error {
 
 // poll starts handlers until ctx ends, which is not an error.
 func (r *runner) poll(ctx, detached context.Context) error {
-	client := r.consumer.client
-	for pause := pollRetryFirst; ctx.Err() == nil; {
-		err := r.pollOnce(ctx, detached)
+	if r.declare != nil {
+		switched := r.consumer.client.cluster.Switched()
+		if err := r.retry(ctx, "cannot consume", true, r.declare); err != nil {
+			return err
+		}
+		var redeclaring sync.WaitGroup
+		defer redeclaring.Wait()
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		redeclaring.Add(1)
+		go func() {
+			defer redeclaring.Done()
+			r.redeclare(ctx, switched)
+		}()
+	}
+	pollOnce := func(ctx context.Context) error { return r.pollOnce(ctx, detached) }
+	for ctx.Err() == nil {
+		if err := r.retry(ctx, "cannot consume", !r.started, pollOnce); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// redeclare repeats the declarations after each switch, because a restored cluster may lack them.
+func (r *runner) redeclare(ctx context.Context, switched <-chan struct{}) {
+	for {
+		select {
+		case <-switched:
+		case <-ctx.Done():
+			return
+		}
+		switched = r.consumer.client.cluster.Switched()
+		if r.retry(ctx, "cannot restore the settings in the new cluster", false, r.declare) != nil {
+			return
+		}
+	}
+}
+
+// retry repeats a step until it succeeds or ctx ends. It returns the errors that end the worker.
+func (r *runner) retry(ctx context.Context, what string, isStartup bool, step func(context.Context) error) error {
+	for pause := pollRetryFirst; ctx.Err() == nil; pause = minDuration(2*pause, pollRetryMax) {
+		err := step(ctx)
 		switch {
 		case err == nil || ctx.Err() != nil:
-			pause = pollRetryFirst
-		case errors.Is(err, ErrClosed) || !r.started && isMisconfiguration(err):
+			return nil
+		case errors.Is(err, ErrClosed) || isStartup && isMisconfiguration(err):
 			return err
-		default:
-			r.options.OnError(nil, fmt.Errorf("cannot consume, retrying: %w", err))
-			_ = client.sleep(ctx, pause) // The next poll notices why a sleep ended early.
-			pause = minDuration(2*pause, pollRetryMax)
+		case isOutage(err): // The step has waited already, and must notice the end of the outage.
+			pause = pollRetryFirst
 		}
+		r.options.OnError(nil, fmt.Errorf("%s, retrying: %w", what, err))
+		_ = r.consumer.client.sleep(ctx, pause) // The next step notices why a sleep ended early.
 	}
 	return nil
 }
@@ -74,12 +118,6 @@ func isMisconfiguration(err error) bool {
 }
 
 func (r *runner) pollOnce(ctx, detached context.Context) error {
-	if r.prepare != nil {
-		if err := r.prepare(ctx); err != nil {
-			return err
-		}
-		r.prepare = nil
-	}
 	free, err := r.reserveSlots(ctx)
 	if err != nil {
 		return err
@@ -98,6 +136,7 @@ func (r *runner) pollOnce(ctx, detached context.Context) error {
 		<-r.slots
 	}
 	for _, job := range jobs {
+		job.runner = r
 		r.mu.Lock()
 		r.running[job] = struct{}{}
 		r.mu.Unlock()
@@ -159,6 +198,8 @@ func (r *runner) settle(ctx context.Context, job *Job, failure error) {
 	}
 	switch {
 	case job.settled.Load():
+	case job.abandoned.Load(): // An outage or backpressure is not a failure of the job.
+		r.requeue(ctx, []*Job{job})
 	case failure == nil:
 		if err := job.Ack(ctx); err != nil {
 			r.options.OnError(job, fmt.Errorf("cannot ack: %w", err))

@@ -19,6 +19,7 @@ type session struct {
 	ctx       context.Context // ends with the session
 	cancel    context.CancelFunc
 	safeUntil time.Duration // guarded by lockTable.mu
+	endReason string        // set before ctx ends
 }
 
 // sessionOpening is the session.open request that concurrent acquisitions wait for.
@@ -28,7 +29,12 @@ type sessionOpening struct {
 }
 
 // prepare starts loss detection before an acquisition, and returns an open session if it needs one.
-func (t *lockTable) prepare(ctx context.Context, needsSession bool) (*session, *Error) {
+// During an outage it keeps trying for as long as the budget allows.
+func (t *lockTable) prepare(ctx context.Context, needsSession bool, budget *waitBudget) (*session, *Error) {
+	var (
+		outage   *Error
+		timeIsUp <-chan time.Time
+	)
 	for started := time.Now(); ; {
 		if ctx.Err() != nil {
 			return nil, contextError(ctx)
@@ -39,6 +45,8 @@ func (t *lockTable) prepare(ctx context.Context, needsSession bool) (*session, *
 		}
 		select {
 		case <-opening.done:
+		case <-timeIsUp:
+			return nil, outage
 		case <-t.client.closing:
 			return nil, closedError()
 		case <-ctx.Done():
@@ -54,7 +62,14 @@ func (t *lockTable) prepare(ctx context.Context, needsSession bool) (*session, *
 				err.Code = ErrUnavailable
 			}
 			err.Outcome = OutcomeNotDone // a session that nobody uses just expires
-			return nil, err
+			if !isOutage(err) || budget.left() <= 0 {
+				return nil, err
+			}
+			if outage, started = err, time.Now(); timeIsUp == nil {
+				timer := time.NewTimer(budget.left())
+				defer timer.Stop()
+				timeIsUp = timer.C
+			}
 		}
 		if time.Since(started) > 2*t.client.config.deadline {
 			return nil, newError(ErrUnavailable, "sessions expire before the cluster confirms them; raise WithSessionTTL from %v",
@@ -91,10 +106,17 @@ func (t *lockTable) currentSession(needsSession bool) (*session, *sessionOpening
 func (t *lockTable) openSession(ctx context.Context, opening *sessionOpening) {
 	c := t.client
 	defer close(opening.done)
+	// A waiter must not queue behind its own request or grant in the previous session.
+	err := t.closeLostSession(ctx)
 	// The TTL counts from the first attempt, because a retry can get the first attempt's response.
 	requested := clock.Now()
-	var opened api.SessionOpenResponse
-	k, err := c.newCall(ctx, api.SessionOpenRequest{TTLMs: millis(c.config.sessionTTL), Name: c.config.sessionName}, callOptions{})
+	var (
+		opened api.SessionOpenResponse
+		k      *call
+	)
+	if err == nil {
+		k, err = c.newCall(ctx, api.SessionOpenRequest{TTLMs: millis(c.config.sessionTTL), Name: c.config.sessionName}, callOptions{})
+	}
 	if err == nil {
 		defer k.finish()
 		err = k.run(ctx, &opened)
@@ -113,6 +135,10 @@ func (t *lockTable) openSession(ctx context.Context, opening *sessionOpening) {
 	t.session = s
 	if c.isClosing() {
 		t.closeSession(s, reasonClosed)
+		return
+	}
+	if k.switches != c.cluster.Switches() {
+		t.closeSession(s, reasonSwitched)
 		return
 	}
 	t.subscribe() // before the first grant, so that no loss is missed
@@ -158,9 +184,32 @@ func (t *lockTable) expireSession(s *session, now time.Duration) bool {
 // closeSession ends the current session, which the cluster may still consider alive.
 func (t *lockTable) closeSession(s *session, reason string) {
 	t.loseSession(reason)
+	t.unclosed = s.id
 	t.client.background(func(ctx context.Context) {
-		_ = t.client.Call(ctx, api.SessionCloseRequest{Session: s.id}, nil) // otherwise it expires
+		// The cluster restarts the TTL after an outage, and would keep the session's locks that long.
+		for t.closeLostSession(ctx) != nil && !t.client.isClosing() {
+		}
 	})
+}
+
+// closeLostSession runs without t.mu, and fails only in an outage. If the cluster rejects the
+// request, the session expires.
+func (t *lockTable) closeLostSession(ctx context.Context) *Error {
+	t.mu.Lock()
+	id := t.unclosed
+	t.mu.Unlock()
+	if id == "" {
+		return nil
+	}
+	if err := t.client.send(ctx, api.SessionCloseRequest{Session: id}, nil, callOptions{}); isOutage(err) {
+		return asError(err)
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.unclosed == id {
+		t.unclosed = ""
+	}
+	return nil
 }
 
 func (t *lockTable) loseSession(reason string) {
@@ -169,6 +218,7 @@ func (t *lockTable) loseSession(reason string) {
 			t.lose(l, reason)
 		}
 	}
+	t.session.endReason = reason
 	t.session.cancel()
 	t.session = nil
 }
@@ -177,7 +227,7 @@ func (t *lockTable) loseSession(reason string) {
 func (t *lockTable) sessionEnded(id string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.session != nil && t.session.id == id {
+	if s := t.session; s != nil && s.id == id && !t.expireSession(s, clock.Now()) {
 		t.loseSession(reasonSessionEnded)
 	}
 }
@@ -186,10 +236,22 @@ func (t *lockTable) sessionEnded(id string) {
 func (t *lockTable) close() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.loseAll(reasonClosed)
+}
+
+// leaveCluster ends all locks. It closes the session, which a restored cluster may still have.
+func (t *lockTable) leaveCluster() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.loseAll(reasonSwitched)
+	t.events = eventStream{requests: t.events.requests + 1, epoch: t.events.epoch + 1}
+}
+
+func (t *lockTable) loseAll(reason string) {
 	for l := range t.locks {
-		t.lose(l, reasonClosed)
+		t.lose(l, reason)
 	}
 	if t.session != nil {
-		t.closeSession(t.session, reasonClosed)
+		t.closeSession(t.session, reason)
 	}
 }

@@ -73,8 +73,9 @@ func logWorkerError(job *Job, err error) {
 //
 // When ctx ends, Run takes no more jobs, waits for the running handlers and returns nil. After the
 // shutdown timeout, it requeues the unfinished jobs without counting a failure and returns
-// ErrShutdownTimeout. Run retries during an outage. It returns another error only if the client is
-// closed, or if the cluster rejects its token or options at startup.
+// ErrShutdownTimeout. Run outlasts an outage, and so does the ack or nack of a finished job. It
+// returns another error only if the client is closed, or if the cluster rejects its token or
+// options at startup.
 func (c *Consumer) Run(ctx context.Context, handler Handler, options ...WorkerOptions) error {
 	o, err := workerOptions(options)
 	if err != nil {
@@ -139,7 +140,8 @@ func (w *Worker) Handle(topic string, handler Handler, options ...HandlerOptions
 	w.handlers[topic] = registration{handler, o}
 }
 
-// Run applies the settings and schedules of the topics, and then works as Consumer.Run does.
+// Run applies the settings and schedules of the topics, and then works as Consumer.Run does. It
+// applies them again whenever the client switches to another cluster.
 func (w *Worker) Run(ctx context.Context) error {
 	consumer := w.client.Queues(w.topics, ConsumerOptions{RoundRobin: !w.options.StrictOrder})
 	switch {
@@ -153,7 +155,7 @@ func (w *Worker) Run(ctx context.Context) error {
 	r := newRunner(consumer, func(ctx context.Context, job *Job) error {
 		return w.handlers[job.Topic].handler(ctx, job)
 	}, w.options)
-	r.prepare = w.declareAll
+	r.declare = w.declareAll
 	return r.run(ctx)
 }
 

@@ -81,7 +81,7 @@ func NewNode(flags ...string) (*Node, error) {
 func (n *Node) Endpoint() string { return "tcp://" + n.RPC }
 
 // Client returns a new client of the node, which is closed at the end of the test. It ignores the
-// RUKUN_ENDPOINTS, RUKUN_TOKEN and RUKUN_CA variables.
+// RUKUN_ENDPOINTS, RUKUN_TOKEN, RUKUN_TOKEN_FILE and RUKUN_CA variables.
 func (n *Node) Client(t testing.TB, options ...rukun.Option) *rukun.Client {
 	t.Helper()
 	defaults := []rukun.Option{rukun.WithEndpoints(n.Endpoint()), rukun.WithToken("")}
@@ -93,8 +93,8 @@ func (n *Node) Client(t testing.TB, options ...rukun.Option) *rukun.Client {
 	return client
 }
 
-// Reset restarts the node without data, at the same addresses. Open clients reconnect. After
-// Close, it starts the node again.
+// Reset restarts the node without data, at the same addresses. Open clients switch to it after
+// 2 seconds. After Close, it starts the node again.
 func (n *Node) Reset() error {
 	n.kill()
 	return n.start()

@@ -1,32 +1,49 @@
 // Package cluster discovers the nodes of a cluster, keeps connections to them, and selects the
-// connection for each request.
+// connection for each request. It implements docs/internals/client-connections.md.
 package cluster
 
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
-	"rukun.invalid/rukun/api"
-	"rukun.invalid/rukun/internal/msgpack"
 	"rukun.invalid/rukun/internal/transport"
 )
 
-const (
-	// RefreshInterval is the shortest time between two requests for the cluster document.
-	RefreshInterval = 40 * time.Millisecond
-	refreshPeriod   = 5 * time.Second
-	// mismatchesToFail is more than one, because a load balancer may pick another node next time.
-	mismatchesToFail = 3
-)
+// mismatchesToFail is more than one, because a load balancer may pick another node next time.
+const mismatchesToFail = 3
 
-// Cluster is safe for concurrent use.
+// Config has the settings and callbacks of a Cluster.
+type Config struct {
+	Dialer    transport.Dialer
+	Endpoints []transport.Endpoint
+	// Patience is how long trouble lasts before the client is unavailable, and how long all members
+	// must be out of reach before it follows another cluster. It leaves a node after half as long.
+	Patience time.Duration
+	// Token returns the current token. It is called without a mutex held.
+	Token func(context.Context) (string, error)
+	// OnSwitch runs after the client has left a cluster, and before it uses the next one.
+	OnSwitch func()
+	// OnStatus gets each change in order. It must not block or call the Cluster.
+	OnStatus func(Status)
+}
+
+// Cluster is safe for concurrent use. Unexported methods that do not lock mu run with it held.
 type Cluster struct {
-	dialer      transport.Dialer
+	config      Config
 	ctx         context.Context // ends with Close
 	cancel      context.CancelFunc
 	goroutines  sync.WaitGroup
 	wantRefresh chan struct{}
+
+	// These change only under mu, and are read without it.
+	inTrouble   atomic.Bool
+	unavailable atomic.Pointer[chan struct{}]
+	switches    atomic.Int64
+
+	// admitting is locked before mu. It keeps new connections out while OnSwitch runs.
+	admitting sync.Mutex
 
 	mu          sync.Mutex
 	topology    topology
@@ -37,28 +54,64 @@ type Cluster struct {
 	lastFailure *transport.Failure
 	rejection   *transport.Failure // the latest rejection of the token
 	rejectedAt  time.Time
+
+	status       Status // as last reported
+	troubleSince time.Time
+	trouble      string // the latest sign of trouble
+
+	lastContact time.Time       // when a member last had a connection or responded over HTTP
+	left        map[string]bool // the IDs of the clusters that the client has left
+	switched    chan struct{}
 }
 
 // New returns a cluster that has not been contacted yet.
-func New(dialer transport.Dialer, endpoints []transport.Endpoint) *Cluster {
+func New(config Config) *Cluster {
 	c := &Cluster{
-		dialer: dialer, wantRefresh: make(chan struct{}, 1),
-		byAddress: map[string]*link{}, changed: make(chan struct{}),
+		config: config, wantRefresh: make(chan struct{}, 1), byAddress: map[string]*link{},
+		changed: make(chan struct{}), left: map[string]bool{}, switched: make(chan struct{}),
+		status: Status{State: Connecting},
 	}
-	c.dialer.OnClose = c.connClosed
+	c.config.Dialer.OnClose = c.connClosed
 	c.ctx, c.cancel = context.WithCancel(context.Background())
-	for _, endpoint := range endpoints {
+	c.resetUnavailable()
+	for _, endpoint := range config.Endpoints {
 		l := c.linkTo(endpoint.Address)
 		l.isEndpoint, l.useHTTP = true, endpoint.HTTP
 	}
 	return c
 }
 
+// Start begins to connect in the background.
+func (c *Cluster) Start() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.noteTrouble("")
+	c.spawn(c.refreshLoop)
+}
+
+// spawn runs a task in a goroutine that Close waits for.
+func (c *Cluster) spawn(task func()) {
+	c.goroutines.Add(1)
+	go func() {
+		defer c.goroutines.Done()
+		task()
+	}()
+}
+
+// after runs a task later with mu held, unless the cluster is closed by then.
+func (c *Cluster) after(delay time.Duration, task func()) {
+	time.AfterFunc(delay, func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if c.ctx.Err() == nil {
+			task()
+		}
+	})
+}
+
 // Discover waits for the first cluster document. It returns the best known reason if ctx ends
 // first, or as soon as retrying is pointless. final tells the two apart.
 func (c *Cluster) Discover(ctx context.Context) (failure *transport.Failure, final bool) {
-	c.goroutines.Add(1)
-	go c.refreshLoop()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for c.topology.id == "" {
@@ -70,16 +123,12 @@ func (c *Cluster) Discover(ctx context.Context) (failure *transport.Failure, fin
 		if final || ctx.Err() != nil {
 			return failure, final
 		}
-		c.Refresh()
 		changed := c.changed
 		c.mu.Unlock()
-		timer := time.NewTimer(RefreshInterval)
 		select {
 		case <-changed:
-		case <-timer.C:
 		case <-ctx.Done():
 		}
-		timer.Stop()
 		c.mu.Lock()
 	}
 	return nil, false
@@ -91,86 +140,6 @@ func (c *Cluster) hasOnlyMismatches() bool {
 			return false
 		}
 	}
-	return true
-}
-
-// Refresh asks for a new cluster document soon, because the current one seems to be wrong.
-func (c *Cluster) Refresh() {
-	select {
-	case c.wantRefresh <- struct{}{}:
-	default:
-	}
-}
-
-func (c *Cluster) refreshLoop() {
-	defer c.goroutines.Done()
-	periodic := time.NewTicker(refreshPeriod)
-	defer periodic.Stop()
-	for {
-		select {
-		case <-c.wantRefresh:
-			c.refresh(true)
-		case <-periodic.C:
-			c.refresh(false)
-		case <-c.ctx.Done():
-			return
-		}
-		select {
-		case <-time.After(RefreshInterval):
-		case <-c.ctx.Done():
-		}
-	}
-}
-
-// refresh asks the connected nodes in turn. In doubt it connects to the others too, because the
-// connected ones may be cut off from the majority.
-func (c *Cluster) refresh(inDoubt bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for i := range c.links {
-		at := (c.asked + 1 + i) % len(c.links)
-		if l := c.links[at]; l.conn != nil && !l.asking {
-			c.asked = at
-			c.ask(l)
-			break
-		}
-	}
-	connected := c.anyConnected()
-	hasMember := connected != nil && c.isMember(connected)
-	for _, l := range c.links {
-		if l.isAdvertised && (inDoubt || !hasMember) || l.isEndpoint && (!hasMember || inDoubt && !l.useHTTP) {
-			c.connect(l)
-		}
-	}
-}
-
-func (c *Cluster) ask(l *link) {
-	_, err := l.conn.Send(&transport.Request{Method: api.ClusterInfoRequest{}.Method()}, func(reply transport.Reply) {
-		var info api.ClusterInfoResponse
-		decoded := reply.Result != nil && msgpack.Unmarshal(reply.Result, &info) == nil
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		l.asking = false
-		if decoded && info.Cluster == c.topology.id {
-			c.merge(&info)
-		}
-	})
-	l.asking = err == nil
-}
-
-// merge and the other unexported methods without their own locking run with c.mu held.
-func (c *Cluster) merge(info *api.ClusterInfoResponse) bool {
-	if !c.topology.merge(info) {
-		return false
-	}
-	for _, l := range c.links {
-		l.isAdvertised = false
-	}
-	for _, n := range c.topology.nodes {
-		l := c.linkTo(n.rpc)
-		l.isAdvertised, l.isRPC, l.useHTTP = true, true, false
-	}
-	c.broadcast()
 	return true
 }
 
@@ -197,16 +166,6 @@ func (c *Cluster) Hint(group int, leader string, from *transport.Conn) bool {
 	return false
 }
 
-// LastFailure returns why a connection last failed, or "".
-func (c *Cluster) LastFailure() string {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.lastFailure == nil {
-		return ""
-	}
-	return c.lastFailure.Reason
-}
-
 // Notify sends a notification to every connected node.
 func (c *Cluster) Notify(method string, fields transport.Fields) {
 	c.mu.Lock()
@@ -222,15 +181,8 @@ func (c *Cluster) Notify(method string, fields transport.Fields) {
 func (c *Cluster) Close() {
 	c.mu.Lock()
 	c.cancel()
-	c.eachLink(func(l *link) {
-		if conn := l.conn; conn != nil {
-			c.goroutines.Add(1)
-			go func() {
-				defer c.goroutines.Done()
-				conn.Close()
-			}()
-		}
-	})
+	c.eachLink(c.disconnect)
+	c.report(Closed, "the client is closed")
 	c.mu.Unlock()
 	c.goroutines.Wait()
 }

@@ -1,19 +1,21 @@
 package cluster
 
 import (
+	"context"
 	"math/rand"
+	"sync/atomic"
 	"time"
 
-	"rukun.invalid/rukun/api"
 	"rukun.invalid/rukun/internal/transport"
 )
+
+const firstDialDelay, maxDialDelay = 10 * time.Millisecond, 500 * time.Millisecond
 
 // link is the place of one connection to an address, with its reconnection state.
 type link struct {
 	address      string
 	isEndpoint   bool
 	isAdvertised bool
-	wasMember    bool // the address has led to the client's cluster
 	isRPC        bool // the address is known to be an RPC port
 	useHTTP      bool // the next attempt fetches the cluster document instead of connecting
 
@@ -24,6 +26,13 @@ type link struct {
 	mismatches int // consecutive attempts that failed with a TLS mismatch
 	retryAt    time.Time
 	downSince  time.Time // zero while connected, and before the first attempt
+	cluster    string    // the ID of the cluster that last responded at the address
+	ip         string    // the IP address that last responded
+	skipIP     bool      // the next attempt starts with another IP address
+
+	failing atomic.Bool // conn fails to serve; it changes only under Cluster.mu
+	episode int         // increases whenever failing is set
+	leaves  int         // consecutive connections that the client has closed because they failed to serve
 
 	// Further connections to the same address, created on demand.
 	large *link // for large requests
@@ -60,6 +69,23 @@ func (c *Cluster) eachLink(visit func(*link)) {
 	}
 }
 
+// forgetAddresses removes the idle links that are neither endpoints nor advertised.
+func (c *Cluster) forgetAddresses() {
+	var kept []*link
+	for _, l := range c.links {
+		if l.isEndpoint || l.isAdvertised || !l.isIdle() {
+			kept = append(kept, l)
+		} else {
+			delete(c.byAddress, l.address)
+		}
+	}
+	c.links = kept
+}
+
+func (l *link) isIdle() bool {
+	return l == nil || l.conn == nil && !l.connecting && l.large.isIdle() && l.waits.isIdle()
+}
+
 // connect starts an attempt, unless one is in progress or the last one was too recent.
 func (c *Cluster) connect(l *link) {
 	now := time.Now()
@@ -70,70 +96,98 @@ func (c *Cluster) connect(l *link) {
 	if l.downSince.IsZero() {
 		l.downSince = now
 	}
-	c.goroutines.Add(1)
-	go c.attempt(l, l.useHTTP, l.failures == 0)
+	attempt, useHTTP := transport.Attempt{Address: l.address, Quick: l.failures == 0}, l.useHTTP
+	if l.skipIP {
+		attempt.After = l.ip
+	}
+	c.spawn(func() {
+		contact, failure := c.reach(attempt, useHTTP)
+		if !c.admit(l, contact, failure) && contact.Conn != nil {
+			contact.Conn.Close()
+		}
+	})
 }
 
-func (c *Cluster) attempt(l *link, useHTTP, quick bool) {
-	defer c.goroutines.Done()
-	var (
-		conn    *transport.Conn
-		info    *api.ClusterInfoResponse
-		failure *transport.Failure
-	)
+// reach runs without mu. It tries once more if the token was replaced while a node rejected it.
+func (c *Cluster) reach(attempt transport.Attempt, useHTTP bool) (contact transport.Contact, failure *transport.Failure) {
+	open := c.config.Dialer.Dial
 	if useHTTP {
-		info, failure = c.dialer.Fetch(c.ctx, l.address, quick)
-	} else {
-		conn, info, failure = c.dialer.Dial(c.ctx, l.address, quick)
+		open = c.config.Dialer.Fetch
 	}
-	if !c.finishAttempt(l, conn, info, failure) && conn != nil {
-		conn.Close()
+	for try := 0; try < 2; try++ {
+		token, err := c.config.Token(c.ctx)
+		if err != nil {
+			return contact, &transport.Failure{Kind: transport.NoToken, Reason: err.Error()}
+		}
+		if try > 0 && token == attempt.Token {
+			break
+		}
+		attempt.Token = token
+		if contact, failure = open(c.ctx, attempt); failure == nil || failure.Kind != transport.Unauthorized {
+			break
+		}
 	}
+	return contact, failure
 }
 
-// finishAttempt reports whether the link has taken the connection.
-func (c *Cluster) finishAttempt(l *link, conn *transport.Conn, info *api.ClusterInfoResponse, failure *transport.Failure) bool {
+// admit ends an attempt, and reports whether the link has taken its connection.
+func (c *Cluster) admit(l *link, contact transport.Contact, failure *transport.Failure) bool {
+	c.admitting.Lock()
+	defer c.admitting.Unlock()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	l.connecting = false
-	if failure == nil && info.Cluster != c.topology.id && !c.mayReplaceCluster(l, info) {
-		failure = &transport.Failure{Kind: transport.NotReady, Reason: "the node belongs to another cluster"}
+	if failure == nil && c.ctx.Err() == nil {
+		l.cluster, l.ip = contact.Info.Cluster, contact.IP
+		failure = c.join(contact.Info)
+		l.skipIP = failure != nil || !contact.Info.Quorum
 	}
-	if failure == nil && !c.merge(info) {
-		failure = &transport.Failure{Kind: transport.NotReady, Reason: "the node sent an invalid cluster document"}
+	l.connecting = false
+	if c.ctx.Err() != nil {
+		return false
 	}
 	if failure != nil {
 		c.linkFailed(l, failure)
 		return false
 	}
-	l.wasMember = true
-	if conn == nil {
-		l.retryAt = time.Now().Add(time.Second)
+	defer c.reportSwitch()
+	c.lastContact = time.Now()
+	if contact.Conn == nil {
+		l.retryAt = time.Now().Add(maxDialDelay)
+		if !contact.Info.Quorum {
+			c.noteTrouble(l.address + noQuorum)
+		}
+		c.dialAll()
 		return false
 	}
-	if _, open := conn.Load(); !open || c.ctx.Err() != nil {
+	if _, open := contact.Conn.Load(); !open {
+		c.linkFailed(l, &transport.Failure{Kind: transport.NotReady, Reason: "connection closed by the node"})
 		return false
 	}
-	l.conn, l.isRPC, l.failures, l.downSince = conn, true, 0, time.Time{}
+	l.conn, l.isRPC, l.failures, l.downSince, l.skipIP = contact.Conn, true, 0, time.Time{}, false
+	c.noteQuorum(l, contact.Info.Quorum)
 	return true
 }
 
-// mayReplaceCluster reports whether the client should follow another cluster, as after a restore.
-// An advertised address can lead anywhere, for example behind NAT or after it was reassigned.
-func (c *Cluster) mayReplaceCluster(l *link, info *api.ClusterInfoResponse) bool {
-	if l.isEndpoint {
-		return true
+// RenewToken handles a response with the code unauthorized. If the token has changed since the
+// route's connection was opened, it closes that connection and returns true.
+func (c *Cluster) RenewToken(ctx context.Context, route *Route) bool {
+	if token, err := c.config.Token(ctx); err != nil || route.Conn.HasToken(token) {
+		return false
 	}
-	addresses := map[string]bool{}
-	for _, n := range info.Nodes {
-		addresses[n.RPC] = true
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if route.link.conn == route.Conn {
+		c.disconnect(route.link)
 	}
-	for _, n := range c.topology.nodes {
-		if !addresses[n.rpc] {
-			return false
-		}
+	return true
+}
+
+// disconnect closes the connection of a link, if it has one.
+func (c *Cluster) disconnect(l *link) {
+	if conn := l.conn; conn != nil {
+		c.spawn(conn.Close)
+		c.detach(l)
 	}
-	return l.wasMember
 }
 
 func (c *Cluster) connClosed(conn *transport.Conn, failure *transport.Failure) {
@@ -141,16 +195,27 @@ func (c *Cluster) connClosed(conn *transport.Conn, failure *transport.Failure) {
 	defer c.mu.Unlock()
 	c.eachLink(func(l *link) {
 		if l.conn == conn {
-			l.conn, l.downSince = nil, time.Now()
 			c.linkFailed(l, failure)
-			c.Refresh()
+			c.detach(l)
 		}
 	})
 }
 
+func (c *Cluster) detach(l *link) {
+	if c.isMember(l) {
+		c.lastContact = time.Now()
+	}
+	l.conn, l.asking, l.downSince = nil, false, time.Now()
+	l.failing.Store(false)
+	if !c.hasMember() {
+		c.noteTrouble("")
+	}
+	c.Refresh()
+	c.broadcast()
+}
+
 func (c *Cluster) linkFailed(l *link, failure *transport.Failure) {
-	const firstDelay, maxDelay = 20 * time.Millisecond, time.Second
-	l.retryAt = time.Now().Add(firstDelay/2 + Backoff(l.failures, firstDelay, maxDelay))
+	l.retryAt = time.Now().Add(firstDialDelay + Backoff(l.failures, 2*firstDialDelay, maxDialDelay-firstDialDelay))
 	l.failures++
 	if l.mismatches++; failure.Kind != transport.TLSMismatch {
 		l.mismatches = 0
@@ -158,7 +223,9 @@ func (c *Cluster) linkFailed(l *link, failure *transport.Failure) {
 	if failure.Kind == transport.WrongProtocol && !l.isRPC {
 		l.useHTTP = !l.useHTTP // a node has a port for each protocol
 	}
-	failure = &transport.Failure{Kind: failure.Kind, Reason: l.address + ": " + failure.Reason}
+	if failure.Kind != transport.NoToken {
+		failure = &transport.Failure{Kind: failure.Kind, Reason: l.address + ": " + failure.Reason}
+	}
 	// During discovery, an endpoint that is merely down must not hide what the user has to fix.
 	if c.topology.id != "" || c.lastFailure == nil || failure.Kind >= c.lastFailure.Kind {
 		c.lastFailure = failure

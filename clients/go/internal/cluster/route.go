@@ -35,6 +35,8 @@ type Route struct {
 	Group    int
 	Forward  bool // the node may forward the request to the leader
 	MaxWaits int
+	Switches int64 // the value of Cluster.Switches, which identifies the cluster of Conn
+	link     *link
 
 	// Without Conn:
 	Changed   <-chan struct{}    // is closed when another try is worthwhile
@@ -45,21 +47,22 @@ type Route struct {
 func (c *Cluster) Route(target *Target, waitingSince time.Time) Route {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	route := Route{Group: c.topology.groupOf(target)}
-	var l *link
-	l, route.Forward = c.selectNode(route.Group)
+	route := Route{Group: c.topology.groupOf(target), Switches: c.switches.Load()}
+	main, forward := c.selectNode(route.Group)
 	switch {
-	case l == nil:
-		c.Refresh()
+	case main == nil:
+		c.noteNoRoute()
 	case target.Large:
-		route.Conn = c.extraConn(l, &l.large)
+		route.link = c.extraLink(main, &main.large)
 	case target.Waits:
-		route.Conn, route.MaxWaits = c.connForWait(l)
+		route.link, route.MaxWaits = c.linkForWait(main)
 	default:
-		route.Conn = l.conn
+		route.link = main
 	}
-	if route.Conn != nil && route.Conn.Node() != l.conn.Node() {
-		route.Forward = true // a load balancer has sent the further connection to another node
+	if route.link != nil && route.link.conn != nil {
+		route.Conn = route.link.conn
+		// A load balancer can send a further connection to another node.
+		route.Forward = forward || route.Conn.Node() != main.conn.Node()
 	}
 	if route.Conn == nil {
 		route.Changed = c.changed
@@ -76,15 +79,23 @@ func (c *Cluster) LockLeader() (*transport.Conn, <-chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	name := c.topology.groups[LockGroup].leader
-	leader, known := c.topology.nodes[name]
-	if !known {
-		return nil, c.changed
+	if l := c.linkOf(name); l != nil {
+		return l.conn, c.changed
 	}
-	l := c.linkTo(leader.rpc)
-	if c.connect(l); l.conn == nil || l.conn.Node() != name {
-		return nil, c.changed
+	if leader, known := c.topology.nodes[name]; known {
+		c.connect(c.linkTo(leader.rpc))
 	}
-	return l.conn, c.changed
+	return nil, c.changed
+}
+
+// linkOf returns a link whose connection leads to the named node, or nil.
+func (c *Cluster) linkOf(name string) *link {
+	for _, l := range c.links {
+		if l.conn != nil && l.conn.Node() == name && name != "" {
+			return l
+		}
+	}
+	return nil
 }
 
 func (c *Cluster) selectNode(group int) (l *link, forward bool) {
@@ -92,12 +103,18 @@ func (c *Cluster) selectNode(group int) (l *link, forward bool) {
 		return c.anyConnected(), true
 	}
 	name := c.topology.groups[group].leader
+	if l = c.linkOf(name); l != nil {
+		return l, false
+	}
 	leader, known := c.topology.nodes[name]
 	if !known {
 		return nil, false
 	}
-	if l = c.linkTo(leader.rpc); l.conn != nil {
-		return l, l.conn.Node() != name // the advertised address can be a load balancer's
+	if l = c.linkTo(leader.rpc); l.conn != nil { // the address leads to another node
+		if l.failing.Load() {
+			l = c.anyConnected()
+		}
+		return l, true
 	}
 	c.connect(l)
 	c.Refresh()
@@ -107,17 +124,19 @@ func (c *Cluster) selectNode(group int) (l *link, forward bool) {
 	return nil, false
 }
 
-// anyConnected returns a connected link, or nil. A removed node is the last resort.
-func (c *Cluster) anyConnected() (removed *link) {
+// anyConnected returns a connected link, or nil. It prefers a member that serves. A removed node is
+// the last resort.
+func (c *Cluster) anyConnected() (fallback *link) {
 	for i := range c.links {
-		if l := c.links[(c.asked+i)%len(c.links)]; l.conn != nil {
-			if c.isMember(l) {
-				return l
-			}
-			removed = l
+		switch l := c.links[(c.asked+i)%len(c.links)]; {
+		case l.conn == nil:
+		case c.isMember(l) && !l.failing.Load():
+			return l
+		case c.isMember(l) || fallback == nil:
+			fallback = l
 		}
 	}
-	return removed
+	return fallback
 }
 
 func (c *Cluster) isMember(l *link) bool {
@@ -125,28 +144,33 @@ func (c *Cluster) isMember(l *link) bool {
 	return isMember
 }
 
-// extraConn returns a further connection to the address of main, or nil while it is being opened.
-// If that fails repeatedly, for example at a connection limit, it returns the main connection.
-func (c *Cluster) extraConn(main *link, extra **link) *transport.Conn {
+// hasMember reports whether the client is connected to a member of its cluster.
+func (c *Cluster) hasMember() bool {
+	l := c.anyConnected()
+	return l != nil && c.isMember(l)
+}
+
+// extraLink returns a further link to the address of main, which may still be connecting. If that
+// fails repeatedly, for example at a connection limit, it returns main.
+func (c *Cluster) extraLink(main *link, extra **link) *link {
 	if *extra == nil {
 		*extra = &link{address: main.address, isRPC: true}
 	}
 	c.connect(*extra)
 	if (*extra).failures > 2 {
-		return main.conn
+		return main
 	}
-	return (*extra).conn
+	return *extra
 }
 
-func (c *Cluster) connForWait(main *link) (conn *transport.Conn, maxWaits int) {
-	conn, maxWaits = main.conn, maxSharedWaits
-	for l := main; conn != nil; l = l.waits {
-		if waits, _ := conn.Load(); waits < maxWaits {
+func (c *Cluster) linkForWait(main *link) (l *link, maxWaits int) {
+	for l, maxWaits = main, maxSharedWaits; l.conn != nil; maxWaits = maxDedicatedWaits {
+		if waits, _ := l.conn.Load(); waits < maxWaits {
 			break
 		}
-		if conn, maxWaits = c.extraConn(main, &l.waits), maxDedicatedWaits; conn == main.conn {
-			return conn, 0
+		if l = c.extraLink(main, &l.waits); l == main {
+			return main, 0
 		}
 	}
-	return conn, maxWaits
+	return l, maxWaits
 }

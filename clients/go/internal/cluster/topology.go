@@ -23,6 +23,8 @@ type group struct {
 // topology is the client's view of the cluster. It is merged from nodes that may lag behind.
 type topology struct {
 	id             string // empty until a node has responded
+	restoredAt     int64
+	size           int // the number of nodes, including those without an address
 	membersVersion int64
 	nodes          map[string]node // by name
 	groups         [maxGroup + 1]group
@@ -52,8 +54,11 @@ func (t *topology) merge(info *api.ClusterInfoResponse) bool {
 	if t.id != info.Cluster {
 		*t = topology{id: info.Cluster}
 	}
+	if info.RestoredAt > t.restoredAt {
+		t.restoredAt = info.RestoredAt
+	}
 	if info.MembersVersion >= t.membersVersion {
-		t.membersVersion, t.nodes = info.MembersVersion, map[string]node{}
+		t.membersVersion, t.size, t.nodes = info.MembersVersion, len(info.Nodes), map[string]node{}
 		for _, n := range info.Nodes {
 			if n.Name != "" && n.RPC != "" { // a joining node has no address yet
 				t.nodes[n.Name] = node{n.RPC, n.Up}
@@ -71,6 +76,16 @@ func (t *topology) merge(info *api.ClusterInfoResponse) bool {
 		}
 	}
 	return true
+}
+
+// isOwnAddress reports whether the named node, and no other, advertises an address.
+func (t *topology) isOwnAddress(name, address string) bool {
+	for other, n := range t.nodes {
+		if n.rpc == address && other != name {
+			return false
+		}
+	}
+	return t.nodes[name].rpc == address
 }
 
 // groupOf returns the group that serves all of the target, or AnyGroup.

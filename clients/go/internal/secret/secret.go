@@ -12,7 +12,7 @@ var pastedPrefixes = []string{
 func TrimToken(token string) string {
 	token = TrimQuotes(token)
 	for _, prefix := range pastedPrefixes {
-		if len(token) > len(prefix) && strings.EqualFold(token[:len(prefix)], prefix) {
+		if len(token) >= len(prefix) && strings.EqualFold(token[:len(prefix)], prefix) {
 			return TrimToken(token[len(prefix):])
 		}
 	}

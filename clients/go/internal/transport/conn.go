@@ -91,7 +91,7 @@ type Conn struct {
 	onClose func(*Conn, *Failure)
 
 	// Set by the handshake.
-	node              string
+	node, token       string
 	hasEvents         bool
 	maxSize, maxDepth int
 
@@ -125,6 +125,9 @@ func startConn(socket *net.TCPConn, stream net.Conn, dialer *Dialer) *Conn {
 
 // Node returns the name of the node.
 func (c *Conn) Node() string { return c.node }
+
+// HasToken reports whether the connection was opened with this token.
+func (c *Conn) HasToken(token string) bool { return c.token == token }
 
 // HasEvents reports whether the node can send lock and session events.
 func (c *Conn) HasEvents() bool { return c.hasEvents }

@@ -24,7 +24,7 @@ var (
 
 // Dialer opens connections for one client.
 type Dialer struct {
-	Name, Token string
+	Name        string
 	Credentials *Credentials // nil for plaintext
 	// OnEvent gets each encoded event in the connection's goroutine. An error closes the connection.
 	OnEvent func(conn *Conn, event []byte) error
@@ -34,29 +34,52 @@ type Dialer struct {
 	LookupHost func(ctx context.Context, host string) ([]string, error)
 }
 
-// Dial connects to an RPC port and returns the node's view of the cluster. If quick is set, it
-// spends little time on an unresponsive address while the name has others.
-func (d *Dialer) Dial(ctx context.Context, address string, quick bool) (*Conn, *api.ClusterInfoResponse, *Failure) {
-	var conn *Conn
-	var info *api.ClusterInfoResponse
-	failure := d.eachAddress(ctx, address, quick, func(socket *net.TCPConn, stream net.Conn) (failure *Failure) {
-		conn = startConn(socket, stream, d)
-		if info, failure = d.hello(ctx, conn); failure != nil {
+// Attempt describes one attempt to reach a node.
+type Attempt struct {
+	Address string
+	Token   string
+	Quick   bool   // spend little time on an unresponsive IP address while the name has others
+	After   string // start with the IP address that follows this one
+}
+
+// Contact is the result of a successful attempt.
+type Contact struct {
+	Conn *Conn // nil after Fetch
+	Info *api.ClusterInfoResponse
+	IP   string
+}
+
+// Dial connects to an RPC port and returns the node's view of the cluster.
+func (d *Dialer) Dial(ctx context.Context, attempt Attempt) (Contact, *Failure) {
+	var contact Contact
+	failure := d.eachAddress(ctx, attempt, func(ip string, socket *net.TCPConn, stream net.Conn) *Failure {
+		conn := startConn(socket, stream, d)
+		info, failure := d.hello(ctx, conn, attempt.Token)
+		if failure != nil {
 			conn.Close()
+			return failure
 		}
-		return failure
+		contact = Contact{conn, info, ip}
+		return nil
 	})
-	if failure != nil {
-		return nil, nil, failure
+	return contact, failure
+}
+
+// startingAfter rotates a list so that the given item, if present, comes last.
+func startingAfter(items []string, last string) []string {
+	for i, item := range items {
+		if item == last {
+			return append(append([]string(nil), items[i+1:]...), items[:i+1]...)
+		}
 	}
-	return conn, info, nil
+	return items
 }
 
 // eachAddress connects to the addresses of a name until use, which owns the socket, succeeds.
 // Otherwise it returns the most informative failure.
-func (d *Dialer) eachAddress(ctx context.Context, address string, quick bool,
-	use func(*net.TCPConn, net.Conn) *Failure) *Failure {
-	host, port, err := net.SplitHostPort(address)
+func (d *Dialer) eachAddress(ctx context.Context, attempt Attempt,
+	use func(ip string, socket *net.TCPConn, stream net.Conn) *Failure) *Failure {
+	host, port, err := net.SplitHostPort(attempt.Address)
 	if err != nil {
 		return dialFailure(err)
 	}
@@ -69,14 +92,14 @@ func (d *Dialer) eachAddress(ctx context.Context, address string, quick bool,
 		return &Failure{Unreachable, "cannot resolve the name: " + err.Error()}
 	}
 	best, mayRecover := &Failure{Unreachable, "the name has no address"}, false
-	for i, ip := range ips {
+	for i, ip := range startingAfter(ips, attempt.After) {
 		timeout := connectTimeout
-		if quick && i < len(ips)-1 {
+		if attempt.Quick && i < len(ips)-1 {
 			timeout = quickConnectTimeout
 		}
 		socket, stream, failure := d.connect(ctx, host, net.JoinHostPort(ip, port), timeout)
 		if failure == nil {
-			if failure = use(socket, stream); failure == nil {
+			if failure = use(ip, socket, stream); failure == nil {
 				return nil
 			}
 		}
@@ -112,12 +135,12 @@ func (d *Dialer) connect(ctx context.Context, host, address string, timeout time
 	return socket, stream, nil
 }
 
-func (d *Dialer) hello(ctx context.Context, conn *Conn) (*api.ClusterInfoResponse, *Failure) {
+func (d *Dialer) hello(ctx context.Context, conn *Conn, token string) (*api.ClusterInfoResponse, *Failure) {
 	request := Request{Method: "hello", Waits: true} // nothing, not even a ping, may precede its response
 	request.Fields.AddInt("protocol", 1)
 	request.Fields.AddString("client", d.Name)
-	if d.Token != "" {
-		request.Fields.AddString("token", d.Token)
+	if conn.token = token; token != "" {
+		request.Fields.AddString("token", token)
 	}
 	replies := make(chan Reply, 1)
 	if _, err := conn.Send(&request, func(reply Reply) { replies <- reply }); err != nil {
@@ -154,16 +177,23 @@ func (d *Dialer) hello(ctx context.Context, conn *Conn) (*api.ClusterInfoRespons
 	}
 	conn.node, conn.hasEvents = features.Node, features.Events
 	conn.maxSize, conn.maxDepth = features.MessageBytes, features.MessageDepth
-	return decodeCluster(reply.Result)
+	return DecodeCluster(reply.Result)
 }
 
-func decodeCluster(document []byte) (*api.ClusterInfoResponse, *Failure) {
+// DecodeCluster decodes a cluster document. It derives Quorum for a node that does not report it.
+func DecodeCluster(document []byte) (*api.ClusterInfoResponse, *Failure) {
 	var info api.ClusterInfoResponse
 	if msgpack.Lookup(document, "cluster") == nil || msgpack.Unmarshal(document, &info) != nil {
 		return nil, errNoDocument
 	}
 	if info.Cluster == "" {
 		return nil, errNoCluster
+	}
+	if msgpack.Lookup(document, "quorum") == nil {
+		info.Quorum = true
+		for _, group := range info.Groups {
+			info.Quorum = info.Quorum && group.Leader != ""
+		}
 	}
 	return &info, nil
 }

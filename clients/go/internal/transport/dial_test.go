@@ -67,11 +67,11 @@ func dial(credentials *Credentials, address string, ips ...string) string {
 		Credentials: credentials, OnClose: func(*Conn, *Failure) {},
 		LookupHost: func(context.Context, string) ([]string, error) { return append(ips, "127.0.0.1"), nil },
 	}
-	conn, _, failure := dialer.Dial(context.Background(), address, true)
+	contact, failure := dialer.Dial(context.Background(), Attempt{Address: address, Quick: true})
 	if failure != nil {
 		return failure.Reason
 	}
-	conn.Close()
+	contact.Conn.Close()
 	return ""
 }
 
@@ -146,6 +146,15 @@ func TestAnErrorDoesNotRepeatAKeyInBase64(t *testing.T) {
 		key := base64.StdEncoding.EncodeToString(data)
 		if _, err := NewCredentials(nil, "", cert, key); err == nil || strings.Contains(err.Error(), key[:40]) {
 			t.Errorf("got %v", err)
+		}
+	}
+}
+
+func TestADialStartsAfterTheAddressThatWasLeft(t *testing.T) {
+	ips := []string{"a", "b", "c"}
+	for after, want := range map[string]string{"": "abc", "a": "bca", "c": "abc", "gone": "abc"} {
+		if got := strings.Join(startingAfter(ips, after), ""); got != want {
+			t.Errorf("after %q: got %s, want %s", after, got, want)
 		}
 	}
 }

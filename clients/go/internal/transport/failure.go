@@ -21,6 +21,7 @@ const (
 	TLSMismatch                      // the TLS settings of the client and the node disagree
 	Incompatible                     // the node does not support the protocol version
 	Unauthorized                     // the node rejected the token
+	NoToken                          // the token file or callback failed
 )
 
 // Failure describes why a connection could not be opened, or why it closed.

@@ -22,9 +22,9 @@ const (
 )
 
 // Fetch asks an HTTP port for the cluster document, which has the RPC addresses.
-func (d *Dialer) Fetch(ctx context.Context, address string, quick bool) (*api.ClusterInfoResponse, *Failure) {
-	var info *api.ClusterInfoResponse
-	failure := d.eachAddress(ctx, address, quick, func(socket *net.TCPConn, stream net.Conn) (failure *Failure) {
+func (d *Dialer) Fetch(ctx context.Context, attempt Attempt) (Contact, *Failure) {
+	var contact Contact
+	failure := d.eachAddress(ctx, attempt, func(ip string, socket *net.TCPConn, stream net.Conn) (failure *Failure) {
 		ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 		closed := make(chan struct{})
 		go func() {
@@ -32,22 +32,23 @@ func (d *Dialer) Fetch(ctx context.Context, address string, quick bool) (*api.Cl
 			socket.Close()
 			close(closed)
 		}()
-		if info, failure = d.get(stream, address); failure != nil && ctx.Err() != nil {
+		contact.IP = ip
+		if contact.Info, failure = d.get(stream, attempt); failure != nil && ctx.Err() != nil {
 			failure = streamFailure(ctx.Err())
 		}
 		cancel()
 		<-closed
 		return failure
 	})
-	return info, failure
+	return contact, failure
 }
 
-func (d *Dialer) get(stream net.Conn, address string) (*api.ClusterInfoResponse, *Failure) {
+func (d *Dialer) get(stream net.Conn, attempt Attempt) (*api.ClusterInfoResponse, *Failure) {
 	request := &http.Request{
-		URL: &url.URL{Host: address, Path: "/cluster"}, Header: http.Header{"Accept": {"application/json"}}, Close: true,
+		URL: &url.URL{Host: attempt.Address, Path: "/cluster"}, Header: http.Header{"Accept": {"application/json"}}, Close: true,
 	}
-	if d.Token != "" {
-		request.Header.Set("Authorization", "Bearer "+d.Token)
+	if attempt.Token != "" {
+		request.Header.Set("Authorization", "Bearer "+attempt.Token)
 	}
 	_ = request.Write(stream) // the read fails too, after the node's explanation
 	reader := bufio.NewReader(io.LimitReader(stream, maxFetchSize))
@@ -69,7 +70,7 @@ func (d *Dialer) get(stream net.Conn, address string) (*api.ClusterInfoResponse,
 	if err != nil {
 		return nil, errNoDocument
 	}
-	return decodeCluster(document)
+	return DecodeCluster(document)
 }
 
 func (d *Dialer) statusFailure(status int, body []byte) *Failure {

@@ -1,0 +1,89 @@
+package cluster
+
+import (
+	"time"
+
+	"rukun.invalid/rukun/api"
+	"rukun.invalid/rukun/internal/transport"
+)
+
+// lineageSize is the number of leading digits that a restored cluster keeps of its source's ID.
+const lineageSize = 16
+
+// Switches returns how often the client has changed clusters. It increases before OnSwitch runs.
+func (c *Cluster) Switches() int64 { return c.switches.Load() }
+
+// Switched returns a channel that is closed when the client next changes clusters.
+func (c *Cluster) Switched() <-chan struct{} {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.switched
+}
+
+// join merges the first document of a contact, or returns why the client rejects that node.
+func (c *Cluster) join(info *api.ClusterInfoResponse) *transport.Failure {
+	if !isValid(info) {
+		return &transport.Failure{Kind: transport.NotReady, Reason: "the node sent an invalid cluster document"}
+	}
+	switch {
+	case c.topology.id == "":
+		c.status.Cluster = info.Cluster
+	case info.Cluster == c.topology.id:
+	case c.mayFollow(info):
+		c.leaveCluster()
+	default:
+		return &transport.Failure{Kind: transport.NotReady, Reason: "the node belongs to another cluster"}
+	}
+	c.merge(info)
+	return nil
+}
+
+// mayFollow reports whether another cluster has taken the place of the client's. An address alone
+// is no evidence, because a rebuilt machine can start as an empty cluster of its own.
+func (c *Cluster) mayFollow(info *api.ClusterInfoResponse) bool {
+	if c.left[info.Cluster] || c.hasMember() || time.Since(c.lastContact) < c.config.Patience {
+		return false
+	}
+	return c.topology.isRestoredAs(info) ||
+		len(info.Nodes) >= c.topology.size && (c.topology.isAdvertisedBy(info) || c.isAtEveryEndpoint(info.Cluster))
+}
+
+func (t *topology) isRestoredAs(info *api.ClusterInfoResponse) bool {
+	return len(t.id) >= lineageSize && len(info.Cluster) >= lineageSize &&
+		t.id[:lineageSize] == info.Cluster[:lineageSize] && info.RestoredAt != 0 && info.RestoredAt >= t.restoredAt
+}
+
+// isAdvertisedBy reports whether a document has the addresses of all nodes.
+func (t *topology) isAdvertisedBy(info *api.ClusterInfoResponse) bool {
+	addresses := map[string]bool{}
+	for _, n := range info.Nodes {
+		addresses[n.RPC] = true
+	}
+	for _, n := range t.nodes {
+		if !addresses[n.rpc] {
+			return false
+		}
+	}
+	return len(t.nodes) > 0
+}
+
+func (c *Cluster) isAtEveryEndpoint(id string) bool {
+	for _, l := range c.links {
+		if l.isEndpoint && l.cluster != id {
+			return false
+		}
+	}
+	return true
+}
+
+// leaveCluster releases mu while OnSwitch runs. The client has no connection during that time.
+func (c *Cluster) leaveCluster() {
+	c.eachLink(c.disconnect)
+	c.switches.Add(1)
+	c.mu.Unlock()
+	c.config.OnSwitch()
+	c.mu.Lock()
+	c.left[c.topology.id] = true
+	close(c.switched)
+	c.switched = make(chan struct{})
+}

@@ -1,0 +1,65 @@
+package rukun
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"rukun.invalid/rukun/internal/cluster"
+)
+
+// settle sends an ack or nack. send makes one call, which must end within the timeout.
+func (j *Job) settle(ctx context.Context, operation string, send func(timeout time.Duration) error) (err error) {
+	c, started := j.client, time.Now()
+	defer c.reportCall(ctx, operation, started, &err)
+	if j.runner == nil {
+		j.StopKeepalive()
+		return j.record(send(c.config.deadline))
+	}
+	c.keepalives.addSettling(j.keepalive, 1)
+	defer c.keepalives.addSettling(j.keepalive, -1)
+	defer j.StopKeepalive()
+	return j.record(j.runner.persist(ctx, j, started, send))
+}
+
+// persist repeats an ack or nack until the cluster accepts or rejects it for good. Each call has a
+// new request ID, which is safe because a delivery can be settled only once.
+func (r *runner) persist(ctx context.Context, job *Job, started time.Time, send func(time.Duration) error) error {
+	c := job.client
+	isUnknown, isReported := false, false
+	for failures, timeout := 0, c.config.deadline; ; failures++ {
+		err := send(timeout)
+		if err == nil {
+			return nil
+		}
+		mayRetry := isTransient(asError(err))
+		if isUnknown = isUnknown || asError(err).Outcome == OutcomeUnknown; isUnknown {
+			err = withUnknownOutcome(err)
+		}
+		if !mayRetry || c.sleep(ctx, cluster.Backoff(failures, firstRetryDelay, maxRetryDelay)) != nil {
+			return err
+		}
+		if timeout = r.timeToSettle(started); timeout <= 0 {
+			job.abandoned.Store(true)
+			return err
+		}
+		if !isReported && time.Since(started) >= c.config.deadline {
+			isReported = true
+			r.options.OnError(job, fmt.Errorf("cannot settle the job yet, retrying: %w", err))
+		}
+	}
+}
+
+func isTransient(err *Error) bool {
+	return err.Retryable || err.Outcome == OutcomeUnknown || err.Code == ErrBusy || err.Code == ErrFull
+}
+
+// timeToSettle returns the timeout of the next call. A stopping worker allows one more deadline.
+func (r *runner) timeToSettle(started time.Time) time.Duration {
+	deadline := r.consumer.client.config.deadline
+	stoppedAt := r.stoppedAt.Load()
+	if stoppedAt == nil {
+		return deadline
+	}
+	return deadline - minDuration(time.Since(*stoppedAt), time.Since(started))
+}

@@ -1,0 +1,80 @@
+package rukun
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"rukun.invalid/rukun/internal/secret"
+)
+
+const (
+	maxTokenSize     = 255
+	maxTokenFileSize = 4096
+)
+
+// WithToken sets the access token. The default is RUKUN_TOKEN, or else the file RUKUN_TOKEN_FILE.
+// Of WithToken, WithTokenFile and WithTokenFunc, the last one applies.
+func WithToken(token string) Option {
+	return func(c *config) { c.token = tokenSource{fixed: secret.TrimToken(token)} }
+}
+
+// WithTokenFile reads the access token from a file, so that a rotation needs no restart. The client
+// reads the file for every connection attempt, and again when a node rejects the token.
+func WithTokenFile(path string) Option { return func(c *config) { c.token = tokenFile(path) } }
+
+// WithTokenFunc gets the access token from a function, whenever WithTokenFile would read the file.
+// That can be many times per second during an outage, so the function should cache the token. It is
+// called concurrently, must return when ctx ends, and must not use the client.
+func WithTokenFunc(token func(ctx context.Context) (string, error)) Option {
+	return func(c *config) { c.token = tokenSource{read: token, name: "the WithTokenFunc callback"} }
+}
+
+type tokenSource struct {
+	fixed string
+	read  func(context.Context) (string, error) // nil if the token is fixed
+	name  string                                // what read reads, for error messages
+}
+
+func tokenFromEnvironment() tokenSource {
+	token := secret.TrimToken(os.Getenv("RUKUN_TOKEN"))
+	if path := os.Getenv("RUKUN_TOKEN_FILE"); token == "" && path != "" {
+		return tokenFile(path)
+	}
+	return tokenSource{fixed: token}
+}
+
+func tokenFile(path string) tokenSource {
+	return tokenSource{name: fmt.Sprintf("the token file %q", path), read: func(context.Context) (string, error) {
+		file, err := os.Open(path)
+		if err != nil {
+			return "", err
+		}
+		defer file.Close()
+		content, err := io.ReadAll(io.LimitReader(file, maxTokenFileSize))
+		return string(content), err
+	}}
+}
+
+// reader returns a function that gets the current token.
+func (s tokenSource) reader(timeout time.Duration) func(context.Context) (string, error) {
+	return func(ctx context.Context) (string, error) {
+		if s.read == nil {
+			return s.fixed, nil
+		}
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		token, err := s.read(ctx)
+		switch token = secret.TrimToken(token); {
+		case err != nil:
+			return "", fmt.Errorf("cannot get the token from %s: %w", s.name, err)
+		case token == "":
+			return "", fmt.Errorf("the token from %s is empty", s.name)
+		case len(token) > maxTokenSize:
+			return "", fmt.Errorf("the token from %s is longer than %d bytes; provide only the token", s.name, maxTokenSize)
+		}
+		return token, nil
+	}
+}
