@@ -8,8 +8,12 @@ import (
 	"rukun.invalid/rukun/internal/clock"
 )
 
-// keepaliveRetryDelay is the pause after a keepalive that failed.
-const keepaliveRetryDelay = 50 * time.Millisecond
+const (
+	// keepaliveRetryDelay is the pause after a keepalive that failed.
+	keepaliveRetryDelay = 50 * time.Millisecond
+	// openingGrace lets a session.open that times out together with its caller supply the error.
+	openingGrace = 50 * time.Millisecond
+)
 
 // session is the lease that a client's locks share. The first lock opens it, and the first lock
 // after its end opens another.
@@ -31,10 +35,7 @@ type sessionOpening struct {
 // prepare starts loss detection before an acquisition, and returns an open session if it needs one.
 // During an outage it keeps trying for as long as the budget allows.
 func (t *lockTable) prepare(ctx context.Context, needsSession bool, budget *waitBudget) (*session, *Error) {
-	var (
-		outage   *Error
-		timeIsUp <-chan time.Time
-	)
+	var timeIsUp <-chan time.Time
 	for started := time.Now(); ; {
 		if ctx.Err() != nil {
 			return nil, contextError(ctx)
@@ -43,10 +44,15 @@ func (t *lockTable) prepare(ctx context.Context, needsSession bool, budget *wait
 		if opening == nil {
 			return s, err
 		}
+		if timeIsUp == nil {
+			timer := time.NewTimer(minDuration(budget.left(), forever-openingGrace) + openingGrace)
+			defer timer.Stop()
+			timeIsUp = timer.C
+		}
 		select {
 		case <-opening.done:
 		case <-timeIsUp:
-			return nil, outage
+			return nil, newError(ErrUnavailable, "no session was opened in time: %s", t.client.cluster.Trouble())
 		case <-t.client.closing:
 			return nil, closedError()
 		case <-ctx.Done():
@@ -65,11 +71,7 @@ func (t *lockTable) prepare(ctx context.Context, needsSession bool, budget *wait
 			if !isOutage(err) || budget.left() <= 0 {
 				return nil, err
 			}
-			if outage, started = err, time.Now(); timeIsUp == nil {
-				timer := time.NewTimer(budget.left())
-				defer timer.Stop()
-				timeIsUp = timer.C
-			}
+			started = time.Now()
 		}
 		if time.Since(started) > 2*t.client.config.deadline {
 			return nil, newError(ErrUnavailable, "sessions expire before the cluster confirms them; raise WithSessionTTL from %v",
