@@ -5,9 +5,11 @@ import { wait } from "./core/abort";
 import { CALL_OPTIONS, checkOptions, invalid } from "./core/arguments";
 import type { CallOptions, Core, Fields, Response } from "./core/core";
 import { Dispatcher } from "./core/dispatcher";
+import { callHook, ClientState, StateChange } from "./core/hooks";
 import { beforeExit } from "./core/lifetime";
 import { ConnectOptions, readSettings } from "./core/options";
-import { RukunError } from "./errors";
+import { setImmediate } from "./core/timers";
+import { abortError, RukunError } from "./errors";
 import type {
   ClusterInfoResponse, LockInfoHolder, Method, Quota, Schedule as ScheduleRecord, Subscription,
 } from "./generated/api";
@@ -18,6 +20,7 @@ import { Election } from "./locks/election";
 import { Lock } from "./locks/lock";
 import { Locks } from "./locks/locks";
 import type { LockOptions, LockTarget } from "./locks/options";
+import { outsideScopes } from "./locks/owners";
 import { withLock } from "./locks/scoped";
 import { defaultEndpoints } from "./net/endpoints";
 import { Consumer, ConsumerOptions } from "./queue/consumer";
@@ -30,13 +33,24 @@ const RESERVED_FIELDS = ["client", "seq", "first_unanswered", "deadline_ms", "fo
 
 /**
  * Connects to a cluster. Keeps trying unreachable endpoints until `deadlineMs`, but fails at once
- * if a node rejects the token or the TLS settings do not fit.
+ * if a node rejects the token or the TLS settings do not fit. With `lazy`, it does not wait, and
+ * calls report these errors instead.
  */
 export async function connect(options: ConnectOptions = {}): Promise<Client> {
   const settings = readSettings(options, process.env);
   if (settings.endpoints.length === 0) settings.endpoints = await defaultEndpoints();
-  const dispatcher = new Dispatcher(settings);
+  if (options.signal?.aborted) throw abortError(options.signal);
+  const { onStateChange } = settings;
+  const dispatcher = new Dispatcher(settings, (change: StateChange) => {
+    // The callback runs once the client has finished the change, so it can use the client.
+    if (!onStateChange) return;
+    outsideScopes(() => setImmediate(() => callHook("onStateChange", onStateChange, change)));
+  });
   const { cluster, closing, deadlineMs } = dispatcher;
+  if (settings.isLazy) {
+    cluster.start();
+    return new Client(dispatcher);
+  }
   try {
     await wait(deadlineMs, options.signal, closing, cluster.open());
     if (!cluster.topology.isKnown) {
@@ -78,6 +92,11 @@ export class Client {
   /** The name that identifies this client to operators. */
   get name(): string {
     return this.core.name;
+  }
+
+  /** The state of the connection to the cluster. Sends no request. */
+  get state(): ClientState {
+    return this.dispatcher.cluster.health.state;
   }
 
   /**

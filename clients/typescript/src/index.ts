@@ -8,6 +8,7 @@ export type {
 export type { FillOptions } from "./cache/fill";
 export { Client, connect } from "./client";
 export type { CallOptions } from "./core/core";
+export type { CallReport, ClientState, StateChange } from "./core/hooks";
 export type { ConnectOptions } from "./core/options";
 export { isRukunError, RukunError } from "./errors";
 export type { ErrorDetails, Outcome } from "./errors";

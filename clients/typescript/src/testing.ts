@@ -113,7 +113,7 @@ export class TestNode {
     return connect({ endpoints: this.endpoint, token: "", ...options });
   }
 
-  /** Restarts the node without data, at the same addresses. Open clients reconnect. */
+  /** Restarts the node without data, at the same addresses. Open clients follow it after 2 s. */
   async clean(): Promise<void> {
     await this.stop();
     rmSync(join(this.directory, "data"), { recursive: true, force: true });

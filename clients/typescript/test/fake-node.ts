@@ -40,6 +40,12 @@ export class FakeNode {
   readonly sockets = new Set<Socket>();
   /** A frozen node accepts connections and requests, but responds to nothing. */
   isFrozen = false;
+  /** The number of connections that the node has dropped while it was down. */
+  dropped = 0;
+  private isDown = false;
+  cluster = "fake";
+  restoredAt: number | undefined;
+  quorum: boolean | undefined;
   leader = "n1";
   term = 1;
   /** The addresses that the node advertises, by name. */
@@ -93,9 +99,21 @@ export class FakeNode {
     for (const socket of this.sockets) socket.destroy();
   }
 
-  private document(): Fields {
+  /** Closes all connections, and drops new ones until `up`. */
+  down(): void {
+    this.isDown = true;
+    this.disconnect();
+  }
+
+  up(): void {
+    this.isDown = false;
+  }
+
+  document(): Fields {
     return {
-      cluster: "fake",
+      cluster: this.cluster,
+      restored_at: this.restoredAt,
+      quorum: this.quorum,
       members_version: 1,
       nodes: Object.entries(this.members).map(([name, rpc]) => ({ name, rpc, up: true })),
       groups: [0, 1].map((id) => ({ id, term: this.term, leader: this.leader })),
@@ -103,7 +121,12 @@ export class FakeNode {
     };
   }
 
-  private accept(socket: Socket): void {
+  accept(socket: Socket): void {
+    if (this.isDown) {
+      this.dropped++;
+      socket.resetAndDestroy();
+      return;
+    }
     const reader = new FrameReader();
     this.sockets.add(socket);
     socket.setNoDelay(true)

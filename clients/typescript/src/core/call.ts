@@ -38,6 +38,10 @@ export class Call<R = unknown> {
   private readonly waitMs: number;
   readonly slots: readonly number[] | undefined;
   readonly sendsPosition: boolean;
+  /** Whether the request names a session, which means nothing in another cluster. */
+  readonly hasSession: boolean;
+  readonly hasFallback: boolean;
+  readonly isPart: boolean;
   readonly signal: AbortSignal | undefined;
   readonly undo: ((response: R) => void) | undefined;
   readonly startedAt = now();
@@ -91,6 +95,9 @@ export class Call<R = unknown> {
     this.isWait = this.waitMs > 0 || Boolean(fields.fill_ms);
     this.slots = slotsOf(this.info.route, fields);
     this.sendsPosition = !this.isWrite && !options.linearizable && fields.position === undefined;
+    this.hasSession = fields.session !== undefined;
+    this.hasFallback = options.hasFallback === true;
+    this.isPart = options.isPart === true;
     checkSignal(options.signal);
     this.signal = options.signal;
     this.undo = options.undo;

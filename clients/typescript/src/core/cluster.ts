@@ -1,27 +1,37 @@
-// Discovers the cluster, keeps the topology current, and picks the connection for each call.
+// Discovers the cluster, keeps the topology and the client's health current, and picks the
+// connection for each call. docs/internals/client-connections.md has the rules.
 
-import { RukunError } from "../errors";
+import { problemText, RukunError } from "../errors";
 import type { Problem } from "../generated/api";
 import type { Connection } from "../net/connection";
 import { Dialer, DialError } from "../net/dialer";
-import { Link, LinkOwner } from "../net/link";
+import { DialFailure, Link, LinkOwner } from "../net/link";
 import { Credentials } from "../net/tls";
 import type { Call } from "./call";
 import { Alarm, now } from "./clock";
+import { ClusterDocument, readDocument } from "./document";
+import { Health } from "./health";
+import type { ClientState, StateChange } from "./hooks";
 import type { Settings } from "./options";
+import { Succession } from "./succession";
 import { Topology } from "./topology";
 
-/** The time between refreshes of the topology: while calls cannot proceed, and otherwise. */
-const REFRESH_URGENT_MS = 40;
+/** The time between refreshes of the topology: its range while in trouble, and otherwise. */
+const REFRESH_FIRST_MS = 40;
+const REFRESH_TROUBLED_MS = 500;
+const REFRESH_GROWTH = 1.5;
 const REFRESH_PERIOD_MS = 5000;
 /** If the leader is unreachable for this long, another node forwards the requests. */
 const FORWARD_AFTER_MS = 500;
 const REFRESH_FORWARDING_MS = 1000;
 
 export interface CallHandler {
+  /** Retained while the application waits for something. */
+  readonly anchor: { readonly isRetained: boolean };
   onResponse(call: Call, problem: Problem | undefined, result: unknown, from: Connection): void;
   onConnectionLost(call: Call, why: string): void;
   onUnauthorized(why: string): void;
+  onStateChange(change: StateChange): void;
   /** The topology or the set of connections has changed. */
   onChange(): void;
 }
@@ -30,17 +40,26 @@ export interface EventHandler {
   onEvent(event: Record<string, unknown>, from: Connection): void;
   /** The topology or the set of connections has changed. */
   onChange(): void;
+  /** The client has left its cluster for another one. */
+  onSwitch(why: string): void;
 }
 
 export class Cluster implements LinkOwner {
   readonly topology = new Topology();
+  readonly health: Health;
   readonly dialer: Dialer;
   events: EventHandler | undefined;
   /** Why the last connection attempt failed. */
   lastFailure: string | undefined;
   private hasMismatch = false;
+  private readonly succession: Succession;
   private readonly links = new Map<string, Link>();
+  /** The connected links. Each refresh starts the order at another one. */
+  private ready: Link[] = [];
+  /** A connected link for each node, by the name in its `hello` response. */
+  private readonly linkByNode = new Map<string, Link>();
   private readonly refresher = new Alarm((time) => this.refresh(time));
+  private pauseMs = REFRESH_FIRST_MS;
   /** The connections with a `cluster.info` request in flight. */
   private readonly asking = new WeakSet<Connection>();
   private rotation = 0;
@@ -50,21 +69,29 @@ export class Cluster implements LinkOwner {
 
   constructor(readonly settings: Settings, private readonly calls: CallHandler) {
     this.dialer = new Dialer(settings.tls && new Credentials(settings.tls));
+    this.health = new Health((state, reason) => this.announce(state, reason, false));
+    this.succession = new Succession(settings.endpoints.map(({ address }) => address));
     for (const { address, protocol } of settings.endpoints) {
       Object.assign(this.linkTo(address), { protocol, isEndpoint: true });
     }
   }
 
-  /** Resolves once the topology is known. Rejects only if retrying is pointless. */
+  /** Starts to connect in the background. */
+  start(): void {
+    this.refresh(now());
+  }
+
+  /** Starts, and resolves once the topology is known. Rejects only if retrying is pointless. */
   open(): Promise<void> {
     return new Promise((resolve, reject) => {
       this.opening = { resolve, reject };
-      this.refresh(now());
+      this.start();
     });
   }
 
   async close(): Promise<void> {
     this.isClosed = true;
+    this.health.close();
     this.refresher.stop();
     for (const link of this.links.values()) link.close();
     await this.dialer.close();
@@ -75,79 +102,32 @@ export class Cluster implements LinkOwner {
       .flatMap(({ connection }) => connection ?? []);
   }
 
-  /** The connection to the leader of a group, if it is open. */
+  /** A connection to the leader of a group, if one is open. */
   leaderConnection(group: number): Connection | undefined {
     const leader = this.topology.leaderOf(group);
-    return leader && this.links.get(leader.rpc)?.connection;
+    return leader && this.linkByNode.get(leader.name)?.connection;
   }
 
   /** Returns the connection for the call's next attempt, or undefined if it has to wait. */
   route(call: Call, time: number): Connection | undefined {
     call.group = call.info.route === "zero" ? 0 : call.slots && this.topology.groupOf(call.slots);
-    call.mayForward = call.group === undefined;
-    const link = call.group === undefined ?
-      this.anyLink() : this.linkToLeader(call, call.group, time);
-    if (!link) this.doubt(time + REFRESH_URGENT_MS);
-    return link?.connectionFor(call, time);
+    const leader = call.group === undefined ? undefined : this.topology.leaderOf(call.group);
+    const link = call.group === undefined ? this.anyLink() :
+      leader && (this.linkByNode.get(leader.name) ?? this.forwarder(leader.rpc, time));
+    if (!link && !this.health.isTroubled) {
+      this.doubt(time + REFRESH_FIRST_MS);
+      this.trouble(call.group === undefined || leader ?
+        `no connection to ${leader?.name ?? "any node"}` : `group ${call.group} has no leader`);
+    }
+    const connection = link?.connectionFor(call, time);
+    call.mayForward = connection?.node !== leader?.name;
+    return connection;
   }
 
-  /** Refreshes the topology by `time`, because it may be out of date. */
+  /** Refreshes the topology by `time`, because it may be out of date. Trouble has its own pace. */
   doubt(time: number): void {
     this.isInDoubt = true;
-    this.refresher.set(time);
-  }
-
-  onDocument(document: unknown, from: Link): string | undefined {
-    const problem = this.topology.update(document, from);
-    if (problem !== undefined || this.isClosed) return problem;
-    from.wasMember = true;
-    const advertised = new Set([...this.topology.members.values()].map(({ rpc }) => rpc));
-    for (const address of advertised) this.linkTo(address).protocol = "rpc";
-    for (const [address, link] of this.links) {
-      if (advertised.has(address) || link.isEndpoint) continue;
-      this.links.delete(address);
-      link.close();
-    }
-    return undefined;
-  }
-
-  onDialed(link: Link, failure: DialError | undefined): void {
-    if (this.isClosed) return;
-    if (!failure) {
-      this.opening?.resolve();
-      this.opening = undefined;
-      return this.changed();
-    }
-    let why = `${link.address}: ${failure.message}`;
-    if (failure.kind === "unauthorized" && !why.includes("RUKUN_TOKEN")) {
-      why += "; set RUKUN_TOKEN to a valid token";
-    }
-    // While opening, an endpoint that is down must not hide a TLS problem of another one.
-    const isMismatch = failure.kind === "tls_mismatch";
-    if (isMismatch || !this.hasMismatch || !this.opening) this.lastFailure = why;
-    this.hasMismatch ||= isMismatch;
-    if (failure.kind === "unauthorized") this.calls.onUnauthorized(why);
-    if (failure.kind === "unauthorized" || failure.kind === "protocol") {
-      this.opening?.reject(new RukunError(failure.kind, why));
-    } else if ([...this.links.values()].every(({ isMismatched }) => isMismatched)) {
-      this.opening?.reject(new RukunError("connect", why));
-    }
-  }
-
-  onDisconnected(link: Link, why: string, calls: Call[]): void {
-    if (this.isClosed) return;
-    this.lastFailure = `${link.address}: ${why}`;
-    for (const call of calls) this.calls.onConnectionLost(call, this.lastFailure);
-    this.refresher.set(now());
-    this.changed();
-  }
-
-  onResponse(call: Call, problem: Problem | undefined, result: unknown, from: Connection): void {
-    this.calls.onResponse(call, problem, result, from);
-  }
-
-  onEvent(event: Record<string, unknown>, from: Connection): void {
-    this.events?.onEvent(event, from);
+    if (!this.health.isTroubled) this.refresher.set(time);
   }
 
   /** Follows the hint of a `not_leader` error. Returns whether it names a new leader. */
@@ -155,6 +135,143 @@ export class Cluster implements LinkOwner {
     const isNew = this.topology.redirect(group, leader);
     if (isNew) this.events?.onChange();
     return isNew;
+  }
+
+  /** Closes a connection whose token was rejected, and returns true, unless it is still current. */
+  async replaceToken(connection: Connection): Promise<boolean> {
+    // If the token cannot be read, the connection attempts report why.
+    const isCurrent = await this.settings.token.read()
+      .then((token) => token === connection.token, () => false);
+    if (!isCurrent) connection.close("the token has changed");
+    return !isCurrent;
+  }
+
+  isDedicated(address: string, node: string): boolean {
+    const names = this.topology.advertisers(address);
+    return names.length === 1 && names[0] === node;
+  }
+
+  onDocument(response: unknown, from: Link): ClusterDocument | string {
+    const document = readDocument(response);
+    if (typeof document === "string" || this.isClosed) return document;
+    const { topology, succession } = this;
+    const time = now();
+    succession.onResponder(from.address, document.cluster);
+    let switchReason: string | undefined;
+    if (topology.isKnown && document.cluster !== topology.cluster) {
+      const hasMember = this.connections.some(({ node }) => topology.members.has(node));
+      switchReason = hasMember ? undefined : succession.follow(topology, document, time);
+      if (switchReason === undefined) return "the node belongs to another cluster";
+      for (const connection of this.connections) connection.close(switchReason);
+    }
+    succession.contactAt = time;
+    topology.update(document);
+    for (const { rpc } of topology.members.values()) this.linkTo(rpc).protocol = "rpc";
+    this.reindex();
+    if (switchReason !== undefined) {
+      this.announce(this.health.state, switchReason, true);
+      this.events?.onSwitch(switchReason);
+    }
+    return document;
+  }
+
+  onDialed(link: Link, document: ClusterDocument): void {
+    if (this.isClosed) return;
+    this.opening?.resolve();
+    this.opening = undefined;
+    this.reindex();
+    this.assessQuorum(link, document.hasQuorum);
+    this.changed();
+  }
+
+  onDialFailed(link: Link, failure: DialFailure): void {
+    if (this.isClosed) return;
+    const kind = failure instanceof DialError ? failure.kind : "token";
+    let why = kind === "token" ? failure.message : `${link.address}: ${failure.message}`;
+    const { advice } = this.settings.token;
+    const hasAdvice = why.includes("RUKUN_TOKEN") && advice.includes("RUKUN_TOKEN");
+    if (kind === "unauthorized" && !hasAdvice) why += `; ${advice}`;
+    // While opening, an endpoint that is down must not hide a TLS problem of another one.
+    const isMismatch = kind === "tls_mismatch";
+    if (isMismatch || !this.hasMismatch || this.topology.isKnown) this.lastFailure = why;
+    this.hasMismatch ||= isMismatch;
+    if (this.ready.length === 0) {
+      this.trouble(this.lastFailure ?? why);
+      if (kind === "unauthorized" && this.isTokenRejected()) this.calls.onUnauthorized(why);
+    }
+    if (failure instanceof RukunError) {
+      this.opening?.reject(failure);
+    } else if (kind === "unauthorized" || kind === "protocol") {
+      this.opening?.reject(new RukunError(kind, why));
+    } else if ([...this.links.values()].every(({ isMismatched }) => isMismatched)) {
+      this.opening?.reject(new RukunError("connect", why));
+    }
+  }
+
+  onDisconnected(link: Link, connection: Connection, why: string, calls: Call[]): void {
+    if (this.isClosed) return;
+    const time = now();
+    if (this.topology.members.has(connection.node)) this.succession.contactAt = time;
+    this.lastFailure = `${link.address}: ${why}`;
+    this.reindex();
+    if (this.ready.length === 0) this.trouble(this.lastFailure);
+    for (const call of calls) this.calls.onConnectionLost(call, this.lastFailure);
+    this.refresher.set(time);
+    this.changed();
+  }
+
+  onResponse(
+    call: Call, problem: Problem | undefined, result: unknown, from: Connection, link: Link,
+  ): void {
+    if (problem) this.assessProblem(link, problem);
+    else this.assessQuorum(link, call.method !== "cluster.info" || reportsQuorum(result));
+    this.calls.onResponse(call, problem, result, from);
+  }
+
+  onEvent(event: Record<string, unknown>, from: Connection): void {
+    this.events?.onEvent(event, from);
+  }
+
+  private announce(state: ClientState, reason: string, isSwitch: boolean): void {
+    const clusterId = this.topology.cluster || undefined;
+    this.calls.onStateChange({ state, reason, clusterId, isSwitch });
+  }
+
+  private trouble(reason: string): void {
+    if (!this.health.isTroubled) {
+      this.pauseMs = REFRESH_FIRST_MS;
+      this.refresher.set(now() + REFRESH_FIRST_MS);
+    }
+    this.health.trouble(reason);
+  }
+
+  /** A response over HTTP does not show that the client can send requests. */
+  private assessQuorum(link: Link, hasQuorum: boolean): void {
+    if (!hasQuorum) {
+      link.onNotServed();
+      this.trouble(`${link.connection?.node ?? link.address} has no quorum`);
+    } else if (link.connection) {
+      link.onServed();
+      this.health.recover(link.connection.node);
+    }
+  }
+
+  private assessProblem(link: Link, problem: Problem): void {
+    const { code } = problem;
+    if (code === "unavailable" || code === "unknown_outcome") link.onNotServed();
+    else if (code !== "not_leader") this.assessQuorum(link, true);
+    if (code === "unavailable") this.trouble(`${link.connection?.node}: ${problemText(problem)}`);
+  }
+
+  /** A node that rejects the token does not name its cluster, so one of several proves nothing. */
+  private isTokenRejected(): boolean {
+    const { topology, settings, health } = this;
+    const rejects = (address: string): boolean => this.links.get(address)?.isUnauthorized === true;
+    const count = [...topology.members.values()].filter(({ rpc }) => rejects(rpc)).length;
+    if (!topology.isKnown || 2 * count > topology.members.size) return true;
+    // The advertised addresses can be out of reach, as behind a load balancer.
+    return health.state === "unavailable" &&
+      settings.endpoints.every(({ address }) => rejects(address));
   }
 
   private changed(): void {
@@ -168,19 +285,34 @@ export class Cluster implements LinkOwner {
     return link;
   }
 
-  private linkToLeader(call: Call, group: number, time: number): Link | undefined {
-    const leader = this.topology.leaderOf(group);
-    if (!leader) return undefined;
-    const link = this.linkTo(leader.rpc);
-    if (link.connection) {
-      // Behind a load balancer, the leader's address can lead to another node.
-      call.mayForward = link.connection.node !== leader.name;
-      return link;
+  /** Indexes the connected links, and forgets the addresses that are no longer needed. */
+  private reindex(): void {
+    const ready: Link[] = [];
+    this.linkByNode.clear();
+    for (const [address, link] of this.links) {
+      const advertisers = this.topology.advertisers(address);
+      const node = link.connection?.node;
+      if (node !== undefined) {
+        ready.push(link);
+        // A node's own address avoids the hop through a load balancer.
+        const isBetter = advertisers.includes(node) || !this.linkByNode.has(node);
+        if (isBetter) this.linkByNode.set(node, link);
+      } else if (advertisers.length === 0 && !link.isEndpoint) {
+        this.links.delete(address);
+        link.close();
+      }
     }
+    this.ready = [...ready.splice(this.rotation % ready.length), ...ready];
+  }
+
+  /** Dials a leader that has no connection. Returns another node's link if that is of no use. */
+  private forwarder(address: string, time: number): Link | undefined {
+    const link = this.linkTo(address);
+    // Behind a load balancer, the leader's address can lead to another node.
+    if (link.connection) return link.failingSince === undefined ? link : this.anyLink();
     link.connect(time);
-    if (!leader.isUp || time - (link.downSince ?? time) <= FORWARD_AFTER_MS) return undefined;
-    // The other nodes can reach the leader although this client cannot, as behind NAT.
-    call.mayForward = true;
+    if (time - (link.downSince ?? time) <= FORWARD_AFTER_MS) return undefined;
+    // The other nodes may reach the leader although this client cannot, as behind NAT.
     this.doubt(time + REFRESH_FORWARDING_MS);
     return this.anyLink();
   }
@@ -189,39 +321,48 @@ export class Cluster implements LinkOwner {
     return connection !== undefined && this.topology.members.has(connection.node);
   }
 
-  /** The connected links. Each refresh starts the order at another one. */
-  private readyLinks(): Link[] {
-    const ready = [...this.links.values()].filter(({ connection }) => connection);
-    return [...ready.splice(this.rotation % ready.length), ...ready];
-  }
-
   private anyLink(): Link | undefined {
-    const ready = this.readyLinks();
-    return ready.find((link) => this.isMember(link)) ?? ready[0];
+    const { ready } = this;
+    return ready.find((link) => link.failingSince === undefined && this.isMember(link)) ??
+      ready.find((link) => this.isMember(link)) ?? ready[0];
   }
 
   private refresh(time: number): void {
-    this.refresher.set(time + (this.topology.isKnown ? REFRESH_PERIOD_MS : REFRESH_URGENT_MS));
+    const { isTroubled } = this.health;
+    this.refresher.set(time + (isTroubled ? this.pauseMs : REFRESH_PERIOD_MS));
+    this.pauseMs = Math.min(this.pauseMs * REFRESH_GROWTH, REFRESH_TROUBLED_MS);
     this.rotation++;
-    const ready = this.readyLinks();
-    const idle = ready.find(({ connection }) => connection && !this.asking.has(connection));
+    this.reindex();
+    const idle = this.ready.find(({ connection }) => connection && !this.asking.has(connection));
     if (idle?.connection) this.askForTopology(idle, idle.connection);
+    const links = [...this.links.values()];
+    // A pending TCP handshake or name lookup keeps the process alive. If nobody waits for the
+    // client, attempts therefore do not overlap, and the process can exit between two rounds.
+    const isAwaited = this.opening !== undefined || this.calls.anchor.isRetained;
+    if (!isAwaited && links.some(({ isDialing }) => isDialing)) return;
     // A partitioned node reports an old topology, so in doubt the client connects to all nodes.
-    const hasMember = ready.some((link) => this.isMember(link));
-    for (const link of this.links.values()) {
-      if (!hasMember || (this.isInDoubt && link.protocol === "rpc")) link.connect(time);
+    const dialsAll = isTroubled || !this.ready.some((link) => this.isMember(link));
+    for (const link of links) {
+      if (dialsAll || (this.isInDoubt && link.protocol === "rpc")) link.connect(time);
     }
     this.isInDoubt = false;
   }
 
   private askForTopology(link: Link, connection: Connection): void {
     this.asking.add(connection);
-    connection.ask("cluster.info", {}, (problem, document) => {
+    connection.ask("cluster.info", {}, (problem, response) => {
       this.asking.delete(connection);
-      if (problem) return;
-      const why = this.onDocument(document, link);
-      if (why === undefined) this.changed();
-      else connection.close(why);
+      if (problem?.code === "unauthorized") void this.replaceToken(connection);
+      if (problem) return this.assessProblem(link, problem);
+      const document = this.onDocument(response, link);
+      if (typeof document === "string") return connection.close(document);
+      this.assessQuorum(link, document.hasQuorum);
+      this.changed();
     });
   }
+}
+
+function reportsQuorum(response: unknown): boolean {
+  const document = readDocument(response);
+  return typeof document !== "string" && document.hasQuorum;
 }

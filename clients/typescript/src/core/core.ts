@@ -26,6 +26,10 @@ export interface RequestOptions<R> extends CallOptions {
   background?: boolean | undefined;
   /** Sends no read position, so the read reflects the acknowledged writes of all clients. */
   linearizable?: boolean | undefined;
+  /** The request fails as soon as the client is unavailable, instead of at its deadline. */
+  hasFallback?: boolean | undefined;
+  /** The request is part of a call that is passed to `observe`, so `onCall` does not receive it. */
+  isPart?: boolean | undefined;
 }
 
 export interface Core {
@@ -43,6 +47,9 @@ export interface Core {
    */
   request<M extends Method>(
     method: M, fields: Fields<M>, options?: RequestOptions<Response<M>>): Promise<Response<M>>;
+
+  /** Reports a call that has just started to `onCall` when it ends, and returns its result. */
+  observe<R>(operation: Method, result: Promise<R>): Promise<R>;
 
   /** Waits, and keeps the process alive meanwhile. Rejects with `cancelled` or `closed`. */
   sleep(ms: number, signal?: AbortSignal): Promise<void>;

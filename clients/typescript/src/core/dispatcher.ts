@@ -1,7 +1,7 @@
 // Runs calls: numbers them, retries them until their deadline, and reports honest outcomes.
 
 import {
-  abortError, closedError, problemError, problemText, RukunError, withUnknownOutcome,
+  abortError, closedError, maskSecrets, problemError, problemText, RukunError, withUnknownOutcome,
 } from "../errors";
 import type { Method, Problem } from "../generated/api";
 import type { Connection } from "../net/connection";
@@ -10,6 +10,7 @@ import { Call } from "./call";
 import { Alarm, now } from "./clock";
 import { CallHandler, Cluster } from "./cluster";
 import { Core, Fields, ignore, RequestOptions, Response, WAIT_MAX_MS } from "./core";
+import { callHook, CallReport, Hook, StateChange } from "./hooks";
 import { ProcessAnchor } from "./lifetime";
 import { Opaque } from "./opaque";
 import type { Settings } from "./options";
@@ -43,6 +44,21 @@ async function rejectAtCaller(error: RukunError): Promise<never> {
   throw error;
 }
 
+async function report<R>(
+  hook: Hook<CallReport>, operation: Method, result: Promise<R>,
+): Promise<R> {
+  const startedAt = now();
+  let error: RukunError | undefined;
+  try {
+    return await result;
+  } catch (failure) {
+    error = failure as RukunError;
+    throw failure;
+  } finally {
+    callHook("onCall", hook, { operation, durationMs: now() - startedAt, error });
+  }
+}
+
 export class Dispatcher extends Opaque implements Core, CallHandler {
   readonly name: string;
   readonly deadlineMs: number;
@@ -62,7 +78,7 @@ export class Dispatcher extends Opaque implements Core, CallHandler {
   private lowestSeq = 1;
   private nextSeq = 1;
 
-  constructor(readonly settings: Settings) {
+  constructor(readonly settings: Settings, private readonly announce: Hook<StateChange>) {
     super();
     this.name = settings.name;
     this.deadlineMs = settings.deadlineMs;
@@ -91,35 +107,19 @@ export class Dispatcher extends Opaque implements Core, CallHandler {
     return new Call(method, fields, options, this.deadlineMs);
   }
 
-  submit<R>(typed: Call<R>): Promise<R> {
-    const call = typed as Call;
-    const { signal } = call;
-    const isAborted = signal !== undefined && signal.aborted;
-    let error: RukunError | undefined;
-    if (this.state === "closed" || (this.state === "closing" && !call.isBackground)) {
-      error = closedError();
-    } else if (isAborted && call.lingerMs === 0) {
-      error = abortError(signal);
-    } else if (this.calls.size >= CALLS_MAX && !call.isBackground && call.lingerMs === 0) {
-      error = new RukunError("busy", `this client has ${CALLS_MAX} calls in flight; retry later`);
-    }
-    if (error) {
-      call.isResolved = true;
-      return Promise.reject(error);
-    }
-    return new Promise((resolve) => {
-      typed.resolve = resolve;
-      call.reject = (failure) => resolve(rejectAtCaller(failure));
-      this.calls.add(call);
-      if (!call.isBackground) this.anchor.retain();
-      if (call.isWrite) this.assignSeq(call);
-      this.deadlines.set(call.deadlineAt);
-      if (signal && !isAborted) {
-        call.stopListening = onAbort(signal, () => this.abandon(call, abortError(signal)));
-      }
-      if (!this.send(call, call.startedAt)) this.enqueue(call, 0);
-      if (isAborted && this.calls.has(call)) this.abandon(call, abortError(signal));
-    });
+  observe<R>(operation: Method, result: Promise<R>): Promise<R> {
+    const { onCall } = this.settings;
+    return onCall ? report(onCall, operation, result) : result;
+  }
+
+  submit<R>(call: Call<R>): Promise<R> {
+    const isHidden = call.isBackground || call.isPart;
+    return isHidden ? this.start(call) : this.observe(call.method, this.start(call));
+  }
+
+  /** Ends a call with this error, unless it has ended. */
+  interrupt(call: Call, error: RukunError): void {
+    if (this.calls.has(call)) this.abandon(call, error);
   }
 
   /** The cluster rejects requests below this number, because every write reports it. */
@@ -136,6 +136,7 @@ export class Dispatcher extends Opaque implements Core, CallHandler {
   /** Fails the calls that have a caller. Background calls are accepted until `close`. */
   beginClosing(): void {
     this.state = "closing";
+    this.cluster.health.close();
     for (const call of this.calls) {
       if (!call.isBackground) this.abandon(call, closedError());
     }
@@ -177,7 +178,7 @@ export class Dispatcher extends Opaque implements Core, CallHandler {
   }
 
   onResponse(call: Call, problem: Problem | undefined, result: unknown, from: Connection): void {
-    if (problem) return this.onProblem(call, problem, from.node);
+    if (problem) return this.onProblem(call, problem, from);
     const { position } = result as { position?: unknown };
     if (typeof position === "string") this.positions.merge(position);
     call.isResolved = true;
@@ -194,6 +195,18 @@ export class Dispatcher extends Opaque implements Core, CallHandler {
     for (const call of this.queued) this.fail(call, new RukunError("unauthorized", why));
   }
 
+  onStateChange(change: StateChange): void {
+    if (change.isSwitch) this.positions.clear();
+    for (const call of this.calls) {
+      if (change.isSwitch && call.hasSession) {
+        this.fail(call, new RukunError("session_expired", `the session is lost: ${change.reason}`));
+      } else if (change.state === "unavailable" && call.hasFallback) {
+        this.abandon(call, this.unavailableError());
+      }
+    }
+    this.announce({ ...change, reason: maskSecrets(change.reason) });
+  }
+
   onChange(): void {
     if (this.queued.size === 0) return;
     const time = now();
@@ -205,6 +218,39 @@ export class Dispatcher extends Opaque implements Core, CallHandler {
       else next = Math.min(next, time + RETRY_FIRST_MS);
     }
     this.retries.set(next);
+  }
+
+  private start<R>(typed: Call<R>): Promise<R> {
+    const call = typed as Call;
+    const { signal } = call;
+    const isAborted = signal !== undefined && signal.aborted;
+    let error: RukunError | undefined;
+    if (this.state === "closed" || (this.state === "closing" && !call.isBackground)) {
+      error = closedError();
+    } else if (isAborted && call.lingerMs === 0) {
+      error = abortError(signal);
+    } else if (this.calls.size >= CALLS_MAX && !call.isBackground && call.lingerMs === 0) {
+      error = new RukunError("busy", `this client has ${CALLS_MAX} calls in flight; retry later`);
+    } else if (call.hasFallback && this.cluster.health.state === "unavailable") {
+      error = this.unavailableError();
+    }
+    if (error) {
+      call.isResolved = true;
+      return Promise.reject(error);
+    }
+    return new Promise((resolve) => {
+      typed.resolve = resolve;
+      call.reject = (failure) => resolve(rejectAtCaller(failure));
+      this.calls.add(call);
+      if (!call.isBackground) this.anchor.retain();
+      if (call.isWrite) this.assignSeq(call);
+      this.deadlines.set(call.deadlineAt);
+      if (signal && !isAborted) {
+        call.stopListening = onAbort(signal, () => this.abandon(call, abortError(signal)));
+      }
+      if (!this.send(call, call.startedAt)) this.enqueue(call, 0);
+      if (isAborted && this.calls.has(call)) this.abandon(call, abortError(signal));
+    });
   }
 
   private assignSeq(call: Call): void {
@@ -243,8 +289,9 @@ export class Dispatcher extends Opaque implements Core, CallHandler {
     this.retries.set(retryAt || now() + RETRY_FIRST_MS);
   }
 
-  private onProblem(call: Call, problem: Problem, node: string): void {
+  private onProblem(call: Call, problem: Problem, from: Connection): void {
     const { code } = problem;
+    const { node } = from;
     const isUnknown = problem.outcome === "unknown" || code === "unknown_outcome";
     if (!isUnknown) call.unsureCount--;
     const time = now();
@@ -254,10 +301,19 @@ export class Dispatcher extends Opaque implements Core, CallHandler {
     if (retryAt === undefined) {
       const { position } = problem as { position?: unknown };
       if (typeof position === "string") this.positions.merge(position);
-      this.fail(call, problemError(problem, isUnknown ? "unknown" : "not_done", node));
+      const error = problemError(problem, isUnknown ? "unknown" : "not_done", node);
+      if (code === "unauthorized") void this.retryWithNewToken(call, error, from);
+      else this.fail(call, error);
     } else if (retryAt > time || time >= call.deadlineAt || !this.send(call, time)) {
       this.enqueue(call, retryAt);
     }
+  }
+
+  private async retryWithNewToken(call: Call, error: RukunError, from: Connection): Promise<void> {
+    const isReplaced = await this.cluster.replaceToken(from);
+    if (!this.calls.has(call)) return;
+    if (isReplaced) this.enqueue(call, now() + backoffMs(call));
+    else this.fail(call, error);
   }
 
   /** Returns the time of the next attempt, or undefined if the error is final. */
@@ -306,6 +362,12 @@ export class Dispatcher extends Opaque implements Core, CallHandler {
       else next = Math.min(next, call.deadlineAt);
     }
     this.deadlines.set(Math.max(next, time + DEADLINE_RESOLUTION_MS));
+  }
+
+  private unavailableError(): RukunError {
+    const { connections, health } = this.cluster;
+    return new RukunError(connections.length > 0 ? "unavailable" : "connect",
+      `the cluster is unavailable: ${health.reason}`);
   }
 
   private timeoutError(call: Call, time: number): RukunError {

@@ -9,6 +9,10 @@ export class ProcessAnchor {
   private count = 0;
   private readonly timer = setInterval(() => undefined, NEVER_MS).unref();
 
+  get isRetained(): boolean {
+    return this.count > 0;
+  }
+
   retain(): void {
     if (this.count++ === 0) this.timer.ref();
   }

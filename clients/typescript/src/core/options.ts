@@ -4,8 +4,10 @@ import { randomBytes } from "node:crypto";
 import { hostname } from "node:os";
 import { basename } from "node:path";
 import { Endpoint, parseEndpoints } from "../net/endpoints";
-import { checkOptions, checkSignal, invalid, milliseconds, outOfBounds, text } from "./arguments";
+import { checkOptions, checkSignal, describe, invalid, milliseconds, text } from "./arguments";
 import { WAIT_MAX_MS } from "./core";
+import type { CallReport, Hook, StateChange } from "./hooks";
+import { fileToken, fixedToken, providedToken, TokenSource } from "./token";
 
 /** An option overrides its environment variable. */
 export interface ConnectOptions {
@@ -13,6 +15,13 @@ export interface ConnectOptions {
   endpoints?: string | readonly string[] | undefined;
   /** The access token. Default: `RUKUN_TOKEN`. */
   token?: string | undefined;
+  /**
+   * A file with the access token. The client reads it for every connection attempt, and when a
+   * node rejects the token. Default: `RUKUN_TOKEN_FILE`, if there is no other token.
+   */
+  tokenFile?: string | undefined;
+  /** Returns the current access token. The client calls it whenever it would read `tokenFile`. */
+  tokenProvider?: (() => string | PromiseLike<string>) | undefined;
   /** The CA certificates to trust, as a path or PEM text. Default: `RUKUN_CA`, or else Node's. */
   ca?: string | undefined;
   /** The client certificate for mTLS, as a path or PEM text. Default: `RUKUN_CERT`. */
@@ -25,6 +34,12 @@ export interface ConnectOptions {
   sessionTtlMs?: number | undefined;
   /** Identifies the client to operators. Default: the program's name and its PID. */
   name?: string | undefined;
+  /** Returns the client at once and connects in the background, even if the cluster is down. */
+  lazy?: boolean | undefined;
+  /** Receives each change of `client.state`, and each switch to another cluster. */
+  onStateChange?: ((change: StateChange) => unknown) | undefined;
+  /** Receives each finished call, in the async context of its caller. */
+  onCall?: ((call: CallReport) => unknown) | undefined;
   /** Cancels connecting. It has no effect afterwards. */
   signal?: AbortSignal | undefined;
 }
@@ -43,22 +58,23 @@ export interface Settings {
   sessionName: string;
   /** Empty if the user gave none. */
   endpoints: Endpoint[];
-  token: string | undefined;
+  token: TokenSource;
   /** Undefined for plaintext. */
   tls: TlsSources | undefined;
   deadlineMs: number;
   sessionTtlMs: number;
+  isLazy: boolean;
+  onStateChange: Hook<StateChange> | undefined;
+  onCall: Hook<CallReport> | undefined;
 }
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
-const OPTIONS = new Set(
-  ["endpoints", "token", "ca", "cert", "key", "deadlineMs", "sessionTtlMs", "name", "signal"]);
-const TOKEN_BYTES_MAX = 255;
+const OPTIONS = new Set([
+  "endpoints", "token", "tokenFile", "tokenProvider", "ca", "cert", "key", "deadlineMs",
+  "sessionTtlMs", "name", "lazy", "onStateChange", "onCall", "signal",
+]);
 const NAME_BYTES_MAX = 127;
-/** What surrounds a token that was pasted from a header or a shell script. */
-const TOKEN_PREFIX = /^(?:[\s"'`]|Authorization:|Bearer |export |set |RUKUN_TOKEN=)+/i;
-const TOKEN_SUFFIX = /[\s"'`]+$/;
 
 /** An empty option counts as "none", and still overrides the variable. */
 function given(name: string, option: unknown, variable: string | undefined): string | undefined {
@@ -70,14 +86,26 @@ function given(name: string, option: unknown, variable: string | undefined): str
   return (option ?? variable) || undefined;
 }
 
-function readToken(options: ConnectOptions, environment: Environment): string | undefined {
-  const token = given("token", options.token, environment.RUKUN_TOKEN)
-    ?.replace(TOKEN_PREFIX, "").replace(TOKEN_SUFFIX, "");
-  if (!token) return undefined;
-  if (token.length > TOKEN_BYTES_MAX) {
-    throw outOfBounds("token", `longer than ${TOKEN_BYTES_MAX} bytes; check RUKUN_TOKEN`);
+function callback<F>(name: string, option: F): F {
+  if (option === undefined || typeof option === "function") return option;
+  throw invalid(name, `expected a function, got a value of type ${typeof option}`);
+}
+
+function readToken(
+  options: ConnectOptions, environment: Environment, limitMs: number,
+): TokenSource {
+  const token = given("token", options.token, undefined);
+  const file = given("tokenFile", options.tokenFile, undefined);
+  const provider = callback("tokenProvider", options.tokenProvider);
+  if ([token, file, provider].filter(Boolean).length > 1) {
+    throw invalid("token", "pass only one of token, tokenFile and tokenProvider");
   }
-  return token;
+  if (provider) return providedToken(provider, limitMs);
+  if (file) return fileToken(file, limitMs);
+  if (options.token !== undefined) return fixedToken(token);
+  const path = options.tokenFile ?? environment.RUKUN_TOKEN_FILE;
+  return path && !environment.RUKUN_TOKEN?.trim() ?
+    fileToken(path, limitMs) : fixedToken(environment.RUKUN_TOKEN);
 }
 
 function readTls(
@@ -109,14 +137,20 @@ export function readSettings(options: ConnectOptions, environment: Environment):
   const origin = `${program}@${hostname()}`;
   const name = options.name === undefined ? undefined :
     text("name", options.name, 1, NAME_BYTES_MAX);
+  const deadlineMs = milliseconds("deadlineMs", options.deadlineMs ?? 10_000, 1, WAIT_MAX_MS);
+  const { lazy = false } = options;
+  if (typeof lazy !== "boolean") throw invalid("lazy", `expected a boolean, got ${describe(lazy)}`);
   return {
     id: `c${randomBytes(8).toString("hex")}`,
     name: name ?? program,
     sessionName: name === undefined ? origin : `${name} (${origin})`,
     endpoints,
-    token: readToken(options, environment),
+    token: readToken(options, environment, deadlineMs),
     tls: readTls(options, environment, endpoints),
-    deadlineMs: milliseconds("deadlineMs", options.deadlineMs ?? 10_000, 1, WAIT_MAX_MS),
+    deadlineMs,
     sessionTtlMs: milliseconds("sessionTtlMs", options.sessionTtlMs ?? 10_000, 1000, 3_600_000),
+    isLazy: lazy,
+    onStateChange: callback("onStateChange", options.onStateChange),
+    onCall: callback("onCall", options.onCall),
   };
 }

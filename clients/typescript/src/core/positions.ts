@@ -30,6 +30,10 @@ export class Positions {
     }
   }
 
+  clear(): void {
+    this.indexes.fill(0);
+  }
+
   /** The position to send with a read of this group, if the client has seen the group. */
   of(group: number): string | undefined {
     const index = this.indexes[group];

@@ -1,38 +1,13 @@
 // The client's view of the cluster: its nodes, the leader of each group, and the slot map.
 
-import type { ClusterInfoResponse } from "../generated/api";
+import type { ClusterDocument, Member } from "./document";
 import { SLOT_COUNT } from "./slots";
 
-const GROUP_MAX = 256;
-const NODES_MAX = 16;
-
-export interface Member {
-  name: string;
-  rpc: string;
-  isUp: boolean;
-}
-
-/** The address that a cluster document came from. */
-export interface Source {
-  isEndpoint: boolean;
-  wasMember: boolean;
-}
-
-function isIndex(value: unknown, min: number, max: number): boolean {
-  return Number.isInteger(value) && (value as number) >= min && (value as number) <= max;
-}
-
-function isDocument({ nodes, groups, slots }: ClusterInfoResponse): boolean {
-  return Array.isArray(nodes) && nodes.length <= NODES_MAX &&
-    Array.isArray(groups) && groups.length > 0 &&
-    groups.every((group) => isIndex(group?.id, 0, GROUP_MAX)) &&
-    Array.isArray(slots) && slots.every((range) => isIndex(range?.[0], 0, range?.[1]) &&
-      isIndex(range[1], 0, SLOT_COUNT - 1) && isIndex(range[2], 1, GROUP_MAX));
-}
-
 export class Topology {
+  /** The ID of the cluster. */
+  cluster = "";
+  restoredAt: number | undefined;
   members = new Map<string, Member>();
-  private cluster = "";
   private membersVersion = 0;
   private groups: ({ term: number; leader: string | undefined } | undefined)[] = [];
   private readonly groupBySlot = new Uint16Array(SLOT_COUNT);
@@ -41,36 +16,19 @@ export class Topology {
     return this.cluster !== "";
   }
 
-  /** Merges the response of a node. Returns undefined, or why the response is unusable. */
-  update(response: unknown, from: Source): string | undefined {
-    const document = (response ?? {}) as ClusterInfoResponse;
-    if (!document.cluster && Array.isArray(document.nodes)) {
-      return "a node responds, but has not bootstrapped or joined a cluster yet; run rukun doctor";
-    }
-    if (typeof document.cluster !== "string" || !isDocument(document)) {
-      return "the response is not a Rukun cluster document";
-    }
-    // A node that is about to join has not advertised its addresses yet.
-    const nodes = document.nodes.filter((node) => node?.name && String(node.rpc).includes(":"));
-    if (nodes.length === 0) return "the cluster document has no RPC addresses";
+  /** Merges the document of a node. That of another cluster replaces everything. */
+  update(document: ClusterDocument): void {
     if (document.cluster !== this.cluster) {
-      // A restore creates a new cluster, which the client must follow. But an advertised address
-      // can lead anywhere, for example behind NAT or after it was reassigned.
-      const hasAllAddresses = [...this.members.values()]
-        .every(({ rpc }) => nodes.some((node) => node.rpc === rpc));
-      if (!from.isEndpoint && !(from.wasMember && hasAllAddresses)) {
-        return "the node belongs to another cluster";
-      }
       this.cluster = document.cluster;
+      this.restoredAt = undefined;
       this.membersVersion = 0;
       this.groups = [];
     }
+    this.restoredAt ??= document.restoredAt;
     // A node that lags or was removed reports old members and leaders, so the newest data wins.
-    const version = document.members_version ?? 0;
-    if (version >= this.membersVersion) {
-      this.membersVersion = version;
-      this.members = new Map(nodes.map(({ name, rpc, up }) =>
-        [name, { name, rpc: String(rpc), isUp: up === true }]));
+    if (document.membersVersion >= this.membersVersion) {
+      this.membersVersion = document.membersVersion;
+      this.members = new Map(document.members.map((member) => [member.name, member]));
     }
     for (const { id, term = 0, leader } of document.groups) {
       const knownTerm = this.groups[id]?.term ?? -1;
@@ -81,7 +39,11 @@ export class Topology {
     for (const [first, last, group] of document.slots) {
       this.groupBySlot.fill(group, first, last + 1);
     }
-    return undefined;
+  }
+
+  /** The names of the nodes that advertise this address. */
+  advertisers(address: string): string[] {
+    return [...this.members.values()].filter(({ rpc }) => rpc === address).map(({ name }) => name);
   }
 
   /** The group that serves all of these slots, if there is one. */

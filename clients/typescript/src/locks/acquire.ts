@@ -4,7 +4,8 @@ import { wait } from "../core/abort";
 import { checkOptions, checkSignal, milliseconds } from "../core/arguments";
 import type { Call } from "../core/call";
 import { now } from "../core/clock";
-import { WAIT_MAX_MS } from "../core/core";
+import { RequestOptions, WAIT_MAX_MS } from "../core/core";
+import { isOutage } from "../core/outage";
 import { closedError, isRukunError, RukunError, withUnknownOutcome } from "../errors";
 import type { LockAcquireRequest, LockAcquireResponse } from "../generated/api";
 import { grantKey, Hold } from "./hold";
@@ -26,6 +27,11 @@ export class Acquisition {
   private readonly resources: string[];
   private readonly waitMs: number;
   private readonly deadlineMs: number;
+  private readonly callOptions: RequestOptions<unknown>;
+  /** When the wait ends. */
+  private until = 0;
+  private attempts = 0;
+  private repeats = 0;
   private session: Session | undefined = undefined;
   /** How much of the wait was counted against `maxHoldMs`, because a renewal was forbidden. */
   private unmeasuredMs = 0;
@@ -43,59 +49,92 @@ export class Acquisition {
     this.waitMs = readWaitMs(options);
     this.deadlineMs =
       milliseconds("deadlineMs", options.deadlineMs ?? locks.dispatcher.deadlineMs, 1, Infinity);
+    this.callOptions = { signal: options.signal, deadlineMs: this.deadlineMs, isPart: true };
     this.request = acquireRequest(target, options);
     this.resources = resourcesOf(this.request);
     this.claim = locks.owners.claim(this.resources, options, isScope);
     this.request.owner = this.claim.owner;
   }
 
-  async run(): Promise<Hold> {
+  run(): Promise<Hold> {
+    return this.locks.dispatcher.observe("lock.acquire", this.acquire());
+  }
+
+  /** A wait takes several requests if it is long, or if an outage ends a request or the session. */
+  private async acquire(): Promise<Hold> {
     const { locks, request, claim } = this;
-    const { dispatcher, ledger } = locks;
+    const { dispatcher, ledger, sessions } = locks;
+    const { health } = dispatcher.cluster;
+    let time = now();
+    this.until = time + this.waitMs;
+    const deadlineAt = this.until + this.deadlineMs;
     try {
-      let spentMs = 0;
-      if (request.lease_ms === undefined) {
-        const startedAt = now();
-        this.session = locks.sessions.current(startedAt);
-        if (!this.session) {
-          this.session = await locks.sessions.open(this.deadlineMs, this.options.signal);
-          spentMs = now() - startedAt;
+      for (; ; time = now()) {
+        if (request.lease_ms === undefined) {
+          this.session = sessions.current(time);
+          while (!this.session) {
+            await sessions.open(deadlineAt - time, this.options.signal);
+            this.session = sessions.current(time = now());
+          }
+          request.session = this.session.id;
+        } else {
+          locks.monitor.start();
         }
-        request.session = this.session.id;
-      } else {
-        locks.monitor.start();
-      }
-      // One request waits for a limited time, so a longer wait takes several.
-      for (let leftMs = this.waitMs, repeats = 0; ; spentMs = 0) {
+        const leftMs = this.waitMs && Math.max(Math.round(this.until - time), 1);
         request.wait_ms = Math.min(leftMs, WAIT_MAX_MS) || undefined;
-        const call = dispatcher.prepare("lock.acquire", request, this.options);
-        call.deadlineAt -= spentMs;
+        const call = dispatcher.prepare("lock.acquire", request, this.callOptions);
+        call.deadlineAt = Math.min(call.deadlineAt, deadlineAt);
         call.keepsSeq = true;
+        // After the first attempt, the release of an earlier grant can still be in flight.
+        const isNewOwner = this.attempts++ === 0 && claim.isNewOwner;
         const isSent = !this.options.signal?.aborted;
-        const change = isSent && !claim.isNewOwner ? locks.beginChange(call, request) : undefined;
+        const change = isSent && !isNewOwner ? locks.beginChange(call, request) : undefined;
+        const { outages } = health;
         let hold: Hold;
+        this.session?.acquires.add(call as Call);
         try {
           hold = this.granted(call, await dispatcher.submit(call), change);
         } catch (error) {
           const cleanup = this.cleanUp(call, error);
-          leftMs -= WAIT_MAX_MS;
-          if (leftMs > 0 && await this.canWaitAgain(error, cleanup)) continue;
+          if (isRukunError(error, "wait_timeout") && leftMs > WAIT_MAX_MS) continue;
+          if (this.canWaitAfter(error) && await this.isCleanedUp(cleanup)) continue;
           throw error;
         } finally {
+          this.session?.acquires.delete(call as Call);
           if (change) ledger.end(change);
         }
-        if (hold.loss && change && hold.fence <= change.rivalFence && repeats++ < REPEATS_MAX) {
-          continue;
+        const isReleasing = hold.loss && change && hold.fence <= change.rivalFence;
+        if (isReleasing && this.repeats++ < REPEATS_MAX) continue;
+        try {
+          if (!hold.isActive) await this.measure(hold, call);
+          if (!this.isScope) await nextTurn(); // withLock checks again right before its work
+          this.checkUsable(hold);
+          return claim.hold = hold;
+        } catch (error) {
+          // A grant can expire while an outage keeps its response from the client.
+          const hadOutage = health.outages !== outages;
+          const hasExpired = isRukunError(error, "lost") ?
+            hadOutage : isRukunError(error, "not_owner") && (hadOutage || call.attempts > 1);
+          if (isRukunError(error, "session_expired")) this.endSession();
+          if (!(hasExpired ? this.isWaiting : this.canWaitAfter(error))) throw error;
         }
-        if (!hold.isActive) await this.measure(hold, call);
-        if (!this.isScope) await nextTurn(); // withLock checks again right before its work
-        this.checkUsable(hold);
-        return claim.hold = hold;
       }
     } catch (error) {
       claim.hasFailed = true;
       throw error;
     }
+  }
+
+  private get isWaiting(): boolean {
+    return now() < this.until;
+  }
+
+  private canWaitAfter(error: unknown): boolean {
+    return (isOutage(error) || isRukunError(error, "session_expired")) && this.isWaiting;
+  }
+
+  private endSession(): void {
+    this.locks.sessions.end(this.session?.id, "its session expired");
   }
 
   /** Returns an inactive hold if the request's start says too little about the grant's time. */
@@ -131,7 +170,7 @@ export class Acquisition {
     const endsAtLatest = now() + maxHoldMs;
     let confirmedUntil = 0;
     try {
-      confirmedUntil = await this.locks.renew(hold, undefined, this.options);
+      confirmedUntil = await this.locks.renew(hold, undefined, this.callOptions);
       // The lock's own lease never extends beyond the maximum hold time.
       if (!hold.session) confirmedUntil = endsAtLatest;
     } catch (error) {
@@ -148,8 +187,8 @@ export class Acquisition {
 
   /** The client, the session or the lock can end between the grant and its response. */
   private checkUsable(hold: Hold): void {
-    const { dispatcher, ledger, sessions } = this.locks;
-    if (hold.session && sessions.current(now()) !== hold.session) {
+    const { dispatcher, ledger } = this.locks;
+    if (this.hasLostSession) {
       ledger.remove(hold);
       throw dispatcher.closing.aborted ? closedError() : new RukunError("session_expired",
         `the session expired while waiting for lock ${this.resources[0]}; acquire it again`);
@@ -171,35 +210,58 @@ export class Acquisition {
 
   /** Resolves with true once the failed request has certainly left no grant. Never rejects. */
   private async cleanUp(call: Call<LockAcquireResponse>, error: unknown): Promise<boolean> {
-    if (isRukunError(error, "session_expired")) {
-      this.locks.sessions.end(this.session?.id, "its session expired");
-    }
-    if (!call.isResolved) return this.undo(call).then(() => true, () => false);
+    if (isRukunError(error, "session_expired")) this.endSession();
+    if (!call.isResolved) return this.undo(call).then(() => true, () => this.hasLostSession);
     this.locks.dispatcher.forget(call);
     return true;
   }
 
-  /** A request that an outage delayed starts its wait late, and can outlast its deadline. */
-  private async canWaitAgain(error: unknown, cleanup: Promise<boolean>): Promise<boolean> {
-    if (!isRukunError(error, "unknown_outcome")) return isRukunError(error, "wait_timeout");
-    await wait(Infinity, this.options.signal, this.locks.dispatcher.closing, cleanup)
+  /** The end of a session removes its grants and waits. */
+  private get hasLostSession(): boolean {
+    return this.session !== undefined && this.locks.sessions.current(now()) !== this.session;
+  }
+
+  /** Waits for the cleanup of a request, but not beyond the end of the wait. */
+  private async isCleanedUp(cleanup: Promise<boolean>): Promise<boolean> {
+    let isClean = false;
+    const { closing } = this.locks.dispatcher;
+    const finished = cleanup.then((result) => { isClean = result; });
+    await wait(this.until - now(), this.options.signal, closing, finished)
       .catch((interruption) => Promise.reject(withUnknownOutcome(interruption)));
-    return cleanup;
+    return isClean;
+  }
+
+  /** Sends a request of the cleanup. It outlasts an outage for as long as the caller waits. */
+  private async persist<R>(send: (options: RequestOptions<unknown>) => Promise<R>): Promise<R> {
+    for (;;) {
+      try {
+        return await send({ background: true, deadlineMs: this.locks.cleanupMs });
+      } catch (error) {
+        if (!isOutage(error) || this.claim.hasFailed || this.hasLostSession) throw error;
+      }
+    }
   }
 
   /** Cancels a request with an unknown outcome, and releases what it was granted. */
   private async undo(call: Call<LockAcquireResponse>): Promise<void> {
     const { locks, request: { owner, session, reentrant } } = this;
     const { dispatcher } = locks;
-    const options = { background: true, deadlineMs: locks.cleanupMs };
-    const { granted, fence } = await dispatcher
-      .request("lock.cancel", { client: dispatcher.settings.id, seq: call.seq }, options)
+    const target = { client: dispatcher.settings.id, seq: call.seq };
+    const { granted, fence } = await this
+      .persist((options) => dispatcher.request("lock.cancel", target, options))
       .finally(() => dispatcher.forget(call));
     if (!granted) return;
     const [resource] = this.resources;
     // A repeated acquire that is not reentrant added nothing to the grant of another hold.
     const isInUse = !reentrant && locks.ledger.findHeld(grantKey(owner, resource), session)
       .some((hold) => hold.fence === fence);
-    if (!isInUse) await locks.sendRelease({ resource, owner, session, fence }, true, options);
+    if (isInUse) return;
+    // A second release of a reentrant grant could undo another acquisition.
+    const release = (options: RequestOptions<unknown>): Promise<void> =>
+      locks.sendRelease({ resource, owner, session, fence }, true, options);
+    await (reentrant ? release({ background: true, deadlineMs: locks.cleanupMs }) :
+      this.persist(release)).catch((error) => {
+      if (!isRukunError(error, "not_owner")) throw error;
+    });
   }
 }

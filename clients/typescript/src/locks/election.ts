@@ -4,6 +4,7 @@
 import { CALL_OPTIONS, checkOptions, text } from "../core/arguments";
 import { now } from "../core/clock";
 import type { CallOptions } from "../core/core";
+import { outlast } from "../core/outage";
 import { abortError, isRukunError, RukunError } from "../errors";
 import type { LockInfoResponse } from "../generated/api";
 import { Acquisition } from "./acquire";
@@ -122,24 +123,27 @@ export class Election {
 
   /**
    * Yields the current leader, then each new one. Ends after `waitMs` without a new leader. It
-   * polls five times per second, so it can miss a shorter term.
+   * polls five times per second, so it can miss a shorter term. It continues after an outage.
    */
   async *observe(options: WaitOptions = {}): AsyncGenerator<Leader, void, undefined> {
     checkOptions(options, WAIT_OPTIONS);
     const { signal, deadlineMs } = options;
     const waitMs = readWaitMs(options);
-    let fence = 0;
+    const { dispatcher } = this.locks;
+    let last: Leader | undefined;
     let endsAt = now() + waitMs;
     for (;;) {
-      const leader = await this.leader({ signal, deadlineMs });
-      if (leader && leader.fence !== fence) {
-        fence = leader.fence;
+      const leader =
+        await outlast(dispatcher, endsAt, signal, () => this.leader({ signal, deadlineMs }));
+      // Another cluster can repeat a fencing token.
+      if (leader && (leader.fence !== last?.fence || leader.value !== last.value)) {
+        last = { ...leader };
         yield leader;
         endsAt = now() + waitMs;
       } else if (now() >= endsAt) {
         return;
       } else {
-        await this.locks.dispatcher.sleep(Math.min(POLL_MS, endsAt - now()), signal);
+        await dispatcher.sleep(Math.min(POLL_MS, endsAt - now()), signal);
       }
     }
   }

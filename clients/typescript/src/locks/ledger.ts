@@ -180,9 +180,13 @@ export class Ledger {
     else this.unresolved.add(change);
   }
 
+  loseAll(why: string): void {
+    for (const hold of this.holds) this.lose(hold, why);
+  }
+
   close(): void {
     this.alarm.stop();
-    for (const hold of this.holds) this.lose(hold, "its client is closed");
+    this.loseAll("its client is closed");
   }
 
   private discard(change: Change): void {

@@ -48,7 +48,15 @@ export class Locks extends Opaque {
     });
     this.monitor = new Monitor(dispatcher, this.ledger, this.owners.prefix,
       (session) => this.sessions.end(session, "its session ended"));
-    dispatcher.cluster.events = this.monitor;
+    dispatcher.cluster.events = {
+      onEvent: (event, from) => this.monitor.onEvent(event, from),
+      onChange: () => this.monitor.onChange(),
+      onSwitch: (why) => {
+        this.monitor.reset();
+        this.sessions.forget(why);
+        this.ledger.loseAll(why);
+      },
+    };
   }
 
   /** Sends any request, after lowering the safe time of the holds that it can affect. */
@@ -109,7 +117,9 @@ export class Locks extends Opaque {
   }
 
   /** Restarts the lease. Returns until when the renewal shows the grant to last. */
-  async renew(hold: Hold, leaseMs: number | undefined, options: CallOptions): Promise<number> {
+  async renew(
+    hold: Hold, leaseMs: number | undefined, options: RequestOptions<unknown>,
+  ): Promise<number> {
     const fields = {
       ...grantOf(hold), lease_ms: leaseMs ?? (hold.session ? undefined : hold.leaseMs),
     };

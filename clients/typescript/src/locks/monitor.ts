@@ -2,7 +2,6 @@
 // missing. The events come from the leader of the locks, because a follower may be partitioned.
 
 import { Alarm, now } from "../core/clock";
-import type { EventHandler } from "../core/cluster";
 import type { Dispatcher } from "../core/dispatcher";
 import { isRukunError } from "../errors";
 import type { Connection } from "../net/connection";
@@ -27,7 +26,7 @@ function lossKey(owner: string, fence: number): string {
   return `${fence} ${owner}`;
 }
 
-export class Monitor implements EventHandler {
+export class Monitor {
   private isStarted = false;
   private session: string | undefined;
   /** Set from the request to subscribe. `isLive` is set from its response. */
@@ -67,6 +66,13 @@ export class Monitor implements EventHandler {
     this.isStarted = false;
     this.alarm.stop();
     this.due.clear();
+  }
+
+  /** Forgets the stream of a cluster that the client has left. */
+  reset(): void {
+    this.cursor = {};
+    this.unsureFence = 0;
+    this.earlyLosses.clear();
   }
 
   /** Called whenever a hold gets a fencing token. */

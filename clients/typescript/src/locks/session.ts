@@ -1,16 +1,16 @@
 // The client's session: one lease for all of its locks, opened on first use and kept alive.
 
 import { wait } from "../core/abort";
+import type { Call } from "../core/call";
 import { Alarm, now } from "../core/clock";
 import { ignore } from "../core/core";
 import type { Dispatcher } from "../core/dispatcher";
+import { isOutage } from "../core/outage";
 import { isRukunError, RukunError } from "../errors";
-import type { ErrorCode } from "../generated/errors";
 
 /** A keepalive is sent this many times per TTL. */
 const KEEPALIVES_PER_TTL = 3;
 const KEEPALIVE_RETRY_MS = 50;
-const TIMEOUTS: readonly ErrorCode[] = ["unknown_outcome", "unavailable", "connect"];
 
 export const LEASE_EXPIRED = "its lease expired";
 
@@ -29,6 +29,8 @@ export interface Session {
   readonly ttlMs: number;
   safeUntil: number;
   keepaliveAt: number;
+  /** The acquires in flight. They fail when the session ends. */
+  readonly acquires: Set<Call>;
 }
 
 export interface SessionHandler {
@@ -39,6 +41,8 @@ export interface SessionHandler {
 export class Sessions {
   private session: Session | undefined;
   private opening: Promise<void> | undefined;
+  /** Resolves when the cluster has closed the previous session. */
+  private closing: Promise<unknown> | undefined;
   private openFailure: string | undefined;
   private readonly alarm = new Alarm(() => this.keepAlive());
 
@@ -51,18 +55,17 @@ export class Sessions {
   }
 
   /** Waits for a session. Concurrent callers share one request, but each has its own deadline. */
-  async open(deadlineMs: number, signal: AbortSignal | undefined): Promise<Session> {
+  async open(deadlineMs: number, signal: AbortSignal | undefined): Promise<void> {
     const { closing, cluster } = this.dispatcher;
     const deadlineAt = now() + deadlineMs;
     for (let leftMs = deadlineMs; leftMs > 0; leftMs = deadlineAt - now()) {
       if (!signal?.aborted && !closing.aborted) this.opening ??= this.request();
       await wait(leftMs, signal, closing, this.opening);
-      const session = this.current(now());
-      if (session) return session;
+      if (this.current(now())) return;
     }
     const why = this.openFailure ?? cluster.lastFailure ?? "no response";
     throw new RukunError(cluster.connections.length > 0 ? "unavailable" : "connect",
-      `cannot open a session within ${deadlineMs} ms: ${why}`);
+      `cannot open a session within ${Math.round(deadlineMs)} ms: ${why}`);
   }
 
   /** Records that the session with this ID no longer exists in the cluster. */
@@ -70,28 +73,43 @@ export class Sessions {
     const { session } = this;
     if (!session || session.id !== id) return;
     this.session = undefined;
+    for (const call of session.acquires) {
+      this.dispatcher.interrupt(call,
+        new RukunError("session_expired", `the session expired (${why}); acquire the lock again`));
+    }
     this.handler.onSessionEnded(session, why);
+  }
+
+  /** Ends the session without a request, because the client has left its cluster. */
+  forget(why: string): void {
+    this.end(this.session?.id, why);
   }
 
   /** Gives the session up, and asks the cluster to release its locks. */
   close(why: string): void {
     if (!this.session) return;
     const { id } = this.session;
-    this.end(id, why);
+    // Ending the session runs abort listeners, which can open the next one.
     this.closeInCluster(id);
+    this.end(id, why);
   }
 
   stop(): void {
     this.alarm.stop();
   }
 
+  /** Sessions do not expire while the cluster is down, so this request outlasts any outage. */
   private closeInCluster(session: string): void {
-    this.dispatcher.request("session.close", { session }, { background: true }).catch(ignore);
+    this.closing = this.dispatcher
+      .request("session.close", { session }, { background: true, deadlineMs: Infinity })
+      .catch(ignore);
   }
 
   private async request(): Promise<void> {
     const { dispatcher } = this;
     const { sessionTtlMs, sessionName } = dispatcher.settings;
+    // A waiter that starts again must not meet the grant or the wait of its earlier request.
+    if (this.closing) await this.closing;
     // A retry is served from the first attempt's record, so the lease counts from now.
     const startedAt = now();
     try {
@@ -100,15 +118,17 @@ export class Sessions {
       this.openFailure = undefined;
       if (dispatcher.closing.aborted) return this.closeInCluster(id);
       const keepaliveAt = startedAt + ttlMs / KEEPALIVES_PER_TTL;
-      this.session = { id, ttlMs, safeUntil: startedAt + safeMs(ttlMs), keepaliveAt };
+      const safeUntil = startedAt + safeMs(ttlMs);
+      this.session = { id, ttlMs, safeUntil, keepaliveAt, acquires: new Set() };
       this.alarm.set(keepaliveAt);
       this.handler.onSessionOpened(this.session);
     } catch (error) {
       if (!isRukunError(error)) throw error;
-      this.openFailure = error.message;
-      if (TIMEOUTS.includes(error.code)) return;
+      const { code, message, node } = error;
+      this.openFailure = message;
+      if (isOutage(error)) return;
       // The outcome is "not_done" in any case, because the callers have not requested their locks.
-      throw new RukunError(error.code, error.message, { node: error.node });
+      throw new RukunError(code, message, { node });
     } finally {
       this.opening = undefined;
     }

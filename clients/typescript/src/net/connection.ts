@@ -92,6 +92,7 @@ export class Connection {
   constructor(
     private readonly socket: Socket,
     private readonly settings: Settings,
+    readonly token: string | undefined,
     private readonly isForLarge: boolean,
   ) {
     this.batch = new Batch(settings.id);
@@ -103,7 +104,7 @@ export class Connection {
   /** Resolves with the cluster document. Rejects with a DialError if the node objects. */
   hello(): Promise<unknown> {
     return new Promise((resolve, reject) => {
-      const { name, token } = this.settings;
+      const { settings: { name }, token } = this;
       this.failHandshake = reject;
       this.ask("hello", { protocol: 1, client: name, token }, (problem, result) => {
         if (problem) return this.rejected(problem);

@@ -80,12 +80,16 @@ export class Dialer {
    * Returns the result of the first handshake that succeeds. Rejects with a DialError.
    *
    * @param isHasty Whether to give up early on an address if there is another one.
+   * @param lastIp An address of the name to try last.
    */
-  async dial<T>(address: string, isHasty: boolean, handshake: Handshake<T>): Promise<T> {
+  async dial<T>(
+    address: string, isHasty: boolean, handshake: Handshake<T>, lastIp?: string,
+  ): Promise<T> {
     const { host, port } = splitAddress(address);
     const ips = await this.resolve(host).catch((error: NodeJS.ErrnoException) => {
       throw new DialError("unreachable", `cannot resolve the host name (${error.code})`);
     });
+    if (lastIp !== undefined) ips.push(...ips.splice(0, ips.indexOf(lastIp) + 1));
     const failures = new Map<string, DialError>();
     for (const [index, ip] of ips.entries()) {
       if (this.isClosed) throw new DialError("unreachable", "client is closed");

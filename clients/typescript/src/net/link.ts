@@ -1,9 +1,13 @@
-// Keeps a connection to one address, and paces the attempts to open it.
+// Keeps a connection to one address: paces the attempts to open it, and replaces one that fails
+// to serve.
 
 import type { Socket } from "node:net";
 import type { Call } from "../core/call";
-import { now } from "../core/clock";
+import { Alarm, now } from "../core/clock";
+import type { ClusterDocument } from "../core/document";
 import type { Settings } from "../core/options";
+import { timing } from "../core/timing";
+import type { RukunError } from "../errors";
 import type { Problem } from "../generated/api";
 import { Connection, FROZEN } from "./connection";
 import { Dialer, DialError } from "./dialer";
@@ -11,7 +15,7 @@ import { fetchCluster } from "./discovery";
 import type { Protocol } from "./endpoints";
 
 const RECONNECT_FIRST_MS = 20;
-const RECONNECT_MAX_MS = 1000;
+const RECONNECT_MAX_MS = 500;
 /** More than one, because a load balancer may pick another node for the next attempt. */
 const MISMATCH_ATTEMPTS = 3;
 /** From this size on, a request would delay keepalives and other small requests. */
@@ -22,15 +26,29 @@ const WAITS_MAX = 900;
 /** After this many failures of an additional connection, calls use the main one. */
 const EXTRA_FAILURES_MAX = 2;
 
+/** A RukunError means that the token could not be read. */
+export type DialFailure = DialError | RukunError;
+
 export interface LinkOwner {
   readonly settings: Settings;
   readonly dialer: Dialer;
-  /** Returns undefined, or why the cluster document is unusable. */
-  onDocument(document: unknown, from: Link): string | undefined;
-  onDialed(link: Link, failure: DialError | undefined): void;
-  onDisconnected(link: Link, why: string, calls: Call[]): void;
-  onResponse(call: Call, problem: Problem | undefined, result: unknown, from: Connection): void;
+  /** Returns the cluster document in a response, or why it is unusable. */
+  onDocument(response: unknown, from: Link): ClusterDocument | string;
+  /** The link has no connection afterwards if its address is an HTTP port. */
+  onDialed(link: Link, document: ClusterDocument): void;
+  onDialFailed(link: Link, failure: DialFailure): void;
+  onDisconnected(link: Link, connection: Connection, why: string, calls: Call[]): void;
+  onResponse(
+    call: Call, problem: Problem | undefined, result: unknown, from: Connection, link: Link): void;
   onEvent(event: Record<string, unknown>, from: Connection): void;
+  /** Whether only this node advertises the address, so that dialing again cannot reach another. */
+  isDedicated(address: string, node: string): boolean;
+}
+
+interface Greeting {
+  /** An HTTP port yields a cluster document, but no connection. */
+  connection: Connection | undefined;
+  document: ClusterDocument;
 }
 
 export class Link {
@@ -41,9 +59,17 @@ export class Link {
   protocol: Protocol = "rpc";
   /** Whether the user gave this address. It can then lead to an RPC or an HTTP port. */
   isEndpoint = false;
-  /** Whether this address has led to the client's cluster. */
-  wasMember = false;
-  private isDialing = false;
+  isDialing = false;
+  /** Whether the latest attempt failed because the node rejected the token. */
+  isUnauthorized = false;
+  /** Since when the connection has failed to serve. */
+  failingSince: number | undefined;
+  /** How many connections in a row were closed because they failed to serve. */
+  private departures = 0;
+  private readonly departure = new Alarm((time) => this.leave(time));
+  /** The IP address of the latest connection, and of the latest one that failed to serve. */
+  private ip: string | undefined;
+  private leftIp: string | undefined;
   private isClosed = false;
   private hasSpokenRpc = false;
   private retryAt = 0;
@@ -72,8 +98,20 @@ export class Link {
     if (this.connection || this.isDialing || this.isClosed || time < this.retryAt) return;
     this.isDialing = true;
     this.downSince ??= time;
-    this.owner.dialer.dial(this.address, this.failures === 0, (socket) => this.handshake(socket))
-      .then((connection) => this.dialed(connection), (failure) => this.failed(failure));
+    this.dial().then((greeting) => this.dialed(greeting), (failure) => this.failed(failure));
+  }
+
+  /** Records a sign that the node works. */
+  onServed(): void {
+    this.failingSince = undefined;
+    this.departures = 0;
+  }
+
+  /** Records a sign that the node is cut off from its cluster. */
+  onNotServed(): void {
+    if (!this.connection) return;
+    this.failingSince ??= now();
+    this.departure.set(this.leaveAt);
   }
 
   /** The connection for a call. Undefined while an additional one is being opened. */
@@ -93,32 +131,66 @@ export class Link {
   close(): void {
     for (const link of this.family) {
       link.isClosed = true;
+      link.departure.stop();
       link.connection?.close("connection closed by the client");
     }
   }
 
-  /** An HTTP port yields a cluster document, but no connection. */
-  private async handshake(socket: Socket): Promise<Connection | undefined> {
-    const { settings } = this.owner;
-    const connection = this.protocol === "rpc" ?
-      new Connection(socket, settings, this === this.main?.large) : undefined;
-    const document = await (connection?.hello() ??
-      fetchCluster(socket, this.address, settings.token));
-    const problem = this.owner.onDocument(document, this);
-    if (problem !== undefined) throw new DialError("unreachable", problem);
-    return connection;
+  private get leaveAt(): number {
+    return (this.failingSince ?? Infinity) +
+      Math.min(timing.leaveFirstMs * 2 ** this.departures, timing.leaveMaxMs);
   }
 
-  private dialed(connection: Connection | undefined): void {
+  /** Dials again, so that a load balancer or the name's next address can lead to another node. */
+  private leave(time: number): void {
+    if (time < this.leaveAt) return this.departure.set(this.leaveAt);
+    const node = this.connection?.node;
+    if (node === undefined || this.owner.isDedicated(this.address, node)) return;
+    this.departures++;
+    this.leftIp = this.ip;
+    for (const { connection } of this.family) {
+      if (connection?.node === node) connection.close(`${node} cannot reach its cluster`);
+    }
+    this.retryAt = 0;
+    this.connect(time);
+  }
+
+  private async dial(): Promise<Greeting> {
+    const { dialer, settings } = this.owner;
+    const dialWith = (token: string | undefined): Promise<Greeting> => dialer.dial(
+      this.address, this.failures === 0, (socket) => this.handshake(socket, token), this.leftIp);
+    const token = await settings.token.read();
+    try {
+      return await dialWith(token);
+    } catch (failure) {
+      if ((failure as DialError).kind !== "unauthorized") throw failure;
+      const newer = await settings.token.read();
+      if (newer === token) throw failure;
+      return await dialWith(newer);
+    }
+  }
+
+  private async handshake(socket: Socket, token: string | undefined): Promise<Greeting> {
+    this.ip = socket.remoteAddress;
+    const connection = this.protocol === "rpc" ?
+      new Connection(socket, this.owner.settings, token, this === this.main?.large) : undefined;
+    const response = await (connection?.hello() ?? fetchCluster(socket, this.address, token));
+    const document = this.owner.onDocument(response, this);
+    if (typeof document === "string") throw new DialError("unreachable", document);
+    return { connection, document };
+  }
+
+  private dialed({ connection, document }: Greeting): void {
     if (this.isClosed) connection?.close("connection closed by the client");
     if (connection?.isClosed) {
       return this.failed(new DialError("unreachable", "connection closed by the node"));
     }
     this.isDialing = false;
+    this.isUnauthorized = false;
     this.mismatches = 0;
     if (connection) this.adopt(connection);
     else this.retryAt = now() + RECONNECT_MAX_MS;
-    this.owner.onDialed(this, undefined);
+    this.owner.onDialed(this, document);
   }
 
   private adopt(connection: Connection): void {
@@ -128,27 +200,30 @@ export class Link {
     this.downSince = undefined;
     this.failures = 0;
     connection.handler = {
-      onResponse: owner.onResponse.bind(owner),
+      onResponse: (call, problem, result) =>
+        owner.onResponse(call, problem, result, connection, this),
       onEvent: owner.onEvent.bind(owner),
       // A ping can be stuck behind a large request, so the main connection checks the node too.
       onSilence: () => this.main?.connection?.ping(),
       onClose: (why, calls) => {
-        this.connection = undefined;
+        this.connection = this.failingSince = undefined;
         this.backOff();
-        owner.onDisconnected(this, why, calls);
+        owner.onDisconnected(this, connection, why, calls);
         if (why === FROZEN) for (const link of this.family) link.connection?.close(why);
       },
     };
   }
 
-  private failed(failure: DialError): void {
+  private failed(failure: DialFailure): void {
+    const kind = failure instanceof DialError ? failure.kind : undefined;
     this.isDialing = false;
-    this.mismatches = failure.kind === "tls_mismatch" ? this.mismatches + 1 : 0;
-    if (failure.kind === "other_protocol" && this.isEndpoint && !this.hasSpokenRpc) {
+    this.isUnauthorized = kind === "unauthorized";
+    this.mismatches = kind === "tls_mismatch" ? this.mismatches + 1 : 0;
+    if (kind === "other_protocol" && this.isEndpoint && !this.hasSpokenRpc) {
       this.protocol = this.protocol === "rpc" ? "http" : "rpc";
     }
     this.backOff();
-    this.owner.onDialed(this, failure);
+    this.owner.onDialFailed(this, failure);
   }
 
   private backOff(): void {

@@ -1,0 +1,88 @@
+// Supplies the access token: a fixed one, or the current one from a file or a callback.
+
+import { readFile } from "node:fs/promises";
+import { RukunError } from "../errors";
+import { invalid, outOfBounds } from "./arguments";
+import { clearTimeout, setTimeout } from "./timers";
+
+const TOKEN_BYTES_MAX = 255;
+/** What surrounds a token that was pasted from a header or a shell script. `\s` matches a BOM. */
+const TOKEN_PREFIX = /^(?:[\s"'`]|Authorization:|Bearer |export |set |RUKUN_TOKEN=)+/i;
+const TOKEN_SUFFIX = /[\s"'`]+$/;
+
+export interface TokenSource {
+  /** Returns the current token. Rejects with a RukunError that names the cause. */
+  read(): Promise<string | undefined>;
+  /** What to do if a node rejects the token. */
+  readonly advice: string;
+}
+
+function trim(field: string, typed: string, origin: string): string {
+  const token = typed.replace(TOKEN_PREFIX, "").replace(TOKEN_SUFFIX, "");
+  if (token.length > TOKEN_BYTES_MAX) {
+    throw outOfBounds(field, `longer than ${TOKEN_BYTES_MAX} bytes; check ${origin}`);
+  }
+  return token;
+}
+
+function failure(field: string, what: string, cause: unknown): RukunError {
+  const why = cause instanceof Error ? cause.message : String(cause);
+  return new RukunError("invalid", `${field}: ${what}: ${why}`, { field, cause });
+}
+
+/** Concurrent connection attempts share one read. A read that hangs does not block later ones. */
+function shared(field: string, limitMs: number, read: () => Promise<string>): TokenSource["read"] {
+  let reading: Promise<string> | undefined;
+  return () => {
+    if (reading) return reading;
+    let timer: NodeJS.Timeout;
+    reading = new Promise<string>((resolve, reject) => {
+      timer = setTimeout(() => reject(invalid(field, `no token within ${limitMs} ms`)), limitMs);
+      timer.unref();
+      read().then(resolve, reject);
+    }).finally(() => {
+      clearTimeout(timer);
+      reading = undefined;
+    });
+    return reading;
+  };
+}
+
+export function fixedToken(typed: string | undefined): TokenSource {
+  const token = trim("token", typed ?? "", "RUKUN_TOKEN") || undefined;
+  return { read: () => Promise.resolve(token), advice: "set RUKUN_TOKEN to a valid token" };
+}
+
+export function fileToken(path: string, limitMs: number): TokenSource {
+  const read = async (): Promise<string> => {
+    const bytes = await readFile(path).catch((cause) => {
+      throw failure("tokenFile", `cannot read the token file "${path}"`, cause);
+    });
+    // Windows PowerShell redirects output as UTF-16.
+    const text = bytes.toString(bytes[0] === 0xff && bytes[1] === 0xfe ? "utf16le" : "utf8");
+    const token = trim("tokenFile", text, `the token file "${path}"`);
+    if (token === "") throw invalid("tokenFile", `the token file "${path}" is empty`);
+    return token;
+  };
+  return { read: shared("tokenFile", limitMs, read), advice: `write a valid token to "${path}"` };
+}
+
+export function providedToken(provider: () => unknown, limitMs: number): TokenSource {
+  const read = async (): Promise<string> => {
+    let typed: unknown;
+    try {
+      typed = await provider();
+    } catch (cause) {
+      throw failure("tokenProvider", "the callback failed", cause);
+    }
+    if (typeof typed !== "string") {
+      throw invalid("tokenProvider", `expected a string, got a value of type ${typeof typed}`);
+    }
+    const token = trim("tokenProvider", typed, "what the callback returns");
+    if (token === "") throw invalid("tokenProvider", "the callback returned an empty token");
+    return token;
+  };
+  return {
+    read: shared("tokenProvider", limitMs, read), advice: "return a valid token from tokenProvider",
+  };
+}
