@@ -2,7 +2,7 @@
 
 import { onAbort } from "../core/abort";
 import { checkOptions, milliseconds } from "../core/arguments";
-import { CallOptions, Core, ignore, WAIT_MAX_MS } from "../core/core";
+import { CallOptions, Core, ignore, RequestOptions, WAIT_MAX_MS } from "../core/core";
 import { abortError, isRukunError, RukunError } from "../errors";
 import { optionalMs, optionNames, requireFunction, waitMs } from "../fields";
 import { CacheGetResponse } from "../generated/api";
@@ -16,7 +16,10 @@ export interface FillOptions extends CallOptions {
   staleMs?: number | undefined;
   /** How long to wait for another caller's value before computing it too. Default: 30,000. */
   waitMs?: number | undefined;
-  /** If the cache fails, this receives the error, and the call returns the function's result. */
+  /**
+   * If the cache fails, this receives the error, and the call returns the function's result. While
+   * the client is unavailable, that happens at once.
+   */
   onError?: ((error: RukunError) => unknown) | undefined;
 }
 
@@ -32,6 +35,7 @@ export class Fill {
   private readonly ttlMs: number;
   private readonly staleMs: number;
   private readonly waitMs: number;
+  private readonly call: RequestOptions<unknown>;
   private result: Encoded | undefined;
   /** Stays true if the function fails, whose errors are not those of the cache. */
   private isComputing = false;
@@ -43,6 +47,8 @@ export class Fill {
     this.ttlMs = milliseconds("ttlMs", options.ttlMs, 1, Number.MAX_SAFE_INTEGER);
     this.staleMs = optionalMs("staleMs", options.staleMs) ?? 0;
     this.waitMs = Math.min(waitMs("waitMs", options.waitMs, 30_000), WAIT_MAX_MS);
+    const { signal, deadlineMs, onError } = options;
+    this.call = { signal, deadlineMs, hasFallback: onError !== undefined };
   }
 
   async run(): Promise<unknown> {
@@ -58,15 +64,14 @@ export class Fill {
   }
 
   private async read(): Promise<unknown> {
-    const { core, entry, options } = this;
-    const cached = await core.request("cache.get", entry, options);
+    const { core, entry, call } = this;
+    const cached = await core.request("cache.get", entry, call);
     if (cached.found && !cached.stale) return cached.value;
     const fillMs = Math.min(Math.max(this.waitMs, FILL_MIN_MS), FILL_MAX_MS);
     const undo = (late: CacheGetResponse): void => this.release(late.fill_token);
     for (let runs = 1; ; runs++) {
       const { found, value, fill_token: token } = await core.request("cache.get",
-        { ...entry, fill_ms: fillMs, wait_ms: this.waitMs },
-        { signal: options.signal, deadlineMs: options.deadlineMs, undo });
+        { ...entry, fill_ms: fillMs, wait_ms: this.waitMs }, { ...call, undo });
       if (token === undefined) return found ? value : decodeValue(await this.compute());
       if (await this.store(token) || runs === RUNS_MAX) return decodeValue(this.result as Encoded);
     }
@@ -81,7 +86,7 @@ export class Fill {
         fill_token: token,
         ttl_ms: this.ttlMs + this.staleMs,
         soft_ttl_ms: this.staleMs > 0 ? this.ttlMs : undefined,
-      }, this.options);
+      }, this.call);
       return true;
     } catch (error) {
       if (!this.isComputing && isRukunError(error, "void_token")) return false;
