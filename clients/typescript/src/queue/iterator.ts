@@ -3,6 +3,7 @@
 import { onAbort } from "../core/abort";
 import { now } from "../core/clock";
 import { CallOptions } from "../core/core";
+import { outlast } from "../core/outage";
 import { Job } from "./job";
 import { Poll, Source } from "./source";
 
@@ -58,15 +59,17 @@ export class JobIterator<T> implements AsyncIterableIterator<Job<T>> {
   private async* receive(call: CallOptions): AsyncGenerator<Job<T>, void> {
     const { source, poll } = this;
     for (;;) {
+      const until = now() + poll.waitMs;
       const visibilityMs = poll.max === 1 || poll.keepalive ? undefined
-        : poll.visibilityMs ?? await source.visibilityMs(call);
-      this.buffered = (await source.take(poll, call)).reverse();
+        : poll.visibilityMs ?? await source.visibilityMs(call, until);
+      this.buffered = (await source.take(poll, call, until)).reverse();
       if (this.buffered.length === 0) return;
       const receivedAt = now();
       while (this.buffered.length > 0) {
         const job = this.buffered[this.buffered.length - 1];
         if (visibilityMs !== undefined && now() - receivedAt >= visibilityMs / 4) {
-          await job.extend(visibilityMs, call).catch((error: unknown) => {
+          const extend = (): Promise<void> => job.extend(visibilityMs, call);
+          await outlast(source.core, now() + poll.waitMs, call.signal, extend).catch((error) => {
             if (!job.isLost) throw error;
           });
         }

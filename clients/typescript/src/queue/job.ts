@@ -2,14 +2,16 @@
 
 import { checkOptions, milliseconds } from "../core/arguments";
 import { CallOptions, Core } from "../core/core";
+import { isOutage } from "../core/outage";
 import { isRukunError, RukunError } from "../errors";
 import { callOptions, optionalMs, optionNames, requireFunction } from "../fields";
-import { Delivery } from "../generated/api";
+import { Delivery, QueueNackRequest } from "../generated/api";
 import { encodeValue } from "../values";
 import { Keepalive, Loss } from "./keepalive";
 import { FollowUp, followUpFields } from "./publish";
 import { reasonText } from "./reason";
 import { cleanUp, nack, requeue } from "./requeue";
+import { isTransient, SendOptions, Settler, settleRepeatedly } from "./settling";
 
 export interface AckOptions extends CallOptions {
   /** What `queue.job` returns as the result, if the topic has `keepMs` set. */
@@ -62,6 +64,8 @@ export class Job<T = unknown> {
 
   /** @internal */
   keepalive: Keepalive | undefined;
+  /** @internal Set if a worker runs the job. */
+  worker: Settler | undefined = undefined;
   private settled = false;
   private settlementsInFlight = 0;
   private settleFailure: { error: unknown } | undefined;
@@ -117,7 +121,8 @@ export class Job<T = unknown> {
       const { result } = options;
       const value = result === undefined ? undefined : encodeValue(result, "result");
       const publish = followUpFields(options.publish);
-      return this.core.request("queue.ack", { id: this.id, value, publish }, options);
+      return this.send("queue.ack", options,
+        (attempt) => this.core.request("queue.ack", { id: this.id, value, publish }, attempt));
     });
   }
 
@@ -125,7 +130,7 @@ export class Job<T = unknown> {
   nack(options: NackOptions = {}): Promise<void> {
     return this.settle(() => {
       checkOptions(options, NACK_OPTIONS);
-      return nack(this.core, {
+      return this.sendNack({
         id: this.id,
         delay_ms: optionalMs("delayMs", options.delayMs),
         reason: reasonText(options.reason),
@@ -138,7 +143,7 @@ export class Job<T = unknown> {
     return this.settle(() => {
       checkOptions(options, REJECT_OPTIONS);
       const reason = reasonText(options.reason);
-      return nack(this.core, { id: this.id, dead: true, reason }, options);
+      return this.sendNack({ id: this.id, dead: true, reason }, options);
     });
   }
 
@@ -182,9 +187,7 @@ export class Job<T = unknown> {
       // A plain ack would lose a message that was to be retried, or the follow-ups of an ack.
       if (this.isOpen && this.settleFailure) throw this.settleFailure.error;
     } catch (error) {
-      if (this.isOpen) {
-        await this.giveUp(this.isStopError(error) ? undefined : { reason: reasonText(error) });
-      }
+      if (this.isOpen) await this.fail(error);
       throw error;
     }
     if (this.isOpen) await this.ack();
@@ -227,7 +230,7 @@ export class Job<T = unknown> {
   giveUp(failure: { delay_ms?: number; reason?: string } | undefined): Promise<void> {
     const { core, id } = this;
     return cleanUp(core, (options) => this.settle(() =>
-      failure ? nack(core, { id, ...failure }, options) : requeue(core, { id }, options)));
+      failure ? this.sendNack({ id, ...failure }, options) : requeue(core, { id }, options)));
   }
 
   /** @internal */
@@ -253,13 +256,40 @@ export class Job<T = unknown> {
       (error === this.stop.reason || (error as Error | undefined)?.name === "AbortError");
   }
 
+  /** Requeues the job after its handler has thrown. */
+  private async fail(error: unknown): Promise<void> {
+    const hasGivenUp = this.worker && error === this.settleFailure?.error && isTransient(error);
+    // During an outage, a release would only delay the worker's exit.
+    if (hasGivenUp && isOutage(error)) return;
+    const hasFailed = !hasGivenUp && !this.isStopError(error);
+    await this.giveUp(hasFailed ? { reason: reasonText(error) } : undefined);
+  }
+
+  private sendNack(fields: QueueNackRequest, options: SendOptions): Promise<unknown> {
+    return this.send("queue.nack", options, (attempt) => nack(this.core, fields, attempt));
+  }
+
+  private send(
+    operation: "queue.ack" | "queue.nack", options: SendOptions,
+    request: (attempt: SendOptions) => Promise<unknown>,
+  ): Promise<unknown> {
+    const { core, worker } = this;
+    if (!worker) return request(options);
+    return core.observe(operation, settleRepeatedly(core, worker, options, request));
+  }
+
   /** The keepalive stops even if the request fails, so that the message is redelivered. */
   private async settle(send: () => Promise<unknown>): Promise<void> {
     this.settlementsInFlight++;
     try {
       const request = send();
-      this.stopKeepalive();
-      await request;
+      // A worker repeats its request, and extends the job meanwhile.
+      if (!this.worker) this.stopKeepalive();
+      try {
+        await request;
+      } finally {
+        this.stopKeepalive();
+      }
       this.settled = true;
     } catch (error) {
       this.settleFailure = { error };

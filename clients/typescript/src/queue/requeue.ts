@@ -1,11 +1,10 @@
 // Sends nacks and returns, in forms that a cluster with older nodes also accepts.
 
-import { CallOptions, Core, ignore } from "../core/core";
+import { Core, ignore } from "../core/core";
 import { isRukunError, RukunError, withUnknownOutcome } from "../errors";
 import { QueueNackRequest, QueueReturnRequest } from "../generated/api";
 import { ErrorCode } from "../generated/errors";
-
-type Options = CallOptions & { background?: boolean };
+import { SendOptions as Options } from "./settling";
 
 /** A consumer that requeues a job is usually about to exit. */
 const RETURN_DEADLINE_MS = 2000;

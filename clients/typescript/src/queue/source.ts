@@ -2,6 +2,7 @@
 
 import { now } from "../core/clock";
 import { CallOptions, Core, ignore } from "../core/core";
+import { outlast, pauseOrThrow } from "../core/outage";
 import { isRukunError } from "../errors";
 import { QueueConsumeRequest, QueueConsumeResponse } from "../generated/api";
 import { Job } from "./job";
@@ -33,12 +34,19 @@ export class Source<T> {
   constructor(readonly core: Core, readonly topics: readonly string[],
     private readonly order?: QueueConsumeRequest["order"], private readonly consumer?: string) {}
 
-  /** The shortest visibility timeout of the topics, cached for a few seconds. */
-  async visibilityMs(call: CallOptions): Promise<number> {
+  /**
+   * The shortest visibility timeout of the topics, cached for a few seconds.
+   *
+   * @param until The time until which the lookup outlasts an outage.
+   */
+  async visibilityMs({ signal, deadlineMs }: CallOptions, until: number): Promise<number> {
     if (now() >= this.visibilityExpiresAt) {
+      const { core } = this;
       const timeouts = await Promise.all(this.topics.map(async (topic) => {
         try {
-          return (await this.core.request("queue.info", { topic }, call)).visibility_ms;
+          const info = await outlast(core, until, signal,
+            () => core.request("queue.info", { topic }, { signal, deadlineMs, isPart: true }));
+          return info.visibility_ms;
         } catch (error) {
           if (isRukunError(error, "not_found")) return VISIBILITY_DEFAULT_MS;
           throw error;
@@ -54,34 +62,9 @@ export class Source<T> {
     this.visibilityExpiresAt = -Infinity;
   }
 
-  /** Deliveries that arrive after the call has been aborted are requeued. */
-  async take(poll: Poll, call: CallOptions): Promise<Job<T>[]> {
-    const { core, topics } = this;
-    const until = now() + poll.waitMs;
-    const options = { signal: call.signal, deadlineMs: call.deadlineMs, undo: this.undo };
-    for (;;) {
-      const visibilityMs = poll.visibilityMs ??
-        (poll.keepalive ? await this.visibilityMs(call) : undefined);
-      const requestedAt = now();
-      const leftMs = Math.max(Math.ceil(until - requestedAt), 0);
-      const { messages = [] } = await core.request("queue.consume", {
-        topic: topics.length === 1 ? topics[0] : undefined,
-        topics: topics.length === 1 ? undefined : topics,
-        order: topics.length === 1 ? undefined : this.order,
-        consumer: this.consumer ?? core.name,
-        max: poll.max,
-        wait_ms: Math.min(leftMs, POLL_MAX_MS) || undefined,
-        visibility_ms: visibilityMs,
-      }, options);
-      if (messages.length === 0 && leftMs > POLL_MAX_MS) continue;
-      return messages.map((delivery) => {
-        const job = new Job<T>(core, delivery, topics[0], poll.stop);
-        if (poll.keepalive && visibilityMs !== undefined) {
-          job.keepalive = Keepalives.of(core).start(job, visibilityMs, requestedAt);
-        }
-        return job;
-      });
-    }
+  /** Waits until the time `until`. Deliveries that arrive after an abort are requeued. */
+  take(poll: Poll, call: CallOptions, until = now() + poll.waitMs): Promise<Job<T>[]> {
+    return this.core.observe("queue.consume", this.receive(poll, call, until));
   }
 
   /** Requeues jobs without counting them as deliveries. Never rejects. */
@@ -94,6 +77,41 @@ export class Source<T> {
       requests.push(cleanUp(core, (options) => requeue(core, { ids }, options)));
     }
     return Promise.all(requests);
+  }
+
+  private async receive(poll: Poll, call: CallOptions, until: number): Promise<Job<T>[]> {
+    const { core, topics, undo } = this;
+    const options = { signal: call.signal, deadlineMs: call.deadlineMs, undo, isPart: true };
+    for (;;) {
+      const visibilityMs = poll.visibilityMs ??
+        (poll.keepalive ? await this.visibilityMs(call, until) : undefined);
+      const requestedAt = now();
+      const leftMs = Math.max(Math.ceil(until - requestedAt), 0);
+      let response: QueueConsumeResponse;
+      try {
+        response = await core.request("queue.consume", {
+          topic: topics.length === 1 ? topics[0] : undefined,
+          topics: topics.length === 1 ? undefined : topics,
+          order: topics.length === 1 ? undefined : this.order,
+          consumer: this.consumer ?? core.name,
+          max: poll.max,
+          wait_ms: Math.min(leftMs, POLL_MAX_MS) || undefined,
+          visibility_ms: visibilityMs,
+        }, options);
+      } catch (error) {
+        await pauseOrThrow(core, error, until, call.signal);
+        continue;
+      }
+      const { messages = [] } = response;
+      if (messages.length === 0 && leftMs > POLL_MAX_MS) continue;
+      return messages.map((delivery) => {
+        const job = new Job<T>(core, delivery, topics[0], poll.stop);
+        if (poll.keepalive && visibilityMs !== undefined) {
+          job.keepalive = Keepalives.of(core).start(job, visibilityMs, requestedAt);
+        }
+        return job;
+      });
+    }
   }
 
   private readonly undo = ({ messages = [] }: QueueConsumeResponse): void => {

@@ -1,10 +1,13 @@
 // The worker behind `run`: one long poll feeds a limited number of concurrent handlers.
 
 import { onAbort } from "../core/abort";
+import { now } from "../core/clock";
 import { ignore } from "../core/core";
+import { isOutage } from "../core/outage";
 import { clearTimeout, setTimeout } from "../core/timers";
 import { isRukunError } from "../errors";
 import { Job } from "./job";
+import { Settler } from "./settling";
 import { BATCH_MAX, Source } from "./source";
 
 const POLL_MS = 20_000;
@@ -23,7 +26,8 @@ export interface WorkerSettings<T> {
   deadlineMs: number | undefined;
 }
 
-export class Worker<T> {
+export class Worker<T> implements Settler {
+  stoppedAt = Infinity;
   private readonly running = new Set<Job<T>>();
   private readonly stopping = new AbortController();
   /** Resolves the promise that `changed` returned last. */
@@ -53,6 +57,7 @@ export class Worker<T> {
   }
 
   private stop(): void {
+    this.stoppedAt = Math.min(this.stoppedAt, now());
     this.stopping.abort();
     this.wake();
   }
@@ -82,6 +87,8 @@ export class Worker<T> {
         // At first, such an error means a wrong argument or a missing permission.
         if (!this.hasPolled && !(isRukunError(error) && error.retryable)) return this.fail(error);
         void this.report(error);
+        // The poll has waited already, and a long pause would delay the recovery.
+        if (isOutage(error)) pauseMs = RETRY_FIRST_MS;
         await this.source.core.sleep(pauseMs, signal).catch(ignore);
         pauseMs = Math.min(pauseMs * 2, RETRY_MAX_MS);
       }
@@ -102,6 +109,7 @@ export class Worker<T> {
 
   private async process(job: Job<T>): Promise<void> {
     this.running.add(job);
+    job.worker = this;
     try {
       await job.process(this.settings.handler);
     } catch (error) {

@@ -1,0 +1,54 @@
+// Repeats the ack or nack of a worker's job, so that an outage or backpressure does not fail it.
+
+import { now } from "../core/clock";
+import { Core, RequestOptions } from "../core/core";
+import { isRukunError, RukunError, withUnknownOutcome } from "../errors";
+import { ErrorCode } from "../generated/errors";
+
+const RETRY_FIRST_MS = 20;
+const RETRY_MAX_MS = 500;
+const FINAL = new Set<ErrorCode>(["stale_delivery", "gone", "cancelled", "closed"]);
+
+export type SendOptions = Omit<RequestOptions<unknown>, "undo">;
+
+/** The worker that runs a job. */
+export interface Settler {
+  /** When the worker began to stop. Infinity while it runs. */
+  readonly stoppedAt: number;
+}
+
+/** Whether the failure of an ack or nack says nothing about the job, and may pass. */
+export function isTransient(error: unknown): error is RukunError {
+  return isRukunError(error) && !FINAL.has(error.code) && (error.retryable ||
+    error.outcome === "unknown" || error.code === "busy" || error.code === "full");
+}
+
+/**
+ * Sends the request until it is accepted or fails for good. It gives up one deadline after the
+ * worker began to stop, or after the caller's own `deadlineMs`.
+ */
+export async function settleRepeatedly(
+  core: Core, worker: Settler, options: SendOptions,
+  send: (options: SendOptions) => Promise<unknown>,
+): Promise<void> {
+  const { signal, background } = options;
+  const startedAt = now();
+  const leftMs = (): number => Math.min(startedAt + (options.deadlineMs ?? Infinity),
+    Math.max(worker.stoppedAt, startedAt) + core.deadlineMs) - now();
+  let { deadlineMs } = options;
+  let isUnknown = false;
+  for (let pauseMs = RETRY_FIRST_MS; ; pauseMs = Math.min(2 * pauseMs, RETRY_MAX_MS)) {
+    try {
+      await send({ signal, deadlineMs, background, isPart: true });
+      return;
+    } catch (error) {
+      isUnknown ||= isRukunError(error) && error.outcome === "unknown";
+      const fail = (last: unknown): never => {
+        throw isUnknown ? withUnknownOutcome(last) : last;
+      };
+      if (!isTransient(error) || leftMs() <= 2 * pauseMs) fail(error);
+      await core.sleep(pauseMs * (1 + Math.random()) / 2, signal).catch(fail);
+      deadlineMs = Math.max(Math.min(leftMs(), core.deadlineMs), 1);
+    }
+  }
+}
