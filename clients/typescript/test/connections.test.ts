@@ -168,12 +168,12 @@ describe("connections", { concurrency: true }, () => {
 
 it("follows only a restore or a replacement of a silent cluster, and never returns", () => {
   const document = (cluster: string, hosts: string, restoredAt?: number): ClusterDocument => ({
-    cluster, restoredAt, hasQuorum: true, membersVersion: 1, groups: [], slots: [],
+    cluster, restoredAt, membersVersion: 1, groups: [], slots: [],
     members: [...hosts].map((rpc, index) => ({ name: `n${index}`, rpc })),
   });
   const original = document(`${LINEAGE}0`, "abc", 5);
   const own = new Topology();
-  own.update(original);
+  own.merge(original);
   const cases: [string, ClusterDocument, string, boolean][] = [
     ["a later restore", document(`${LINEAGE}1`, "x", 5), "", true],
     ["an earlier restore", document(`${LINEAGE}1`, "x", 4), "a", false],
@@ -194,6 +194,6 @@ it("follows only a restore or a replacement of a silent cluster, and never retur
   const succession = new Succession(["a"]);
   const replacement = document("other", "abc");
   assert.match(succession.follow(own, replacement, 0) ?? "", /has replaced/);
-  own.update(replacement);
+  own.merge(replacement);
   assert.equal(succession.follow(own, original, Infinity), undefined);
 });

@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { ConnectOptions } from "../src";
 import { readSettings } from "../src/core/options";
+import { currentToken } from "../src/core/token";
 import { FakeNode, TestContext, until } from "./fake-node";
 
 const PUT = { key: "k", value: 1 };
@@ -32,7 +33,7 @@ describe("tokens", { concurrency: true }, () => {
       [{ tokenProvider: async () => "Bearer app.callback\n" }, both, "app.callback"],
     ];
     for (const [options, environment, token] of cases) {
-      assert.equal(await readSettings(options, environment).token.read(), token);
+      assert.equal(await currentToken(readSettings(options, environment).token), token);
     }
   });
 

@@ -59,17 +59,15 @@ test("the development ports are the default only if nothing has the standard por
   assert.equal(await pick(7503), "127.0.0.1:7501,127.0.0.1:7502,127.0.0.1:7503");
 });
 
-test("an option overrides its variable, even if it is empty", async () => {
+test("an option overrides its variable, even if it is empty", () => {
   const environment = {
     RUKUN_ENDPOINTS: "a:1", RUKUN_TOKEN: 'export RUKUN_TOKEN="app.secret"\n', RUKUN_CA: "ca.pem",
   };
   const inherited = readSettings({}, environment);
-  assert.deepEqual(
-    [inherited.endpoints[0].address, await inherited.token.read(), inherited.tls?.ca],
+  assert.deepEqual([inherited.endpoints[0].address, inherited.token, inherited.tls?.ca],
     ["a:1", "app.secret", "ca.pem"]);
   const own = readSettings({ endpoints: ["b:2", "c:3"], token: "", ca: "" }, environment);
-  assert.deepEqual([own.endpoints.length, await own.token.read(), own.tls],
-    [2, undefined, undefined]);
+  assert.deepEqual([own.endpoints.length, own.token, own.tls], [2, undefined, undefined]);
 });
 
 test("the scheme decides about TLS before the CA does", () => {

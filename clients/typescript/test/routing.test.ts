@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { connect } from "../src";
-import { readDocument } from "../src/core/document";
 import { Positions } from "../src/core/positions";
 import { slotOfId, slotOfTopic, slotsOf } from "../src/core/slots";
 import { Topology } from "../src/core/topology";
@@ -58,12 +57,8 @@ test("the report of a lagging node does not replace newer leaders and members", 
     slots: [],
   });
   const topology = new Topology();
-  const update = (response: unknown): string | undefined => {
-    const document = readDocument(response);
-    if (typeof document === "string") return document;
-    topology.update(document);
-    return undefined;
-  };
+  const update = (document: unknown): string | undefined =>
+    topology.update(document, { isEndpoint: true, wasMember: false });
   update(report("c1", 2, "b", ["b", "c"]));
   update(report("c1", 1, "a", ["a", "b"]));
   update(report("c1", 2, "", ["b", "c"]));

@@ -9,11 +9,12 @@ import { DialFailure, Link, LinkOwner } from "../net/link";
 import { Credentials } from "../net/tls";
 import type { Call } from "./call";
 import { Alarm, now } from "./clock";
-import { ClusterDocument, readDocument } from "./document";
+import { ClusterDocument, reportsQuorum } from "./document";
 import { Health } from "./health";
-import type { ClientState, StateChange } from "./hooks";
+import type { StateChange } from "./hooks";
 import type { Settings } from "./options";
 import { Succession } from "./succession";
+import { currentToken, withAdvice } from "./token";
 import { Topology } from "./topology";
 
 /** The time between refreshes of the topology: its range while in trouble, and otherwise. */
@@ -45,7 +46,7 @@ export interface EventHandler {
 }
 
 export class Cluster implements LinkOwner {
-  readonly topology = new Topology();
+  readonly topology = new Topology<Link>((document, from) => this.admit(document, from));
   readonly health: Health;
   readonly dialer: Dialer;
   events: EventHandler | undefined;
@@ -69,7 +70,8 @@ export class Cluster implements LinkOwner {
 
   constructor(readonly settings: Settings, private readonly calls: CallHandler) {
     this.dialer = new Dialer(settings.tls && new Credentials(settings.tls));
-    this.health = new Health((state, reason) => this.announce(state, reason, false));
+    this.health = new Health((state, reason) => calls.onStateChange(
+      { state, reason, clusterId: this.topology.cluster || undefined, isSwitch: false }));
     this.succession = new Succession(settings.endpoints.map(({ address }) => address));
     for (const { address, protocol } of settings.endpoints) {
       Object.assign(this.linkTo(address), { protocol, isEndpoint: true });
@@ -140,7 +142,7 @@ export class Cluster implements LinkOwner {
   /** Closes a connection whose token was rejected, and returns true, unless it is still current. */
   async replaceToken(connection: Connection): Promise<boolean> {
     // If the token cannot be read, the connection attempts report why.
-    const isCurrent = await this.settings.token.read()
+    const isCurrent = await currentToken(this.settings.token)
       .then((token) => token === connection.token, () => false);
     if (!isCurrent) connection.close("the token has changed");
     return !isCurrent;
@@ -151,36 +153,22 @@ export class Cluster implements LinkOwner {
     return names.length === 1 && names[0] === node;
   }
 
-  onDocument(response: unknown, from: Link): ClusterDocument | string {
-    const document = readDocument(response);
-    if (typeof document === "string" || this.isClosed) return document;
-    const { topology, succession } = this;
-    const time = now();
-    succession.onResponder(from.address, document.cluster);
-    let switchReason: string | undefined;
-    if (topology.isKnown && document.cluster !== topology.cluster) {
-      const hasMember = this.connections.some(({ node }) => topology.members.has(node));
-      switchReason = hasMember ? undefined : succession.follow(topology, document, time);
-      if (switchReason === undefined) return "the node belongs to another cluster";
-      for (const connection of this.connections) connection.close(switchReason);
-    }
-    succession.contactAt = time;
-    topology.update(document);
-    for (const { rpc } of topology.members.values()) this.linkTo(rpc).protocol = "rpc";
+  onDocument(document: unknown, from: Link): string | undefined {
+    if (this.isClosed) return "client is closed";
+    const problem = this.topology.update(document, from);
+    if (problem !== undefined || this.isClosed) return problem;
+    this.succession.contactAt = now();
+    for (const { rpc } of this.topology.members.values()) this.linkTo(rpc).protocol = "rpc";
     this.reindex();
-    if (switchReason !== undefined) {
-      this.announce(this.health.state, switchReason, true);
-      this.events?.onSwitch(switchReason);
-    }
-    return document;
+    return undefined;
   }
 
-  onDialed(link: Link, document: ClusterDocument): void {
+  onDialed(link: Link, hasQuorum: boolean): void {
     if (this.isClosed) return;
     this.opening?.resolve();
     this.opening = undefined;
     this.reindex();
-    this.assessQuorum(link, document.hasQuorum);
+    this.assessQuorum(link, hasQuorum);
     this.changed();
   }
 
@@ -188,9 +176,7 @@ export class Cluster implements LinkOwner {
     if (this.isClosed) return;
     const kind = failure instanceof DialError ? failure.kind : "token";
     let why = kind === "token" ? failure.message : `${link.address}: ${failure.message}`;
-    const { advice } = this.settings.token;
-    const hasAdvice = why.includes("RUKUN_TOKEN") && advice.includes("RUKUN_TOKEN");
-    if (kind === "unauthorized" && !hasAdvice) why += `; ${advice}`;
+    if (kind === "unauthorized") why = withAdvice(why, this.settings.token);
     // While opening, an endpoint that is down must not hide a TLS problem of another one.
     const isMismatch = kind === "tls_mismatch";
     if (isMismatch || !this.hasMismatch || this.topology.isKnown) this.lastFailure = why;
@@ -232,9 +218,19 @@ export class Cluster implements LinkOwner {
     this.events?.onEvent(event, from);
   }
 
-  private announce(state: ClientState, reason: string, isSwitch: boolean): void {
-    const clusterId = this.topology.cluster || undefined;
-    this.calls.onStateChange({ state, reason, clusterId, isSwitch });
+  /** Rejects the document of another cluster, or else leaves the client's cluster for that one. */
+  private admit(document: ClusterDocument, from: Link): string | undefined {
+    const { topology, succession, health } = this;
+    succession.onResponder(from.address, document.cluster);
+    if (!topology.isKnown || document.cluster === topology.cluster) return undefined;
+    const hasMember = this.connections.some(({ node }) => topology.members.has(node));
+    const reason = hasMember ? undefined : succession.follow(topology, document, now());
+    if (reason === undefined) return "the node belongs to another cluster";
+    for (const connection of this.connections) connection.close(reason);
+    this.calls.onStateChange(
+      { state: health.state, reason, clusterId: document.cluster, isSwitch: true });
+    this.events?.onSwitch(reason);
+    return undefined;
   }
 
   private trouble(reason: string): void {
@@ -350,19 +346,14 @@ export class Cluster implements LinkOwner {
 
   private askForTopology(link: Link, connection: Connection): void {
     this.asking.add(connection);
-    connection.ask("cluster.info", {}, (problem, response) => {
+    connection.ask("cluster.info", {}, (problem, document) => {
       this.asking.delete(connection);
       if (problem?.code === "unauthorized") void this.replaceToken(connection);
       if (problem) return this.assessProblem(link, problem);
-      const document = this.onDocument(response, link);
-      if (typeof document === "string") return connection.close(document);
-      this.assessQuorum(link, document.hasQuorum);
+      const why = this.onDocument(document, link);
+      if (why !== undefined) return connection.close(why);
+      this.assessQuorum(link, reportsQuorum(document));
       this.changed();
     });
   }
-}
-
-function reportsQuorum(response: unknown): boolean {
-  const document = readDocument(response);
-  return typeof document !== "string" && document.hasQuorum;
 }

@@ -13,7 +13,6 @@ export interface Member {
 
 export interface ClusterDocument extends Pick<ClusterInfoResponse, "cluster" | "groups" | "slots"> {
   restoredAt: number | undefined;
-  hasQuorum: boolean;
   membersVersion: number;
   members: Member[];
 }
@@ -28,6 +27,12 @@ function isDocument({ nodes, groups, slots }: ClusterInfoResponse): boolean {
     groups.every((group) => isIndex(group?.id, 0, GROUP_MAX)) &&
     Array.isArray(slots) && slots.every((range) => isIndex(range?.[0], 0, range?.[1]) &&
       isIndex(range[1], 0, SLOT_COUNT - 1) && isIndex(range[2], 1, GROUP_MAX));
+}
+
+/** An older node has no field for the quorum. It has one if it knows the leader of every group. */
+export function reportsQuorum(response: unknown): boolean {
+  const { quorum, groups } = response as ClusterInfoResponse;
+  return quorum ?? (Array.isArray(groups) && groups.every((group) => group?.leader));
 }
 
 /** Returns the document, or why the response is unusable. */
@@ -47,7 +52,6 @@ export function readDocument(response: unknown): ClusterDocument | string {
   return {
     cluster, groups, slots, members,
     restoredAt: document.restored_at,
-    hasQuorum: document.quorum ?? groups.every(({ leader }) => leader),
     membersVersion: document.members_version ?? 0,
   };
 }

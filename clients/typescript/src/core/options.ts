@@ -7,7 +7,7 @@ import { Endpoint, parseEndpoints } from "../net/endpoints";
 import { checkOptions, checkSignal, describe, invalid, milliseconds, text } from "./arguments";
 import { WAIT_MAX_MS } from "./core";
 import type { CallReport, Hook, StateChange } from "./hooks";
-import { fileToken, fixedToken, providedToken, TokenSource } from "./token";
+import { fileToken, fixedToken, providedToken, Token } from "./token";
 
 /** An option overrides its environment variable. */
 export interface ConnectOptions {
@@ -58,7 +58,7 @@ export interface Settings {
   sessionName: string;
   /** Empty if the user gave none. */
   endpoints: Endpoint[];
-  token: TokenSource;
+  token: Token;
   /** Undefined for plaintext. */
   tls: TlsSources | undefined;
   deadlineMs: number;
@@ -91,9 +91,7 @@ function callback<F>(name: string, option: F): F {
   throw invalid(name, `expected a function, got a value of type ${typeof option}`);
 }
 
-function readToken(
-  options: ConnectOptions, environment: Environment, limitMs: number,
-): TokenSource {
+function readToken(options: ConnectOptions, environment: Environment, limitMs: number): Token {
   const token = given("token", options.token, undefined);
   const file = given("tokenFile", options.tokenFile, undefined);
   const provider = callback("tokenProvider", options.tokenProvider);

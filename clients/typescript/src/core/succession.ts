@@ -7,6 +7,8 @@ import type { Topology } from "./topology";
 /** A restored cluster keeps this many digits of its source's ID. */
 const LINEAGE_DIGITS = 16;
 
+type Own = Pick<Topology, "cluster" | "restoredAt" | "members">;
+
 export class Succession {
   /** When a member of the client's cluster last had a connection or responded. */
   contactAt = -Infinity;
@@ -26,7 +28,7 @@ export class Succession {
    * Returns why the client follows the other cluster, and then never accepts its own again.
    * Returns undefined if it stays.
    */
-  follow(own: Topology, other: ClusterDocument, time: number): string | undefined {
+  follow(own: Own, other: ClusterDocument, time: number): string | undefined {
     if (time - this.contactAt < timing.switchMs || this.left.has(other.cluster)) return undefined;
     const relation = isRestore(own, other) ? "was restored from a backup of" :
       this.isReplacement(own, other) ? "has replaced" : undefined;
@@ -35,7 +37,7 @@ export class Succession {
     return `cluster ${other.cluster} ${relation} cluster ${own.cluster}`;
   }
 
-  private isReplacement(own: Topology, { cluster, members }: ClusterDocument): boolean {
+  private isReplacement(own: Own, { cluster, members }: ClusterDocument): boolean {
     if (members.length < own.members.size) return false;
     const addresses = new Set(members.map(({ rpc }) => rpc));
     return [...own.members.values()].every(({ rpc }) => addresses.has(rpc)) ||
@@ -43,7 +45,7 @@ export class Succession {
   }
 }
 
-function isRestore(own: Topology, { cluster, restoredAt }: ClusterDocument): boolean {
+function isRestore(own: Own, { cluster, restoredAt }: ClusterDocument): boolean {
   return cluster.slice(0, LINEAGE_DIGITS) === own.cluster.slice(0, LINEAGE_DIGITS) &&
     restoredAt !== undefined && restoredAt >= (own.restoredAt ?? 0);
 }

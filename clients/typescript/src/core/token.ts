@@ -10,11 +10,24 @@ const TOKEN_BYTES_MAX = 255;
 const TOKEN_PREFIX = /^(?:[\s"'`]|Authorization:|Bearer |export |set |RUKUN_TOKEN=)+/i;
 const TOKEN_SUFFIX = /[\s"'`]+$/;
 
+/** A token that can change. */
 export interface TokenSource {
-  /** Returns the current token. Rejects with a RukunError that names the cause. */
-  read(): Promise<string | undefined>;
+  read(): Promise<string>;
   /** What to do if a node rejects the token. */
   readonly advice: string;
+}
+
+export type Token = string | TokenSource | undefined;
+
+/** Rejects with a RukunError that names the cause. */
+export async function currentToken(token: Token): Promise<string | undefined> {
+  return typeof token === "object" ? await token.read() : token;
+}
+
+/** Adds what the user can do to the message of a node that has rejected the token. */
+export function withAdvice(why: string, token: Token): string {
+  if (typeof token === "object") return `${why}; ${token.advice}`;
+  return why.includes("RUKUN_TOKEN") ? why : `${why}; set RUKUN_TOKEN to a valid token`;
 }
 
 function trim(field: string, typed: string, origin: string): string {
@@ -48,9 +61,8 @@ function shared(field: string, limitMs: number, read: () => Promise<string>): To
   };
 }
 
-export function fixedToken(typed: string | undefined): TokenSource {
-  const token = trim("token", typed ?? "", "RUKUN_TOKEN") || undefined;
-  return { read: () => Promise.resolve(token), advice: "set RUKUN_TOKEN to a valid token" };
+export function fixedToken(typed: string | undefined): string | undefined {
+  return trim("token", typed ?? "", "RUKUN_TOKEN") || undefined;
 }
 
 export function fileToken(path: string, limitMs: number): TokenSource {

@@ -1,9 +1,12 @@
 // The client's view of the cluster: its nodes, the leader of each group, and the slot map.
 
-import type { ClusterDocument, Member } from "./document";
+import { ClusterDocument, Member, readDocument } from "./document";
 import { SLOT_COUNT } from "./slots";
 
-export class Topology {
+/** Returns why a valid document must not be merged, or undefined. */
+type Gate<Source> = (document: ClusterDocument, from: Source) => string | undefined;
+
+export class Topology<Source = unknown> {
   /** The ID of the cluster. */
   cluster = "";
   restoredAt: number | undefined;
@@ -12,12 +15,23 @@ export class Topology {
   private groups: ({ term: number; leader: string | undefined } | undefined)[] = [];
   private readonly groupBySlot = new Uint16Array(SLOT_COUNT);
 
+  constructor(private readonly gate?: Gate<Source>) {}
+
   get isKnown(): boolean {
     return this.cluster !== "";
   }
 
-  /** Merges the document of a node. That of another cluster replaces everything. */
-  update(document: ClusterDocument): void {
+  /** Merges the response of a node. Returns undefined, or why the response is unusable. */
+  update(response: unknown, from: Source): string | undefined {
+    const document = readDocument(response);
+    if (typeof document === "string") return document;
+    const problem = this.gate?.(document, from);
+    if (problem === undefined) this.merge(document);
+    return problem;
+  }
+
+  /** The document of another cluster replaces everything. */
+  merge(document: ClusterDocument): void {
     if (document.cluster !== this.cluster) {
       this.cluster = document.cluster;
       this.restoredAt = undefined;

@@ -4,9 +4,10 @@
 import type { Socket } from "node:net";
 import type { Call } from "../core/call";
 import { Alarm, now } from "../core/clock";
-import type { ClusterDocument } from "../core/document";
+import { reportsQuorum } from "../core/document";
 import type { Settings } from "../core/options";
 import { timing } from "../core/timing";
+import { currentToken } from "../core/token";
 import type { RukunError } from "../errors";
 import type { Problem } from "../generated/api";
 import { Connection, FROZEN } from "./connection";
@@ -32,10 +33,10 @@ export type DialFailure = DialError | RukunError;
 export interface LinkOwner {
   readonly settings: Settings;
   readonly dialer: Dialer;
-  /** Returns the cluster document in a response, or why it is unusable. */
-  onDocument(response: unknown, from: Link): ClusterDocument | string;
+  /** Returns undefined, or why the cluster document is unusable. */
+  onDocument(document: unknown, from: Link): string | undefined;
   /** The link has no connection afterwards if its address is an HTTP port. */
-  onDialed(link: Link, document: ClusterDocument): void;
+  onDialed(link: Link, hasQuorum: boolean): void;
   onDialFailed(link: Link, failure: DialFailure): void;
   onDisconnected(link: Link, connection: Connection, why: string, calls: Call[]): void;
   onResponse(
@@ -48,7 +49,7 @@ export interface LinkOwner {
 interface Greeting {
   /** An HTTP port yields a cluster document, but no connection. */
   connection: Connection | undefined;
-  document: ClusterDocument;
+  hasQuorum: boolean;
 }
 
 export class Link {
@@ -159,12 +160,12 @@ export class Link {
     const { dialer, settings } = this.owner;
     const dialWith = (token: string | undefined): Promise<Greeting> => dialer.dial(
       this.address, this.failures === 0, (socket) => this.handshake(socket, token), this.leftIp);
-    const token = await settings.token.read();
+    const token = await currentToken(settings.token);
     try {
       return await dialWith(token);
     } catch (failure) {
       if ((failure as DialError).kind !== "unauthorized") throw failure;
-      const newer = await settings.token.read();
+      const newer = await currentToken(settings.token);
       if (newer === token) throw failure;
       return await dialWith(newer);
     }
@@ -174,13 +175,13 @@ export class Link {
     this.ip = socket.remoteAddress;
     const connection = this.protocol === "rpc" ?
       new Connection(socket, this.owner.settings, token, this === this.main?.large) : undefined;
-    const response = await (connection?.hello() ?? fetchCluster(socket, this.address, token));
-    const document = this.owner.onDocument(response, this);
-    if (typeof document === "string") throw new DialError("unreachable", document);
-    return { connection, document };
+    const document = await (connection?.hello() ?? fetchCluster(socket, this.address, token));
+    const problem = this.owner.onDocument(document, this);
+    if (problem !== undefined) throw new DialError("unreachable", problem);
+    return { connection, hasQuorum: reportsQuorum(document) };
   }
 
-  private dialed({ connection, document }: Greeting): void {
+  private dialed({ connection, hasQuorum }: Greeting): void {
     if (this.isClosed) connection?.close("connection closed by the client");
     if (connection?.isClosed) {
       return this.failed(new DialError("unreachable", "connection closed by the node"));
@@ -190,7 +191,7 @@ export class Link {
     this.mismatches = 0;
     if (connection) this.adopt(connection);
     else this.retryAt = now() + RECONNECT_MAX_MS;
-    this.owner.onDialed(this, document);
+    this.owner.onDialed(this, hasQuorum);
   }
 
   private adopt(connection: Connection): void {
