@@ -87,6 +87,9 @@ test("invalid options are rejected by name", () => {
     [{ token: "x".repeat(256) }, "out_of_bounds", /check RUKUN_TOKEN/],
     [{ token: null }, "invalid", /token: expected a string, got null/],
     [{ ca: Buffer.from("PEM") }, "invalid", /ca: expected a string, got bytes/],
+    [{ token: "a", tokenFile: "b" }, "invalid", /pass only one of token, tokenFile/],
+    [{ onCall: "log" }, "invalid", /onCall: expected a function/],
+    [{ lazy: "false" }, "invalid", /lazy: expected a boolean/],
     [{ signal: {} }, "invalid", /signal: expected an AbortSignal/],
   ];
   for (const [options, code, message] of cases) {
