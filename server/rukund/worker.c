@@ -422,6 +422,11 @@ static void respond(void *context, uint64_t number, const struct rk_reply *reply
     rk_calls_answer(&worker->calls, number, reply);
 }
 
+static void reject(void *context, struct rk_call *call, const struct rk_reply *reply)
+{
+    rk_calls_reject(&((struct rk_worker *)context)->calls, call, reply);
+}
+
 static void outbox_ready(void *context, struct rk_slice topic, struct rk_slice to)
 {
     struct rk_worker *worker = context;
@@ -455,6 +460,7 @@ enum rk_status rk_worker_open_services(struct rk_worker *worker)
         .start = start_own_call,
         .allow = submit,
         .respond = respond,
+        .reject = reject,
     };
     const struct rk_broker_options broker = {
         .host = worker->host,

@@ -360,11 +360,12 @@ def test_a_role_change_leaks_no_count(cluster):
     waits = [tenant.rpc.send("queue.consume", topic="w/q", wait_ms=60000) for _ in range(3)]
     with pytest.raises(RpcError, match="busy"):
         tenant.rpc.wait(waits[2])
-    admin(cluster, "role.set", name=tenant.name, rules=["queue.* w/", "cache.* w/"])
-    with pytest.raises(ConnectionError):
-        tenant.rpc.wait(waits[0])
+    admin(cluster, "role.set", name=tenant.name, rules=["queue.* w/other"])
+    for number in waits[:2]:
+        with pytest.raises(RpcError, match="forbidden"):
+            tenant.rpc.wait(number)
     with tenant.node.connect(token=tenant.token) as rpc:
-        for number in [rpc.send("queue.consume", topic="w/q", wait_ms=100) for _ in range(2)]:
+        for number in [rpc.send("queue.consume", topic="w/other", wait_ms=100) for _ in range(2)]:
             assert rpc.wait(number)["message"] is None
 
 

@@ -203,6 +203,21 @@ def test_revocation_ends_a_long_poll_and_the_pair(secured, root, name):
     assert Signed(node, pair_of(node, name=name)).code == "ok"
 
 
+def test_a_role_change_ends_only_the_long_polls_that_it_forbids(node, root, name):
+    topics = [f"{name}-kept", f"{name}-lost"]
+    urls = [root("CreateQueue", QueueName=topic)["QueueUrl"] for topic in topics]
+    client = Signed(node, pair_of(node, make_token(node, name, f"queue.* {name}-")))
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        kept, lost = (pool.submit(client, "ReceiveMessage", QueueUrl=url, WaitTimeSeconds=20)
+                      for url in urls)
+        wait_until(lambda: all(admin(node, "queue.consumers", topic=topic)["consumers"]
+                               for topic in topics))
+        admin(node, "role.set", name=name, rules=[f"queue.* {topics[0]}", "cache.*"])
+        assert lost.result().code == "AccessDenied"
+        root("SendMessage", QueueUrl=urls[0], MessageBody="x")
+        assert [message["Body"] for message in kept.result()["Messages"]] == ["x"]
+
+
 @slow
 def test_a_pair_follows_its_secret_through_rotation_and_expiry(node, name):
     old_token = make_token(node, name)

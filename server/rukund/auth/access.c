@@ -78,6 +78,7 @@ static void set_role(const struct rk_access *access, struct rk_who *who,
 void rk_access_hold(struct rk_login *login, void (*ended)(struct rk_login *login))
 {
     login->ended = ended;
+    login->narrowed = NULL;
     rk_list_push_back(&login->who->logins, &login->link);
 }
 
@@ -261,6 +262,33 @@ void rk_access_refuse(struct rk_access *access, int fd, bool is_certain,
 
 /* --- changes ------------------------------------------------------------------------- */
 
+/* Loads the new rules of the token's role. True if it has lost a permission. */
+static bool reload_role(const struct rk_access *access, struct rk_who *who,
+                        struct rk_slice role)
+{
+    struct rk_rights before = who->rights;
+    struct rk_slice prefix;
+    uint32_t op;
+    who->rights = (struct rk_rights){.rule_count = 0};
+    set_role(access, who, role);
+    bool has_lost = !rk_rights_include(&who->rights, &before, &op, &prefix);
+    rk_rights_fini(&before);
+    return has_lost;
+}
+
+static void notify_narrowed(struct rk_who *who)
+{
+    struct rk_list pending;
+    rk_list_init(&pending);
+    rk_list_splice_back(&pending, &who->logins);
+    while (!rk_list_is_empty(&pending)) {
+        struct rk_login *login = RK_CONTAINER(pending.next, struct rk_login, link);
+        rk_list_remove(&login->link);
+        rk_list_push_back(&who->logins, &login->link);
+        if (login->narrowed != NULL) login->narrowed(login);
+    }
+}
+
 static bool refresh_who(struct rk_access *access, struct rk_who *who)
 {
     const struct rk_machine *machine = rk_access_machine(access);
@@ -273,12 +301,17 @@ static bool refresh_who(struct rk_access *access, struct rk_who *who)
         who_free(access, who);
         return has_ended;
     }
-    if (who->rules_hash != hash_of_role(access, view.role) ||
-        !rk_slice_is_equal(view.role, rk_slice_of_string(who->role))) {
+    if (!rk_slice_is_equal(view.role, rk_slice_of_string(who->role))) {
         set_role(access, who, view.role);
         return end_logins(access, who, UINT32_MAX);
     }
-    return end_logins(access, who, view.former != NULL ? view.secret - 1 : view.secret);
+    bool has_ended =
+        end_logins(access, who, view.former != NULL ? view.secret - 1 : view.secret);
+    if (who->rules_hash == hash_of_role(access, view.role) ||
+        !reload_role(access, who, view.role))
+        return has_ended;
+    notify_narrowed(who);
+    return true;
 }
 
 /* Other machines reach this node, and it lets in whoever comes. */
@@ -321,7 +354,7 @@ static bool refresh(struct rk_access *access)
         has_ended |= refresh_who(access, RK_CONTAINER(link, struct rk_who, replaced));
     rk_map_each (node, &access->whos, &cursor)
         has_ended |= refresh_who(access, RK_CONTAINER(node, struct rk_who, node));
-    return has_ended;
+    return rk_access_waits_recheck(access) || has_ended;
 }
 
 void rk_access_doubt(struct rk_access *access, struct rk_doubt *doubt)
@@ -418,6 +451,7 @@ enum rk_status rk_access_new(struct rk_access **out,
     rk_map_init(&access->whos);
     rk_list_init(&access->replaced);
     rk_list_init(&access->delegations);
+    rk_list_init(&access->waits);
     rk_arena_init(&access->filtered);
     rk_list_init(&access->doubts);
     rk_list_init(&access->secrets);

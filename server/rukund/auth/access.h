@@ -53,9 +53,12 @@ struct rk_login {
     bool is_certified;  /* by a certificate instead of a secret */
     bool is_connection; /* counted as one, see rk_access_connect */
     bool is_stream;     /* likewise, see rk_access_open_stream */
-    /* What the login was for is over: its token was revoked or ended, or allows something
-     * else now. NULL: nothing is to be done. May free the login. */
+    /* The login's token or secret was revoked or has expired. NULL: nothing is to be done.
+     * May free the login. */
     void (*ended)(struct rk_login *login);
+    /* Optional, and set after rk_access_hold. The token's role has lost a permission. May
+     * free the login. */
+    void (*narrowed)(struct rk_login *login);
 };
 
 /* Who may hold a token that this node has not heard of yet: whether all is applied here
@@ -83,6 +86,8 @@ struct rk_access_options { /* all pointers are borrowed */
     /* One of these ends the wait of rk_access_delegate. */
     void (*allow)(void *context, uint64_t number, const struct rk_request *request);
     void (*respond)(void *context, uint64_t number, const struct rk_reply *reply);
+    /* Cancels a call of rk_access_watch, and responds with this error. */
+    void (*reject)(void *context, struct rk_call *call, const struct rk_reply *reply);
 };
 
 /* RK_EINVAL: the settings do not work, the log says why. RK_ENOMEM. */
@@ -136,6 +141,10 @@ void rk_access_refuse(struct rk_access *access, int fd, bool is_certain,
 /* Whether the call is allowed; if not, the reply says why. */
 bool rk_access_allows(const struct rk_access *access, struct rk_call *call,
                       struct rk_request *request, struct rk_reply *reply);
+/* If the call may wait, checks it again whenever its role changes, until rk_access_leave.
+ * False: out of memory, as the reply says. */
+bool rk_access_watch(struct rk_access *access, struct rk_call *call,
+                     const struct rk_request *request, struct rk_reply *reply);
 /* For a call with is_filtered: removes from the reply what its login may not see. What the
  * reply points to is not changed; the new parts are lent until the next use. */
 void rk_access_filter(struct rk_access *access, const struct rk_call *call,

@@ -21,6 +21,7 @@ struct rk_access {
     struct rk_map whos;         /* tokens of the cluster that were used here */
     struct rk_list replaced;    /* struct rk_who, whose logins end in this iteration */
     struct rk_list delegations; /* struct delegation */
+    struct rk_list waits;       /* struct rk_wait */
     struct rk_arena filtered;   /* of the last reply that was filtered */
     struct rk_who anyone;       /* without a token */
     struct rk_who nobody;       /* whose login ended */
@@ -73,6 +74,9 @@ RK_MUST_CHECK enum rk_status rk_access_blind_sessions(struct rk_request *request
 /* Adds the rules of a role. Unknown roles and rules add nothing. RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_access_role(const struct rk_access *access,
                                             struct rk_rights *rights, struct rk_slice role);
+/* Rejects the waiting calls that their roles no longer permit. True if there were some. */
+bool rk_access_waits_recheck(struct rk_access *access);
+void rk_access_unwatch(struct rk_call *call);
 /* Forgets a call of rk_access_delegate; NULL: all. */
 void rk_access_delegations_end(struct rk_access *access, const struct rk_call *call);
 /* Whether the text is a valid token of this cluster, secret included. */

@@ -175,6 +175,7 @@ bool rk_access_open_stream(struct rk_login *login, struct rk_reply *reply)
 /* The login may have ended by now, so the call remembers where it was counted. */
 void rk_access_leave(struct rk_call *call)
 {
+    rk_access_unwatch(call);
     struct rk_who *who = call->counted;
     call->counted = NULL;
     if (who != NULL && --who->in_flight == 0 && who->is_gone) rk_free(who);

@@ -36,6 +36,7 @@ struct rk_call {
     uint64_t size;               /* of its values, if they count toward the buffer limit */
     struct rk_held_answer *held; /* the response while it waits for buffer space, or NULL */
     struct rk_who *counted;      /* the token whose in-flight limit it uses, or NULL */
+    struct rk_wait *wait;        /* see rk_access_watch, or NULL */
     struct rk_consumer *consumer; /* of a queue.consume, or NULL */
     struct rk_error_context error_context;
     uint16_t narrowed; /* a list narrowed to the role's rule with this number, from 1 */

@@ -42,8 +42,14 @@ static void fail(struct http_request *in, enum rk_status status, const char *tex
 static void on_logged_out(struct rk_login *login)
 {
     fail(RK_CONTAINER(login, struct http_request, login), RK_EAUTH,
-         "the token was revoked, has expired or had its permissions changed; authenticate "
-         "again");
+         "the token was revoked or has expired; authenticate again");
+}
+
+static void on_narrowed(struct rk_login *login)
+{
+    struct rk_reply reply;
+    if (!rk_access_allows_right(login, RK_RIGHT_BACKUP, &reply))
+        fail(RK_CONTAINER(login, struct http_request, login), reply.status, reply.text);
 }
 
 void rk_http_backup_run(struct rk_http *http)
@@ -90,6 +96,7 @@ static void begin(struct http_request *in)
         return;
     }
     rk_access_hold(&in->login, on_logged_out);
+    in->login.narrowed = on_narrowed;
     rk_access_note_right(http->services->access, &in->login, RK_RIGHT_BACKUP);
     in->cancel = on_cancel;
     in->drained = on_drained;

@@ -56,8 +56,7 @@ static void on_logged_out(struct rk_login *login)
     if (!in->is_watched) return; /* it is answered soon */
     on_cancel(in);
     rk_reply_problem(&reply, RK_OP_NONE, RK_EAUTH, NULL,
-                     "the token was revoked, has expired or had its permissions changed; "
-                     "authenticate again");
+                     "the token was revoked or has expired; authenticate again");
     on_done(&in->call, &reply);
 }
 

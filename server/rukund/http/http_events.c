@@ -141,6 +141,12 @@ static void on_logged_out(struct rk_login *login)
     rk_http_abort(RK_CONTAINER(login, struct http_request, login), false);
 }
 
+static void on_narrowed(struct rk_login *login)
+{
+    struct http_stream *stream = RK_CONTAINER(login, struct http_request, login)->context;
+    rk_events_interrupt(&stream->http->events, &stream->listener);
+}
+
 /* A reader that is gone is found by writing to it. */
 static void beat(struct http_stream *stream, uint64_t now_us)
 {
@@ -259,6 +265,7 @@ static void begin(struct http_request *in, const struct rk_event_wish *wish)
         send_headers(in);
         rk_socket_tune(rk_http_stream(in)->fd, WRITE_TIMEOUT_MS);
         in->context = stream;
+        in->login.narrowed = on_narrowed;
         in->cancel = on_cancel;
         in->drained = flush;
         in->is_watched = true;

@@ -49,6 +49,15 @@ static void on_logged_out(struct rk_login *login)
     if (!connection->base.is_closing) rk_connection_finish(&connection->base, RK_LINGER_MS);
 }
 
+/* A near cache must not keep entries whose invalidations it no longer receives. */
+static void on_narrowed(struct rk_login *login)
+{
+    struct rpc_connection *connection =
+        RK_CONTAINER(login, struct rpc_connection, base.login);
+    for (int i = 0; i < RK_RPC_STREAMS; i++)
+        rk_events_interrupt(&connection->rpc->events, &connection->streams[i].listener);
+}
+
 /* False: it was refused, or the hello is to be read again in a while. */
 static bool log_in(struct rpc_connection *connection, const struct rk_rpc_message *message,
                    const msgpack_object *params)
@@ -64,6 +73,7 @@ static bool log_in(struct rpc_connection *connection, const struct rk_rpc_messag
     if (status == RK_OK && rk_access_allows_right(login, RK_OP_CLUSTER_INFO, &reply) &&
         rk_access_connect(login, &reply)) {
         rk_access_hold(login, on_logged_out);
+        login->narrowed = on_narrowed;
         return true;
     }
     rk_rpc_write_reply(connection, true, message->id, &reply);

@@ -141,6 +141,7 @@ static bool refuse_right(struct rk_calls *calls, struct rk_call *call,
     if (is_allowed && rk_access_is_of_secrets(request->op))
         is_allowed = rk_access_prepare(services->access, call, request, &reply);
     if (is_allowed) is_allowed = rk_access_own(services->access, call, request, &reply);
+    if (is_allowed) is_allowed = rk_access_watch(services->access, call, request, &reply);
     if (is_allowed) is_allowed = rk_access_admit(services->access, call, &reply);
     if (!is_allowed)
         rk_calls_finish(calls, call, &reply);
@@ -303,6 +304,15 @@ void rk_calls_drop(struct rk_calls *calls, struct rk_call *call)
 void rk_calls_cancel(struct rk_calls *calls, struct rk_call *call)
 {
     drop(calls, call, true);
+}
+
+void rk_calls_reject(struct rk_calls *calls, struct rk_call *call,
+                     const struct rk_reply *reply)
+{
+    uint64_t number = call->number;
+    RK_ASSERT(number != 0);
+    rk_calls_finish(calls, call, reply);
+    rk_broker_drop(calls->services->broker, number, true);
 }
 
 void rk_calls_tell(struct rk_calls *calls, const struct rk_request *request)

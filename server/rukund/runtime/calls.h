@@ -46,6 +46,9 @@ void rk_calls_tell(struct rk_calls *calls, const struct rk_request *request);
 void rk_calls_drop(struct rk_calls *calls, struct rk_call *call);
 /* Like rk_calls_drop, but the client has declared that it will not retry the request. */
 void rk_calls_cancel(struct rk_calls *calls, struct rk_call *call);
+/* Like rk_calls_cancel, but `done` receives this error. The call must be in flight. */
+void rk_calls_reject(struct rk_calls *calls, struct rk_call *call,
+                     const struct rk_reply *reply);
 /* By the engine. Unknown numbers are ignored: the call was dropped. */
 void rk_calls_answer(struct rk_calls *calls, uint64_t number, const struct rk_reply *reply);
 /* Answers all that is open, when the node ends: writes have an unknown outcome. */

@@ -318,6 +318,15 @@ static void run_group(struct rk_events *events, uint32_t group, const struct rk_
 }
 
 /* Who had no room is told of the gap once it has. */
+void rk_events_interrupt(struct rk_events *events, struct rk_subscriber *listener)
+{
+    if (listener->name_count == 0) return;
+    for (int part = 0; part < RK_PART_COUNT; part++)
+        listener->gaps[part] = listener->parts[part];
+    if (!rk_list_is_linked(&listener->behind))
+        rk_list_push_back(&events->behind, &listener->behind);
+}
+
 static void run_behind(struct rk_events *events)
 {
     struct rk_list behind;

@@ -112,6 +112,8 @@ RK_MUST_CHECK enum rk_status rk_events_listen(struct rk_events *events,
                                               const struct rk_event_wish *wish,
                                               struct rk_event_start *out);
 void rk_events_end(struct rk_events *events, struct rk_subscriber *listener);
+/* Reports a gap to the subscriber, because events will be hidden from it from now on. */
+void rk_events_interrupt(struct rk_events *events, struct rk_subscriber *listener);
 /* Why rk_events_listen refused. */
 const char *rk_events_refusal(enum rk_status status);
 /* listener->complete is called once, when it can be said; never while no majority is

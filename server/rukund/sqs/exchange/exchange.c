@@ -24,7 +24,7 @@ static void on_login_ended(struct rk_login *login)
     struct rk_sqs_exchange *base = &RK_CONTAINER(login, struct exchange, login)->base;
     if (rk_sqs_exchange_is_waiting(base))
         rk_sqs_fail(base, RK_SQS_E_INVALID_CLIENT_TOKEN_ID,
-                    "The token was revoked, has expired or had its permissions changed.");
+                    "The token was revoked or has expired.");
 }
 
 struct rk_sqs_exchange *rk_sqs_exchange_new(struct rk_sqs_node *node,
