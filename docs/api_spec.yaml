@@ -3694,7 +3694,7 @@ paths:
     post:
       operationId: "role.set"
       summary: "Create or replace a role"
-      description: "Sets the rules of a role. A change applies immediately and closes the connections of the role's tokens. The caller must have every permission of the role, before and after the change. Built-in roles cannot be changed. A cluster has at most 1000 roles.\n\nPermission: `role.set`. Built-in roles: `admin`. Recorded in the audit log."
+      description: "Sets the rules of a role. A change applies immediately, also to waiting requests. The caller must have every permission of the role, before and after the change. Built-in roles cannot be changed. A cluster has at most 1000 roles.\n\nPermission: `role.set`. Built-in roles: `admin`. Recorded in the audit log."
       tags:
         - "role"
       parameters:
@@ -10042,7 +10042,7 @@ components:
           format: "int64"
           minimum: 0
           maximum: 60000
-          description: "With `fill_ms`: milliseconds to wait while another client fills a missing entry. Default: 0."
+          description: "With `fill_ms`: milliseconds to wait while another client fills a missing entry. If this is at least `fill_ms`, and that is at least 10000, the request also waits for the next client that gets a token, but ends one second before its deadline. Default: 0."
         client:
           type: "string"
           minLength: 1

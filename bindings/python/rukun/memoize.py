@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import contextlib
 import hashlib
+import time
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any
 
@@ -44,6 +45,13 @@ class Settings:
                            "wait_ms": min(wait_ms, _WAIT_MS_MAX)}
         self._times = values.options(ttl_ms=ttl_ms + stale_ms,
                                      soft_ttl_ms=ttl_ms if stale_ms else None)
+
+    def keeps_waiting(self, response: dict[str, Any], asked_at: float) -> bool:
+        """Whether to ask again, because the fill token has passed to another waiter. A node that
+        cannot issue tokens responds at once."""
+        wait_ms = self.get_fields["wait_ms"]
+        return not response["found"] and "fill_token" not in response and \
+            wait_ms >= _FILL_MS_MIN and time.monotonic() - asked_at >= wait_ms / 2000
 
     def locate(self, keys: Keys, arguments: Arguments, named: Named) -> tuple[str, Copy]:
         """Returns the key and the copy of a call. SDKs with version 1 keys have no serializers,
@@ -127,8 +135,7 @@ class Call:
         token, value = NO_TOKEN, None
         for _ in range(TRIES_MAX):
             try:
-                response = self._cache._call("cache.get", key=self._key, fill_token=token,
-                                             **self._settings.get_fields)
+                response = self._wait_for_fill(token)
             except errors.Invalid as error:
                 if error.field != "fill_token":
                     raise
@@ -142,6 +149,15 @@ class Call:
             if is_done:
                 break
         return value
+
+    def _wait_for_fill(self, token: str) -> dict[str, Any]:
+        """Returns a response with the value, a fill token or neither."""
+        while True:
+            asked_at = time.monotonic()
+            response = self._cache._call("cache.get", key=self._key, fill_token=token,
+                                         **self._settings.get_fields)
+            if not self._settings.keeps_waiting(response, asked_at):
+                return response
 
     def _fill(self, **condition: Any) -> tuple[bool, Any]:
         """Computes the value. It is not stored if the key has changed since the token was issued,

@@ -250,7 +250,9 @@ type CacheGetRequest struct {
 	FillMs int64 `msgpack:"fill_ms,omitempty"`
 	// Releases this fill token without storing a value, so that the next waiter can fill the entry.
 	FillToken string `msgpack:"fill_token,omitempty"`
-	// With `fill_ms`: milliseconds to wait while another client fills a missing entry. Default: 0.
+	// With `fill_ms`: milliseconds to wait while another client fills a missing entry. If this is at
+	// least `fill_ms`, and that is at least 10000, the request also waits for the next client that
+	// gets a token, but ends one second before its deadline. Default: 0.
 	WaitMs int64 `msgpack:"wait_ms,omitempty"`
 }
 
@@ -2754,9 +2756,9 @@ type Role struct {
 
 // RoleSetRequest is the request of `role.set`.
 //
-// Sets the rules of a role. A change applies immediately and closes the connections of the role's
-// tokens. The caller must have every permission of the role, before and after the change. Built-in
-// roles cannot be changed. A cluster has at most 1000 roles.
+// Sets the rules of a role. A change applies immediately, also to waiting requests. The caller must
+// have every permission of the role, before and after the change. Built-in roles cannot be changed.
+// A cluster has at most 1000 roles.
 //
 // Permission: `role.set`. Built-in roles: `admin`. Recorded in the audit log.
 type RoleSetRequest struct {

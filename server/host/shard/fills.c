@@ -1,6 +1,7 @@
 #include "host/shard/shard_internal.h"
 
 #include "api/delivery_id.h"
+#include "api/fill_wait.h"
 #include "base/mutant.h"
 
 /* Who fills a missing or stale key of a cache. The leader of the key's group knows it, in
@@ -189,6 +190,9 @@ void rk_call_fill(struct rk_call *call)
     bool may_fill = need != RK_CACHE_FRESH && request.fill_ms != 0;
     uint64_t now = rk_loop_now(loop);
     if (may_fill && fill != NULL && need == RK_CACHE_MISSING && call->wait_ms > now) {
+        struct rk_fill_times times = {call->wait_ms, call->deadline_ms, fill->until_ms};
+        if (call->state != RK_CALL_FILLING)
+            call->wait_ms = rk_fill_wait_end(&request, times);
         wait_in(fill, call);
         return;
     }

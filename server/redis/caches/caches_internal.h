@@ -53,6 +53,7 @@ struct rk_cache_call {
     uint64_t value_bytes; /* of the values read or counted so far */
     uint64_t entry_count; /* internal.cache_usage: entries counted so far */
     bool is_filling;      /* in a list of waiting */
+    bool has_waited;      /* it has been in such a list */
     bool has_done;        /* a key was changed, or may have been */
     struct rk_entry_out *entries;
     struct rk_result *results;

@@ -1,5 +1,6 @@
 #include "redis/caches/caches_internal.h"
 #include "api/delivery_id.h"
+#include "api/fill_wait.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -291,6 +292,9 @@ static void wait_for_value(struct rk_cache_call *call, uint64_t busy_ms)
 {
     struct rk_redis_caches *caches = call->caches;
     uint64_t again = rk_redis_caches_now() + busy_ms + 1;
+    struct rk_fill_times times = {call->wait_ms, call->deadline_ms, again};
+    if (!call->has_waited) call->wait_ms = rk_fill_wait_end(&call->request, times);
+    call->has_waited = true;
     rk_list_push_back(waiting_of(caches, rk_cache_call_cache(call), call->parts[0].key),
                       &call->link);
     call->is_filling = true;

@@ -101,6 +101,30 @@ static void test_the_next_one_fills_when_the_first_is_gone(void **state)
     assert_int_equal(put(1, token, ""), RK_EVOID);
 }
 
+static void test_waiters_also_wait_for_the_successor_of_a_slow_client(void **state)
+{
+    (void)state;
+    const char *get = "{\"key\":\"k\",\"fill_ms\":10000,\"wait_ms\":9990}";
+    struct token slow = token_of(cluster_ask(cluster, 0, RK_OP_CACHE_GET, get));
+    uint64_t next = cluster_call(cluster, 1, RK_OP_CACHE_GET, get);
+    cluster_run(cluster, 100);
+    uint64_t patient = cluster_call(cluster, 2, RK_OP_CACHE_GET, get);
+    uint64_t brief = cluster_call(cluster, 0, RK_OP_CACHE_GET,
+                                  "{\"key\":\"k\",\"fill_ms\":10000,\"wait_ms\":8000}");
+    uint64_t hurried = cluster_call(
+        cluster, 1, RK_OP_CACHE_GET,
+        "{\"key\":\"k\",\"fill_ms\":10000,\"wait_ms\":10000,\"deadline_ms\":14000}");
+    assert_int_equal(cluster_answer(cluster, brief, 8300)->fill_token.size, 0);
+    (void)token_of(cluster_answer(cluster, next, 2500));
+    cluster_run(cluster, 2000);
+    assert_false(cluster_has_answer(cluster, hurried));
+    const struct rk_reply *reply = cluster_answer(cluster, hurried, 1500);
+    assert_true(reply->status == RK_OK && !reply->found && reply->fill_token.size == 0);
+    assert_false(cluster_has_answer(cluster, patient));
+    assert_int_equal(put(0, slow, ""), RK_OK);
+    assert_true(cluster_answer(cluster, patient, 200)->found);
+}
+
 static void test_a_change_gives_the_right_to_the_next(void **state)
 {
     (void)state;
@@ -208,6 +232,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         FILL_TEST(test_one_fills_and_the_others_wait),
         FILL_TEST(test_the_next_one_fills_when_the_first_is_gone),
+        FILL_TEST(test_waiters_also_wait_for_the_successor_of_a_slow_client),
         FILL_TEST(test_a_change_gives_the_right_to_the_next),
         FILL_TEST(test_a_right_given_back_goes_to_the_next),
         FILL_TEST(test_stale_values_are_given_meanwhile),

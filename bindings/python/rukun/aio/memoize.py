@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import time
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
@@ -84,6 +85,13 @@ class Call:
 
     async def _wait_for_fill(self, token: str) -> dict[str, Any]:
         """Returns a response with the value, a fill token or neither."""
+        while True:
+            asked_at = time.monotonic()
+            response = await self._wait_once(token)
+            if not self._settings.keeps_waiting(response, asked_at):
+                return response
+
+    async def _wait_once(self, token: str) -> dict[str, Any]:
         request = asyncio.ensure_future(self._request_fill(token))
         try:
             return await asyncio.shield(request)
