@@ -143,11 +143,17 @@ class Deployment:
         self._faulty.add(node)
         node.pause()
 
-    def partition(self, node: Node) -> None:
-        """Cuts the node off from its peers. Clients can still reach it."""
+    def partition(self, node: Node, direction: str = "both") -> None:
+        """Cuts the node off from its peers, see `PeerLinks.isolate`. Clients can still reach it."""
         assert self._links is not None, "pass can_partition=True"
         self._faulty.add(node)
-        self._links.isolate(node)
+        self._links.isolate(node, direction)
+
+    def revive(self, node: Node) -> None:
+        """Starts a killed node. The administrator avoids it until `heal`."""
+        node.start()
+        while self._idle[node]:
+            self._idle[node].pop().close()
 
     def heal(self) -> None:
         if not self._faulty:
@@ -158,7 +164,6 @@ class Deployment:
             if node.is_running:
                 node.resume()
             else:
-                node.start()
-                self._idle[node] = []
+                self.revive(node)
         self.cluster.wait_ready(timeout=PATIENCE)
         self._faulty.clear()

@@ -29,7 +29,7 @@ CAPABILITIES = frozenset("""
     rpc sessions eager_connect environment client_certificates frozen_detection cancel
     cancel_outcome loss_notification shared upgrade semaphores multi_locks reentrant max_hold
     elections observe concurrent_resign publish_many consume keepalive worker worker_concurrency
-    fill int64 uint64 whole_floats
+    fill near cluster_identity int64 uint64 whole_floats
 """.split())
 
 Fields = dict[str, Any]
@@ -127,6 +127,11 @@ class Command:
             return None
         assert event is not None, f"{self.op} finished without an event: {self.response}"
         return event
+
+    def take_events(self) -> list[Fields]:
+        """Returns the events that have arrived since the last call."""
+        events = [self.events.get() for _ in range(self.events.qsize())]
+        return [event for event in events if event is not None]
 
     def event(self) -> Fields:
         event = self.poll_event(self.process.patience)

@@ -29,6 +29,7 @@ class PeerLinks:
 
     def __init__(self, cluster: Cluster):
         self._isolated: Node | None = None
+        self._direction = "both"
         self._listeners = {node: Listener(node.peer, functools.partial(self._serve, node))
                            for node in cluster}
         cluster.peers = ",".join(f"{node.name}={listener.address}"
@@ -41,10 +42,16 @@ class PeerLinks:
         def touches(node: Node) -> bool:
             return node is target or _has_local_port(node, source_port)
 
+        def is_dropped(is_to_target: bool) -> bool:
+            if self._isolated is None or not touches(self._isolated):
+                return False
+            is_inbound = is_to_target == (self._isolated is target)
+            return self._direction in ("both", "inbound" if is_inbound else "outbound")
+
         async def copy(source: Stream, destination: Stream) -> None:
             has_dropped = False
             while data := await source[0].read(1 << 16):
-                if self._isolated is not None and touches(self._isolated):
+                if is_dropped(is_to_target=source is inbound):
                     has_dropped = True
                 elif has_dropped:
                     return  # the stream has a gap, so the nodes must reconnect
@@ -53,9 +60,9 @@ class PeerLinks:
 
         await until_first_ends(copy(inbound, outbound), copy(outbound, inbound))
 
-    def isolate(self, node: Node) -> None:
-        """Silently drops all traffic between the node and its peers."""
-        self._isolated = node
+    def isolate(self, node: Node, direction: str = "both") -> None:
+        """Silently drops the node's peer traffic: "inbound", "outbound" or "both"."""
+        self._direction, self._isolated = direction, node
 
     def heal(self) -> None:
         self._isolated = None
