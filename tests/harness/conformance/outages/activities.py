@@ -316,10 +316,11 @@ class Filling(Activity):
         self.app.eventually(is_new, "the value from before the invalidation is gone")
 
 
-class NearCache(Activity):
-    """The client keeps reading an entry, which changes after the outage."""
+class Reading(Activity):
+    """Part of every plan: keeps reading an entry, which changes after the outage. A partitioned
+    node still serves these reads, which must not keep the client there."""
 
-    needs = "near"
+    options: Fields = {}
 
     def begin(self) -> None:
         self._newest = 0
@@ -330,17 +331,22 @@ class NearCache(Activity):
             self.step()
             return self._newest == value
         self.sdk.admin("cache.put", cache=self.name, key="k", value=value)
-        self.app.eventually(is_seen, f"the near cache returns the value {value}")
+        self.app.eventually(is_seen, f"a read returns the value {value}")
 
     def step(self) -> None:
-        entry = self.app.client.do("cache.get", cache=self.name, key="k", near=True)
+        entry = self.app.client.do("cache.get", cache=self.name, key="k", **self.options)
         value = entry["value"] if entry["found"] else 0
-        assert value >= self._newest, f"the near cache returned {entry} after {self._newest}"
+        assert value >= self._newest, f"a read returned {entry} after {self._newest}"
         self._newest = value
 
     def finish(self) -> None:
         self._change(2)
         self._change(3)
+
+
+class NearCache(Reading):
+    needs = "near"
+    options = {"near": True}
 
 
 ACTIVITIES: dict[str, type[Activity]] = {

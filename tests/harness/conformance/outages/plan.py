@@ -44,7 +44,7 @@ class Plan:
         round_number, place = divmod(seed, ROUND)
         duration, fault = divmod(place, len(FAULTS))
         diagonal = fault + duration + round_number
-        # All activities run side by side, except in every fourth plan. That has a quiet client.
+        # All activities run side by side, except in every fourth plan: one can hide another's bug.
         is_quiet = (fault - duration + round_number) % 4 == 3
         return cls(seed, FAULTS[fault], DURATIONS[duration], CONNECTIONS[diagonal % 3],
                    tuple(choices.sample(ACTIVITIES, 2)) if is_quiet else ACTIVITIES,

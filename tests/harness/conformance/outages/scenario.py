@@ -10,7 +10,7 @@ from collections.abc import Callable
 
 from ..drivers import SdkError
 from ..sdk import Sdk
-from .activities import ACTIVITIES, Activity, Probing
+from .activities import ACTIVITIES, Activity, Probing, Reading
 from .application import Application
 from .outage import Outage
 
@@ -22,7 +22,8 @@ def run(sdk: Sdk, outage: Outage) -> list[str]:
     app, failures, has_ended = Application(sdk, outage), list[str](), threading.Event()
     probe = Probing(app)
     kinds = (ACTIVITIES[name] for name in outage.plan.activities)
-    activities = [probe, *(kind(app) for kind in kinds if not kind.needs or sdk.has(kind.needs))]
+    activities = [probe, Reading(app),
+                  *(kind(app) for kind in kinds if not kind.needs or sdk.has(kind.needs))]
 
     def passes(activity: Activity, action: Callable[[], None]) -> bool:
         try:
