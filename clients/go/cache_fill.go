@@ -132,8 +132,17 @@ func (f *fill) waitForTurn(ctx context.Context) (response api.CacheGetResponse, 
 			f.release(ctx, late.FillToken)
 		}
 	}
-	err = f.invoke(ctx, &request, &response, callOptions{undo: undo})
-	return response, err
+	for {
+		began := time.Now()
+		err = f.invoke(ctx, &request, &response, callOptions{undo: undo})
+		// After a whole wait, the token has passed to another waiter. A node that cannot issue tokens
+		// responds at once.
+		isPassedOn := f.options.Wait >= fillTimeMin && time.Since(began) >= f.options.Wait/2
+		if err != nil || response.Found || response.FillToken != "" || !isPassedOn {
+			return response, err
+		}
+		request.FillToken = ""
+	}
 }
 
 // run computes f.value.

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 
 import pytest
-from harness.conformance.deployment import Certificates, Deployment
+from harness.conformance.deployment import IS_SECURE, Certificates, Deployment
 from harness.conformance.sdk import LONG_MS, Client, Sdk
 from harness.ports import free_ports
 
@@ -128,3 +128,23 @@ class TestWithoutForwarding:
 
     def test_requests_reach_the_leaders(self, sdk: Sdk) -> None:
         use_every_group(sdk, sdk.connect(endpoints=sdk.endpoints(sdk.deployment.nodes[1:2])))
+
+
+@pytest.fixture(scope="module")
+def empty_node(certificates: Certificates) -> Iterator[Deployment]:
+    """A cluster of its own, which needs no token."""
+    deployment = Deployment(certificates, size=1, is_secure=False)
+    (node,) = deployment.nodes
+    if IS_SECURE:
+        node.extra += certificates.authority.node(node.name).flags
+        node.context = certificates.client_context
+    with deployment:
+        yield deployment
+
+
+def test_a_new_client_passes_over_an_empty_node(sdk: Sdk, empty_node: Deployment) -> None:
+    """The empty node is listed first and responds first."""
+    proxy, name = sdk.proxy(), sdk.name("lock")
+    members = sdk.endpoints(sdk.deployment.nodes[1:], proxy)
+    client = sdk.connect(endpoints=f"{sdk.endpoints(empty_node.nodes)},{members}")
+    assert sdk.holders(name) == [] and [client.lock(name).fence] == sdk.holders(name)

@@ -23,8 +23,6 @@ def case(seed: int) -> object:
     marks = [pytest.mark.full if seed in SAMPLE else pytest.mark.slow]
     if plan.fault == "restore":
         marks.append(pytest.mark.embedded("Redis is backed up by its own tools"))
-    if plan.fault == "empty_node":
-        marks.append(pytest.mark.needs("cluster_identity"))
     return pytest.param(plan, id=plan.name, marks=marks)
 
 

@@ -178,6 +178,22 @@ local function fill(self, key, token, compute, options)
     end)
 end
 
+-- A response with the value, a fill token or neither. After a whole wait, the token has passed to
+-- another waiter. A node that cannot issue tokens responds at once.
+local function wait_for_turn(self, key, token, wait_ms)
+    while true do
+        local began = os.time()
+        local answer, message, code, details = self:call("cache.get", {
+            key = key, fill_token = token, wait_ms = wait_ms,
+            fill_ms = math.max(10000, math.min(wait_ms, 60000)),
+        })
+        local is_passed_on = wait_ms >= 10000 and os.time() - began >= wait_ms / 2000
+        if not answer or answer.found or answer.fill_token or not is_passed_on then
+            return answer, message, code, details
+        end
+    end
+end
+
 local function remembered(self, key, compute, options)
     local value, version, is_stale = self:get(key)
     if value == nil and version then return nil, version, is_stale end -- an error
@@ -185,10 +201,7 @@ local function remembered(self, key, compute, options)
     local wait_ms = values.milliseconds(math.min(options.wait or 30, 600), "wait")
     local token, result = "none", nil -- nodes of 0.1.0 know no such field of cache.get
     for _ = 1, TRIES_MAX do
-        local answer, message, code, details = self:call("cache.get", {
-            key = key, fill_token = token, wait_ms = wait_ms,
-            fill_ms = math.max(10000, math.min(wait_ms, 60000)),
-        })
+        local answer, message, code, details = wait_for_turn(self, key, token, wait_ms)
         if not answer then
             local field = type(details) == "table" and details.field
             if field ~= "fill_token" then return nil, message, code end

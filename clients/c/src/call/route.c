@@ -228,6 +228,7 @@ void rk_route_unauthorized(struct rk_link *link, const char *why)
 {
     struct rukun_client *client = link->client;
     if (!client->transport->failure.has_cluster) return; /* see rk_failure_is_final */
+    if (!rk_nodes_reject_token(client)) return;
     rk_list_each_safe (at, &client->calls->queued) {
         struct rk_call *call = RK_CONTAINER(at, struct rk_call, link);
         bool is_unknown = call->unsure_count > 0 && call->is_write;

@@ -84,6 +84,28 @@ struct rk_link *rk_nodes_select(struct rukun_client *client, uint32_t group, uin
     return link;
 }
 
+bool rk_nodes_reject_token(const struct rukun_client *client)
+{
+    const struct rk_transport *transport = client->transport;
+    const struct rk_topology *topology = client->topology;
+    uint32_t member_count = 0;
+    bool has_endpoint = false;
+    for (uint32_t i = 0; i < transport->link_count; i++) {
+        const struct rk_link *link = transport->links[i];
+        if (link->is_second || !link->is_unauthorized) continue;
+        bool is_advertised = false;
+        for (uint32_t k = 0; k < topology->node_count; k++)
+            is_advertised |= strcmp(link->address, topology->nodes[k].rpc) == 0;
+        member_count += is_advertised;
+        /* An endpoint of all nodes, such as a load balancer. */
+        has_endpoint |=
+            !is_advertised || strcmp(topology->nodes[0].rpc,
+                                     topology->nodes[topology->node_count - 1].rpc) == 0;
+    }
+    return 2 * member_count > topology->node_count ||
+           (has_endpoint && client->health->connection.state == RUKUN_STATE_UNAVAILABLE);
+}
+
 static void connect_known(struct rukun_client *client, uint64_t now)
 {
     const struct rk_transport *transport = client->transport;

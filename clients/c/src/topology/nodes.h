@@ -12,6 +12,9 @@ struct rk_link *rk_nodes_select(struct rukun_client *client, uint32_t group, uin
                                 bool *may_forward);
 /* The open connection to this node, or else to its advertised address, or NULL. */
 struct rk_link *rk_nodes_find(struct rukun_client *client, const struct rk_node *node);
+/* Whether the cluster rejects the token. A node that does so does not name its cluster, so
+ * one of several proves nothing. */
+bool rk_nodes_reject_token(const struct rukun_client *client);
 /* Asks for the cluster document soon, because the known one seems to be wrong. */
 void rk_nodes_doubt(struct rukun_client *client);
 /* Asks this node for the cluster document. */

@@ -130,6 +130,7 @@ void rk_link_close(struct rk_link *link, const char *why)
     link->has_asked = false;
     link->pinged_ms = 0;
     link->is_suspect = false;
+    link->is_unauthorized = false;
     link->failing_ms = 0;
     link->has_rejected = false;
     uint64_t now = rk_now_ms();
@@ -184,7 +185,8 @@ static void hello_rejected(struct rk_link *link, struct rk_slice body)
     if (reply.status == RK_EAUTH && rk_token_renew(link->client, link->token_version))
         return;
     rk_failure_note_rejection(link->client, link->address, reply.status, reply.text);
-    if (reply.status == RK_EAUTH) events_of(link)->unauthorized(link, reply.text);
+    link->is_unauthorized = reply.status == RK_EAUTH;
+    if (link->is_unauthorized) events_of(link)->unauthorized(link, reply.text);
 }
 
 static void hello_take(struct rk_link *link, const msgpack_object *hello)
@@ -214,6 +216,7 @@ static void hello_accepted(struct rk_link *link, struct rk_slice body)
         return;
     }
     link->state = RK_LINK_READY;
+    link->is_unauthorized = false;
     link->down_ms = 0;
     bufferevent_set_timeouts(link->stream, NULL, NULL);
 }

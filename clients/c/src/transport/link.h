@@ -57,17 +57,18 @@ struct rk_link {
     uint64_t down_ms;       /* since when it cannot be reached; 0: it can */
     uint32_t failures;
     struct rk_mismatch mismatch;
-    uint64_t quiet_ms;   /* since when the node owes an answer and says nothing */
-    uint64_t pinged_ms;  /* when it was asked whether it is there; 0: not since then */
-    bool is_suspect;     /* a call was abandoned, and the node has been silent since */
-    size_t pending_size; /* bytes not yet sent or confirmed at the last look */
-    bool has_greeted;    /* a hello has left on this connection */
-    bool is_known;       /* named by the newest cluster document or by the options */
-    bool is_endpoint;    /* named by the options */
-    bool has_asked;      /* a cluster.info of ours is under way on it */
-    bool has_json;       /* the node knows "<name>_json" */
-    bool has_events;     /* and tells of events */
-    bool has_changes;    /* of those of caches and topics at least */
+    uint64_t quiet_ms;    /* since when the node owes an answer and says nothing */
+    uint64_t pinged_ms;   /* when it was asked whether it is there; 0: not since then */
+    bool is_suspect;      /* a call was abandoned, and the node has been silent since */
+    size_t pending_size;  /* bytes not yet sent or confirmed at the last look */
+    bool has_greeted;     /* a hello has left on this connection */
+    bool is_unauthorized; /* the last attempt ended with a rejected token */
+    bool is_known;        /* named by the newest cluster document or by the options */
+    bool is_endpoint;     /* named by the options */
+    bool has_asked;       /* a cluster.info of ours is under way on it */
+    bool has_json;        /* the node knows "<name>_json" */
+    bool has_events;      /* and tells of events */
+    bool has_changes;     /* of those of caches and topics at least */
     uint64_t asked_ms;
     uint64_t failing_ms; /* since when it fails to serve; 0: it serves */
     bool has_rejected;   /* a request, so a document alone does not show that it serves */

@@ -19,16 +19,18 @@ type link struct {
 	isRPC        bool // the address is known to be an RPC port
 	useHTTP      bool // the next attempt fetches the cluster document instead of connecting
 
-	conn       *transport.Conn
-	connecting bool
-	asking     bool // a request for the cluster document is pending
-	failures   int
-	mismatches int // consecutive attempts that failed with a TLS mismatch
-	retryAt    time.Time
-	downSince  time.Time // zero while connected, and before the first attempt
-	cluster    string    // the ID of the cluster that last responded at the address
-	ip         string    // the IP address that last responded
-	skipIP     bool      // the next attempt starts with another IP address
+	conn           *transport.Conn
+	connecting     bool
+	asking         bool // a request for the cluster document is pending
+	failures       int
+	mismatches     int // consecutive attempts that failed with a TLS mismatch
+	retryAt        time.Time
+	downSince      time.Time // zero while connected, and before the first attempt
+	cluster        string    // the ID of the cluster that last responded at the address
+	size           int       // the number of its nodes
+	isUnauthorized bool      // the last attempt ended with a rejected token
+	ip             string    // the IP address that last responded
+	skipIP         bool      // the next attempt starts with another IP address
 
 	failing atomic.Bool // conn fails to serve; it changes only under Cluster.mu
 	episode int         // increases whenever failing is set
@@ -137,11 +139,11 @@ func (c *Cluster) admit(l *link, contact transport.Contact, failure *transport.F
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if failure == nil && c.ctx.Err() == nil {
-		l.cluster, l.ip = contact.Info.Cluster, contact.IP
+		l.cluster, l.size, l.ip = contact.Info.Cluster, len(contact.Info.Nodes), contact.IP
 		failure = c.join(contact.Info)
 		l.skipIP = failure != nil || !contact.Info.Quorum
 	}
-	l.connecting = false
+	l.connecting, l.isUnauthorized = false, failure != nil && failure.Kind == transport.Unauthorized
 	if c.ctx.Err() != nil {
 		return false
 	}
@@ -230,7 +232,7 @@ func (c *Cluster) linkFailed(l *link, failure *transport.Failure) {
 	if c.topology.id != "" || c.lastFailure == nil || failure.Kind >= c.lastFailure.Kind {
 		c.lastFailure = failure
 	}
-	if failure.Kind == transport.Unauthorized {
+	if failure.Kind == transport.Unauthorized && c.rejectsToken() {
 		c.rejection, c.rejectedAt = failure, time.Now()
 	}
 	c.broadcast()

@@ -10,6 +10,9 @@ import (
 // lineageSize is the number of leading digits that a restored cluster keeps of its source's ID.
 const lineageSize = 16
 
+// joinTime is how long a new client waits for a silent endpoint.
+const joinTime = 500 * time.Millisecond
+
 // Switches returns how often the client has changed clusters. It increases before OnSwitch runs.
 func (c *Cluster) Switches() int64 { return c.switches.Load() }
 
@@ -26,6 +29,8 @@ func (c *Cluster) join(info *api.ClusterInfoResponse) *transport.Failure {
 		return &transport.Failure{Kind: transport.NotReady, Reason: "the node sent an invalid cluster document"}
 	}
 	switch {
+	case c.topology.id == "" && !c.mayJoin(info):
+		return &transport.Failure{Kind: transport.NotReady, Reason: "the node's cluster has fewer nodes than there are endpoints"}
 	case c.topology.id == "":
 		c.status.Cluster = info.Cluster
 	case info.Cluster == c.topology.id:
@@ -36,6 +41,44 @@ func (c *Cluster) join(info *api.ClusterInfoResponse) *transport.Failure {
 	}
 	c.merge(info)
 	return nil
+}
+
+// mayJoin reports whether a new client takes this cluster. One with fewer nodes than the client has
+// endpoints may be an empty node at one of them, so the others get the chance to show a larger one.
+func (c *Cluster) mayJoin(info *api.ClusterInfoResponse) bool {
+	if len(info.Nodes) >= len(c.config.Endpoints) {
+		return true
+	}
+	mayWait := time.Since(c.troubleSince) < joinTime
+	for _, l := range c.links {
+		if l.size > len(info.Nodes) || mayWait && l.size == 0 && l.failures == 0 {
+			return false
+		}
+	}
+	return true
+}
+
+// rejectsToken reports whether the cluster rejects the token. A node that does so does not name its
+// cluster, so one of several proves nothing.
+func (c *Cluster) rejectsToken() bool {
+	members, hasBalancer := 0, false
+	for _, l := range c.links {
+		if !l.isUnauthorized {
+			continue
+		}
+		advertisers := 0
+		for _, n := range c.topology.nodes {
+			if n.rpc == l.address {
+				advertisers++
+			}
+		}
+		if advertisers == 1 {
+			members++
+		} else {
+			hasBalancer = true
+		}
+	}
+	return c.topology.id == "" || 2*members > len(c.topology.nodes) || hasBalancer && c.status.State == Unavailable
 }
 
 // mayFollow reports whether another cluster has taken the place of the client's. An address alone

@@ -2,6 +2,7 @@
 
 import { onAbort } from "../core/abort";
 import { checkOptions, milliseconds } from "../core/arguments";
+import { now } from "../core/clock";
 import { CallOptions, Core, ignore, RequestOptions, WAIT_MAX_MS } from "../core/core";
 import { abortError, isRukunError, RukunError } from "../errors";
 import { optionalMs, optionNames, requireFunction, waitMs } from "../fields";
@@ -67,13 +68,25 @@ export class Fill {
     const { core, entry, call } = this;
     const cached = await core.request("cache.get", entry, call);
     if (cached.found && !cached.stale) return cached.value;
-    const fillMs = Math.min(Math.max(this.waitMs, FILL_MIN_MS), FILL_MAX_MS);
-    const undo = (late: CacheGetResponse): void => this.release(late.fill_token);
     for (let runs = 1; ; runs++) {
-      const { found, value, fill_token: token } = await core.request("cache.get",
-        { ...entry, fill_ms: fillMs, wait_ms: this.waitMs }, { ...call, undo });
+      const { found, value, fill_token: token } = await this.waitForTurn();
       if (token === undefined) return found ? value : decodeValue(await this.compute());
       if (await this.store(token) || runs === RUNS_MAX) return decodeValue(this.result as Encoded);
+    }
+  }
+
+  /** Returns a response with the value, a fill token or neither. */
+  private async waitForTurn(): Promise<CacheGetResponse> {
+    const fillMs = Math.min(Math.max(this.waitMs, FILL_MIN_MS), FILL_MAX_MS);
+    const undo = (late: CacheGetResponse): void => this.release(late.fill_token);
+    for (;;) {
+      const began = now();
+      const response = await this.core.request("cache.get",
+        { ...this.entry, fill_ms: fillMs, wait_ms: this.waitMs }, { ...this.call, undo });
+      // After a whole wait, the token has passed to another waiter. A node that cannot issue tokens
+      // responds at once.
+      const isPassedOn = this.waitMs >= FILL_MIN_MS && now() - began >= this.waitMs / 2;
+      if (response.found || response.fill_token !== undefined || !isPassedOn) return response;
     }
   }
 

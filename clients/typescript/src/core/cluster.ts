@@ -174,6 +174,7 @@ export class Cluster implements LinkOwner {
 
   onDialFailed(link: Link, failure: DialFailure): void {
     if (this.isClosed) return;
+    this.succession.onFailure(link.address);
     const kind = failure instanceof DialError ? failure.kind : "token";
     let why = kind === "token" ? failure.message : `${link.address}: ${failure.message}`;
     if (kind === "unauthorized") why = withAdvice(why, this.settings.token);
@@ -221,7 +222,10 @@ export class Cluster implements LinkOwner {
   /** Rejects the document of another cluster, or else leaves the client's cluster for that one. */
   private admit(document: ClusterDocument, from: Link): string | undefined {
     const { topology, succession, health } = this;
-    succession.onResponder(from.address, document.cluster);
+    succession.onResponder(from.address, document);
+    if (!topology.isKnown && !succession.mayJoin(document, now())) {
+      return "the node's cluster has fewer nodes than there are endpoints";
+    }
     if (!topology.isKnown || document.cluster === topology.cluster) return undefined;
     const hasMember = this.connections.some(({ node }) => topology.members.has(node));
     const reason = hasMember ? undefined : succession.follow(topology, document, now());

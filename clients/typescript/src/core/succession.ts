@@ -1,4 +1,4 @@
-// Decides whether a client may leave its cluster for another one.
+// Decides which cluster a client joins, and whether it may leave that for another one.
 
 import type { ClusterDocument } from "./document";
 import { timing } from "./timing";
@@ -7,6 +7,9 @@ import type { Topology } from "./topology";
 /** A restored cluster keeps this many digits of its source's ID. */
 const LINEAGE_DIGITS = 16;
 
+/** How long a new client waits for a silent endpoint. */
+const JOIN_MS = 500;
+
 type Own = Pick<Topology, "cluster" | "restoredAt" | "members">;
 
 export class Succession {
@@ -14,14 +17,33 @@ export class Succession {
   contactAt = -Infinity;
   /** The cluster that responded last at each endpoint. */
   private readonly responders: Map<string, string | undefined>;
+  /** The number of its nodes; 0 if the endpoint has only failed. */
+  private readonly sizes = new Map<string, number>();
+  private joiningSince: number | undefined;
   private readonly left = new Set<string>();
 
   constructor(endpoints: readonly string[]) {
     this.responders = new Map(endpoints.map((address) => [address, undefined]));
   }
 
-  onResponder(address: string, cluster: string): void {
-    if (this.responders.has(address)) this.responders.set(address, cluster);
+  onResponder(address: string, { cluster, members }: ClusterDocument): void {
+    if (!this.responders.has(address)) return;
+    this.responders.set(address, cluster);
+    this.sizes.set(address, members.length);
+  }
+
+  onFailure(address: string): void {
+    if (this.responders.has(address) && !this.sizes.has(address)) this.sizes.set(address, 0);
+  }
+
+  /**
+   * Whether a new client takes this cluster. One with fewer nodes than the client has endpoints may
+   * be an empty node at one of them, so the others get the chance to show a larger one.
+   */
+  mayJoin({ members }: ClusterDocument, time: number): boolean {
+    if (members.length >= this.responders.size) return true;
+    if (Math.max(...this.sizes.values()) > members.length) return false;
+    return this.sizes.size === this.responders.size || time - (this.joiningSince ??= time) >= JOIN_MS;
   }
 
   /**

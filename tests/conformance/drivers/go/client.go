@@ -38,6 +38,9 @@ func (c *command) connectOptions() []rukun.Option {
 	if c.Token != nil {
 		options = append(options, rukun.WithToken(*c.Token))
 	}
+	if c.TokenFile != "" {
+		options = append(options, rukun.WithTokenFile(c.TokenFile))
+	}
 	if c.CA != nil {
 		options = append(options, rukun.WithCA(*c.CA))
 	}

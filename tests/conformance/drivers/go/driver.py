@@ -4,7 +4,7 @@ import pathlib
 import subprocess
 
 PROTOCOL = "rpc"
-LACKS: dict[str, str] = {}
+LACKS = {"near": "the Go SDK has no near cache"}
 
 
 def build(directory: pathlib.Path) -> tuple[list[str], dict[str, str]]:

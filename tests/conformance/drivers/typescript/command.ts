@@ -7,6 +7,7 @@ import { decode, Value } from "./values";
 export interface Command {
   id: number; op: string; client: number; name: string;
   endpoints?: string; token?: string; ca?: string; cert?: string; key: string;
+  token_file?: string;
   deadline_ms?: number; session_ttl_ms?: number;
   method: string; fields: string;
   lock: number; names: string[]; shared_names?: string[]; election: string; to: string;

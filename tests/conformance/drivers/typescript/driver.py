@@ -6,7 +6,8 @@ import subprocess
 from harness.rukun_cluster import ROOT
 
 PROTOCOL = "rpc"
-LACKS = {"whole_floats": "JavaScript has one number type, so 1.0 is 1"}
+LACKS = {"whole_floats": "JavaScript has one number type, so 1.0 is 1",
+         "near": "the TypeScript SDK has no near cache"}
 
 
 def build(_: pathlib.Path) -> tuple[list[str], dict[str, str]]:
