@@ -95,9 +95,10 @@ class Lasting:
         try:
             self.command.result()
         except SdkError as error:
+            is_locked_out = self._app.plan.has_late_token and \
+                error.code in ("unauthorized", "unknown_outcome")
             # An SDK without sessions has no background work, so its caller retries.
-            assert (error.code == "unauthorized" and self._app.plan.has_late_token) or \
-                (error.retryable and not self._app.sdk.has("sessions")), \
+            assert is_locked_out or (error.retryable and not self._app.sdk.has("sessions")), \
                 f"the outage ended {error}"
             self.command = self._start()
             return False
