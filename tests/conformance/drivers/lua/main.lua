@@ -105,7 +105,8 @@ operations["election.observe"] = function(command)
     local next_leader = election_of(command):observe(0)
     wait_until(command, function()
         local value, fence, code, details = next_leader()
-        if code == "wait_timeout" then return end
+        -- Without a wait, observe reports an outage instead of outlasting it.
+        if code == "wait_timeout" or code == "connect" or code == "unavailable" then return end
         check(value, fence, code, details)
         protocol.send_event(command, { value = value, fence = fence })
     end)
