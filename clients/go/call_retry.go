@@ -146,8 +146,8 @@ func (k *call) attempt(limits *callLimits, route *cluster.Route) (transport.Repl
 	k.unsure++
 	select {
 	case reply := <-replies:
-		// A node without a quorum also responds to cluster.info.
-		if reply.Err == nil && k.request.Method != (api.ClusterInfoRequest{}).Method() {
+		// A node without a quorum also serves reads.
+		if reply.Err == nil && (k.isWrite || cluster.FailsToServe(reply.Problem)) {
 			k.client.cluster.Responded(route, reply.Problem)
 		}
 		return reply, nil

@@ -262,7 +262,7 @@ end
 local function travel(self, operation, name, next_body, ends)
     local path = "POST /" .. operation:gsub("%.", "/") .. " HTTP/1.1\r\n"
     local hops, is_forwarding, is_lost, problem = 0, not name, false, "no node responded"
-    local has_renewed = false
+    local has_renewed = false -- a token that expires also cancels the wait that it was used for
     if self.get_token and self.authorization == "" then renew_token(self) end
     while true do
         ngx.update_time() -- socket timeouts count from the time that nginx has cached
@@ -309,6 +309,7 @@ local function travel(self, operation, name, next_body, ends)
         else
             self.cluster:served()
             if not is_forwarding and status < 400 then learn(self, name, headers, address) end
+            is_lost = is_lost or has_renewed and answer.code == "cancelled"
             if status >= 400 then return take_problem(answer, address, is_lost) end
             return answer
         end

@@ -233,6 +233,9 @@ void rk_io_queue(struct rk_call *call);
 void rk_io_finish(struct rk_call *call, enum rk_status status, const char *text);
 /* Ends the call with the node's answer, a problem document or a result. */
 void rk_io_answer(struct rk_call *call, bool is_problem, struct rk_slice body);
+/* Visits the calls of a list. Ending one call can end others, so a plain loop is unsafe. */
+void rk_io_visit(struct rk_list *calls, void (*visit)(struct rk_call *call, void *context),
+                 void *context);
 
 /* When the I/O thread itself must run, because only it may call the application. */
 uint64_t rk_io_next_callback(struct rukun_client *client);

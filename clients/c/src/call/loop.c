@@ -94,6 +94,19 @@ void rk_io_queue(struct rk_call *call)
     rk_list_push_back(&client->calls->queued, &call->link);
 }
 
+void rk_io_visit(struct rk_list *calls, void (*visit)(struct rk_call *call, void *context),
+                 void *context)
+{
+    struct rk_list rest, *link;
+    rk_list_init(&rest);
+    rk_list_splice_back(&rest, calls);
+    while ((link = rk_list_first(&rest)) != NULL) {
+        rk_list_remove(link);
+        rk_list_push_back(calls, link);
+        visit(RK_CONTAINER(link, struct rk_call, link), context);
+    }
+}
+
 static void take_submitted(struct rukun_client *client)
 {
     struct rk_list taken;
@@ -187,32 +200,33 @@ static void expire(struct rukun_client *client, uint64_t now)
     }
 }
 
-static void give_up_with_fallback(struct rk_list *calls)
+static void give_up_with_fallback(struct rk_call *call, void *context)
 {
-    rk_list_each_safe (at, calls) {
-        struct rk_call *call = RK_CONTAINER(at, struct rk_call, link);
-        if (call->retry == RUKUN_RETRY_WHILE_AVAILABLE && call->has_caller)
-            give_up(call, "the cluster is unavailable");
-    }
+    (void)context;
+    if (call->retry == RUKUN_RETRY_WHILE_AVAILABLE && call->has_caller)
+        give_up(call, "the cluster is unavailable");
+}
+
+static void give_up_before_contact(struct rk_call *call, void *context)
+{
+    const struct rukun_client *client = call->client;
+    uint64_t now = *(const uint64_t *)context;
+    bool is_late = client->must_connect && now > call->started_ms &&
+                   now - call->started_ms >= call->connect_ms;
+    if (is_late || rk_failure_is_final(&client->transport->failure, call->started_ms))
+        give_up_connecting(call);
 }
 
 /* Ends the calls that are not to wait for their deadline. */
 static void give_up_early(struct rukun_client *client, uint64_t now)
 {
     const struct rk_transport *transport = client->transport;
-    if (!transport->failure.has_cluster) {
-        rk_list_each_safe (at, &client->calls->queued) {
-            struct rk_call *call = RK_CONTAINER(at, struct rk_call, link);
-            bool is_late = client->must_connect && now > call->started_ms &&
-                           now - call->started_ms >= call->connect_ms;
-            if (is_late || rk_failure_is_final(&transport->failure, call->started_ms))
-                give_up_connecting(call);
-        }
-    }
+    if (!transport->failure.has_cluster)
+        rk_io_visit(&client->calls->queued, give_up_before_contact, &now);
     if (client->health->connection.state != RUKUN_STATE_UNAVAILABLE) return;
-    give_up_with_fallback(&client->calls->queued);
+    rk_io_visit(&client->calls->queued, give_up_with_fallback, NULL);
     for (uint32_t i = 0; i < transport->link_count; i++)
-        give_up_with_fallback(&transport->links[i]->sent);
+        rk_io_visit(&transport->links[i]->sent, give_up_with_fallback, NULL);
 }
 
 uint64_t rk_io_next_callback(struct rukun_client *client)

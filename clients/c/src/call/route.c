@@ -159,6 +159,7 @@ static void take_problem(struct rk_link *link, struct rk_call *call, struct rk_s
     }
     if (reply.outcome != RK_OUTCOME_UNKNOWN && reply.status != RK_EUNKNOWN)
         call->unsure_count--;
+    bool is_write = call->is_write;
     if (drop_reason(call, &reply))
         retry(call, true);
     else if (!retry_rejected(link, call, &reply, body))
@@ -169,7 +170,7 @@ static void take_problem(struct rk_link *link, struct rk_call *call, struct rk_s
         rk_health_failed(link, reply.text);
     else if (reply.status == RK_EAUTH && rk_token_can_change(link->client))
         rk_link_close(link, reply.text);
-    else if (!rk_status_is_outage(reply.status))
+    else if (is_write && !rk_status_is_outage(reply.status))
         rk_health_served(link);
 }
 
@@ -207,7 +208,7 @@ bool rk_route_response(struct rk_link *link, uint64_t id, bool is_problem,
         take_problem(link, call, body);
         return true;
     }
-    rk_health_served(link);
+    if (call->is_write) rk_health_served(link);
     if (!wait_out_denial(call, body)) rk_io_answer(call, false, body);
     return true;
 }
@@ -224,16 +225,18 @@ void rk_route_closed(struct rk_link *link, const char *why)
     }
 }
 
+static void fail_unauthorized(struct rk_call *call, void *why)
+{
+    bool is_unknown = call->unsure_count > 0 && call->is_write;
+    rk_io_finish(call, is_unknown ? RK_EUNKNOWN : RK_EAUTH, *(const char **)why);
+}
+
 void rk_route_unauthorized(struct rk_link *link, const char *why)
 {
     struct rukun_client *client = link->client;
     if (!client->transport->failure.has_cluster) return; /* see rk_failure_is_final */
-    if (!rk_nodes_reject_token(client)) return;
-    rk_list_each_safe (at, &client->calls->queued) {
-        struct rk_call *call = RK_CONTAINER(at, struct rk_call, link);
-        bool is_unknown = call->unsure_count > 0 && call->is_write;
-        rk_io_finish(call, is_unknown ? RK_EUNKNOWN : RK_EAUTH, why);
-    }
+    if (rk_nodes_reject_token(client))
+        rk_io_visit(&client->calls->queued, fail_unauthorized, (void *)&why);
 }
 
 /* What takes long to send, or may be too much for the node and end the connection, goes

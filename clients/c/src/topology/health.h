@@ -21,7 +21,7 @@ void rk_health_trouble(struct rukun_client *client, const char *why);
 /* The node has rejected a request as unavailable, or left it without a response. This may
  * close the link. */
 void rk_health_failed(struct rk_link *link, const char *why);
-/* The node has given any other response to a request. */
+/* The node has given any other response to a write. Reads need no quorum. */
 void rk_health_served(struct rk_link *link);
 /* The node has sent a cluster document. This may close a link that is ready. */
 void rk_health_quorum(struct rk_link *link, bool has_quorum);

@@ -8,6 +8,11 @@ const (
 	maxLeaveDoublings = 2
 )
 
+// FailsToServe reports whether a response shows that the node may be cut off from its cluster.
+func FailsToServe(problem *api.Problem) bool {
+	return problem != nil && (problem.Code == "unavailable" || problem.Code == "unknown_outcome")
+}
+
 // Responded records the response to a request. problem is nil for a result.
 func (c *Cluster) Responded(route *Route, problem *api.Problem) {
 	if problem == nil && !c.inTrouble.Load() && !route.link.failing.Load() {

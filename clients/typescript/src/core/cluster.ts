@@ -210,8 +210,10 @@ export class Cluster implements LinkOwner {
   onResponse(
     call: Call, problem: Problem | undefined, result: unknown, from: Connection, link: Link,
   ): void {
-    if (problem) this.assessProblem(link, problem);
-    else this.assessQuorum(link, call.method !== "cluster.info" || reportsQuorum(result));
+    // A node without a quorum also serves reads.
+    if (problem) this.assessProblem(link, problem, call.isWrite);
+    else if (call.isWrite) this.assessQuorum(link, true);
+    else if (call.method === "cluster.info") this.assessQuorum(link, reportsQuorum(result));
     this.calls.onResponse(call, problem, result, from);
   }
 
@@ -256,10 +258,10 @@ export class Cluster implements LinkOwner {
     }
   }
 
-  private assessProblem(link: Link, problem: Problem): void {
+  private assessProblem(link: Link, problem: Problem, isWrite: boolean): void {
     const { code } = problem;
     if (code === "unavailable" || code === "unknown_outcome") link.onNotServed();
-    else if (code !== "not_leader") this.assessQuorum(link, true);
+    else if (isWrite && code !== "not_leader") this.assessQuorum(link, true);
     if (code === "unavailable") this.trouble(`${link.connection?.node}: ${problemText(problem)}`);
   }
 
@@ -353,7 +355,7 @@ export class Cluster implements LinkOwner {
     connection.ask("cluster.info", {}, (problem, document) => {
       this.asking.delete(connection);
       if (problem?.code === "unauthorized") void this.replaceToken(connection);
-      if (problem) return this.assessProblem(link, problem);
+      if (problem) return this.assessProblem(link, problem, false);
       const why = this.onDocument(document, link);
       if (why !== undefined) return connection.close(why);
       this.assessQuorum(link, reportsQuorum(document));
