@@ -41,8 +41,8 @@ static void group_status(const struct rk_host *host, const struct rk_group *grou
     };
 }
 
-/* A leader must hear a majority, a follower its leader. Who keeps locks in a store must
- * have it, too. */
+/* A leader must hear a majority. A follower and its leader must hear each other. A node
+ * that keeps locks in a store must also reach that. */
 static bool has_quorum(const struct rk_host *host)
 {
     const struct rk_node *node = host->node;
@@ -50,7 +50,8 @@ static bool has_quorum(const struct rk_host *host)
     for (uint32_t id = 0; id <= host->loop.group_count; id++) {
         const struct rk_group *group = rk_shard_group(host->shard, id);
         const struct rk_member *leader = rk_node_leader(node, group);
-        if (leader == NULL || !rk_member_is_up(node, leader)) return false;
+        if (leader == NULL || !rk_member_is_up(node, leader) || leader->is_deaf)
+            return false;
         if (leader == rk_node_self(node) &&
             (!rk_group_is_serving(group) || !rk_node_has_contact(node, group)))
             return false;

@@ -449,7 +449,7 @@ void rk_node_about_send(struct rk_node *node, struct rk_member *to)
     rk_buf_blob(out, rk_slice_of_string(node->self->http));
     rk_buf_blob(out, rk_slice_of_string(node->self->rpc));
     rk_buf_varint(out, loop->machine_version);
-    rk_buf_varint(out, rk_node_flags(node));
+    rk_buf_varint(out, rk_node_flags(node, to));
     rk_buf_varint(out, node->table_version);
     rk_node_levels_put(node, out);
     rk_node_figures_put(node, out);

@@ -6,7 +6,7 @@
  * table comes with what group 0 applies, and from others when this node was away for so
  * long that it would not know those who could tell it. */
 
-enum { GHOST_MS = 60000, TABLE_AGAIN_MS = 1000 };
+enum { GHOST_MS = 60000, TABLE_AGAIN_MS = 1000, DEAF_MS = 900 };
 
 struct rk_member *rk_node_member_by_name(const struct rk_node *node, struct rk_slice name)
 {
@@ -29,6 +29,15 @@ bool rk_member_is_up(const struct rk_node *node, const struct rk_member *member)
     return member == node->self ||
            (member->heard_ms != 0 &&
             rk_loop_now(loop) - member->heard_ms <= loop->election_timeout_ms);
+}
+
+/* A single report is normal, because a member greets before it has heard this node. */
+void rk_member_report_hearing(const struct rk_node *node, struct rk_member *member,
+                              bool hears)
+{
+    uint64_t now = rk_loop_now(node->loop);
+    if (hears || member->unheard_ms == 0) member->unheard_ms = hears ? 0 : now;
+    member->is_deaf = !hears && now - member->unheard_ms >= DEAF_MS;
 }
 
 bool rk_node_text_take(char *out, size_t size, struct rk_slice text)

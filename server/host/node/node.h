@@ -158,8 +158,8 @@ bool rk_node_step_aside(struct rk_node *node, struct rk_group *group);
 struct rk_node_identity {
     struct rk_cluster_id cluster;
     const char *cluster_name;
-    uint64_t history; /* that the cluster was born with */
-    uint64_t backup;  /* digest of the backup that the history began from; 0: none */
+    uint64_t history;     /* that the cluster was born with */
+    uint64_t backup;      /* digest of the backup that the history began from; 0: none */
     uint64_t restored_at; /* in seconds since 1970; 0: not restored */
 };
 /* The node record of the log. Its slices point into the decoded bytes. */

@@ -186,8 +186,13 @@ bool rk_member_limits_writes(const struct rk_node *node, const struct rk_member 
 /* Whether the member is at a higher level than this node, or paused. */
 bool rk_member_is_fuller(const struct rk_node *node, const struct rk_member *member);
 void rk_node_shortage_beat(struct rk_node *node);
-uint64_t rk_node_flags(const struct rk_node *node); /* of the NODE section */
+/* The flags of the NODE section. */
+uint64_t rk_node_flags(const struct rk_node *node, const struct rk_member *to);
 void rk_node_flags_receive(struct rk_node *node, struct rk_member *from, uint64_t flags);
+
+/* members.c: the member has reported whether it receives this node's frames. */
+void rk_member_report_hearing(const struct rk_node *node, struct rk_member *member,
+                              bool hears);
 
 /* lag.c */
 void rk_node_lags_encode(const struct rk_node *node, struct rk_buf *out);

@@ -16,6 +16,7 @@ enum {
     FLAG_PAUSED = 4,
     FLAG_SUPPORTS_PAUSE = 8,
     FLAG_DISK_HUNG = 16,
+    FLAG_UNHEARD = 32,
 
     COMPACT_MS = 2000,   /* between two compactions for paused members */
     OVERSIZE_MS = 15000, /* a node stays paused after a snapshot did not fit */
@@ -193,7 +194,7 @@ static void pause_set(struct rk_node *node, const char *reason)
 void rk_node_shortage_check(struct rk_node *node)
 {
     struct rk_member *self = node->self;
-    uint64_t flags = rk_node_flags(node);
+    uint64_t flags = rk_node_flags(node, node->self);
     if (node->is_removed) return;
     if (node->is_behind && !self->is_paused) catch_up_check(node);
     withdraw_check(node);
@@ -201,7 +202,7 @@ void rk_node_shortage_check(struct rk_node *node)
     const char *reason = pause_reason(node);
     if ((reason != NULL) != self->is_paused) pause_set(node, reason);
     if (self->is_paused) rk_node_fell_behind(node);
-    if (rk_node_flags(node) != flags) rk_node_tell(node);
+    if (rk_node_flags(node, node->self) != flags) rk_node_tell(node);
 }
 
 /* --- leaders ------------------------------------------------------------------------- */
@@ -256,12 +257,13 @@ void rk_node_shortage_beat(struct rk_node *node)
 
 /* --- the NODE section ---------------------------------------------------------------- */
 
-uint64_t rk_node_flags(const struct rk_node *node)
+uint64_t rk_node_flags(const struct rk_node *node, const struct rk_member *to)
 {
     const struct rk_member *self = node->self;
     return FLAG_SUPPORTS_PAUSE | (self->is_damaged ? FLAG_DAMAGED : 0) |
            (self->is_catching_up || !node->loop->is_running ? FLAG_CATCHING_UP : 0) |
-           (self->is_paused ? FLAG_PAUSED : 0) | (self->is_disk_hung ? FLAG_DISK_HUNG : 0);
+           (self->is_paused ? FLAG_PAUSED : 0) | (self->is_disk_hung ? FLAG_DISK_HUNG : 0) |
+           (rk_member_is_up(node, to) ? 0 : FLAG_UNHEARD);
 }
 
 void rk_node_flags_receive(struct rk_node *node, struct rk_member *from, uint64_t flags)
@@ -271,5 +273,6 @@ void rk_node_flags_receive(struct rk_node *node, struct rk_member *from, uint64_
     from->is_paused = (flags & FLAG_PAUSED) != 0;
     from->is_disk_hung = (flags & FLAG_DISK_HUNG) != 0;
     from->supports_pause = (flags & FLAG_SUPPORTS_PAUSE) != 0;
+    rk_member_report_hearing(node, from, (flags & FLAG_UNHEARD) == 0);
     spares_review(node);
 }

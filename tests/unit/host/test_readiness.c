@@ -138,6 +138,22 @@ static void test_an_upgrade_while_an_old_node_is_down(void **state)
     cluster_free(cluster);
 }
 
+static void test_a_follower_that_cannot_send(void **state)
+{
+    (void)state;
+    struct cluster *cluster = open_cluster(3, false);
+    cluster_run(cluster, 5000);
+    uint32_t leader = (uint32_t)cluster_leader(cluster, 0), mute = (leader + 1) % 3;
+    for (int is_cut = 1; is_cut >= 0; is_cut--) {
+        for (uint32_t to = 0; to < 3; to++)
+            cluster->cut[mute][to] = is_cut && to != mute;
+        cluster_run(cluster, is_cut ? 3500 : 1500);
+        for (uint32_t node = 0; node < 3; node++)
+            assert_int_equal(is_ready(cluster, node), !is_cut || node != mute);
+    }
+    cluster_free(cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -146,6 +162,7 @@ int main(void)
         cmocka_unit_test(test_a_restarted_and_a_joining_node),
         cmocka_unit_test(test_a_rolling_upgrade),
         cmocka_unit_test(test_an_upgrade_while_an_old_node_is_down),
+        cmocka_unit_test(test_a_follower_that_cannot_send),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
