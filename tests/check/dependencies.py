@@ -82,7 +82,9 @@ def check_cycles(tree: Tree) -> Iterator[Finding]:
 
 
 def check_directory_sizes(tree: Tree) -> Iterator[Finding]:
-    counts = collections.Counter(posixpath.dirname(path) for path in tree.select("", under=PRODUCT))
+    """Tests do not count. Only Go keeps them beside the source."""
+    counts = collections.Counter(posixpath.dirname(path) for path in tree.select("", under=PRODUCT)
+                                 if not path.endswith("_test.go"))
     for directory, count in counts.items():
         if count > FILES_MAX:
             yield Finding(directory, 1, f"has {count} files; split it (the limit is {FILES_MAX})")

@@ -43,6 +43,6 @@ def test_comments_types_and_callbacks_are_no_dependencies(tmp_path):
 
 def test_a_large_directory(tmp_path):
     files = {f"server/{name}/{number}.c": "" for name, count in (("full", 40), ("over", 41))
-             for number in range(count)}
+             for number in range(count)} | {"server/full/a_test.go": ""}
     assert findings(dependencies.check_directory_sizes, tmp_path, files) == [
         "server/over:1: has 41 files; split it (the limit is 40)"]

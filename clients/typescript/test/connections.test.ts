@@ -187,7 +187,7 @@ it("follows only a restore or a replacement of a silent cluster, and never retur
   for (const [name, other, endpoints, isFollowed] of cases) {
     const succession = new Succession(["a", "b"]);
     succession.contactAt = 0;
-    for (const endpoint of endpoints) succession.onResponder(endpoint, other.cluster);
+    for (const endpoint of endpoints) succession.onResponder(endpoint, other);
     assert.equal(succession.follow(own, other, timing.switchMs - 1), undefined, name);
     assert.equal(succession.follow(own, other, timing.switchMs) !== undefined, isFollowed, name);
   }
