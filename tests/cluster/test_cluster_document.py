@@ -1,5 +1,6 @@
 """The fields of GET /cluster by which clients recognize an outage and a restore."""
 
+import json
 import subprocess
 import time
 
@@ -36,3 +37,16 @@ def test_a_restored_cluster_names_its_origin_and_time(fresh, tmp_path):
     ((cluster_id, restored_at),) = {(each["cluster"], each["restored_at"]) for each in documents}
     assert cluster_id[:16] == before["cluster"][:16] and cluster_id != before["cluster"]
     assert began <= restored_at <= time.time() + 1
+
+
+def test_a_request_can_name_its_cluster(fresh):
+    node = fresh().wait_ready()["n1"]
+    cluster_id = node.map()["cluster"]
+    for number, (expected, status) in enumerate(
+            [(cluster_id, 200), ("nodes=3", 200), ("nodes=4", 503), ("0" * 32, 503)]):
+        lock = {"resource": f"r{number}", "owner": "a"}
+        response = node.post("/lock/acquire", lock | {"ttl_ms": 60000},
+                             headers={"Rukun-Cluster": expected})
+        assert response.status == status
+        assert response.headers["Rukun-Cluster"] == f"{cluster_id};nodes=3;restored_at=0"
+        assert json.loads(node.post("/lock/check", lock).body)["held"] == (status == 200)

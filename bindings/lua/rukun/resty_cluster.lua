@@ -77,7 +77,7 @@ function Cluster:responded(address, header, expected)
     if not self.own then return true end
     if self.own.id == id then
         self.own, self.silent_since = other, nil
-        return expected ~= id and expected ~= "*"
+        return expected ~= id and not (expected:find("^nodes=") and other.nodes >= #self.endpoints)
     end
     if not self.silent_since or now() < self.silent_since + SILENCE_SECONDS or
         not is_successor(self, other) then
@@ -92,7 +92,7 @@ end
 
 --- The value of the Rukun-Cluster header of a request.
 function Cluster:expected()
-    return self.own and self.own.id or #self.endpoints == 1 and "*" or "none"
+    return self.own and self.own.id or "nodes=" .. #self.endpoints
 end
 
 return function(endpoints, on_state)

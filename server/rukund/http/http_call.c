@@ -126,9 +126,13 @@ static bool check_cluster(struct http_request *in, const char *expected)
         rk_buf_printf(&in->connection->response_headers,
                       "Rukun-Cluster: %s;nodes=%u;restored_at=%llu\r\n", status.cluster,
                       node_count, (unsigned long long)status.restored_at);
-    if (strcmp(expected, "*") == 0 || strcmp(expected, status.cluster) == 0) return true;
+    static const char by_size[] = "nodes=";
+    if (strncmp(expected, by_size, strlen(by_size)) == 0
+            ? strtoul(expected + strlen(by_size), NULL, 10) <= node_count
+            : strcmp(expected, status.cluster) == 0)
+        return true;
     rk_http_problem(in, RK_EUNAVAILABLE, "Rukun-Cluster",
-                    "node %s does not belong to cluster \"%.40s\"; use another node",
+                    "the cluster of node %s does not match \"%.40s\"; use another node",
                     status.name, expected);
     return false;
 }
