@@ -5,6 +5,7 @@ import contextvars
 import queue
 import socket
 import threading
+import time
 
 import pytest
 import rukun
@@ -115,6 +116,54 @@ def test_a_client_stays_while_a_member_responds(node):
             assert len(restored.streams) > 1 and client.connection.switches == 0
 
 
+@pytest.mark.parametrize("protocol", ["rpc", "http"])
+def test_a_single_node_is_left_for_a_larger_cluster(protocol):
+    with Cluster(1) as empty, Cluster(3, start=False) as real:
+        addresses = [getattr(node, protocol) for node in (*empty.wait_ready(), real["n2"])]
+        prefix = "http://" if protocol == "http" else ""
+        with rukun.Client(",".join(prefix + each for each in addresses), deadline=NEVER) as client:
+            lock = client.lock("a", lease=600).acquire()
+            real.start()
+            wait_until(lambda: client.connection.switches == 1, what="the switch")
+            assert client.connection.cluster == real.wait_ready()["n1"].map()["cluster"]
+            assert lock.state == "lost"
+            client.queue("t").publish(1)
+            assert rukun.Client(real["n1"].rpc).queue("t").info()["ready"] == 1
+
+
+def test_a_session_that_opened_late_is_replaced(node):
+    """Its lease counts from the first attempt, so it could end before its first keepalive."""
+    sessions = iter([{"session": "s1", "ttl_ms": 4000}, {"session": "s2", "ttl_ms": 600_000}])
+    until = time.monotonic() + 2.5
+
+    def open_session(fields):
+        return next(sessions) if time.monotonic() > until else unavailable(fields)
+    node.answers |= {"session.open": open_session, "lock.acquire": node.grant}
+    with rukun.Client(node.address, deadline=NEVER) as client:
+        assert client.lock("a").acquire().state == "safe"
+        assert [fields["session"] for fields in node.asked("lock.acquire")] == ["s2"]
+
+
+def test_a_limiter_neither_hides_an_outage_nor_ends_with_it(node):
+    describe(node, quorum=False)
+    node.answers["limit.take"] = {"allowed": True, "remaining": 1, "retry_after_ms": 0}
+    with rukun.Client(node.address, deadline=NEVER) as client:
+        limiter = client.limiter("a", rate=10, per=1)
+        wait_until(lambda: limiter.take() and client.connection.state == "unavailable")
+        allow, until = node.answers["limit.take"], time.monotonic() + 1
+        node.answers["limit.take"] = lambda _: allow if time.monotonic() > until else unavailable(_)
+        with rukun.deadline(0.2):
+            assert limiter.acquire()
+
+
+def test_the_call_hook_may_use_its_client(node):
+    node.answers |= {"queue.publish": {"id": "m1"}}
+    client = rukun.Client(node.address, on_call=lambda call: client.queue("log").publish(1))
+    with client:
+        client.queue("t").publish(1)
+    assert [fields["topic"] for fields in node.asked("queue.publish")] == ["t", "log"]
+
+
 def test_the_call_hook_runs_once_in_the_context_of_the_caller(node):
     responses = iter([unavailable, lambda _: {"id": "m1"}, lambda _: {"id": "m2"}])
     node.answers |= {"queue.publish": lambda fields: next(responses)(fields),
@@ -208,6 +257,40 @@ def test_a_token_is_replaced_during_a_wait(roles, tmp_path, monkeypatch, source)
         roles.admin.call("token.revoke", name=second.partition(".")[0])
         with pytest.raises(rukun.Unauthorized):
             must_return(topic.info)
+
+
+@pytest.mark.parametrize("source", ["file", "function"])
+def test_a_late_token_ends_no_wait(roles, tmp_path, source):
+    """Another client's state callback blocks meanwhile."""
+    first, second = (roles.token("queue.*", "lock.*") for _ in range(2))
+    file, results, name = tmp_path / "token", queue.Queue(), f"late-{source}"
+    file.write_text(first)
+    options = {"token_file": file} if source == "file" else {"token": file.read_text}
+    is_blocked, may_return = threading.Event(), threading.Event()
+    held = roles.admin.lock(name).acquire()
+    with rukun.Client(roles.address, deadline=NEVER, **options) as client, \
+            rukun.Client(roles.address, token=second,
+                         on_state=lambda _: (is_blocked.set(), may_return.wait())):
+        async def observe():
+            async for leader in rukun.aio.Client(client).election(name).observe():
+                return leader.value
+        for wait in (lambda: client.queue(name).take(wait=None)[0].data,
+                     lambda: client.lock(name).acquire().name,
+                     lambda: next(client.election(name).observe()).value,
+                     lambda: asyncio.run(observe())):
+            threading.Thread(target=lambda wait=wait: results.put(wait()), daemon=True).start()
+        try:
+            assert is_blocked.wait(30)
+            roles.admin.call("token.revoke", name=first.partition(".")[0])
+            wait_until(lambda: client.connection.state == "unavailable", what="the outage")
+            assert pytest.raises(rukun.Unauthorized, client.queue(name).info).value.retryable
+            file.write_text(second)
+            held.release()
+            roles.admin.queue(name).publish(name)
+            with roles.admin.election(name).campaign(name):
+                assert [results.get(timeout=30) for _ in range(4)] == [name] * 4
+        finally:
+            may_return.set()
 
 
 @pytest.mark.parametrize("content, cause", [

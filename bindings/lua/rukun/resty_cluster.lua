@@ -79,10 +79,10 @@ function Cluster:responded(address, header, expected)
         self.own, self.silent_since = other, nil
         return expected ~= id and not (expected:find("^nodes=") and other.nodes >= #self.endpoints)
     end
-    if not self.silent_since or now() < self.silent_since + SILENCE_SECONDS or
-        not is_successor(self, other) then
-        return false
-    end
+    local was_empty_node = self.switches == 0 and #self.endpoints > 1 and self.own.nodes == 1 and
+        other.nodes > 1
+    local is_silent = self.silent_since and now() >= self.silent_since + SILENCE_SECONDS
+    if not was_empty_node and not (is_silent and is_successor(self, other)) then return false end
     self.left[self.own.id] = true
     self.own, self.switches = other, self.switches + 1
     self.silent_since, self.trouble_since = nil, nil

@@ -290,7 +290,9 @@ _rukun.error_factory_use(_factory)
 
 
 def is_outage(error: Error) -> bool:
-    """Whether the cluster was unreachable or had no leader."""
+    """Whether the cluster was unreachable or had no leader, or a new token may still arrive."""
+    if isinstance(error, Unauthorized):
+        return error.retryable
     return isinstance(error, (Unavailable, CannotConnect, OutcomeUnknown, NotLeader, Dropped))
 
 

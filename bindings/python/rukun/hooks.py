@@ -64,10 +64,12 @@ class Hooks:
         self._reported = Connection("connecting")
         if self.on_call is not None:
             _with_on_call[address] = self
-        if self._token is not None or self._on_state is not None:
+        if self._token is not None:
             self._token_requests = 0  # so that a request since the start is not missed
-            _watcher.add(weakref.ref(self), None)
-            _rukun.losses_wake()
+            _token_watcher.add(weakref.ref(self), Hooks.renew_token)
+        if self._on_state is not None:
+            _state_watcher.add(weakref.ref(self), Hooks.report_state)
+        _rukun.losses_wake()
         return handle
 
     def _new_token(self) -> str:
@@ -77,41 +79,41 @@ class Hooks:
             raise TypeError(f"token: the function returned {type(token).__name__}, not str")
         return token
 
-    def _renew_token(self) -> None:
+    def renew_token(self, connection: Connection) -> None:
         requests = _rukun.client_token_requests(self._handle)
-        if requests != self._token_requests:
+        if requests != self._token_requests and connection.state != "closed":
             self._token_requests = requests
             try:
                 _rukun.client_set_token(self._handle, self._new_token())
-            except Exception:
+            except (Exception, SystemExit):
                 log.exception("rukun: cannot get a new token")
 
-    def _report_state(self, connection: Connection) -> None:
+    def report_state(self, connection: Connection) -> None:
         before, self._reported = self._reported, connection
         if self._on_state is not None and \
                 (connection.state, connection.switches) != (before.state, before.switches):
             try:
                 self._on_state(connection)
-            except Exception:
+            except (Exception, SystemExit):
                 log.exception("rukun: on_state failed")
 
-    def run_due(self) -> bool:
+    def run(self, action: Callable[[Hooks, Connection], None]) -> bool:
         """Returns False once the client is closed."""
         connection = Connection(*_rukun.client_connection(self._handle))
-        if self._token is not None and connection.state != "closed":
-            self._renew_token()
-        self._report_state(connection)
+        action(self, connection)
         return connection.state != "closed"
 
 
-def _run_due(subjects: dict[weakref.ref[Hooks], None]) -> None:
-    for reference in list(subjects):
+def _run(subjects: dict[weakref.ref[Hooks], Callable[[Hooks, Connection], None]]) -> None:
+    for reference, action in list(subjects.items()):
         hooks = reference()
-        if hooks is None or not hooks.run_due():
+        if hooks is None or not hooks.run(action):
             subjects.pop(reference, None)
 
 
-_watcher = Watcher("rukun-connection", _run_due)
+# A state callback may block in a call, which must not delay anyone's token.
+_state_watcher, _token_watcher = Watcher("rukun-connection", _run), Watcher("rukun-token", _run)
+_is_in_on_call = contextvars.ContextVar("rukun.is_in_on_call", default=False)
 _with_on_call: weakref.WeakValueDictionary[int, Hooks] = weakref.WeakValueDictionary()
 _contexts: dict[int, contextvars.Context] = {}
 
@@ -134,8 +136,10 @@ def _report_call(address: int, pending: int, operation: str, microseconds: int, 
         return
     call = CallInfo(operation, microseconds / 1e6, code,
                     "done" if code is None else "unknown" if is_unknown else "not_done")
+    context = contextvars.copy_context() if context is None else context
     try:
-        (contextvars.copy_context() if context is None else context).run(hooks.on_call, call)
+        if context.run(_is_in_on_call.set, True).old_value is not True:
+            context.run(hooks.on_call, call)
     except Exception:
         log.exception("rukun: on_call failed")
 

@@ -52,10 +52,15 @@ class Limiter:
 
         wait: None waits forever. Raises RateLimited as soon as the wait cannot be enough."""
         until = self._until(wait)
-        while not (decision := self.take(cost)):
-            for seconds in pauses.slices(self._client, self._pause(decision, until)):
+        while True:
+            try:
+                if decision := self.take(cost):
+                    return decision
+                pause = self._pause(decision, until)
+            except errors.Error as error:
+                pause = self._pause_after(error, until)
+            for seconds in pauses.slices(self._client, pause):
                 time.sleep(seconds)
-        return decision
 
     @staticmethod
     def _decision(response: Mapping[str, Any]) -> Decision:
@@ -75,6 +80,12 @@ class Limiter:
             error.retry_after = denial.retry_after
             raise error
         return min(denial.retry_after + random.uniform(0.001, 0.01), left)
+
+    def _pause_after(self, error: errors.Error, until: float) -> float:
+        """Raises the error unless it is an outage of a cluster that the client has reached."""
+        if errors.is_outage(error) and time.monotonic() < until and self._client.connection.cluster:
+            return 0.1
+        raise error
 
     def __repr__(self) -> str:
         return f"<rukun.Limiter {self._name!r}>"

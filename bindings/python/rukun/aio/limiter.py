@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import asyncio
 
+from .. import errors, pauses
 from .. import limiter as _limiter
-from .. import pauses
 from ..values import Duration
 from .calls import Calls
 
@@ -27,10 +27,15 @@ class Limiter:
 
     async def acquire(self, cost: int = 1, *, wait: Duration | None = None) -> _limiter.Decision:
         until = self._inner._until(wait)
-        while not (decision := await self.take(cost)):
-            for seconds in pauses.slices(self._calls.client, self._inner._pause(decision, until)):
+        while True:
+            try:
+                if decision := await self.take(cost):
+                    return decision
+                pause = self._inner._pause(decision, until)
+            except errors.Error as error:
+                pause = self._inner._pause_after(error, until)
+            for seconds in pauses.slices(self._calls.client, pause):
                 await asyncio.sleep(seconds)
-        return decision
 
     def __repr__(self) -> str:
         return f"<rukun.aio.Limiter {self.name!r}>"

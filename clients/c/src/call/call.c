@@ -431,8 +431,13 @@ enum rk_status rk_call_result(struct rk_call *call, struct rk_arena *arena,
                               struct rk_reply *reply, rukun_error *err)
 {
     enum rk_status status = rk_call_decode(call, arena, reply);
-    if (status == RK_OK)
-        return reply->status == RK_OK ? RK_OK : rk_error_of_reply(err, call, reply);
+    if (status == RK_OK && reply->status == RK_OK) return RK_OK;
+    if (status == RK_OK) {
+        status = rk_error_of_reply(err, call, reply);
+        if (status == RK_EAUTH && err != NULL && err->struct_size >= sizeof(*err))
+            err->retryable = rk_token_may_be_late(call->client);
+        return status;
+    }
     (void)rk_error_set(err, status, "cannot decode the node's response");
     if (call->is_write) rk_error_set_unknown(err);
     return status;

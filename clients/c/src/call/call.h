@@ -254,6 +254,8 @@ void rk_route_closed(struct rk_link *link, const char *why);
 bool rk_route_is_held_back(const struct rk_call *call);
 /* The token is refused: what waits for a node waits for nothing. */
 void rk_route_unauthorized(struct rk_link *link, const char *why);
+/* Whether the call treats a rejected token as an outage. It then keeps the reason. */
+bool rk_route_awaits_token(struct rk_call *call, const char *why);
 
 /* send.c */
 /* What the node would not take is refused here, by name. False: the call is over. */

@@ -147,6 +147,12 @@ static bool retry_rejected(const struct rk_link *link, struct rk_call *call,
     }
 }
 
+/* Only the response to such a call shows that the cluster works. */
+static bool needs_a_quorum(const struct rk_call *call)
+{
+    return call->is_write && call->op != RK_OP_LIMIT_TAKE;
+}
+
 static void take_problem(struct rk_link *link, struct rk_call *call, struct rk_slice body)
 {
     struct rk_arena arena;
@@ -159,7 +165,7 @@ static void take_problem(struct rk_link *link, struct rk_call *call, struct rk_s
     }
     if (reply.outcome != RK_OUTCOME_UNKNOWN && reply.status != RK_EUNKNOWN)
         call->unsure_count--;
-    bool is_write = call->is_write;
+    bool needs_quorum = needs_a_quorum(call);
     if (drop_reason(call, &reply))
         retry(call, true);
     else if (!retry_rejected(link, call, &reply, body))
@@ -170,7 +176,7 @@ static void take_problem(struct rk_link *link, struct rk_call *call, struct rk_s
         rk_health_failed(link, reply.text);
     else if (reply.status == RK_EAUTH && rk_token_can_change(link->client))
         rk_link_close(link, reply.text);
-    else if (is_write && !rk_status_is_outage(reply.status))
+    else if (needs_quorum && !rk_status_is_outage(reply.status))
         rk_health_served(link);
 }
 
@@ -208,7 +214,7 @@ bool rk_route_response(struct rk_link *link, uint64_t id, bool is_problem,
         take_problem(link, call, body);
         return true;
     }
-    if (call->is_write) rk_health_served(link);
+    if (needs_a_quorum(call)) rk_health_served(link);
     if (!wait_out_denial(call, body)) rk_io_answer(call, false, body);
     return true;
 }
@@ -225,8 +231,19 @@ void rk_route_closed(struct rk_link *link, const char *why)
     }
 }
 
+bool rk_route_awaits_token(struct rk_call *call, const char *why)
+{
+    bool outlasts_outages =
+        (call->is_wait && call->op != RK_OP_CACHE_GET) || call->deadline_ms == UINT64_MAX;
+    if (!outlasts_outages || !rk_token_may_be_late(call->client)) return false;
+    call->last_status = RK_EUNAVAILABLE;
+    (void)snprintf(call->last_text, sizeof(call->last_text), "%.200s", why);
+    return true;
+}
+
 static void fail_unauthorized(struct rk_call *call, void *why)
 {
+    if (rk_route_awaits_token(call, *(const char **)why)) return;
     bool is_unknown = call->unsure_count > 0 && call->is_write;
     rk_io_finish(call, is_unknown ? RK_EUNKNOWN : RK_EAUTH, *(const char **)why);
 }

@@ -154,12 +154,14 @@ rukun_status rukun_election_observe(rukun_client *client, const char *election,
     for (;;) {
         status = leader_of(client, name, leader, &own, err);
         if (fence != NULL) *fence = own;
-        if (status != RK_OK && status != RK_ENOENT && !rk_status_is_outage(status))
+        bool is_outage = rk_status_is_outage(status) ||
+                         (status == RK_EAUTH && rk_token_may_be_late(client));
+        if (status != RK_OK && status != RK_ENOENT && !is_outage)
             return (rukun_status)status;
         if (status == RK_OK && own != after) return RUKUN_OK;
         uint64_t waited_ms = rk_now_ms() - started_ms;
         bool is_over = wait_ms != RUKUN_WAIT_FOREVER && waited_ms >= wait_ms;
-        if (is_over && rk_status_is_outage(status)) return (rukun_status)status;
+        if (is_over && is_outage) return (rukun_status)status;
         if (is_over)
             return (rukun_status)rk_error_set(err, RK_ETIMEOUT,
                                               "the leader did not change within %llu ms",

@@ -13,6 +13,8 @@ static void refuse_waiting(struct rk_call *opened)
     rk_list_each_safe (at, &client->calls->queued) {
         struct rk_call *call = RK_CONTAINER(at, struct rk_call, link);
         if (call->session == NULL || call->session[0] != '\0') continue;
+        if (opened->status == RK_EAUTH && rk_route_awaits_token(call, opened->text))
+            continue;
         if (rk_status_is_outage(opened->status)) {
             call->last_status = opened->last_status;
             memcpy(call->last_text, opened->last_text, sizeof(call->last_text));
@@ -22,6 +24,22 @@ static void refuse_waiting(struct rk_call *opened)
             rk_io_finish(call, opened->status, opened->text);
         }
     }
+}
+
+/* (lock) */
+static void lose(struct rukun_client *client)
+{
+    client->session->state = RK_SESSION_LOST;
+    client->session->number++;
+    client->session->safe_until_ms = 0;
+}
+
+/* (lock) Also closes the session in the cluster. */
+static void end(struct rukun_client *client)
+{
+    memcpy(client->session->ended_id, client->session->id,
+           sizeof(client->session->ended_id));
+    lose(client);
 }
 
 static void opened_done(struct rk_call *call, void *context)
@@ -44,7 +62,9 @@ static void opened_done(struct rk_call *call, void *context)
          */
         client->session->safe_until_ms = call->started_ms + rk_lease_safe_ms(reply.ttl_ms);
         client->session->state = RK_SESSION_OPEN;
-        client->session->keepalive_ms = rk_now_ms() + reply.ttl_ms / 3;
+        client->session->keepalive_ms = call->started_ms + reply.ttl_ms / 3;
+        /* After an outage, too little of the lease may be left to renew it in time. */
+        if (rk_now_ms() > call->started_ms + reply.ttl_ms / 2) end(client);
     }
     pthread_mutex_unlock(&client->lock);
     if (!is_open) {
@@ -72,23 +92,13 @@ static enum rk_status open_session(struct rukun_client *client)
     return rk_call_background(client, &request, opened_done, client);
 }
 
-/* (lock) */
-static void lose(struct rukun_client *client)
-{
-    client->session->state = RK_SESSION_LOST;
-    client->session->number++;
-    client->session->safe_until_ms = 0;
-}
-
 /* (lock) Ends a session whose lease is over by this clock. Whoever looks first decides, for
  * good: a lock that was once reported lost never comes back, whatever answer arrives. */
 static void expire(struct rukun_client *client, uint64_t now)
 {
     if (client->session->state != RK_SESSION_OPEN || now < client->session->safe_until_ms)
         return;
-    memcpy(client->session->ended_id, client->session->id,
-           sizeof(client->session->ended_id));
-    lose(client);
+    end(client);
 }
 
 bool rk_session_give(struct rk_call *call)

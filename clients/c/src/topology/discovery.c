@@ -12,7 +12,8 @@
 #define ANSWER_MS       2000
 #define ANSWER_HASTY_MS 500 /* while the name has further addresses */
 #define PAUSE_MS        250
-#define TROUBLE_MS      250 /* after which the endpoints are asked again */
+#define TROUBLE_MS      250  /* after which the endpoints are asked again */
+#define PROBE_MS        5000 /* between two looks for a larger cluster */
 
 struct rk_learner {
     struct rukun_client *client;
@@ -209,7 +210,7 @@ static void reset(struct rk_learner *learner)
     learner->next = NULL;
 }
 
-static void learner_tick(struct rk_learner *learner, uint64_t now)
+static void learner_tick(struct rk_learner *learner, uint64_t now, uint64_t delay_ms)
 {
     if (learner->is_asking || learner->lookup != NULL) return;
     hang_up(learner);
@@ -219,7 +220,7 @@ static void learner_tick(struct rk_learner *learner, uint64_t now)
         rk_discovery_failed(learner->client, learner->address);
         learner->retry_ms = now + PAUSE_MS;
     }
-    if (learner->next == NULL && now >= learner->retry_ms) {
+    if (learner->next == NULL && now >= learner->retry_ms + delay_ms) {
         struct rk_lookup *lookup = NULL;
         learner->retry_ms = now + PAUSE_MS;
         rk_lookup_start(&lookup, learner->client, learner->address, on_found, learner);
@@ -237,8 +238,11 @@ void rk_discovery_tick(struct rukun_client *client, uint64_t now)
     for (uint32_t i = 0; i < discovery->endpoint_count; i++) {
         struct rk_learner *learner = discovery->endpoints[i].learner;
         if (learner == NULL) continue;
-        if (is_needed)
-            learner_tick(learner, now);
+        bool may_show_more =
+            rk_join_is_provisional(client) &&
+            strcmp(discovery->endpoints[i].cluster, client->topology->cluster) != 0;
+        if (is_needed || may_show_more)
+            learner_tick(learner, now, is_needed ? 0 : PROBE_MS);
         else
             reset(learner);
     }

@@ -43,6 +43,8 @@ void rk_discovery_tick(struct rukun_client *client, uint64_t now);
 void rk_discovery_stop(struct rukun_client *client);
 
 /* switching.c */
+/* Whether the client's first cluster may be an empty node that hides a larger cluster. */
+bool rk_join_is_provisional(const struct rukun_client *client);
 /* Returns NULL if a client without a cluster may join this one now, or else the reason. */
 const char *rk_join_objection(const struct rukun_client *client,
                               const struct rk_topology *first);

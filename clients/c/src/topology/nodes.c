@@ -174,6 +174,7 @@ void rk_nodes_tick(struct rukun_client *client, uint64_t now)
         (now >= health->trouble_ms + REFRESH_MIN_MS || any_open(client) == NULL))
         connect_known(client, now);
     if (now < refresh_due(health, now)) return;
+    if (rk_join_is_provisional(client)) connect_known(client, now);
     health->asked_ms = now;
     health->refresh_ms = now + REFRESH_PERIOD_MS;
     for (uint32_t i = 1; i <= transport->link_count; i++) {

@@ -64,10 +64,18 @@ const char *rk_join_objection(const struct rukun_client *client,
     return NULL;
 }
 
+bool rk_join_is_provisional(const struct rukun_client *client)
+{
+    const struct rk_topology *own = client->topology;
+    return own->switches == 0 && own->node_count == 1 &&
+           client->discovery->endpoint_count > 1;
+}
+
 const char *rk_switch_objection(struct rukun_client *client,
                                 const struct rk_topology *other)
 {
     const struct rk_topology *own = client->topology;
+    if (rk_join_is_provisional(client) && other->node_count > 1) return NULL;
     bool is_related = strncmp(own->cluster, other->cluster, ORIGIN_DIGITS) == 0;
     bool is_successor =
         is_related ? other->restored_at != 0 && other->restored_at >= own->restored_at

@@ -141,7 +141,11 @@ static void adopt(struct rukun_client *client, const struct rk_topology *next)
     client->transport->failure.has_cluster = true;
     pthread_mutex_unlock(&client->lock);
     name_links(client);
-    if (is_switch) discovery->on_switch(client);
+    if (!is_switch) return;
+    discovery->on_switch(client);
+    for (uint32_t i = 0; i < client->transport->link_count; i++)
+        if (client->transport->links[i]->state == RK_LINK_READY)
+            rk_link_close(client->transport->links[i], "the client has changed clusters");
 }
 
 static const char *merge(struct rukun_client *client, const char *address,

@@ -80,6 +80,14 @@ bool rk_token_can_change(struct rukun_client *client)
     return client->transport->token.file != NULL || client->on_token_needed != NULL;
 }
 
+bool rk_token_may_be_late(struct rukun_client *client)
+{
+    pthread_mutex_lock(&client->lock);
+    bool has_worked = client->transport->failure.has_cluster;
+    pthread_mutex_unlock(&client->lock);
+    return has_worked && rk_token_can_change(client);
+}
+
 bool rk_token_renew(struct rukun_client *client, uint64_t version)
 {
     struct rk_token *token = &client->transport->token;

@@ -22,6 +22,8 @@ enum rk_status rk_token_init(struct rukun_client *client, const rukun_options *o
 uint64_t rk_token_current(struct rukun_client *client, char out[RK_TOKEN_SIZE]);
 /* Whether the token has a source that can replace it. */
 bool rk_token_can_change(struct rukun_client *client);
+/* Whether a rejected token has worked before and can be replaced. */
+bool rk_token_may_be_late(struct rukun_client *client);
 /* (io) A node has rejected this version. Returns whether there is or may soon be another.
  */
 bool rk_token_renew(struct rukun_client *client, uint64_t version);
