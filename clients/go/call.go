@@ -78,15 +78,16 @@ func (c *Client) send(ctx context.Context, request api.Request, response any, op
 
 // call is a request with the state of its retries. One goroutine uses it at a time.
 type call struct {
-	client  *Client
-	options callOptions
-	request transport.Request
-	target  cluster.Target
-	isWrite bool          // repeating it as a new request could repeat its effect
-	wait    time.Duration // wait_ms, which shrinks with each retry
-	given   commonFields  // the common fields that the caller has set
-	id      *requestID    // nil unless the client numbers the request
-	change  *grantChange  // nil unless the request can change a grant
+	client   *Client
+	options  callOptions
+	request  transport.Request
+	target   cluster.Target
+	isWrite  bool          // repeating it as a new request could repeat its effect
+	isLogged bool          // it goes through the log, so its response shows that the node serves
+	wait     time.Duration // wait_ms, which shrinks with each retry
+	given    commonFields  // the common fields that the caller has set
+	id       *requestID    // nil unless the client numbers the request
+	change   *grantChange  // nil unless the request can change a grant
 
 	started, deadline time.Time
 	sent              time.Time // of the latest attempt
@@ -111,7 +112,8 @@ func (c *Client) newCall(ctx context.Context, request api.Request, options callO
 		return nil, newError(ErrNotFound, "unknown operation %.80q; see api.Operations", method)
 	}
 	k := &call{client: c, options: options, request: transport.Request{Method: method}}
-	k.isWrite = operation.Effect.IsWrite() || method == api.LimitTakeRequest{}.Method()
+	k.isLogged = operation.Effect.IsWrite()
+	k.isWrite = k.isLogged || method == api.LimitTakeRequest{}.Method()
 	if options.timeout == 0 {
 		k.options.timeout = c.config.deadline
 	}

@@ -58,6 +58,7 @@ func (k *call) run(ctx context.Context, response any) *Error {
 		if k.isWrite && k.unsure > 0 {
 			err.Outcome = OutcomeUnknown
 		}
+		err.isTokenLate = err.Code == ErrUnauthorized && k.client.mayGetNewToken()
 		return err
 	}
 	k.unsure = 0
@@ -91,7 +92,7 @@ func (k *call) retry(limits *callLimits) ([]byte, *Error) {
 		route := k.client.cluster.Route(&k.target, waitingSince)
 		delay := cluster.RefreshInterval
 		if route.Rejection != nil {
-			return nil, unauthorizedError(route.Rejection)
+			return nil, k.client.unauthorizedError(route.Rejection)
 		}
 		if route.Conn != nil {
 			reply, err := k.attempt(limits, &route)
@@ -146,8 +147,8 @@ func (k *call) attempt(limits *callLimits, route *cluster.Route) (transport.Repl
 	k.unsure++
 	select {
 	case reply := <-replies:
-		// A node without a quorum also serves reads.
-		if reply.Err == nil && (k.isWrite || cluster.FailsToServe(reply.Problem)) {
+		// A node without a quorum also serves reads, and a node without Redis also serves limit.take.
+		if reply.Err == nil && (k.isLogged || cluster.FailsToServe(reply.Problem)) {
 			k.client.cluster.Responded(route, reply.Problem)
 		}
 		return reply, nil

@@ -5,6 +5,9 @@ import (
 	"time"
 )
 
+// tokenPause is the time between two attempts while the token is late.
+const tokenPause = 200 * time.Millisecond
+
 // waitBudget is the time of a wait for a lock or a message. A long wait takes several requests.
 type waitBudget struct {
 	started  time.Time
@@ -58,15 +61,35 @@ func (k *call) await(ctx context.Context, response any, budget *waitBudget) *Err
 			k.options.timeout = time.Millisecond
 		}
 		err := k.run(ctx, response)
-		if err == nil || budget.isLast || !isOutage(err) {
+		if err == nil || !isOutage(err) || budget.isLast && !(err.isTokenLate && budget.isWaiting()) {
 			return err
+		}
+		if ended := k.client.pauseAfter(ctx, err); ended != nil {
+			return ended
 		}
 		k.wait = fromMillis(budget.next())
 	}
 }
 
-// isOutage reports whether a call reached the client's deadline because no node could serve it.
+// isOutage reports whether a call reached the client's deadline because no node could serve it,
+// or failed because the token is late. A loop that repeats such a call needs pauseAfter.
 func isOutage(err error) bool {
 	known := asError(err)
 	return known != nil && known.cause == nil && known.Code != ErrBusy && isUnanswered(known)
+}
+
+// pauseAfter delays the next attempt if the token is late, because that error comes without waiting
+// for the deadline. It returns an error if ctx ends or the client closes first.
+func (c *Client) pauseAfter(ctx context.Context, outage *Error) *Error {
+	if !outage.isTokenLate {
+		return nil
+	}
+	ended := asError(c.sleep(ctx, tokenPause))
+	if ended == nil {
+		return nil
+	}
+	if ended.Outcome = outage.Outcome; ended.cause == context.DeadlineExceeded {
+		ended.Code, ended.Retryable, ended.Detail = outage.Code, outage.Retryable, outage.Detail
+	}
+	return ended
 }

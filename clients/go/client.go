@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/hex"
-	"strings"
 	"sync"
 	"time"
 
@@ -30,6 +29,8 @@ type Client struct {
 	locks      *lockTable
 	keepalives keepalives
 	notifier   stateNotifier
+	// tokenAdvice says how to replace a rejected token. It is empty if the token is fixed.
+	tokenAdvice string
 
 	closing        chan struct{} // closed when Close starts
 	closeOnce      sync.Once
@@ -61,7 +62,7 @@ func Connect(ctx context.Context, options ...Option) (*Client, error) {
 		return nil, newError(ErrIO, "cannot generate a client ID: %v", err)
 	}
 	c := &Client{
-		config: config, id: "c" + hex.EncodeToString(id[:]),
+		config: config, id: "c" + hex.EncodeToString(id[:]), tokenAdvice: config.token.advice,
 		closing: make(chan struct{}), idle: make(chan struct{}, 1),
 	}
 	c.backgroundCtx, c.stopBackground = context.WithCancel(context.WithValue(context.Background(), backgroundKey{}, c))
@@ -104,7 +105,7 @@ func (c *Client) discover(ctx context.Context) error {
 	case failure.Kind == transport.NoToken:
 		return newError(ErrUnauthorized, "%s", failure.Reason)
 	case failure.Kind == transport.Unauthorized:
-		return unauthorizedError(failure)
+		return c.unauthorizedError(failure)
 	case failure.Kind == transport.Incompatible:
 		return newError(ErrProtocol, "%s", failure.Reason)
 	case final:
@@ -115,13 +116,6 @@ func (c *Client) discover(ctx context.Context) error {
 	err := newError(ErrConnect, "cannot connect within %d ms: %s", time.Since(started).Milliseconds(), failure.Reason)
 	err.cause = ctx.Err()
 	return err
-}
-
-func unauthorizedError(failure *transport.Failure) *Error {
-	if strings.Contains(failure.Reason, "RUKUN_TOKEN") {
-		return newError(ErrUnauthorized, "%s", failure.Reason)
-	}
-	return newError(ErrUnauthorized, "%s; set RUKUN_TOKEN to a valid token", failure.Reason)
 }
 
 // String identifies the client in logs.

@@ -140,8 +140,12 @@ func (c *Consumer) newRequest(o TakeOptions) api.QueueConsumeRequest {
 // awaitVisibility is topicVisibility for a wait, which outlasts an outage.
 func (c *Consumer) awaitVisibility(ctx context.Context, budget *waitBudget) (time.Duration, error) {
 	for {
-		if timeout, err := c.topicVisibility(ctx); !isOutage(err) || !budget.isWaiting() {
+		timeout, err := c.topicVisibility(ctx)
+		if !isOutage(err) || !budget.isWaiting() {
 			return timeout, err
+		}
+		if ended := c.client.pauseAfter(ctx, asError(err)); ended != nil {
+			return 0, ended
 		}
 	}
 }
@@ -234,7 +238,7 @@ func (it *Jobs) Next() bool {
 			if err := it.refresh(job); isLoss(err) {
 				it.fetched = it.fetched[1:]
 			} else if isOutage(err) && budget.isWaiting() {
-				continue
+				_ = it.consumer.client.pauseAfter(it.ctx, asError(err)) // The next round notices an early end.
 			} else if it.err = err; err == nil {
 				it.current, it.fetched = job, it.fetched[1:]
 				return true

@@ -38,6 +38,8 @@ type Error struct {
 	Cycle      []api.ProblemEdge   // who waits for whom, with ErrDeadlock
 
 	cause error
+	// isTokenLate marks a rejected token that its file or function may still replace.
+	isTokenLate bool
 }
 
 func (e *Error) Error() string {

@@ -51,7 +51,7 @@ func (r *runner) persist(ctx context.Context, job *Job, started time.Time, send 
 }
 
 func isTransient(err *Error) bool {
-	return err.Retryable || err.Outcome == OutcomeUnknown || err.Code == ErrBusy || err.Code == ErrFull
+	return err.Retryable || err.isTokenLate || err.Outcome == OutcomeUnknown || err.Code == ErrBusy || err.Code == ErrFull
 }
 
 // timeToSettle returns the timeout of the next call. A stopping worker allows one more deadline.

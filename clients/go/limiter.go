@@ -56,10 +56,16 @@ func (l *Limiter) Take(ctx context.Context, cost int64) (Decision, error) {
 }
 
 // Wait waits until it can take cost tokens. Waiters are served in no particular order. As soon as
-// the deadline of ctx cannot be met, it returns the denial and ErrBusy.
+// the deadline of ctx cannot be met, it returns the denial and ErrBusy. The wait outlasts an outage.
 func (l *Limiter) Wait(ctx context.Context, cost int64) (Decision, error) {
 	for {
 		decision, err := l.Take(ctx, cost)
+		if isOutage(err) {
+			if ended := l.client.pauseAfter(ctx, asError(err)); ended != nil {
+				return decision, ended
+			}
+			continue
+		}
 		if err != nil || decision.Allowed {
 			return decision, err
 		}

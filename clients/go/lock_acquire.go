@@ -274,14 +274,18 @@ func (l *Lock) persist(ctx context.Context, k *call, response any) *Error {
 		if err == nil || !isUnanswered(err) || l.session == nil || l.session.ctx.Err() != nil {
 			return err
 		}
+		if ended := l.table.client.pauseAfter(ctx, err); ended != nil {
+			return ended
+		}
 	}
 }
 
-// isUnanswered reports whether a call ran out of time before the cluster decided on it.
+// isUnanswered reports whether a call ran out of time before the cluster decided on it, or failed
+// because the token is late.
 func isUnanswered(err *Error) bool {
 	switch err.Code {
 	case ErrUnknownOutcome, ErrUnavailable, ErrConnect, ErrBusy:
 		return true
 	}
-	return false
+	return err.isTokenLate
 }

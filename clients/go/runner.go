@@ -97,9 +97,10 @@ func (r *runner) retry(ctx context.Context, what string, isStartup bool, step fu
 		switch {
 		case err == nil || ctx.Err() != nil:
 			return nil
-		case errors.Is(err, ErrClosed) || isStartup && isMisconfiguration(err):
+		case errors.Is(err, ErrClosed) || isStartup && isMisconfiguration(err) && !isOutage(err):
 			return err
-		case isOutage(err): // The step has waited already, and must notice the end of the outage.
+		case isOutage(err) && codeOf(err) != ErrUnauthorized:
+			// The step has waited already, and must notice the end of the outage.
 			pause = pollRetryFirst
 		}
 		r.options.OnError(nil, fmt.Errorf("%s, retrying: %w", what, err))

@@ -68,8 +68,11 @@ func (t *lockTable) prepare(ctx context.Context, needsSession bool, budget *wait
 				err.Code = ErrUnavailable
 			}
 			err.Outcome = OutcomeNotDone // a session that nobody uses just expires
-			if !isOutage(err) || budget.left() <= 0 {
+			if !isOutage(err) || budget.left() <= 0 || err.isTokenLate && !budget.isWaiting() {
 				return nil, err
+			}
+			if ended := t.client.pauseAfter(ctx, err); ended != nil {
+				return nil, ended
 			}
 			started = time.Now()
 		}
@@ -189,7 +192,10 @@ func (t *lockTable) closeSession(s *session, reason string) {
 	t.unclosed = s.id
 	t.client.background(func(ctx context.Context) {
 		// The cluster restarts the TTL after an outage, and would keep the session's locks that long.
-		for t.closeLostSession(ctx) != nil && !t.client.isClosing() {
+		for {
+			if err := t.closeLostSession(ctx); err == nil || t.client.isClosing() || t.client.pauseAfter(ctx, err) != nil {
+				return
+			}
 		}
 	})
 }

@@ -25,8 +25,9 @@ type StateChange struct {
 	State   ClientState
 	Reason  string // for logs; the wording can change between versions
 	Cluster string // the ID of the cluster, or "" if no node has responded yet
-	// Switched means that the client now uses a cluster that was restored from its previous one, or
-	// has replaced it. All earlier locks are lost, and recent writes may be missing.
+	// Switched means that the client now uses a cluster that was restored from its previous one, has
+	// replaced it, or is larger than the one it first joined. All earlier locks are lost, and recent
+	// writes may be missing.
 	Switched bool
 }
 

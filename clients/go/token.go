@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 	"time"
 
 	"rukun.invalid/rukun/internal/secret"
+	"rukun.invalid/rukun/internal/transport"
 )
 
 const (
@@ -29,13 +31,17 @@ func WithTokenFile(path string) Option { return func(c *config) { c.token = toke
 // That can be many times per second during an outage, so the function should cache the token. It is
 // called concurrently, must return when ctx ends, and must not use the client.
 func WithTokenFunc(token func(ctx context.Context) (string, error)) Option {
-	return func(c *config) { c.token = tokenSource{read: token, name: "the WithTokenFunc callback"} }
+	const name = "the WithTokenFunc callback"
+	return func(c *config) {
+		c.token = tokenSource{read: token, name: name, advice: "return a valid token from " + name}
+	}
 }
 
 type tokenSource struct {
-	fixed string
-	read  func(context.Context) (string, error) // nil if the token is fixed
-	name  string                                // what read reads, for error messages
+	fixed  string
+	read   func(context.Context) (string, error) // nil if the token is fixed
+	name   string                                // what read reads, for error messages
+	advice string                                // what to do if a node rejects the token from read
 }
 
 func tokenFromEnvironment() tokenSource {
@@ -47,7 +53,8 @@ func tokenFromEnvironment() tokenSource {
 }
 
 func tokenFile(path string) tokenSource {
-	return tokenSource{name: fmt.Sprintf("the token file %q", path), read: func(context.Context) (string, error) {
+	name, advice := fmt.Sprintf("the token file %q", path), fmt.Sprintf("write a valid token to %q", path)
+	return tokenSource{name: name, advice: advice, read: func(context.Context) (string, error) {
 		file, err := os.Open(path)
 		if err != nil {
 			return "", err
@@ -78,3 +85,16 @@ func (s tokenSource) reader(timeout time.Duration) func(context.Context) (string
 		return token, nil
 	}
 }
+
+func (c *Client) unauthorizedError(failure *transport.Failure) *Error {
+	switch {
+	case c.tokenAdvice != "":
+		return newError(ErrUnauthorized, "%s; %s", failure.Reason, c.tokenAdvice)
+	case strings.Contains(failure.Reason, "RUKUN_TOKEN"):
+		return newError(ErrUnauthorized, "%s", failure.Reason)
+	}
+	return newError(ErrUnauthorized, "%s; set RUKUN_TOKEN to a valid token", failure.Reason)
+}
+
+// mayGetNewToken reports whether the token comes from a file or function that has worked before.
+func (c *Client) mayGetNewToken() bool { return c.tokenAdvice != "" && c.cluster.HasJoined() }

@@ -62,6 +62,9 @@ type Cluster struct {
 	lastContact time.Time       // when a member last had a connection or responded over HTTP
 	left        map[string]bool // the IDs of the clusters that the client has left
 	switched    chan struct{}
+	// isProvisional means that the cluster is the first one, and has always had fewer nodes than
+	// there are endpoints. It may be an empty node at one of them.
+	isProvisional bool
 }
 
 // New returns a cluster that has not been contacted yet.
@@ -132,6 +135,13 @@ func (c *Cluster) Discover(ctx context.Context) (failure *transport.Failure, fin
 		c.mu.Lock()
 	}
 	return nil, false
+}
+
+// HasJoined reports whether a node has ever accepted the client.
+func (c *Cluster) HasJoined() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.topology.id != ""
 }
 
 func (c *Cluster) hasOnlyMismatches() bool {

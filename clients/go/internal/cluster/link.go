@@ -140,7 +140,7 @@ func (c *Cluster) admit(l *link, contact transport.Contact, failure *transport.F
 	defer c.mu.Unlock()
 	if failure == nil && c.ctx.Err() == nil {
 		l.cluster, l.size, l.ip = contact.Info.Cluster, len(contact.Info.Nodes), contact.IP
-		failure = c.join(contact.Info)
+		failure = c.join(l, contact.Info)
 		l.skipIP = failure != nil || !contact.Info.Quorum
 	}
 	l.connecting, l.isUnauthorized = false, failure != nil && failure.Kind == transport.Unauthorized
@@ -151,7 +151,6 @@ func (c *Cluster) admit(l *link, contact transport.Contact, failure *transport.F
 		c.linkFailed(l, failure)
 		return false
 	}
-	defer c.reportSwitch()
 	c.lastContact = time.Now()
 	if contact.Conn == nil {
 		l.retryAt = time.Now().Add(maxDialDelay)

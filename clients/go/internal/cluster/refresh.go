@@ -62,6 +62,9 @@ func (c *Cluster) refresh(inDoubt bool) time.Duration {
 	if inDoubt || !c.hasMember() {
 		c.dialAll()
 	}
+	if !inDoubt && c.isProvisional {
+		c.probeEndpoints()
+	}
 	// The pause grows slowly, so that the end of an election is noticed soon.
 	switch pause := time.Since(c.troubleSince) / 8; {
 	case !c.inTrouble.Load() || pause < RefreshInterval:
@@ -77,6 +80,15 @@ func (c *Cluster) dialAll() {
 	needsHTTP := c.inTrouble.Load() || !c.hasMember()
 	for _, l := range c.links {
 		if l.isAdvertised || l.isEndpoint && (!l.useHTTP || needsHTTP) {
+			c.connect(l)
+		}
+	}
+}
+
+// probeEndpoints looks for a larger cluster at the endpoints that have no connection.
+func (c *Cluster) probeEndpoints() {
+	for _, l := range c.links {
+		if l.isEndpoint {
 			c.connect(l)
 		}
 	}
@@ -105,6 +117,7 @@ func (c *Cluster) merge(info *api.ClusterInfoResponse) bool {
 	if !c.topology.merge(info) {
 		return false
 	}
+	c.isProvisional = c.isProvisional && c.topology.size < len(c.config.Endpoints)
 	for _, l := range c.links {
 		l.isAdvertised = false
 	}

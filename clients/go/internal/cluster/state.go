@@ -82,17 +82,10 @@ func (c *Cluster) endTrouble(node string) {
 	}
 }
 
-// reportSwitch reports a switch that has not coincided with a change of the state.
-func (c *Cluster) reportSwitch() {
-	if c.hasUnreportedSwitch() {
-		c.report(c.status.State, "")
-	}
-}
-
-func (c *Cluster) hasUnreportedSwitch() bool { return c.left[c.status.Cluster] }
-
+// report also reports a switch, even if the state stays the same. The client is in trouble after a
+// switch, so that happens when the new cluster serves it, or when it becomes unavailable.
 func (c *Cluster) report(state State, reason string) {
-	previous, switched := c.status, c.hasUnreportedSwitch() && state != Closed
+	previous, switched := c.status, c.left[c.status.Cluster] && state != Closed
 	if previous.State == Closed || state == previous.State && !switched {
 		return
 	}

@@ -24,7 +24,7 @@ func (c *Cluster) Switched() <-chan struct{} {
 }
 
 // join merges the first document of a contact, or returns why the client rejects that node.
-func (c *Cluster) join(info *api.ClusterInfoResponse) *transport.Failure {
+func (c *Cluster) join(l *link, info *api.ClusterInfoResponse) *transport.Failure {
 	if !isValid(info) {
 		return &transport.Failure{Kind: transport.NotReady, Reason: "the node sent an invalid cluster document"}
 	}
@@ -32,9 +32,10 @@ func (c *Cluster) join(info *api.ClusterInfoResponse) *transport.Failure {
 	case c.topology.id == "" && !c.mayJoin(info):
 		return &transport.Failure{Kind: transport.NotReady, Reason: "the node's cluster has fewer nodes than there are endpoints"}
 	case c.topology.id == "":
-		c.status.Cluster = info.Cluster
+		c.status.Cluster, c.isProvisional = info.Cluster, true
 	case info.Cluster == c.topology.id:
-	case c.mayFollow(info):
+	case c.mayFollow(info) || c.isProvisional && l.isEndpoint && len(info.Nodes) > c.topology.size:
+		c.isProvisional = false
 		c.leaveCluster()
 	default:
 		return &transport.Failure{Kind: transport.NotReady, Reason: "the node belongs to another cluster"}

@@ -51,6 +51,35 @@ func TestWhichClusterTheClientFollows(t *testing.T) {
 	}
 }
 
+func TestOnlyASmallFirstClusterIsLeftForALargerOne(t *testing.T) {
+	one, two, three := clusterOf("a", "1", 0, "p"), clusterOf("b", "1", 0, "q", "r"), clusterOf("c", "1", 0, "x", "y", "z")
+	for name, test := range map[string]struct {
+		joined     []*api.ClusterInfoResponse
+		other      *api.ClusterInfoResponse
+		isEndpoint bool
+		want       bool
+	}{
+		"a larger cluster":           {[]*api.ClusterInfoResponse{one}, two, true, true},
+		"a cluster of the same size": {[]*api.ClusterInfoResponse{one}, clusterOf("b", "1", 0, "q"), true, false},
+		"at another address":         {[]*api.ClusterInfoResponse{one}, two, false, false},
+		"after a switch":             {[]*api.ClusterInfoResponse{one, two}, three, true, false},
+		"after a cluster has shrunk": {[]*api.ClusterInfoResponse{clusterOf("a", "1", 0, "p", "q", "r"), one}, two, true, false},
+	} {
+		c := New(Config{Patience: time.Hour, OnSwitch: func() {}, Endpoints: []transport.Endpoint{{Address: "p"}, {Address: "q"}, {Address: "r"}}})
+		c.lastContact = time.Now()
+		c.mu.Lock()
+		for _, info := range test.joined {
+			if failure := c.join(c.links[0], info); failure != nil {
+				t.Fatalf("%s: %s", name, failure.Reason)
+			}
+		}
+		if got := c.join(&link{isEndpoint: test.isEndpoint}, test.other) == nil; got != test.want {
+			t.Errorf("%s: got %v", name, got)
+		}
+		c.mu.Unlock()
+	}
+}
+
 func TestOnlyEndpointsAndAdvertisedAddressesAreKept(t *testing.T) {
 	c := New(Config{Endpoints: []transport.Endpoint{{Address: "p"}}})
 	c.merge(clusterOf("a", "1", 0, "p", "q", "r"))
