@@ -3,6 +3,7 @@
 import { checkOptions } from "./core/arguments";
 import { now } from "./core/clock";
 import { CallOptions, Core } from "./core/core";
+import { outlast } from "./core/outage";
 import { RukunError } from "./errors";
 import { optionalMs, optionNames, positiveInteger, requiredName, waitMs } from "./fields";
 import { LimitTakeRequest } from "./generated/api";
@@ -66,13 +67,13 @@ export class Limiter {
 
   /**
    * Waits until it can take the tokens. Rejects with `busy` as soon as `waitMs` cannot be enough.
-   * Waiters are served in no particular order.
+   * Waiters are served in no particular order. The wait outlasts an outage.
    */
   async acquire(options: LimiterAcquireOptions = {}): Promise<Decision> {
     checkOptions(options, ACQUIRE_OPTIONS);
     const until = now() + waitMs("waitMs", options.waitMs, Infinity);
     for (;;) {
-      const decision = await this.request(options);
+      const decision = await outlast(this.core, until, options.signal, () => this.request(options));
       if (decision.allowed) return decision;
       const { retryAfterMs } = decision;
       const leftMs = until - now();

@@ -197,3 +197,19 @@ it("follows only a restore or a replacement of a silent cluster, and never retur
   own.merge(replacement);
   assert.equal(succession.follow(own, original, Infinity), undefined);
 });
+
+it("leaves only a small first cluster for a larger one", () => {
+  const document = (cluster: string, hosts: string): ClusterDocument => ({
+    cluster, restoredAt: undefined, membersVersion: 1, groups: [], slots: [],
+    members: [...hosts].map((rpc) => ({ name: rpc, rpc })),
+  });
+  const own = new Topology();
+  own.merge(document("first", "a"));
+  const [small, shrunk] = [new Succession([..."abc"]), new Succession([..."abc"])];
+  shrunk.onMembers(3);
+  for (const succession of [small, shrunk]) succession.onMembers(1);
+  assert.equal(shrunk.preferLarger(own, document("larger", "bc")), undefined);
+  assert.equal(small.preferLarger(own, document("equal", "b")), undefined);
+  assert.match(small.preferLarger(own, document("larger", "bc")) ?? "", /has more nodes than/);
+  assert.equal(small.preferLarger(own, document("largest", "xyz")), undefined);
+});

@@ -14,14 +14,14 @@ import { Health } from "./health";
 import type { StateChange } from "./hooks";
 import type { Settings } from "./options";
 import { Succession } from "./succession";
+import { timing } from "./timing";
 import { currentToken, withAdvice } from "./token";
 import { Topology } from "./topology";
 
-/** The time between refreshes of the topology: its range while in trouble, and otherwise. */
+/** The range of the time between refreshes of the topology while in trouble. */
 const REFRESH_FIRST_MS = 40;
 const REFRESH_TROUBLED_MS = 500;
 const REFRESH_GROWTH = 1.5;
-const REFRESH_PERIOD_MS = 5000;
 /** If the leader is unreachable for this long, another node forwards the requests. */
 const FORWARD_AFTER_MS = 500;
 const REFRESH_FORWARDING_MS = 1000;
@@ -33,6 +33,8 @@ export interface CallHandler {
   onConnectionLost(call: Call, why: string): void;
   onUnauthorized(why: string): void;
   onStateChange(change: StateChange): void;
+  /** The client has left its cluster for another one. */
+  onSwitch(why: string): void;
   /** The topology or the set of connections has changed. */
   onChange(): void;
 }
@@ -70,8 +72,8 @@ export class Cluster implements LinkOwner {
 
   constructor(readonly settings: Settings, private readonly calls: CallHandler) {
     this.dialer = new Dialer(settings.tls && new Credentials(settings.tls));
-    this.health = new Health((state, reason) => calls.onStateChange(
-      { state, reason, clusterId: this.topology.cluster || undefined, isSwitch: false }));
+    this.health = new Health((state, reason, isSwitch) => calls.onStateChange(
+      { state, reason, clusterId: this.topology.cluster || undefined, isSwitch }));
     this.succession = new Succession(settings.endpoints.map(({ address }) => address));
     for (const { address, protocol } of settings.endpoints) {
       Object.assign(this.linkTo(address), { protocol, isEndpoint: true });
@@ -158,6 +160,7 @@ export class Cluster implements LinkOwner {
     const problem = this.topology.update(document, from);
     if (problem !== undefined || this.isClosed) return problem;
     this.succession.contactAt = now();
+    this.succession.onMembers(this.topology.members.size);
     for (const { rpc } of this.topology.members.values()) this.linkTo(rpc).protocol = "rpc";
     this.reindex();
     return undefined;
@@ -210,9 +213,10 @@ export class Cluster implements LinkOwner {
   onResponse(
     call: Call, problem: Problem | undefined, result: unknown, from: Connection, link: Link,
   ): void {
-    // A node without a quorum also serves reads.
-    if (problem) this.assessProblem(link, problem, call.isWrite);
-    else if (call.isWrite) this.assessQuorum(link, true);
+    // A node without a quorum also serves reads, and a node without Redis also serves limit.take.
+    const isLogged = call.info.isWrite;
+    if (problem) this.assessProblem(link, problem, isLogged);
+    else if (isLogged) this.assessQuorum(link, true);
     else if (call.method === "cluster.info") this.assessQuorum(link, reportsQuorum(result));
     this.calls.onResponse(call, problem, result, from);
   }
@@ -230,11 +234,12 @@ export class Cluster implements LinkOwner {
     }
     if (!topology.isKnown || document.cluster === topology.cluster) return undefined;
     const hasMember = this.connections.some(({ node }) => topology.members.has(node));
-    const reason = hasMember ? undefined : succession.follow(topology, document, now());
+    const reason = (from.isEndpoint ? succession.preferLarger(topology, document) : undefined) ??
+      (hasMember ? undefined : succession.follow(topology, document, now()));
     if (reason === undefined) return "the node belongs to another cluster";
     for (const connection of this.connections) connection.close(reason);
-    this.calls.onStateChange(
-      { state: health.state, reason, clusterId: document.cluster, isSwitch: true });
+    health.onSwitch(reason);
+    this.calls.onSwitch(reason);
     this.events?.onSwitch(reason);
     return undefined;
   }
@@ -258,10 +263,10 @@ export class Cluster implements LinkOwner {
     }
   }
 
-  private assessProblem(link: Link, problem: Problem, isWrite: boolean): void {
+  private assessProblem(link: Link, problem: Problem, isLogged: boolean): void {
     const { code } = problem;
     if (code === "unavailable" || code === "unknown_outcome") link.onNotServed();
-    else if (isWrite && code !== "not_leader") this.assessQuorum(link, true);
+    else if (isLogged && code !== "not_leader") this.assessQuorum(link, true);
     if (code === "unavailable") this.trouble(`${link.connection?.node}: ${problemText(problem)}`);
   }
 
@@ -331,7 +336,7 @@ export class Cluster implements LinkOwner {
 
   private refresh(time: number): void {
     const { isTroubled } = this.health;
-    this.refresher.set(time + (isTroubled ? this.pauseMs : REFRESH_PERIOD_MS));
+    this.refresher.set(time + (isTroubled ? this.pauseMs : timing.refreshMs));
     this.pauseMs = Math.min(this.pauseMs * REFRESH_GROWTH, REFRESH_TROUBLED_MS);
     this.rotation++;
     this.reindex();
@@ -345,7 +350,8 @@ export class Cluster implements LinkOwner {
     // A partitioned node reports an old topology, so in doubt the client connects to all nodes.
     const dialsAll = isTroubled || !this.ready.some((link) => this.isMember(link));
     for (const link of links) {
-      if (dialsAll || (this.isInDoubt && link.protocol === "rpc")) link.connect(time);
+      const isProbed = link.isEndpoint && this.succession.isProvisional;
+      if (dialsAll || isProbed || (this.isInDoubt && link.protocol === "rpc")) link.connect(time);
     }
     this.isInDoubt = false;
   }

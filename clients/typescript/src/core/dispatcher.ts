@@ -14,6 +14,7 @@ import { callHook, CallReport, Hook, StateChange } from "./hooks";
 import { ProcessAnchor } from "./lifetime";
 import { Opaque } from "./opaque";
 import type { Settings } from "./options";
+import { markLateToken, TOKEN_PAUSE_MS } from "./outage";
 import { Positions } from "./positions";
 import { delay, nextIteration } from "./timers";
 
@@ -192,15 +193,20 @@ export class Dispatcher extends Opaque implements Core, CallHandler {
   }
 
   onUnauthorized(why: string): void {
-    for (const call of this.queued) this.fail(call, new RukunError("unauthorized", why));
+    for (const call of this.queued) this.rejectToken(call, new RukunError("unauthorized", why));
+  }
+
+  onSwitch(why: string): void {
+    this.positions.clear();
+    for (const call of this.calls) {
+      if (!call.hasSession) continue;
+      this.fail(call, new RukunError("session_expired", `the session is lost: ${why}`));
+    }
   }
 
   onStateChange(change: StateChange): void {
-    if (change.isSwitch) this.positions.clear();
     for (const call of this.calls) {
-      if (change.isSwitch && call.hasSession) {
-        this.fail(call, new RukunError("session_expired", `the session is lost: ${change.reason}`));
-      } else if (change.state === "unavailable" && call.hasFallback) {
+      if (change.state === "unavailable" && call.hasFallback) {
         this.abandon(call, this.unavailableError());
       }
     }
@@ -313,7 +319,19 @@ export class Dispatcher extends Opaque implements Core, CallHandler {
     const isReplaced = await this.cluster.replaceToken(from);
     if (!this.calls.has(call)) return;
     if (isReplaced) this.enqueue(call, now() + backoffMs(call));
-    else this.fail(call, error);
+    else this.rejectToken(call, error);
+  }
+
+  /** If the token may be late, releases and other background requests keep trying. */
+  private rejectToken(call: Call, error: RukunError): void {
+    const isLate = typeof this.settings.token === "object" && this.cluster.topology.isKnown;
+    if (!isLate || this.state !== "open") return this.fail(call, error);
+    markLateToken(error);
+    // The callers that wait for a session decide whether to try again.
+    const continues = call.lingerMs > 0 || (call.isBackground && call.method !== "session.open");
+    if (!continues) return this.fail(call, error);
+    if (!call.isBackground) this.abandon(call, error);
+    this.enqueue(call, now() + TOKEN_PAUSE_MS);
   }
 
   /** Returns the time of the next attempt, or undefined if the error is final. */

@@ -13,9 +13,13 @@ export class Health {
   /** How often the client has become unavailable. */
   outages = 0;
   private troubledSince = now();
+  /** The reason for a switch that has not been reported yet. */
+  private switchReason: string | undefined;
   private readonly alarm = new Alarm((time) => this.check(time));
 
-  constructor(private readonly onChange: (state: ClientState, reason: string) => void) {
+  constructor(
+    private readonly onChange: (state: ClientState, reason: string, isSwitch: boolean) => void,
+  ) {
     this.check(this.troubledSince);
   }
 
@@ -34,7 +38,13 @@ export class Health {
     this.enter("connected", `${node} is serving requests`);
   }
 
+  /** A switch is reported when the new cluster serves the client, or when the state changes. */
+  onSwitch(reason: string): void {
+    this.switchReason = reason;
+  }
+
   close(): void {
+    this.switchReason = undefined;
     this.alarm.stop();
     this.enter("closed", "client is closed");
   }
@@ -47,9 +57,12 @@ export class Health {
   }
 
   private enter(state: ClientState, reason: string): void {
-    if (this.state === state || this.state === "closed") return;
+    const { switchReason } = this;
+    const endsSwitch = state === "connected" && switchReason !== undefined;
+    if ((this.state === state && !endsSwitch) || this.state === "closed") return;
     this.state = state;
+    this.switchReason = undefined;
     if (state === "unavailable") this.outages++;
-    this.onChange(state, reason);
+    this.onChange(state, switchReason ?? reason, switchReason !== undefined);
   }
 }

@@ -18,8 +18,8 @@ export interface StateChange {
   /** The ID of the client's cluster. Undefined until a node has responded. */
   clusterId: string | undefined;
   /**
-   * Whether the client has switched to a restored or replacement cluster, and lost all its locks.
-   * A switch is reported even if the state stays the same.
+   * Whether the client has switched to a restored, replacement or larger cluster, and lost all its
+   * locks. A switch is reported even if the state stays the same.
    */
   isSwitch: boolean;
 }

@@ -5,11 +5,24 @@ import { now } from "./clock";
 import type { Core } from "./core";
 
 const PAUSE_MS = 20;
+/** A rejected token fails a request at once, so the pause after it is longer. */
+export const TOKEN_PAUSE_MS = 200;
 
-/** Whether a request ran out of time because the cluster did not serve it. */
+const lateTokens = new WeakSet<RukunError>();
+
+/** Records that a file or callback that has worked before may still replace the rejected token. */
+export function markLateToken(error: RukunError): void {
+  lateTokens.add(error);
+}
+
+export function isLateToken(error: unknown): boolean {
+  return isRukunError(error) && lateTokens.has(error);
+}
+
+/** Whether the cluster did not serve a request in time, or the token is late. */
 export function isOutage(error: unknown): error is RukunError {
-  return isRukunError(error) &&
-    (error.code === "unavailable" || error.code === "connect" || error.code === "unknown_outcome");
+  return isRukunError(error) && (isLateToken(error) ||
+    error.code === "unavailable" || error.code === "connect" || error.code === "unknown_outcome");
 }
 
 /** Pauses before another attempt after an outage. Throws any other error, and any at `until`. */
@@ -17,7 +30,7 @@ export async function pauseOrThrow(
   core: Core, error: unknown, until: number, signal: AbortSignal | undefined,
 ): Promise<void> {
   if (!isOutage(error) || now() + PAUSE_MS >= until) throw error;
-  await core.sleep(PAUSE_MS, signal);
+  await core.sleep(Math.min(isLateToken(error) ? TOKEN_PAUSE_MS : PAUSE_MS, until - now()), signal);
 }
 
 /** Repeats an attempt that fails because of an outage, until the time `until`. */

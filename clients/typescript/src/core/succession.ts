@@ -15,6 +15,11 @@ type Own = Pick<Topology, "cluster" | "restoredAt" | "members">;
 export class Succession {
   /** When a member of the client's cluster last had a connection or responded. */
   contactAt = -Infinity;
+  /**
+   * Whether the cluster is the client's first, and has always had fewer nodes than there are
+   * endpoints. It may then be an empty node at one of them.
+   */
+  isProvisional = true;
   /** The cluster that responded last at each endpoint. */
   private readonly responders: Map<string, string | undefined>;
   /** The number of its nodes; 0 if the endpoint has only failed. */
@@ -36,6 +41,11 @@ export class Succession {
     if (this.responders.has(address) && !this.sizes.has(address)) this.sizes.set(address, 0);
   }
 
+  /** Records the number of nodes in the client's cluster. */
+  onMembers(count: number): void {
+    if (count >= this.responders.size) this.isProvisional = false;
+  }
+
   /**
    * Whether a new client takes this cluster. One with fewer nodes than the client has endpoints may
    * be an empty node at one of them, so the others get the chance to show a larger one.
@@ -54,7 +64,17 @@ export class Succession {
     if (time - this.contactAt < timing.switchMs || this.left.has(other.cluster)) return undefined;
     const relation = isRestore(own, other) ? "was restored from a backup of" :
       this.isReplacement(own, other) ? "has replaced" : undefined;
-    if (relation === undefined) return undefined;
+    return relation && this.leave(own, other, relation);
+  }
+
+  /** Like `follow`, for a larger cluster at an endpoint. The client's own need not be silent. */
+  preferLarger(own: Own, other: ClusterDocument): string | undefined {
+    const isLarger = this.isProvisional && other.members.length > own.members.size;
+    return isLarger ? this.leave(own, other, "has more nodes than") : undefined;
+  }
+
+  private leave(own: Own, other: ClusterDocument, relation: string): string {
+    this.isProvisional = false;
     this.left.add(own.cluster);
     return `cluster ${other.cluster} ${relation} cluster ${own.cluster}`;
   }

@@ -8,4 +8,6 @@ export const timing = {
   leaveMaxMs: 4000,
   /** How long the client's cluster must have been out of reach before it follows another one. */
   switchMs: 2000,
+  /** The time between refreshes of the topology while the client is not in trouble. */
+  refreshMs: 5000,
 };

@@ -5,7 +5,7 @@ import { checkOptions, checkSignal, milliseconds } from "../core/arguments";
 import type { Call } from "../core/call";
 import { now } from "../core/clock";
 import { RequestOptions, WAIT_MAX_MS } from "../core/core";
-import { isOutage } from "../core/outage";
+import { isLateToken, isOutage, pauseOrThrow } from "../core/outage";
 import { closedError, isRukunError, RukunError, withUnknownOutcome } from "../errors";
 import type { LockAcquireRequest, LockAcquireResponse } from "../generated/api";
 import { grantKey, Hold } from "./hold";
@@ -73,7 +73,8 @@ export class Acquisition {
         if (request.lease_ms === undefined) {
           this.session = sessions.current(time);
           while (!this.session) {
-            await sessions.open(deadlineAt - time, this.options.signal);
+            await sessions.open(deadlineAt - time, this.options.signal)
+              .catch((error) => this.pauseOrThrow(error));
             this.session = sessions.current(time = now());
           }
           request.session = this.session.id;
@@ -97,8 +98,9 @@ export class Acquisition {
         } catch (error) {
           const cleanup = this.cleanUp(call, error);
           if (isRukunError(error, "wait_timeout") && leftMs > WAIT_MAX_MS) continue;
-          if (this.canWaitAfter(error) && await this.isCleanedUp(cleanup)) continue;
-          throw error;
+          if (!this.canWaitAfter(error) || !await this.isCleanedUp(cleanup)) throw error;
+          if (isLateToken(error)) await this.pauseOrThrow(error);
+          continue;
         } finally {
           this.session?.acquires.delete(call as Call);
           if (change) ledger.end(change);
@@ -131,6 +133,10 @@ export class Acquisition {
 
   private canWaitAfter(error: unknown): boolean {
     return (isOutage(error) || isRukunError(error, "session_expired")) && this.isWaiting;
+  }
+
+  private pauseOrThrow(error: unknown): Promise<void> {
+    return pauseOrThrow(this.locks.dispatcher, error, this.until, this.options.signal);
   }
 
   private endSession(): void {

@@ -5,7 +5,7 @@ import type { Call } from "../core/call";
 import { Alarm, now } from "../core/clock";
 import { ignore } from "../core/core";
 import type { Dispatcher } from "../core/dispatcher";
-import { isOutage } from "../core/outage";
+import { isLateToken, isOutage, markLateToken } from "../core/outage";
 import { isRukunError, RukunError } from "../errors";
 
 /** A keepalive is sent this many times per TTL. */
@@ -126,9 +126,11 @@ export class Sessions {
       if (!isRukunError(error)) throw error;
       const { code, message, node } = error;
       this.openFailure = message;
-      if (isOutage(error)) return;
+      if (isOutage(error) && !isLateToken(error)) return;
       // The outcome is "not_done" in any case, because the callers have not requested their locks.
-      throw new RukunError(code, message, { node });
+      const failure = new RukunError(code, message, { node });
+      if (isLateToken(error)) markLateToken(failure);
+      throw failure;
     } finally {
       this.opening = undefined;
     }

@@ -3,7 +3,7 @@
 import { onAbort } from "../core/abort";
 import { now } from "../core/clock";
 import { ignore } from "../core/core";
-import { isOutage } from "../core/outage";
+import { isLateToken, isOutage } from "../core/outage";
 import { clearTimeout, setTimeout } from "../core/timers";
 import { isRukunError } from "../errors";
 import { Job } from "./job";
@@ -85,10 +85,11 @@ export class Worker<T> implements Settler {
       } catch (error) {
         if (signal.aborted) return;
         // At first, such an error means a wrong argument or a missing permission.
-        if (!this.hasPolled && !(isRukunError(error) && error.retryable)) return this.fail(error);
+        const mayPass = isLateToken(error) || (isRukunError(error) && error.retryable);
+        if (!this.hasPolled && !mayPass) return this.fail(error);
         void this.report(error);
         // The poll has waited already, and a long pause would delay the recovery.
-        if (isOutage(error)) pauseMs = RETRY_FIRST_MS;
+        if (isOutage(error) && !isLateToken(error)) pauseMs = RETRY_FIRST_MS;
         await this.source.core.sleep(pauseMs, signal).catch(ignore);
         pauseMs = Math.min(pauseMs * 2, RETRY_MAX_MS);
       }
