@@ -42,9 +42,11 @@ func TestAClientLeavesAnEmptyNodeForALargerCluster(t *testing.T) {
 		rukun.WithStateCallback(func(change rukun.StateChange) { changes <- change }))
 	equal(t, receive(t, changes).Cluster, "empty")
 	held := f.lock(client, 1)
-	time.Sleep(1500 * time.Millisecond) // the first attempt to reach the other endpoint ends
+	time.Sleep(1500 * time.Millisecond) // the first attempt ends, and the client suspects an HTTP port
 	f.frozen.Store(-1)
+	resumed := time.Now()
 	change := receive(t, changes)
+	equal(t, time.Since(resumed) < 7500*time.Millisecond, true) // it has not needed a second refresh
 	equal(t, change, rukun.StateChange{State: rukun.ClientConnected, Reason: change.Reason, Cluster: "false", Switched: true})
 	equal(t, held.State(), rukun.StateLost)
 }

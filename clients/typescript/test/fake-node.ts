@@ -136,7 +136,8 @@ export class FakeNode {
   }
 
   private receive(socket: Socket, frame: unknown): void {
-    if ((frame as unknown[])[0] === 2) {
+    if (!Array.isArray(frame)) return void socket.destroy(); // Such as an HTTP request.
+    if (frame[0] === 2) {
       const [, method, [parameter]] = frame as [2, string, [unknown]];
       this.notifications.push({ method, parameter });
       return;

@@ -196,3 +196,15 @@ describe("waits", { concurrency: true }, () => {
     assert.equal(await value, "other");
   });
 });
+
+it("one refresh finds a larger cluster at an endpoint that had stalled", async (t) => {
+  timing.refreshMs = 4000;
+  const [empty, real, endpoints] = await emptyAndReal(t);
+  Object.assign(real, { isFrozen: true }).up();
+  const [, changes] = await watch(t, empty, { endpoints });
+  const joined = performance.now();
+  await sleep(1500); // The first attempt ends, and the client suspects an HTTP port.
+  real.isFrozen = false;
+  await until(() => changes.length > 0);
+  assert.deepEqual([changes[0].isSwitch, performance.now() - joined < 7500], [true, true]);
+});

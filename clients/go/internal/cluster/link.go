@@ -30,6 +30,7 @@ type link struct {
 	size           int       // the number of its nodes
 	isUnauthorized bool      // the last attempt ended with a rejected token
 	ip             string    // the IP address that last responded
+	isProbe        bool      // the attempt looks for a larger cluster, and tries the other protocol next
 	skipIP         bool      // the next attempt starts with another IP address
 
 	failing atomic.Bool // conn fails to serve; it changes only under Cluster.mu
@@ -143,12 +144,18 @@ func (c *Cluster) admit(l *link, contact transport.Contact, failure *transport.F
 		failure = c.join(l, contact.Info)
 		l.skipIP = failure != nil || !contact.Info.Quorum
 	}
+	isProbe := l.isProbe
+	l.isProbe = false
 	l.connecting, l.isUnauthorized = false, failure != nil && failure.Kind == transport.Unauthorized
 	if c.ctx.Err() != nil {
 		return false
 	}
 	if failure != nil {
 		c.linkFailed(l, failure)
+		// A node that had stalled looks like a port of the other protocol.
+		if isProbe && failure.Kind == transport.WrongProtocol {
+			c.after(time.Until(l.retryAt), func() { c.connect(l) })
+		}
 		return false
 	}
 	c.lastContact = time.Now()

@@ -88,7 +88,8 @@ func (c *Cluster) dialAll() {
 // probeEndpoints looks for a larger cluster at the endpoints that have no connection.
 func (c *Cluster) probeEndpoints() {
 	for _, l := range c.links {
-		if l.isEndpoint {
+		if l.isEndpoint && l.conn == nil {
+			l.isProbe = true
 			c.connect(l)
 		}
 	}

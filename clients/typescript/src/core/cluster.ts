@@ -350,8 +350,8 @@ export class Cluster implements LinkOwner {
     // A partitioned node reports an old topology, so in doubt the client connects to all nodes.
     const dialsAll = isTroubled || !this.ready.some((link) => this.isMember(link));
     for (const link of links) {
-      const isProbed = link.isEndpoint && this.succession.isProvisional;
-      if (dialsAll || isProbed || (this.isInDoubt && link.protocol === "rpc")) link.connect(time);
+      if (dialsAll || (this.isInDoubt && link.protocol === "rpc")) link.connect(time);
+      else if (link.isEndpoint && this.succession.isProvisional) link.probe(time);
     }
     this.isInDoubt = false;
   }

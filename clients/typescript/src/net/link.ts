@@ -72,6 +72,7 @@ export class Link {
   private ip: string | undefined;
   private leftIp: string | undefined;
   private isClosed = false;
+  private isProbing = false;
   private hasSpokenRpc = false;
   private retryAt = 0;
   private failures = 0;
@@ -100,6 +101,13 @@ export class Link {
     this.isDialing = true;
     this.downSince ??= time;
     this.dial().then((greeting) => this.dialed(greeting), (failure) => this.failed(failure));
+  }
+
+  /** Like `connect`, but tries both protocols. A stalled node looks like a port of the other one. */
+  probe(time: number): void {
+    if (this.connection || this.isDialing) return;
+    this.isProbing = true;
+    this.connect(time);
   }
 
   /** Records a sign that the node works. */
@@ -186,7 +194,7 @@ export class Link {
     if (connection?.isClosed) {
       return this.failed(new DialError("unreachable", "connection closed by the node"));
     }
-    this.isDialing = false;
+    this.isDialing = this.isProbing = false;
     this.isUnauthorized = false;
     this.mismatches = 0;
     if (connection) this.adopt(connection);
@@ -217,7 +225,8 @@ export class Link {
 
   private failed(failure: DialFailure): void {
     const kind = failure instanceof DialError ? failure.kind : undefined;
-    this.isDialing = false;
+    const triesAgain = this.isProbing && kind === "other_protocol";
+    this.isDialing = this.isProbing = false;
     this.isUnauthorized = kind === "unauthorized";
     this.mismatches = kind === "tls_mismatch" ? this.mismatches + 1 : 0;
     if (kind === "other_protocol" && this.isEndpoint && !this.hasSpokenRpc) {
@@ -225,6 +234,7 @@ export class Link {
     }
     this.backOff();
     this.owner.onDialFailed(this, failure);
+    if (triesAgain) this.connect(this.retryAt);
   }
 
   private backOff(): void {
