@@ -21,6 +21,7 @@ BATCHED_EXTEND = ("bindings/test_python_queue.py",
 DROPPED_LOCK = ("the releases contradict each other: 0.2.0 keeps a lock whose object was dropped, "
                 "and the SDK now warns about it")
 LOST_GRANT = "a wrong result: the acquisition returned a lock that was already lost, and now fails"
+CONNECTOR = "patches the private code that opened a lazy client; opening no longer blocks"
 DROPPED_LUA_LOCK = ("bindings/test_lua_layer.py", ' and released.count("forgotten") == 1', "")
 
 #: (file, old text, new text). An edit keeps the rest of a test in force.
@@ -57,6 +58,9 @@ EDITS: dict[str, list[tuple[str, str, str]]] = {
         ("bindings/test_python_worker.py", '"started", job.data', '"started " + job.data'),
         # See LOST_GRANT.
         ("../clients/go/lock_test.go", "func TestALossThatOvertakes", "func aLossThatOvertakes"),
+        # See CONNECTOR.
+        ("bindings/test_python_lazy.py", "from rukun import connecting\n", ""),
+        ("frameworks/django_project/cache_scenarios.py", "1 <= len(attempts)", "len(attempts)"),
     ],
 }
 
@@ -75,5 +79,8 @@ EXPECTED_FAILURES: dict[str, dict[str, str]] = {
     "2f6f8116": {
         "bindings/test_python_lost.py::test_a_loss_before_the_answer": LOST_GRANT,
         "bindings/test_safe_time.py::test_a_grant_with_a_release_in_flight_is_not_safe": LOST_GRANT,
+        "bindings/test_python_lazy.py::test_threads_share_a_failure": CONNECTOR,
+        "bindings/test_python_lazy.py::test_a_waiter_keeps_its_deadline_and_close_ends_the_attempt":
+            CONNECTOR,
     },
 }

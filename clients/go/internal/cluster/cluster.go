@@ -62,8 +62,8 @@ type Cluster struct {
 	lastContact time.Time       // when a member last had a connection or responded over HTTP
 	left        map[string]bool // the IDs of the clusters that the client has left
 	switched    chan struct{}
-	// isProvisional means that the cluster is the first one, and has always had fewer nodes than
-	// there are endpoints. It may be an empty node at one of them.
+	// isProvisional means that the cluster is the first one, and has always had a single node although
+	// there are several endpoints. It may be an empty node at one of them.
 	isProvisional bool
 }
 

@@ -118,7 +118,7 @@ func (c *Cluster) merge(info *api.ClusterInfoResponse) bool {
 	if !c.topology.merge(info) {
 		return false
 	}
-	c.isProvisional = c.isProvisional && c.topology.size < len(c.config.Endpoints)
+	c.isProvisional = c.isProvisional && c.topology.size == 1 && len(c.config.Endpoints) > 1
 	for _, l := range c.links {
 		l.isAdvertised = false
 	}

@@ -16,8 +16,8 @@ export class Succession {
   /** When a member of the client's cluster last had a connection or responded. */
   contactAt = -Infinity;
   /**
-   * Whether the cluster is the client's first, and has always had fewer nodes than there are
-   * endpoints. It may then be an empty node at one of them.
+   * Whether the cluster is the client's first, and has always had a single node although there are
+   * several endpoints. It may then be an empty node at one of them.
    */
   isProvisional = true;
   /** The cluster that responded last at each endpoint. */
@@ -43,7 +43,7 @@ export class Succession {
 
   /** Records the number of nodes in the client's cluster. */
   onMembers(count: number): void {
-    if (count >= this.responders.size) this.isProvisional = false;
+    if (count > 1 || this.responders.size === 1) this.isProvisional = false;
   }
 
   /**
