@@ -16,6 +16,8 @@
 -- Of a call that may make a topic two more may follow: see is_as_told.
 -- ARGV: 1 operation, 2 whether the topic holds dead letters, 3 size of the prefix,
 -- 4 channel, 5 client or '', 6 seq, 7 first_unanswered, 8 how long the answer is kept.
+-- ARGV[3] may continue with ' <valid until>' and '+<rest of the grace period> <its ID>': see
+-- store_grace.c.
 -- Answers: status, time in us, whether a topic is to be listed, then what the operation
 -- says; of a refusal field, text and a number. Status 1: the topic has to be listed first;
 -- 2: Redis holds, or held when the topic was made, another history than the node knows;
@@ -102,7 +104,7 @@ end
 
 -- The topic without its extension. Only read: it may be absent.
 local function topic_read(base, is_dead)
-    local prefix = tonumber(ARGV[3])
+    local prefix = ARGV[3]:match('^%d+') + 0
     local values = call('HMGET', base .. ':info', unpack(FIELDS))
     local topic = {
         base = base, is_dead = is_dead, changed = {}, is_absent = not values[3],

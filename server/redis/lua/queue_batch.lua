@@ -221,6 +221,7 @@ local function hand_out(a, last, response, ids, states, until_ms, published)
 end
 
 function fast.consume(a, last)
+    if a[3]:find('+', 1, true) then return nil end -- a grace period
     local base, max = a[last + 1], a[9] + 0
     local info = base .. ':info'
     local number, poppable, delivered, paused, visibility_ms, keep, jobs, levels, extended =

@@ -74,7 +74,7 @@ local function hand_out(topic, m, visibility_ms)
     end
     if has_details then m.first_at = m.first_at or now end
     m.place, m.state = '-', 'F'
-    timer_set(topic, m, now + visibility_ms)
+    visibility_set(topic, m, visibility_ms)
     call('HSET', topic.flight, m.id,
         format('attempt=%.0f until=%.0f consumer=', m.attempt, now + visibility_ms) .. arg(4))
     message_save(topic, m)

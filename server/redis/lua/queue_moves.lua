@@ -152,6 +152,39 @@ local function backoff_ms(topic, m)
     return math.min(delay, topic.retry_max_ms)
 end
 
+-- The visibility timeout of a delivery starts. One that starts in a grace period needs no grace.
+local function visibility_set(topic, m, ms)
+    timer_set(topic, m, now + ms)
+    if ms == 0 then topic.expires_now = true end
+    if not ARGV[3]:find('+', 1, true) then return end
+    local left_ms, id = ARGV[3]:match('%+(%d+) (%d+)')
+    call('HSET', topic.base .. ':fresh', m.id, id)
+    call('PEXPIRE', topic.base .. ':fresh', keep_ms(left_ms + 1000))
+end
+
+local function flight_renew(topic, m, at)
+    local known = call('HGET', topic.flight, m.id)
+    local consumer = known and known:match('consumer=.*$') or 'consumer='
+    call('HSET', topic.flight, m.id, format('attempt=%.0f until=%.0f ', m.attempt, at) .. consumer)
+end
+
+-- A visibility timeout ran out. If an outage may have kept the consumer from acking, the timer
+-- moves to the end of the grace period. An outdated request waits for the node's next heartbeat.
+local function visibility_end(topic, m, at)
+    local valid_until, left_ms, id = ARGV[3]:match(' (%d+)%+?(%d*) ?(%d*)')
+    local wait_ms = tonumber(left_ms or '') or 0
+    if topic.expires_now and at == now then
+        wait_ms = 0
+    elseif valid_until and now > valid_until + 0 then
+        wait_ms = math.max(wait_ms, 500)
+    elseif wait_ms > 0 and call('HGET', topic.base .. ':fresh', m.id) == id then
+        wait_ms = 0
+    end
+    if wait_ms == 0 then return time_out(topic, m, at) end
+    timer_set(topic, m, now + wait_ms)
+    flight_renew(topic, m, now + wait_ms)
+end
+
 -- Timers that ran out, each as of its own time: a bounded number, the rest with later calls.
 function due_move(topic)
     local left = DUE_MAX
@@ -178,7 +211,7 @@ function due_move(topic)
             -- What was carried out before may have changed where it stands.
             local m, at = message_load(topic, known.id), known.at
             if m.state == 'F' then
-                time_out(topic, m, at)
+                visibility_end(topic, m, at)
             elseif m.state == 'D' and (m.expires_at == 0 or at < m.expires_at) then
                 make_ready(topic, m, at)
             else

@@ -70,12 +70,9 @@ end
 
 function settle.extend(topic, m)
     if arg(3) == '0' then return m.state == 'F' and time_out(topic, m, now) end
-    timer_set(topic, m, now + arg(3))
+    visibility_set(topic, m, arg(3) + 0)
     move(topic, m, 'F')
-    local known = call('HGET', topic.flight, m.id)
-    local consumer = known and known:match('consumer=.*$') or 'consumer='
-    call('HSET', topic.flight, m.id,
-        format('attempt=%.0f until=%.0f ', m.attempt, now + arg(3)) .. consumer)
+    flight_renew(topic, m, now + arg(3))
 end
 
 function settle.progress(topic, m)

@@ -35,7 +35,9 @@ void rk_args_begin(struct rk_args *args, struct rk_ask *call, const char *op,
     args->items = rk_arena_calloc(&store->args, args->capacity, sizeof(*args->items));
     rk_args_text(args, op);
     rk_args_text(args, call->topic->is_dead ? "1" : "0");
-    rk_args_number(args, store->prefix_size);
+    struct rk_slice grace = rk_grace_argument(store, call->topic->key);
+    if (grace.size == 0) args->items = NULL;
+    rk_args_add(args, grace);
     rk_args_add(args, store->queues->channel);
     rk_ask_ids(call, ids);
     for (int i = 0; i < 4; i++) {

@@ -23,9 +23,9 @@ extern const uint32_t rk_lua_clock_size, rk_lua_store_meta_size, rk_lua_store_to
 extern const uint32_t rk_lua_queue_batch_size, rk_lua_queue_admin_size;
 extern const uint32_t rk_lua_queue_read_size, rk_lua_figures_size;
 extern const char rk_lua_queue_deliver[], rk_lua_queue_relay[], rk_lua_queue_redrive[];
-extern const char rk_lua_watch[];
+extern const char rk_lua_watch[], rk_lua_grace[];
 extern const uint32_t rk_lua_queue_deliver_size, rk_lua_queue_relay_size;
-extern const uint32_t rk_lua_queue_redrive_size, rk_lua_watch_size;
+extern const uint32_t rk_lua_queue_redrive_size, rk_lua_watch_size, rk_lua_grace_size;
 
 struct embedded {
     const char *name;
@@ -48,6 +48,7 @@ static const struct embedded embedded[RK_SCRIPT_COUNT] = {
     [RK_SCRIPT_REDRIVE] = {"queue_redrive", rk_lua_queue_redrive,
                            &rk_lua_queue_redrive_size, true},
     [RK_SCRIPT_WATCH] = {"watch", rk_lua_watch, &rk_lua_watch_size, false},
+    [RK_SCRIPT_GRACE] = {"grace", rk_lua_grace, &rk_lua_grace_size, true},
 };
 
 uint64_t rk_store_now(void)
@@ -211,6 +212,7 @@ void rk_store_look(struct rk_store *store)
 void rk_store_server(struct rk_store *store, const struct rk_redis_server *server)
 {
     (void)server; /* it may be the same as before, and still have lost what it had */
+    rk_grace_connected(store);
     rk_store_forget(store);
 }
 
@@ -289,6 +291,7 @@ static void on_tick(evutil_socket_t fd, short what, void *context)
     rk_store_look(store);
     uint64_t next_ms = now + TICK_MS;
     if (store->history != 0) {
+        rk_grace_tick(store, now);
         uint64_t queues_ms = rk_queues_tick(store, now);
         if (queues_ms < next_ms) next_ms = queues_ms;
     }
@@ -394,6 +397,7 @@ void rk_store_free(struct rk_store *store)
     rk_asks_free(store);
     if (store->queues != NULL) rk_queues_close(store);
     if (store->meta_id != 0) rk_redis_forget(store->redis, store->meta_id);
+    rk_grace_close(store);
     if (store->tick != NULL) event_free(store->tick);
     for (int i = 0; i < RK_SCRIPT_COUNT; i++)
         rk_free(store->script_texts[i]);

@@ -51,6 +51,8 @@ struct rk_store_io {
     /* Whether all nodes can answer the retry of a consume whose stored response has no
      * messages. May be NULL if they cannot. */
     bool (*can_refill)(void *context);
+    /* Whether this node has a quorum. If NULL, outages start no grace period. */
+    bool (*has_quorum)(void *context);
 };
 
 struct rk_store_options {

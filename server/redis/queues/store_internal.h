@@ -32,6 +32,7 @@ enum rk_store_script_id {
     RK_SCRIPT_RELAY,
     RK_SCRIPT_REDRIVE,
     RK_SCRIPT_WATCH,
+    RK_SCRIPT_GRACE,
     RK_SCRIPT_COUNT
 };
 
@@ -105,6 +106,22 @@ struct rk_lane {
     uint64_t seq;
 };
 
+/* See store_grace.c. Times are by rk_store_now, unless they are those of Redis. */
+struct rk_grace {
+    uint64_t valid_until; /* Redis time until which the last heartbeat's result is valid */
+    uint64_t ends_ms;     /* of the grace period */
+    uint64_t id;          /* of the grace period */
+    bool is_at_limit;     /* timeouts expire although the outages continue */
+    uint64_t next_ms, sent_ms, heard_ms; /* of heartbeats */
+    uint64_t ready_until_ms;
+    /* The heartbeat in progress. */
+    uint64_t beat_id;
+    uint64_t time_ids[RK_REDIS_NODES_MAX];
+    uint32_t time_count, times_open;
+    uint64_t latest_ms; /* the highest Redis time in its responses */
+    bool lacks_master;
+};
+
 struct rk_queue_store; /* queues_internal.h */
 
 struct rk_store {
@@ -141,6 +158,7 @@ struct rk_store {
     char said[256];   /* of it, in the log, */
     uint64_t said_ms; /* and when */
     struct rk_store_stats stats;
+    struct rk_grace grace;
     struct rk_queue_store *queues;
 };
 
@@ -203,6 +221,16 @@ void rk_ask_command(struct rk_ask *call, const struct rk_slice *args, uint32_t a
 void rk_store_tick_by(struct rk_store *store, uint64_t at_ms);
 /* A number as text, in the store's arena of arguments. */
 struct rk_slice rk_store_text(struct rk_store *store, uint64_t number);
+
+/* --- store_grace.c */
+
+void rk_grace_tick(struct rk_store *store, uint64_t now);
+/* The node has connected to a master. */
+void rk_grace_connected(struct rk_store *store);
+void rk_grace_close(struct rk_store *store);
+/* ARGV[3] of lua/queue.lua for the topic with that key, in the store's arena of arguments.
+ * Empty: no memory. */
+struct rk_slice rk_grace_argument(struct rk_store *store, struct rk_slice key);
 
 /* --- areas */
 

@@ -281,6 +281,14 @@ static const char *cluster_of(void *context)
     return status.cluster;
 }
 
+static bool has_quorum(void *context)
+{
+    struct rk_redis_engine *engine = context;
+    struct rk_host_status status;
+    rk_host_status(engine->base->host, &status);
+    return status.has_quorum;
+}
+
 static bool is_led_here(void *context, uint32_t slot)
 {
     struct rk_redis_engine *engine = context;
@@ -411,7 +419,7 @@ static enum rk_status open_store(struct rk_redis_engine *engine)
         .wait = engine->url.wait,
         .seed = rk_random_next(base->random),
         .io = {engine, on_reply, on_log, cluster_of, is_led_here, on_ready, group_of_slot,
-               on_outbox, has_relay, can_refill},
+               on_outbox, has_relay, can_refill, has_quorum},
     };
     return rk_store_new(&engine->store, &options);
 }
