@@ -6,6 +6,8 @@ import contextlib
 import itertools
 import time
 
+from harness.stores import ENGINE
+
 from ..drivers import Command, Fields, SdkError
 from ..sdk import LONG_MS, Client, Job, Lock
 from .application import Application, Lasting
@@ -270,7 +272,10 @@ class Acking(Activity):
             return not any(stats[state] for state in ("ready", "in_flight", "delayed"))
         self.app.eventually(is_settled, "the job is acked")
         assert stats["dead"] == 0, "a job that succeeded is a dead letter"
-        assert self._runs == 1 or self.app.may_have_expired("visibility"), \
+        # The embedded engine restarts the timeout, which here is too short for a reconnect.
+        has_grace = ENGINE == "redis" and self._worker and \
+            self.app.plan.fault in ("full_stop", "new_addresses")
+        assert self._runs == 1 or (self.app.may_have_expired("visibility") and not has_grace), \
             f"a job that succeeded ran {self._runs} times, although its delivery was not stale"
 
 
