@@ -273,9 +273,10 @@ class Acking(Activity):
         self.app.eventually(is_settled, "the job is acked")
         assert stats["dead"] == 0, "a job that succeeded is a dead letter"
         # The embedded engine restarts the timeout, which here is too short for a reconnect.
-        has_grace = ENGINE == "redis" and self._worker and \
-            self.app.plan.fault in ("full_stop", "new_addresses")
-        assert self._runs == 1 or (self.app.may_have_expired("visibility") and not has_grace), \
+        if ENGINE == "redis" and self._worker and \
+                self.app.plan.fault in ("full_stop", "new_addresses"):
+            assert (self._runs, stats["failed"]) == (1, 0), "the delivery expired in the outage"
+        assert self._runs == 1 or self.app.may_have_expired("visibility"), \
             f"a job that succeeded ran {self._runs} times, although its delivery was not stale"
 
 
