@@ -18,6 +18,12 @@ BATCHED_EXTEND = ("bindings/test_python_queue.py",
                   '{fields["id"] for fields in node.asked("queue.extend")}',
                   '{id for fields in node.asked("queue.extend") for id in fields["ids"]}')
 
+# The fake node is meant to be silent, but responds to cluster.info, which clients now send.
+SILENT_NODE = ("bindings/test_silence.py", ": SILENCE}\n", """: SILENCE}
+    answer = node.answer
+    node.answer = lambda name, fields: SILENCE if name == "cluster.info" else answer(name, fields)
+""")
+
 DROPPED_LOCK = ("the releases contradict each other: 0.2.0 keeps a lock whose object was dropped, "
                 "and the SDK now warns about it")
 LOST_GRANT = "a wrong result: the acquisition returned a lock that was already lost, and now fails"
@@ -40,6 +46,7 @@ EDITS: dict[str, list[tuple[str, str, str]]] = {
     "bb09a4f": [
         BATCHED_EXTEND,
         DROPPED_LUA_LOCK,
+        SILENT_NODE,
         # See DROPPED_LOCK.
         ("bindings/test_gevent.py", '"ended").acquire()', '"ended").acquire().release()'),
         # Reworded messages.
@@ -58,6 +65,9 @@ EDITS: dict[str, list[tuple[str, str, str]]] = {
         ("bindings/test_python_worker.py", '"started", job.data', '"started " + job.data'),
         # See LOST_GRANT.
         ("../clients/go/lock_test.go", "func TestALossThatOvertakes", "func aLossThatOvertakes"),
+        SILENT_NODE,
+        # The test reads the requests. An endless wait no longer has a deadline to shorten it for.
+        ("conformance/test_reconnecting.py", "waits[-1] <= waits[0] - 250", "len(waits) > 1"),
         # See CONNECTOR.
         ("bindings/test_python_lazy.py", "from rukun import connecting\n", ""),
         ("frameworks/django_project/cache_scenarios.py", "1 <= len(attempts)", "len(attempts)"),
