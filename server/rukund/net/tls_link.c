@@ -92,8 +92,9 @@ enum rk_tls_first rk_tls_peek(int fd)
     if (size < 0 && (errno == EAGAIN || errno == EINTR)) return RK_TLS_FIRST_NONE;
     if (size <= 0) return RK_TLS_FIRST_END;
     bool is_tls = rk_tls_is_hello(rk_slice_of(head, (size_t)size));
-    if (is_tls && !is_whole(fd, head, size))
-        return is_at_end(fd) ? RK_TLS_FIRST_END : RK_TLS_FIRST_NONE;
+    /* After a burst of connections, many clients have given up before their turn. */
+    if (is_tls && is_at_end(fd)) return RK_TLS_FIRST_END;
+    if (is_tls && !is_whole(fd, head, size)) return RK_TLS_FIRST_NONE;
     if (head[0] == 22) await_bytes(fd, 1);
     return is_tls ? RK_TLS_FIRST_TLS : RK_TLS_FIRST_PLAIN;
 }

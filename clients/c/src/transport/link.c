@@ -13,8 +13,9 @@
 #include "base/alloc.h"
 #include "net/envelope.h"
 
-#define RECONNECT_FIRST_MS 20
-#define RECONNECT_MAX_MS   500
+#define RECONNECT_FIRST_MS  20
+#define RECONNECT_MAX_MS    500
+#define HELLO_DOUBLINGS_MAX 3
 /* What a node has not even received by then is not to reach it much later: it may have
  * forgotten that the same was asked elsewhere. */
 #define SILENT_MS 30000
@@ -217,6 +218,7 @@ static void hello_accepted(struct rk_link *link, struct rk_slice body)
     }
     link->state = RK_LINK_READY;
     link->is_unauthorized = false;
+    link->slow_handshakes = 0;
     link->down_ms = 0;
     bufferevent_set_timeouts(link->stream, NULL, NULL);
 }
@@ -403,7 +405,8 @@ static void on_event(struct bufferevent *stream, short what, void *context)
     struct rk_link *link = context;
     if (what & BEV_EVENT_CONNECTED) {
         int on = 1;
-        struct timeval limit = {RK_HELLO_MS / 1000, (RK_HELLO_MS % 1000) * 1000};
+        long limit_ms = (long)RK_HELLO_MS << link->slow_handshakes;
+        struct timeval limit = {limit_ms / 1000, (limit_ms % 1000) * 1000};
         (void)setsockopt(bufferevent_getfd(stream), IPPROTO_TCP, TCP_NODELAY, &on,
                          sizeof(on));
         rk_socket_limit_unacknowledged(bufferevent_getfd(stream), SILENT_MS);
@@ -417,6 +420,10 @@ static void on_event(struct bufferevent *stream, short what, void *context)
         why = link->state == RK_LINK_HELLO ? "no response" : "connection timed out";
     else if (what & BEV_EVENT_ERROR)
         why = evutil_socket_error_to_string(EVUTIL_SOCKET_ERROR());
+    /* A node with a queue of TLS handshakes would otherwise work only on abandoned ones. */
+    if ((what & BEV_EVENT_TIMEOUT) && link->state == RK_LINK_HELLO &&
+        link->channel != NULL && link->slow_handshakes < HELLO_DOUBLINGS_MAX)
+        link->slow_handshakes++;
     /* Whoever listens there may speak HTTP: a node has a port for each. */
     if (link->state == RK_LINK_HELLO && link->has_greeted) events_of(link)->not_rpc(link);
     if (link->state == RK_LINK_READY)

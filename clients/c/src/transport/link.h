@@ -56,6 +56,7 @@ struct rk_link {
     uint64_t retry_ms;      /* no connect before */
     uint64_t down_ms;       /* since when it cannot be reached; 0: it can */
     uint32_t failures;
+    uint32_t slow_handshakes; /* each doubles RK_HELLO_MS */
     struct rk_mismatch mismatch;
     uint64_t quiet_ms;    /* since when the node owes an answer and says nothing */
     uint64_t pinged_ms;   /* when it was asked whether it is there; 0: not since then */

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"rukun.invalid/rukun/api"
@@ -14,6 +15,8 @@ const (
 	connectTimeout      = time.Second
 	quickConnectTimeout = 250 * time.Millisecond // while the name has more addresses to try
 	handshakeTimeout    = time.Second
+
+	maxHandshakeDoublings = 3
 )
 
 var (
@@ -32,6 +35,21 @@ type Dialer struct {
 	OnClose func(*Conn, *Failure)
 	// LookupHost resolves a name. If nil, the system's resolver does.
 	LookupHost func(ctx context.Context, host string) ([]string, error)
+
+	doublings int32 // of handshakeTimeout; atomic
+}
+
+// limitHandshake limits one step of a handshake. The limit doubles while steps over TLS time out,
+// because a node with a queue of handshakes would otherwise work only on abandoned ones.
+func (d *Dialer) limitHandshake(ctx context.Context) (context.Context, func()) {
+	doublings := atomic.LoadInt32(&d.doublings)
+	limited, cancel := context.WithTimeout(ctx, handshakeTimeout<<doublings)
+	return limited, func() {
+		if limited.Err() != nil && d.Credentials != nil && doublings < maxHandshakeDoublings {
+			atomic.StoreInt32(&d.doublings, doublings+1)
+		}
+		cancel()
+	}
 }
 
 // Attempt describes one attempt to reach a node.
@@ -126,7 +144,7 @@ func (d *Dialer) connect(ctx context.Context, host, address string, timeout time
 		return socket, socket, nil
 	}
 	stream := tls.Client(socket, d.Credentials.configFor(host))
-	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
+	ctx, cancel := d.limitHandshake(ctx)
 	defer cancel()
 	if err := stream.HandshakeContext(ctx); err != nil {
 		socket.Close()
@@ -146,7 +164,7 @@ func (d *Dialer) hello(ctx context.Context, conn *Conn, token string) (*api.Clus
 	if _, err := conn.Send(&request, func(reply Reply) { replies <- reply }); err != nil {
 		return nil, conn.fail(streamFailure(err))
 	}
-	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
+	ctx, cancel := d.limitHandshake(ctx)
 	defer cancel()
 	var reply Reply
 	select {
@@ -157,6 +175,7 @@ func (d *Dialer) hello(ctx context.Context, conn *Conn, token string) (*api.Clus
 	if reply.Err != nil {
 		return nil, streamFailure(reply.Err)
 	}
+	atomic.StoreInt32(&d.doublings, 0)
 	if reply.Problem != nil {
 		kinds := map[string]FailureKind{"unauthorized": Unauthorized, "protocol": Incompatible}
 		kind, isFinal := kinds[reply.Problem.Code]

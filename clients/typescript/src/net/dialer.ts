@@ -11,6 +11,8 @@ import { Credentials, explainMismatch } from "./tls";
 const STEP_MS = 1000;
 /** The limit of the TCP handshake while the name has further addresses. */
 const HASTY_STEP_MS = 250;
+/** The limit of the last two steps doubles up to this while TLS handshakes time out. */
+const TLS_STEP_MAX_MS = 8000;
 const TICK_MS = 50;
 
 /**
@@ -70,6 +72,7 @@ export class Dialer {
   /** The open TCP sockets, each with its TLS socket or itself. */
   private readonly sockets = new Map<Socket, Socket>();
   private isClosed = false;
+  private stepMs = STEP_MS;
 
   constructor(
     private readonly credentials: Credentials | undefined,
@@ -138,13 +141,18 @@ export class Dialer {
       let silence = "connection timed out";
       let leftMs = connectMs;
       let isOver = false;
+      let isConnected = false;
+      const { stepMs } = this;
       // Counting ticks instead of time means that a blocked event loop does not use up the limit.
       const ticker = setInterval(() => {
         leftMs -= TICK_MS;
-        if (leftMs <= 0) fail(new DialError(kind, silence));
+        if (leftMs > 0) return;
+        if (this.credentials && isConnected) this.stepMs = Math.min(2 * stepMs, TLS_STEP_MAX_MS);
+        fail(new DialError(kind, silence));
       }, TICK_MS).unref();
       const succeed = (result: T): void => {
         isOver = true;
+        this.stepMs = STEP_MS;
         clearInterval(ticker);
         resolve(result);
       };
@@ -165,11 +173,12 @@ export class Dialer {
         () => fail(new DialError(kind, "connection closed by the node"))));
       socket.once("connect", () => {
         silence = "no response";
-        leftMs = STEP_MS;
+        isConnected = true;
+        leftMs = stepMs;
       });
       socket.once(socket instanceof TLSSocket ? "secureConnect" : "connect", () => {
         kind = "other_protocol";
-        leftMs = STEP_MS;
+        leftMs = stepMs;
         handshake(socket).then(succeed, fail);
       });
     });
