@@ -99,7 +99,7 @@ class _Ended:
         for number, outcome in _rukun.completions_take(self.queue):
             if number in self.arrivals:
                 self.arrivals.pop(number).record(outcome)
-            hooks.drop_context(number)
+            hooks.contexts.pop(number, None)
             self.waiting.pop(number).set(outcome)
         if not self.waiting or self.process != process.current():
             self.watcher.stop()

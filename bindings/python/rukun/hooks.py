@@ -63,7 +63,8 @@ class Hooks:
         address = _rukun.client_address(handle)
         self._reported = Connection("connecting")
         if self.on_call is not None:
-            _with_on_call[address] = self
+            global needs_contexts
+            _with_on_call[address], needs_contexts = self, True
         if self._token is not None:
             self._token_requests = 0  # so that a request since the start is not missed
             _token_watcher.add(weakref.ref(self), Hooks.renew_token)
@@ -115,23 +116,20 @@ def _run(subjects: dict[weakref.ref[Hooks], Callable[[Hooks, Connection], None]]
 _state_watcher, _token_watcher = Watcher("rukun-connection", _run), Watcher("rukun-token", _run)
 _is_in_on_call = contextvars.ContextVar("rukun.is_in_on_call", default=False)
 _with_on_call: weakref.WeakValueDictionary[int, Hooks] = weakref.WeakValueDictionary()
-_contexts: dict[int, contextvars.Context] = {}
+#: False until a client has `on_call`. Programs without it skip the bookkeeping below.
+needs_contexts = False
+#: By pending call: the context variables, such as a trace, that `on_call` sees when it ends.
+contexts: dict[int, contextvars.Context] = {}
 
 
 def keep_context(pending: int) -> None:
-    """Makes `on_call` see the current context variables, such as a trace, when a call that does
-    not block ends. Call `drop_context` afterwards."""
-    if _with_on_call:
-        _contexts[pending] = contextvars.copy_context()
-
-
-def drop_context(pending: int) -> None:
-    _contexts.pop(pending, None)
+    if needs_contexts:
+        contexts[pending] = contextvars.copy_context()
 
 
 def _report_call(address: int, pending: int, operation: str, microseconds: int, code: str | None,
                  is_unknown: int) -> None:
-    hooks, context = _with_on_call.get(address), _contexts.pop(pending, None)
+    hooks, context = _with_on_call.get(address), contexts.pop(pending, None)
     if hooks is None or hooks.on_call is None:
         return
     call = CallInfo(operation, microseconds / 1e6, code,

@@ -39,7 +39,8 @@ class _Ended:
     def take(self) -> None:
         futures = self.futures
         for number, outcome in _rukun.completions_take(self.queue):
-            hooks.drop_context(number)
+            if hooks.needs_contexts:
+                hooks.contexts.pop(number, None)
             if number in self.observers:
                 self.observers.pop(number)(outcome)
             future = futures.pop(number, None)
@@ -53,10 +54,8 @@ class _Ended:
             else:
                 future.set_result(outcome)
 
-    def start(self, start: Callable[..., int], arguments: tuple[Any, ...]) -> int:
-        retry = retries.of_task.get()
-        number: int = retries.call_with(retry, start, *arguments, self.queue) if retry else \
-            start(*arguments, self.queue)
+    def start(self, retry: int, start: Callable[..., int], arguments: tuple[Any, ...]) -> int:
+        number: int = retries.call_with(retry, start, *arguments, self.queue)
         hooks.keep_context(number)
         return number
 
@@ -128,7 +127,9 @@ class Calls:
         already, by the coroutine undo(outcome)."""
         loop = asyncio.get_running_loop()
         ended = self._loops.get(loop) or self._begin(loop)
-        number = ended.start(start, arguments)
+        retry = retries.of_task.get()
+        number = ended.start(retry, start, arguments) if retry or hooks.needs_contexts else \
+            start(*arguments, ended.queue)
         future = ended.futures[number] = loop.create_future()
         if observe is not None:
             ended.observers[number] = observe
@@ -152,7 +153,9 @@ class Calls:
         """The same for a call that is made to its end, whoever cancels its task meanwhile."""
         loop = asyncio.get_running_loop()
         ended = self._loops.get(loop) or self._begin(loop)
-        number = ended.start(start, arguments)
+        retry = retries.of_task.get()
+        number = ended.start(retry, start, arguments) if retry or hooks.needs_contexts else \
+            start(*arguments, ended.queue)
         future = ended.futures[number] = loop.create_future()
         try:
             return await future
@@ -173,8 +176,7 @@ class Calls:
                 _rukun.pending_cancel(number)
 
         with settler.pending(lambda: loop.call_soon_threadsafe(give_up)):
-            number = retries.call_with(settler.retry, start, *arguments, ended.queue)
-            hooks.keep_context(number)
+            number = ended.start(settler.retry, start, arguments)
             numbers.append(number)
             ended.futures[number] = future
             ended.observers[number] = lambda _: numbers.clear()
