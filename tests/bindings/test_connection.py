@@ -144,6 +144,33 @@ def test_a_session_that_opened_late_is_replaced(node):
         assert [fields["session"] for fields in node.asked("lock.acquire")] == ["s2"]
 
 
+def test_a_late_keepalive_does_not_end_the_next_session(node):
+    sessions = iter([{"session": "s1", "ttl_ms": 6000}, {"session": "s2", "ttl_ms": 600_000}])
+    may_respond, take, threads = threading.Event(), node.take, []
+
+    def expired(_):
+        raise Problem("session_expired", 410)
+
+    def in_thread(*message):
+        threads.append(threading.Thread(target=take, args=message))
+        threads[-1].start()
+    node.take = in_thread
+    node.answers |= {"session.open": lambda _: next(sessions), "lock.acquire": node.grant,
+                     "session.keepalive": lambda fields: may_respond.wait(30) and expired(fields),
+                     "queue.publish": {"id": "m1"}, "lock.info": {}, "lock.check": {"held": True}}
+    with rukun.Client(node.address, deadline=NEVER) as client:
+        first = client.lock("a").acquire()
+        node.wait_asked("session.keepalive", 1, 30)
+        node.answers["lock.acquire"] = \
+            lambda fields: (expired if fields["session"] == "s1" else node.grant)(fields)
+        second = client.lock("b").acquire()
+        may_respond.set()
+        for thread in threads[:]:
+            thread.join()
+        client.queue("t").publish(1)
+        assert (first.state, second.state) == ("lost", "safe")
+
+
 def test_a_limiter_neither_hides_an_outage_nor_ends_with_it(node):
     describe(node, quorum=False)
     node.answers["limit.take"] = {"allowed": True, "remaining": 1, "retry_after_ms": 0}

@@ -195,7 +195,8 @@ static void keepalive_done(struct rk_call *call, void *context)
     pthread_mutex_lock(&client->lock);
     client->session->is_keepalive_under_way = false;
     expire(client, rk_now_ms());
-    if (client->session->state == RK_SESSION_OPEN) {
+    if (client->session->state == RK_SESSION_OPEN &&
+        client->session->number == client->session->keepalive_number) {
         uint64_t ttl_ms = client->session->ttl_ms;
         if (status == RK_OK) {
             uint64_t until = call->sent_ms + rk_lease_safe_ms(ttl_ms);
@@ -226,7 +227,10 @@ void rk_session_tick(struct rukun_client *client, uint64_t now)
     memcpy(ended_id, client->session->ended_id, sizeof(ended_id));
     client->session->ended_id[0] = '\0';
     uint64_t deadline_ms = client->session->ttl_ms / 3;
-    if (is_due) client->session->is_keepalive_under_way = true;
+    if (is_due) {
+        client->session->is_keepalive_under_way = true;
+        client->session->keepalive_number = client->session->number;
+    }
     pthread_mutex_unlock(&client->lock);
     if (ended_id[0] != '\0') close_session(client, ended_id);
     if (!is_due) return;

@@ -22,6 +22,7 @@ struct rk_session { /* (lock) */
     char ended_id[RK_SESSION_ID_SIZE]; /* one that ran out and is to be closed; "": none */
     uint64_t keepalive_ms;             /* when the next one is due */
     bool is_keepalive_under_way;
+    uint64_t keepalive_number; /* of the session that it is for */
 };
 
 /* What clocks may differ during a lease: a tenth of it, and 200 ms at least. */
