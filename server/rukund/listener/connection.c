@@ -292,4 +292,6 @@ void rk_connection_accept(struct rk_listener *listener, int fd)
     listener->metrics.connections++;
     listener->metrics.accepted++;
     if (protocol->accepted != NULL) protocol->accepted(connection);
+    /* This slows accepting, so a burst waits in the kernel and not ahead of peer frames. */
+    rk_stream_shake_now(&connection->stream);
 }

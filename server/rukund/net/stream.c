@@ -189,6 +189,13 @@ static void on_read(evutil_socket_t fd, short what, void *context)
     if (stream->door == NULL || choose(stream)) receive(stream);
 }
 
+void rk_stream_shake_now(struct rk_stream *stream)
+{
+    if (stream->door != NULL && rk_tls_peek(stream->fd) == RK_TLS_FIRST_TLS &&
+        choose(stream))
+        (void)shake(stream);
+}
+
 /* libevent never reports a reset as EV_CLOSED, so a paused stream also polls for one. */
 static void watch_closed(struct rk_stream *stream)
 {

@@ -128,6 +128,8 @@ static inline size_t rk_stream_pending(const struct rk_stream *stream)
 /* What is in the buffer and not used yet is shown in the next turn, after other streams'
  * input and before more is read: so nobody gets more than a share of a turn. */
 void rk_stream_again(struct rk_stream *stream);
+/* Responds to a TLS hello that has already arrived. This may end the stream. */
+void rk_stream_shake_now(struct rk_stream *stream);
 /* Stops reading; only the end of the connection is still noticed. */
 void rk_stream_pause(struct rk_stream *stream);
 /* Stops reading, and does not look for the end either: it is found behind what came before
