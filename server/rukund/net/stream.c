@@ -193,7 +193,7 @@ void rk_stream_shake_now(struct rk_stream *stream)
 {
     if (stream->door != NULL && rk_tls_peek(stream->fd) == RK_TLS_FIRST_TLS &&
         choose(stream))
-        (void)shake(stream);
+        receive(stream);
 }
 
 /* libevent never reports a reset as EV_CLOSED, so a paused stream also polls for one. */
