@@ -144,6 +144,15 @@ def test_a_session_that_opened_late_is_replaced(node):
         assert [fields["session"] for fields in node.asked("lock.acquire")] == ["s2"]
 
 
+def test_writes_keep_no_client_on_a_balanced_node_without_a_quorum(node):
+    """Such a node can still write to Redis."""
+    node.answers["queue.publish"] = {"id": "m1"}
+    describe(node, quorum=False, nodes=[{"name": name, "rpc": node.address, "up": True}
+                                        for name in ("n1", "n2")])
+    with rukun.Client(node.address, deadline=NEVER) as client:
+        wait_until(lambda: client.queue("t").publish(1) and len(node.streams) > 1)
+
+
 def test_a_late_keepalive_does_not_end_the_next_session(node):
     sessions = iter([{"session": "s1", "ttl_ms": 6000}, {"session": "s2", "ttl_ms": 600_000}])
     may_respond, take, threads = threading.Event(), node.take, []

@@ -59,6 +59,7 @@ void rk_health_failed(struct rk_link *link, const char *why)
 
 void rk_health_served(struct rk_link *link)
 {
+    if (link->lacks_quorum) return; /* a node can still write to Redis */
     link->failing_ms = 0;
     link->has_rejected = false;
     link->leaves = 0;
@@ -67,6 +68,7 @@ void rk_health_served(struct rk_link *link)
 
 void rk_health_quorum(struct rk_link *link, bool has_quorum)
 {
+    link->lacks_quorum = !has_quorum && may_lead_elsewhere(link);
     if (!has_quorum) {
         char why[128];
         (void)snprintf(why, sizeof(why), "node %s has no quorum", link->node);

@@ -133,7 +133,7 @@ void rk_link_close(struct rk_link *link, const char *why)
     link->is_suspect = false;
     link->is_unauthorized = false;
     link->failing_ms = 0;
-    link->has_rejected = false;
+    link->has_rejected = link->lacks_quorum = false;
     uint64_t now = rk_now_ms();
     if (was_ready) link->failures = 0;
     uint64_t delay = (uint64_t)RECONNECT_FIRST_MS

@@ -55,6 +55,7 @@ struct rk_link {
     uint64_t token_version; /* of the token in its hello */
     uint64_t retry_ms;      /* no connect before */
     uint64_t down_ms;       /* since when it cannot be reached; 0: it can */
+    bool lacks_quorum; /* by its last document, and another node may be at its address */
     uint32_t failures;
     uint32_t slow_handshakes; /* each doubles RK_HELLO_MS */
     struct rk_mismatch mismatch;

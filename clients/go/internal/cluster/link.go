@@ -35,7 +35,9 @@ type link struct {
 
 	failing atomic.Bool // conn fails to serve; it changes only under Cluster.mu
 	episode int         // increases whenever failing is set
-	leaves  int         // consecutive connections that the client has closed because they failed to serve
+
+	lacksQuorum bool // by its last document, and another node may be at its address
+	leaves      int  // consecutive connections that the client has closed because they failed to serve
 
 	// Further connections to the same address, created on demand.
 	large *link // for large requests
@@ -215,6 +217,7 @@ func (c *Cluster) detach(l *link) {
 	}
 	l.conn, l.asking, l.downSince = nil, false, time.Now()
 	l.failing.Store(false)
+	l.lacksQuorum = false
 	if !c.hasMember() {
 		c.noteTrouble("")
 	}

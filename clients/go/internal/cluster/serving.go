@@ -41,6 +41,7 @@ func (c *Cluster) noteResponse(l *link, problem *api.Problem) {
 
 // noteQuorum records what a cluster document from the link's connection says.
 func (c *Cluster) noteQuorum(l *link, hasQuorum bool) {
+	l.lacksQuorum = !hasQuorum && !c.topology.isOwnAddress(l.conn.Node(), l.address)
 	if hasQuorum {
 		c.serves(l)
 		return
@@ -50,6 +51,9 @@ func (c *Cluster) noteQuorum(l *link, hasQuorum bool) {
 }
 
 func (c *Cluster) serves(l *link) {
+	if l.lacksQuorum { // a node can still write to Redis
+		return
+	}
 	l.failing.Store(false)
 	l.leaves = 0
 	c.endTrouble(l.conn.Node())

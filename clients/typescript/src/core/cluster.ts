@@ -216,7 +216,7 @@ export class Cluster implements LinkOwner {
     // A node without a quorum also serves reads, and a node without Redis also serves limit.take.
     const isLogged = call.info.isWrite;
     if (problem) this.assessProblem(link, problem, isLogged);
-    else if (isLogged) this.assessQuorum(link, true);
+    else if (isLogged && !link.lacksQuorum) this.assessQuorum(link, true);
     else if (call.method === "cluster.info") this.assessQuorum(link, reportsQuorum(result));
     this.calls.onResponse(call, problem, result, from);
   }
@@ -254,6 +254,8 @@ export class Cluster implements LinkOwner {
 
   /** A response over HTTP does not show that the client can send requests. */
   private assessQuorum(link: Link, hasQuorum: boolean): void {
+    link.lacksQuorum = !hasQuorum && link.connection !== undefined &&
+      !this.isDedicated(link.address, link.connection.node);
     if (!hasQuorum) {
       link.onNotServed();
       this.trouble(`${link.connection?.node ?? link.address} has no quorum`);
@@ -266,7 +268,7 @@ export class Cluster implements LinkOwner {
   private assessProblem(link: Link, problem: Problem, isLogged: boolean): void {
     const { code } = problem;
     if (code === "unavailable" || code === "unknown_outcome") link.onNotServed();
-    else if (isLogged && code !== "not_leader") this.assessQuorum(link, true);
+    else if (isLogged && code !== "not_leader" && !link.lacksQuorum) this.assessQuorum(link, true);
     if (code === "unavailable") this.trouble(`${link.connection?.node}: ${problemText(problem)}`);
   }
 

@@ -63,6 +63,8 @@ export class Link {
   isDialing = false;
   /** Whether the latest attempt failed because the node rejected the token. */
   isUnauthorized = false;
+  /** By its last document, and another node may be at its address. It can still write to Redis. */
+  lacksQuorum = false;
   /** Since when the connection has failed to serve. */
   failingSince: number | undefined;
   /** How many connections in a row were closed because they failed to serve. */
@@ -216,6 +218,7 @@ export class Link {
       onSilence: () => this.main?.connection?.ping(),
       onClose: (why, calls) => {
         this.connection = this.failingSince = undefined;
+        this.lacksQuorum = false;
         this.backOff();
         owner.onDisconnected(this, connection, why, calls);
         if (why === FROZEN) for (const link of this.family) link.connection?.close(why);
