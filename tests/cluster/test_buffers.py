@@ -82,8 +82,10 @@ def node(fresh):
 
 def others_are_served(node, door):
     """With large calls, too; and then all is given back."""
-    call(node, door, "cache.put", key="other", value=LARGE)
-    assert call(node, door, "cache.get", key="other")["value"] == LARGE
+    # The buffers keep memory use at the level where a cache starts to evict.
+    call(node, door, "cache.configure", cache="kept", policy="none")
+    call(node, door, "cache.put", cache="kept", key="other", value=LARGE)
+    assert call(node, door, "cache.get", cache="kept", key="other")["value"] == LARGE
     assert resident(node) < BOUND
     assert node.metric("rukun_slow_readers_cut_total") > 0
     assert "closed connections because their buffers" in node.log_text()
