@@ -55,7 +55,7 @@ static const uint16_t ceilings[RK_RESOURCE_COUNT][RK_PURPOSE_COUNT][RK_STANDING_
                 [RK_FOR_LOCKING] = {RK_DISK_EXHAUSTED, RK_DISK_EXHAUSTED,
                                     RK_DISK_EXHAUSTED},
                 [RK_FOR_SETTINGS] = {RK_DISK_FULL, RK_DISK_FULL, RK_DISK_FULL},
-                [RK_FOR_STORING] = {RK_DISK_LOW, RK_DISK_LOW, RK_DISK_LOW},
+                [RK_FOR_STORING] = {RK_DISK_LOW, RK_DISK_TIGHT, RK_DISK_TIGHT},
                 [RK_FOR_RESULTS] = {RK_DISK_FULL, RK_DISK_FULL, RK_DISK_FULL},
                 [RK_FOR_REASONS] = {RK_DISK_TIGHT, RK_DISK_TIGHT, RK_DISK_TIGHT},
             },

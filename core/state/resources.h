@@ -19,6 +19,8 @@ uint64_t rk_machine_cache_table_bytes(const struct rk_machine *machine);
  * what no longer prefix covers. rk_machine_count_usage tells the machine the prefixes. */
 void rk_machine_owner_holdings(const struct rk_machine *machine, struct rk_slice owner,
                                struct rk_holdings *sum);
+/* The bytes of messages and cache entries under a quota's prefix, in memory and on disk. */
+uint64_t rk_machine_stored_bytes(const struct rk_machine *machine, struct rk_slice prefix);
 /* The first token after a name that is charged for something, as an owner. Empty: none. */
 struct rk_slice rk_machine_token_owner_after(const struct rk_machine *machine,
                                              struct rk_slice after);

@@ -89,3 +89,35 @@ def test_a_large_fan_out_leaves_the_disk_to_others():
                 rpc.call("queue.publish", topic="fan", data=b"x" * 200_000)
                 wait_until(lambda: not rpc.call("queue.outbox", topic="fan")["outboxes"])
                 assert leader(cluster).post("/cache/put", {"key": "k", "value": 1}).status == 200
+
+
+def test_a_team_that_stores_little_is_served_while_the_disk_is_low():
+    backlog = Backlog("a/jobs", size=SIZE, batch=25, producers=1)
+    with open_cluster(1, 256, 64) as cluster, leader(cluster).connect() as rpc:
+        node = leader(cluster)
+        for team in "ab":
+            rpc.call("quota.set", prefix=f"{team}/", bytes_max=100 << 20)
+        backlog.publish(rpc, 3000)
+        wait_until(lambda: segments(node))
+
+        def leave(size):
+            disk = cluster.disk(node)
+            with open(disk.path / "other", "ab") as other:
+                other.write(bytes(max(0, disk.free() - size)))
+
+        # Halfway between low and tight.
+        leave(int(node.metric("rukun_disk_bound_bytes")) + (36 << 20))
+        fill(rpc, backlog)
+        assert node.post("/cache/put", {"key": "k", "value": 1}).status == 507
+        for number in range(200):
+            rpc.call("cache.put", cache="b/pages", key=str(number % 10), value=bytes(1000))
+            rpc.call("queue.publish", topic="b/jobs", data=bytes(1000))
+
+        # The team's share is 4 MiB / 3, however many topics it uses.
+        with pytest.raises(RpcError, match="disk space"):
+            for number in range(150):
+                rpc.call("queue.publish", topic=f"b/more{number}", data=bytes(10_000))
+        assert number > 50
+        for topic in rpc.call("queue.list", prefix="b/", limit=1000)["topics"]:
+            rpc.call("queue.drop", topic=topic["topic"])
+        check_recovery(cluster, rpc, backlog)

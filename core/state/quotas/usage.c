@@ -282,6 +282,18 @@ void rk_machine_owner_holdings(const struct rk_machine *machine, struct rk_slice
     if (rule != RK_QUOTA_NONE) add_named(machine, rule, sum);
 }
 
+uint64_t rk_machine_stored_bytes(const struct rk_machine *machine, struct rk_slice prefix)
+{
+    int32_t rule = rule_of(machine, prefix);
+    if (rule == RK_QUOTA_NONE) return 0;
+    const struct rk_account *accounts = &machine->meter.accounts[account_at(rule, 0)];
+    struct rk_topic_stats waiting = {0};
+    uint64_t count = 0;
+    add_outboxes(machine, prefix, &waiting, &count);
+    return accounts[RK_HOLDS_MESSAGES].bytes + accounts[AREA_COLD].bytes +
+           accounts[RK_HOLDS_CACHES].bytes + waiting.bytes + waiting.outbox_bytes;
+}
+
 struct rk_slice rk_machine_token_owner_after(const struct rk_machine *machine,
                                              struct rk_slice after)
 {

@@ -21,6 +21,7 @@ enum {
     REQUEST_COPIES = 2, /* in the log and on the way to disk and peers */
     DISK_COPIES = 3, /* of a relayed message: in the log, and in segments of two topics */
     FAN_OUT_MARGIN_FACTOR = 8, /* of a publish's copies, up to the disk's margin */
+    TEAM_RESERVE_DIVISOR = 16, /* of that margin, for all teams that store little */
     SMALL_RESULT_SIZE = 1024,
     SMALL_REQUEST_SIZE = 64 << 10,
     WAIT_MAX_MS = 5000,
@@ -121,19 +122,39 @@ static bool outgrows_disk(const struct review *review)
            DISK_COPIES * in_flight > account->outlook.disk_bytes;
 }
 
+/* The log and dead segments of other teams can make a disk low although all quotas fit. A
+ * team that stores little then goes on. Topics are no measure, since anyone can add more.
+ */
+static enum rk_standing team_standing(const struct review *review)
+{
+    const struct rk_group *group = review->call->group;
+    const struct rk_shard_account *account = review->account;
+    const struct rk_growth *growth = &review->growth;
+    struct rk_slice prefix =
+        rk_machine_quota_prefix(group->machine, growth->cache, growth->name);
+    if (prefix.size == 0) return RK_HOLDS_MUCH;
+    uint64_t bytes = growth->bytes + growth->shared_bytes;
+    for (uint32_t id = 1; id <= group->loop->group_count; id++)
+        bytes += rk_machine_stored_bytes(group->shard->groups[id]->machine, prefix);
+    uint64_t reserve = account->outlook.disk_margin / TEAM_RESERVE_DIVISOR;
+    return bytes <= reserve / (account->limited_quota_count + 1) ? RK_HOLDS_LITTLE
+                                                                 : RK_HOLDS_MUCH;
+}
+
 static void claim_disk(struct review *review)
 {
     const struct rk_growth *growth = &review->growth;
     const struct rk_host_metrics *metrics = &review->call->group->loop->metrics;
-    const struct rk_claim claim = {.resource = RK_RESOURCE_DISK,
-                                   .purpose = growth->purpose,
-                                   .standing = topic_standing(review),
-                                   .amount = 1,
-                                   .limit = 100,
-                                   .used = outgrows_disk(review) ? RK_DISK_TIGHT
-                                                                 : disk_use_after(review)};
+    struct rk_claim claim = {.resource = RK_RESOURCE_DISK,
+                             .purpose = growth->purpose,
+                             .amount = 1,
+                             .limit = 100,
+                             .used = outgrows_disk(review) ? RK_DISK_TIGHT
+                                                           : disk_use_after(review)};
     if (claim.used == RK_DISK_FREE) return;
     if (growth->purpose == RK_FOR_DRAINING && growth->thawed_bytes == 0) return;
+    claim.standing =
+        growth->purpose == RK_FOR_STORING ? team_standing(review) : topic_standing(review);
     check(review, &claim);
     if (growth->thawed_bytes == 0 && growth->result_bytes <= SMALL_RESULT_SIZE &&
         review->call->request.size <= SMALL_REQUEST_SIZE)
