@@ -5152,6 +5152,13 @@ paths:
       summary: "Streams a backup of the cluster. Embedded engine only."
       tags:
         - "node"
+      parameters:
+        -
+          name: "confirm"
+          in: "query"
+          description: "With `true`, the backup counts as complete only after `POST /snapshot/confirm`."
+          schema:
+            type: "boolean"
       responses:
         "200":
           description: "The backup."
@@ -5160,6 +5167,17 @@ paths:
               schema:
                 type: "string"
                 format: "binary"
+        default:
+          "$ref": "#/components/responses/Problem"
+  /snapshot/confirm:
+    post:
+      operationId: "node.snapshot_confirm"
+      summary: "Records that a backup was stored and verified. Embedded engine only."
+      tags:
+        - "node"
+      responses:
+        "202":
+          description: "The cluster will report it as its last backup."
         default:
           "$ref": "#/components/responses/Problem"
   /cluster:
@@ -13290,6 +13308,18 @@ components:
         tls_expiry:
           "$ref": "#/components/schemas/TlsExpiry"
           description: "With TLS: the file that expires first."
+        clock_at:
+          type: "integer"
+          format: "int64"
+          description: "Its wall clock, in milliseconds since 1970."
+        calendar_ms:
+          type: "integer"
+          format: "int64"
+          description: "How far the calendar time of the groups that it leads is ahead of that clock."
+        last_backup_at:
+          type: "integer"
+          format: "int64"
+          description: "With the embedded engine: when the cluster's last backup was complete, or 0."
         redis_full:
           type: "boolean"
           description: "Present if Redis is above 90% of its maxmemory."

@@ -240,6 +240,7 @@ bool diagnosis_init(struct diagnosis *out, const struct cli *cli, rukun_error *e
         check_endpoint(out, &survey->endpoints[i]);
     }
     diagnosis_check_certificates(out);
+    diagnosis_check_times(out);
     check_versions(out, nodes);
     if (is_bootstrapped) check_cluster(out);
     return true;

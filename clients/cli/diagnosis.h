@@ -43,4 +43,9 @@ void diagnosis_check_backlog(struct diagnosis *diagnosis, const json_t *node);
  */
 json_t *diagnosis_backlog(const struct diagnosis *diagnosis, const struct cli *cli);
 void diagnosis_print_backlog(const json_t *backlog);
+/* jobs/diagnosis_times.c: calendar time, and the age of the last backup. */
+void diagnosis_check_times(struct diagnosis *diagnosis);
+/* {at, age_ms}, or NULL if no backup is recorded. */
+json_t *diagnosis_last_backup(const struct diagnosis *diagnosis);
+void diagnosis_print_last_backup(const json_t *backup);
 #endif

@@ -22,19 +22,21 @@ static bool report(const struct cli *cli, const struct diagnosis *diagnosis,
 {
     size_t i, wrong = 0;
     size_t nodes = json_array_size(json_object_get(diagnosis->survey->cluster, "nodes"));
-    json_t *finding;
+    json_t *finding, *backup = diagnosis_last_backup(diagnosis);
     if (backlog != NULL && !cli->is_json && !cli->is_quiet)
         diagnosis_print_backlog(backlog);
     if (!cli->is_json && !cli->is_quiet) diagnosis_print_memory(diagnosis);
+    if (backup != NULL && !cli->is_json && !cli->is_quiet)
+        diagnosis_print_last_backup(backup);
     json_array_foreach(diagnosis->findings, i, finding)
     {
         wrong += diagnosis_is_wrong(finding);
         if (!cli->is_json) print_finding(finding);
     }
     if (cli->is_json) {
-        json_t *all =
-            json_pack("{s:b,s:O,s:O*,s:O*}", "ok", wrong == 0, "findings",
-                      diagnosis->findings, "backlog", backlog, "memory", diagnosis->memory);
+        json_t *all = json_pack("{s:b,s:O,s:O*,s:O*,s:O*}", "ok", wrong == 0, "findings",
+                                diagnosis->findings, "backlog", backlog, "memory",
+                                diagnosis->memory, "last_backup", backup);
         char *lines = json_dumps(all, JSON_INDENT(2));
         printf("%s\n", lines != NULL ? lines : "{}");
         free(lines);
@@ -42,6 +44,7 @@ static bool report(const struct cli *cli, const struct diagnosis *diagnosis,
     } else if (wrong == 0 && !cli->is_quiet) {
         printf("Checked %zu node%s: no errors found.\n", nodes, nodes == 1 ? "" : "s");
     }
+    json_decref(backup);
     return wrong == 0;
 }
 

@@ -160,9 +160,11 @@ static void print_progress(uint64_t before, uint64_t after)
     fprintf(stderr, "rukun: progress: downloading, %s\n", bytes);
 }
 
+enum step { DOWNLOAD, CONFIRM };
+
 /* Writes the body to out. Returns the HTTP status, or 0 with the cause in error. */
-static int download(const struct cli *cli, const char *address, FILE *out, uint64_t *size,
-                    char error[CONNECTION_ERROR_SIZE])
+static int request(const struct cli *cli, enum step step, const char *address, FILE *out,
+                   uint64_t *size, char error[CONNECTION_ERROR_SIZE])
 {
     struct connection_settings settings;
     struct connection connection;
@@ -183,8 +185,11 @@ static int download(const struct cli *cli, const char *address, FILE *out, uint6
     (void)signal(SIGPIPE, SIG_IGN); /* OpenSSL writes without MSG_NOSIGNAL */
     if (connection_open(&connection, &settings, endpoint.address, SILENCE_S)) {
         connection.received = print_progress;
-        status = connection_get(&connection, &settings, endpoint.address, "/snapshot", out,
-                                size);
+        status = step == DOWNLOAD
+                     ? connection_get(&connection, &settings, endpoint.address,
+                                      "/snapshot?confirm=true", out, size)
+                     : connection_post(&connection, &settings, endpoint.address,
+                                       "/snapshot/confirm", out, size);
     }
     (void)snprintf(error, CONNECTION_ERROR_SIZE, "%s", connection.error);
     connection_close(&connection);
@@ -203,7 +208,7 @@ static int fetch(const struct cli *cli, const char *address, const char *path,
         return complain(path, strerror(errno));
     }
     int code = EXIT_DONE;
-    int status = download(cli, address, file, size, error);
+    int status = request(cli, DOWNLOAD, address, file, size, error);
     if (status == 0 && ferror(file)) {
         code = complain(path, error);
     } else if (status == 0) {
@@ -329,6 +334,20 @@ static void print_saved(const char *file, uint64_t size, const char *address,
     json_decref(saved);
 }
 
+/* An older node responds with 404, and records no backups. */
+static void confirm(const struct cli *cli, const char *address)
+{
+    char error[CONNECTION_ERROR_SIZE] = "";
+    uint64_t size;
+    FILE *sink = fopen("/dev/null", "we");
+    int status = sink != NULL ? request(cli, CONFIRM, address, sink, &size, error) : 0;
+    if (sink != NULL) (void)fclose(sink);
+    if (status == 202 || status == 404) return;
+    if (status != 0) (void)snprintf(error, sizeof(error), "HTTP status %d", status);
+    fprintf(stderr, "rukun: the backup was saved, but %s did not record it: %s\n", address,
+            error);
+}
+
 static int snapshot_save(struct cli *cli)
 {
     char address[256], path[PATH_MAX], reason[REASON_SIZE] = "";
@@ -352,6 +371,7 @@ static int snapshot_save(struct cli *cli)
     }
     code = sync_folder(final);
     if (code != EXIT_DONE) return code;
+    confirm(cli, address);
     if (verdict == UNVERIFIED)
         fprintf(
             stderr,

@@ -16,7 +16,7 @@ struct rk_holder {
     uint64_t fence;
     uint64_t lease_left_ms;
     uint32_t count;      /* reentrant holds */
-    uint64_t granted_at; /* ms since 1970 in group time */
+    uint64_t granted_at; /* ms since 1970 in calendar time */
     struct rk_slice session_name;
 };
 
@@ -57,7 +57,8 @@ struct rk_delivery_out {
     struct rk_slice state; /* peek: "ready", "delayed", "in_flight", "dead" */
     struct rk_slice tenant;
     struct rk_slice topic; /* consume with `topics` */
-    uint64_t published_at; /* peek, consume with `details`: ms since 1970 in group time */
+    uint64_t
+        published_at; /* peek, consume with `details`: ms since 1970 in calendar time */
     uint64_t first_delivered_at; /* consume with `details` */
     uint32_t deliveries;         /* likewise; includes this one */
     uint64_t due_at;             /* peek: when its delay or visibility timeout expires */
@@ -98,7 +99,7 @@ struct rk_cache_stats {
     uint64_t entries, bytes, bytes_max, hits, misses, evicted, expired;
 };
 
-/* A token in token.list, a role in role.list. Times are ms since 1970 in group time. */
+/* A token in token.list, a role in role.list. Times are ms since 1970 in calendar time. */
 struct rk_right_out {
     struct rk_slice name;
     struct rk_slice role;    /* of a token */
@@ -125,7 +126,7 @@ struct rk_cache_line { /* a cache in cache.top */
     uint64_t fills; /* puts with a fill token, since the node started */
 };
 
-struct rk_job_out { /* times are ms since 1970, in group time; 0: not yet */
+struct rk_job_out { /* times are ms since 1970 in calendar time; 0: not yet */
     struct rk_slice topic, state, consumer, reason;
     uint32_t attempts, failures;
     uint64_t published_at, taken_at, ended_at;
@@ -139,7 +140,7 @@ struct rk_try_out { /* a delivery that failed */
 
 /* A line of audit.list. */
 struct rk_note_out {
-    uint64_t at;           /* ms since 1970 in group time */
+    uint64_t at;           /* ms since 1970 in calendar time */
     struct rk_slice token; /* its name; empty: none was needed */
     struct rk_slice operation;
     struct rk_slice name; /* of what it was done to */

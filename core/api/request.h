@@ -92,7 +92,7 @@ struct rk_message_in {
     uint8_t priority;     /* 0-9, 9 first */
     struct rk_slice group;
     uint64_t delay_ms;
-    uint64_t deliver_at; /* ms since 1970 in group time; 0: unset */
+    uint64_t deliver_at; /* ms since 1970 in calendar time; 0: unset */
     uint64_t ttl_ms;     /* 0: the topic's */
     struct rk_headers headers;
     struct rk_slice tenant;

@@ -6,7 +6,7 @@ rk_library(rk_state
         error_texts.c
         kernel/apply.c kernel/changes.c kernel/command.c kernel/names.c kernel/object.c
         kernel/meter.c kernel/shared_values.c kernel/snapshot.c kernel/timers.c
-        kernel/digest.c kernel/owners.c kernel/spans.c
+        kernel/calendar.c kernel/digest.c kernel/owners.c kernel/spans.c
         members/members.c
         auth/audit.c auth/tokens.c auth/tokens_record.c
         idempotency/dedup.c idempotency/dedup_body.c idempotency/dedup_record.c
@@ -14,8 +14,8 @@ rk_library(rk_state
         fences/fences.c
         quotas/quotas.c quotas/rules.c quotas/usage.c
         definitions/definitions.c
-        routes/backup_holds.c routes/queries.c routes/routes.c routes/table.c
-        schedules/schedules.c schedules/schedules_table.c
+        routes/backup_holds.c routes/last_backup.c routes/queries.c routes/routes.c routes/table.c
+        schedules/corrections.c schedules/schedules.c schedules/schedules_table.c
         outbox/entries.c outbox/sources.c outbox/watermarks.c
         queues/cold_find.c queues/cold_runs.c queues/cold_segments.c queues/cold_slots.c
         queues/cold_spill.c queues/cold_thaw.c queues/queues_order.c

@@ -45,4 +45,6 @@ rk_machine_routes_cycle(const struct rk_machine *machine, struct rk_slice topic,
 
 /* Whether a backup is in progress, during which the relay must not trim outboxes. */
 bool rk_machine_has_backup_hold(const struct rk_machine *machine);
+/* The calendar time at which the last backup was complete, or 0. */
+uint64_t rk_machine_last_backup(const struct rk_machine *machine);
 #endif

@@ -13,10 +13,12 @@ enum {
     RK_SCHEDULES_BYTES_MAX = 128 << 20,
     RK_SCHEDULE_MESSAGE_MAX = 256 << 10, /* bytes of the encoded message */
     RK_SCHEDULE_FIRINGS_MAX = 100,       /* in one rk_schedule_advance */
-    RK_SCHEDULE_PLAN_WAIT_MS = 1000,     /* then the leader plans an unplanned schedule */
+    RK_SCHEDULE_SPANS_MAX = 4,
+    RK_SCHEDULE_PLAN_WAIT_MS = 1000, /* then the leader plans an unplanned schedule */
 };
 
-/* When a schedule fires. Times are group time. */
+/* When a schedule fires. Times are calendar time for cron, and group time for an interval.
+ */
 struct rk_schedule_timing {
     uint64_t id;       /* of the schedule */
     uint64_t revision; /* rises with each change of the timing, and each resume */
@@ -26,6 +28,20 @@ struct rk_schedule_timing {
     struct rk_slice cron, timezone;
 };
 #define RK_SCHEDULE_NEVER UINT64_MAX
+
+/* The times that a cron schedule must not fire again if the calendar goes back. Each span
+ * is a series of firings without a missed one. The oldest two are merged to make room. */
+struct rk_fired_spans {
+    uint8_t count;
+    bool is_open; /* the next planned firing continues the span of the last one */
+    struct rk_fired_span {
+        uint64_t from, until; /* both included; the spans are ascending and disjoint */
+    } items[RK_SCHEDULE_SPANS_MAX];
+};
+
+/* The span that contains the time, or NULL. */
+const struct rk_fired_span *rk_fired_spans_find(const struct rk_fired_spans *spans,
+                                                uint64_t time);
 
 struct rk_schedule {
     struct rk_schedule_timing timing;
@@ -37,7 +53,14 @@ struct rk_schedule {
     uint8_t overlap;         /* enum rk_overlap */
     bool is_paused;
     uint64_t last_at, fired;
+    struct rk_fired_spans spans; /* empty before RK_RECOVERY_VERSION */
 };
+
+/* Converts group time to the clock of a schedule, and that to the time to report. */
+uint64_t rk_schedule_clock(const struct rk_machine *machine,
+                           const struct rk_schedule_timing *timing, uint64_t group_ms);
+uint64_t rk_schedule_timestamp(const struct rk_machine *machine,
+                               const struct rk_schedule_timing *timing, uint64_t time);
 
 /* The response to schedule.set and schedule.resume has the timing in `value` if the
  * schedule is unplanned. The result borrows from `bytes`. */
@@ -57,7 +80,7 @@ uint64_t rk_schedules_count(const struct rk_machine *machine);
 /* Each replica has a queue of the active schedules, ordered by due time. It is local to the
  * node and not part of the replicated state, so these functions take a const machine. */
 
-/* When the first schedule of the queue is due, or UINT64_MAX. */
+/* The group time at which the first schedule of the queue is due, or UINT64_MAX. */
 uint64_t rk_schedules_next_due(const struct rk_machine *machine);
 /* Removes the first schedule from the queue if it is due at `now`, or returns NULL. The
  * result is valid until the next apply. The caller must release it later. */

@@ -84,6 +84,23 @@ groups:
           summary: "Rukun backup from node {{ $labels.instance }} failed"
           description: >-
             Search the node's log for "backup failed", fix the cause and back up again.
+      - alert: RukunBackupOld
+        expr: >-
+          time() - (max by (job, namespace, service) (rukun_last_backup_timestamp_seconds) > 0)
+          > 36 * 3600
+        labels: {severity: ticket}
+        annotations:
+          summary: "The last Rukun backup is {{ $value | humanizeDuration }} old"
+          description: >-
+            Run the backup job by hand and read its error. Check its token and its free space.
+      - alert: RukunBackupMissing
+        expr: max by (job, namespace, service) (rukun_last_backup_timestamp_seconds) == 0
+        for: 36h
+        labels: {severity: ticket}
+        annotations:
+          summary: "Rukun has recorded no backup"
+          description: >-
+            Schedule rukun snapshot save, or remove this rule if the data needs no backup.
       - alert: RukunBacklogOld
         expr: >-
           max by (job, namespace, service, topic) (rukun_topic_oldest_ready_seconds) > 300

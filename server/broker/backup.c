@@ -152,6 +152,16 @@ void rk_broker_backup_end(struct rk_broker *broker)
     rk_host_backup_end(rk_broker_host(broker));
 }
 
+void rk_broker_backup_saved(struct rk_broker *broker)
+{
+    struct rk_request request;
+    if (rk_broker_version(broker) < RK_RECOVERY_VERSION) return;
+    rk_request_init(&request, RK_OP_BACKUP_SAVED);
+    request.deadline_ms = LEASE_MS;
+    if (rk_broker_send(broker, &request, NULL, NULL) == 0)
+        rk_broker_log(broker, RK_LOG_WARN, "cannot record the backup: out of memory");
+}
+
 static uint64_t tick(void *state)
 {
     struct backup *backup = state;

@@ -74,6 +74,8 @@ RK_MUST_CHECK enum rk_status rk_broker_backup_read(struct rk_broker *broker,
                                                    struct rk_buf *out, size_t size,
                                                    bool *is_done, char *error);
 void rk_broker_backup_end(struct rk_broker *broker);
+/* Records in the background that a backup is complete, if all nodes support that. */
+void rk_broker_backup_saved(struct rk_broker *broker);
 
 void rk_broker_metrics(struct rk_broker *broker, rk_broker_emit emit, void *context);
 #endif

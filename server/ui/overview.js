@@ -12,6 +12,15 @@ function outage(health, cluster) {
   return `${node} is not ready.${reason}`;
 }
 
+const BACKUP_AGE_MAX_MS = 36 * 3600e3;
+const backupAge = health => Math.max(0, health.clock_at - health.last_backup_at);
+
+/* The field is absent with the Redis engine, and for a request without a token. */
+function lastBackup(health) {
+  if (health.last_backup_at === undefined) return null;
+  return el("p", null, health.last_backup_at ? `Last backup: ${span(backupAge(health))} ago.` : "No backup is recorded.");
+}
+
 function problems(health, cluster, stats, quotas) {
   const out = [], says = (text, to) => out.push(el("li", { class: "bad" }, text, " ", el("a", { href: "#/" + to }, "View")));
   if (!hasQuorum(health)) says(outage(health, cluster), "nodes");
@@ -31,6 +40,7 @@ function problems(health, cluster, stats, quotas) {
     if (node.up && node.behind > BEHIND_MAX) says(`Node ${visible(node.name)} is ${count(node.behind)} log entries behind the leader.`, "nodes");
     if (node.up && Math.abs(node.clock_ms) > CLOCK_MAX_MS) says(`The clock of node ${visible(node.name)} is off by ${span(Math.abs(node.clock_ms))}.`, "nodes");
   }
+  if (health.last_backup_at && backupAge(health) > BACKUP_AGE_MAX_MS) out.push(el("li", { class: "bad" }, `The last complete backup is ${span(backupAge(health))} old. Check the backup job.`));
   const leaderless = cluster.groups.filter(group => !group.leader).map(group => group.id);
   if (leaderless.length) says(`No leader in Raft group${leaderless.length > 1 ? "s" : ""} ${leaderless.join(", ")}.`, "nodes");
   for (const quota of quotas?.filter(one => quotaShare(one) >= 1).slice(0, 5) ?? []) says(`The quota for "${visible(quota.prefix)}" is used up. Writes that add data under this prefix are rejected.`, "limits");
@@ -60,5 +70,5 @@ async function overviewView() {
   const parts = hasQuorum(health) ? await Promise.all(["/queue/stats", "/cache/stats", "/lock/graph"].map(stats)) : null;
   const quotas = parts && (await jobCall("/quota/list", { limit: 1000 }))?.quotas;
   const found = [...problems(health, cluster, parts?.[0], quotas), ...[...failures].map(text => el("li", { class: "bad" }, "Statistics are unavailable: " + visible(text)))];
-  return [el("h1", null, "Overview"), found.length ? el("ul", { class: "problems", role: "alert" }, found) : el("p", { class: "good" }, "No problems detected."), parts && await figures(...parts)];
+  return [el("h1", null, "Overview"), found.length ? el("ul", { class: "problems", role: "alert" }, found) : el("p", { class: "good" }, "No problems detected."), parts && await figures(...parts), lastBackup(health)];
 }

@@ -2,14 +2,13 @@
 
 import json
 import os
-import pathlib
 import subprocess
 
 from harness import mounts
+from harness.clocks import Clock
 from harness.rukun_cluster import BUILD, SLOW, wait_until
 
 TOOL = BUILD / "clients" / "cli" / "rukun"
-CLOCK = pathlib.Path(__file__).with_name("late_clock.c")
 
 
 def doctor(*words, nodes):
@@ -41,11 +40,8 @@ def test_each_thing_has_words(fresh, tmp_path):
     for form in f"{listed}\r\n", f'"{listed}"', f"http://{nodes['n2'].http}/":
         assert doctor("--endpoints", form, nodes=nodes) == well, form
 
-    library = tmp_path / "late_clock.so"
-    gcc = ["cc", "-D_GNU_SOURCE", "-O2", "-shared", "-fPIC", CLOCK, "-o", library]
-    subprocess.run(gcc, check=True)
     nodes["n3"].stop()
-    nodes["n3"].prefix = ["env", f"LD_PRELOAD={library}", "RUKUN_CLOCK_AHEAD=3600"]
+    Clock(tmp_path, 3600).attach(nodes["n3"])
     nodes["n3"].start()
     wait_until(lambda: says(nodes, "the clock of node n3 is 3600", "time service"), what="clock")
 

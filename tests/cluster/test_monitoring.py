@@ -74,6 +74,24 @@ def test_alerts_of_the_backlog_on_disk(tmp_path, series, alerts):
     promtool("test", "rules", tmp_path / "test.yml")
 
 
+@pytest.mark.parametrize("values, alerts", [
+    ("60x2880", ["RukunBackupOld"]),
+    ("60x1440 86400x1440", []),
+    ("0x2880", ["RukunBackupMissing"]),
+    ("0x1440 86400x1440", []),
+])
+def test_alerts_of_backups(tmp_path, values, alerts):
+    (tmp_path / "test.yml").write_text(json.dumps({"rule_files": [str(RULES)], "tests": [{
+        "interval": "1m",
+        "input_series": [{"series": 'rukun_last_backup_timestamp_seconds{instance="n1"}',
+                          "values": values}],
+        "promql_expr_test": [{
+            "expr": 'count by (alertname) (ALERTS{alertstate="firing"})', "eval_time": "40h",
+            "exp_samples": [{"labels": f'{{alertname="{name}"}}', "value": 1}
+                            for name in alerts]}]}]}))
+    promtool("test", "rules", tmp_path / "test.yml")
+
+
 def test_names_of_metrics_are_as_promtool_wants_them(cluster):
     for path, fields in (("queue/publish", {"topic": 'a "b"', "data": 1}),
                          ("cache/put", {"key": "a", "value": 1}),

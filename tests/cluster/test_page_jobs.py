@@ -254,3 +254,12 @@ def test_a_cluster_in_mid_upgrade_gets_no_new_requests(node, open_page):
     visit_all(page, "old")
     shows(page, "main", "when all nodes are upgraded")
     assert not re.search("history|consumers|subscri|schedule|quota", " ".join(page.run("paths")))
+
+
+@pytest.mark.embedded("the data is in Redis")
+def test_the_overview_shows_the_last_backup(node, open_page):
+    page = open_page("")
+    wait_until(lambda: "No backup is recorded." in page.text())
+    headers = {"Authorization": f"Bearer {ADMIN}"}
+    assert node.request("GET", "/snapshot", headers=headers).status == 200
+    wait_until(lambda: re.search(r"Last backup: .* ago\.", page.text()))

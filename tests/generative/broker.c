@@ -133,6 +133,10 @@ void broker_make_plausible(struct generator *generator, struct rk_request *reque
     case RK_OP_OUTBOX_READ:
     case RK_OP_OUTBOX_CONVERT:
     case RK_OP_OUTBOX_TRIM: aim_at_outbox(generator, request); break;
+    case RK_OP_CALENDAR:
+        if (chance(generator->random, 90))
+            request->delta = (int64_t)below(generator->random, 20000) - 10000;
+        break;
     case RK_OP_DELIVER: draw_origins(generator, request); break;
     case RK_OP_SCHEDULE_ADVANCE: draw_advance(generator, request); break;
     case RK_OP_QUEUE_SUBSCRIBE: draw_filter(generator, request); break;

@@ -117,6 +117,11 @@ void mix_make_plausible(struct generator *generator, struct rk_request *request)
                                        rk_hold_at(lock->holds.prev)->grant->owner->name);
         UNSET(request, FENCE, fence);
     }
+    if (request->op == RK_OP_LOCK_RETURN && lock != NULL && lock->hold_count != 0) {
+        const struct rk_grant *grant = rk_hold_at(lock->holds.prev)->grant;
+        request->owner = rk_arena_copy(&generator->arena, grant->owner->name);
+        request->fence = grant->fence;
+    }
     if (request->op != RK_OP_LOCK_ACQUIRE) return;
     if (generator->is_contended) contend(generator, request);
     if (lock == NULL || rk_hold_first(machine, lock, request->owner) == NULL)

@@ -41,7 +41,7 @@ static bool is_of_group(const struct workload *workload, uint32_t kind)
     if (kind == RK_OBJECT_JOB_DROP) return false;     /* likewise, of more jobs */
     if (kind == RK_OBJECT_PACK) return false;         /* likewise, of more responses */
     if (kind == RK_OBJECT_OUTBOX_ENTRY) return false; /* only before version 11 */
-    if (kind < RK_OBJECT_PACK) return true;
+    if (kind < RK_OBJECT_LAST_BACKUP) return true;
     bool is_zero =
         kind < RK_OBJECT_TOPIC || (kind >= RK_OBJECT_TOKEN && kind < RK_OBJECT_SEGMENT);
     return is_zero == (workload->group == 0);

@@ -63,6 +63,8 @@ static const struct workload_shape zero_shapes[] = {
     {RK_OP_ROUTES_FORGET, NULL},
     {RK_OP_BACKUP_HOLD, NULL},
     {RK_OP_BACKUP_HOLD, NULL},
+    {RK_OP_BACKUP_SAVED, NULL},
+    {RK_OP_CALENDAR, NULL},
     {RK_OP_DEFINITION_PUT, NULL},
     {RK_OP_DEFINITION_PUT, NULL},
     {RK_OP_DEFINITION_PUT, NULL},
@@ -152,6 +154,7 @@ static const struct workload_shape data_shapes[] = {
     {RK_OP_DELIVER, NULL},
     {RK_OP_WATERMARK, NULL},
     {RK_OP_OUTBOX_CONVERT, NULL},
+    {RK_OP_CALENDAR, NULL},
     {RK_OP_EVICT, NULL},
     {RK_OP_CACHE_PUT, "{\"key\":\"$k\",\"value\":$N}"},
     {RK_OP_CACHE_PUT, "{\"key\":\"$k\",\"value\":\"a value of some length: $N\","

@@ -193,6 +193,9 @@ static void send(struct workload *workload, const struct workload_sent *sent)
 {
     char client[16];
     (void)snprintf(client, sizeof(client), "client-%u", sent->client);
+    /* A wait or a cancel gives a client a record, which ends its use of archives. */
+    if (sent->client == 1 && sent->seq % 2 == 0)
+        (void)snprintf(client, sizeof(client), "once-%u", (unsigned)sent->seq);
     struct rk_command command = {
         .client = rk_slice_of_string(client),
         .seq = sent->seq,

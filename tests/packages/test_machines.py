@@ -125,6 +125,13 @@ def test_replace_a_node(cluster):
     assert cluster.voters() == FIRST_NODES and number() != before
 
 
+def test_schedule_backups(cluster):
+    cluster.follow("backup-and-restore.md", "Schedule backups")
+    assert cluster.run(ADMIN, "systemctl is-active rukun-backup.timer").strip() == "active"
+    cluster.run(ADMIN, "rukun snapshot verify /var/lib/rukun-backup/rukun-*Z")
+    assert "Last backup: " in cluster.tool("doctor").stdout
+
+
 def test_back_up_and_restore(cluster):
     cluster.tool("queue", "publish", "saved", "1")
     cluster.tool("token", "create", "root2", "--role", "admin")

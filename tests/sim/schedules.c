@@ -3,13 +3,14 @@
 #include "client.h"
 
 #include "base/slot.h"
-#include "state/machine.h"
+#include "state/calendar.h"
 
 #include <inttypes.h>
 
 #define TOPIC RK_SLICE_LITERAL("scheduled")
 
-enum { PAUSES_MAX = 256, TOGGLED = 2, COUNT = 3, LATE_MAX_MS = 5000 };
+enum { PAUSES_MAX = 256, OFFSETS_MAX = 256, CRON_FIRINGS_MAX = 16384 };
+enum { CRON = 1, TOGGLED = 2, COUNT = 3, LATE_MAX_MS = 5000 };
 
 /* With these periods, no clock jump of a run exceeds the limit of catch-up. */
 static const struct {
@@ -32,6 +33,10 @@ struct sim_schedules {
     bool is_paused;
     struct period pauses[PAUSES_MAX];
     uint32_t pause_count;
+    int64_t offsets[OFFSETS_MAX]; /* of the calendar, in the order of the log */
+    uint32_t correction_count;    /* offsets[0] is 0 */
+    uint64_t cron_times[CRON_FIRINGS_MAX];
+    uint32_t cron_count;
 };
 
 void schedules_init(struct sim *sim)
@@ -116,6 +121,11 @@ void schedules_state(struct sim_node *node)
     const struct rk_machine *machine = rk_host_machine(node->host, 0);
     uint64_t now = rk_machine_time(machine);
     if (!schedules->is_on) return;
+    if (rk_calendar_offset(machine) != schedules->offsets[schedules->correction_count]) {
+        if (++schedules->correction_count == OFFSETS_MAX)
+            sim_fail(node->sim, "the calendar is corrected again and again");
+        schedules->offsets[schedules->correction_count] = rk_calendar_offset(machine);
+    }
     struct rk_arena arena;
     rk_arena_init(&arena);
     struct rk_reply reply = list(node, &arena);
@@ -152,9 +162,40 @@ static void check_firing(struct sim *sim, uint32_t at, uint64_t last, uint64_t t
                        name, time);
 }
 
+/* The firing of an interval is reported with one of the calendar's offsets. */
+static uint64_t group_time_of(const struct sim_schedules *schedules, uint32_t at,
+                              uint64_t last, uint64_t reported,
+                              const struct rk_machine *machine)
+{
+    uint64_t best = UINT64_MAX;
+    for (uint32_t i = 0; i <= schedules->correction_count; i++) {
+        uint64_t time = reported - (uint64_t)schedules->offsets[i];
+        bool is_next = last != 0
+                           ? time > last && (time - last) % definitions[at].period_ms == 0
+                           : time > schedules->created[at].from;
+        /* A correction can be applied after the firing that follows it was sent. */
+        if (is_next && rk_calendar_timestamp(machine, time) == reported) return time;
+        if (is_next && time < best) best = time;
+    }
+    return best != UINT64_MAX ? best : reported;
+}
+
+/* After a correction, cron times may go back or have gaps, but none fires twice. */
+static void check_corrected_cron(struct sim *sim, uint64_t time)
+{
+    struct sim_schedules *schedules = sim->schedules;
+    for (uint32_t i = 0; i < schedules->cron_count; i++)
+        if (schedules->cron_times[i] == time)
+            sim_broken(sim, SIM_RULE_FIRINGS, "the cron schedule fired twice for %" PRIu64,
+                       time);
+    if (schedules->cron_count < CRON_FIRINGS_MAX)
+        schedules->cron_times[schedules->cron_count++] = time;
+}
+
 static void check_topic(struct sim_node *node, uint64_t last[COUNT], struct rk_arena *arena)
 {
     uint32_t group = rk_host_group_of(node->host, rk_slot_of_topic(TOPIC));
+    const struct sim_schedules *schedules = node->sim->schedules;
     struct rk_reply page = {0};
     do {
         struct rk_request request;
@@ -168,8 +209,14 @@ static void check_topic(struct sim_node *node, uint64_t last[COUNT], struct rk_a
             uint64_t time = 0;
             for (size_t digit = 0; digit < headers[1].value.size; digit++)
                 time = time * 10 + (uint64_t)(headers[1].value.data[digit] - '0');
-            check_firing(node->sim, at, last[at], time);
-            last[at] = time;
+            if (at != CRON)
+                time = group_time_of(schedules, at, last[at], time,
+                                     rk_host_machine(node->host, 0));
+            if (at == CRON && schedules->correction_count != 0)
+                check_corrected_cron(node->sim, time);
+            else
+                check_firing(node->sim, at, last[at], time);
+            if (time > last[at]) last[at] = time;
             node->sim->counts.firings++;
         }
     } while (page.after.size != 0);
@@ -189,7 +236,9 @@ void schedules_left(struct sim *sim)
     for (uint32_t i = 0; i < reply.schedule_count; i++) {
         const struct rk_schedule_line *line = &reply.schedules[i];
         uint32_t at = index_of(line->name);
-        if (!line->paused && last[at] + LATE_MAX_MS < rk_host_group_time(node->host, 0))
+        uint64_t now = rk_host_group_time(node->host, 0);
+        if (at == CRON) now = rk_calendar_time(rk_host_machine(node->host, 0), now);
+        if (!line->paused && last[at] + LATE_MAX_MS < now)
             sim_broken(sim, SIM_RULE_FIRINGS, "schedule %s has stopped firing",
                        definitions[at].name);
     }

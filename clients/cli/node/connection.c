@@ -277,13 +277,10 @@ static bool read_response(struct connection *connection, struct rk_get_response 
     return true;
 }
 
-int connection_get(struct connection *connection,
-                   const struct connection_settings *settings, const char *address,
-                   const char *path, FILE *out, uint64_t *size)
+static int exchange(struct connection *connection, const char *request, size_t request_size,
+                    FILE *out, uint64_t *size)
 {
-    char request[RK_GET_REQUEST_SIZE];
     struct rk_get_response response = {0};
-    size_t request_size = rk_get_format(request, address, path, settings->token);
     *size = 0;
     if (!connection_write(connection, request, request_size)) return 0;
     if (!read_response(connection, &response, out, size) &&
@@ -292,4 +289,22 @@ int connection_get(struct connection *connection,
     connection->failure = CONNECTION_OK;
     connection->error[0] = '\0';
     return response.status;
+}
+
+int connection_get(struct connection *connection,
+                   const struct connection_settings *settings, const char *address,
+                   const char *path, FILE *out, uint64_t *size)
+{
+    char request[RK_GET_REQUEST_SIZE];
+    size_t request_size = rk_get_format(request, address, path, settings->token);
+    return exchange(connection, request, request_size, out, size);
+}
+
+int connection_post(struct connection *connection,
+                    const struct connection_settings *settings, const char *address,
+                    const char *path, FILE *out, uint64_t *size)
+{
+    char request[RK_GET_REQUEST_SIZE];
+    size_t request_size = rk_post_format(request, address, path, settings->token);
+    return exchange(connection, request, request_size, out, size);
 }

@@ -69,4 +69,8 @@ void connection_describe(struct connection_certificate *out, const X509 *cert);
 int connection_get(struct connection *connection,
                    const struct connection_settings *settings, const char *address,
                    const char *path, FILE *out, uint64_t *size);
+/* The same for a POST without a body. */
+int connection_post(struct connection *connection,
+                    const struct connection_settings *settings, const char *address,
+                    const char *path, FILE *out, uint64_t *size);
 #endif

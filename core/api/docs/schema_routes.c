@@ -91,6 +91,11 @@ static const struct parameter put_parameters[] = {
     END};
 static const struct parameter delete_parameters[] = {
     ENTRY, FIELD("Rukun-If-Version", "header", IF_VERSION), END};
+static const struct parameter snapshot_parameters[] = {
+    PLAIN(
+        "confirm", "query", "boolean",
+        "With `true`, the backup counts as complete only after `POST /snapshot/confirm`."),
+    END};
 static const struct parameter event_parameters[] = {
     PLAIN("cache", "query", "array", "Send `cache.invalidated` for these caches."),
     PLAIN("topic", "query", "array", "Send `queue.ready` for these topics."),
@@ -169,7 +174,11 @@ static const struct route routes[] = {
      .responses = {{"200", "The stream.", .types = {"text/event-stream"}}}},
     {"/snapshot", {"get"}, "node.snapshot", "node",
      "Streams a backup of the cluster. Embedded engine only.",
+     .parameters = snapshot_parameters,
      .responses = {{"200", "The backup.", .types = {"application/octet-stream"}}}},
+    {"/snapshot/confirm", {"post"}, "node.snapshot_confirm", "node",
+     "Records that a backup was stored and verified. Embedded engine only.",
+     .responses = {{"202", .doc = "The cluster will report it as its last backup."}}},
     {"/cluster", {"get"}, "node.cluster", "node",
      "Returns the nodes, the groups with their leaders, and the slot map.",
      .responses = {{"200", "The cluster, as this node sees it.", .schema = "cluster.info.reply"}}},

@@ -8,6 +8,7 @@
 
 #include "api/rights.h"
 #include "base/alloc.h"
+#include "state/calendar.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -228,7 +229,7 @@ static enum rk_status query_list(struct rk_machine *machine,
         }
         last = note->object.id;
         reply->notes[reply->note_count++] =
-            (struct rk_note_out){.at = note->at,
+            (struct rk_note_out){.at = rk_calendar_timestamp(machine, note->at),
                                  .token = note->token,
                                  .operation = name_of(note->op),
                                  .name = note->name,

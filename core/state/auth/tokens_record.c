@@ -2,16 +2,19 @@
 #include "state/auth/tokens_internal.h"
 
 #include "base/alloc.h"
+#include "state/calendar.h"
 
-static void token_line(const struct rk_token *token, struct rk_right_out *out)
+static void token_line(const struct rk_machine *machine, const struct rk_token *token,
+                       struct rk_right_out *out)
 {
-    *out = (struct rk_right_out){.name = token->node.key,
-                                 .role = rk_token_role(token),
-                                 .created_at = token->created_at,
-                                 .rotated_at = token->rotated_at,
-                                 .expires_at = token->expires_at,
-                                 .former_until = token->former_until,
-                                 .limits = rk_slice_of(token->limits, token->limits_size)};
+    *out = (struct rk_right_out){
+        .name = token->node.key,
+        .role = rk_token_role(token),
+        .created_at = rk_calendar_timestamp(machine, token->created_at),
+        .rotated_at = rk_calendar_timestamp(machine, token->rotated_at),
+        .expires_at = rk_calendar_timestamp(machine, token->expires_at),
+        .former_until = rk_calendar_timestamp(machine, token->former_until),
+        .limits = rk_slice_of(token->limits, token->limits_size)};
 }
 
 static enum rk_status role_line(const struct rk_role *role, struct rk_arena *arena,
@@ -51,7 +54,7 @@ enum rk_status rk_tokens_query(struct rk_machine *machine, const struct rk_reque
         struct rk_right_out *line = &reply->rights[reply->right_count++];
         after = node->name;
         if (!is_roles)
-            token_line(RK_CONTAINER(node, struct rk_token, order), line);
+            token_line(machine, RK_CONTAINER(node, struct rk_token, order), line);
         else if (role_line(RK_CONTAINER(node, struct rk_role, order), arena, line) != RK_OK)
             return RK_ENOMEM;
     }

@@ -20,6 +20,8 @@ enum rk_object_kind {
     RK_OBJECT_ARCHIVE = 4, /* 4 to 6 exist since version 11; see idempotency/ */
     RK_OBJECT_KEYED_ARCHIVE = 5,
     RK_OBJECT_PACK = 6,
+    RK_OBJECT_CALENDAR = 7, /* 7 and 8 exist since version 12 */
+    RK_OBJECT_LAST_BACKUP = 8,
     RK_OBJECT_SESSION = 10,
     RK_OBJECT_LOCK = 11,  /* a resource with its settings and counters */
     RK_OBJECT_GRANT = 12, /* a hold, over one or several resources */
@@ -71,6 +73,7 @@ struct rk_timer {
     uint64_t look_ms;         /* when the leader is to look at it: its place in the heap */
     uint64_t counted_ms;      /* up to then the time that passed is in duration_ms */
     bool is_absolute;         /* does not restart with a leader */
+    bool is_calendar;         /* besides, duration_ms is a calendar time */
     bool begins_again;        /* leader only: to be written down; see RK_OP_ELAPSED */
     uint32_t proposed_lead;   /* leader only: the lead_count in which it was proposed */
     uint32_t noted_lead;      /* likewise an RK_OP_ELAPSED that is not applied yet */
@@ -95,6 +98,11 @@ struct rk_apply; /* one entry being applied */
 /* See meter.h. */
 struct rk_account {
     uint64_t bytes, objects;
+};
+
+/* The calendar time just before and just after a correction. */
+struct rk_calendar_step {
+    uint64_t before_ms, after_ms;
 };
 
 /* How the kernel calls the subsystem that owns a kind of object. The hooks from `due` on
@@ -139,6 +147,10 @@ struct rk_object_class {
                                 struct rk_delivery_out *line);
     /* What it counts for in the meter, if not one object with its logical bytes. */
     struct rk_account (*usage)(const struct rk_object *object);
+    /* The calendar was corrected. The object is not touched yet, and must not be removed.
+     */
+    enum rk_status (*calendar_moved)(struct rk_machine *machine, struct rk_object *object,
+                                     struct rk_calendar_step step);
 };
 
 /* One entry being applied, and its answer. */
@@ -200,6 +212,9 @@ void rk_object_count(struct rk_machine *machine, struct rk_object *object, uint3
 void rk_timer_start(struct rk_machine *machine, struct rk_object *object, uint64_t now,
                     uint64_t duration_ms);
 void rk_timer_start_at(struct rk_machine *machine, struct rk_object *object, uint64_t at);
+/* Expires at a calendar time, also if the calendar is corrected meanwhile. */
+void rk_timer_start_calendar(struct rk_machine *machine, struct rk_object *object,
+                             uint64_t calendar_ms);
 /* A message delay. Unlike a lease it does not restart with a new leader (machine version
  * 6). */
 void rk_timer_start_delay(struct rk_machine *machine, struct rk_object *object,
@@ -347,6 +362,7 @@ struct rk_machine {
     uint64_t restored_id;          /* the highest one so far, below RK_COLD_ID_BASE */
     struct rk_map restored_values; /* see shared_values.h; empty unless is_restoring */
     /* The state of the subsystems, opaque to the kernel. */
+    struct rk_calendar *calendar; /* NULL: it was never corrected */
     struct rk_archives *archives;
     struct rk_fences *fences;
     struct rk_locks *locks;

@@ -10,7 +10,7 @@
 
 #include <stdlib.h>
 
-enum { TIMER_ARMED = 1, TIMER_ABSOLUTE = 2 };
+enum { TIMER_ARMED = 1, TIMER_ABSOLUTE = 2, TIMER_CALENDAR = 4 };
 
 enum { HELD_LEAST = 512 }; /* a copy of fewer bytes takes less room than their message */
 
@@ -126,7 +126,8 @@ void rk_record_object(const struct rk_machine *machine, const struct rk_object *
     rk_buf_varint(out, object->id);
     rk_buf_varint(out, object->generation);
     rk_buf_u8(out, (uint8_t)((is_armed ? TIMER_ARMED : 0) |
-                             (is_armed && timer->is_absolute ? TIMER_ABSOLUTE : 0)));
+                             (is_armed && timer->is_absolute ? TIMER_ABSOLUTE : 0) |
+                             (is_armed && timer->is_calendar ? TIMER_CALENDAR : 0)));
     if (is_armed) rk_buf_varint(out, timer->duration_ms);
     machine->classes[object->kind]->encode(machine, object, out);
 }
@@ -382,8 +383,8 @@ enum rk_status rk_machine_restore(struct rk_machine *machine, struct rk_slice re
     uint64_t generation = rk_read_varint(&reader);
     uint8_t timer = rk_read_u8(&reader);
     uint64_t duration_ms = (timer & TIMER_ARMED) != 0 ? rk_read_varint(&reader) : 0;
-    if (reader.is_failed || timer == TIMER_ABSOLUTE ||
-        timer > (TIMER_ARMED | TIMER_ABSOLUTE))
+    /* Each flag needs those below it. */
+    if (reader.is_failed || (timer & (timer + 1)) != 0 || timer >= 2 * TIMER_CALENDAR)
         return RK_EPROTO;
     if (kind >= RK_OBJECT_KIND_MAX || machine->classes[kind] == NULL)
         return RK_EUNSUPPORTED;
@@ -395,7 +396,8 @@ enum rk_status rk_machine_restore(struct rk_machine *machine, struct rk_slice re
     RK_ASSERT(object != NULL && object->id == id && object->kind == kind);
     object->generation = generation;
     if ((timer & TIMER_ARMED) != 0)
-        rk_timer_restore(machine, object, (timer & TIMER_ABSOLUTE) != 0, duration_ms);
+        rk_timer_restore(machine, object, (timer & TIMER_ABSOLUTE) != 0,
+                         (timer & TIMER_CALENDAR) != 0, duration_ms);
     return rk_reader_check(&reader, true);
 }
 

@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/mutant.h"
+#include "state/calendar.h"
 
 /* A new leader begins every duration anew: it can not know what the former one granted
  * without the log. So that leaders who come and go do not keep a dead owner's lease for
@@ -89,7 +90,7 @@ void rk_timer_start(struct rk_machine *machine, struct rk_object *object, uint64
                     uint64_t duration_ms)
 {
     object->generation++;
-    object->timer.is_absolute = false;
+    object->timer.is_absolute = object->timer.is_calendar = false;
     object->timer.duration_ms = duration_ms;
     arm(machine, object, now, add_time(now, duration_ms));
 }
@@ -98,7 +99,23 @@ void rk_timer_start_at(struct rk_machine *machine, struct rk_object *object, uin
 {
     object->generation++;
     object->timer.is_absolute = true;
+    object->timer.is_calendar = false;
     object->timer.duration_ms = at;
+    arm(machine, object, at, at);
+}
+
+void rk_timer_start_calendar(struct rk_machine *machine, struct rk_object *object,
+                             uint64_t calendar_ms)
+{
+    rk_timer_start_at(machine, object, calendar_ms);
+    object->timer.is_calendar = true;
+    rk_timer_follow_calendar(machine, object);
+}
+
+void rk_timer_follow_calendar(struct rk_machine *machine, struct rk_object *object)
+{
+    if (!object->timer.is_calendar || !rk_timer_is_armed(object)) return;
+    uint64_t at = rk_calendar_group_time(machine, object->timer.duration_ms);
     arm(machine, object, at, at);
 }
 
@@ -134,9 +151,10 @@ uint64_t rk_timer_left(const struct rk_object *object, uint64_t now)
 }
 
 void rk_timer_restore(struct rk_machine *machine, struct rk_object *object,
-                      bool is_absolute, uint64_t duration_ms)
+                      bool is_absolute, bool is_calendar, uint64_t duration_ms)
 {
     object->timer.is_absolute = is_absolute;
+    object->timer.is_calendar = is_calendar;
     object->timer.duration_ms = duration_ms;
     arm(machine, object, machine->time_ms,
         is_absolute ? duration_ms : add_time(machine->time_ms, duration_ms));
@@ -259,6 +277,12 @@ enum rk_status rk_timers_apply_due(struct rk_machine *machine, struct rk_apply *
             continue;
         const struct rk_object_class *class = machine->classes[object->kind];
         if (class->due == NULL) return RK_EPROTO;
+        /* A correction may have been ahead of this entry in the log. */
+        if (object->timer.is_calendar &&
+            object->timer.duration_ms > rk_calendar_time(machine, apply->now)) {
+            rk_timer_follow_calendar(machine, object);
+            continue;
+        }
         enum rk_status status = rk_object_touch(machine, object);
         if (status != RK_OK) return status;
         rk_timer_stop(machine, object);

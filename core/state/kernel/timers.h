@@ -12,7 +12,10 @@ enum { RK_DUE_BATCH = 256 }; /* timers in one due entry */
 void rk_timers_init(struct rk_machine *machine);
 /* As the record says; a duration begins again at the machine's time. Same generation. */
 void rk_timer_restore(struct rk_machine *machine, struct rk_object *object,
-                      bool is_absolute, uint64_t duration_ms);
+                      bool is_absolute, bool is_calendar, uint64_t duration_ms);
+/* Computes the deadline of a calendar timer again. It changes nothing that is replicated.
+ */
+void rk_timer_follow_calendar(struct rk_machine *machine, struct rk_object *object);
 /* Leader only, same generation: the full duration from now. False: it is stopped, or its
  * end is proposed, or part of it was written off, so that it first has to be proposed that
  * it begins again. */

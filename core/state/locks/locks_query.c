@@ -1,4 +1,5 @@
 #include "state/locks/locks.h"
+#include "state/calendar.h"
 #include "state/tokens.h"
 
 enum { INFO_WAITERS_MAX = 1000, INFO_HOLDERS_MAX = 1000 };
@@ -81,7 +82,7 @@ static enum rk_status list_holders(const struct rk_machine *machine,
         reply->mode = hold->mode;
         /* An older node cannot decode these fields in a forwarded response. */
         if (machine->version < 8) continue;
-        holder->granted_at = hold->grant->granted_ms;
+        holder->granted_at = rk_calendar_timestamp(machine, hold->grant->granted_ms);
         if (session != NULL) holder->session_name = session_name(session);
     }
     return RK_OK;

@@ -76,7 +76,9 @@ static enum rk_status message_give(const struct rk_machine *machine,
                     .is_settled = message->is_settled},
     };
     if (content.message.is_delayed) {
-        content.message.delay = timer->duration_ms;
+        content.message.delay = timer->is_calendar
+                                    ? rk_calendar_group_time(machine, timer->duration_ms)
+                                    : timer->duration_ms;
         content.message.is_absolute = timer->is_absolute;
     }
     if (unique != NULL) {
@@ -294,8 +296,41 @@ static enum rk_status kind_give(const struct rk_machine *machine, uint8_t kind,
     return status;
 }
 
-enum rk_status rk_machine_contents(const struct rk_machine *machine, rk_content_take *take,
-                                   void *context)
+struct receiver {
+    const struct rk_machine *machine;
+    rk_content_take *take;
+    void *context;
+};
+
+/* The other engine has only a wall clock. */
+static enum rk_status in_calendar_time(void *context, const struct rk_content *stored)
+{
+    const struct receiver *receiver = context;
+    struct rk_content content = *stored;
+    uint64_t *times[3] = {NULL};
+    switch (content.kind) {
+    case RK_CONTENT_MESSAGE:
+        times[0] = &content.message.expires_at;
+        times[1] = &content.message.first_delivered_at;
+        if (content.message.is_absolute) times[2] = &content.message.delay;
+        break;
+    case RK_CONTENT_ENTRY:
+        times[0] = &content.entry.expires_at;
+        times[1] = &content.entry.soft_at;
+        break;
+    case RK_CONTENT_WINDOW: times[0] = &content.window.expires_at; break;
+    case RK_CONTENT_OUTBOX: times[0] = &content.outbox.appended_at; break;
+    case RK_CONTENT_WATERMARK: times[0] = &content.watermark.expires_at; break;
+    default: break;
+    }
+    for (size_t i = 0; i < sizeof(times) / sizeof(times[0]); i++)
+        if (times[i] != NULL && *times[i] != 0)
+            *times[i] = rk_calendar_time(receiver->machine, *times[i]);
+    return receiver->take(receiver->context, &content);
+}
+
+static enum rk_status all_give(const struct rk_machine *machine, rk_content_take *take,
+                               void *context)
 {
     static const uint8_t kinds[] = {
         RK_OBJECT_DEDUP, RK_OBJECT_SOURCE, RK_OBJECT_OUTBOX_ENTRY, RK_OBJECT_WATERMARK,
@@ -310,4 +345,11 @@ enum rk_status rk_machine_contents(const struct rk_machine *machine, rk_content_
     for (size_t i = 0; status == RK_OK && i < sizeof(kinds); i++)
         status = kind_give(machine, kinds[i], take, context);
     return status;
+}
+
+enum rk_status rk_machine_contents(const struct rk_machine *machine, rk_content_take *take,
+                                   void *context)
+{
+    struct receiver receiver = {machine, take, context};
+    return all_give(machine, in_calendar_time, &receiver);
 }

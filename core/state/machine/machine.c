@@ -9,6 +9,7 @@
 #include "state/definitions/definitions_internal.h"
 #include "state/idempotency/archive.h"
 #include "state/idempotency/dedup.h"
+#include "state/kernel/calendar.h"
 #include "state/kernel/changes.h"
 #include "state/kernel/owners.h"
 #include "state/kernel/shared_values.h"
@@ -65,6 +66,7 @@ static const struct rk_op_handler machine_handlers[] = {
     {RK_OP_ELAPSED, rk_timers_apply_elapsed, NULL},
     {RK_OP_BIRTH, apply_birth, NULL},
     {RK_OP_MACHINE_VERSION, apply_version, NULL},
+    {RK_OP_CALENDAR, rk_calendar_apply, NULL},
     {RK_OP_CALL_CANCEL, rk_dedup_cancel, NULL},
     {RK_OP_LOCK_CANCEL, rk_dedup_cancel, NULL},
     {RK_OP_CALL_CLOSE, rk_dedup_close, NULL},
@@ -81,7 +83,7 @@ static const struct rk_object_class *const class_tables[] = {
     rk_source_classes,   rk_outbox_entry_classes, rk_watermark_classes,
     rk_flow_classes,     rk_quota_classes,        rk_definition_classes,
     rk_segment_classes,  rk_run_classes,          rk_archive_classes,
-    rk_pack_classes,
+    rk_pack_classes,     rk_calendar_classes,     rk_last_backup_classes,
 };
 
 /* The entry that is being applied. It outlives the call if the entry is suspended. */

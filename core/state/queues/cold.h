@@ -29,6 +29,7 @@ enum rk_slot_flag {
     RK_SLOT_GROUP = 4,
     RK_SLOT_UNIQUE = 8,
     RK_SLOT_DEAD_LETTER = 16, /* it has a source */
+    RK_SLOT_CALENDAR = 32,    /* RK_COLUMN_READY_AT is a calendar time */
     RK_SLOT_POPPABLE = 128,
 };
 
@@ -149,6 +150,15 @@ static inline uint64_t rk_run_cost(const struct rk_run *run, uint32_t slot)
     return rk_run_value(run, RK_COLUMN_COST, slot) * RK_COST_UNIT;
 }
 
+/* In group time. */
+static inline uint64_t rk_run_ready_at(const struct rk_machine *machine,
+                                       const struct rk_run *run, uint32_t slot)
+{
+    uint64_t at = rk_run_value(run, RK_COLUMN_READY_AT, slot);
+    return (run->flags[slot] & RK_SLOT_CALENDAR) != 0 ? rk_calendar_group_time(machine, at)
+                                                      : at;
+}
+
 static inline uint64_t rk_run_expires_at(const struct rk_run *run, uint32_t slot)
 {
     uint64_t code = rk_run_value(run, RK_COLUMN_EXPIRES, slot);
@@ -267,6 +277,8 @@ RK_MUST_CHECK enum rk_status rk_run_sweep(struct rk_machine *machine,
                                           uint32_t *steps_left);
 enum rk_status rk_run_due(struct rk_machine *machine, struct rk_apply *apply,
                           struct rk_object *object);
+enum rk_status rk_run_calendar_moved(struct rk_machine *machine, struct rk_object *object,
+                                     struct rk_calendar_step step);
 
 /* --- cold_runs.c: the life and the record of a run */
 

@@ -8,7 +8,7 @@ _Static_assert(sizeof(struct rk_run) <= RK_RUN_BYTES, "logical bytes follow memo
 
 enum {
     STORED_FLAGS = RK_SLOT_LIVE | RK_SLOT_DELAYED | RK_SLOT_GROUP | RK_SLOT_UNIQUE |
-                   RK_SLOT_DEAD_LETTER,
+                   RK_SLOT_DEAD_LETTER | RK_SLOT_CALENDAR,
     LANE_BYTES = 40, /* logical */
     KEY_BYTES = 40,
     LOAD_SIZE = 8, /* see rk_run_value */
@@ -259,6 +259,7 @@ static struct rk_account run_usage(const struct rk_object *object)
 
 const struct rk_object_class rk_run_classes[] = {
     {RK_OBJECT_RUN, "run", run_encode, rk_run_decode, .due = rk_run_due,
-     .restored = runs_restored, .usage = run_usage},
+     .restored = runs_restored, .usage = run_usage,
+     .calendar_moved = rk_run_calendar_moved},
     {0},
 };

@@ -165,23 +165,25 @@ enum rk_status rk_run_sweep(struct rk_machine *machine, struct rk_apply *apply,
 /* --- timers */
 
 /* When the timer of a hot message would expire, or UINT64_MAX. */
-static uint64_t due_at(const struct rk_run *run, uint32_t slot)
+static uint64_t due_at(const struct rk_machine *machine, const struct rk_run *run,
+                       uint32_t slot)
 {
     if (run->flags[slot] == 0) return UINT64_MAX;
     if ((run->flags[slot] & RK_SLOT_DELAYED) != 0)
-        return rk_run_value(run, RK_COLUMN_READY_AT, slot);
+        return rk_run_ready_at(machine, run, slot);
     uint64_t expires_at = rk_run_expires_at(run, slot);
     return expires_at != 0 ? expires_at : UINT64_MAX;
 }
 
 /* Makes the floor of a block exact. Returns whether it was exact already. */
-static bool raise_floor(struct rk_run *run, uint32_t block)
+static bool raise_floor(const struct rk_machine *machine, struct rk_run *run,
+                        uint32_t block)
 {
     uint64_t before = run->due_floors[block], earliest = UINT64_MAX;
     uint32_t end = (block + 1) * RK_RUN_BLOCK_SLOTS;
     for (uint32_t slot = end - RK_RUN_BLOCK_SLOTS; slot < end && slot < run->count;
          slot++) {
-        uint64_t at = due_at(run, slot);
+        uint64_t at = due_at(machine, run, slot);
         if (at < earliest) earliest = at;
     }
     run->due_floors[block] = earliest;
@@ -197,9 +199,25 @@ void rk_run_start_timer(struct rk_machine *machine, struct rk_run *run)
         lowest = 0;
         for (uint32_t block = 1; block < rk_run_block_count(run); block++)
             if (run->due_floors[block] < run->due_floors[lowest]) lowest = block;
-    } while (!raise_floor(run, lowest));
+    } while (!raise_floor(machine, run, lowest));
     if (run->due_floors[lowest] != UINT64_MAX)
         rk_timer_start_at(machine, &run->object, run->due_floors[lowest]);
+}
+
+enum rk_status rk_run_calendar_moved(struct rk_machine *machine, struct rk_object *object,
+                                     struct rk_calendar_step step)
+{
+    struct rk_run *run = RK_CONTAINER(object, struct rk_run, object);
+    const uint8_t waiting = RK_SLOT_DELAYED | RK_SLOT_CALENDAR;
+    uint32_t slot = 0;
+    (void)step;
+    while (slot < run->count && (run->flags[slot] & waiting) != waiting)
+        slot++;
+    if (slot == run->count || rk_run_is_purged(run)) return RK_OK;
+    enum rk_status status = rk_object_touch(machine, object);
+    memset(run->due_floors, 0, rk_run_block_count(run) * sizeof(*run->due_floors));
+    rk_run_start_timer(machine, run);
+    return status;
 }
 
 static void end_delay(struct rk_machine *machine, struct rk_apply *apply, struct rk_ref ref)
@@ -229,7 +247,7 @@ enum rk_status rk_run_due(struct rk_machine *machine, struct rk_apply *apply,
             slot |= RK_RUN_BLOCK_SLOTS - 1; /* continues with the next block */
             continue;
         }
-        if (due_at(run, slot) > apply->now) continue;
+        if (due_at(machine, run, slot) > apply->now) continue;
         apply->cold_steps++;
         if (!rk_ref_is_expired(ref, apply->now)) {
             end_delay(machine, apply, ref);

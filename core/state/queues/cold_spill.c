@@ -201,7 +201,9 @@ static void row_fill(struct draft *draft, uint32_t slot)
                                          ? 2 * (expires_at - ready_at) + 1
                                          : 2 * (ready_at - expires_at);
     row->values[RK_COLUMN_LANE] = lane_for(draft, message);
+    bool is_calendar = is_delayed && message->object.timer.is_calendar;
     row->flags = (uint8_t)(RK_SLOT_LIVE | (is_delayed ? RK_SLOT_DELAYED : 0) |
+                           (is_calendar ? RK_SLOT_CALENDAR : 0) |
                            (message->group != NULL ? RK_SLOT_GROUP : 0) |
                            (message->unique != NULL ? RK_SLOT_UNIQUE : 0) |
                            (message->source_size != 0 ? RK_SLOT_DEAD_LETTER : 0));

@@ -134,6 +134,7 @@ enum rk_status rk_ref_view(const struct rk_message **out, const struct rk_machin
     message->object.id = rk_ref_number(ref);
     message->object.bytes = (uint32_t)rk_run_cost(ref.run, ref.slot);
     message->object.timer.is_absolute = true;
+    message->object.timer.is_calendar = (ref.run->flags[ref.slot] & RK_SLOT_CALENDAR) != 0;
     message->object.timer.duration_ms = rk_run_value(ref.run, RK_COLUMN_READY_AT, ref.slot);
     *out = message;
     if (record.unique_id == 0) return RK_OK;
@@ -156,7 +157,8 @@ enum rk_status rk_ref_thaw(struct rk_message **out, struct rk_machine *machine,
     if (ref.hot != NULL) return RK_OK;
     struct rk_topic *topic = ref.run->topic;
     uint64_t number = rk_ref_number(ref);
-    uint64_t ready_at = rk_run_value(ref.run, RK_COLUMN_READY_AT, ref.slot);
+    uint64_t ready_at = rk_run_ready_at(machine, ref.run, ref.slot);
+    bool is_calendar = (ref.run->flags[ref.slot] & RK_SLOT_CALENDAR) != 0;
     enum rk_status status = record_read(&record, machine, ref);
     if (status == RK_OK && rk_object_has(machine, number)) status = RK_EPROTO;
     if (status == RK_OK) status = rk_object_touch(machine, &topic->object);
@@ -168,7 +170,10 @@ enum rk_status rk_ref_thaw(struct rk_message **out, struct rk_machine *machine,
     if (status != RK_OK) return status;
     struct rk_message *message = *out;
     message->object.generation = record.generation;
-    if (message->state == RK_MESSAGE_DELAYED)
+    if (message->state == RK_MESSAGE_DELAYED && is_calendar)
+        rk_timer_start_calendar(machine, &message->object,
+                                rk_run_value(ref.run, RK_COLUMN_READY_AT, ref.slot));
+    else if (message->state == RK_MESSAGE_DELAYED)
         rk_timer_start_at(machine, &message->object, ready_at);
     else if (message->expires_at != 0)
         rk_timer_start_at(machine, &message->object, message->expires_at);

@@ -449,6 +449,19 @@ static void job_fill(const struct rk_job *job, bool has_message, struct rk_job_o
     out->result = value_of(job, RK_JOB_RESULT);
 }
 
+static void show_calendar_times(const struct rk_machine *machine, struct rk_job_out *job,
+                                struct rk_reply *reply)
+{
+    job->published_at = rk_calendar_timestamp(machine, job->published_at);
+    job->taken_at = rk_calendar_timestamp(machine, job->taken_at);
+    job->ended_at = rk_calendar_timestamp(machine, job->ended_at);
+    for (uint32_t i = 0; i < reply->try_count; i++) {
+        struct rk_try_out *line = &reply->tries[i];
+        line->taken_at = rk_calendar_timestamp(machine, line->taken_at);
+        line->ended_at = rk_calendar_timestamp(machine, line->ended_at);
+    }
+}
+
 enum rk_status rk_queue_job(struct rk_machine *machine, const struct rk_request *request,
                             uint64_t now, struct rk_arena *arena, struct rk_reply *reply)
 {
@@ -474,6 +487,7 @@ enum rk_status rk_queue_job(struct rk_machine *machine, const struct rk_request 
     if (status == RK_OK && request->topic.size != 0 &&
         !rk_slice_is_equal(rk_topic_base(out->topic), rk_topic_base(request->topic)))
         return rk_refuse(reply, RK_ENOENT, "id", "there is no such job of that topic");
+    show_calendar_times(machine, out, reply);
     reply->job = out;
     return status;
 }

@@ -12,6 +12,7 @@
 
 #include "state/kernel/tree.h"
 #include "state/backlog.h"
+#include "state/calendar.h"
 #include "state/fences/fences.h"
 #include "state/kernel/digest.h"
 #include "state/kernel/names.h"

@@ -161,8 +161,8 @@ static enum rk_status add_delivery(struct rk_machine *machine, struct rk_apply *
     struct rk_delivery_out *out = &apply->reply->messages[apply->reply->message_count++];
     enum rk_status status = rk_message_show(machine, message, true, apply->arena, out);
     if (!apply->request->details) return status;
-    out->published_at = message->published_ms;
-    out->first_delivered_at = message->first_delivered_ms;
+    out->published_at = rk_calendar_timestamp(machine, message->published_ms);
+    out->first_delivered_at = rk_calendar_timestamp(machine, message->first_delivered_ms);
     out->deliveries = message->deliveries;
     return status;
 }

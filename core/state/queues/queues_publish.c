@@ -40,9 +40,15 @@ static uint64_t repeated(const struct rk_machine *machine, const struct target *
 static void start_timer(struct rk_machine *machine, struct rk_apply *apply,
                         const struct rk_message_in *in, struct rk_message *message)
 {
-    if (in->deliver_at > apply->now) {
+    if (in->deliver_at > rk_calendar_time(machine, apply->now)) {
+        /* The relay passes a delay as the time of its end, but it stays a duration. */
+        bool is_delay = apply->request->op == RK_OP_DELIVER && in->delay_ms != 0;
         message->state = RK_MESSAGE_DELAYED;
-        rk_timer_start_at(machine, &message->object, in->deliver_at);
+        if (is_delay || machine->version < RK_RECOVERY_VERSION)
+            rk_timer_start_at(machine, &message->object,
+                              rk_calendar_group_time(machine, in->deliver_at));
+        else
+            rk_timer_start_calendar(machine, &message->object, in->deliver_at);
     } else if (in->deliver_at == 0 && in->delay_ms != 0) {
         message->state = RK_MESSAGE_DELAYED;
         rk_timer_start_delay(machine, &message->object, apply->now, in->delay_ms);

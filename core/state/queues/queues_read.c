@@ -83,10 +83,11 @@ static enum rk_status peek_line(const struct rk_machine *machine,
     enum rk_status status = rk_message_show(machine, message, false, arena, line);
     /* An older node that forwarded the request could not decode the times. */
     if (machine->version < 8) return status;
-    line->published_at = message->published_ms;
+    line->published_at = rk_calendar_timestamp(machine, message->published_ms);
     const struct rk_timer *timer = &message->object.timer;
-    if (message->state != RK_MESSAGE_READY)
-        line->due_at = timer->is_absolute ? timer->duration_ms : timer->deadline_ms;
+    if (message->state == RK_MESSAGE_READY) return status;
+    line->due_at = timer->is_absolute ? timer->duration_ms : timer->deadline_ms;
+    if (!timer->is_calendar) line->due_at = rk_calendar_time(machine, line->due_at);
     return status;
 }
 

@@ -53,7 +53,10 @@ static enum rk_status copy_init(struct copy *out, struct rk_machine *machine,
 {
     if (machine->version < RK_RESOURCES_VERSION)
         return rk_topic_body_init(&out->body, message, data_blob, machine->time_ms);
-    message = without_delay(message, machine->time_ms);
+    bool is_delay = message.deliver_at == 0 && message.delay_ms != 0;
+    message = without_delay(message, rk_calendar_time(machine, machine->time_ms));
+    /* Marks it, so that its destination does not move it with the calendar. */
+    if (machine->version >= RK_RECOVERY_VERSION) message.delay_ms = is_delay;
     message.origin.stream = machine->history;
     return rk_outbox_payload_init(&out->payload, &message);
 }
@@ -182,7 +185,8 @@ static struct rk_slice take_header(struct rk_headers *headers, struct rk_slice n
 
 /* The value of RK_HEADER_ORIGIN, given the one that the message has. Empty without memory.
  */
-static struct rk_slice origin_of(const struct rk_message *message, struct rk_slice id,
+static struct rk_slice origin_of(const struct rk_machine *machine,
+                                 const struct rk_message *message, struct rk_slice id,
                                  struct rk_slice old, struct rk_arena *arena)
 {
     enum { DIGITS_MAX = 9 };
@@ -198,8 +202,9 @@ static struct rk_slice origin_of(const struct rk_message *message, struct rk_sli
         rk_buf_append(&text, old.data + at, old.size - at);
     } else {
         rk_buf_printf(&text, "%" PRIu32 " %.*s %" PRIu64 " %" PRIu64, message->deliveries,
-                      (int)id.size, (const char *)id.data, message->published_ms,
-                      message->first_delivered_ms);
+                      (int)id.size, (const char *)id.data,
+                      rk_calendar_timestamp(machine, message->published_ms),
+                      rk_calendar_timestamp(machine, message->first_delivered_ms));
     }
     struct rk_slice value = rk_buf_check(&text) == RK_OK
                                 ? rk_arena_copy(arena, rk_buf_slice(&text))
@@ -219,7 +224,8 @@ static enum rk_status name_source(struct rk_headers *headers,
     if (items == NULL || id.size == 0) return RK_ENOMEM;
     struct rk_slice origin = RK_SLICE_EMPTY;
     if (message->first_delivered_ms != 0) {
-        origin = origin_of(message, id, take_header(headers, RK_HEADER_ORIGIN), arena);
+        origin =
+            origin_of(machine, message, id, take_header(headers, RK_HEADER_ORIGIN), arena);
         if (origin.size == 0) return RK_ENOMEM;
     }
     (void)take_header(headers, HEADER_SOURCE);

@@ -136,12 +136,12 @@ void rk_machine_outbox_residency(const struct rk_machine *machine, struct rk_sli
     }
 }
 
-static uint64_t since(struct rk_ref ref, uint64_t now, uint64_t most)
+static uint64_t since(const struct rk_machine *machine, struct rk_ref ref, uint64_t now,
+                      uint64_t most)
 {
     if (!rk_ref_exists(ref)) return most;
-    uint64_t ready_ms = ref.hot != NULL
-                            ? ref.hot->ready_ms
-                            : rk_run_value(ref.run, RK_COLUMN_READY_AT, ref.slot);
+    uint64_t ready_ms =
+        ref.hot != NULL ? ref.hot->ready_ms : rk_run_ready_at(machine, ref.run, ref.slot);
     uint64_t waited_ms = now > ready_ms ? now - ready_ms : 0;
     return waited_ms > most ? waited_ms : most;
 }
@@ -152,7 +152,8 @@ static bool is_poppable(struct rk_ref ref)
                            : (ref.run->flags[ref.slot] & RK_SLOT_POPPABLE) != 0;
 }
 
-static uint64_t oldest_ms(const struct rk_topic *topic, uint64_t now)
+static uint64_t oldest_ms(const struct rk_machine *machine, const struct rk_topic *topic,
+                          uint64_t now)
 {
     uint64_t most = 0;
     struct rk_ref ref = {0};
@@ -161,21 +162,21 @@ static uint64_t oldest_ms(const struct rk_topic *topic, uint64_t now)
         for (int k = 0; k < LOOKS && link != &topic->ready.fifo[i];
              k++, link = link->next) {
             ref.hot = RK_CONTAINER(link, struct rk_message, ready_link);
-            most = since(ref, now, most);
+            most = since(machine, ref, now, most);
         }
     }
     for (uint32_t i = 0; i < topic->ready.returned.count && i < LOOKS; i++) {
         ref.hot = RK_CONTAINER(rk_heap_at(&topic->ready.returned, i), struct rk_message,
                                ready_node);
-        most = since(ref, now, most);
+        most = since(machine, ref, now, most);
     }
     if (topic->flow == NULL && topic->cold.count == 0) return most;
     struct rk_walk walk = {.topic = topic, .order = topic->purged_order};
     for (int i = 0;
          i < TENANT_LOOKS && walk.probes < PROBES_MAX && rk_ref_exists(rk_walk_next(&walk));
          i++)
-        if (is_poppable(walk.at)) most = since(walk.at, now, most);
-    return since(rk_message_first_ready(topic), now, most);
+        if (is_poppable(walk.at)) most = since(machine, walk.at, now, most);
+    return since(machine, rk_message_first_ready(topic), now, most);
 }
 
 static void topic_show(const struct rk_machine *machine, const struct rk_topic *topic,
@@ -183,7 +184,7 @@ static void topic_show(const struct rk_machine *machine, const struct rk_topic *
 {
     out->name = rk_topic_name(topic);
     rk_topic_stats_of(machine, topic, &out->stats);
-    out->oldest_ms = oldest_ms(topic, now);
+    out->oldest_ms = oldest_ms(machine, topic, now);
 }
 
 /* A dead-letter queue is reported as its source topic, if that still exists. */

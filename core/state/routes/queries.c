@@ -2,6 +2,7 @@
 #include "state/routes/routes_internal.h"
 
 #include "api/filter.h"
+#include "state/calendar.h"
 
 #include <stdio.h>
 
@@ -189,8 +190,9 @@ enum rk_status rk_subscriptions_query(struct rk_machine *machine,
         if (reply->subscription_count == limit)
             return cursor_print(&reply->after, &last, arena);
         after = next->order.name;
-        last = (struct rk_subscription_line){source->order.name, after, next->filter,
-                                             next->created_at};
+        last =
+            (struct rk_subscription_line){source->order.name, after, next->filter,
+                                          rk_calendar_timestamp(machine, next->created_at)};
         reply->subscriptions[reply->subscription_count++] = last;
     }
     return RK_OK;

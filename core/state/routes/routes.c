@@ -153,5 +153,6 @@ const struct rk_op_handler rk_route_table_handlers[] = {
     {RK_OP_ROUTES_CHANGE, change, NULL},
     {RK_OP_ROUTES_FORGET, forget, NULL},
     {RK_OP_BACKUP_HOLD, rk_backup_hold_apply, NULL},
+    {RK_OP_BACKUP_SAVED, rk_backup_saved_apply, NULL},
     {RK_OP_NONE, NULL, NULL},
 };

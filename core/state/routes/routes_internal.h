@@ -11,6 +11,7 @@ struct rk_route_table {
     uint32_t edge_count;
     uint64_t search; /* the number of the last cycle search; not replicated */
     struct rk_backup_hold *holds;
+    struct rk_last_backup *last_backup; /* or NULL */
 };
 
 /* A topic with routes. */
@@ -63,6 +64,10 @@ void rk_subscription_remove(struct rk_machine *machine,
 enum rk_status rk_subscriptions_query(struct rk_machine *machine,
                                       const struct rk_request *request, uint64_t now,
                                       struct rk_arena *arena, struct rk_reply *reply);
+
+/* last_backup.c */
+enum rk_status rk_backup_saved_apply(struct rk_machine *machine, struct rk_apply *apply);
+extern const struct rk_object_class rk_last_backup_classes[];
 
 /* backup_holds.c */
 enum rk_status rk_backup_hold_apply(struct rk_machine *machine, struct rk_apply *apply);

@@ -7,9 +7,11 @@
 enum { PAGE_BYTES_MAX = 1 << 20 };
 
 /* Drops the firings up to now. An interval keeps its phase. */
-static void restart(struct rk_schedule *schedule, uint64_t now)
+static void restart(const struct rk_machine *machine, struct rk_schedule *schedule)
 {
     struct rk_schedule_timing *timing = &schedule->timing;
+    uint64_t now = rk_schedule_clock(machine, timing, machine->time_ms);
+    schedule->spans.is_open = false;
     timing->revision++;
     /* A new leader's time can be slightly behind the last firing of its predecessor. */
     timing->since = now > schedule->last_at ? now : schedule->last_at;
@@ -23,10 +25,13 @@ static void restart(struct rk_schedule *schedule, uint64_t now)
     timing->next_at = timing->since - phase + timing->every_ms;
 }
 
-static uint64_t shown_next_at(const struct rk_schedule *schedule)
+static uint64_t shown_next_at(const struct rk_machine *machine,
+                              const struct rk_schedule *schedule)
 {
     bool has_next = !schedule->is_paused && schedule->timing.next_at != RK_SCHEDULE_NEVER;
-    return has_next ? schedule->timing.next_at : 0;
+    return has_next
+               ? rk_schedule_timestamp(machine, &schedule->timing, schedule->timing.next_at)
+               : 0;
 }
 
 /* Moves a buffer's bytes to the arena. */
@@ -37,10 +42,11 @@ static enum rk_status keep(struct rk_slice *out, struct rk_buf *buf, struct rk_a
     return out->size != 0 ? RK_OK : RK_ENOMEM;
 }
 
-static enum rk_status respond(struct rk_apply *apply, const struct rk_schedule *schedule)
+static enum rk_status respond(const struct rk_machine *machine, struct rk_apply *apply,
+                              const struct rk_schedule *schedule)
 {
     apply->reply->ok = true;
-    apply->reply->number_value = (int64_t)shown_next_at(schedule);
+    apply->reply->number_value = (int64_t)shown_next_at(machine, schedule);
     if (schedule->is_paused || schedule->timing.next_at != 0) return RK_OK;
     struct rk_buf timing;
     rk_buf_init(&timing);
@@ -50,7 +56,8 @@ static enum rk_status respond(struct rk_apply *apply, const struct rk_schedule *
 }
 
 /* Changes `schedule`, which is the old definition or empty, to that of the request. */
-static enum rk_status define(struct rk_schedule *schedule, const struct rk_apply *apply)
+static enum rk_status define(const struct rk_machine *machine, struct rk_schedule *schedule,
+                             const struct rk_apply *apply)
 {
     const struct rk_request *request = apply->request;
     struct rk_schedule_timing *timing = &schedule->timing;
@@ -60,12 +67,14 @@ static enum rk_status define(struct rk_schedule *schedule, const struct rk_apply
         timing->every_ms == request->every_ms &&
         rk_slice_is_equal(timing->cron, request->cron) &&
         (request->every_ms != 0 || rk_slice_is_equal(timing->timezone, zone));
+    if (timing->id != 0 && (timing->every_ms == 0) != (request->every_ms == 0))
+        rk_schedule_change_clock(machine, schedule);
     timing->every_ms = request->every_ms;
     timing->cron = request->cron;
     timing->timezone = zone;
     if (!is_same_timing || RK_MUTANT(schedule_set_restarts)) {
         timing->next_at = 0;
-        restart(schedule, apply->now);
+        restart(machine, schedule);
     }
     schedule->name = request->name;
     schedule->topic = request->topic;
@@ -112,7 +121,7 @@ static enum rk_status set(struct rk_machine *machine, struct rk_apply *apply)
     struct rk_schedule_object *object = rk_schedule_find(machine, request->name);
     struct rk_schedule schedule = {.history = machine->history};
     if (object != NULL) schedule = object->schedule;
-    enum rk_status status = define(&schedule, apply);
+    enum rk_status status = define(machine, &schedule, apply);
     if (status != RK_OK) return status;
     if (!is_within_limits(machine->schedules, &schedule, object, apply->reply))
         return RK_OK;
@@ -122,7 +131,7 @@ static enum rk_status set(struct rk_machine *machine, struct rk_apply *apply)
         status = rk_object_touch(machine, &object->object);
         if (status == RK_OK) status = rk_schedule_replace(machine, object, &schedule);
     }
-    return status == RK_OK ? respond(apply, &object->schedule) : status;
+    return status == RK_OK ? respond(machine, apply, &object->schedule) : status;
 }
 
 static enum rk_status pause_or_resume(struct rk_machine *machine, struct rk_apply *apply)
@@ -136,10 +145,10 @@ static enum rk_status pause_or_resume(struct rk_machine *machine, struct rk_appl
         if (status != RK_OK) return status;
         object->schedule.is_paused = is_paused;
         if (!is_paused && !RK_MUTANT(schedule_resume_catches_up))
-            restart(&object->schedule, apply->now);
+            restart(machine, &object->schedule);
         rk_schedule_requeue(machine, object, 0);
     }
-    return respond(apply, &object->schedule);
+    return respond(machine, apply, &object->schedule);
 }
 
 static enum rk_status delete_schedule(struct rk_machine *machine, struct rk_apply *apply)
@@ -177,17 +186,26 @@ static bool take_advance(struct rk_schedule_advance *out, struct rk_reader *in,
     return !in->is_failed;
 }
 
-static void advance_one(struct rk_schedule *schedule,
+static void advance_one(const struct rk_machine *machine, struct rk_schedule *schedule,
                         const struct rk_schedule_advance *item)
 {
     struct rk_schedule_timing *timing = &schedule->timing;
+    bool has_spans = timing->every_ms == 0 && machine->version >= RK_RECOVERY_VERSION;
+    bool is_current = item->revision == timing->revision;
+    /* Such a firing was in flight when the calendar or the kind of timing changed. */
+    uint64_t now = rk_schedule_clock(machine, timing, machine->time_ms);
+    uint64_t latest = is_current || machine->calendar == NULL ? UINT64_MAX : now;
     for (uint32_t i = 0; i < item->fired_count; i++) {
-        if (item->fired[i] <= schedule->last_at) continue;
-        schedule->last_at = item->fired[i];
+        uint64_t time = item->fired[i];
+        if (time <= schedule->last_at || time > latest) continue;
+        if (has_spans)
+            rk_schedule_note_firing(schedule, time, i > 0 || time == timing->next_at);
+        schedule->last_at = time;
         schedule->fired++;
     }
-    if (item->revision == timing->revision && item->next_at > timing->next_at)
-        timing->next_at = item->next_at;
+    if (!is_current || item->next_at <= timing->next_at) return;
+    timing->next_at = item->next_at;
+    if (item->fired_count == 0) schedule->spans.is_open = false;
 }
 
 static enum rk_status advance(struct rk_machine *machine, struct rk_apply *apply)
@@ -201,7 +219,7 @@ static enum rk_status advance(struct rk_machine *machine, struct rk_apply *apply
         if (object == NULL) continue;
         enum rk_status status = rk_object_touch(machine, &object->object);
         if (status != RK_OK) return status;
-        advance_one(&object->schedule, &item);
+        advance_one(machine, &object->schedule, &item);
         rk_schedule_requeue(machine, object, 0);
     }
     apply->reply->ok = true;
@@ -209,6 +227,7 @@ static enum rk_status advance(struct rk_machine *machine, struct rk_apply *apply
 }
 
 static enum rk_status line_of(struct rk_schedule_line *out,
+                              const struct rk_machine *machine,
                               const struct rk_schedule *schedule, struct rk_arena *arena)
 {
     static const char *const missed[] = {"once", "skip", "all"};
@@ -217,24 +236,24 @@ static enum rk_status line_of(struct rk_schedule_line *out,
     struct rk_message_in message;
     rk_reader_init(&in, schedule->message);
     enum rk_status status = rk_message_decode(&message, &in, arena);
-    *out =
-        (struct rk_schedule_line){.name = schedule->name,
-                                  .cron = schedule->timing.cron,
-                                  .every_ms = schedule->timing.every_ms,
-                                  .timezone = schedule->timing.timezone,
-                                  .topic = schedule->topic,
-                                  .missed = rk_slice_of_string(missed[schedule->missed]),
-                                  .overlap = rk_slice_of_string(overlap[schedule->overlap]),
-                                  .data = message.data,
-                                  .headers = message.headers,
-                                  .group = message.group,
-                                  .tenant = message.tenant,
-                                  .priority = message.priority,
-                                  .ttl_ms = message.ttl_ms,
-                                  .paused = schedule->is_paused,
-                                  .next_at = shown_next_at(schedule),
-                                  .last_at = schedule->last_at,
-                                  .fired = schedule->fired};
+    *out = (struct rk_schedule_line){
+        .name = schedule->name,
+        .cron = schedule->timing.cron,
+        .every_ms = schedule->timing.every_ms,
+        .timezone = schedule->timing.timezone,
+        .topic = schedule->topic,
+        .missed = rk_slice_of_string(missed[schedule->missed]),
+        .overlap = rk_slice_of_string(overlap[schedule->overlap]),
+        .data = message.data,
+        .headers = message.headers,
+        .group = message.group,
+        .tenant = message.tenant,
+        .priority = message.priority,
+        .ttl_ms = message.ttl_ms,
+        .paused = schedule->is_paused,
+        .next_at = shown_next_at(machine, schedule),
+        .last_at = rk_schedule_timestamp(machine, &schedule->timing, schedule->last_at),
+        .fired = schedule->fired};
     return status;
 }
 
@@ -257,7 +276,8 @@ static enum rk_status list(struct rk_machine *machine, const struct rk_request *
         const struct rk_schedule *schedule =
             &RK_CONTAINER(node, struct rk_schedule_object, order)->schedule;
         bytes += schedule->message.size;
-        status = line_of(&reply->schedules[reply->schedule_count++], schedule, arena);
+        status =
+            line_of(&reply->schedules[reply->schedule_count++], machine, schedule, arena);
     }
     return status;
 }

@@ -2,6 +2,7 @@
 #ifndef RK_STATE_SCHEDULES_INTERNAL_H
 #define RK_STATE_SCHEDULES_INTERNAL_H
 
+#include "state/calendar.h"
 #include "state/kernel/object.h"
 #include "state/schedules.h"
 
@@ -48,4 +49,15 @@ void rk_schedule_remove(struct rk_machine *machine, struct rk_schedule_object *o
 void rk_schedule_requeue(const struct rk_machine *machine,
                          struct rk_schedule_object *object, uint64_t not_before);
 void rk_schedule_timing_encode(struct rk_buf *out, const struct rk_schedule_timing *timing);
+
+/* corrections.c: keeps schedules right when the calendar is corrected. */
+
+/* Records the firing of a cron schedule, before last_at is changed. */
+void rk_schedule_note_firing(struct rk_schedule *schedule, uint64_t time, bool is_planned);
+/* Prepares a schedule for a change between cron and an interval. */
+void rk_schedule_change_clock(const struct rk_machine *machine,
+                              struct rk_schedule *schedule);
+RK_MUST_CHECK enum rk_status rk_schedule_calendar_moved(struct rk_machine *machine,
+                                                        struct rk_object *object,
+                                                        struct rk_calendar_step step);
 #endif

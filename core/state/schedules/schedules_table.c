@@ -59,6 +59,8 @@ void rk_schedule_requeue(const struct rk_machine *machine,
     if (object->is_taken || object->schedule.is_paused) return;
     object->due_at =
         timing->next_at != 0 ? timing->next_at : timing->since + RK_SCHEDULE_PLAN_WAIT_MS;
+    if (timing->every_ms == 0)
+        object->due_at = rk_calendar_group_time(machine, object->due_at);
     if (object->due_at < not_before) object->due_at = not_before;
     enum rk_status status = rk_heap_push(&machine->schedules->queue, &object->queued);
     RK_ASSERT(status == RK_OK); /* rk_schedule_add reserved the space */
@@ -227,6 +229,27 @@ static void schedule_encode(const struct rk_machine *machine,
     rk_buf_u8(out, schedule->is_paused);
     rk_buf_varint(out, schedule->last_at);
     rk_buf_varint(out, schedule->fired);
+    const struct rk_fired_spans *spans = &schedule->spans;
+    if (spans->count != 0) rk_buf_u8(out, spans->is_open);
+    for (uint32_t i = 0; i < spans->count; i++) {
+        rk_buf_varint(out, spans->items[i].from);
+        rk_buf_varint(out, spans->items[i].until);
+    }
+}
+
+static void take_spans(struct rk_fired_spans *out, struct rk_reader *in)
+{
+    if (rk_reader_left(in) == 0) return;
+    uint8_t is_open = rk_read_u8(in);
+    out->is_open = is_open != 0;
+    do {
+        struct rk_fired_span *span = &out->items[out->count++];
+        span->from = rk_read_varint(in);
+        span->until = rk_read_varint(in);
+        if (is_open > 1 || span->until < span->from ||
+            (out->count > 1 && span->from <= span[-1].until))
+            in->is_failed = true;
+    } while (rk_reader_left(in) != 0 && out->count < RK_SCHEDULE_SPANS_MAX);
 }
 
 static enum rk_status check_message(struct rk_slice bytes, struct rk_arena *arena)
@@ -253,6 +276,7 @@ static enum rk_status schedule_restore(struct rk_machine *machine, struct rk_rea
     schedule.is_paused = paused != 0;
     schedule.last_at = rk_read_varint(body);
     schedule.fired = rk_read_varint(body);
+    take_spans(&schedule.spans, body);
     if (body->is_failed || schedule.name.size == 0 || schedule.topic.size == 0 ||
         schedule.missed > RK_MISSED_ALL || schedule.overlap > RK_OVERLAP_SKIP ||
         paused > 1 || schedule.message.size > RK_SCHEDULE_MESSAGE_MAX ||
@@ -265,8 +289,21 @@ static enum rk_status schedule_restore(struct rk_machine *machine, struct rk_rea
     return status;
 }
 
+/* Older schedules were queued before the calendar's offset was known. */
+static enum rk_status schedules_restored(struct rk_machine *machine)
+{
+    struct rk_names_walk walk;
+    struct rk_name_node *node;
+    rk_names_walk_begin(&walk, &machine->schedules->names, RK_SLICE_EMPTY, RK_SLICE_EMPTY);
+    while (rk_calendar_offset(machine) != 0 && (node = rk_names_walk_next(&walk)) != NULL)
+        rk_schedule_requeue(machine, RK_CONTAINER(node, struct rk_schedule_object, order),
+                            0);
+    return RK_OK;
+}
+
 const struct rk_object_class rk_schedule_classes[] = {
     {RK_OBJECT_SCHEDULE, "schedule", schedule_encode, schedule_restore,
-     .free = schedule_free},
+     .free = schedule_free, .restored = schedules_restored,
+     .calendar_moved = rk_schedule_calendar_moved},
     {0},
 };

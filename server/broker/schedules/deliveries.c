@@ -183,8 +183,10 @@ static void on_delivered(void *context, const struct rk_reply *reply)
 
 /* The origin does not change with a restore, so a restored scheduler repeats no firing that
  * the topic already has. A topic name is UTF-8 and cannot contain the byte 0xff. */
-static enum rk_status add_messages(struct rk_request *request, const struct rk_due *due,
-                                   uint64_t now, struct rk_arena *arena)
+static enum rk_status add_messages(struct rk_request *request,
+                                   const struct rk_machine *machine,
+                                   const struct rk_due *due, uint64_t now,
+                                   struct rk_arena *arena)
 {
     const struct rk_schedule *schedule = due->schedule;
     struct rk_message_in stored;
@@ -201,8 +203,9 @@ static enum rk_status add_messages(struct rk_request *request, const struct rk_d
             .source = rk_slice_of_string(source),
             .stream = schedule->history,
             .seq = RK_MUTANT(schedule_seq_is_now) ? now * 100 + i : due->times[i]};
-        status = rk_firing_message(message, schedule->name, schedule->overlap,
-                                   due->times[i], arena);
+        status = rk_firing_message(
+            message, schedule->name, schedule->overlap,
+            rk_schedule_timestamp(machine, &schedule->timing, due->times[i]), arena);
     }
     return status;
 }
@@ -221,7 +224,9 @@ static bool send_delivery(struct delivery *delivery, const struct rk_due *due, u
     RK_SET(&request, MESSAGES);
     if (request.messages == NULL) return false;
     for (uint32_t i = 0; i < delivery->due_count; i++)
-        if (add_messages(&request, &due[i], now, &scheduler->arena) != RK_OK) return false;
+        if (add_messages(&request, rk_broker_definitions(scheduler->broker), &due[i], now,
+                         &scheduler->arena) != RK_OK)
+            return false;
     return rk_broker_send(scheduler->broker, &request, on_delivered, delivery) != 0;
 }
 

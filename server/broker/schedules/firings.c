@@ -23,14 +23,23 @@ enum rk_status rk_timetable_init(struct rk_timetable *out,
     return rk_zones_find(&out->zone, zones, timing->timezone, now_ms, error);
 }
 
+/* The time itself, or the first later one that has not fired. */
+static uint64_t first_unfired(const struct rk_timetable *timetable, uint64_t time)
+{
+    const struct rk_fired_span *span;
+    while (timetable->fired != NULL && time != 0 &&
+           (span = rk_fired_spans_find(timetable->fired, time)) != NULL)
+        time = rk_cron_next(&timetable->cron, timetable->zone, span->until);
+    return time != 0 ? time : RK_SCHEDULE_NEVER;
+}
+
 uint64_t rk_timetable_next(struct rk_timetable *timetable, uint64_t after)
 {
     uint64_t every_ms = timetable->every_ms;
     timetable->steps++;
     if (every_ms != 0)
         return after + every_ms - (after + every_ms - timetable->phase_ms) % every_ms;
-    uint64_t next = rk_cron_next(&timetable->cron, timetable->zone, after);
-    return next != 0 ? next : RK_SCHEDULE_NEVER;
+    return first_unfired(timetable, rk_cron_next(&timetable->cron, timetable->zone, after));
 }
 
 /* Whether more than `count` firings are due, if `first` is the first one. */
@@ -64,7 +73,8 @@ void rk_firings_due(struct rk_firings *out, struct rk_timetable *timetable,
                     const struct rk_schedule *schedule, uint64_t now, uint32_t max)
 {
     const struct rk_schedule_timing *timing = &schedule->timing;
-    uint64_t first = timing->next_at != 0 ? timing->next_at
+    if (timing->every_ms == 0) timetable->fired = &schedule->spans;
+    uint64_t first = timing->next_at != 0 ? first_unfired(timetable, timing->next_at)
                                           : rk_timetable_next(timetable, timing->since);
     uint64_t time = first;
     if (first <= now && now - first > RK_MISSED_AFTER_MS) {

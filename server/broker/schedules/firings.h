@@ -16,7 +16,8 @@ struct rk_timetable {
     uint64_t every_ms, phase_ms;
     struct rk_cron cron;
     const struct rk_zone *zone;
-    uint64_t steps; /* how many times were computed */
+    const struct rk_fired_spans *fired; /* times to leave out, or NULL */
+    uint64_t steps;                     /* how many times were computed */
 };
 
 /* Fails like rk_cron_parse and rk_zones_find. */
@@ -34,8 +35,8 @@ struct rk_firings {
     bool has_missed;  /* earlier firings are dropped */
 };
 
-/* The first firings that are due at `now`, at most `max`, after the schedule's `missed`
- * policy has been applied. */
+/* The first firings that are due at `now` on the schedule's clock, at most `max`, after the
+ * schedule's `missed` policy has been applied. */
 void rk_firings_due(struct rk_firings *out, struct rk_timetable *timetable,
                     const struct rk_schedule *schedule, uint64_t now, uint32_t max);
 

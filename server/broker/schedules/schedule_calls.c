@@ -3,6 +3,7 @@
 #include "base/alloc.h"
 #include "broker/module.h"
 #include "broker/schedules/firings.h"
+#include "state/calendar.h"
 #include "state/error_texts.h"
 
 enum { PLAN_DEADLINE_MS = 1000 };
@@ -171,8 +172,9 @@ static bool send_run(struct call *call, const struct rk_schedule_line *line)
                                     .tenant = line->tenant,
                                     .ttl_ms = line->ttl_ms};
     bool skips = rk_slice_is_equal(line->overlap, RK_SLICE_LITERAL("skip"));
+    uint64_t now = rk_calendar_time(rk_broker_definitions(broker), rk_broker_time(broker));
     if (rk_firing_message(&message, line->name, skips ? RK_OVERLAP_SKIP : RK_OVERLAP_ALLOW,
-                          rk_broker_time(broker), &call->arena) != RK_OK)
+                          now, &call->arena) != RK_OK)
         return false;
     struct rk_request request = call->request;
     uint64_t spent_ms = rk_broker_now(broker) - call->started_ms;

@@ -57,7 +57,9 @@ static uint64_t plan(struct rk_scheduler *scheduler, struct round *round,
     struct rk_firings firings;
     uint64_t max = RK_DELIVERY_BYTES_MAX / size;
     if (max > RK_SCHEDULE_FIRINGS_MAX) max = RK_SCHEDULE_FIRINGS_MAX;
-    rk_firings_due(&firings, &timetable, schedule, scheduler->confirmed_at, (uint32_t)max);
+    uint64_t until = rk_schedule_clock(rk_broker_definitions(scheduler->broker),
+                                       &schedule->timing, scheduler->confirmed_at);
+    rk_firings_due(&firings, &timetable, schedule, until, (uint32_t)max);
     round->steps += timetable.steps;
     round->bytes += firings.count * size;
     struct rk_due due = {.schedule = schedule,

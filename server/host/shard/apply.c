@@ -106,6 +106,7 @@ static void serve(struct rk_group *group)
     if (!RK_MUTANT(leases_not_restarted))
         rk_machine_lead(group->machine, rk_group_time(group));
     outside->serves(outside->context, group);
+    rk_group_calendar_check(group);
     if (group->id == 0 && group->shard->keeper != NULL)
         rk_keeper_lead(group->shard->keeper);
 }

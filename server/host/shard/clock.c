@@ -1,8 +1,13 @@
 #include "host/shard/shard_internal.h"
 
+#include "state/calendar.h"
+
 /* Group time is the last stamp plus this node's boot clock since then. At takeover it moves
  * forward at most to the median of a majority's wall clocks, so one node with a wrong clock
- * cannot end delays and TTLs early. */
+ * cannot end delays and TTLs early. Calendar time follows that median in both directions.
+ */
+
+enum { CALENDAR_CHECK_MS = 250, CALENDAR_TOLERANCE_MS = 1000 };
 
 /* A lower bound of the last leader's time: its stamp was made before it was applied here.
  */
@@ -21,8 +26,38 @@ void rk_group_clock_lead(struct rk_group *group)
     group->lead_boot_ms = rk_loop_now(loop);
     group->lead_base_ms = followed_time(group);
     if (!outside->median_lead(outside->context, &lead)) return;
-    uint64_t median = (uint64_t)((int64_t)loop->now.wall_ms + lead);
+    uint64_t median =
+        rk_calendar_group_time(group->machine, loop->now.wall_ms + (uint64_t)lead);
     if (median > group->lead_base_ms) group->lead_base_ms = median;
+    group->calendar_after_ms = 0;
+}
+
+/* Frames that waited for a busy node make the other clocks look slow. So the leader's own
+ * clock must show the error too. A leader that disagrees with the median gives way. */
+void rk_group_calendar_check(struct rk_group *group)
+{
+    const struct rk_shard_outside *outside = &group->shard->outside;
+    struct rk_loop *loop = group->loop;
+    int64_t lead;
+    if (rk_loop_now(loop) < group->calendar_after_ms ||
+        rk_machine_version(group->machine) < RK_RECOVERY_VERSION)
+        return;
+    group->calendar_after_ms = rk_loop_now(loop) + CALENDAR_CHECK_MS;
+    if (!outside->median_lead(outside->context, &lead)) return;
+    uint64_t time = rk_group_time(group), median = loop->now.wall_ms + (uint64_t)lead;
+    uint64_t calendar = rk_calendar_time(group->machine, time);
+    uint64_t low = lead < 0 ? median : loop->now.wall_ms;
+    uint64_t high = lead < 0 ? loop->now.wall_ms : median;
+    if (calendar + CALENDAR_TOLERANCE_MS >= low && calendar <= high + CALENDAR_TOLERANCE_MS)
+        return;
+    if (!rk_group_has_contact(group)) return;
+    rk_buf_reset(&loop->scratch);
+    rk_calendar_request((int64_t)(median - time), &loop->scratch);
+    rk_group_own(group, &loop->scratch);
+    group->calendar_after_ms = rk_loop_now(loop) + loop->election_timeout_ms;
+    rk_loop_log(loop, group->id == 0 ? RK_LOG_WARN : RK_LOG_DEBUG,
+                "group %u: correcting calendar time by %lld ms to follow the nodes' clocks",
+                group->id, (long long)(median - calendar));
 }
 
 uint64_t rk_group_time(const struct rk_group *group)

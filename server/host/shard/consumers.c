@@ -1,6 +1,8 @@
 /* The leader's side of host/consumers.h: stores reports and serves queue.consumers. */
 #include "host/shard/shard_internal.h"
 
+#include "state/calendar.h"
+
 #include "host/consumers.h"
 
 #include <stdlib.h>
@@ -59,7 +61,7 @@ static void store(struct rk_group *group, uint64_t node, struct rk_slice rows)
 static uint32_t collect(struct rk_consumer_line *out, const struct rk_group *group,
                         struct rk_slice topic)
 {
-    uint64_t time_ms = rk_group_time(group);
+    uint64_t time_ms = rk_calendar_time(group->machine, rk_group_time(group));
     uint32_t count = 0;
     for (int i = 0; i < RK_HOST_PEERS_MAX; i++) {
         const struct rk_consumer_report *report = &group->consumers[i];

@@ -1,5 +1,7 @@
 #include "host/shard/keeper.h"
 
+#include "state/calendar.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -63,6 +65,10 @@ static void read_answer(struct rk_keeper *keeper, struct rk_call *call)
         status = rk_machine_query(keeper->machine, &request, rk_keeper_time(keeper),
                                   &loop->replies, &reply);
     loop->metrics.reads++;
+    /* The lock machine follows the time of group 0, which has the calendar. */
+    for (uint32_t i = 0; status == RK_OK && i < reply.holder_count; i++)
+        reply.holders[i].granted_at =
+            rk_calendar_timestamp(call->group->machine, reply.holders[i].granted_at);
     if (status != RK_OK)
         rk_call_fail(call, status, "%s", rk_status_text(status));
     else

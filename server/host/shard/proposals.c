@@ -89,6 +89,7 @@ void rk_group_timers(struct rk_group *group)
     if (!group->is_serving &&
         (!RK_MUTANT(expiry_before_noop) || !rk_group_is_leader(group)))
         return;
+    rk_group_calendar_check(group);
     uint64_t time = rk_group_time(group);
     uint64_t now = time > RK_HOST_DUE_LATE_MS ? time - RK_HOST_DUE_LATE_MS : 0;
     if (RK_MUTANT(expiry_early)) now += 1000;

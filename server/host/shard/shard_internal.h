@@ -149,7 +149,8 @@ struct rk_group {
     uint64_t lead_boot_ms, lead_base_ms; /* group time while serving */
     uint64_t stamp_boot_ms; /* boot time at which the last new stamp was applied */
     uint64_t stamp_ms;
-    uint64_t changed_ms; /* boot time of the last change of leader */
+    uint64_t changed_ms;        /* boot time of the last change of leader */
+    uint64_t calendar_after_ms; /* the next time that it may propose a correction */
     uint64_t touched_ms;
     uint64_t eviction_index; /* of the last eviction, see rk_group_has_applied */
     struct rk_suspension suspension;
@@ -286,6 +287,8 @@ void rk_group_timers(struct rk_group *group);
 
 /* clock.c */
 void rk_group_clock_lead(struct rk_group *group);
+/* Proposes a correction if calendar time differs from the clocks. */
+void rk_group_calendar_check(struct rk_group *group);
 void rk_group_clock_applied(struct rk_group *group);
 
 /* pool.c, calls.c */

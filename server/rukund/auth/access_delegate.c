@@ -7,6 +7,7 @@
 #include "rukund/auth/access_internal.h"
 
 #include "base/alloc.h"
+#include "state/calendar.h"
 
 #include <inttypes.h>
 
@@ -98,7 +99,7 @@ static bool has_limits(const struct check *check, struct rk_slice text, const ch
 /* Group time follows the leader's clock, and advances only with log entries. */
 static uint64_t now_ms(const struct rk_machine *machine)
 {
-    uint64_t own_ms = rk_clock_read_ms(CLOCK_REALTIME);
+    uint64_t own_ms = rk_calendar_group_time(machine, rk_clock_read_ms(CLOCK_REALTIME));
     return own_ms > rk_machine_time(machine) ? own_ms : rk_machine_time(machine);
 }
 

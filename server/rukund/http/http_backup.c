@@ -52,6 +52,12 @@ static void on_narrowed(struct rk_login *login)
         fail(RK_CONTAINER(login, struct http_request, login), reply.status, reply.text);
 }
 
+/* Only the reader knows whether the file was stored and is valid. */
+static bool is_confirmed_later(const struct http_request *in)
+{
+    return in->parser->query != NULL && strcmp(in->parser->query, "confirm=true") == 0;
+}
+
 void rk_http_backup_run(struct rk_http *http)
 {
     struct http_request *in = http->backup;
@@ -72,6 +78,7 @@ void rk_http_backup_run(struct rk_http *http)
     rk_http_write(in, rk_buf_slice(bytes));
     if (!is_done) return;
     end_backup(in);
+    if (!is_confirmed_later(in)) rk_broker_backup_saved(http->services->broker);
     rk_http_end(in);
 }
 
@@ -103,14 +110,26 @@ static void begin(struct http_request *in)
     http->backup = in;
 }
 
+static void confirm(struct http_request *in)
+{
+    rk_reactor_touch(in->http->services->reactor);
+    rk_broker_backup_saved(in->http->services->broker);
+    rk_http_send(in, 202, NULL, RK_SLICE_EMPTY);
+}
+
 bool rk_http_backup(struct http_request *in)
 {
-    if (strcmp(in->path, "/snapshot") != 0) return false;
-    if (!rk_http_allow(in, "GET, HEAD") || !rk_http_may(in, RK_RIGHT_BACKUP)) return true;
+    bool is_confirmation = strcmp(in->path, "/snapshot/confirm") == 0;
+    if (!is_confirmation && strcmp(in->path, "/snapshot") != 0) return false;
+    if (!rk_http_allow(in, is_confirmation ? "POST" : "GET, HEAD") ||
+        !rk_http_may(in, RK_RIGHT_BACKUP))
+        return true;
     if (!rk_engine_is_embedded(in->http->services->engine))
         rk_http_problem(
             in, RK_EUNSUPPORTED, NULL,
             "with the Redis engine the data is stored in Redis; back up Redis instead");
+    else if (is_confirmation)
+        confirm(in);
     else
         begin(in);
     return true;

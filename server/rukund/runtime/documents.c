@@ -3,6 +3,10 @@
 #include "base/slot.h"
 #include "rukund/runtime/events.h"
 #include "rukund/runtime/services.h"
+#include "state/calendar.h"
+#include "state/routes.h"
+
+#include <stdlib.h>
 
 extern const uint8_t rk_ui_page[];
 extern const uint32_t rk_ui_page_size;
@@ -240,6 +244,26 @@ static void print_backlog(struct rk_buf *out, struct rk_host *host,
     rk_buf_append_string(out, "}");
 }
 
+/* Only a leader knows the time of its group. The one that is furthest off is reported. */
+static void print_times(struct rk_buf *out, const struct rk_services *services)
+{
+    const struct rk_host *host = services->host;
+    uint64_t wall_ms = rk_host_now(host).wall_ms;
+    long long furthest = 0;
+    for (uint32_t id = 0; id <= rk_host_group_count(host); id++) {
+        if (!rk_host_leads(host, id)) continue;
+        uint64_t time =
+            rk_calendar_time(rk_host_machine(host, id), rk_host_group_time(host, id));
+        long long ahead = (long long)(time - wall_ms);
+        if (llabs(ahead) > llabs(furthest)) furthest = ahead;
+    }
+    number_field(out, "clock_at", wall_ms);
+    rk_buf_printf(out, ",\"calendar_ms\":%lld", furthest);
+    const struct rk_machine *machine = rk_host_machine(host, 0);
+    if (machine != NULL && rk_engine_is_embedded(services->engine))
+        number_field(out, "last_backup_at", rk_machine_last_backup(machine));
+}
+
 bool rk_document_health(struct rk_buf *out, const struct rk_services *services)
 {
     const struct rk_pressure *pressure = services->pressure;
@@ -267,6 +291,7 @@ bool rk_document_health(struct rk_buf *out, const struct rk_services *services)
     rk_buf_printf(out, ",\"bound\":%llu}", (unsigned long long)pressure->disk_bound);
     if (engine->ops == &rk_engine_embedded) print_backlog(out, services->host, &status);
     print_connectivity(out, services->documents, &status);
+    print_times(out, services);
     if (engine->ops->is_store_full != NULL && engine->ops->is_store_full(engine))
         rk_buf_append_string(out, ",\"redis_full\":true");
     const char *reason = engine->ops->reason != NULL ? engine->ops->reason(engine) : "";

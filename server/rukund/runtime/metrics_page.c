@@ -1,6 +1,8 @@
 /* The text of /metrics, collected from all subsystems. */
 #include "rukund/runtime/services.h"
 
+#include "state/routes.h"
+
 static void print_groups(struct rk_buf *out, const struct rk_host_status *status)
 {
     enum column { LEADER, TERM, COMMIT, APPLIED, BYTES, OBJECTS, COLUMN_COUNT };
@@ -114,6 +116,10 @@ void rk_document_metrics(struct rk_buf *out, const struct rk_services *services)
     for (int i = 0; i < 4; i++)
         rk_buf_printf(out, "rukun_log_lines_total{level=\"%s\"} %llu\n", levels[i],
                       (unsigned long long)services->log->lines[i]);
+    const struct rk_machine *settings = rk_host_machine(services->host, 0);
+    if (settings != NULL && rk_engine_is_embedded(engine))
+        rk_metrics_print_one(out, "rukun_last_backup_timestamp_seconds",
+                             rk_machine_last_backup(settings) / 1000);
     print_groups(out, &status);
     rk_metrics_print_requests(out, metrics, (uint32_t)services->config->metrics_clients);
     print_state(out, services);

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <strings.h>
 
-size_t rk_get_format(char out[RK_GET_REQUEST_SIZE], const char *address, const char *path,
-                     const char *token)
+static size_t format(char out[RK_GET_REQUEST_SIZE], bool is_post, const char *address,
+                     const char *path, const char *token)
 {
     char safe[256];
     (void)snprintf(safe, sizeof(safe), "%s", token);
@@ -15,8 +15,22 @@ size_t rk_get_format(char out[RK_GET_REQUEST_SIZE], const char *address, const c
         if ((unsigned char)*at < ' ') *at = '?';
     return (size_t)snprintf(
         out, RK_GET_REQUEST_SIZE,
-        "GET %.200s HTTP/1.1\r\nHost: %.263s%s%s\r\nConnection: close\r\n\r\n", path,
-        address, safe[0] != '\0' ? "\r\nAuthorization: Bearer " : "", safe);
+        "%s %.200s HTTP/1.1\r\nHost: %.263s%s%s%s\r\nConnection: close\r\n\r\n",
+        is_post ? "POST" : "GET", path, address,
+        safe[0] != '\0' ? "\r\nAuthorization: Bearer " : "", safe,
+        is_post ? "\r\nContent-Length: 0" : "");
+}
+
+size_t rk_get_format(char out[RK_GET_REQUEST_SIZE], const char *address, const char *path,
+                     const char *token)
+{
+    return format(out, false, address, path, token);
+}
+
+size_t rk_post_format(char out[RK_GET_REQUEST_SIZE], const char *address, const char *path,
+                      const char *token)
+{
+    return format(out, true, address, path, token);
 }
 
 /* Returns the text after the number and its trailing spaces, or NULL if it is invalid. */

@@ -36,6 +36,9 @@ struct rk_get_response {
 /* Formats the request and returns its size. token is "" for no authentication. */
 size_t rk_get_format(char out[RK_GET_REQUEST_SIZE], const char *address, const char *path,
                      const char *token);
+/* The same for a POST without a body. */
+size_t rk_post_format(char out[RK_GET_REQUEST_SIZE], const char *address, const char *path,
+                      const char *token);
 
 /* Consumes at most one line or one part of the body from the front of *input, which must
  * not be empty. *body is the consumed part of the body, and may be empty. Returns NULL, or

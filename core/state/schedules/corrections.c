@@ -1,0 +1,117 @@
+/* Keeps schedules right when the calendar is corrected.
+ *
+ * An interval is a duration, so it runs on group time and is not affected. A cron schedule
+ * continues from the corrected time, and leaves out the times that it has fired. */
+#include "state/schedules/schedules_internal.h"
+
+#include "base/hash.h"
+
+uint64_t rk_schedule_clock(const struct rk_machine *machine,
+                           const struct rk_schedule_timing *timing, uint64_t group_ms)
+{
+    return timing->every_ms != 0 ? group_ms : rk_calendar_time(machine, group_ms);
+}
+
+uint64_t rk_schedule_timestamp(const struct rk_machine *machine,
+                               const struct rk_schedule_timing *timing, uint64_t time)
+{
+    return timing->every_ms != 0 ? rk_calendar_timestamp(machine, time) : time;
+}
+
+const struct rk_fired_span *rk_fired_spans_find(const struct rk_fired_spans *spans,
+                                                uint64_t time)
+{
+    for (uint32_t i = 0; i < spans->count; i++)
+        if (spans->items[i].from <= time && time <= spans->items[i].until)
+            return &spans->items[i];
+    return NULL;
+}
+
+static void span_add(struct rk_fired_spans *spans, struct rk_fired_span added)
+{
+    struct rk_fired_span all[RK_SCHEDULE_SPANS_MAX + 1];
+    uint32_t count = 0, at = 0;
+    for (; at < spans->count && spans->items[at].until < added.from; at++)
+        all[count++] = spans->items[at];
+    for (; at < spans->count && spans->items[at].from <= added.until; at++) {
+        if (spans->items[at].from < added.from) added.from = spans->items[at].from;
+        if (spans->items[at].until > added.until) added.until = spans->items[at].until;
+    }
+    all[count++] = added;
+    for (; at < spans->count; at++)
+        all[count++] = spans->items[at];
+    uint32_t excess = count > RK_SCHEDULE_SPANS_MAX;
+    all[excess].from = all[0].from;
+    spans->count = (uint8_t)(count - excess);
+    memcpy(spans->items, all + excess, spans->count * sizeof(*all));
+}
+
+/* Older versions did not record which times they fired. */
+static void assume_past(struct rk_schedule *schedule)
+{
+    if (schedule->spans.count == 0 && schedule->last_at != 0)
+        span_add(&schedule->spans, (struct rk_fired_span){0, schedule->last_at});
+}
+
+void rk_schedule_note_firing(struct rk_schedule *schedule, uint64_t time, bool is_planned)
+{
+    bool continues = is_planned && schedule->spans.is_open;
+    assume_past(schedule);
+    span_add(&schedule->spans,
+             (struct rk_fired_span){continues ? schedule->last_at : time, time});
+    schedule->spans.is_open = true;
+}
+
+/* A topic drops a firing whose time is below that of an earlier one from the same stream.
+ */
+static void start_stream(struct rk_schedule *schedule)
+{
+    schedule->history = rk_hash_mix(schedule->history, schedule->timing.revision) | 1;
+}
+
+void rk_schedule_change_clock(const struct rk_machine *machine,
+                              struct rk_schedule *schedule)
+{
+    if (rk_calendar_offset(machine) == 0) return;
+    start_stream(schedule);
+    if (schedule->last_at == 0) return;
+    schedule->last_at = schedule->timing.every_ms != 0
+                            ? rk_calendar_time(machine, schedule->last_at)
+                            : rk_calendar_group_time(machine, schedule->last_at);
+}
+
+static void step_back(struct rk_schedule *schedule, struct rk_calendar_step step)
+{
+    struct rk_schedule_timing *timing = &schedule->timing;
+    uint64_t back_ms = step.before_ms - step.after_ms;
+    /* A firing that is due may have been delivered, although it is not recorded yet. */
+    bool is_due = timing->next_at != 0 && timing->next_at <= step.before_ms;
+    assume_past(schedule);
+    if (is_due && !schedule->is_paused)
+        span_add(&schedule->spans, (struct rk_fired_span){timing->next_at, step.before_ms});
+    if (is_due || schedule->last_at > step.after_ms) start_stream(schedule);
+    if (schedule->last_at > step.after_ms)
+        schedule->last_at = schedule->last_at > back_ms ? schedule->last_at - back_ms : 0;
+    schedule->spans.is_open = false;
+    timing->revision++;
+    timing->since = step.after_ms;
+    timing->next_at = 0;
+}
+
+enum rk_status rk_schedule_calendar_moved(struct rk_machine *machine,
+                                          struct rk_object *object,
+                                          struct rk_calendar_step step)
+{
+    struct rk_schedule_object *stored =
+        RK_CONTAINER(object, struct rk_schedule_object, object);
+    const struct rk_schedule_timing *timing = &stored->schedule.timing;
+    uint64_t planned = timing->next_at != 0 ? timing->next_at : timing->since;
+    if (timing->every_ms != 0) return RK_OK;
+    if (step.after_ms < step.before_ms && planned > step.after_ms) {
+        enum rk_status status = rk_object_touch(machine, object);
+        if (status != RK_OK) return status;
+        step_back(&stored->schedule, step);
+    }
+    rk_schedule_requeue(machine, stored, 0);
+    return RK_OK;
+}
