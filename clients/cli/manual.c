@@ -91,6 +91,9 @@ static const struct manual_entry details[] = {
     {"queue outbox",
      "Copies for subscriptions, dead letters for a dead-letter topic and messages of "
      "`queue ack --publish` wait here while their destination is full."},
+    {"queue discard-lost",
+     "A message is lost if its segment file is corrupt or missing on every node. It blocks "
+     "TOPIC, its dead-letter queue or one of its outboxes. All other messages stay."},
     {"queue redrive", "If TOPIC is the dead-letter topic of other topics, each message "
                       "returns to the topic in which it failed."},
     {"schedule set", "The cluster publishes VALUE to TOPIC once per firing time. Without "

@@ -343,6 +343,15 @@ static json_int_t redrive_page(bool *has_more, struct cli *cli, json_int_t limit
     return count;
 }
 
+static int print_count(struct cli *cli, const char *operation, json_int_t count)
+{
+    char text[64];
+    int size =
+        snprintf(text, sizeof(text), "{\"ok\":true,\"count\":%lld}", (long long)count);
+    cli_print(cli, operation, text, (size_t)size);
+    return EXIT_DONE;
+}
+
 /* Moves at most the number of dead letters that exist at the start, or messages that fail
  * again at once would keep it going forever. */
 static int queue_redrive(struct cli *cli)
@@ -367,11 +376,24 @@ static int queue_redrive(struct cli *cli)
     } while (has_more && (dead < 0 || done < dead));
     progress_end();
     if (moved < 0) return cli_fail(&err);
-    char text[64];
-    int size =
-        snprintf(text, sizeof(text), "{\"ok\":true,\"count\":%lld}", (long long)done);
-    cli_print(cli, "queue.redrive", text, (size_t)size);
-    return EXIT_DONE;
+    return print_count(cli, "queue.redrive", done);
+}
+
+static int queue_discard_lost(struct cli *cli)
+{
+    rukun_error err;
+    rukun_error_init(&err);
+    int code = EXIT_DONE;
+    if (cli_client(cli, &code) == NULL) return code;
+    json_int_t count = 0;
+    for (bool has_more = true; has_more;) {
+        json_t *page = ask_topic(cli, "queue.discard_lost", cli->arguments[0], &err);
+        if (page == NULL) return cli_fail(&err);
+        count += json_integer_value(json_object_get(page, "count"));
+        has_more = json_is_true(json_object_get(page, "more"));
+        json_decref(page);
+    }
+    return print_count(cli, "queue.discard_lost", count);
 }
 
 const struct cli_command cli_queue_commands[] = {
@@ -428,6 +450,8 @@ const struct cli_command cli_queue_commands[] = {
      false, queue_purge},
     {"queue", "drop", "TOPIC", "delete a topic with its messages and settings", 0, 1, 1,
      false, queue_drop},
+    {"queue", "discard-lost", "TOPIC", "delete the messages that no node can read", 0, 1, 1,
+     false, queue_discard_lost},
     {"queue", "redrive", "TOPIC", "requeue the dead letters of a topic",
      CLI_BIT(TO) | CLI_BIT(LIMIT), 1, 1, false, queue_redrive},
     {NULL, NULL, NULL, NULL, 0, 0, 0, false, NULL},

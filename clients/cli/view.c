@@ -106,6 +106,8 @@ static const struct view views[] = {
     {"queue.pause", .sentence = "Paused topic $."},
     {"queue.resume", .sentence = "Resumed topic $."},
     {"queue.purge", .sentence = "Deleted # message(|s) from topic $.", .count = "count"},
+    {"queue.discard_lost", .sentence = "Deleted # lost message(|s) from topic $.",
+     .count = "count"},
     {"queue.drop", .sentence = "Deleted topic $ and # message(|s).", .count = "count",
      .otherwise = "Topic $ does not exist."},
     {"queue.redrive", .sentence = "Requeued # dead letter(|s) of topic $.",

@@ -18,7 +18,7 @@ rk_library(rk_state
         schedules/corrections.c schedules/schedules.c schedules/schedules_table.c
         outbox/entries.c outbox/sources.c outbox/watermarks.c
         queues/cold_find.c queues/cold_runs.c queues/cold_segments.c queues/cold_slots.c
-        queues/cold_spill.c queues/cold_thaw.c queues/queues_order.c
+        queues/cold_lost.c queues/cold_spill.c queues/cold_thaw.c queues/queues_order.c
         queues/outbox_queue.c queues/outbox_reads.c
         queues/flow.c queues/flow_read.c queues/flow_tenants.c
         queues/queues_ready.c queues/queues_redrive.c queues/queues_routes.c

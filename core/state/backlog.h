@@ -15,12 +15,14 @@
 #include "state/machine.h"
 
 #define RK_PAGE_MISSING RK_EUNAVAILABLE
+#define RK_PAGE_LOST    RK_ECORRUPT /* no node has it, so waiting does not help */
 
 enum {
     RK_BACKLOG_VERSION = 10, /* the first machine version with cold messages */
     RK_SPILL_BYTES_MAX =
-        4 << 20,             /* logical bytes of one segment, before its last message */
-    RK_QUERY_PAGES_MAX = 64, /* a peek ends its response before it needs more pages */
+        4 << 20,                 /* logical bytes of one segment, before its last message */
+    RK_QUERY_PAGES_MAX = 64,     /* a peek ends its response before it needs more pages */
+    RK_SEGMENT_PAGES_MAX = 1024, /* more than a spill makes */
 };
 
 /* The callbacks must not call back into the machine. */
@@ -63,20 +65,22 @@ struct rk_segment_info {
     struct rk_segment_id id;
     uint64_t message_count; /* that are still in it */
     uint64_t live_size;     /* their share of id.size, estimated */
+    bool is_lost;           /* so are all its messages; a snapshot is complete without it */
 };
 
 /* The first segment with a number above `after`. O(log segments). False: there is none. */
 bool rk_machine_next_segment(const struct rk_machine *machine, uint64_t after,
                              struct rk_segment_info *out);
-/* Whether a snapshot record is that of a segment. Needs no machine. */
+/* The same, but it skips lost segments. */
+bool rk_machine_next_needed_segment(const struct rk_machine *machine, uint64_t after,
+                                    struct rk_segment_info *out);
+/* Whether a snapshot record is that of a segment that is not lost. Needs no machine. */
 bool rk_record_segment(struct rk_segment_id *out, uint32_t group, struct rk_slice record);
 
 /* For an operator who accepts the loss of a page that no node and no backup has: removes
  * the messages in it, and reports each first. RK_ENOENT: no such page. RK_ENOMEM.
  *
- * If an entry is suspended, the rest of the log no longer matches the machine. It then errs
- * toward duplicates: new objects get IDs that no logged ack names, limits and unique keys
- * reject no publish, and no outbox is trimmed. */
+ * If an entry is suspended, the machine diverges for the rest of the log. */
 RK_MUST_CHECK enum rk_status rk_machine_discard_page(
     struct rk_machine *machine, const struct rk_page_id *page,
     void (*report)(void *context, struct rk_slice topic, struct rk_slice message_id),
@@ -84,6 +88,65 @@ RK_MUST_CHECK enum rk_status rk_machine_discard_page(
 /* Page `at` of a segment, counted from 0. False: there is none. */
 bool rk_machine_segment_page(const struct rk_machine *machine, uint64_t number, uint32_t at,
                              struct rk_page_id *out);
+
+/* --- lost pages; see docs/internals/backlog.md */
+
+/* The entries up to the index `until` may have had other results when they were first
+ * applied. The machine then errs toward duplicates: new objects get IDs that no logged ack
+ * names, limits and unique keys reject no publish, and no outbox is trimmed. */
+void rk_machine_diverge(struct rk_machine *machine, uint64_t until);
+
+struct rk_page_bits {
+    uint8_t bytes[RK_SEGMENT_PAGES_MAX / 8];
+};
+
+static inline bool rk_page_bits_has(const struct rk_page_bits *bits, uint32_t page)
+{
+    return page < RK_SEGMENT_PAGES_MAX && (bits->bytes[page / 8] >> page % 8 & 1) != 0;
+}
+
+static inline void rk_page_bits_add(struct rk_page_bits *bits, uint32_t page)
+{
+    if (page < RK_SEGMENT_PAGES_MAX) bits->bytes[page / 8] |= (uint8_t)(1u << page % 8);
+}
+
+/* What an internal.salvage says. Applying it thaws the messages in the other pages, and
+ * marks the segment as lost if any remain. */
+struct rk_salvage_plan {
+    uint64_t segment;
+    struct rk_page_bits pages; /* that no node can read */
+    /* Not 0: an earlier entry waits for one of them after so many thaws. The pages count as
+     * lost from that point on. */
+    uint64_t entry, thaw_count;
+    bool may_diverge; /* some node may have applied that entry while the page was valid */
+};
+
+/* What the suspended entry waits for. False: there is none, or it waits for no page. */
+bool rk_machine_awaited(const struct rk_machine *machine, struct rk_segment_id *segment,
+                        uint32_t *page, uint64_t *thaw_count);
+void rk_salvage_request(const struct rk_salvage_plan *plan, struct rk_buf *out);
+/* Appends an encoded internal.salvage that makes a lost segment readable again. */
+void rk_segment_found_request(uint64_t number, struct rk_buf *out);
+/* The earlier entry that the data of a log entry affects, or 0. Needs no machine. */
+uint64_t rk_salvage_affected(struct rk_slice data);
+/* Shows the machine a committed entry that it has not applied yet. Call it for every entry
+ * that affects an earlier one, once, and before the machine is past the affected point.
+ * Until that entry is applied, rk_machine_snapshot_begin returns RK_EBUSY. RK_ENOMEM. */
+RK_MUST_CHECK enum rk_status rk_machine_foresee(struct rk_machine *machine, uint64_t index,
+                                                struct rk_slice data);
+/* The index of an entry that the machine saw too late, or 0. The machine differs from the
+ * others, stays suspended at that entry, and must be replaced with a later snapshot. */
+uint64_t rk_machine_missed(const struct rk_machine *machine);
+
+struct rk_loss {
+    struct rk_segment_id segment;
+    struct rk_slice topic; /* lent until the machine changes */
+};
+/* Calls `visit` for each lost segment with messages that are not purged, until it returns
+ * false. The topic is that of the first such message. */
+void rk_machine_losses(const struct rk_machine *machine,
+                       bool (*visit)(void *context, const struct rk_loss *loss),
+                       void *context);
 
 /* --- statistics, all O(1) */
 

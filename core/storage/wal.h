@@ -156,6 +156,7 @@ struct rk_wal_options {
     uint64_t segment_first; /* bytes, a multiple of 4096, at least 16 KiB */
     uint64_t segment_later; /* likewise, not below segment_first */
     uint64_t cache_bytes;   /* of each entry log, see entry_log.h */
+    bool notes_newest;      /* in a file, so that the loss of that segment is noticed */
 };
 void rk_wal_options_init(struct rk_wal_options *options); /* defaults; id 0: must be set */
 

@@ -44,6 +44,7 @@ struct rk_wal {
     uint64_t durable;      /* last synced batch */
     uint64_t oldest;       /* sequence of the oldest segment that is needed */
     uint64_t oldest_noted; /* as a durable batch says: older files may be used again */
+    uint64_t newest_noted; /* the segment that the file "newest" names */
     uint64_t live_bytes;
     uint64_t last_written;
     bool needs_note; /* the last batch is not yet vouched for by a later one */

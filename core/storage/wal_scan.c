@@ -30,6 +30,7 @@ static enum rk_status list_each(void *context, const char *name)
     struct rk_wal_scan *scan = listing->scan;
     uint32_t number = 0;
     if (strcmp(name, "id") == 0) scan->has_id = true;
+    if (strcmp(name, RK_WAL_NEWEST) == 0) scan->has_newest = true;
     if (!parse_name(name, &number)) return RK_OK;
     if (scan->count == scan->capacity) {
         uint32_t capacity = scan->capacity == 0 ? 8 : scan->capacity * 2;
@@ -70,6 +71,21 @@ static enum rk_status read_id(struct rk_wal_scan *scan, const char *dir,
         return rk_storage_fail(error, status, "%s: cannot be read: %s", path,
                                rk_storage_reason(status));
     return RK_OK;
+}
+
+uint64_t rk_wal_newest_read(struct rk_fs *fs, const char *dir, uint64_t id)
+{
+    char path[RK_FS_PATH_MAX];
+    struct rk_wal_segment_head head;
+    struct rk_buf bytes;
+    uint32_t version;
+    rk_buf_init(&bytes);
+    bool is_valid = rk_fs_join(path, dir, RK_WAL_NEWEST) == RK_OK &&
+                    rk_fs_read_file(fs, &bytes, path, RK_WAL_SEGMENT_HEAD) == RK_OK &&
+                    bytes.size == RK_WAL_SEGMENT_HEAD &&
+                    rk_wal_segment_head_decode(&head, &version, bytes.data) == RK_OK;
+    rk_buf_fini(&bytes);
+    return is_valid && head.id == id ? head.sequence : 0;
 }
 
 static bool is_zero(const uint8_t *bytes, size_t size)
@@ -123,7 +139,7 @@ static int compare_files(const void *a, const void *b)
 enum rk_status rk_wal_scan_dir(struct rk_wal_scan *scan, struct rk_fs *fs, const char *dir,
                                struct rk_storage_error *error)
 {
-    *scan = (struct rk_wal_scan){.fs = fs};
+    *scan = (struct rk_wal_scan){.fs = fs, .dir = dir};
     struct listing listing = {scan, dir};
     enum rk_status status = fs->list(fs, dir, list_each, &listing);
     if (status != RK_OK)
@@ -274,6 +290,20 @@ static enum rk_status missing(const struct rk_wal_scan *scan, uint64_t sequence,
                            sequence, scan->files[by].path);
 }
 
+/* files[to] is the last usable segment. */
+static enum rk_status newest_lost(const struct rk_wal_scan *scan, uint32_t to,
+                                  uint64_t sequence, struct rk_storage_error *error)
+{
+    if (to + 1 < scan->count) return none_whole(scan, error);
+    const struct rk_wal_scan_file *file = headless(scan);
+    if (file != NULL)
+        return rk_storage_fail(error, RK_ECORRUPT,
+                               "%s: offset 0: the segment header is corrupt", file->path);
+    return rk_storage_fail(error, RK_ECORRUPT,
+                           "%s: segment %" PRIu64 ", the newest of the log, is missing",
+                           scan->dir, sequence);
+}
+
 enum rk_status rk_wal_scan_chain(struct rk_wal_scan *scan, struct rk_storage_error *error)
 {
     struct rk_buf buf;
@@ -311,6 +341,12 @@ enum rk_status rk_wal_scan_chain(struct rk_wal_scan *scan, struct rk_storage_err
             goto out;
         }
         from--;
+    }
+    uint64_t noted =
+        scan->has_newest ? rk_wal_newest_read(scan->fs, scan->dir, scan->id) : 0;
+    if (noted > newest->head.sequence) {
+        status = newest_lost(scan, to, noted, error);
+        goto out;
     }
     scan->from = from;
     scan->to = to;

@@ -17,13 +17,14 @@ struct rk_wal_scan_file {
 
 struct rk_wal_scan {
     struct rk_fs *fs;
+    const char *dir;                /* borrowed */
     struct rk_wal_scan_file *files; /* owned; by sequence, those without head first */
     uint32_t count;
     uint32_t capacity;
     uint32_t from; /* the log is files[from] .. files[to] */
     uint32_t to;
-    bool has_id;
-    bool has_log; /* from and to are valid */
+    bool has_id, has_newest; /* the files */
+    bool has_log;            /* from and to are valid */
     uint64_t id;
 };
 
@@ -55,6 +56,8 @@ void rk_wal_scan_fini(struct rk_wal_scan *scan);
 /* Finds from and to. RK_ECORRUPT: a segment is missing or none is whole. */
 RK_MUST_CHECK enum rk_status rk_wal_scan_chain(struct rk_wal_scan *scan,
                                                struct rk_storage_error *error);
+/* The sequence number that the file "newest" has for the log with this ID, or 0. */
+uint64_t rk_wal_newest_read(struct rk_fs *fs, const char *dir, uint64_t id);
 /* The whole file into out (reset first). */
 RK_MUST_CHECK enum rk_status rk_wal_scan_load(const struct rk_wal_scan *scan,
                                               const struct rk_wal_scan_file *file,

@@ -41,6 +41,7 @@ struct source {
     uint64_t request_id; /* of the watch or consume in flight, or 0 */
     uint64_t ready;      /* messages that it is believed to have */
     bool is_replay;      /* it has the response to an earlier attempt */
+    bool is_blocked;     /* by a lost message */
     uint32_t taken;
     struct rk_kept_reply reply;
     struct rk_position_item position;
@@ -217,6 +218,14 @@ static bool send_for(struct source *source, struct rk_request *request, rk_broke
     return false;
 }
 
+static bool has_other_unblocked(const struct source *source)
+{
+    const struct consume *consume = source->consume;
+    for (uint32_t i = 0; i < consume->source_count; i++)
+        if (&consume->sources[i] != source && !consume->sources[i].is_blocked) return true;
+    return false;
+}
+
 static void on_taken(void *context, const struct rk_reply *reply)
 {
     struct source *source = context;
@@ -224,6 +233,14 @@ static void on_taken(void *context, const struct rk_reply *reply)
     struct rk_reply error;
     source->request_id = 0;
     consume->is_taking = false;
+    /* A lost message blocks only its own topic. */
+    if (reply->status == RK_ECORRUPT && has_other_unblocked(source)) {
+        source->is_blocked = true;
+        source->ready = 0;
+        source->is_replay = false;
+        advance(consume);
+        return;
+    }
     if (reply->status != RK_OK) {
         fail(consume, reply);
         return;
@@ -370,7 +387,7 @@ static void advance(struct consume *consume)
         return;
     }
     for (uint32_t i = 0; i < consume->source_count; i++)
-        if (consume->sources[i].request_id == 0 &&
+        if (consume->sources[i].request_id == 0 && !consume->sources[i].is_blocked &&
             !watch(&consume->sources[i], consume->wait_end_ms - now))
             return;
 }

@@ -6,7 +6,7 @@ rk_library(rk_host
         shard/calls.c shard/clock.c shard/crowd.c shard/deadlines.c shard/dispatch.c shard/eviction.c
         shard/feed.c shard/fills.c shard/fresh.c shard/groups.c shard/holders.c
         shard/keeper.c shard/keeper_run.c shard/large.c shard/machine.c shard/parked.c shard/pool.c
-        shard/apply.c shard/compaction.c shard/consumers.c shard/spill.c
+        shard/apply.c shard/lookahead.c shard/compaction.c shard/consumers.c shard/spill.c
         shard/account.c shard/admission.c shard/rejections.c
         shard/proposals.c shard/reads.c shard/shard.c shard/undo.c
         shard/limiters.c shard/takes.c
@@ -16,7 +16,7 @@ rk_library(rk_host
         node/readiness.c node/review.c node/shortage.c node/sighting.c node/version.c
         files/backup.c files/damage.c files/files.c files/loading.c files/receiving.c files/restore.c files/sending.c files/snapshots.c
         files/backup_segments.c files/restore_segments.c
-        files/fetching.c files/repair.c files/serving.c
+        files/fetching.c files/repair.c files/salvage.c files/serving.c
         files/log_size.c files/replay.c files/transfer.c files/work.c
     DEPENDS rk_admission rk_base rk_api rk_ring rk_raft rk_state rk_storage)
 target_include_directories(rk_host PUBLIC ${PROJECT_SOURCE_DIR}/server)

@@ -116,6 +116,7 @@ struct rk_host_options {
     uint64_t bounds[RK_ROOM_COUNT]; /* in bytes, for who is refused; 0: not known */
     uint32_t machine_version; /* newest that this node takes part in; 0: all it knows */
     bool has_slices;          /* see rk_host_slice */
+    bool notes_newest;        /* see rk_wal_options */
     /* On a full disk, a follower may delete segments of its durable snapshot that a
      * received snapshot makes obsolete. */
     bool may_shed_segments;

@@ -94,10 +94,11 @@ rukund_library(rk_rukund_commands
     SOURCES commands/backup_file.c commands/backups.c commands/inspect.c commands/migrate.c
         commands/migrate_file.c commands/read_only_fs.c commands/recover.c
         commands/inspect_backlog.c commands/migrate_ids.c commands/progress.c commands/salvage.c
+        commands/sources.c
         commands/segments.c
     DEPENDS rk_rukund_sys rk_host rk_redis_migrate)
 rukund_library(rk_rukund
-    SOURCES iteration.c protocols.c worker.c
+    SOURCES iteration.c protocols.c remedy.c worker.c
     DEPENDS rk_rukund_commands rk_rukund_http rk_rukund_rpc rk_rukund_peer rk_rukund_sqs)
 
 add_executable(rukund main.c)

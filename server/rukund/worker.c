@@ -7,6 +7,7 @@
 #include "rukund/http/http.h"
 #include "rukund/peer/peers.h"
 #include "rukund/protocols.h"
+#include "rukund/remedy.h"
 #include "rukund/rpc/rpc.h"
 #include "rukund/sys/zoneinfo.h"
 #include "storage/reserve.h"
@@ -106,20 +107,6 @@ static void io_log(void *context, enum rk_log_level level, const char *text)
     rk_log_line(&worker->log, level, text);
 }
 
-/* Damaged data are not mended here: what they said to others can not be known any more. */
-static void say_replace(struct rk_worker *worker)
-{
-    char command[RK_CONFIG_ERROR_MAX];
-    (void)snprintf(command, sizeof(command), "rukun cluster replace %s",
-                   worker->config->name);
-    rk_log_event(&worker->log, RK_LOG_ERROR,
-                 "the node's data is corrupt, so the node cannot vote; move the data "
-                 "directory away, run this command against another node, then start this "
-                 "node with an empty directory",
-                 RK_LOG_TEXT("data", worker->config->data),
-                 RK_LOG_TEXT("command", command));
-}
-
 /* The node needs a log segment, the next one, and a snapshot of its largest group. */
 static void say_free_space(struct rk_worker *worker)
 {
@@ -148,7 +135,7 @@ static void io_fatal(void *context, enum rk_status status, const char *text)
     }
     rk_log_event(&worker->log, RK_LOG_ERROR, "fatal error; the node is exiting",
                  RK_LOG_TEXT("reason", text), RK_LOG_TEXT("code", rk_status_text(status)));
-    if (status == RK_ECORRUPT) say_replace(worker);
+    if (status == RK_ECORRUPT) rk_remedy_log(&worker->log, worker->config);
     if (status == RK_EFULL) say_free_space(worker);
     /* An entry of a newer version needs an upgrade, not a recovery. */
     if (status != RK_EUNSUPPORTED) rk_crash_loop_dying();
@@ -271,6 +258,7 @@ static enum rk_status open_host(struct rk_worker *worker)
         .snapshot_bytes = config->snapshot_bytes,
         .verify_ms = config->verify_seconds * 1000,
         .has_slices = true,
+        .notes_newest = true,
         .may_shed_segments = true,
         .has_store = !rk_engine_is_embedded(&worker->engine),
         .store_hold_ms = (uint32_t)config->redis_hold_ms,
@@ -303,7 +291,7 @@ static enum rk_status open_host(struct rk_worker *worker)
         rk_log_event(&worker->log, RK_LOG_ERROR, "cannot open the data directory",
                      RK_LOG_TEXT("data", config->data), RK_LOG_TEXT("reason", error),
                      RK_LOG_TEXT("code", rk_status_text(status)));
-    if (status == RK_ECORRUPT) say_replace(worker);
+    if (status == RK_ECORRUPT) rk_remedy_log(&worker->log, worker->config);
     if (status == RK_EFULL) say_free_space(worker);
     return status;
 }

@@ -60,17 +60,20 @@ def break_snapshot(node, how):
         file.unlink()
     else:
         file.write_bytes({"empty": b"", "no last block": whole[:-48],
-                          "flipped": whole[:5000] + b"y" + whole[5001:]}[how])
+                          "flipped": whole[:-5000] + b"y" + whole[-4999:]}[how])
 
 
 @pytest.mark.parametrize("how", ["missing", "empty", "no last block", "flipped"])
 def test_a_snapshot_that_cannot_be_read_back(fresh, how):
     node = fresh(size=1, flags=FLAGS).wait_ready()["n1"]
     break_snapshot(node, how)
-    with pytest.raises(http.client.IncompleteRead):
-        node.get("/snapshot")
-    assert node.metric("rukun_backup_failures_total") == 1
-    wait_until(lambda: node.metric("rukun_data_damaged") == 1, what="the node reports it")
+    if how in ("no last block", "flipped"):  # noticed after a part of the file was sent
+        with pytest.raises(http.client.IncompleteRead):
+            node.get("/snapshot")
+        assert node.metric("rukun_backup_failures_total") == 1
+    assert node.get("/snapshot").status == 200
+    assert "rewrote the corrupt snapshot" in node.log_text()
+    assert node.metric("rukun_data_damaged") == 0
 
 
 @pytest.mark.parametrize("has_tls", [False, True])

@@ -177,56 +177,35 @@ def test_flipped_byte_in_a_snapshot(fresh):
 
 
 @pytest.mark.full
-def test_a_node_that_runs_reads_its_snapshots_back(fresh):
-    """It says so, leads nothing any more and goes on following; then it is replaced."""
+def test_a_running_node_rewrites_corrupt_snapshots(fresh):
+    """It keeps voting, and restarts from them."""
     cluster = fresh(flags=["--snapshot-bytes", "65536", "--verify-seconds", "2"]).wait_ready()
     with faults.Run(cluster, SEED) as run:
         node = run.leader()
         force_snapshot(node)
-        wait_until(lambda: node.metric("rukun_snapshots_verified_total") > 0, 10, "read back")
-        assert node.metric("rukun_data_damaged") == 0
-
         run.note(f"flip a byte of each snapshot of {node}")
         spoilt = set()
 
-        def is_damaged():
+        def is_noticed():
             """Under load a file may be replaced before it is read back: then the next one."""
+            if "rewrites it from memory" in node.log_text():
+                return True
             for path in set(node.data.glob("snap/*.snap")) - spoilt:
                 with contextlib.suppress(FileNotFoundError):
                     flip(path, path.stat().st_size // 2)
                 spoilt.add(path)
-            return node.metric("rukun_data_damaged") == 1
+            return False
 
-        wait_until(is_damaged, 20, "it reads a flipped byte")
-        check_damaged(cluster, node)
-        run.sleep(1)
-        run.note(f"heal: replace {node}")
-        rukun(cluster, "cluster", "replace", node.name, at=other(cluster, node))
-        wait_until(lambda: node.raft()["state"] == "removed", 10, "it knows that it is out")
+        wait_until(is_noticed, 20, "it reads a flipped byte")
+        verified = node.metric("rukun_snapshots_verified_total")
+        wait_until(lambda: node.metric("rukun_snapshots_verified_total") > verified + 20, 60)
+        assert "rewrote the corrupt snapshot" in node.log_text()
+        assert node.metric("rukun_data_damaged") == 0 and node.is_ready()
+        run.note(f"heal: restart {node}")
         assert node.stop() == 0
-        node.wipe()
         node.start()
         cluster.wait_ready()
-        wait_until(lambda: other(cluster, node).map()["reconciled"], 30, "all groups agree")
-        assert node.metric("rukun_data_damaged") == 0
         run.finish(faults=1)
-
-
-def check_damaged(cluster, node):
-    state = node.raft()["state"]
-    assert re.match(r"damaged: \S+\.snap: offset \d+: ", state), state
-    assert state.endswith(f"replace it with: rukun cluster replace {node.name}")
-    assert node.get("/readyz").status == 503 and node.get("/livez").status == 200
-    assert node.get("/health")["state"] == state
-    assert f"rukun cluster replace {node.name}" in node.log_text()
-
-    def leads_nothing():
-        return "leader" not in [group["role"] for group in node.raft()["groups"]]
-
-    wait_until(leads_nothing, 5, "it hands over what it leads")
-    told = {line["name"]: line["damaged"] for line in other(cluster, node).map()["nodes"]}
-    assert told == {one.name: one is node for one in cluster}
-    assert node.post("/cache/put", {"k": "served", "v": 1}).status == 200
 
 
 def test_a_leader_reads_a_damaged_log(fresh):

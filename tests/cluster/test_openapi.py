@@ -287,7 +287,7 @@ def use_queues(api):
         api.do(f"queue.{verb}", ids=[first])
     api.do("queue.extend", ids=[first], visibility_ms=100)
     api.do("queue.progress", ids=[first], value=1)
-    for verb in ("info", "stats", "peek", "purge", "redrive", "drop", "pause"):
+    for verb in ("info", "stats", "peek", "purge", "discard_lost", "redrive", "drop", "pause"):
         api.call(f"queue.{verb}", {"topic": next(api.names)})
 
 
@@ -470,6 +470,7 @@ def test_each_described_response_occurs_and_matches(api, tmp_path):
                                 "cluster.info:restored_at",
                                 "node.health:backlog:lost_segment", "node.health:backlog:problem",
                                 "node.health:redis_full", "queue.info:sqs", "queue.redrive:more",
+                                "queue.discard_lost:more",
                                 "queue.subscriptions:subscriptions:filter_base64"}
     else:
         assert {one for one in api.unseen() if one.endswith(" 200")} == {"node.snapshot 200"}

@@ -52,6 +52,7 @@ NAMED = {
     "queue.pause": lambda name: {"topic": name},
     "queue.resume": lambda name: {"topic": name},
     "queue.purge": lambda name: {"topic": name},
+    "queue.discard_lost": lambda name: {"topic": name},
     "queue.drop": lambda name: {"topic": name},
     "queue.redrive": lambda name: {"topic": name},
     "queue.subscriptions": lambda name: {"topic": name},

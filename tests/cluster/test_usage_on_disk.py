@@ -17,7 +17,7 @@ SIZE, BATCH = 16 << 10, 40
 COUNTS = {"a/mail": 25 * BATCH, "b/images": 12 * BATCH}  # 23 MiB; a node spills above 16 MiB
 FIELDS = "memory_bytes", "disk_bytes", "disk_messages"
 AS_ADMIN = {"Authorization": f"Bearer {ADMIN}"}  # ignored without authentication
-BRIEFLY = {"Rukun-Deadline-Ms": "300"}  # a blocked group never responds
+BRIEFLY = {"Rukun-Deadline-Ms": "300"}  # the group waits while it salvages a segment
 
 embedded = pytest.mark.embedded("Redis keeps messages in its memory")
 
@@ -169,15 +169,13 @@ def test_doctor_reports_a_segment_that_no_node_has(fresh):
             if jobs.status == 200 and jobs.data.get("messages"):
                 node.post("/queue/ack", {"ids": [job["id"] for job in jobs["messages"]]},
                           headers=BRIEFLY)
-        return backlog(node)["groups_blocked"] > 0
+        return "lost_segment" in backlog(node)
 
     wait_until(is_reported, 60, "a consumer reaches the segment", pause=0)
     code, text = doctor(node)
     text = " ".join(text.split())
     assert code == 1 and re.search(r"node n1 has \d+ corrupt or missing segment file", text), text
-    assert "on node n1 cannot continue until a segment is repaired" in text
-    lost = wait_until(lambda: backlog(node).get("lost_segment"), what="a failed repair")
-    assert ".seg" in lost and lost in " ".join(doctor(node)[1].split())
+    assert ".seg is missing or corrupt on every node" in text and "queue discard-lost" in text
 
     for path, data in saved.items():
         path.write_bytes(data)

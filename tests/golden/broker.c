@@ -113,6 +113,13 @@ bool workload_backlog_request(struct rk_buf *out, struct workload *workload)
     uint64_t bytes = 1 + rk_random_below(&workload->random, 8000);
     if (bytes % 4 != 0) return rk_machine_spill_request(workload->machine, bytes, out);
     if (!rk_machine_next_segment(workload->machine, 0, &segment)) return false;
-    rk_compact_request(segment.id.number, out);
+    struct rk_salvage_plan plan = {.segment = segment.id.number};
+    rk_page_bits_add(&plan.pages, 0);
+    if (workload->machine->version < RK_RECOVERY_VERSION || bytes % 8 != 0)
+        rk_compact_request(segment.id.number, out);
+    else if (segment.is_lost)
+        rk_segment_found_request(segment.id.number, out);
+    else
+        rk_salvage_request(&plan, out);
     return true;
 }

@@ -133,6 +133,7 @@ static const struct workload_shape data_shapes[] = {
     {RK_OP_QUEUE_PURGE, "{\"topic\":\"t3\"}"},
     {RK_OP_QUEUE_PURGE, "{\"topic\":\"$t\",\"dead\":true}"},
     {RK_OP_QUEUE_DROP, "{\"topic\":\"t3\"}"},
+    {RK_OP_QUEUE_DISCARD_LOST, "{\"topic\":\"$t\"}"},
     {RK_OP_QUEUE_REDRIVE, "{\"topic\":\"$t\",\"to\":\"$t\",\"limit\":$n}"},
     {RK_OP_QUEUE_REDRIVE, "{\"topic\":\"$t\"}"},
     {RK_OP_QUEUE_REDRIVE, "{\"topic\":\"$t\",\"ids\":[\"$m\",\"$d\",\"$m\"]}"},

@@ -47,8 +47,9 @@ static void check_segments(struct diagnosis *diagnosis, const char *name,
                       corrupt, corrupt == 1 ? "" : "s", has_cause ? ": " : "",
                       has_cause ? problem : "");
     if (lost[0] != '\0')
-        diagnosis_add(diagnosis, FINDING_WRONG, name, repair_advice, "node %s: %s", name,
-                      lost);
+        diagnosis_add(diagnosis, FINDING_WRONG, name,
+                      "See docs/operations/troubleshooting.md#lost-messages.",
+                      "node %s: %s", name, lost);
     if (blocked > 0)
         diagnosis_add(diagnosis, FINDING_WRONG, name, repair_advice,
                       "%.0f Raft group%s on node %s cannot continue until a segment is "

@@ -172,6 +172,7 @@ struct rk_apply {
     bool is_forgotten;      /* set by a handler: the answer is not to be remembered (empty
                                consume) */
     uint64_t thawed_bytes;  /* logical, of the cold messages that it moved into memory */
+    uint64_t thaw_count;    /* these messages, and those that it found lost */
     uint32_t cold_steps;    /* timers of cold messages that it handled */
     /* A handler that returned RK_PAGE_MISSING is called again with is_resumed. The result
      * must not depend on where it stopped, so it keeps its loop state here. */
@@ -320,8 +321,10 @@ struct rk_machine {
     uint32_t version_max; /* the newest one known here */
     uint32_t step_max;    /* see rk_machine_options */
     uint64_t index;
-    uint64_t suspended; /* see rk_machine_suspended */
-    uint64_t time_ms;   /* last stamp */
+    uint64_t suspended;      /* see rk_machine_suspended */
+    uint64_t diverged_until; /* see rk_machine_diverge */
+    uint64_t foreseen_index; /* the last entry that rk_machine_foresee accepted */
+    uint64_t time_ms;        /* last stamp */
     uint64_t history;
     uint64_t fence;       /* group 0: the last one given */
     uint64_t fence_floor; /* the highest one forgotten, see fences.h */
@@ -355,7 +358,6 @@ struct rk_machine {
     uint64_t counted_index; /* see rk_machine_counted */
     bool checks_growth;     /* see rk_machine_check_growth */
     bool is_restoring;
-    bool has_diverged;       /* from its log; see rk_machine_discard_page */
     bool is_holding;         /* grants are held back, see rk_machine_hold_grants */
     uint64_t restored_bytes; /* what the restored machine's own record promises */
     uint64_t restored_count;
@@ -381,6 +383,11 @@ static inline uint32_t rk_machine_step(const struct rk_machine *machine, uint32_
 {
     return machine->step_max != 0 && machine->step_max < normal ? machine->step_max
                                                                 : normal;
+}
+
+static inline bool rk_machine_has_diverged(const struct rk_machine *machine)
+{
+    return machine->index < machine->diverged_until;
 }
 
 static inline bool rk_machine_is_counting(const struct rk_machine *machine)

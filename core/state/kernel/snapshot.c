@@ -162,7 +162,9 @@ static struct rk_object *object_at(struct rk_list *link)
 enum rk_status rk_machine_snapshot_begin(struct rk_machine *machine)
 {
     struct rk_snapshot_run *run = &machine->snapshot;
-    if (run->is_running || machine->suspended != 0) return RK_EBUSY;
+    if (run->is_running || machine->suspended != 0 ||
+        machine->index < machine->foreseen_index)
+        return RK_EBUSY;
     rk_buf_reset(&run->meta);
     rk_record_meta(machine, &run->meta);
     if (rk_buf_check(&run->meta) != RK_OK) return RK_ENOMEM;

@@ -271,6 +271,7 @@ static enum rk_status entry_run(struct rk_machine *machine, struct entry *entry,
 
 static bool may_suspend(const struct rk_machine *machine, enum rk_op op)
 {
+    if (op == RK_OP_SALVAGE) return true;
     if (machine->queues->cold.segment_count == 0) return false;
     return op == RK_OP_QUEUE_CONSUME || op == RK_OP_QUEUE_ACK || op == RK_OP_QUEUE_NACK ||
            op == RK_OP_QUEUE_EXTEND || op == RK_OP_QUEUE_PROGRESS ||
@@ -371,7 +372,10 @@ enum rk_status rk_machine_query(struct rk_machine *machine,
         rk_slice_has_prefix(rk_slice_of_string(rk_op_info(request->op)->name),
                             RK_SLICE_LITERAL("queue.")))
         return RK_PAGE_MISSING;
-    return handler->query(machine, request, now, arena, reply);
+    enum rk_status status = handler->query(machine, request, now, arena, reply);
+    if (status != RK_PAGE_LOST) return status;
+    *reply = (struct rk_reply){.op = request->op, .is_bulk = request->is_bulk};
+    return rk_refuse_lost(reply);
 }
 
 uint64_t rk_machine_work(const struct rk_machine *machine)

@@ -98,6 +98,7 @@ struct rk_segment {
     struct rk_tree_node node;
     struct rk_segment_id id;
     struct rk_list runs;
+    struct rk_list lost_link;     /* in rk_cold.lost if no node can read its messages */
     uint64_t weight, live_weight; /* see rk_cold_weight; when it was made, and now */
     uint32_t live_count;
     uint32_t page_count;
@@ -123,6 +124,11 @@ struct rk_walk {
 static inline uint64_t rk_cold_weight(uint64_t count, uint64_t bytes)
 {
     return bytes - count * (RK_MESSAGE_BYTES - RK_COLD_RECORD_BYTES);
+}
+
+static inline bool rk_segment_is_lost(const struct rk_segment *segment)
+{
+    return rk_list_is_linked(&segment->lost_link);
 }
 
 static inline uint32_t rk_run_block_count(const struct rk_run *run)
@@ -310,7 +316,19 @@ enum rk_status rk_queue_spill(struct rk_machine *machine, struct rk_apply *apply
 /* The topic that a key of internal.spill names, or NULL. */
 struct rk_topic *rk_spill_key_topic(const struct rk_machine *machine, struct rk_slice key);
 
-/* --- cold_thaw.c; all can return RK_PAGE_MISSING, or RK_EPROTO for a malformed page */
+/* --- cold_lost.c */
+
+/* Whether a foreseen entry has declared the page lost at the point that `apply` has
+ * reached. The machine may then diverge. */
+bool rk_page_is_given_up(struct rk_machine *machine, const struct rk_apply *apply,
+                         const struct rk_segment *segment, uint32_t page);
+/* Rejects a request that needs a lost message. */
+enum rk_status rk_refuse_lost(struct rk_reply *reply);
+enum rk_status rk_queue_salvage(struct rk_machine *machine, struct rk_apply *apply);
+enum rk_status rk_queue_discard_lost(struct rk_machine *machine, struct rk_apply *apply);
+
+/* --- cold_thaw.c; all can return RK_PAGE_MISSING, RK_PAGE_LOST, or RK_EPROTO for a
+ * malformed page */
 
 /* The message itself if it is hot. A cold one must not be purged. */
 RK_MUST_CHECK enum rk_status rk_ref_thaw(struct rk_message **out,
@@ -332,6 +350,11 @@ bool rk_page_set_add(struct rk_page_set *set, struct rk_ref ref);
 RK_MUST_CHECK enum rk_status rk_ref_view(const struct rk_message **out,
                                          const struct rk_machine *machine,
                                          struct rk_ref ref, struct rk_arena *arena);
+/* Thaws the messages of a segment and removes its purged ones. Lost messages stay, and so
+ * do those in the pages `kept`. It never returns RK_PAGE_LOST. */
+RK_MUST_CHECK enum rk_status rk_segment_thaw(struct rk_machine *machine,
+                                             struct rk_apply *apply, uint64_t number,
+                                             const struct rk_page_bits *kept);
 enum rk_status rk_queue_compact(struct rk_machine *machine, struct rk_apply *apply);
 
 extern const struct rk_object_class rk_segment_classes[], rk_run_classes[];

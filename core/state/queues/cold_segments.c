@@ -59,6 +59,7 @@ enum rk_status rk_segment_remove(struct rk_machine *machine, struct rk_segment *
     enum rk_status status = rk_object_touch(machine, &segment->object);
     if (status != RK_OK) return status;
     rk_tree_remove(&cold->segments, &segment->node, key_of);
+    rk_list_remove(&segment->lost_link);
     cold->segment_count--;
     cold->segment_bytes -= segment->id.size;
     cold->weight -= segment->weight;
@@ -105,6 +106,7 @@ static void segment_encode(const struct rk_machine *machine, const struct rk_obj
         rk_buf_varint(out, page[1].first_record - page->first_record);
         rk_buf_u32(out, page->crc);
     }
+    if (rk_segment_is_lost(segment)) rk_buf_u8(out, 1);
 }
 
 static bool id_decode(struct rk_segment_id *out, uint32_t group, uint64_t id,
@@ -147,8 +149,11 @@ static enum rk_status segment_restore(struct rk_machine *machine, struct rk_read
                                 ? rk_segment_enter(&segment, machine, &fields, pages)
                                 : RK_EPROTO;
     rk_free(pages);
-    if (status == RK_OK) *out = &segment->object;
-    return status;
+    if (status != RK_OK) return status;
+    *out = &segment->object;
+    if (rk_reader_left(body) == 0) return RK_OK;
+    rk_list_push_back(&machine->queues->cold.lost, &segment->lost_link);
+    return rk_read_u8(body) == 1 ? RK_OK : RK_EPROTO;
 }
 
 static enum rk_status segments_restored(struct rk_machine *machine)
@@ -173,7 +178,14 @@ bool rk_record_segment(struct rk_segment_id *out, uint32_t group, struct rk_slic
     if (rk_read_u8(&reader) != RK_OBJECT_SEGMENT) return false;
     uint64_t id = rk_read_varint(&reader);
     (void)rk_read_varint(&reader); /* the generation */
-    return rk_read_u8(&reader) == 0 && id_decode(out, group, id, &reader);
+    if (rk_read_u8(&reader) != 0 || !id_decode(out, group, id, &reader)) return false;
+    (void)rk_read_varint(&reader); /* the weight */
+    for (uint64_t left = rk_read_varint(&reader); left > 0 && !reader.is_failed; left--) {
+        (void)rk_read_varint(&reader);
+        (void)rk_read_varint(&reader);
+        (void)rk_read_u32(&reader);
+    }
+    return rk_reader_left(&reader) == 0;
 }
 
 /* --- for the host */
@@ -187,7 +199,8 @@ static struct rk_segment_info info_of(const struct rk_segment *segment)
 {
     return (struct rk_segment_info){segment->id, segment->live_count,
                                     segment->id.size * segment->live_weight /
-                                        segment->weight};
+                                        segment->weight,
+                                    rk_segment_is_lost(segment)};
 }
 
 bool rk_machine_next_segment(const struct rk_machine *machine, uint64_t after,
@@ -196,6 +209,14 @@ bool rk_machine_next_segment(const struct rk_machine *machine, uint64_t after,
     const struct rk_segment *segment = segment_after(machine, after);
     if (segment != NULL) *out = info_of(segment);
     return segment != NULL;
+}
+
+bool rk_machine_next_needed_segment(const struct rk_machine *machine, uint64_t after,
+                                    struct rk_segment_info *out)
+{
+    for (; rk_machine_next_segment(machine, after, out); after = out->id.number)
+        if (!out->is_lost) return true;
+    return false;
 }
 
 bool rk_machine_segment_page(const struct rk_machine *machine, uint64_t number, uint32_t at,
@@ -246,10 +267,7 @@ enum rk_status rk_machine_discard_page(struct rk_machine *machine,
     while (at < segment->page_count && segment->pages[at].offset != page->offset)
         at++;
     if (at == segment->page_count) return RK_ENOENT;
-    if (machine->suspended != 0 && !machine->has_diverged) {
-        machine->has_diverged = true;
-        machine->object_id += UINT64_C(1) << 40; /* more than a log can use */
-    }
+    if (machine->suspended != 0) rk_machine_diverge(machine, UINT64_MAX);
     uint32_t first = segment->pages[at].first_record,
              end = segment->pages[at + 1].first_record;
     struct rk_apply apply = {.index = machine->index, .now = machine->time_ms};

@@ -64,6 +64,7 @@ static enum rk_status record_find(struct rk_slice *out, const struct rk_machine 
     size_t count =
         segment->pages[page + 1].first_record - segment->pages[page].first_record;
     const struct rk_page_id id = rk_segment_page_id(segment, page);
+    if (rk_segment_is_lost(segment)) return RK_PAGE_LOST;
     if (store->page == NULL) return RK_PAGE_MISSING;
     /* A sequential reader passes the first record of each page. Bytes are lent only until
      * the next callback, so the page is requested last. */
@@ -105,12 +106,31 @@ static enum rk_status record_read(struct record *out, const struct rk_machine *m
     return RK_OK;
 }
 
+static uint32_t page_of(struct rk_ref ref)
+{
+    return rk_segment_page_of(ref.run->segment, ref.run->first_record + ref.slot);
+}
+
+/* record_read for an entry. The count of its thaws names the point at which it waits. */
+static enum rk_status record_take(struct record *out, struct rk_machine *machine,
+                                  struct rk_apply *apply, struct rk_ref ref)
+{
+    struct rk_cold *cold = &machine->queues->cold;
+    const struct rk_segment *segment = ref.run->segment;
+    bool is_given_up = cold->foreseen.size != 0 &&
+                       rk_page_is_given_up(machine, apply, segment, page_of(ref));
+    enum rk_status status = is_given_up ? RK_PAGE_LOST : record_read(out, machine, ref);
+    if (status == RK_PAGE_MISSING)
+        cold->awaited = (struct rk_awaited_page){segment, page_of(ref), apply->thaw_count};
+    else
+        apply->thaw_count++;
+    return status;
+}
+
 bool rk_page_set_add(struct rk_page_set *set, struct rk_ref ref)
 {
     if (ref.run == NULL) return true;
-    const struct rk_segment *segment = ref.run->segment;
-    const struct rk_page *page =
-        &segment->pages[rk_segment_page_of(segment, ref.run->first_record + ref.slot)];
+    const struct rk_page *page = &ref.run->segment->pages[page_of(ref)];
     for (uint32_t i = set->count; i > 0; i--)
         if (set->pages[i - 1] == page) return true;
     if (set->count == RK_QUERY_PAGES_MAX) return false;
@@ -159,7 +179,7 @@ enum rk_status rk_ref_thaw(struct rk_message **out, struct rk_machine *machine,
     uint64_t number = rk_ref_number(ref);
     uint64_t ready_at = rk_run_ready_at(machine, ref.run, ref.slot);
     bool is_calendar = (ref.run->flags[ref.slot] & RK_SLOT_CALENDAR) != 0;
-    enum rk_status status = record_read(&record, machine, ref);
+    enum rk_status status = record_take(&record, machine, apply, ref);
     if (status == RK_OK && rk_object_has(machine, number)) status = RK_EPROTO;
     if (status == RK_OK) status = rk_object_touch(machine, &topic->object);
     if (status == RK_OK)
@@ -202,36 +222,55 @@ static void prefetch_survivors(const struct rk_segment_store *store,
     }
 }
 
-/* Empties the run, which frees it. */
-static enum rk_status run_compact(struct rk_machine *machine, struct rk_apply *apply,
-                                  struct rk_run *run)
+/* The run is freed with its last message. progress.at is the next record to look at. */
+static enum rk_status run_thaw(struct rk_machine *machine, struct rk_apply *apply,
+                               struct rk_run *run, const struct rk_page_bits *kept)
 {
+    uint32_t first = run->first_record, end = first + run->count, left = run->live_count;
+    uint32_t *at = &apply->progress.at;
+    if (*at < first) *at = first;
     enum rk_status status = rk_object_touch(machine, &run->topic->object);
-    for (uint32_t slot = 0, left = run->live_count; status == RK_OK && left > 0; slot++) {
-        const struct rk_ref ref = {NULL, run, slot};
+    for (; status == RK_OK && left > 0 && *at < end; ++*at) {
+        const struct rk_ref ref = {NULL, run, *at - first};
         struct rk_message *message;
-        if (run->flags[slot] == 0) continue;
-        left--;
-        if (rk_run_is_purged(run) || (left == 0 && RK_MUTANT(compact_loses_message)))
+        if (run->flags[ref.slot] == 0) continue;
+        if (rk_run_is_purged(run) || (left == 1 && RK_MUTANT(compact_loses_message)))
             status = rk_ref_remove(machine, apply, ref);
+        else if (kept != NULL && rk_page_bits_has(kept, page_of(ref)))
+            continue;
         else
             status = rk_ref_thaw(&message, machine, apply, ref);
+        if (status == RK_PAGE_MISSING) return status;
+        if (status == RK_PAGE_LOST)
+            status = RK_OK;
+        else
+            left--;
+    }
+    return status;
+}
+
+enum rk_status rk_segment_thaw(struct rk_machine *machine, struct rk_apply *apply,
+                               uint64_t number, const struct rk_page_bits *kept)
+{
+    struct rk_segment *segment = rk_segment_find(machine, number);
+    enum rk_status status = RK_OK;
+    if (segment == NULL) return RK_OK;
+    if (!apply->is_resumed) prefetch_survivors(&machine->queues->cold.store, segment);
+    /* The segment is freed with its last run. */
+    struct rk_list *link = segment->runs.next;
+    for (bool is_last = false; status == RK_OK && !is_last;) {
+        struct rk_run *run = RK_CONTAINER(link, struct rk_run, segment_link);
+        link = link->next;
+        is_last = link == &segment->runs;
+        status = run_thaw(machine, apply, run, kept);
     }
     return status;
 }
 
 enum rk_status rk_queue_compact(struct rk_machine *machine, struct rk_apply *apply)
 {
-    uint64_t number = apply->request->number;
-    struct rk_segment *segment = rk_segment_find(machine, number);
-    enum rk_status status = RK_OK;
     apply->reply->ok = true;
-    if (segment != NULL && !apply->is_resumed)
-        prefetch_survivors(&machine->queues->cold.store, segment);
-    for (; status == RK_OK && segment != NULL; segment = rk_segment_find(machine, number))
-        status = run_compact(machine, apply,
-                             RK_CONTAINER(segment->runs.next, struct rk_run, segment_link));
-    return status;
+    return rk_segment_thaw(machine, apply, apply->request->number, NULL);
 }
 
 void rk_compact_request(uint64_t number, struct rk_buf *out)

@@ -142,7 +142,7 @@ enum rk_status rk_outbox_trim(struct rk_machine *machine, struct rk_apply *apply
     struct rk_outbox *outbox =
         rk_outbox_find(rk_source_find(machine, request->topic), request->to);
     apply->reply->ok = true;
-    if (outbox == NULL || machine->has_diverged) return RK_OK;
+    if (outbox == NULL || rk_machine_has_diverged(machine)) return RK_OK;
 
     rk_list_each_safe (link, &outbox->entries) {
         struct rk_outbox_entry *entry = RK_CONTAINER(link, struct rk_outbox_entry, link);

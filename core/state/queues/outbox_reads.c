@@ -225,7 +225,8 @@ static enum rk_status outbox_read(struct rk_machine *machine,
     enum rk_status status =
         rk_outbox_visit(machine, outbox, request->number, &pages, batch_add, &batch);
     /* The relay continues with what is in memory, while the next pages are loaded. */
-    if (status == RK_ELIMIT || (status == RK_PAGE_MISSING && batch.count != 0))
+    if (status == RK_ELIMIT ||
+        ((status == RK_PAGE_MISSING || status == RK_PAGE_LOST) && batch.count != 0))
         status = RK_OK;
     if (status == RK_OK) {
         reply->count = batch.count;

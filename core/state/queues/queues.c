@@ -24,6 +24,8 @@ void rk_queues_init(struct rk_queues *queues)
     rk_map_init(&queues->job_topics);
     rk_list_init(&queues->ended_jobs);
     rk_list_init(&queues->changed);
+    rk_list_init(&queues->cold.lost);
+    rk_buf_init(&queues->cold.foreseen);
     rk_ranks_init(&queues->by_size);
     rk_ranks_init(&queues->by_traffic);
     rk_ranks_init(&queues->by_spillable);
@@ -36,6 +38,7 @@ void rk_queues_fini(struct rk_queues *queues)
     rk_map_fini(&queues->topics);
     rk_map_fini(&queues->dedups);
     rk_map_fini(&queues->jobs);
+    rk_buf_fini(&queues->cold.foreseen);
     rk_job_topics_free(queues);
 }
 
@@ -365,6 +368,8 @@ const struct rk_op_handler rk_queue_handlers[] = {
     {RK_OP_DELIVER, rk_queue_accept, NULL},
     {RK_OP_SPILL, rk_queue_spill, NULL},
     {RK_OP_COMPACT, rk_queue_compact, NULL},
+    {RK_OP_SALVAGE, rk_queue_salvage, NULL},
+    {RK_OP_QUEUE_DISCARD_LOST, rk_queue_discard_lost, NULL},
     {RK_OP_NONE, NULL, NULL},
 };
 

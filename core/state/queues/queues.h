@@ -196,6 +196,13 @@ struct rk_message_parts {
 /* The encoding of the messages in an outbox's queue. */
 enum { RK_MESSAGE_ENTRY = RK_ENCODING_RAW + 1 };
 
+/* The page that the suspended entry waits for. */
+struct rk_awaited_page {
+    const struct rk_segment *segment; /* NULL: it waits for no page */
+    uint32_t page;
+    uint64_t thaw_count;
+};
+
 /* The segments of a machine; see cold.h. All of it is derived. */
 struct rk_cold {
     struct rk_segment_store store;
@@ -204,6 +211,10 @@ struct rk_cold {
     struct rk_tree uniques;  /* struct rk_cold_key by digest */
     uint64_t segment_count, segment_bytes;
     uint64_t weight, live_weight; /* of all segments */
+    struct rk_list lost;          /* of segments */
+    struct rk_buf foreseen;       /* see cold_lost.c */
+    uint64_t missed_index;        /* see rk_machine_missed */
+    struct rk_awaited_page awaited;
 };
 
 struct rk_queues {

@@ -81,6 +81,10 @@ static enum rk_status settle(struct rk_machine *machine, struct rk_apply *apply,
     }
 
     enum rk_status status = rk_ref_thaw(&message, machine, apply, named.ref);
+    if (status == RK_PAGE_LOST) {
+        result->status = RK_PAGE_LOST;
+        return RK_OK;
+    }
     if (status != RK_OK) return status;
     result->status = delivery_check(message, named.attempt, apply->request);
     if (result->status != RK_OK) return RK_OK;
@@ -110,6 +114,8 @@ static enum rk_status settle_all(struct rk_machine *machine, struct rk_apply *ap
     for (uint32_t i = 0; i < count; i++)
         if (results[i].status != RK_OK) *is_all = false;
     apply->reply->is_bulk = request->is_bulk;
+    if (!request->is_bulk && count == 1 && results[0].status == RK_PAGE_LOST)
+        return rk_refuse_lost(apply->reply);
     if (!request->is_bulk && count == 1 && results[0].status != RK_OK)
         return rk_refuse(apply->reply, results[0].status, "id", "%s",
                          reason_of(results[0].status));
@@ -251,6 +257,8 @@ enum rk_status rk_queue_consume(struct rk_machine *machine, struct rk_apply *app
         reply->messages = rk_arena_calloc(apply->arena, max + 1, sizeof(*reply->messages));
     if (reply->messages == NULL) return RK_ENOMEM;
     enum rk_status status = deliver(machine, apply, topic, max, visibility_ms);
+    if (status == RK_PAGE_LOST)
+        status = reply->message_count != 0 ? RK_OK : rk_refuse_lost(reply);
     if (status == RK_OK && visibility_ms == 0 && machine->version >= 9)
         status = time_out_deliveries(machine, apply, topic);
     apply->is_forgotten = reply->message_count == 0;
@@ -453,7 +461,7 @@ enum rk_status rk_message_due(struct rk_machine *machine, struct rk_apply *apply
     if (message->state == RK_MESSAGE_IN_FLIGHT)
         return visibility_over(machine, apply, message);
     /* After a divergence, the entry may have been meant for a timer of another kind. */
-    if ((message->state == RK_MESSAGE_DELAYED || machine->has_diverged) &&
+    if ((message->state == RK_MESSAGE_DELAYED || rk_machine_has_diverged(machine)) &&
         !rk_ref_is_expired((struct rk_ref){.hot = message}, apply->now))
         return rk_message_make_ready(machine, apply, message);
     status = rk_topic_count_expired(machine, topic);

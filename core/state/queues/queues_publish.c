@@ -32,7 +32,7 @@ static uint64_t repeated(const struct rk_machine *machine, const struct target *
     if (in->publish_id.size != 0)
         number = rk_dedup_find(machine, target->topic, false, in->publish_id, now);
     if (number == 0 && in->unique_scope != RK_UNIQUE_NONE && !target->is_fanout &&
-        !machine->has_diverged)
+        !rk_machine_has_diverged(machine))
         number = rk_dedup_find(machine, target->topic, true, in->unique_key, now);
     return number;
 }
@@ -139,7 +139,8 @@ static bool has_room(const struct rk_machine *machine, const struct target *targ
                      struct rk_reply *reply)
 {
     const struct rk_topic_settings *settings = &target->topic->settings;
-    if ((settings->messages_max == 0 && settings->bytes_max == 0) || machine->has_diverged)
+    if ((settings->messages_max == 0 && settings->bytes_max == 0) ||
+        rk_machine_has_diverged(machine))
         return true;
     struct load held = load_of(target), added = {0, 0};
     for (const struct rk_message_in *in = messages; in < messages + count; in++) {

@@ -162,7 +162,8 @@ static enum rk_status peek_page(const struct rk_machine *machine,
         enum rk_status status = !is_filtered || rk_ref_state(walk.at) == state
                                     ? peek_add(machine, &load, walk.at, arena, reply)
                                     : RK_OK;
-        if (status == RK_ELIMIT) break;
+        if (status == RK_ELIMIT || (status == RK_PAGE_LOST && reply->message_count != 0))
+            break;
         if (status != RK_OK) return status;
         last = rk_ref_number(walk.at);
     }

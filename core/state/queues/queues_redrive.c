@@ -205,5 +205,9 @@ enum rk_status rk_queue_redrive(struct rk_machine *machine, struct rk_apply *app
         if (status != RK_OK) return status;
     }
     redrive.base = rk_topic_find(machine, base);
-    return move_all(&redrive);
+    enum rk_status status = move_all(&redrive);
+    if (status != RK_PAGE_LOST) return status;
+    if (apply->reply->count == 0) return rk_refuse_lost(apply->reply);
+    apply->reply->more = true; /* the next step reports the loss */
+    return RK_OK;
 }

@@ -152,7 +152,12 @@ static uint64_t blocked_count(const struct rk_backlog *backlog)
     uint64_t count = 0;
     rk_list_each (link, &backlog->corrupt) {
         const struct rk_copy *segment = RK_CONTAINER(link, struct rk_copy, state_link);
-        if (!segment->is_blocking || !segment->is_live) continue;
+        struct rk_segment_info info;
+        if (!segment->is_blocking || !segment->is_live ||
+            !rk_machine_next_segment(backlog->groups[segment->id.group].machine,
+                                     segment->id.number - 1, &info) ||
+            info.is_lost)
+            continue;
         count += !is_blocked[segment->id.group];
         is_blocked[segment->id.group] = true;
     }

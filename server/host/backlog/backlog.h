@@ -138,6 +138,16 @@ RK_MUST_CHECK enum rk_status rk_backlog_read(struct rk_backlog *backlog,
                                              const struct rk_segment_id *id,
                                              rk_backlog_read_done done, void *context);
 
+/* Whether a page is readable here, whatever the state of its file. Loads the page, and
+ * keeps it for two seconds. RK_OK: *out has its bytes until the next call into the store.
+ * RK_EBUSY: ask again. RK_ECORRUPT: the last read failed, or the segment is unknown. */
+RK_MUST_CHECK enum rk_status rk_backlog_page_probe(const uint8_t **out,
+                                                   struct rk_backlog *backlog,
+                                                   const struct rk_page_id *id);
+/* Puts a peer's copy of a probed page into the cache, unless its CRC is wrong. */
+void rk_backlog_page_put(struct rk_backlog *backlog, const struct rk_page_id *id,
+                         struct rk_slice bytes);
+
 /* --- background jobs, which files/work.c runs ---------------------------------------- */
 
 struct rk_backlog_job;

@@ -28,6 +28,7 @@ struct rk_copy {
     bool is_stored;   /* the file is durable and not known to be corrupt */
     bool is_live;     /* the machine refers to it */
     bool is_expected; /* a received machine refers to it */
+    bool is_optional; /* but as a lost segment, so it is not awaited */
     bool is_spare;    /* replay or another catch-up may soon need it */
     bool is_obsolete; /* see rk_backlog_shed */
     bool is_new;      /* the image came from the machine, so snapshots wait for it */

@@ -6,6 +6,7 @@
 #include "host/backlog/backlog_internal.h"
 
 #include "base/blob.h"
+#include "base/crc32c.h"
 
 enum {
     JOB_BYTES = 1 << 20, /* after these a job takes no further page */
@@ -27,6 +28,7 @@ struct page {
     struct rk_page_id id;
     const uint8_t *bytes; /* a blob, when it is loaded */
     enum page_state state;
+    bool is_unreadable; /* it failed, and not for lack of memory or file descriptors */
     enum rk_page_use use;
     uint64_t used_ms;
     struct rk_list link;       /* in cache->pages[use] */
@@ -272,6 +274,42 @@ void rk_pages_prefetch(void *context, const struct rk_page_id *id)
         (void)page_new(backlog, id, RK_PAGE_AHEAD);
 }
 
+enum rk_status rk_backlog_page_probe(const uint8_t **out, struct rk_backlog *backlog,
+                                     const struct rk_page_id *id)
+{
+    const struct rk_copy *segment = rk_copy_find(backlog, &id->segment);
+    if (segment == NULL) return RK_ECORRUPT;
+    if (segment->image != NULL) {
+        *out = segment->image + id->offset;
+        return RK_OK;
+    }
+    struct page *page = page_find(&backlog->cache, id);
+    if (page == NULL && page_new(backlog, id, RK_PAGE_AHEAD) != NULL)
+        rk_backlog_notify(backlog);
+    if (page == NULL || page->id.size != id->size) return RK_EBUSY;
+    if (page->state != LOADED)
+        return page->state == FAILED && page->is_unreadable ? RK_ECORRUPT : RK_EBUSY;
+    if (page->use <= RK_PAGE_AHEAD) use_set(backlog, page, RK_PAGE_AHEAD);
+    *out = page->bytes;
+    return RK_OK;
+}
+
+void rk_backlog_page_put(struct rk_backlog *backlog, const struct rk_page_id *id,
+                         struct rk_slice bytes)
+{
+    if (bytes.size != id->size || rk_crc32c(0, bytes.data, bytes.size) != id->crc) return;
+    struct page *page = page_find(&backlog->cache, id);
+    if (page == NULL) page = page_new(backlog, id, RK_PAGE_AHEAD);
+    if (page == NULL || page->state == LOADING || page->state == LOADED) return;
+    page->bytes = rk_blob_new(bytes);
+    if (page->bytes == NULL) return;
+    rk_list_remove(&page->queue_link);
+    page->state = LOADED;
+    backlog->cache.loaded_bytes += cost_of(id);
+    use_set(backlog, page, page->use);
+    wake(&backlog->groups[id->segment.group]);
+}
+
 void rk_pages_retry(struct rk_backlog *backlog)
 {
     struct rk_page_cache *cache = &backlog->cache;
@@ -402,6 +440,7 @@ void rk_pages_job_done(struct rk_backlog *backlog, struct rk_backlog_job *job)
         wake(&backlog->groups[item->id.segment.group]);
         if (item->status != RK_OK) {
             page->state = FAILED;
+            page->is_unreadable = item->status != RK_ENOMEM;
             cache->loaded_bytes -= cost_of(&page->id);
             rk_copy_failed(backlog, job, item);
             continue;

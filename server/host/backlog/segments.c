@@ -204,6 +204,11 @@ static bool is_pinned(const struct rk_backlog_group *group, const struct rk_copy
     return false;
 }
 
+static bool is_required(const struct rk_copy *segment)
+{
+    return segment->is_expected && !segment->is_optional;
+}
+
 void rk_copy_update(struct rk_backlog *backlog, struct rk_copy *segment)
 {
     const struct rk_backlog_group *group = &backlog->groups[segment->id.group];
@@ -221,7 +226,7 @@ void rk_copy_update(struct rk_backlog *backlog, struct rk_copy *segment)
         classes |= is_own ? WANTED | CORRUPT : WANTED;
     else
         segment->is_blocking = false;
-    if (segment->is_expected && !segment->is_stored) classes |= AWAITED;
+    if (is_required(segment) && !segment->is_stored) classes |= AWAITED;
     if (segment->has_file && !segment->is_live && !segment->is_expected) classes |= DEAD;
     classes_set(backlog, segment, classes);
 }
@@ -317,7 +322,8 @@ static void corruption_report(struct rk_backlog *backlog, const struct rk_copy *
     backlog->log_budget--;
     rk_loop_log(backlog->loop, RK_LOG_ERROR,
                 "group %u: backlog segment is missing or corrupt: %s; the node repairs it "
-                "from a peer, or you can copy a valid file into its place",
+                "from a peer or saves its readable messages, or you can copy a valid file "
+                "into its place",
                 segment->id.group, backlog->corrupt_error.message);
 }
 
@@ -396,11 +402,11 @@ static enum rk_status records_add(struct rk_backlog *backlog,
     return RK_OK;
 }
 
-static bool has_segment(const struct rk_machine *machine, const struct rk_segment_id *id)
+static bool has_segment(struct rk_segment_info *out, const struct rk_machine *machine,
+                        const struct rk_segment_id *id)
 {
-    struct rk_segment_info info;
-    return rk_machine_next_segment(machine, id->number - 1, &info) &&
-           rk_segment_id_is_equal(&info.id, id);
+    return rk_machine_next_segment(machine, id->number - 1, out) &&
+           rk_segment_id_is_equal(&out->id, id);
 }
 
 enum rk_status rk_backlog_attach(struct rk_backlog *backlog, uint32_t id,
@@ -414,7 +420,8 @@ enum rk_status rk_backlog_attach(struct rk_backlog *backlog, uint32_t id,
     if (is_opening) group->marked_index = index;
     for (size_t at = 0; at < group->count; at++) {
         struct rk_copy *segment = group->segments[at];
-        bool is_live = has_segment(machine, &segment->id);
+        struct rk_segment_info info;
+        bool is_live = has_segment(&info, machine, &segment->id);
         if (segment->is_live && !is_live) segment->removed_index = index;
         if (is_live && segment->snapshot_index == 0) segment->snapshot_index = index;
         if (is_live && is_opening && !segment->is_stored) absence_report(backlog, segment);
@@ -447,7 +454,9 @@ enum rk_status rk_backlog_expect(struct rk_backlog *backlog, uint32_t id,
     if (status != RK_OK) return status;
     for (size_t at = 0; at < group->count; at++) {
         struct rk_copy *segment = group->segments[at];
-        bool is_expected = machine != NULL && has_segment(machine, &segment->id);
+        struct rk_segment_info info;
+        bool is_expected = machine != NULL && has_segment(&info, machine, &segment->id);
+        segment->is_optional = is_expected && info.is_lost;
         if (machine != NULL) {
             segment->is_spare = false; /* the newer snapshot shows what is still of use */
         } else if (segment->is_expected && !segment->is_live) {
@@ -470,6 +479,7 @@ enum rk_status rk_backlog_expect_ids(struct rk_backlog *backlog, uint32_t id,
     for (size_t at = 0; at < group->count; at++) {
         struct rk_copy *segment = group->segments[at];
         segment->is_spare = segment->is_expected = segment->is_obsolete = false;
+        segment->is_optional = false;
     }
     for (size_t i = 0; i < count && status == RK_OK; i++) {
         struct rk_copy *segment = obtain(backlog, &ids[i]);
@@ -511,7 +521,7 @@ bool rk_backlog_next_wanted(const struct rk_backlog *backlog, uint32_t id, uint6
     for (size_t at = rk_copy_position(group, after); at < group->count; at++) {
         const struct rk_copy *segment = group->segments[at];
         if (!(segment->classes & WANTED)) continue;
-        *out = (struct rk_backlog_want){segment->id, segment->is_live, segment->is_expected,
+        *out = (struct rk_backlog_want){segment->id, segment->is_live, is_required(segment),
                                         segment->is_blocking};
         return true;
     }

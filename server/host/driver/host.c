@@ -168,6 +168,7 @@ static enum rk_status recover(struct rk_host *host, const struct rk_host_options
     struct rk_beginning beginning = {0};
     struct rk_wal_options wal_options;
     rk_wal_options_init(&wal_options);
+    wal_options.notes_newest = options->notes_newest;
     if (options->segment_bytes != 0)
         wal_options.segment_first = wal_options.segment_later = options->segment_bytes;
     do

@@ -85,7 +85,8 @@ struct rk_files_group *rk_files_backup_wanted(struct rk_files *files)
         return NULL;
     struct rk_files_group *group = &files->groups[backup->group];
     bool is_applied = rk_machine_index(rk_group_machine(group->of)) >= backup->index;
-    return is_applied && group->mark_index < backup->index ? group : NULL;
+    bool is_outdated = group->mark_index < backup->index || rk_files_must_rewrite(group);
+    return is_applied && is_outdated ? group : NULL;
 }
 
 /* A large snapshot takes its time, so the time limit is on a lack of progress. */
@@ -132,6 +133,9 @@ static enum rk_status header_put(struct rk_files *files, struct rk_buf *out)
         .node = rk_slice_of_string(loop->name),
         .program = rk_slice_of_string(backup->program),
     };
+    const char *lost = rk_files_lost_segment(files);
+    if (lost[0] != '\0')
+        rk_loop_log(loop, RK_LOG_WARN, "the backup cannot include lost messages: %s", lost);
     while (header.id == 0)
         header.id = rk_random_next(&loop->random);
     return rk_backup_begin(backup->encoder, &header, out);
@@ -145,7 +149,7 @@ static enum rk_status part_begin(struct rk_files *files, struct rk_files_group *
         ask(files, group);
         return RK_EBUSY;
     }
-    if (group->mark_index < backup->index) return RK_EBUSY;
+    if (group->mark_index < backup->index || rk_files_must_rewrite(group)) return RK_EBUSY;
     backup->id = (struct rk_snapshot_id){group->id, group->mark_index, group->mark_term};
     rk_files_backup_pin(files, group->id, group->mark_index);
     backup->size = backup->taken = 0;
@@ -208,10 +212,18 @@ void rk_files_piece_read(struct rk_files *files, struct rk_host_work *work)
     }
     if (work->status == RK_OK) work->status = piece_check(backup, work);
     if (work->status == RK_ENOENT) work->status = RK_ECORRUPT; /* the log names the file */
-    if (work->status == RK_ECORRUPT) rk_files_suspect(&files->groups[work->id.group]);
+    struct rk_files_group *group = &files->groups[work->id.group];
+    bool is_corrupt = work->status == RK_ECORRUPT || work->status == RK_EIO;
+    if (is_corrupt && group->mark_index == work->id.index)
+        rk_files_snapshot_corrupt(group, work->error.message);
+    if (is_corrupt && backup->taken == 0 && !backup->has_retried) {
+        backup->has_retried = true;
+        part_end(backup);
+        return;
+    }
     backup->status = work->status;
-    (void)snprintf(backup->why, sizeof(backup->why), "%.*s", (int)sizeof(backup->why) - 1,
-                   work->error.message);
+    (void)snprintf(backup->why, sizeof(backup->why), "%.190s%s", work->error.message,
+                   is_corrupt ? "; the node rewrites it, so save the backup again" : "");
     if (work->status != RK_OK) return;
     backup->size = work->file_size;
     rk_buf_fini(&backup->piece);
@@ -240,6 +252,7 @@ static enum rk_status piece_take(struct rk_files *files, struct rk_buf *out)
     if (backup->taken < backup->size) return RK_OK;
     part_end(backup);
     backup->group++;
+    backup->has_retried = false;
     if (rk_files_backup_has_snapshots(files)) rk_files_backup_sort(&backup->backlog);
     return RK_OK;
 }

@@ -14,6 +14,7 @@
 enum {
     PIECE_SIZE = 256 << 10,
     REPAIR_MS = 30000, /* below the CLI's timeout for a silent node */
+    REMOVED_MS = 5000,
     RETRY_MS = 100,
     LOG_BYTES = 1 << 30,
 };
@@ -32,7 +33,8 @@ bool rk_files_has_segments(struct rk_files *files)
 {
     struct rk_segment_info info;
     for (uint32_t id = 1; id <= files->loop->group_count; id++)
-        if (rk_machine_next_segment(rk_group_machine(files->groups[id].of), 0, &info))
+        if (rk_machine_next_needed_segment(rk_group_machine(files->groups[id].of), 0,
+                                           &info))
             return true;
     return false;
 }
@@ -109,8 +111,17 @@ static enum rk_status segment_wait(struct rk_files *files, struct rk_storage_err
     const struct rk_host_backup *backup = &files->backup;
     const struct rk_segment_id *id = id_at(&backup->backlog, backup->backlog.next);
     char name[RK_BACKLOG_NAME_SIZE];
-    if (rk_loop_now(files->loop) - backup->moved_ms <= REPAIR_MS) return RK_EBUSY;
+    const struct rk_files_group *group = &files->groups[id->group];
     rk_backlog_file_name(name, id);
+    /* A peer may still have the file of a segment that was removed, but only briefly. */
+    if (!rk_backlog_has(files->loop->backlog, id) && !rk_files_needs_segment(group, id) &&
+        (rk_node_member_count(files->node) == 1 ||
+         rk_loop_now(files->loop) - backup->moved_ms > REMOVED_MS))
+        return rk_storage_fail(error, RK_ECORRUPT,
+                               RK_BACKLOG_DIR "/%s is corrupt or missing, but the node no "
+                                              "longer needs it; save the backup again",
+                               name);
+    if (rk_loop_now(files->loop) - backup->moved_ms <= REPAIR_MS) return RK_EBUSY;
     if (rk_backlog_has(files->loop->backlog, id))
         return rk_storage_fail(error, RK_EUNAVAILABLE,
                                "timed out reading " RK_BACKLOG_DIR "/%s", name);

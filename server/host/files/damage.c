@@ -3,10 +3,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-/* Snapshot files are read back now and then, and when a follower did not take the one that
- * it was sent. A node whose data failed a checksum neither votes nor leads (rule 18 of the
- * design): it follows and serves, until it is replaced under a new number. What it has in
- * memory is sound, but it could not come back with these data. */
+/* Snapshot files are read back periodically, and when a follower rejects one. The state in
+ * memory is valid, so a corrupt file is rewritten from it. If that fails, the disk cannot
+ * be trusted: the node keeps following and serving, but neither votes nor leads. */
 
 enum { SUSPECT_AGAIN_MS = 5000 };
 
@@ -39,11 +38,13 @@ static struct rk_files_group *next_to_verify(struct rk_files *files)
 bool rk_files_verify_begin(struct rk_files *files)
 {
     struct rk_host_work *work = rk_files_work_idle(files, RK_LANE_LONG);
-    if (work == NULL || rk_files_is_damaged(files)) return false;
+    if (work == NULL) return false;
     struct rk_files_group *group = next_to_verify(files);
     if (group == NULL) return false;
     group->is_suspect = false;
-    if (group->mark_index == 0) return false; /* none yet */
+    if (group->mark_index == 0 || rk_files_must_rewrite(group)) return false;
+    group->is_rechecking = group->is_rewritten;
+    group->is_rewritten = false;
     work->id = (struct rk_snapshot_id){group->id, group->mark_index, group->mark_term};
     rk_files_work_start(files, work, RK_WORK_VERIFY);
     return true;
@@ -53,33 +54,80 @@ bool rk_files_verify_begin(struct rk_files *files)
 static void damaged(struct rk_files *files, const char *why)
 {
     struct rk_loop *loop = files->loop;
+    bool is_alone = rk_node_member_count(files->node) == 1;
     if (rk_files_is_damaged(files)) return;
     (void)snprintf(files->damage, sizeof(files->damage), "%.*s",
                    (int)sizeof(files->damage) - 1, why);
     loop->metrics.damaged = 1;
     rk_node_self(files->node)->is_damaged = true;
     rk_loop_log(loop, RK_LOG_ERROR,
-                "data on disk is corrupt: %s; this node no longer votes or leads; replace "
-                "it with: rukun cluster replace %s",
-                why, loop->name);
+                "data on disk is corrupt, and rewriting it failed: %s; this node no longer "
+                "votes or leads; %s%s",
+                why,
+                is_alone ? "repair the disk, then save a backup before you restart "
+                         : "replace it with: rukun cluster replace ",
+                loop->name);
     for (uint32_t id = 0; id <= loop->group_count; id++)
         rk_raft_forbid_votes(rk_group_raft(files->groups[id].of));
     /* At once, so that nobody hands a leadership back. */
     rk_node_tell(files->node);
 }
 
+bool rk_files_must_rewrite(const struct rk_files_group *group)
+{
+    return group->corrupt_index != 0 && group->corrupt_index == group->mark_index;
+}
+
+void rk_files_snapshot_corrupt(struct rk_files_group *group, const char *why)
+{
+    if (rk_files_must_rewrite(group)) return;
+    group->corrupt_index = group->mark_index;
+    rk_loop_log(group->loop, RK_LOG_ERROR,
+                "group %u: the snapshot is corrupt or missing: %s; the node rewrites it "
+                "from memory; keep it running until then, and check its disk",
+                group->id, why);
+}
+
+struct rk_files_group *rk_files_due_by_damage(struct rk_files *files)
+{
+    for (uint32_t id = 0; id <= files->loop->group_count; id++) {
+        struct rk_files_group *group = &files->groups[id];
+        if ((rk_files_must_rewrite(group) || group->loss_index > group->mark_index) &&
+            rk_files_may_begin(group))
+            return group;
+    }
+    return NULL;
+}
+
+void rk_files_rewritten(struct rk_files_group *group, enum rk_status status,
+                        const char *why)
+{
+    if (!rk_files_must_rewrite(group)) return;
+    if (status == RK_EIO) damaged(group->files, why);
+    if (status != RK_OK) return;
+    group->corrupt_index = 0;
+    group->is_rewritten = true;
+    /* A disk that corrupts every write must not keep the node rewriting. */
+    group->is_suspect = !rk_files_is_damaged(group->files);
+    rk_loop_log(group->loop, RK_LOG_INFO, "group %u: rewrote the corrupt snapshot",
+                group->id);
+}
+
 void rk_files_verified(struct rk_files *files, const struct rk_host_work *work)
 {
     struct rk_loop *loop = files->loop;
-    const struct rk_files_group *group = &files->groups[work->id.group];
+    struct rk_files_group *group = &files->groups[work->id.group];
     if (work->status == RK_OK) loop->metrics.snapshots_verified++;
     if (work->status == RK_OK || group->mark_index != work->id.index) return;
-    /* The log names it: a file that is gone is as bad as one that is wrong. */
-    if (work->status == RK_ECORRUPT || work->status == RK_ENOENT)
-        damaged(files, work->error.message);
-    else
+    /* The log names the file, so a missing or unreadable one is as bad as a corrupt one. */
+    if (work->status != RK_ECORRUPT && work->status != RK_ENOENT &&
+        work->status != RK_EIO) {
         rk_loop_log(loop, RK_LOG_WARN, "group %u: cannot verify the snapshot: %s",
                     group->id, work->error.message);
+        return;
+    }
+    if (group->is_rechecking) damaged(files, work->error.message);
+    if (!group->is_rewritten) rk_files_snapshot_corrupt(group, work->error.message);
 }
 
 /* --- damaged ------------------------------------------------------------------------- */

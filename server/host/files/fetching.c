@@ -209,6 +209,10 @@ void rk_files_segment_chunk_receive(struct rk_files *files, struct rk_member *fr
     uint8_t result = rk_read_u8(&in);
     uint32_t offset = rk_read_u32(&in);
     struct rk_slice bytes = rk_slice_of(in.at, rk_reader_left(&in));
+    if (!in.is_failed && (result == RK_SEGMENT_PAGE || result == RK_SEGMENT_NO_PAGE)) {
+        rk_files_page_receive(files, from, &id, offset, result, bytes);
+        return;
+    }
     if (in.is_failed || result > RK_SEGMENT_BUSY || offset > id.size ||
         bytes.size > id.size - offset) {
         files->loop->metrics.frames_dropped++;

@@ -143,7 +143,8 @@ struct rk_host_backup {
     uint64_t index; /* that the snapshot must contain */
     uint32_t group;
     bool is_confirmed;
-    bool has_given; /* the last read returned bytes, so the reader may pause */
+    bool has_retried; /* the group's snapshot was corrupt, and was rewritten */
+    bool has_given;   /* the last read returned bytes, so the reader may pause */
     bool is_done;
     char program[RK_BACKUP_TEXT_MAX];
 };
@@ -246,8 +247,12 @@ struct rk_files_group {
     uint64_t mark_state_bytes;             /* logical size of the state at the mark */
     /* Its largest size since the mark, and since the start of the latest snapshot. */
     uint64_t peak_bytes, next_peak_bytes;
-    uint64_t suspect_ms; /* boot time at which its snapshot was last doubted; 0: never */
-    bool is_suspect;     /* it is to be read back next */
+    uint64_t suspect_ms;    /* boot time at which its snapshot was last doubted; 0: never */
+    bool is_suspect;        /* it is to be read back next */
+    uint64_t corrupt_index; /* of a snapshot that is to be rewritten from memory; 0: none */
+    bool is_rewritten;   /* the snapshot replaced a corrupt one, and is not read back yet */
+    bool is_rechecking;  /* it is being read back for the first time */
+    uint64_t loss_index; /* the next snapshot is due at once, and includes this entry */
     const struct rk_wal_batch *clean_batch; /* when it is durable older snapshots go */
     bool must_clean;                        /* snapshot files are to be removed */
     struct rk_machine *dying;               /* to be freed */
@@ -339,6 +344,7 @@ void rk_files_snapshots_close(struct rk_files *files);
 void rk_files_snapshot_void(struct rk_files *files, const struct rk_files_group *group);
 /* index: the log is to be compacted up to there; 0: as usual. */
 void rk_files_wish(struct rk_files *files, struct rk_files_group *group, uint64_t index);
+bool rk_files_may_begin(const struct rk_files_group *group);         /* a snapshot */
 void rk_files_taken(struct rk_files *files, enum rk_work_kind kind); /* a job ended */
 
 /* transfer.c */
@@ -373,6 +379,14 @@ void rk_files_received(struct rk_files_group *group, struct rk_host_work *work);
 /* damage.c */
 bool rk_files_is_damaged(const struct rk_files *files);
 void rk_files_suspect(struct rk_files_group *group); /* its snapshot may be damaged */
+/* The group's current snapshot is corrupt or missing. */
+void rk_files_snapshot_corrupt(struct rk_files_group *group, const char *why);
+bool rk_files_must_rewrite(const struct rk_files_group *group);
+/* A group whose snapshot is corrupt or refers to a corrupt segment. NULL: there is none. */
+struct rk_files_group *rk_files_due_by_damage(struct rk_files *files);
+/* Taking a snapshot of the group has ended with this status. Call it before the mark. */
+void rk_files_rewritten(struct rk_files_group *group, enum rk_status status,
+                        const char *why);
 /* Has a snapshot read back, if one is due; rk_files_verified takes the verdict. */
 bool rk_files_verify_begin(struct rk_files *files);
 void rk_files_verified(struct rk_files *files, const struct rk_host_work *work);

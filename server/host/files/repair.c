@@ -2,8 +2,10 @@
  *
  * Catch-up and repair both fetch segments from peers. If an entry waits for a segment that
  * no peer provides, the node asks for a snapshot past that entry. If that fails too, the
- * group keeps waiting and the node reports the file. Nothing is ever skipped or dropped. */
+ * group waits until its leader salvages the segment (salvage.c). */
 #include "host/files/files_internal.h"
+
+#include "base/hash.h"
 
 #include <stdio.h>
 
@@ -61,6 +63,7 @@ void rk_files_repair_run(struct rk_files *files)
 {
     struct rk_segment_transfers *segments = &files->segments;
     uint32_t count = files->loop->group_count + 1;
+    rk_files_salvage_run(files);
     if (!segments->is_active) return;
     for (uint32_t id = 0; id < count; id++)
         (void)scan_step(&files->groups[id], &files->groups[id].repair.blocking);
@@ -82,6 +85,14 @@ void rk_files_repair_wake(struct rk_files_group *group)
 
 /* --- segments that no peer provides -------------------------------------------------- */
 
+bool rk_files_needs_segment(const struct rk_files_group *group,
+                            const struct rk_segment_id *id)
+{
+    struct rk_segment_info info;
+    return rk_machine_next_segment(rk_group_machine(group->of), id->number - 1, &info) &&
+           rk_segment_id_is_equal(&info.id, id) && !info.is_lost;
+}
+
 void rk_files_fetch_failed(struct rk_files *files, const struct rk_segment_id *id)
 {
     struct rk_backlog *backlog = files->loop->backlog;
@@ -92,8 +103,9 @@ void rk_files_fetch_failed(struct rk_files *files, const struct rk_segment_id *i
     if (!want_find(&want, backlog, id)) return;
     repair->all.due_ms = now + (want.is_live ? RETRY_MS : RETRY_CATCH_UP_MS);
     if (want.is_blocking) repair->blocking.due_ms = now + RETRY_BLOCKING_MS;
-    if (!want.is_live) return;
-    if (want_find(&lost, backlog, &repair->lost) && lost.is_live &&
+    if (!rk_files_needs_segment(group, id)) return;
+    if (want_find(&lost, backlog, &repair->lost) &&
+        rk_files_needs_segment(group, &repair->lost) &&
         (lost.is_blocking || !want.is_blocking))
         return;
     repair->lost = *id;
@@ -103,9 +115,11 @@ void rk_files_fetch_failed(struct rk_files *files, const struct rk_segment_id *i
 
 bool rk_files_is_stranded(const struct rk_files_group *group)
 {
+    const struct rk_machine *machine = rk_group_machine(group->of);
     struct rk_backlog_want want;
+    if (rk_machine_missed(machine) != 0) return true;
     return want_find(&want, group->loop->backlog, &group->repair.lost) &&
-           want.is_blocking && rk_machine_suspended(rk_group_machine(group->of)) != 0 &&
+           want.is_blocking && rk_machine_suspended(machine) != 0 &&
            rk_group_suspended_ms(group->of) >= STRANDED_MS;
 }
 
@@ -129,6 +143,8 @@ static void snapshot_request(struct rk_files_group *group)
 {
     struct rk_repair *repair = &group->repair;
     struct rk_node *node = group->files->node;
+    const struct rk_machine *machine = rk_group_machine(group->of);
+    uint64_t missed = rk_machine_missed(machine);
     uint32_t count = rk_node_member_count(node);
     uint64_t now = rk_loop_now(group->loop);
     if (now - repair->asked_ms < ASK_AGAIN_MS) return;
@@ -140,49 +156,98 @@ static void snapshot_request(struct rk_files_group *group)
         struct rk_buf *out =
             rk_node_section(node, peer, RK_LINK_SNAPSHOT, RK_SECTION_SNAP_REQUEST);
         rk_buf_varint(out, group->id);
-        rk_buf_u64(out, rk_machine_suspended(rk_group_machine(group->of)));
+        rk_buf_u64(out, missed != 0 ? missed : rk_machine_suspended(machine));
         rk_node_section_end(node, peer, RK_LINK_SNAPSHOT);
         return;
     }
 }
 
-static const char *lost_describe(const struct rk_files_group *group)
+static const char *unrepaired_describe(const struct rk_files_group *group)
 {
     char name[RK_BACKLOG_NAME_SIZE];
     char *text = group->files->segments.lost_text;
     rk_backlog_file_name(name, &group->repair.lost);
     (void)snprintf(text, RK_LOST_TEXT_SIZE,
                    "%s/%s is missing or corrupt, and no reachable peer has a valid copy; "
-                   "copy the file from a node that is down, or see: rukund recover",
+                   "start, upgrade or remove the nodes that are down or outdated, or copy "
+                   "a valid file into its place",
                    rk_backlog_dir(group->loop->backlog), name);
     return text;
 }
 
-static void lost_check(struct rk_files_group *group)
+static bool loss_take(void *context, const struct rk_loss *loss)
+{
+    *(struct rk_loss *)context = *loss;
+    return false;
+}
+
+/* The number of the segment is 0 if the group has no lost messages. */
+static struct rk_loss first_loss(const struct rk_files_group *group)
+{
+    struct rk_loss loss = {.segment.number = 0};
+    rk_machine_losses(rk_group_machine(group->of), loss_take, &loss);
+    return loss;
+}
+
+static const char *loss_describe(const struct rk_files_group *group,
+                                 const struct rk_loss *loss)
+{
+    char name[RK_BACKLOG_NAME_SIZE];
+    char *text = group->files->segments.lost_text;
+    rk_backlog_file_name(name, &loss->segment);
+    (void)snprintf(text, RK_LOST_TEXT_SIZE,
+                   "%s/%s is missing or corrupt on every node, and its lost messages block "
+                   "their topic; copy a valid file into its place, or delete them with: "
+                   "rukun queue discard-lost %.*s",
+                   rk_backlog_dir(group->loop->backlog), name, (int)loss->topic.size,
+                   (const char *)loss->topic.data);
+    return text;
+}
+
+/* Logs one topic at a time. */
+static void losses_check(struct rk_files_group *group)
+{
+    const struct rk_loss loss = first_loss(group);
+    uint64_t digest = loss.segment.number == 0 ? 0 : rk_hash(loss.topic) | 1;
+    if (digest == group->repair.loss_digest) return;
+    group->repair.loss_digest = digest;
+    /* A replay from the old snapshot would depend on the corrupt file. */
+    group->loss_index = rk_machine_index(rk_group_machine(group->of));
+    if (digest != 0)
+        rk_loop_log(group->loop, RK_LOG_ERROR, "group %u: %s", group->id,
+                    loss_describe(group, &loss));
+}
+
+static void unrepaired_check(struct rk_files_group *group)
 {
     struct rk_loop *loop = group->loop;
     struct rk_repair *repair = &group->repair;
-    struct rk_backlog_want want;
     if (repair->lost.number == 0) return;
-    if (!want_find(&want, loop->backlog, &repair->lost) || !want.is_live) {
+    if (!rk_backlog_is_wanted(loop->backlog, &repair->lost) ||
+        !rk_files_needs_segment(group, &repair->lost)) {
         repair->lost.number = 0;
         repair->is_reported = false;
         return;
     }
-    if (group->receive.state != RK_RECEIVE_NONE) return;
-    if (rk_files_is_stranded(group)) snapshot_request(group);
-    bool is_alone = rk_node_member_count(group->files->node) == 1;
-    if (repair->is_reported ||
-        (!is_alone && rk_loop_now(loop) - repair->lost_ms < REPORT_MS))
+    /* A salvage that is possible gets its time first. */
+    uint64_t since_ms = repair->doubt_ms != 0 ? repair->doubt_ms + 2 * (uint64_t)REPORT_MS
+                                              : repair->lost_ms + REPORT_MS;
+    if (group->receive.state != RK_RECEIVE_NONE || repair->is_reported ||
+        rk_loop_now(loop) < since_ms)
         return;
     repair->is_reported = true;
-    rk_loop_log(loop, RK_LOG_ERROR, "group %u: %s", group->id, lost_describe(group));
+    rk_loop_log(loop, RK_LOG_ERROR, "group %u: %s", group->id, unrepaired_describe(group));
 }
 
 const char *rk_files_lost_segment(struct rk_files *files)
 {
-    for (uint32_t id = 0; id <= files->loop->group_count; id++)
-        if (files->groups[id].repair.is_reported) return lost_describe(&files->groups[id]);
+    for (uint32_t id = 0; id <= files->loop->group_count; id++) {
+        const struct rk_files_group *group = &files->groups[id];
+        if (group->repair.is_reported) return unrepaired_describe(group);
+        if (group->repair.loss_digest == 0) continue;
+        const struct rk_loss loss = first_loss(group);
+        if (loss.segment.number != 0) return loss_describe(group, &loss);
+    }
     return "";
 }
 
@@ -195,8 +260,14 @@ void rk_files_repair_beat(struct rk_files *files)
     files->segments.is_active = false;
     loop->metrics.segment_lost = 0;
     for (uint32_t id = 0; id <= loop->group_count; id++) {
-        lost_check(&files->groups[id]);
-        loop->metrics.segment_lost |= files->groups[id].repair.is_reported;
+        struct rk_files_group *group = &files->groups[id];
+        if (group->receive.state == RK_RECEIVE_NONE && rk_files_is_stranded(group))
+            snapshot_request(group);
+        rk_files_salvage_beat(group);
+        unrepaired_check(group);
+        losses_check(group);
+        loop->metrics.segment_lost |=
+            group->repair.is_reported || group->repair.loss_digest != 0;
         files->segments.is_active |= rk_backlog_next_wanted(loop->backlog, id, 0, &want);
     }
 }

@@ -2,6 +2,8 @@
 
 #include "host/files/files_internal.h"
 #include "storage/entry_log.h"
+#include "storage/snapshot_format.h"
+#include "storage/salvage/wal_salvage.h"
 
 #include <inttypes.h>
 
@@ -13,7 +15,40 @@ struct rk_replay {
     struct rk_wal_recovered found;
     struct rk_node_record node; /* points into found */
     char snapshot_dir[RK_FS_PATH_MAX];
+    struct rk_wal_losses losses;
+    struct rk_storage_error damage; /* why the log had to be salvaged; empty: it had not */
 };
+
+static enum rk_status snapshot_note(void *context, const char *name)
+{
+    struct rk_snapshot_id *newest = context, id;
+    enum rk_snapshot_suffix suffix;
+    if (rk_snapshot_name_parse(name, &id, &suffix) && suffix == RK_SNAPSHOT_FINAL &&
+        id.group < RK_WAL_GROUPS_MAX && id.index > newest[id.group].index)
+        newest[id.group] = id;
+    return RK_OK;
+}
+
+/* The marks in the log may be lost, so each group continues its newest snapshot file. */
+static enum rk_status log_salvage(struct rk_replay *replay, const char *dir,
+                                  struct rk_storage_error *error)
+{
+    struct rk_snapshot_id newest[RK_WAL_GROUPS_MAX] = {{0}};
+    replay->damage = *error;
+    enum rk_status status =
+        replay->fs->list(replay->fs, replay->snapshot_dir, snapshot_note, newest);
+    if (status == RK_OK || status == RK_ENOENT)
+        status = rk_wal_salvage(&replay->found, &replay->losses, replay->fs, dir, newest);
+    if (status == RK_OK) return RK_OK;
+    return rk_storage_fail(error, status, "%s: cannot salvage the log: %s", dir,
+                           rk_storage_reason(status));
+}
+
+static enum rk_status is_segment(void *context, const char *name)
+{
+    (void)context;
+    return strstr(name, ".wal") != NULL ? RK_EEXIST : RK_OK;
+}
 
 static enum rk_status log_open(struct rk_replay *replay, const char *data,
                                struct rk_storage_error *error)
@@ -25,17 +60,23 @@ static enum rk_status log_open(struct rk_replay *replay, const char *data,
         rk_fs_join(replay->snapshot_dir, data, "snap") != RK_OK)
         return rk_storage_fail(error, RK_ERANGE, "%s: the path is too long", data);
     enum rk_status status = replay->fs->open(replay->fs, &file, id, 0);
-    if (status != RK_OK)
+    if (status == RK_OK) replay->fs->close(file);
+    if (status != RK_OK && replay->fs->list(replay->fs, dir, is_segment, NULL) != RK_EEXIST)
         return rk_storage_fail(error, status, "cannot read %s: is %s a data directory?", id,
                                data);
-    replay->fs->close(file);
     rk_wal_options_init(&options);
     options.id = 1;
     status = rk_wal_open(&replay->wal, replay->fs, dir, &options, &replay->found, error);
+    if (status == RK_ECORRUPT || status == RK_EIO) status = log_salvage(replay, dir, error);
     if (status != RK_OK) return status == RK_EPROTO ? RK_EUNSUPPORTED : status;
     if (replay->found.node.size != 0)
         status =
             rk_node_record_decode(&replay->node, rk_buf_slice(&replay->found.node), error);
+    if (status == RK_OK && replay->node.number == 0 && replay->damage.message[0] != '\0')
+        return rk_storage_fail(error, RK_ECORRUPT,
+                               "%.200s; the rest of the log does not identify the cluster; "
+                               "use another node's directory, or restore a backup",
+                               replay->damage.message);
     if (status == RK_OK && replay->node.number == 0)
         return rk_storage_fail(error, RK_ENOENT, "%s: the node never joined a cluster",
                                data);
@@ -64,6 +105,11 @@ void rk_replay_free(struct rk_replay *replay)
     rk_free(replay);
 }
 
+const char *rk_replay_damage(const struct rk_replay *replay)
+{
+    return replay->losses.has_lost_batches ? replay->damage.message : NULL;
+}
+
 struct rk_backup_header rk_replay_header(const struct rk_replay *replay)
 {
     const struct rk_node_record *node = &replay->node;
@@ -80,6 +126,8 @@ struct rk_replay_group rk_replay_group(const struct rk_replay *replay, uint32_t 
     struct rk_replay_group out = {0};
     if (!found->is_present) return out;
     out.snapshot_index = found->mark_index;
+    out.has_lost_end = replay->losses.has_lost_end;
+    out.lost_count = replay->losses.entry_counts[group];
     out.commit_index =
         found->hard.commit > found->mark_index ? found->hard.commit : found->mark_index;
     out.last_index = rk_entry_log_last(found->log);
@@ -135,9 +183,13 @@ static enum rk_status apply_next(struct cursor *cursor, struct rk_machine *machi
     uint64_t index = cursor->next;
     enum rk_status status = cursor_take(cursor, &data, error);
     if (status != RK_OK) return status;
+    if (rk_slice_is_equal(data, RK_WAL_LOST_ENTRY)) {
+        rk_machine_diverge(machine, UINT64_MAX);
+        data = RK_SLICE_EMPTY;
+    }
     rk_host_entry_store(applying, rk_host_entry(group, index));
     status = rk_machine_apply(machine, index, data, NULL);
-    while (status == RK_PAGE_MISSING) {
+    while (status == RK_PAGE_MISSING && rk_machine_missed(machine) != index) {
         rk_host_entry_store(applying, 0);
         status = pages->failed(pages->context, machine, error);
         if (status != RK_OK) return status;
@@ -152,33 +204,82 @@ static enum rk_status apply_next(struct cursor *cursor, struct rk_machine *machi
                            index, why[0] != '\0' ? why : rk_status_text(status));
 }
 
-enum rk_status rk_replay_run(struct rk_replay *replay, struct rk_machine **out,
+bool rk_replay_follows(const struct rk_replay *replay, uint32_t group, uint64_t index)
+{
+    const struct rk_wal_group *found = &replay->found.groups[group];
+    if (!found->is_present) return index == 0;
+    return index + 1 >= rk_entry_log_first(found->log) &&
+           index <= rk_replay_group(replay, group).commit_index;
+}
+
+enum rk_status rk_replay_load(const struct rk_replay *replay, struct rk_machine **out,
+                              uint32_t group, struct rk_storage_error *error)
+{
+    const struct rk_wal_group *found = &replay->found.groups[group];
+    const struct rk_snapshot_id id = {group, found->mark_index, found->mark_term};
+    (void)rk_storage_fail(error, RK_ENOMEM, "out of memory");
+    return id.index != 0
+               ? rk_files_load(replay->fs, replay->snapshot_dir, id, 0, out, error)
+               : rk_group_machine_new(group, 0, out);
+}
+
+static enum rk_status foresee(const struct rk_replay *replay, struct rk_machine *machine,
+                              uint32_t group, uint64_t before,
+                              struct rk_storage_error *error)
+{
+    struct cursor cursor;
+    enum rk_status status = RK_OK;
+    cursor_init(&cursor, replay, group, rk_machine_index(machine) + 1);
+    while (status == RK_OK && cursor.next < cursor.end && cursor.next < before) {
+        struct rk_slice data;
+        status = cursor_take(&cursor, &data, error);
+        if (status == RK_OK) status = rk_machine_foresee(machine, cursor.next - 1, data);
+    }
+    rk_arena_fini(&cursor.arena);
+    return status;
+}
+
+enum rk_status rk_replay_run(struct rk_replay *replay, struct rk_machine *machine,
                              uint32_t group, uint64_t before, uint64_t *applying,
                              const struct rk_replay_pages *pages,
                              struct rk_storage_error *error)
 {
-    const struct rk_wal_group *found = &replay->found.groups[group];
-    const struct rk_snapshot_id id = {group, found->mark_index, found->mark_term};
-    struct rk_machine *machine = NULL;
+    uint64_t index = rk_machine_index(machine);
     struct cursor cursor;
-    if (before <= id.index)
+    if (before <= index)
         return rk_storage_fail(error, RK_EINVAL,
                                "group %" PRIu32 ": cannot stop before entry %" PRIu64
                                ": the snapshot already includes the entries up to %" PRIu64,
-                               group, before, id.index);
-    (void)rk_storage_fail(error, RK_ENOMEM, "out of memory");
-    enum rk_status status = id.index != 0 ? rk_files_load(replay->fs, replay->snapshot_dir,
-                                                          id, 0, &machine, error)
-                                          : rk_group_machine_new(group, 0, &machine);
-    if (status == RK_OK) rk_machine_set_store(machine, &pages->store);
-    cursor_init(&cursor, replay, group, id.index + 1);
+                               group, before, index);
+    rk_machine_set_store(machine, &pages->store);
+    enum rk_status status = foresee(replay, machine, group, before, error);
+    cursor_init(&cursor, replay, group, index + 1);
     while (status == RK_OK && cursor.next < cursor.end && cursor.next < before)
         status = apply_next(&cursor, machine, applying, pages, error);
     rk_arena_fini(&cursor.arena);
-    if (status == RK_OK)
-        *out = machine;
-    else
-        rk_machine_free(machine);
+    return status;
+}
+
+enum rk_status rk_replay_topics(struct rk_replay *replay, uint32_t group,
+                                void (*visit)(void *context, struct rk_slice topic),
+                                void *context, struct rk_storage_error *error)
+{
+    const struct rk_wal_group *found = &replay->found.groups[group];
+    struct cursor cursor;
+    enum rk_status status = RK_OK;
+    if (!found->is_present) return RK_OK;
+    cursor_init(&cursor, replay, group, rk_entry_log_first(found->log));
+    while (status == RK_OK && cursor.next < cursor.end) {
+        struct rk_slice data;
+        struct rk_command command;
+        struct rk_request request;
+        status = cursor_take(&cursor, &data, error);
+        if (status == RK_OK && rk_command_decode(&command, data) == RK_OK &&
+            rk_request_op(command.request) == RK_OP_QUEUE_PUBLISH &&
+            rk_request_decode(&request, command.request, &cursor.arena) == RK_OK)
+            visit(context, request.topic);
+    }
+    rk_arena_fini(&cursor.arena);
     return status;
 }
 

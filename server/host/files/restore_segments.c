@@ -17,7 +17,7 @@ enum rk_status rk_files_segments_match(const struct rk_backup_reader *backup,
     size_t count = 0, at = 0;
     const struct rk_backup_segment *segments = rk_backup_segments(backup, group, &count);
     struct rk_segment_info info = {0};
-    for (; rk_machine_next_segment(machine, info.id.number, &info); at++) {
+    for (; rk_machine_next_needed_segment(machine, info.id.number, &info); at++) {
         if (at < count && segments[at].id.number < info.id.number) break;
         if (at == count || !rk_segment_id_is_equal(&segments[at].id, &info.id))
             return rk_storage_fail(error, RK_ECORRUPT,
@@ -80,8 +80,19 @@ static void segment_keep(void *context, const struct rk_segment_id *id, uint64_t
     (void)context, (void)id, (void)index;
 }
 
+/* The machine does not ask the store for a lost page, so the reason is prepared here. */
+static bool loss_explain(void *context, const struct rk_loss *loss)
+{
+    (void)rk_storage_fail(context, RK_PAGE_LOST,
+                          "the backup has lost messages; discard them and save it again: "
+                          "rukun queue discard-lost %.*s",
+                          (int)loss->topic.size, (const char *)loss->topic.data);
+    return false;
+}
+
 void rk_files_pages_attach(struct rk_backup_pages *pages, struct rk_machine *machine)
 {
+    rk_machine_losses(machine, loss_explain, pages->error);
     const struct rk_segment_store store = {.context = pages,
                                            .page = page_read,
                                            .created = segment_reject,

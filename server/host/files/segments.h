@@ -14,11 +14,17 @@ enum {
     RK_SEGMENT_WINDOW_SIZE = 4 * RK_SEGMENT_CHUNK_SIZE, /* requested and not yet received */
     RK_FETCHES_MAX = 4, /* the last one is reserved for a segment that blocks a request */
     RK_SERVES_MAX = 8,
-    RK_LOST_TEXT_SIZE = RK_FS_PATH_MAX + 384,
+    RK_LOST_TEXT_SIZE = RK_FS_PATH_MAX + 2 * RK_NAME_MAX + 384,
 };
 
 /* The numbers are part of the peer protocol. */
-enum rk_segment_result { RK_SEGMENT_DATA = 0, RK_SEGMENT_MISSING = 1, RK_SEGMENT_BUSY = 2 };
+enum rk_segment_result {
+    RK_SEGMENT_DATA = 0,
+    RK_SEGMENT_MISSING = 1,
+    RK_SEGMENT_BUSY = 2,
+    RK_SEGMENT_PAGE = 3, /* the last two respond to the request for one page */
+    RK_SEGMENT_NO_PAGE = 4,
+};
 
 struct rk_files;
 struct rk_files_group;
@@ -58,6 +64,19 @@ struct rk_repair {
     bool is_reported;
     uint64_t asked_ms; /* boot time of the last request for a snapshot */
     uint32_t asked_at; /* rotates these requests over the members */
+    uint64_t doubt_ms; /* boot time since which a salvage is called for; 0: it is not */
+    uint64_t salvage_index, salvage_term; /* of the last proposal */
+    uint64_t loss_digest; /* of the topic with lost messages that was logged; 0: none */
+};
+
+/* The segment for which a leader collects the pages that no member can read. */
+struct rk_inquiry {
+    struct rk_segment_id id;                       /* number 0: none */
+    struct rk_page_bits unreadable;                /* on this node */
+    struct rk_page_bits denied[RK_HOST_PEERS_MAX]; /* by rk_member.at */
+    uint64_t applied[RK_HOST_PEERS_MAX];           /* as each peer reported it */
+    uint64_t applied_max;                          /* see rk_group_applied_max */
+    uint64_t begun_ms, asked_ms;                   /* boot times */
 };
 
 struct rk_segment_transfers {
@@ -67,6 +86,8 @@ struct rk_segment_transfers {
     uint64_t moved_ms;                    /* boot time at which bytes last arrived */
     uint32_t peer_at, group_at;           /* for round robin */
     bool is_active;                       /* some segment is wanted */
+    struct rk_inquiry inquiry;
+    bool is_checking; /* a lost segment is being read */
     char lost_text[RK_LOST_TEXT_SIZE];
 };
 
@@ -89,11 +110,21 @@ void rk_files_segment_request_receive(struct rk_files *files, struct rk_member *
 void rk_files_serves_beat(struct rk_files *files);
 void rk_files_serves_close(struct rk_files *files);
 
+/* salvage.c */
+void rk_files_salvage_beat(struct rk_files_group *group);
+void rk_files_salvage_run(struct rk_files *files);
+void rk_files_page_receive(struct rk_files *files, const struct rk_member *from,
+                           const struct rk_segment_id *id, uint32_t offset,
+                           enum rk_segment_result result, struct rk_slice bytes);
+
 /* repair.c */
 void rk_files_repair_beat(struct rk_files *files);
 void rk_files_repair_run(struct rk_files *files);
 /* More segments of the group are wanted now. */
 void rk_files_repair_wake(struct rk_files_group *group);
+/* Whether the group's machine has the segment, and not as a lost one. */
+bool rk_files_needs_segment(const struct rk_files_group *group,
+                            const struct rk_segment_id *id);
 /* Every reachable peer was asked for the segment without success. */
 void rk_files_fetch_failed(struct rk_files *files, const struct rk_segment_id *id);
 /* Whether the group's next entry waits for a segment that no peer provided. */

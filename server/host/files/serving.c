@@ -98,7 +98,25 @@ static enum rk_status serve_open(struct rk_serve **out, struct rk_files *files,
     return RK_OK;
 }
 
-/* SEGMENT_REQUEST: segment ID, u32 offset, u32 end. */
+/* The peer repeats its request until the page has been read. */
+static void page_serve(struct rk_files *files, struct rk_member *to,
+                       const struct rk_page_id *page)
+{
+    const struct rk_group *group = files->groups[page->segment.group].of;
+    const uint8_t *bytes = NULL;
+    uint8_t indexes[2 * sizeof(uint64_t)];
+    enum rk_status status = rk_backlog_page_probe(&bytes, files->loop->backlog, page);
+    if (status == RK_OK)
+        respond(files, to, &page->segment, RK_SEGMENT_PAGE, page->offset,
+                rk_slice_of(bytes, page->size));
+    if (status != RK_ECORRUPT) return;
+    rk_put_u64(indexes, rk_machine_index(rk_group_machine(group)));
+    rk_put_u64(indexes + sizeof(uint64_t), rk_group_applied_max(group));
+    respond(files, to, &page->segment, RK_SEGMENT_NO_PAGE, page->offset,
+            rk_slice_of(indexes, sizeof(indexes)));
+}
+
+/* SEGMENT_REQUEST: segment ID, u32 offset, u32 end, and u32 CRC if it is for one page. */
 void rk_files_segment_request_receive(struct rk_files *files, struct rk_member *from,
                                       struct rk_slice body)
 {
@@ -107,10 +125,16 @@ void rk_files_segment_request_receive(struct rk_files *files, struct rk_member *
     const struct rk_segment_id id = rk_files_segment_id_read(&in);
     uint32_t offset = rk_read_u32(&in);
     uint32_t end = rk_read_u32(&in);
+    bool is_page = rk_reader_left(&in) >= sizeof(uint32_t);
     if (in.is_failed || id.group > files->loop->group_count ||
         id.size > RK_SEGMENT_SIZE_MAX || offset >= end || end > id.size ||
-        end - offset > RK_SEGMENT_WINDOW_SIZE) {
+        (!is_page && end - offset > RK_SEGMENT_WINDOW_SIZE)) {
         files->loop->metrics.frames_dropped++;
+        return;
+    }
+    if (is_page) {
+        page_serve(files, from,
+                   &(struct rk_page_id){id, offset, end - offset, rk_read_u32(&in)});
         return;
     }
     struct rk_serve *serve = NULL;

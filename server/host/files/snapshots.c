@@ -71,7 +71,7 @@ static void begin(struct rk_files *files, struct rk_files_group *group,
     struct rk_snapshot_header header = {
         .id = {group->id, rk_machine_index(rk_group_machine(group->of)), 0},
         .history = rk_machine_history(rk_group_machine(group->of))};
-    if (header.id.index <= group->mark_index || header.id.index == 0 ||
+    if ((header.id.index <= group->mark_index && !rk_files_must_rewrite(group)) ||
         rk_entry_log_term(rk_group_log(group->of), &header.id.term, header.id.index) !=
             RK_OK)
         return;
@@ -183,10 +183,12 @@ static void mark(struct rk_files *files)
     struct rk_raft_status raft;
     rk_raft_status(rk_group_raft(group->of), &raft);
     if (raft.durable_index < taking->id.index || !has_segments(files)) return;
+    rk_files_rewritten(group, RK_OK, "");
     rk_buf_reset(&loop->scratch);
     rk_raft_conf_state_encode(&loop->scratch, &taking->conf);
     enum rk_status status = rk_buf_check(&loop->scratch);
-    if (status == RK_OK)
+    bool is_new = taking->id.index > group->mark_index; /* else the file was rewritten */
+    if (status == RK_OK && is_new)
         status = rk_wal_batch_mark(loop->filling, group->id, taking->id.index,
                                    taking->id.term, rk_buf_slice(&loop->scratch));
     if (status == RK_OK) {
@@ -204,7 +206,7 @@ static void mark(struct rk_files *files)
     group->peak_bytes = group->next_peak_bytes;
     group->marked_bytes += taking->bytes_before;
     group->marked_entries += taking->entries_before;
-    group->clean_batch = loop->filling;
+    if (is_new) group->clean_batch = loop->filling;
     loop->is_urgent = true;
     loop->metrics.snapshots++;
     taking->state = RK_TAKING_NONE;
@@ -380,6 +382,7 @@ void rk_files_taken(struct rk_files *files, enum rk_work_kind kind)
     if (taking->state != RK_TAKING_RECORDS) return;
     if (work->status == RK_OK) rk_files_backup_notify(files, RK_OK, "");
     if (work->status != RK_OK) {
+        rk_files_rewritten(taking->group, work->status, work->error.message);
         failed(files, work->status, work->error.message);
     } else if (kind == RK_WORK_FINISH) {
         rk_machine_snapshot_end(rk_group_machine(taking->group->of));
@@ -400,7 +403,7 @@ void rk_files_snapshot_void(struct rk_files *files, const struct rk_files_group 
 
 /* A group that waits for a backlog page or for a failing disk must not hold up the others.
  */
-static bool may_begin(const struct rk_files_group *group)
+bool rk_files_may_begin(const struct rk_files_group *group)
 {
     return rk_machine_suspended(rk_group_machine(group->of)) == 0 &&
            rk_backlog_may_snapshot(group->loop->backlog, group->id);
@@ -409,7 +412,7 @@ static bool may_begin(const struct rk_files_group *group)
 void rk_files_wish(struct rk_files *files, struct rk_files_group *group, uint64_t index)
 {
     if (files->wish == NULL || index > files->wish_index ||
-        (files->wish != group && !may_begin(files->wish))) {
+        (files->wish != group && !rk_files_may_begin(files->wish))) {
         files->wish = group;
         files->wish_index = index;
     }
@@ -458,7 +461,7 @@ static struct rk_files_group *due_by_log(struct rk_files *files)
         if (bytes_since_mark(group) <= rk_files_snapshot_threshold(group) &&
             !has_shrunk(group))
             continue;
-        if (may_begin(group)) return group;
+        if (rk_files_may_begin(group)) return group;
         has_waiting = true;
     }
     if (!has_waiting) files->looked_at = loop->metrics.applied;
@@ -472,7 +475,7 @@ static struct rk_files_group *due(struct rk_files *files)
     if (group != NULL) return group;
     if (rk_backlog_wants_snapshot(files->loop->backlog, &id)) return &files->groups[id];
     group = rk_files_due_by_replay(files);
-    return group != NULL && may_begin(group) ? group : NULL;
+    return group != NULL && rk_files_may_begin(group) ? group : NULL;
 }
 
 /* A cleanup would remove a snapshot that is being taken. It keeps the file of mark_index,
@@ -525,12 +528,13 @@ static void begin_next(struct rk_files *files)
     struct rk_loop *loop = files->loop;
     struct rk_files_group *group = rk_files_backup_wanted(files);
     uint64_t index = 0;
-    if (group != NULL && !may_begin(group)) group = NULL;
+    if (group != NULL && !rk_files_may_begin(group)) group = NULL;
     index_limit_enforce(files);
     bool needs_snapshot =
         files->wish != NULL &&
         (files->wish_index == 0 || files->wish_index > files->wish->mark_index);
-    if (group == NULL && (!needs_snapshot || may_begin(files->wish))) {
+    if (group == NULL) group = rk_files_due_by_damage(files);
+    if (group == NULL && (!needs_snapshot || rk_files_may_begin(files->wish))) {
         group = files->wish;
         index = group == NULL ? 0 : files->wish_index;
         files->wish = NULL;

@@ -2,7 +2,8 @@
  *
  * An entry may have to wait for the backlog store: for a page, or, if it is a spill, for
  * earlier segments to be written. It then goes back to Raft with the entries behind it, so
- * the group keeps processing readies. Raft delivers it again when the wait is over. */
+ * the group keeps processing readies. Raft delivers it again when the wait is over.
+ * lookahead.c ends the wait for a page that no node has. */
 #include "host/shard/keeper.h"
 
 #include "base/mutant.h"
@@ -58,6 +59,7 @@ void rk_group_stall_check(struct rk_group *group)
     struct rk_suspension *suspension = &group->suspension;
     struct rk_loop *loop = group->loop;
     uint64_t waited_ms = rk_group_suspended_ms(group);
+    if (rk_group_awaits_salvage(group)) rk_raft_resume_apply(group->raft);
     if (waited_ms >= loop->election_timeout_ms) {
         if (!suspension->is_stalled)
             rk_loop_log(loop, RK_LOG_WARN,
@@ -167,6 +169,10 @@ static enum outcome apply_next(struct rk_group *group)
 {
     const struct rk_raft_entry *entry = group->committed;
     bool is_begun = rk_machine_suspended(group->machine) != 0;
+    if (!rk_group_look_ahead(group, entry->index)) {
+        suspend(group, false);
+        return SUSPENDED;
+    }
     if (!is_begun && awaits_writes(group, entry)) {
         suspend(group, true);
         return SUSPENDED;
@@ -221,6 +227,7 @@ static struct rk_machine *replace(struct rk_group *group, struct rk_machine *mac
 {
     struct rk_machine *former = group->machine;
     group->machine = machine;
+    group->lookahead = (struct rk_lookahead){0};
     group->conf = snapshot->conf;
     group->committed_count = 0;
     suspension_end(group);

@@ -9,6 +9,7 @@
 
 #include "admission/admission.h"
 #include "host/loop/loop.h"
+#include "state/backlog.h"
 #include "host/shard/call.h"
 #include "raft/raft.h"
 #include "state/machine.h"
@@ -194,6 +195,11 @@ RK_MUST_CHECK enum rk_status rk_group_skip(struct rk_group *group,
 uint64_t rk_group_suspended_ms(const struct rk_group *group);
 /* An entry waited so long that another node should lead. Ends when apply has caught up. */
 bool rk_group_is_stalled(const struct rk_group *group);
+/* The last entry that this node may ever have applied, also before its last start. */
+uint64_t rk_group_applied_max(const struct rk_group *group);
+/* Appends an internal.salvage to the leader's log, even if the leader does not serve yet.
+ * Returns its index, or 0 if that is not possible now. */
+uint64_t rk_group_salvage(struct rk_group *group, const struct rk_salvage_plan *plan);
 
 uint32_t rk_group_id(const struct rk_group *group);
 struct rk_raft *rk_group_raft(const struct rk_group *group);

@@ -89,6 +89,13 @@ struct rk_suspension {
     bool is_stalled;    /* an entry waited long, and the group has not caught up since */
 };
 
+/* See lookahead.c. */
+struct rk_lookahead {
+    uint64_t index;      /* the machine was shown the entries up to this one */
+    uint64_t held_index; /* the first entry that an uncommitted one affects; 0: none */
+    bool has_begun;      /* the log was searched since the start */
+};
+
 struct rk_pending_spill {
     uint64_t index; /* see rk_group_has_applied */
     uint64_t bytes;
@@ -154,6 +161,7 @@ struct rk_group {
     uint64_t touched_ms;
     uint64_t eviction_index; /* of the last eviction, see rk_group_has_applied */
     struct rk_suspension suspension;
+    struct rk_lookahead lookahead;
     struct rk_spills spills;
     struct rk_compaction compaction;
     struct rk_reservation reserved;
@@ -256,6 +264,12 @@ bool rk_group_apply(struct rk_group *group);
 /* Retries the entry and the reads that wait for the backlog store, if it has progressed. */
 void rk_group_store_poll(struct rk_group *group);
 void rk_group_stall_check(struct rk_group *group); /* at each heartbeat */
+
+/* lookahead.c */
+/* False: the entry must wait until a later entry that affects it is committed. */
+bool rk_group_look_ahead(struct rk_group *group, uint64_t index);
+/* Whether the suspended entry may be waiting for such an entry. */
+bool rk_group_awaits_salvage(const struct rk_group *group);
 
 /* spill.c */
 void rk_shard_spills_init(struct rk_shard *shard, const struct rk_shard_options *options);

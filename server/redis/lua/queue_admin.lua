@@ -45,6 +45,11 @@ function admin.pause(topic)
     return answer_of(0)
 end
 
+-- Only the embedded engine has segment files, in which messages can be lost.
+function admin.discard_lost()
+    return answer_of(0)
+end
+
 function admin.resume(topic)
     if topic.is_absent then return unknown() end
     set(topic, 'paused', 0)

@@ -9,9 +9,11 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 enum { SLICE_BYTES = 256 << 10, FIRST_TERM = 1 };
+enum { NO_REPLACE = 1 }; /* RENAME_NOREPLACE, which not every C library declares */
 
 struct writer {
     int fd;
@@ -74,7 +76,7 @@ static enum rk_status records_put(struct writer *writer, struct rk_machine *mach
 static enum rk_status ids_collect(struct writer *writer, const struct rk_machine *machine)
 {
     struct rk_segment_info info = {0};
-    while (rk_machine_next_segment(machine, info.id.number, &info)) {
+    while (rk_machine_next_needed_segment(machine, info.id.number, &info)) {
         rk_buf_append(&writer->ids, &info.id, sizeof(info.id));
         writer->segment_bytes += info.id.size;
     }
@@ -163,11 +165,21 @@ static enum rk_status sync_and_check(struct writer *writer)
     return rk_restore_verify(rk_fs_posix(), writer->path, &report, writer->error);
 }
 
+/* Some file systems cannot rename without replacing, and others have no hard links. */
+static int rename_to_new(const char *from, const char *to)
+{
+    if (syscall(SYS_renameat2, AT_FDCWD, from, AT_FDCWD, to, NO_REPLACE) == 0) return 0;
+    if (errno == EEXIST) return -1;
+    if (access(to, F_OK) != 0) return rename(from, to);
+    errno = EEXIST;
+    return -1;
+}
+
 /* Only a complete file gets the final name. */
 static enum rk_status finish(const char *from, const char *to,
                              struct rk_storage_error *error)
 {
-    if (link(from, to) != 0)
+    if (rename_to_new(from, to) != 0)
         return rk_storage_fail(error, errno == EEXIST ? RK_EEXIST : RK_EIO, "%s: %s", to,
                                strerror(errno));
     const char *slash = strrchr(to, '/');

@@ -2,13 +2,14 @@
  * parent which one, and the parent starts another child that stops before it. */
 #include "rukund/commands/recover.h"
 
-#include "host/replay.h"
+#include "base/hash.h"
 #include "rukund/commands/backup_file.h"
 #include "rukund/commands/backups.h"
 #include "rukund/sys/hide.h"
 #include "rukund/commands/progress.h"
 #include "rukund/commands/read_only_fs.h"
 #include "rukund/commands/salvage.h"
+#include "rukund/commands/sources.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -23,33 +24,42 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { DIRS_MAX = 16, GROUPS = RK_HOST_GROUPS_MAX + 1 };
+enum { GROUPS = RK_HOST_GROUPS_MAX + 1, TOPICS_SHOWN = 1000 };
 
 struct recovery {
-    const char *dirs[DIRS_MAX];
+    const char *dirs[RK_SOURCES_MAX];
     uint32_t dir_count;
     const char *path;
     uint64_t before[GROUPS]; /* the first entry that is left out; UINT64_MAX: none */
     uint64_t *applying;      /* shared with the child */
     struct rk_salvage salvage;
     /* In the child. */
-    struct rk_replay *replays[DIRS_MAX];
+    struct rk_sources sources;
+    struct rk_source_choice choices[GROUPS];
     struct rk_machine *machine;
 };
 
-/* The directory whose log of the group is the most up to date, as an election decides it
- * (Raft thesis, section 3.6.1). Among a majority, that log has every acknowledged entry. */
-static uint32_t best_dir(const struct recovery *recovery, uint32_t group)
+/* Fails if the choice loses acknowledged writes that --drop-corrupt has not given up. */
+static enum rk_status loss_check(const struct recovery *recovery, uint32_t group,
+                                 struct rk_storage_error *error)
 {
-    uint32_t best = 0;
-    for (uint32_t i = 1; i < recovery->dir_count; i++) {
-        struct rk_replay_group a = rk_replay_group(recovery->replays[best], group);
-        struct rk_replay_group b = rk_replay_group(recovery->replays[i], group);
-        if (b.last_term != a.last_term ? b.last_term > a.last_term
-                                       : b.last_index > a.last_index)
-            best = i;
-    }
-    return best;
+    const struct rk_source_choice *choice = &recovery->choices[group];
+    const struct rk_replay *replay = recovery->sources.replays[choice->log];
+    const struct rk_replay_group log = rk_replay_group(replay, group);
+    const char *damage = rk_replay_damage(replay);
+    /* The end of a corrupt log is certain only if a valid log confirms it. */
+    bool is_confirmed = damage == NULL;
+    for (uint32_t i = 0; i < recovery->sources.count; i++)
+        is_confirmed |= rk_replay_damage(recovery->sources.replays[i]) == NULL;
+    if (recovery->salvage.may_drop ||
+        (!choice->is_lost && is_confirmed && log.lost_count == 0 &&
+         log.last_index >= rk_sources_committed(&recovery->sources, group)))
+        return RK_OK;
+    return rk_storage_fail(error, RK_ECORRUPT,
+                           "group %" PRIu32 " has no complete copy: %.200s; add the data "
+                           "directory of another node, or pass --drop-corrupt to keep what "
+                           "is readable",
+                           group, damage != NULL ? damage : "its snapshot is corrupt");
 }
 
 static enum rk_status group_replay(void *context, struct rk_machine **out, uint64_t *index,
@@ -57,13 +67,18 @@ static enum rk_status group_replay(void *context, struct rk_machine **out, uint6
 {
     struct recovery *recovery = context;
     struct rk_segments *segments = &recovery->salvage.segments;
+    struct rk_source_choice *choice = &recovery->choices[group];
     const struct rk_replay_pages pages = {rk_segments_store(segments), rk_salvage_page,
                                           &recovery->salvage};
     rk_machine_free(recovery->machine);
     recovery->machine = NULL;
     enum rk_status status =
-        rk_replay_run(recovery->replays[best_dir(recovery, group)], &recovery->machine,
-                      group, recovery->before[group], recovery->applying, &pages, error);
+        rk_sources_choose(choice, &recovery->machine, &recovery->sources, group, error);
+    if (status == RK_OK) status = loss_check(recovery, group, error);
+    if (status == RK_OK && !choice->is_lost)
+        status =
+            rk_replay_run(recovery->sources.replays[choice->log], recovery->machine, group,
+                          recovery->before[group], recovery->applying, &pages, error);
     if (status == RK_OK)
         status = rk_salvage_machine(&recovery->salvage, recovery->machine, error);
     if (segments->write_status != RK_OK) {
@@ -77,23 +92,70 @@ static enum rk_status group_replay(void *context, struct rk_machine **out, uint6
     return RK_OK;
 }
 
+/* The digests of the topics that were printed. */
+struct shown {
+    uint64_t digests[TOPICS_SHOWN];
+    uint32_t count;
+};
+
+static void topic_show(void *context, struct rk_slice topic)
+{
+    struct shown *shown = context;
+    uint64_t digest = rk_hash(topic);
+    for (uint32_t i = 0; i < shown->count; i++)
+        if (shown->digests[i] == digest) return;
+    if (shown->count == TOPICS_SHOWN) return;
+    shown->digests[shown->count++] = digest;
+    rk_salvage_print("  lost:", topic, RK_SLICE_EMPTY);
+}
+
+static enum rk_status lost_report(struct rk_replay *replay, uint32_t group,
+                                  struct rk_storage_error *error)
+{
+    struct shown shown = {.count = 0};
+    (void)printf("group %" PRIu32 ": LOST, because no directory has a valid snapshot\n"
+                 "  lost: %s\n",
+                 group,
+                 group == 0
+                     ? "all tokens, roles, subscriptions, schedules, quotas, SQS "
+                       "definitions and the audit log; without a token, the restored "
+                       "cluster needs no authentication"
+                     : "all topics and cache entries of this group");
+    return rk_replay_topics(replay, group, topic_show, &shown, error);
+}
+
 static enum rk_status group_report(const struct recovery *recovery, uint32_t group,
                                    struct rk_storage_error *error)
 {
     uint64_t counts[RK_OP_MAX] = {0}, before = recovery->before[group];
-    uint32_t dir = best_dir(recovery, group);
-    struct rk_replay_group log = rk_replay_group(recovery->replays[dir], group);
+    const struct rk_sources *sources = &recovery->sources;
+    const struct rk_source_choice *choice = &recovery->choices[group];
+    struct rk_replay *replay = sources->replays[choice->log];
+    if (choice->is_lost) return lost_report(replay, group, error);
+    struct rk_replay_group log = rk_replay_group(replay, group);
     uint64_t last = before <= log.last_index ? before - 1 : log.last_index;
+    uint64_t committed = rk_sources_committed(sources, group);
+    bool is_complete = last == log.last_index && last >= committed && log.lost_count == 0 &&
+                       !log.has_lost_end;
     (void)printf("group %" PRIu32 ": %s up to entry %" PRIu64 ", from %s", group,
-                 last == log.last_index ? "complete" : "INCOMPLETE", last,
-                 recovery->dirs[dir]);
+                 is_complete ? "complete" : "INCOMPLETE", last, sources->dirs[choice->log]);
+    if (choice->snapshot != choice->log)
+        (void)printf(" with the snapshot of %s", sources->dirs[choice->snapshot]);
     if (last > log.commit_index)
         (void)printf(" (the last %" PRIu64 " may not have been acknowledged)",
                      last - log.commit_index);
     (void)printf("\n");
+    if (log.lost_count != 0)
+        (void)printf("  lost: %" PRIu64 " of its entries, in the corrupt part of the log; "
+                     "later messages may be delivered again\n",
+                     log.lost_count);
+    if (log.has_lost_end)
+        (void)printf("  lost: any later entries, because the end of the log is missing\n");
+    if (log.last_index < committed)
+        (void)printf("  lost: entries %" PRIu64 " to %" PRIu64 "\n", log.last_index + 1,
+                     committed);
     if (last == log.last_index) return RK_OK;
-    enum rk_status status =
-        rk_replay_count(recovery->replays[dir], counts, group, before, error);
+    enum rk_status status = rk_replay_count(replay, counts, group, before, error);
     if (status != RK_OK) return status;
     (void)printf("  omitted: entries %" PRIu64 " to %" PRIu64, before, log.last_index);
     for (int op = 0; op < RK_OP_MAX; op++) {
@@ -108,19 +170,16 @@ static enum rk_status group_report(const struct recovery *recovery, uint32_t gro
 static enum rk_status dirs_open(struct recovery *recovery, struct rk_fs *fs,
                                 struct rk_storage_error *error)
 {
-    for (uint32_t i = 0; i < recovery->dir_count; i++) {
-        enum rk_status status =
-            rk_replay_open(&recovery->replays[i], fs, recovery->dirs[i], error);
-        if (status != RK_OK) return status;
-        struct rk_backup_header a = rk_replay_header(recovery->replays[0]);
-        struct rk_backup_header b = rk_replay_header(recovery->replays[i]);
-        if (a.cluster_high != b.cluster_high || a.cluster_low != b.cluster_low ||
-            a.history != b.history)
-            return rk_storage_fail(error, RK_EINVAL,
-                                   "%s and %s belong to different clusters",
-                                   recovery->dirs[0], recovery->dirs[i]);
+    enum rk_status status =
+        rk_sources_open(&recovery->sources, fs, recovery->dirs, recovery->dir_count, error);
+    if (status != RK_OK) return status;
+    for (uint32_t i = 0; i < recovery->sources.count; i++) {
+        const char *damage = rk_replay_damage(recovery->sources.replays[i]);
+        if (damage != NULL)
+            (void)fprintf(stderr, "rukund: skipping the corrupt part of a log: %s\n",
+                          damage);
     }
-    uint32_t count = rk_replay_header(recovery->replays[0]).group_count;
+    uint32_t count = rk_replay_header(recovery->sources.replays[0]).group_count;
     for (uint32_t group = count; group < GROUPS; group++)
         if (recovery->before[group] != UINT64_MAX)
             return rk_storage_fail(error, RK_EINVAL,
@@ -133,7 +192,7 @@ static enum rk_status dirs_open(struct recovery *recovery, struct rk_fs *fs,
 static enum rk_status backup_write(struct recovery *recovery,
                                    struct rk_storage_error *error)
 {
-    struct rk_backup_header header = rk_replay_header(recovery->replays[0]);
+    struct rk_backup_header header = rk_replay_header(recovery->sources.replays[0]);
     header.node = RK_SLICE_LITERAL("recover");
     if (getrandom(&header.id, sizeof(header.id), 0) != sizeof(header.id))
         return rk_storage_fail(error, RK_EIO, "getrandom: %s", strerror(errno));
@@ -171,8 +230,7 @@ static int child_run(struct recovery *recovery)
     rk_machine_free(recovery->machine);
     rk_segments_fini(&recovery->salvage.segments);
     recovery->salvage.progress = NULL;
-    for (uint32_t i = 0; i < recovery->dir_count; i++)
-        rk_replay_free(recovery->replays[i]);
+    rk_sources_close(&recovery->sources);
     return status == RK_OK ? 0 : rk_backup_fail(status, &error);
 }
 
@@ -250,7 +308,7 @@ static bool arguments_parse(struct recovery *recovery, int argc, char *const *ar
             if (!before_parse(recovery, value)) return false;
         } else if (strcmp(argv[i], "--drop-corrupt") == 0) {
             recovery->salvage.may_drop = true;
-        } else if (argv[i][0] != '-' && recovery->dir_count < DIRS_MAX) {
+        } else if (argv[i][0] != '-' && recovery->dir_count < RK_SOURCES_MAX) {
             recovery->dirs[recovery->dir_count++] = argv[i];
         } else {
             return false;

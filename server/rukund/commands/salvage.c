@@ -11,18 +11,23 @@ static bool is_loss(enum rk_status status)
     return status == RK_ENOENT || status == RK_ECORRUPT || status == RK_EIO;
 }
 
-static void on_dropped(void *context, struct rk_slice topic, struct rk_slice id)
+void rk_salvage_print(const char *label, struct rk_slice topic, struct rk_slice id)
 {
-    struct rk_salvage *salvage = context;
     struct rk_buf name;
-    salvage->dropped_count++;
-    if (!salvage->may_drop) return;
     rk_buf_init(&name);
     rk_json_string(&name, topic);
     if (rk_buf_check(&name) == RK_OK) topic = rk_buf_slice(&name);
-    (void)printf("dropped: topic %.*s id %.*s\n", (int)topic.size, (const char *)topic.data,
-                 (int)id.size, (const char *)id.data);
+    (void)printf("%s topic %.*s", label, (int)topic.size, (const char *)topic.data);
+    if (id.size != 0) (void)printf(" id %.*s", (int)id.size, (const char *)id.data);
+    (void)printf("\n");
     rk_buf_fini(&name);
+}
+
+static void on_dropped(void *context, struct rk_slice topic, struct rk_slice id)
+{
+    struct rk_salvage *salvage = context;
+    salvage->dropped_count++;
+    if (salvage->may_drop) rk_salvage_print("dropped:", topic, id);
 }
 
 enum rk_status rk_salvage_page(void *context, struct rk_machine *machine,
@@ -79,6 +84,18 @@ static enum rk_status segment_salvage(struct rk_salvage *salvage,
                            rk_status_text(status));
 }
 
+/* These directories may have a page that the running nodes lacked. */
+static enum rk_status loss_revoke(struct rk_machine *machine, uint64_t number,
+                                  struct rk_storage_error *error)
+{
+    struct rk_buf request;
+    rk_buf_init(&request);
+    rk_segment_found_request(number, &request);
+    enum rk_status status = rk_segments_apply(machine, &request);
+    rk_buf_fini(&request);
+    return status == RK_OK ? RK_OK : rk_storage_fail(error, status, "out of memory");
+}
+
 enum rk_status rk_salvage_machine(struct rk_salvage *salvage, struct rk_machine *machine,
                                   struct rk_storage_error *error)
 {
@@ -87,7 +104,9 @@ enum rk_status rk_salvage_machine(struct rk_salvage *salvage, struct rk_machine 
     struct rk_buf image;
     rk_buf_init(&image);
     while (status == RK_OK && rk_machine_next_segment(machine, info.id.number, &info)) {
-        status = rk_segments_read(&salvage->segments, &image, &info.id, error);
+        if (info.is_lost) status = loss_revoke(machine, info.id.number, error);
+        if (status == RK_OK)
+            status = rk_segments_read(&salvage->segments, &image, &info.id, error);
         if (is_loss(status))
             status = segment_salvage(salvage, machine, info.id.number, error);
         salvage->checked_bytes += info.id.size;

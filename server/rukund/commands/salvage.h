@@ -13,6 +13,8 @@ struct rk_salvage {
     const struct rk_progress *progress;
 };
 
+/* Prints a line about a lost topic, or with an ID about a lost message. */
+void rk_salvage_print(const char *label, struct rk_slice topic, struct rk_slice id);
 /* Removes the messages of the page that the store last failed to read, and prints each.
  * The context is a struct rk_salvage. RK_ECORRUPT: the page holds messages and may_drop is
  * false, and the machine must be thrown away. */

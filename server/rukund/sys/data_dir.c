@@ -28,7 +28,7 @@ static bool has_file(const char *dir, const char *name)
 
 bool rk_data_dir_has_log(const char *data)
 {
-    return has_file(data, "wal/id");
+    return has_file(data, "wal/id") || has_file(data, "wal/newest");
 }
 
 /* --- above --------------------------------------------------------------------------- */

@@ -35,7 +35,8 @@ struct wanted {
 static enum rk_status find_file(void *context, const char *name)
 {
     struct wanted *wanted = context;
-    if (strncmp(name, wanted->prefix, strlen(wanted->prefix)) == 0)
+    if (strncmp(name, wanted->prefix, strlen(wanted->prefix)) == 0 &&
+        strcmp(name, wanted->name) > 0)
         snprintf(wanted->name, sizeof(wanted->name), "%s", name);
     return RK_OK;
 }
@@ -64,8 +65,19 @@ static bool is_damaged(struct cluster *cluster, uint32_t node)
     return has_text;
 }
 
+static uint64_t snapshot_count(struct cluster *cluster, uint32_t node)
+{
+    return rk_host_metrics(cluster->nodes[node].host)->snapshots;
+}
+
+/* The disk also corrupts the snapshot that replaces the corrupt one. */
 static void wait_damaged(struct cluster *cluster, uint32_t node, uint64_t max_ms)
 {
+    uint64_t count = snapshot_count(cluster, node);
+    for (uint64_t i = 0; i < max_ms && snapshot_count(cluster, node) == count; i++)
+        cluster_step(cluster);
+    assert_false(is_damaged(cluster, node));
+    spoil(cluster, node);
     for (uint64_t i = 0; i < max_ms && !is_damaged(cluster, node); i++)
         cluster_step(cluster);
     assert_true(is_damaged(cluster, node));
@@ -158,7 +170,6 @@ static void test_one_that_was_sent_is_read_back(void **state)
     assert_false(is_damaged(cluster, bad)); /* nobody looked */
     cluster_start(cluster, late);
     wait_damaged(cluster, bad, 5000);
-    /* The one that is late gets it from another. */
     cluster_settle(cluster, 10000);
     cluster_run(cluster, 5000);
     assert_int_not_equal(cluster_leader(cluster, 1), bad);
@@ -188,9 +199,10 @@ static void test_it_leads_on_where_no_other_can(void **state)
     cluster_settle(cluster, 5000);
     assert_int_not_equal(cluster_leader(cluster, 1), bad);
     put_some(cluster, down, 410, 420);
-    /* With such data it does not come up again. */
+    /* With a corrupt snapshot it does not come up again. */
     char error[256] = "";
     cluster_kill(cluster, bad, RK_MEMFS_CRASH_KEEP_ALL);
+    spoil(cluster, bad);
     assert_int_equal(cluster_try_start(cluster, bad, error), RK_ECORRUPT);
     assert_non_null(strstr(error, "offset "));
     cluster_free(cluster);
@@ -207,6 +219,25 @@ static void test_a_node_alone_goes_on(void **state)
     cluster_free(cluster);
 }
 
+/* The second rewrite has no new entries, so the file keeps its name. */
+static void test_an_idle_group_is_rewritten(void **state)
+{
+    (void)state;
+    struct cluster *cluster = open_cluster(1, 1000);
+    for (int round = 0; round < 3; round++) {
+        uint64_t count = snapshot_count(cluster, 0);
+        spoil(cluster, 0);
+        cluster_run(cluster, 2000);
+        assert_int_equal(snapshot_count(cluster, 0), count + 1);
+        assert_false(is_damaged(cluster, 0));
+    }
+    cluster_kill(cluster, 0, RK_MEMFS_CRASH_LOSE_ALL);
+    cluster_start(cluster, 0);
+    cluster_settle(cluster, 5000);
+    assert_true(cluster_ask(cluster, 0, RK_OP_CACHE_GET, "{\"k\":\"key99\"}")->found);
+    cluster_free(cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -214,6 +245,7 @@ int main(void)
         cmocka_unit_test(test_one_that_was_sent_is_read_back),
         cmocka_unit_test(test_it_leads_on_where_no_other_can),
         cmocka_unit_test(test_a_node_alone_goes_on),
+        cmocka_unit_test(test_an_idle_group_is_rewritten),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

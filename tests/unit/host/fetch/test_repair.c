@@ -131,57 +131,162 @@ static void test_an_adoption_survives_power_cuts(void **state)
     }
 }
 
-static void check_lost_segment(uint32_t nodes)
+/* Every node has the same corrupt page in the returned segment. */
+static struct rk_segment_id lose_page(struct queue *queue, uint32_t nodes)
+{
+    const struct rk_segment_id id = live_segments(queue->cluster, 0).ids[0];
+    for (uint32_t node = 0; node < nodes; node++) {
+        flip(queue->cluster, node, &id);
+        restart(queue->cluster, node);
+    }
+    cluster_settle(queue->cluster, 5000);
+    return id;
+}
+
+/* Consumes until a request waits, and returns that request. */
+static uint64_t consume_until_blocked(struct queue *queue)
+{
+    for (;;) {
+        uint64_t call = cluster_call(queue->cluster, 0, RK_OP_QUEUE_CONSUME,
+                                     "{\"topic\":\"t\",\"deadline_ms\":60000}");
+        cluster_run(queue->cluster, 50);
+        if (!cluster_has_answer(queue->cluster, call)) return call;
+        delivery_check(queue, 0, cluster_answer(queue->cluster, call, 0));
+    }
+}
+
+static void wait_readable(struct cluster *cluster, uint32_t nodes)
+{
+    for (uint32_t node = 0; node < nodes; node++)
+        RUN_UNTIL(cluster, cluster_status(cluster, node).lost_segment[0] == '\0', 10000);
+}
+
+static void check_lost_page(uint32_t nodes)
 {
     char name[RK_BACKLOG_NAME_SIZE];
     struct queue queue = small_open(nodes);
     struct cluster *cluster = queue.cluster;
-    const struct rk_segment_id id = live_segments(cluster, 0).ids[0];
+    const struct rk_segment_id id = lose_page(&queue, nodes);
     rk_backlog_file_name(name, &id);
-    for (uint32_t node = 0; node < nodes; node++) {
-        flip(cluster, node, &id);
-        restart(cluster, node);
-    }
-    cluster_settle(cluster, 5000);
-    uint64_t call;
-    for (;;) {
-        call = cluster_call(cluster, 0, RK_OP_QUEUE_CONSUME,
-                            "{\"topic\":\"t\",\"deadline_ms\":60000}");
-        cluster_run(cluster, 200);
-        if (!cluster_has_answer(cluster, call)) break;
-        delivery_check(&queue, 0, cluster_answer(cluster, call, 0));
-    }
+    uint64_t call = consume_until_blocked(&queue);
+    assert_int_equal(cluster_answer(cluster, call, 20000)->status, RK_ECORRUPT);
+    publish(&queue, 5);
     for (uint32_t node = 0; node < nodes; node++) {
         RUN_UNTIL(cluster, metrics(cluster, node)->segment_lost == 1, 8000);
-        assert_non_null(strstr(cluster_status(cluster, node).lost_segment, name));
-        assert_non_null(strstr(cluster->nodes[node].error, name));
-        assert_non_null(strstr(cluster->nodes[node].error, "rukund recover"));
-        cluster->nodes[node].error[0] = '\0';
+        const char *text = cluster_status(cluster, node).lost_segment;
+        assert_non_null(strstr(text, name));
+        assert_non_null(strstr(text, "rukun queue discard-lost t"));
+        assert_int_equal(metrics(cluster, node)->snapshots_adopted, 0);
     }
-    cluster_run(cluster, 10000);
-    assert_false(cluster_has_answer(cluster, call));
-    ask(cluster, 0, RK_OP_LOCK_ACQUIRE, "{\"resource\":\"r\",\"owner\":\"o\"}");
-    for (uint32_t node = 0; node < nodes; node++)
-        assert_string_equal(cluster->nodes[node].error, "");
+    cluster_run(cluster, 500);
+    cluster_check_equal(cluster);
 
     /* An operator restores the file on one node. */
     flip(cluster, nodes - 1, &id);
-    delivery_check(&queue, 0, cluster_answer(cluster, call, 10000));
-    for (uint32_t node = 0; node < nodes; node++)
-        RUN_UNTIL(cluster, cluster_status(cluster, node).lost_segment[0] == '\0', 5000);
+    wait_readable(cluster, nodes);
     backlog_close(&queue, 0);
 }
 
-static void test_a_single_node_reports_a_lost_segment_and_waits(void **state)
+static void test_a_single_node_continues_without_a_lost_page(void **state)
 {
     (void)state;
-    check_lost_segment(1);
+    check_lost_page(1);
 }
 
-static void test_a_cluster_reports_a_lost_segment_and_waits(void **state)
+static void test_a_cluster_continues_without_a_lost_page(void **state)
 {
     (void)state;
-    check_lost_segment(3);
+    check_lost_page(3);
+}
+
+/* The page is valid again when the consume is replayed, which must not change its result.
+ */
+static void test_a_replay_repeats_the_loss(void **state)
+{
+    (void)state;
+    struct queue queue = small_open(1);
+    struct cluster *cluster = queue.cluster;
+    const struct rk_segment_id id = lose_page(&queue, 1);
+    uint64_t call = consume_until_blocked(&queue);
+    while (!cluster_has_answer(cluster, call))
+        cluster_step(cluster);
+    assert_int_equal(cluster_answer(cluster, call, 0)->status, RK_ECORRUPT);
+    cluster_kill(cluster, 0, RK_MEMFS_CRASH_KEEP_ALL);
+    flip(cluster, 0, &id);
+    cluster_start(cluster, 0);
+    cluster_settle(cluster, 5000);
+    cluster_run(cluster, 1000);
+    wait_readable(cluster, 1);
+    backlog_close(&queue, 0);
+}
+
+static void test_a_member_that_is_down_may_have_the_page(void **state)
+{
+    (void)state;
+    struct queue queue = small_open(3);
+    struct cluster *cluster = queue.cluster;
+    (void)lose_page(&queue, 2);
+    cluster_kill(cluster, 2, RK_MEMFS_CRASH_KEEP_ALL);
+    cluster_settle(cluster, 5000);
+    uint64_t call = consume_until_blocked(&queue);
+    cluster_run(cluster, 20000);
+    assert_false(cluster_has_answer(cluster, call));
+    assert_non_null(strstr(cluster_status(cluster, 0).lost_segment, "nodes that are down"));
+    cluster_start(cluster, 2);
+    delivery_check(&queue, 0, cluster_answer(cluster, call, 10000));
+    wait_readable(cluster, 3);
+    backlog_close(&queue, 0);
+}
+
+static void test_pages_are_collected_from_corrupt_copies(void **state)
+{
+    (void)state;
+    char name[RK_BACKLOG_NAME_SIZE], path[RK_FS_PATH_MAX];
+    struct queue queue = small_open(3);
+    struct cluster *cluster = queue.cluster;
+    const struct rk_segment_id id = live_segments(cluster, 0).ids[0];
+    rk_backlog_file_name(name, &id);
+    assert_int_equal(rk_fs_join(path, DIR, name), RK_OK);
+    for (uint32_t node = 0; node < 3; node++) {
+        assert_int_equal(
+            rk_memfs_flip(cluster->nodes[node].disk, path, 100 + node * id.size / 3, 0),
+            RK_OK);
+        restart(cluster, node);
+    }
+    cluster_settle(cluster, 5000);
+    while (queue.consumed < queue.published) {
+        uint64_t call = cluster_call(cluster, 0, RK_OP_QUEUE_CONSUME,
+                                     "{\"topic\":\"t\",\"deadline_ms\":60000}");
+        delivery_check(&queue, 0, cluster_answer(cluster, call, 30000));
+    }
+    for (uint32_t node = 0; node < 3; node++)
+        RUN_UNTIL(cluster, applied(cluster, node) >= applied(cluster, 0), 20000);
+    backlog_close(&queue, 0);
+}
+
+/* Node 2 gets its valid file back after it has denied the page, but before it learns of the
+ * salvage. */
+static void test_a_member_that_missed_a_salvage_adopts_a_snapshot(void **state)
+{
+    (void)state;
+    struct queue queue = small_open(3);
+    struct cluster *cluster = queue.cluster;
+    const struct rk_segment_id id = lose_page(&queue, 3);
+    lead(cluster, 0);
+    uint64_t call = consume_until_blocked(&queue);
+    /* Node 0 stalls, and transfers the group to node 1. */
+    for (int ms = 0; strstr(cluster->nodes[1].warning, "no node has a valid") == NULL;
+         ms++) {
+        assert_true(ms < 20000);
+        cluster_step(cluster);
+    }
+    cluster_kill(cluster, 2, RK_MEMFS_CRASH_KEEP_ALL);
+    assert_int_equal(cluster_answer(cluster, call, 5000)->status, RK_ECORRUPT);
+    flip(cluster, 2, &id);
+    cluster_start(cluster, 2);
+    RUN_UNTIL(cluster, metrics(cluster, 2)->snapshots_adopted == 1, 20000);
+    wait_readable(cluster, 3);
+    backlog_close(&queue, 2);
 }
 
 int main(void)
@@ -192,8 +297,12 @@ int main(void)
         cmocka_unit_test(test_a_stranded_node_adopts_a_snapshot),
         cmocka_unit_test(test_a_stranded_leader_recovers),
         cmocka_unit_test(test_an_adoption_survives_power_cuts),
-        cmocka_unit_test(test_a_single_node_reports_a_lost_segment_and_waits),
-        cmocka_unit_test(test_a_cluster_reports_a_lost_segment_and_waits),
+        cmocka_unit_test(test_a_single_node_continues_without_a_lost_page),
+        cmocka_unit_test(test_a_cluster_continues_without_a_lost_page),
+        cmocka_unit_test(test_a_replay_repeats_the_loss),
+        cmocka_unit_test(test_a_member_that_is_down_may_have_the_page),
+        cmocka_unit_test(test_pages_are_collected_from_corrupt_copies),
+        cmocka_unit_test(test_a_member_that_missed_a_salvage_adopts_a_snapshot),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,40 @@
+#include "rukund/remedy.h"
+
+#include "storage/fs.h"
+
+#include <stdio.h>
+#include <unistd.h>
+
+static bool awaits_restore(const char *data)
+{
+    char path[RK_FS_PATH_MAX];
+    return rk_fs_join(path, data, "backup") == RK_OK && access(path, F_OK) == 0;
+}
+
+/* The membership is in the corrupt data, so the setting `peers` decides. */
+void rk_remedy_log(struct rk_log *log, const struct rk_config *config)
+{
+    char command[RK_FS_PATH_MAX + RK_CONFIG_ERROR_MAX];
+    const char *text;
+    if (awaits_restore(config->data)) {
+        text =
+            "the node's data is corrupt, and its restore is not finished; empty the data "
+            "directory and restore the backup again";
+        (void)snprintf(command, sizeof(command), "rukund restore BACKUP --data %s",
+                       config->data);
+    } else if (config->node_count <= 1) {
+        text = "the node's data is corrupt; if the cluster has other nodes, replace this "
+               "one; otherwise run this command, which saves what is readable and lists "
+               "what is lost, then restore its backup or your own";
+        (void)snprintf(command, sizeof(command),
+                       "rukund recover %s --drop-corrupt --to rukun-recovered.backup",
+                       config->data);
+    } else {
+        text = "the node's data is corrupt, so the node cannot vote; move the data "
+               "directory away, run this command against another node, then start this "
+               "node with an empty directory";
+        (void)snprintf(command, sizeof(command), "rukun cluster replace %s", config->name);
+    }
+    rk_log_event(log, RK_LOG_ERROR, text, RK_LOG_TEXT("data", config->data),
+                 RK_LOG_TEXT("command", command));
+}
