@@ -3938,6 +3938,53 @@ paths:
                 "$ref": "#/components/schemas/queue.return.reply"
         default:
           "$ref": "#/components/responses/Problem"
+  /queue/discard_lost:
+    post:
+      operationId: "queue.discard_lost"
+      summary: "Delete the lost messages of a topic"
+      description: "Deletes the messages that no node can read from disk, and which therefore block the topic with the error `corrupt`. It covers the topic, its dead-letter queue and its outboxes. All other messages stay.\n\nPermission: `queue.discard_lost`. Built-in roles: `admin`, `app`. Recorded in the audit log."
+      tags:
+        - "queue"
+      parameters:
+        -
+          "$ref": "#/components/parameters/Idempotency-Key"
+        -
+          "$ref": "#/components/parameters/Rukun-Deadline-Ms"
+        -
+          "$ref": "#/components/parameters/Rukun-Position"
+        -
+          "$ref": "#/components/parameters/Rukun-Forward"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              "$ref": "#/components/schemas/queue.discard_lost"
+            example:
+              topic: "mail"
+          application/vnd.msgpack:
+            schema:
+              "$ref": "#/components/schemas/queue.discard_lost"
+      responses:
+        "200":
+          description: "Success."
+          headers:
+            Rukun-Position:
+              description: "Read position of this response."
+              schema:
+                type: "string"
+          content:
+            application/json:
+              schema:
+                "$ref": "#/components/schemas/queue.discard_lost.reply"
+              example:
+                ok: true
+                count: 0
+            application/vnd.msgpack:
+              schema:
+                "$ref": "#/components/schemas/queue.discard_lost.reply"
+        default:
+          "$ref": "#/components/responses/Problem"
   /queue/find:
     post:
       operationId: "queue.find"
@@ -12382,6 +12429,63 @@ components:
           description: "One result per ID, in request order. Present if the request had `ids`."
       required:
         - "ok"
+    queue.discard_lost:
+      type: "object"
+      properties:
+        topic:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Name of the topic."
+        client:
+          type: "string"
+          minLength: 1
+          maxLength: 64
+          description: "Client ID. Together with `seq` it forms the request ID: a retry with the same request ID returns the first response and has no further effect."
+        seq:
+          type: "integer"
+          format: "int64"
+          minimum: 1
+          maximum: 9007199254740991
+          description: "Sequence number of the request. The client counts from 1."
+        first_unanswered:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 9007199254740991
+          description: "Lowest `seq` for which the client has not received a response. The cluster discards the idempotency records below it."
+        deadline_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 600000
+          description: "The node gives up this many milliseconds after it receives the request. 0 selects the default. Default: `wait_ms` + 10000."
+        position:
+          type: "string"
+          description: "Read position (a session consistency token) from an earlier response. A read never returns data older than this position."
+        forward:
+          type: "boolean"
+          description: "Whether a follower forwards the request to the leader. If false, it returns `not_leader` with the leader's address."
+          default: true
+      additionalProperties: false
+      required:
+        - "topic"
+    queue.discard_lost.reply:
+      type: "object"
+      properties:
+        ok:
+          type: "boolean"
+          description: "Always true."
+        count:
+          type: "integer"
+          format: "int64"
+          description: "Number of messages deleted."
+        more:
+          type: "boolean"
+          description: "True if the request stopped at its limit of 16,384 messages. Send a new request to delete the rest."
+      required:
+        - "ok"
+        - "count"
     queue.find:
       type: "object"
       properties:

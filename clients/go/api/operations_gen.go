@@ -92,6 +92,7 @@ var Operations = map[string]Operation{
 	"queue.consume":       {Effect: EffectWrite, Route: RouteTopic, RouteFields: []string{"topic", "topics"}, Waits: true},
 	"queue.consumers":     {Effect: EffectLeader, Route: RouteTopic, RouteFields: []string{"topic"}},
 	"queue.delete":        {Effect: EffectWrite, Route: RouteID, RouteFields: []string{"id", "ids"}},
+	"queue.discard_lost":  {Effect: EffectWrite, Route: RouteTopic, RouteFields: []string{"topic"}},
 	"queue.drop":          {Effect: EffectWrite, Route: RouteTopic, RouteFields: []string{"topic"}},
 	"queue.extend":        {Effect: EffectWrite, Route: RouteID, RouteFields: []string{"id", "ids"}},
 	"queue.find":          {Effect: EffectRead, Route: RouteNone},

@@ -1525,6 +1525,34 @@ type QueueDeleteResult struct {
 	Code string `msgpack:"code,omitempty"`
 }
 
+// QueueDiscardLostRequest is the request of `queue.discard_lost`.
+//
+// Deletes the messages that no node can read from disk, and which therefore block the topic with
+// the error `corrupt`. It covers the topic, its dead-letter queue and its outboxes. All other
+// messages stay.
+//
+// Permission: `queue.discard_lost`. Built-in roles: `admin`, `app`. Recorded in the audit log.
+type QueueDiscardLostRequest struct {
+	// Name of the topic.
+	Topic string `msgpack:"topic"`
+}
+
+// Method returns "queue.discard_lost".
+func (QueueDiscardLostRequest) Method() string { return "queue.discard_lost" }
+
+// QueueDiscardLostResponse is the response of `queue.discard_lost`.
+type QueueDiscardLostResponse struct {
+	// Always true.
+	OK bool `msgpack:"ok"`
+	// Number of messages deleted.
+	Count int64 `msgpack:"count"`
+	// True if the request stopped at its limit of 16,384 messages. Send a new request to delete the
+	// rest.
+	More bool `msgpack:"more,omitempty"`
+	// Read position (a session consistency token). The client tracks it for you.
+	Position string `msgpack:"position,omitempty"`
+}
+
 // QueueDropRequest is the request of `queue.drop`.
 //
 // Deletes a topic with its messages, dead-letter queue, job history and settings, and discards the

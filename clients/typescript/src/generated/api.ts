@@ -1617,6 +1617,35 @@ export interface QueueDeleteResult {
 }
 
 /**
+ * The request of `queue.discard_lost`.
+ *
+ * Deletes the messages that no node can read from disk, and which therefore block the topic with
+ * the error `corrupt`. It covers the topic, its dead-letter queue and its outboxes. All other
+ * messages stay.
+ *
+ * Permission: `queue.discard_lost`. Built-in roles: `admin`, `app`. Recorded in the audit log.
+ */
+export interface QueueDiscardLostRequest {
+  /** Name of the topic. */
+  topic: string;
+}
+
+/** The response of `queue.discard_lost`. */
+export interface QueueDiscardLostResponse {
+  /** Always true. */
+  ok: boolean;
+  /** Number of messages deleted. */
+  count: number;
+  /**
+   * True if the request stopped at its limit of 16,384 messages. Send a new request to delete the
+   * rest.
+   */
+  more?: boolean;
+  /** Read position (a session consistency token). The client tracks it for you. */
+  position?: string;
+}
+
+/**
  * The request of `queue.drop`.
  *
  * Deletes a topic with its messages, dead-letter queue, job history and settings, and discards the
@@ -3502,6 +3531,7 @@ export interface Operations {
   "queue.consume": { request: QueueConsumeRequest; response: QueueConsumeResponse };
   "queue.consumers": { request: QueueConsumersRequest; response: QueueConsumersResponse };
   "queue.delete": { request: QueueDeleteRequest; response: QueueDeleteResponse };
+  "queue.discard_lost": { request: QueueDiscardLostRequest; response: QueueDiscardLostResponse };
   "queue.drop": { request: QueueDropRequest; response: QueueDropResponse };
   "queue.extend": { request: QueueExtendRequest; response: QueueExtendResponse };
   "queue.find": { request: QueueFindRequest; response: QueueFindResponse };
@@ -3685,6 +3715,9 @@ export const operations: Readonly<Record<Method, OperationInfo>> = {
   },
   "queue.delete": {
     effect: "write", isWrite: true, route: "id", routeFields: ["id", "ids"], waits: false,
+  },
+  "queue.discard_lost": {
+    effect: "write", isWrite: true, route: "topic", routeFields: ["topic"], waits: false,
   },
   "queue.drop": {
     effect: "write", isWrite: true, route: "topic", routeFields: ["topic"], waits: false,
