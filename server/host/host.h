@@ -297,8 +297,9 @@ struct rk_host_node_status {
     const char *name;
     uint64_t number;
     const char *http, *rpc, *peer;
-    bool is_up;      /* heard within an election timeout */
-    bool is_damaged; /* its data failed a checksum: it neither votes nor leads */
+    const char *health; /* "ok", or the name of its problem; see node/health.h */
+    bool is_up;         /* messages pass in both directions between it and this node */
+    bool is_damaged;    /* its data failed a checksum: it neither votes nor leads */
     enum rk_host_level levels[RK_ROOM_COUNT]; /* as it last said */
     uint64_t figures[RK_FIGURE_COUNT];        /* likewise */
     /* Likewise: growth is refused with less free disk, and near so much memory; 0: not
@@ -352,6 +353,14 @@ struct rk_host_status {
     const char *lost_segment;
 };
 void rk_host_status(struct rk_host *host, struct rk_host_status *out);
+enum { RK_HOST_PROBLEM_SIZE = 256 };
+/* Describes the health of rk_host_status.nodes[at] in a sentence; "" if it is "ok". */
+void rk_host_node_problem(char out[RK_HOST_PROBLEM_SIZE], const struct rk_host *host,
+                          uint32_t at);
+/* Whether every group keeps a majority if that node stops now. If not, `why` receives the
+ * reason and a remedy. */
+bool rk_host_can_stop(const struct rk_host *host, uint32_t at,
+                      char why[RK_HOST_PROBLEM_SIZE]);
 /* Raised when the nodes to be connected with, or their addresses, change; see
  * rk_host_status.nodes. */
 uint64_t rk_host_members_version(const struct rk_host *host);

@@ -301,6 +301,14 @@ static bool is_being_replaced(const struct rk_member_table *table, struct rk_sli
     return false;
 }
 
+/* The table does not show which nodes run. From RK_RECOVERY_VERSION on, every leader checks
+ * the command before it enters the log. */
+static bool checks_majority(const struct rk_machine *machine)
+{
+    return machine->version >= 6 &&
+           (machine->version < RK_RECOVERY_VERSION || RK_MUTANT(majority_by_table));
+}
+
 /* A replaced node stops voting at once, and only a majority of the old voters can take it
  * out of the groups. A node that is being removed may still be one of them. */
 static bool keeps_majority(struct rk_member_table *table, const struct rk_member_row *old)
@@ -334,7 +342,7 @@ static enum rk_status apply_replace(struct rk_machine *machine, struct rk_apply 
         if (table.count == RK_MEMBERS_ROWS_MAX)
             return rk_refuse(apply->reply, RK_ELIMIT, NULL,
                              "too many nodes leave at the same time");
-        if (machine->version >= 6 && !keeps_majority(&table, old))
+        if (checks_majority(machine) && !keeps_majority(&table, old))
             return rk_refuse(apply->reply, RK_EINVAL, "name",
                              "the other voters are no majority without this node; finish "
                              "other replacements or add a node first");

@@ -94,6 +94,13 @@ static void transfer(void *context, struct rk_call *call, const struct rk_reques
     rk_node_transfer(host->node, call, request);
 }
 
+static bool approve_change(void *context, struct rk_call *call,
+                           const struct rk_request *request)
+{
+    const struct rk_host *host = context;
+    return rk_node_approve_change(host->node, call, request);
+}
+
 static bool may_campaign(void *context, struct rk_group *group)
 {
     const struct rk_host *host = context;
@@ -133,6 +140,7 @@ const struct rk_shard_outside rk_host_shard_outside = {
     .forget = forget,
     .part_answered = part_answered,
     .transfer = transfer,
+    .approve_change = approve_change,
     .may_campaign = may_campaign,
     .has_contact = has_contact,
     .median_lead = median_lead,

@@ -70,7 +70,8 @@ static void nodes_fill(struct rk_host *host, struct rk_host_status *out)
             .http = member->http,
             .rpc = member->rpc,
             .peer = member->peer,
-            .is_up = rk_member_is_up(host->node, member),
+            .is_up = rk_health_are_linked(host->node, rk_node_self(host->node), member),
+            .health = rk_health_name(rk_health_of(host->node, member)),
             .is_damaged = member->is_damaged,
             .levels = {(enum rk_host_level)member->levels[RK_ROOM_DISK],
                        (enum rk_host_level)member->levels[RK_ROOM_MEMORY]},
@@ -139,6 +140,22 @@ void rk_host_status(struct rk_host *host, struct rk_host_status *out)
         group_status(host, rk_shard_group(host->shard, id), &groups[id]);
     out->groups = groups;
     out->group_count = loop->group_count + 1;
+}
+
+void rk_host_node_problem(char out[RK_HOST_PROBLEM_SIZE], const struct rk_host *host,
+                          uint32_t at)
+{
+    _Static_assert((int)RK_HOST_PROBLEM_SIZE == (int)RK_HOST_WHY_SIZE, "the same buffer");
+    const struct rk_member *member = rk_node_member(host->node, at);
+    enum rk_health health = rk_health_of(host->node, member);
+    out[0] = '\0';
+    if (health != RK_HEALTH_OK) rk_health_print(out, host->node, member, health, false);
+}
+
+bool rk_host_can_stop(const struct rk_host *host, uint32_t at,
+                      char why[RK_HOST_PROBLEM_SIZE])
+{
+    return rk_node_can_stop(host->node, rk_node_member(host->node, at), why);
 }
 
 /* --- groups -------------------------------------------------------------------------- */

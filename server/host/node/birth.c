@@ -326,6 +326,7 @@ static void probe_receive(struct rk_node *node, struct rk_member *from, uint64_t
         return;
     }
     if (RK_MUTANT(empty_disk_votes) && from->number != 0) disk_rebind(node, from, disk);
+    if (from->disk != 0 && from->disk != disk) from->health.empty_ms = rk_loop_now(loop);
     if (!names_agree(wish, node->cluster_name))
         snprintf(text, sizeof(text),
                  "the cluster is named %s, not %s; check the cluster setting",
@@ -456,6 +457,7 @@ void rk_node_about_send(struct rk_node *node, struct rk_member *to)
     rk_placement_encode(node, out);
     rk_node_lags_encode(node, out);
     rk_buf_varint(out, node->self->stalled_groups);
+    rk_health_encode(node, out);
     rk_node_section_end(node, to, RK_LINK_CONTROL);
 }
 
@@ -487,6 +489,7 @@ void rk_node_about_receive(struct rk_node *node, struct rk_member *from,
     rk_placement_receive(node, from, &in);
     rk_node_lags_receive(node, &in);
     from->stalled_groups = rk_reader_left(&in) > 0 ? rk_read_varint(&in) : 0;
+    rk_health_receive(node, from, &in);
     /* It may not know the very leader whose entries would tell it. */
     if (table_version < node->table_version) rk_node_table_send(node, from);
     if (strcmp(before, from->peer) != 0) node->members_version++;

@@ -6,6 +6,7 @@
 
 #include "base/list.h"
 #include "host/loop/loop.h"
+#include "host/node/health.h"
 #include "host/node/placement.h"
 
 enum { RK_HOST_ADDRESS_MAX = 256 };
@@ -98,6 +99,7 @@ struct rk_member {
     uint64_t bounds[RK_ROOM_COUNT];
     uint64_t figures[RK_FIGURE_COUNT]; /* likewise */
     struct rk_placement_report placement;
+    struct rk_member_health health;
     uint64_t
         stalled_groups; /* bit id - 1: that data group waits for its disk, as it says */
     uint64_t lag, lag_until_ms; /* as a leader reported it, and when that expires */

@@ -77,6 +77,7 @@ static void renumber(struct rk_node *node, struct rk_member *member, uint64_t nu
     member->probe_ms = 0;
     member->is_damaged = false;
     member->lag_until_ms = 0;
+    member->health = (struct rk_member_health){0};
     if (member != node->self) member->placement = (struct rk_placement_report){0};
     memset(member->levels, 0, sizeof(member->levels));
 }

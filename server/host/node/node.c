@@ -77,6 +77,7 @@ void rk_node_beat(struct rk_node *node)
     rk_node_disk_check(node);
     rk_node_stalls_check(node);
     rk_node_shortage_beat(node);
+    rk_health_beat(node);
     rk_node_reconcile(node);
     rk_placement_beat(node);
     for (uint32_t id = 0; id <= loop->group_count; id++)

@@ -126,6 +126,8 @@ void rk_node_part_answered(struct rk_node *node, struct rk_call *call,
                            const struct rk_reply *reply);
 void rk_node_transfer(struct rk_node *node, struct rk_call *call,
                       const struct rk_request *request);
+bool rk_node_approve_change(struct rk_node *node, struct rk_call *call,
+                            const struct rk_request *request);
 bool rk_node_may_campaign(struct rk_node *node, struct rk_group *group);
 bool rk_node_has_contact(const struct rk_node *node, const struct rk_group *group);
 bool rk_node_median_lead(const struct rk_node *node, int64_t *out);
@@ -139,6 +141,9 @@ struct rk_member *rk_node_self(const struct rk_node *node);
 struct rk_member *rk_node_member_by_number(const struct rk_node *node, uint64_t number);
 struct rk_member *rk_node_leader(const struct rk_node *node, const struct rk_group *group);
 bool rk_member_is_up(const struct rk_node *node, const struct rk_member *member);
+/* See rk_host_can_stop. */
+bool rk_node_can_stop(const struct rk_node *node, const struct rk_member *member,
+                      char why[RK_HOST_WHY_SIZE]);
 /* In log entries; UINT64_MAX: unknown. */
 uint64_t rk_member_lag(const struct rk_node *node, const struct rk_member *member);
 const char *rk_member_role(const struct rk_node *node, const struct rk_member *member);

@@ -9,7 +9,8 @@
  * transfers; clocks.c whose clock is right; departure.c calls at a node that is being
  * removed; pressure.c bounds of memory and disk; shortage.c members that fall behind alone;
  * version.c the machine version; readiness.c when the node accepts every operation;
- * sighting.c other clusters that claim this node. */
+ * sighting.c other clusters that claim this node; health.c round trips; majority.c whether
+ * a group can do without a member; changes.c the approval of membership commands. */
 #ifndef RK_HOST_NODE_INTERNAL_H
 #define RK_HOST_NODE_INTERNAL_H
 
@@ -38,6 +39,9 @@ struct rk_node_group {
     struct rk_group *of; /* the shard's; NULL until it is open */
     uint32_t id;
     struct rk_conf_proof proof;
+    struct rk_group_health health;
+    /* The probe entry for the next change of voters (0: none), and its boot time. */
+    uint64_t probe_index, probe_ms;
     struct rk_list moving;   /* struct rk_call: cluster.transfer */
     uint64_t hold_ms;        /* boot time until which balance leaves it alone */
     uint64_t transfer_ms;    /* boot time of the last transfer begun here */
@@ -163,6 +167,12 @@ uint64_t rk_node_pace_due_ms(const struct rk_node *node, const struct rk_member 
                              const struct rk_member_link *link);
 
 /* reconcile.c */
+bool rk_members_have(const struct rk_raft_members *members, uint64_t number);
+bool rk_conf_has_voter(const struct rk_raft_conf_state *conf, uint64_t number);
+/* The number under which a replaced node of the row's name still votes; 0: none. */
+uint64_t rk_node_predecessor(const struct rk_node_group *group,
+                             const struct rk_member_table *table,
+                             const struct rk_member_row *row);
 /* Whether the node with this number is a voter or learner of the group. */
 bool rk_node_group_knows(const struct rk_node_group *group, uint64_t number);
 void rk_node_reconcile(struct rk_node *node); /* at each heartbeat */

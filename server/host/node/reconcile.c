@@ -1,3 +1,4 @@
+#include "host/node/majority.h"
 #include "host/node/node_internal.h"
 
 #include "base/mutant.h"
@@ -11,18 +12,24 @@
 
 enum { CATCH_UP_ENTRIES = 1024, PROPOSE_AGAIN_MS = 1000 };
 
-static bool is_in(const struct rk_raft_members *members, uint64_t number)
+bool rk_members_have(const struct rk_raft_members *members, uint64_t number)
 {
     for (uint32_t i = 0; i < members->count; i++)
         if (members->ids[i] == number) return true;
     return false;
 }
 
+bool rk_conf_has_voter(const struct rk_raft_conf_state *conf, uint64_t number)
+{
+    return rk_members_have(&conf->voters, number) ||
+           rk_members_have(&conf->voters_outgoing, number);
+}
+
 bool rk_node_group_knows(const struct rk_node_group *group, uint64_t number)
 {
     const struct rk_raft_conf_state *conf = rk_group_conf(group->of);
-    return is_in(&conf->voters, number) || is_in(&conf->voters_outgoing, number) ||
-           is_in(&conf->learners, number) || is_in(&conf->learners_next, number);
+    return rk_conf_has_voter(conf, number) || rk_members_have(&conf->learners, number) ||
+           rk_members_have(&conf->learners_next, number);
 }
 
 static bool is_leaving(struct rk_member_table *table, uint64_t number)
@@ -51,43 +58,60 @@ static void change_add(struct rk_raft_conf_change *change, enum rk_raft_conf_op 
     change->changes[change->count++] = (struct rk_raft_conf_single){op, number};
 }
 
-/* After the change a majority of the voters is up: a change that would stop the group
- * waits. */
-static bool is_safe(const struct rk_node_group *group, const struct rk_raft_status *status,
-                    const struct rk_raft_conf_change *change)
+/* A step that would stop the group waits. confirmed: see struct rk_majority. */
+static bool is_safe(const struct rk_node_group *group, struct rk_member_table *table,
+                    const struct rk_raft_conf_change *change,
+                    const struct rk_numbers *confirmed)
 {
-    const struct rk_node *node = group->node;
+    struct rk_majority check = {
+        .group = group, .table = table, .confirmed = confirmed, .is_repair = true};
     struct rk_raft_members voters = rk_group_conf(group->of)->voters;
-    uint32_t up = 0;
     for (uint32_t i = 0; i < change->count; i++) {
         uint64_t number = change->changes[i].id;
-        if (change->changes[i].op == RK_RAFT_ADD_VOTER && !is_in(&voters, number))
+        const struct rk_member *member = rk_node_member_by_number(group->node, number);
+        if (change->changes[i].op == RK_RAFT_ADD_VOTER) {
+            if (!rk_majority_counts(&check, number)) return false;
             voters.ids[voters.count++] = number;
-        if (change->changes[i].op != RK_RAFT_REMOVE) continue;
-        for (uint32_t at = 0; at < voters.count; at++)
-            if (voters.ids[at] == number) voters.ids[at] = voters.ids[--voters.count];
+            continue;
+        }
+        for (uint32_t at = 0; at < voters.count; at++) {
+            if (voters.ids[at] != number) continue;
+            voters.ids[at] = voters.ids[--voters.count];
+            if (member != NULL && !rk_majority_is_without(group, member))
+                check.is_repair = false;
+        }
     }
-    for (uint32_t i = 0; i < voters.count; i++) {
-        const struct rk_member *member = rk_node_member_by_number(node, voters.ids[i]);
-        if (member == NULL) continue;
-        /* A link that fell says sooner than silence that a node is gone. */
-        up += member == node->self ||
-              (rk_member_is_up(node, member) && member->links[RK_LINK_BULK].is_up &&
-               is_caught_up(status, member->number));
-    }
-    return up > voters.count / 2;
+    return rk_majority_holds(&check, &voters, NULL);
 }
 
-/* The number under which a node of that name votes here and leaves; 0: none. */
-static uint64_t predecessor(const struct rk_node_group *group,
-                            const struct rk_member_table *table,
-                            const struct rk_member_row *row)
+/* A member that has just failed still looks healthy, so each change of voters first waits
+ * for a probe entry of its own. */
+static bool is_confirmed(struct rk_node_group *group, struct rk_member_table *table,
+                         const struct rk_raft_conf_change *change)
+{
+    uint64_t now = rk_loop_now(group->loop);
+    if (change->changes[0].op != RK_RAFT_ADD_VOTER &&
+        !rk_members_have(&rk_group_conf(group->of)->voters, change->changes[0].id))
+        return true;
+    if (group->probe_index == 0 || group->probe_ms < rk_group_changed_ms(group->of) ||
+        now - group->probe_ms > rk_health_window_ms(group->node)) {
+        group->probe_index = rk_majority_probe(group);
+        group->probe_ms = now;
+        return false;
+    }
+    const struct rk_numbers confirmed = rk_health_holders(group, group->probe_index);
+    return is_safe(group, table, change, &confirmed);
+}
+
+uint64_t rk_node_predecessor(const struct rk_node_group *group,
+                             const struct rk_member_table *table,
+                             const struct rk_member_row *row)
 {
     for (uint32_t i = 0; i < table->count; i++) {
         const struct rk_member_row *old = &table->rows[i];
         if (old->wish == RK_MEMBER_LEAVING && rk_slice_is_equal(old->name, row->name) &&
             old->number != group->loop->number &&
-            is_in(&rk_group_conf(group->of)->voters, old->number))
+            rk_members_have(&rk_group_conf(group->of)->voters, old->number))
             return old->number;
     }
     return 0;
@@ -100,7 +124,7 @@ static bool wish_promote(const struct rk_node_group *group, struct rk_member_tab
     for (uint32_t i = 0; i < table->count; i++) {
         const struct rk_member_row *row = &table->rows[i];
         if (row->wish != RK_MEMBER_VOTER ||
-            !is_in(&rk_group_conf(group->of)->learners, row->number) ||
+            !rk_members_have(&rk_group_conf(group->of)->learners, row->number) ||
             !is_caught_up(status, row->number))
             continue;
         /* As a voter, it would limit the cluster's writes. */
@@ -108,10 +132,10 @@ static bool wish_promote(const struct rk_node_group *group, struct rk_member_tab
         if (member != NULL && rk_member_is_fuller(group->node, member)) continue;
         change->count = 0;
         change_add(change, RK_RAFT_ADD_VOTER, row->number);
-        uint64_t old = predecessor(group, table, row);
+        uint64_t old = rk_node_predecessor(group, table, row);
         /* In one step, so that a replacement never costs a vote. */
         if (old != 0) change_add(change, RK_RAFT_REMOVE, old);
-        if (is_safe(group, status, change)) return true;
+        if (is_safe(group, table, change, NULL)) return true;
     }
     return false;
 }
@@ -194,12 +218,11 @@ static bool has_successor(const struct rk_node_group *group, struct rk_member_ta
     const struct rk_member_row *next =
         row == NULL ? NULL : rk_member_table_find(table, row->name);
     return next != NULL && next->wish == RK_MEMBER_VOTER &&
-           is_in(&rk_group_conf(group->of)->voters, number) &&
-           !is_in(&rk_group_conf(group->of)->voters, next->number);
+           rk_members_have(&rk_group_conf(group->of)->voters, number) &&
+           !rk_members_have(&rk_group_conf(group->of)->voters, next->number);
 }
 
 static bool wish_remove(const struct rk_node_group *group, struct rk_member_table *table,
-                        const struct rk_raft_status *status,
                         const struct rk_raft_members *members,
                         struct rk_raft_conf_change *change)
 {
@@ -210,7 +233,7 @@ static bool wish_remove(const struct rk_node_group *group, struct rk_member_tabl
             continue;
         change->count = 0;
         change_add(change, RK_RAFT_REMOVE, number);
-        if (is_safe(group, status, change)) return true;
+        if (is_safe(group, table, change, NULL)) return true;
     }
     return false;
 }
@@ -251,10 +274,14 @@ static void group_reconcile(struct rk_node_group *group, struct rk_member_table 
     if (is_table_outdated(node)) return;
     if (!wish_promote(group, table, &status, &change) &&
         !wish_learn(group, table, &change) &&
-        !wish_remove(group, table, &status, &conf->learners, &change) &&
-        !wish_remove(group, table, &status, &conf->voters, &change))
+        !wish_remove(group, table, &conf->learners, &change) &&
+        !wish_remove(group, table, &conf->voters, &change)) {
+        group->probe_index = 0;
         return;
+    }
+    if (!is_confirmed(group, table, &change)) return;
     enum rk_status result = rk_raft_propose_conf(raft, &change, NULL);
+    if (result == RK_OK) group->probe_index = 0;
     if (result == RK_OK)
         rk_loop_log(loop, RK_LOG_INFO, "group %u: proposing to %s node number %" PRIu64,
                     group->id,
@@ -384,7 +411,8 @@ const char *rk_member_role(const struct rk_node *node, const struct rk_member *m
     if (member->wish == RK_MEMBER_LEAVING) return "leaving";
     for (uint32_t id = 0; id <= loop->group_count; id++) {
         const struct rk_node_group *group = &node->groups[id];
-        if (!is_in(&rk_group_conf(group->of)->voters, member->number)) is_voter = false;
+        if (!rk_members_have(&rk_group_conf(group->of)->voters, member->number))
+            is_voter = false;
         if (!rk_node_group_knows(group, member->number)) is_learner = false;
     }
     return is_voter ? "voter" : is_learner ? "learner" : "joining";
@@ -399,7 +427,8 @@ static bool group_is_reconciled(const struct rk_node_group *group,
     for (uint32_t i = 0; i < table->count; i++) {
         const struct rk_member_row *row = &table->rows[i];
         bool is_voter = row->wish == RK_MEMBER_VOTER;
-        if (!is_in(is_voter ? &conf->voters : &conf->learners, row->number)) return false;
+        if (!rk_members_have(is_voter ? &conf->voters : &conf->learners, row->number))
+            return false;
         voters += is_voter;
         learners += !is_voter;
     }

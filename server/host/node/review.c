@@ -102,6 +102,7 @@ void rk_node_review(struct rk_node *node)
         review_taken(node, node->members[i], node->loop->calls_step);
     }
     rk_node_relay_step(node);
+    rk_health_check(node);
 }
 
 bool rk_node_has_review(const struct rk_node *node)

@@ -62,7 +62,9 @@ struct rk_call {
     uint64_t led_ms;      /* boot time at which the leader began to confirm it */
     uint64_t seq;
     uint64_t first_unanswered;
-    uint64_t min_index;  /* reads: the answer needs this index applied */
+    /* Reads: the answer needs this index applied. Membership commands: their probe entry.
+     */
+    uint64_t min_index;
     uint64_t want_index; /* reads: of the caller's position; 0: none */
     uint64_t
         log_index;  /* writes: what was in the log when it was to be refused; 0: not yet */

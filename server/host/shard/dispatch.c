@@ -95,6 +95,29 @@ static bool admit(struct rk_call *call)
     return false;
 }
 
+static bool is_membership_change(const struct rk_call *call)
+{
+    return call->op >= RK_OP_CLUSTER_ADD && call->op <= RK_OP_CLUSTER_REPLACE;
+}
+
+/* Each command is checked against the result of all earlier ones. A retry of a command that
+ * is in the log gets its stored response without another check. */
+static void change_members(struct rk_call *call, const struct rk_request *request)
+{
+    struct rk_group *group = call->group;
+    const struct rk_shard_outside *outside = &group->shard->outside;
+    call->retry_ms = rk_loop_now(group->loop) + group->loop->tick_ms;
+    if (rk_machine_index(group->machine) < group->change_index &&
+        !RK_MUTANT(changes_overlap))
+        return;
+    if (!rk_call_is_repeated(call, group->machine) &&
+        !outside->approve_change(outside->context, call, request))
+        return;
+    rk_call_propose(call);
+    rk_group_propose(group);
+    group->change_index = rk_raft_last_index(group->raft);
+}
+
 static void lead(struct rk_call *call)
 {
     struct rk_group *group = call->group;
@@ -128,7 +151,8 @@ static void lead(struct rk_call *call)
         return;
     }
     if (rk_call_awaits_locks(call) || !admit(call)) return;
-    if (call->op != RK_OP_QUEUE_CONSUME && call->op != RK_OP_CLUSTER_TRANSFER) {
+    if (call->op != RK_OP_QUEUE_CONSUME && call->op != RK_OP_CLUSTER_TRANSFER &&
+        !is_membership_change(call)) {
         rk_call_propose(call);
         return;
     }
@@ -138,6 +162,8 @@ static void lead(struct rk_call *call)
         rk_call_fail(call, status, "internal error: cannot decode the pending request");
     else if (call->op == RK_OP_QUEUE_CONSUME)
         rk_call_consume(call, &request);
+    else if (is_membership_change(call))
+        change_members(call, &request);
     else
         outside->transfer(outside->context, call, &request);
 }
@@ -244,7 +270,7 @@ void rk_group_calls_unlead(struct rk_group *group)
     rk_buf_reset(&group->own);
     group->spills.count = 0;
     group->spills.convert_index = group->eviction_index = 0;
-    group->compaction.index = 0;
+    group->compaction.index = group->change_index = 0;
     rk_list_splice_back(&group->unled, &group->proposed);
     rk_list_splice_back(&group->unled_parked, &group->parked);
     rk_list_splice_back(&group->unled_reads, &group->reads_paged);

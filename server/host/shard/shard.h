@@ -88,6 +88,10 @@ struct rk_shard_outside {
                           const struct rk_reply *reply);
     /* cluster.transfer has reached the leader. */
     void (*transfer)(void *context, struct rk_call *call, const struct rk_request *request);
+    /* A membership command has reached the leader of group 0. False: it must be offered
+     * again later, or it has been failed and freed. */
+    bool (*approve_change)(void *context, struct rk_call *call,
+                           const struct rk_request *request);
 
     /* Questions. */
     bool (*may_campaign)(void *context, struct rk_group *group); /* soon after the start */

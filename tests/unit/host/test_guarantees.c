@@ -458,10 +458,9 @@ static void test_open_calls_leave_a_removed_node(void **state)
 static void test_a_node_serves_while_its_removal_waits(void **state)
 {
     (void)state;
-    cluster_kill(cluster, 0, RK_MEMFS_CRASH_LOSE_ALL);
-    cluster_run(cluster, 2000);
     succeed(start(1, RK_OP_CLUSTER_REMOVE, "{\"name\":\"n3\"}"));
-    cluster_run(cluster, 3000);
+    cluster_kill(cluster, 0, RK_MEMFS_CRASH_LOSE_ALL);
+    cluster_run(cluster, 5000);
     succeed(start(2, RK_OP_CACHE_DELETE, "{" KEYS "}"));
     succeed(start(2, RK_OP_LOCK_ACQUIRE, LOCK));
 }

@@ -128,8 +128,8 @@ static void test_the_order_of_leaving(void **state)
     load_close(&load);
 }
 
-/* As before, but at the moment when the other one died: silence does not tell yet. */
-static void test_a_change_waits_when_a_link_fell(void **state)
+/* A node falls silent right after the command, and its links stay up. */
+static void test_a_change_waits_when_a_node_falls_silent(void **state)
 {
     struct load load;
     (void)state;
@@ -138,16 +138,17 @@ static void test_a_change_waits_when_a_link_fell(void **state)
     uint32_t dead = (leader + 1) % 3, leaves = (leader + 2) % 3;
     char text[64];
     snprintf(text, sizeof(text), "{\"name\":\"n%u\"}", leaves + 1);
-    cluster_kill(load.cluster, dead, RK_MEMFS_CRASH_KEEP_ALL);
-    load_forget(&load);
     load_ask(&load, leader, RK_OP_CLUSTER_REMOVE, text);
+    for (uint32_t i = 0; i < 3; i++)
+        load.cluster->cut[dead][i] = load.cluster->cut[i][dead] = true;
     load_run(&load, 5000);
+    load_forget(&load);
     for (uint32_t group = 0; group <= 3; group++)
         assert_int_equal(cluster_status(load.cluster, leader).groups[group].voter_count, 3);
     uint32_t done = load.done;
     load_run(&load, 1000);
     assert_true(load.done > done + 50);
-    cluster_start(load.cluster, dead);
+    memset(load.cluster->cut, 0, sizeof(load.cluster->cut));
     load_wait_members(&load, leader, 2);
     load_drop(&load, leaves);
     load_close(&load);
@@ -169,14 +170,13 @@ static void test_a_change_waits_for_one_that_is_behind(void **state)
     uint32_t late = (leader + 1) % 3, leaves = (leader + 2) % 3;
     char text[64];
     snprintf(text, sizeof(text), "{\"name\":\"n%u\"}", leaves + 1);
+    load_ask(&load, leader, RK_OP_CLUSTER_REMOVE, text);
     cluster_kill(load.cluster, late, RK_MEMFS_CRASH_KEEP_ALL);
     load_forget(&load);
     load_run(&load, 6000);
     load.cluster->spoil = lose_snapshots;
     cluster_start(load.cluster, late);
-    load_run(&load, 1000);
-    load_ask(&load, leader, RK_OP_CLUSTER_REMOVE, text);
-    load_run(&load, 3000);
+    load_run(&load, 4000);
     for (uint32_t group = 1; group <= 3; group++)
         assert_int_equal(cluster_status(load.cluster, leader).groups[group].voter_count, 3);
     uint32_t done = load.done;
@@ -248,12 +248,13 @@ static void test_who_knows_nothing_lets_nobody_go(void **state)
     load_ask(&load, 1, RK_OP_CLUSTER_PROMOTE, "{\"name\":\"n5\"}");
     wait_counts(&load, 1, 0, 4, 0);
     wait_counts(&load, 1, 1, 3, 1);
-    load_ask(&load, 1, RK_OP_CLUSTER_TRANSFER, "{\"group\":0,\"to\":\"n5\"}");
-    assert_int_equal(cluster_leader(load.cluster, 0), 4);
+    load_ask(&load, 1, RK_OP_CLUSTER_TRANSFER, "{\"group\":0,\"to\":\"n2\"}");
+    load_ask(&load, 1, RK_OP_CLUSTER_REMOVE, "{\"name\":\"n4\"}");
     /* Without n3 group 1 can not do without n4. */
     cluster_kill(load.cluster, 2, RK_MEMFS_CRASH_KEEP_ALL);
     load_forget(&load);
-    load_ask(&load, 1, RK_OP_CLUSTER_REMOVE, "{\"name\":\"n4\"}");
+    load_ask(&load, 1, RK_OP_CLUSTER_TRANSFER, "{\"group\":0,\"to\":\"n5\"}");
+    assert_int_equal(cluster_leader(load.cluster, 0), 4);
     load_run(&load, 6000);
     assert_string_equal(cluster_status(load.cluster, 3).state, "running");
     wait_counts(&load, 1, 1, 3, 1);
@@ -316,7 +317,7 @@ int main(void)
         cmocka_unit_test(test_one_that_is_behind_gets_no_vote),
         cmocka_unit_test(test_a_replacement_costs_no_vote),
         cmocka_unit_test(test_the_order_of_leaving),
-        cmocka_unit_test(test_a_change_waits_when_a_link_fell),
+        cmocka_unit_test(test_a_change_waits_when_a_node_falls_silent),
         cmocka_unit_test(test_a_change_waits_for_one_that_is_behind),
         cmocka_unit_test(test_who_knows_nothing_lets_nobody_go),
         cmocka_unit_test(test_an_offer_to_a_former_disk),

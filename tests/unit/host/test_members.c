@@ -288,16 +288,16 @@ static void test_what_can_not_be(void **state)
     load_close(&load);
 }
 
-/* Removing n2 while n3 is down would leave n1 without a majority: it waits. */
+/* n3 dies after the command. Removing n2 would leave n1 without a majority, so it waits. */
 static void test_a_change_that_would_stop_a_group_waits(void **state)
 {
     struct load load;
     (void)state;
     load_open(&load, 3, 0);
+    load_ask(&load, 0, RK_OP_CLUSTER_REMOVE, "{\"name\":\"n2\"}");
     cluster_kill(load.cluster, 2, RK_MEMFS_CRASH_KEEP_ALL);
     load_forget(&load);
     cluster_settle(load.cluster, 5000);
-    load_ask(&load, 0, RK_OP_CLUSTER_REMOVE, "{\"name\":\"n2\"}");
     load_run(&load, 3000);
     struct rk_host_status status = cluster_status(load.cluster, 0);
     assert_string_equal(cluster_node(&status, "n2")->role, "leaving");
