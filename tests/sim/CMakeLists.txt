@@ -1,6 +1,6 @@
 # The simulator is a plain program: a seed is given on its command line, docs/internals/testing.md.
 add_executable(sim main.c run.c world.c net.c messages.c disk.c faults.c raft_check.c matching.c
-    bounds.c ballots.c members.c operator.c client.c locks.c queues.c caches.c probes.c soak.c
+    bounds.c ballots.c members.c operator.c mistakes.c client.c locks.c queues.c caches.c probes.c soak.c
     programs.c streams.c broker.c fan_out.c schedules.c placement.c config.c backlog.c
     segments.c segment_faults.c situations.c overload/admin.c overload/checks.c overload/client.c
     overload/draw.c overload/light.c overload/meter.c overload/plan.c overload/run.c
@@ -13,9 +13,11 @@ if(RK_TESTS)
     # Under sanitizers a seed takes about ten times as long: fewer, and others.
     set(seeds 1-250)
     set(overload_seeds 1-7)
+    set(member_seeds 1-20)
     if(RK_SANITIZE OR RK_FUZZ)
         set(seeds 601-615)
         set(overload_seeds 8-8)
+        set(member_seeds 21-22)
     endif()
     add_test(NAME sim COMMAND sim --seeds ${seeds})
     add_test(NAME sim_replay COMMAND sim --seeds 1-10 --repeat)
@@ -36,6 +38,9 @@ if(RK_TESTS)
     rk_long_seeds(sim_soak_long sim 1 1 --days 21)
     rk_long_seeds(sim_long sim 1001 3000)
     set_tests_properties(sim sim_replay sim_soak PROPERTIES LABELS sim TIMEOUT 900)
+    add_test(NAME sim_members COMMAND sim --members --seeds ${member_seeds})
+    rk_long_seeds(sim_members_long sim 1001 500 --members)
+    set_tests_properties(sim_members PROPERTIES LABELS sim TIMEOUT 900)
     add_test(NAME sim_overload COMMAND sim --overload --seeds ${overload_seeds})
     add_test(NAME sim_overload_replay COMMAND sim --overload --seed 1 --repeat)
     rk_long_seeds(sim_overload_long sim 1001 500 --overload)

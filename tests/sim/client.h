@@ -100,6 +100,11 @@ void op_send(struct sim_op *op);
 /* Time until which the client may believe in a lease of ms that began not before from. */
 uint64_t client_belief_us(const struct sim_client *client, uint64_t from_us, uint64_t ms);
 
+/* operator.c: a membership command about the node in that slot, and its default `done`. */
+struct sim_op *sim_operator_op(struct sim_client *client, enum rk_op kind, uint32_t slot);
+void sim_operator_answered(struct sim_client *client, struct sim_op *op,
+                           enum op_outcome outcome, const struct rk_reply *reply);
+
 /* The workloads: each begins an operation if it has something to do. */
 void locks_init(struct sim *sim);
 void locks_free(struct sim *sim);

@@ -67,6 +67,10 @@ void sim_config_pick(struct sim *sim, const struct sim_config *fixed)
         return;
     }
     pick_cluster(sim);
+    if (fixed->is_members) {
+        sim_mistakes_config(sim);
+        return;
+    }
     if (fixed->nodes != 0) {
         sim->config.slots += fixed->nodes - sim->config.nodes;
         sim->config.nodes = fixed->nodes;

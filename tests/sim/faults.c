@@ -506,7 +506,7 @@ void sim_faults_start(struct sim *sim)
     sim_world_after(sim, 1000 * sim->config.fault_ms, NULL, next, NULL, 0);
 }
 
-void sim_faults_heal(struct sim *sim)
+static void mend(struct sim *sim)
 {
     for (uint32_t from = 0; from < sim->config.slots; from++)
         for (uint32_t to = 0; to < sim->config.slots; to++)
@@ -522,9 +522,25 @@ void sim_faults_heal(struct sim *sim)
         has_room(sim, node, NULL, 0);
         sim_node_resume(node);
     }
-    sim->is_healed = true;
+}
+
+static void start_all(struct sim *sim)
+{
     for (uint32_t i = 0; i < sim->config.slots; i++) {
         struct sim_node *node = &sim->nodes[i];
         if (node->host == NULL && !node->is_absent) sim_node_start(node);
     }
+}
+
+void sim_faults_end(struct sim *sim)
+{
+    mend(sim);
+    start_all(sim);
+}
+
+void sim_faults_heal(struct sim *sim)
+{
+    mend(sim);
+    sim->is_healed = true;
+    start_all(sim);
 }

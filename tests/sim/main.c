@@ -38,6 +38,7 @@ static void place_print(const struct sim *sim)
             sim->seed, sim->counts.steps, sim->now_us / 1000000,
             (unsigned)(sim->now_us % 1000000));
     fprintf(stderr, "sim: again with: sim --seed %" PRIu64 " --verbose", sim->seed);
+    if (given.is_members) fprintf(stderr, " --members");
     if (given.is_overload) fprintf(stderr, " --overload");
     if (given.memory_mib != 0) fprintf(stderr, " --memory %" PRIu64, given.memory_mib);
     if (given.nodes != 0) fprintf(stderr, " --nodes %u", given.nodes);
@@ -162,7 +163,7 @@ __attribute__((noreturn)) static void usage(void)
     fprintf(stderr, "usage: sim --seed N | --seeds A-B  [--time MS] [--nodes 3|5] "
                     "[--days N] [--backlog some|all|none] [--verbose] [--repeat] "
                     "[--keep-going] [--expect SITUATION] "
-                    "[--without RULE] [--overload [--memory MIB]]\nrules:");
+                    "[--without RULE] [--members] [--overload [--memory MIB]]\nrules:");
     for (int i = 0; i < SIM_RULES; i++)
         fprintf(stderr, " %s", rules[i]);
     fprintf(stderr, "\nsituations:");
@@ -211,6 +212,7 @@ static bool *flag_of(struct options *options, const char *name)
     if (strcmp(name, "--verbose") == 0) return &options->is_verbose;
     if (strcmp(name, "--repeat") == 0) return &options->must_repeat;
     if (strcmp(name, "--keep-going") == 0) return &options->goes_on;
+    if (strcmp(name, "--members") == 0) return &options->fixed.is_members;
     return strcmp(name, "--overload") == 0 ? &options->fixed.is_overload : NULL;
 }
 

@@ -325,7 +325,8 @@ static void leader_view(struct sim_node *node, uint32_t id)
         each_change(node, id, from, rk_entry_log_last(log), proposed_take);
     view->change_seen = rk_entry_log_last(log);
     if (((last->voters | last->outgoing) & bit(sim, node->number)) == 0 &&
-        !node->host->node->is_removed && sim->now_us - last->since_us > limit)
+        !node->host->node->is_removed && sim->now_us - last->since_us > limit &&
+        sim->now_us - node->unpaused_us > limit)
         sim_fail(sim, "%s leads group %u long after it was removed", node->name, id);
 }
 

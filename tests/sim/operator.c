@@ -13,8 +13,8 @@ enum { VOTERS_MIN = 3 };
 /* Longer than a node keeps a request that its client has given up. */
 enum { LATE_US = 10000000 };
 
-static void done(struct sim_client *client, struct sim_op *op, enum op_outcome outcome,
-                 const struct rk_reply *reply)
+void sim_operator_answered(struct sim_client *client, struct sim_op *op,
+                           enum op_outcome outcome, const struct rk_reply *reply)
 {
     (void)op;
     if (outcome == OP_UNKNOWN)
@@ -23,9 +23,9 @@ static void done(struct sim_client *client, struct sim_op *op, enum op_outcome o
         client->sim->counts.member_calls++;
 }
 
-static struct sim_op *op_for(struct sim_client *client, enum rk_op kind, uint32_t slot)
+struct sim_op *sim_operator_op(struct sim_client *client, enum rk_op kind, uint32_t slot)
 {
-    struct sim_op *op = op_new(client, kind, done);
+    struct sim_op *op = op_new(client, kind, sim_operator_answered);
     op->request.name = op_text(op, "n%u", slot + 1);
     RK_SET(&op->request, NAME);
     if (kind == RK_OP_CLUSTER_ADD) {
@@ -38,7 +38,7 @@ static struct sim_op *op_for(struct sim_client *client, enum rk_op kind, uint32_
 
 static void ask(struct sim_client *client, enum rk_op kind, uint32_t slot)
 {
-    op_send(op_for(client, kind, slot));
+    op_send(sim_operator_op(client, kind, slot));
 }
 
 static uint32_t wished(const struct sim *sim, uint8_t wish)
@@ -134,7 +134,7 @@ static void change(struct sim_client *client)
 void sim_operator_next(struct sim_client *client)
 {
     struct sim *sim = client->sim;
-    if (sim->members.version == 0) return; /* not born yet */
+    if (sim->members.version == 0 || sim->is_operator_away) return;
     if ((sim->is_healed || sim_chance(sim, 70)) && mend(client)) return;
     if (!sim->is_healed && sim_faults_have_members(sim)) change(client);
 }
@@ -184,7 +184,7 @@ void sim_operator_replace_late(struct sim *sim)
     if (!is_idle(sim) || !sim_members_has(sim, paused) || !sim_node_is_up(paused) ||
         !sim_members_has(sim, replaced))
         return;
-    struct sim_op *op = op_for(client, RK_OP_CLUSTER_REPLACE, replaced->at);
+    struct sim_op *op = sim_operator_op(client, RK_OP_CLUSTER_REPLACE, replaced->at);
     op->only = paused;
     sim_node_pause(paused);
     op_send(op);

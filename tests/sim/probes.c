@@ -51,39 +51,61 @@ static struct rk_slice key_of(struct sim *sim, struct sim_op *op, uint32_t group
     sim_fail(sim, "group %u has no slots", group);
 }
 
-static void lock_probe(struct sim_client *client)
+static void probe(struct sim *sim, uint32_t group, op_done done)
 {
-    struct sim_op *op = op_new(client, RK_OP_LOCK_ACQUIRE, answered);
-    op->request.resource = op_text(op, "probe");
-    op->request.owner = op_text(op, "probe");
-    op->request.lease_ms = 500;
-    RK_SET(&op->request, LEASE_MS);
+    struct sim_client *client = probe_of(sim, group);
+    struct sim_op *op =
+        op_new(client, group == 0 ? RK_OP_LOCK_ACQUIRE : RK_OP_CACHE_PUT, done);
+    if (group == 0) {
+        op->request.resource = op_text(op, "probe");
+        op->request.owner = op_text(op, "probe");
+        op->request.lease_ms = 500;
+        RK_SET(&op->request, LEASE_MS);
+    } else {
+        op->request.key = key_of(sim, op, group);
+        op->request.value.bytes = op_text(op, "here");
+        op->request.value.encoding = RK_ENCODING_RAW;
+    }
     op_send(op);
 }
 
-static void cache_probe(struct sim_client *client, uint32_t group)
+void sim_probes_reset(struct sim *sim)
 {
-    struct sim_op *op = op_new(client, RK_OP_CACHE_PUT, answered);
-    op->request.key = key_of(client->sim, op, group);
-    op->request.value.bytes = op_text(op, "here");
-    op->request.value.encoding = RK_ENCODING_RAW;
-    op_send(op);
-}
-
-static void start(struct sim *sim)
-{
-    lock_probe(probe_of(sim, 0));
-    for (uint32_t group = 1; group <= sim->config.groups; group++)
-        cache_probe(probe_of(sim, group), group);
+    for (uint32_t group = 0; group <= sim->config.groups; group++)
+        probe_of(sim, group)->has_progress = false;
 }
 
 bool sim_has_progress(struct sim *sim)
 {
-    bool has_begun = probe_of(sim, 0)->seq > 0, has_progress = has_begun;
-    if (!has_begun && guide(sim) != NULL) start(sim);
+    bool has_progress = sim->has_probed;
+    if (!sim->has_probed && guide(sim) != NULL) {
+        sim->has_probed = true;
+        sim_probes_reset(sim);
+        for (uint32_t group = 0; group <= sim->config.groups; group++)
+            probe(sim, group, answered);
+    }
     for (uint32_t group = 0; group <= sim->config.groups; group++)
         has_progress &= probe_of(sim, group)->has_progress;
     return has_progress;
+}
+
+static void written(struct sim_client *client, struct sim_op *op, enum op_outcome outcome,
+                    const struct rk_reply *reply)
+{
+    (void)op;
+    client->has_progress = outcome == OP_ANSWERED && reply->status == RK_OK;
+}
+
+bool sim_probes_have_written(struct sim *sim)
+{
+    bool has_written = true;
+    for (uint32_t group = 0; group <= sim->config.groups; group++) {
+        const struct sim_client *client = probe_of(sim, group);
+        if (!client->has_progress && client->op == NULL && guide(sim) != NULL)
+            probe(sim, group, written);
+        has_written &= client->has_progress;
+    }
+    return has_written;
 }
 
 /* --- a cut between one node and a leader --------------------------------------------- */

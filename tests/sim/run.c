@@ -20,7 +20,7 @@ static bool is_settled(struct sim *sim)
     return true;
 }
 
-static void states_print(struct sim *sim)
+void sim_states_print(struct sim *sim)
 {
     for (uint32_t i = 0; i < sim->config.slots; i++) {
         struct sim_node *node = &sim->nodes[i];
@@ -46,7 +46,7 @@ static void settle(struct sim *sim, uint64_t limit_ms, const char *when)
     while ((sim->is_healed && !sim_has_progress(sim)) || !is_settled(sim)) {
         uint64_t end_us =
             (sim->healed_us > began_us ? sim->healed_us : began_us) + 1000 * limit_ms;
-        if (sim->now_us >= end_us) states_print(sim);
+        if (sim->now_us >= end_us) sim_states_print(sim);
         if (sim->now_us >= end_us)
             sim_fail(sim, "%s of every group %u ms after %s",
                      is_settled(sim) ? "no answer" : "no confirmed leader",
@@ -83,7 +83,10 @@ void sim_run(struct sim *sim)
     sim_clients_start(sim);
     sim_faults_start(sim);
     sim_segment_faults_start(sim);
-    sim_run_until(sim, sim->now_us + 1000 * config->run_ms);
+    if (config->is_members)
+        sim_mistakes_run(sim);
+    else
+        sim_run_until(sim, sim->now_us + 1000 * config->run_ms);
     sim_say(sim, "healing");
     sim_programs_heal(sim);
     sim_faults_heal(sim);
@@ -108,7 +111,7 @@ void sim_run(struct sim *sim)
     end_us = sim->now_us + 60000000;
     if (sim->expected == SIM_REPLACE_AFTER_TIMEOUT) sim_operator_replace_late(sim);
     while (!sim_operator_is_done(sim)) {
-        if (sim->now_us > end_us) states_print(sim);
+        if (sim->now_us > end_us) sim_states_print(sim);
         if (sim->now_us > end_us)
             sim_fail(sim, "the groups do not reach the wished members");
         sim_run_until(sim, sim->now_us + 50000);
@@ -124,7 +127,7 @@ void sim_run(struct sim *sim)
     sim_placement_end(sim);
     end_us = sim->now_us + 10000 * (uint64_t)config->election_ms;
     while (!is_level(sim)) {
-        if (sim->now_us > end_us) states_print(sim);
+        if (sim->now_us > end_us) sim_states_print(sim);
         if (sim->now_us > end_us) sim_fail(sim, "the nodes do not reach the same entry");
         sim_run_until(sim, sim->now_us + 1000);
     }

@@ -92,6 +92,7 @@ struct sim_config {
     uint64_t lost_per_mille, twice_per_mille, late_per_mille, short_per_mille;
     enum sim_backlog_seeds backlog_seeds; /* on the command line */
     struct sim_backlog_config backlog;
+    bool is_members;     /* on the command line; see mistakes.c */
     bool is_overload;    /* on the command line; see overload/overload.h */
     uint64_t memory_mib; /* likewise; 0: the default */
 };
@@ -321,6 +322,8 @@ struct sim {
     uint64_t operator_until_us;  /* an unanswered request may take effect until then */
     enum sim_situation expected; /* the rarest ones are then provoked */
     bool was_operator_idle;      /* at the end of the run, before operator_until_us */
+    bool is_operator_away;       /* it repairs nothing */
+    bool has_probed;             /* after healing */
     struct sim_echo *echoes;     /* NULL: the seed has none */
     struct rk_arena arena;
     struct rk_host_peer peers[SIM_NODES_MAX];
@@ -407,6 +410,7 @@ void sim_programs_end(struct sim *sim);  /* and then all groups have its behavio
 /* run.c */
 /* The whole life of a seed. */
 void sim_run(struct sim *sim);
+void sim_states_print(struct sim *sim);
 
 /* net.c */
 void sim_net_init(struct sim *sim);
@@ -448,7 +452,8 @@ void sim_disk_crash(struct sim_node *node, enum rk_memfs_crash_mode mode);
 uint64_t sim_faults_pick(struct sim *sim);
 uint64_t sim_faults_daily(void);
 void sim_faults_start(struct sim *sim);
-void sim_faults_heal(struct sim *sim);
+void sim_faults_end(struct sim *sim);  /* those that are in effect */
+void sim_faults_heal(struct sim *sim); /* and no new ones begin */
 bool sim_faults_have_members(const struct sim *sim);
 bool sim_faults_lose_disks(const struct sim *sim);
 bool sim_faults_fill_disks(const struct sim *sim);
@@ -522,6 +527,10 @@ bool sim_operator_is_done(struct sim *sim);
 void sim_operator_remove(struct sim *sim, struct sim_node *node);
 void sim_operator_replace_late(struct sim *sim);
 
+/* mistakes.c */
+void sim_mistakes_config(struct sim *sim);
+void sim_mistakes_run(struct sim *sim);
+
 /* client.c */
 void sim_clients_start(struct sim *sim);
 void sim_clients_free(struct sim *sim);
@@ -565,6 +574,9 @@ void sim_situations_delayed(struct sim *sim, struct rk_slice frame);
 /* probes.c */
 /* Asks once for a write of each group: they are all answered. */
 bool sim_has_progress(struct sim *sim);
+/* The same under faults: polls, and retries writes that failed. */
+void sim_probes_reset(struct sim *sim);
+bool sim_probes_have_written(struct sim *sim);
 /* A node and a leader do not reach each other: what is asked there is done all the same. */
 void sim_bridge(struct sim *sim);
 /* Leaders freeze, each while the one before wakes up: calls go on, none is answered by what
