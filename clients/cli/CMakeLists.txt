@@ -13,7 +13,7 @@ add_executable(rukun
     jobs/limit.c jobs/memory.c jobs/peek.c
     jobs/schedule.c
     jobs/topic.c
-    node/connection.c node/probe.c node/survey.c
+    node/connection.c node/probe.c node/stop.c node/survey.c
     pki/certs_files.c pki/certs_make.c
     process/guard.c process/spawn.c process/tree.c
     terminal/cell.c terminal/progress.c terminal/screen.c terminal/table.c)

@@ -7,16 +7,22 @@
 #include <string.h>
 #include <time.h>
 
+#include "cli/node/stop.h"
 #include "cli/terminal/progress.h"
+#include "diagnosis.h"
 
-enum { POLL_MS = 200 };
+enum {
+    POLL_MS = 200,
+    CHECKING_VERSION = 12, /* leaders that support it check membership commands */
+};
 
 /* --- the state of the cluster -------------------------------------------------------- */
 
 /* Of one node, as cluster.info says. */
 struct node_state {
     bool is_known;
-    bool is_reconciled; /* all groups have the wished membership */
+    bool is_reconciled;  /* all groups have the wished membership */
+    bool has_old_leader; /* the leader of group 0 is older than CHECKING_VERSION */
     json_int_t number;
     char role[16];
 };
@@ -42,6 +48,9 @@ static int node_ask(struct cli *cli, const char *name, struct node_state *out)
     {
         const char *is = json_string_value(json_object_get(node, "name"));
         const char *role = json_string_value(json_object_get(node, "role"));
+        double version = document_number(node, "knows_version");
+        if (is != NULL && strcmp(is, survey_leader(document)) == 0)
+            out->has_old_leader = version > 0 && version < CHECKING_VERSION;
         if (is == NULL || strcmp(is, name) != 0) continue;
         out->is_known = true;
         out->number = json_integer_value(json_object_get(node, "number"));
@@ -113,6 +122,55 @@ static int wait_for(struct cli *cli, const struct goal *goal)
     return EXIT_BUSY;
 }
 
+/* --- stopping a node ----------------------------------------------------------------- */
+
+/* Returns an exit code. Unless that is EXIT_DONE, `why` receives the reason. */
+static int judge_stop(const struct cli *cli, bool trusts_cluster, char why[STOP_WHY_SIZE])
+{
+    struct diagnosis diagnosis;
+    rukun_error err;
+    if (!diagnosis_init(&diagnosis, cli, &err)) {
+        (void)snprintf(why, STOP_WHY_SIZE, "%s", err.message);
+        return err.code == RUKUN_EINVAL ? EXIT_USAGE : EXIT_ERROR;
+    }
+    const json_t *node = survey_node(diagnosis.survey, cli->arguments[0]);
+    int code = EXIT_DONE;
+    if (!survey_is_bootstrapped(diagnosis.survey->cluster)) {
+        (void)snprintf(why, STOP_WHY_SIZE, "no member is reachable; run rukun doctor");
+        code = EXIT_UNAVAILABLE;
+    } else if (node == NULL) {
+        (void)snprintf(why, STOP_WHY_SIZE, "it is not a member; see rukun cluster info");
+        code = EXIT_ERROR;
+    } else if (!stop_is_safe(diagnosis.survey, node, trusts_cluster, why)) {
+        code = EXIT_BUSY;
+    }
+    diagnosis_fini(&diagnosis);
+    return code;
+}
+
+static int cluster_can_stop(struct cli *cli)
+{
+    const struct timespec pause = {0, POLL_MS * 1000000L};
+    const char *name = cli->arguments[0];
+    uint64_t began = now_ms();
+    char why[STOP_WHY_SIZE];
+    progress_begin("checking the nodes");
+    int code = judge_stop(cli, false, why);
+    while ((code == EXIT_BUSY || code == EXIT_UNAVAILABLE) && CLI_HAS(cli, WAIT) &&
+           now_ms() - began < cli->wait_ms) {
+        (void)nanosleep(&pause, NULL);
+        code = judge_stop(cli, false, why);
+    }
+    progress_end();
+    cli_print_object(cli, json_pack("{s:b, s:s, s:s*}", "ok", code == EXIT_DONE, "name",
+                                    name, "reason", code == EXIT_DONE ? NULL : why));
+    if (code != EXIT_DONE)
+        fprintf(stderr, "rukun: do not stop node %s: %s\n", name, why);
+    else if (!cli->is_json)
+        printf("Node %s can be stopped safely.\n", name);
+    return code;
+}
+
 /* --- changes ------------------------------------------------------------------------- */
 
 static int change(struct cli *cli, const char *operation, bool has_addresses)
@@ -173,6 +231,13 @@ static int cluster_replace(struct cli *cli)
     struct node_state before;
     int code = node_ask(cli, cli->arguments[0], &before);
     if (code != EXIT_DONE) return code;
+    char why[STOP_WHY_SIZE];
+    /* An older leader accepts a replacement even if it costs the majority. */
+    if (before.has_old_leader && strcmp(before.role, "voter") == 0 &&
+        judge_stop(cli, true, why) == EXIT_BUSY) {
+        fprintf(stderr, "rukun: cannot replace node %s: %s\n", cli->arguments[0], why);
+        return EXIT_USAGE; /* as when the leader rejects it */
+    }
     bool is_learner = strcmp(before.role, "learner") == 0;
     /* One that has not come yet keeps its number. */
     const struct goal goal = {cli->arguments[0], is_learner ? "learner" : "voter",
@@ -226,6 +291,8 @@ const struct cli_command cli_cluster_commands[] = {
     {"cluster", "replace", "NAME", "let a node that lost its data rejoin",
      CLI_BIT(PEER) | CLI_BIT(HTTP) | CLI_BIT(RPC) | CLI_BIT(WAIT), 1, 1, false,
      cluster_replace},
+    {"cluster", "can-stop", "NAME", "check whether a node can be stopped safely",
+     CLI_BIT(WAIT), 1, 1, false, cluster_can_stop},
     {"cluster", "transfer", "GROUP --to NODE", "transfer the leadership of a Raft group",
      CLI_BIT(TO), 1, 1, false, cluster_transfer},
     {NULL, NULL, NULL, NULL, 0, 0, 0, false, NULL},

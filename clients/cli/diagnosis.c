@@ -4,6 +4,8 @@
 #include <stdarg.h>
 #include <string.h>
 
+#include "cli/node/stop.h"
+
 enum { TEXT_SIZE = 700 };
 
 void diagnosis_add(struct diagnosis *diagnosis, enum finding_level level, const char *node,
@@ -187,6 +189,33 @@ static void check_cluster(struct diagnosis *diagnosis)
             tally.voters, tally.voters - 1);
 }
 
+/* Scripts restart the next node as soon as doctor finds no error. A cluster that is meant
+ * to tolerate a failure must therefore do so, or there has to be an error. */
+static void check_tolerance(struct diagnosis *diagnosis, const json_t *nodes)
+{
+    char why[STOP_WHY_SIZE];
+    size_t i, voters = 0;
+    json_t *each;
+    json_array_foreach(diagnosis->findings, i, each)
+    {
+        if (diagnosis_is_wrong(each)) return;
+    }
+    json_array_foreach(nodes, i, each)
+    {
+        const char *role = document_text(each, "role");
+        voters += strcmp(role, "voter") == 0 || strcmp(role, "joining") == 0;
+    }
+    json_array_foreach(nodes, i, each)
+    {
+        if (voters < 3 || stop_is_safe(diagnosis->survey, each, true, why)) continue;
+        diagnosis_add(diagnosis, FINDING_WRONG, NULL,
+                      "Do not stop a node until rukun cluster can-stop allows it.",
+                      "the cluster would not survive the loss of node %s: %s",
+                      document_text(each, "name"), why);
+        return;
+    }
+}
+
 /* The probe of an endpoint that rejected the token; NULL: none did. */
 static const struct probe *find_login_failure(const struct survey *survey)
 {
@@ -243,6 +272,7 @@ bool diagnosis_init(struct diagnosis *out, const struct cli *cli, rukun_error *e
     diagnosis_check_times(out);
     check_versions(out, nodes);
     if (is_bootstrapped) check_cluster(out);
+    if (is_bootstrapped) check_tolerance(out, nodes);
     return true;
 }
 

@@ -144,6 +144,39 @@ static void check_unknown(struct diagnosis *diagnosis, const json_t *node)
             "node %s (%s) was not checked: its client addresses are unknown", name, peer);
 }
 
+/* What the cluster reports about a node that runs. False: nothing that is handled here. */
+static bool check_replication(struct diagnosis *diagnosis, const json_t *node)
+{
+    static const struct {
+        const char *health, *advice;
+        enum finding_level level;
+    } findings[] = {
+        {"one_way",
+         "Nodes connect to each other in both directions. Check its --advertise-peer, the "
+         "DNS record and the firewalls. Do not stop another node until this is fixed.",
+         FINDING_WRONG},
+        {"partitioned",
+         "Every node must reach every other node's peer port. Check the network between "
+         "them, and their certificates.",
+         FINDING_WRONG},
+        {"disk_hung", "Check the disk of its data directory, and the kernel log.",
+         FINDING_WRONG},
+        {"paused", "Free disk space on it, raise its --memory-bytes, or delete data.",
+         FINDING_WRONG},
+        {"behind",
+         "This is normal after a restart. If it persists, check the node's disk and "
+         "network.",
+         FINDING_NOTE},
+    };
+    for (size_t i = 0; i < sizeof(findings) / sizeof(findings[0]); i++) {
+        if (strcmp(document_text(node, "health"), findings[i].health) != 0) continue;
+        diagnosis_add(diagnosis, findings[i].level, document_text(node, "name"),
+                      findings[i].advice, "%s", document_text(node, "problem"));
+        return true;
+    }
+    return false;
+}
+
 static void check_state(struct diagnosis *diagnosis, const json_t *node)
 {
     const struct survey *survey = diagnosis->survey;
@@ -159,6 +192,7 @@ static void check_state(struct diagnosis *diagnosis, const json_t *node)
     check_ports(diagnosis, name, !is_up && !has_response);
     check_identity(diagnosis, name);
     bool is_explained = check_health(diagnosis, name);
+    if (has_response || is_up) is_explained |= check_replication(diagnosis, node);
     if (has_response && is_bootstrapped && !is_up && !is_explained)
         diagnosis_add(diagnosis, FINDING_WRONG, name,
                       "Check the network between the peer ports, the nodes' certificates, "

@@ -29,8 +29,8 @@ const struct manual_entry manual_exit_codes[] = {
     {"2", "`migrate` was given invalid arguments."},
     {"64", "Invalid command line, setting or value."},
     {"69", "No node could be reached, or the cluster is unavailable."},
-    {"75", "The lock is held, no message was available, `limit take` was denied, or "
-           "`--wait` timed out."},
+    {"75", "The lock is held, no message was available, `limit take` was denied, a node "
+           "cannot be stopped safely, or `--wait` timed out."},
     {"76", "The lock was lost while the command ran."},
     {"126", "The command to run is not executable."},
     {"127", "The command to run was not found."},
@@ -120,6 +120,9 @@ static const struct manual_entry details[] = {
     {"cluster add", "Then start the node with an empty data directory."},
     {"cluster replace",
      "The node gets a new ID. Then start it with an empty data directory."},
+    {"cluster can-stop",
+     "Exits with 0 if the other voters form a majority in every Raft group, and with 75 "
+     "and the reason if they do not. It connects to every node."},
     {"cluster transfer", "GROUP is a group number from `cluster info`."},
     {"snapshot save", "The backup is verified with `rukund` if that is installed."},
     {"snapshot", "Runs `rukund` on this machine and needs no running cluster."},
@@ -215,6 +218,7 @@ static const struct manual_entry json_outputs[] = {
     {"cache add", "the new value"},
     {"cluster info", NULL},
     {"cluster transfer", NULL},
+    {"cluster can-stop", "`ok`, `name`, and a `reason` if `ok` is false"},
     {"cluster", "`{\"ok\":true,\"name\":...,\"done\":...}`. `done` is true if the change "
                 "completed within `--wait`"},
     {"snapshot save",
@@ -279,6 +283,8 @@ static const struct {
     {"cache get", CLI_TEXT, "Print a JSON string without its quotes."},
     {"cache get", CLI_RAW, "Print the stored bytes without a trailing newline."},
     {"cache stats", CLI_CACHE, "Show this cache. Default: the totals of all caches."},
+    {"cluster can-stop", CLI_WAIT,
+     "Wait this long for the node to become safe to stop. Default: do not wait."},
     {"cluster", CLI_WAIT,
      "Wait this long for the change to complete. Default: do not wait."},
     {"cluster", CLI_TO, "Node that becomes the leader."},

@@ -157,18 +157,6 @@ static bool add_data(json_t *to, const struct cli *cli, rukun_error *err)
     return is_done;
 }
 
-const char *cli_node_state(const json_t *node)
-{
-    const char *memory = document_text(node, "memory");
-    if (document_text(node, "role")[0] == '\0') /* before bootstrap */
-        return document_text(node, "rpc")[0] != '\0' ? "waiting" : "unknown";
-    if (document_is_true(node, "damaged")) return "corrupt";
-    if (!document_is_true(node, "up")) return "down";
-    if (strcmp(document_text(node, "disk"), "calm") != 0) return "disk full";
-    if (strcmp(memory, "calm") == 0) return "up";
-    return strcmp(memory, "full") == 0 ? "mem full" : "mem high";
-}
-
 struct top {
     struct cli *cli;
     struct diagnosis diagnosis; /* the last one; zeroed before the first */

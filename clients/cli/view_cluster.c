@@ -32,6 +32,26 @@ static const struct view_field address_columns[] = {
     {"peer", "PEER", CELL_TEXT}, {NULL, NULL, CELL_TEXT},
 };
 
+const char *cli_node_state(const json_t *node)
+{
+    static const char *const words[][2] = {
+        {"empty", "no data"},         {"one_way", "one-way"}, {"stopping", "stopping"},
+        {"disk_hung", "disk hung"},   {"paused", "paused"},   {"behind", "behind"},
+        {"partitioned", "link down"},
+    };
+    const char *memory = document_text(node, "memory");
+    bool is_up = document_is_true(node, "up");
+    if (document_text(node, "role")[0] == '\0') /* before bootstrap */
+        return document_text(node, "rpc")[0] != '\0' ? "waiting" : "unknown";
+    if (document_is_true(node, "damaged")) return "corrupt";
+    if (is_up && strcmp(document_text(node, "disk"), "calm") != 0) return "disk full";
+    if (is_up && strcmp(memory, "calm") != 0)
+        return strcmp(memory, "full") == 0 ? "mem full" : "mem high";
+    for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
+        if (strcmp(document_text(node, "health"), words[i][0]) == 0) return words[i][1];
+    return is_up ? "up" : "down";
+}
+
 static json_t *groups_led_by(const json_t *cluster, const char *name)
 {
     json_t *ids = json_array(), *group;

@@ -12,6 +12,12 @@ const BEHIND_MAX = 10000, CLOCK_MAX_MS = 2000;
 const behindText = node => worry(node.behind, node.behind > BEHIND_MAX);
 const clockText = node => node.clock_ms === undefined ? "–" : el("span", { class: Math.abs(node.clock_ms) > CLOCK_MAX_MS ? "bad" : null }, (node.clock_ms < 0 ? "−" : "") + span(Math.abs(node.clock_ms)));
 
+const HEALTH_TEXTS = { empty: "data lost", one_way: "reachable one way only", stopping: "stopping", disk_hung: "disk hangs", paused: "not replicating", behind: "catching up", partitioned: "partitioned" };
+function stateOf(node) {
+  const text = node.damaged ? "data corrupt" : HEALTH_TEXTS[node.health] ?? (node.up ? "" : "down");
+  return text ? el("span", { class: "bad", title: node.problem }, text) : "up";
+}
+
 async function transfer(group, nodes, leader) {
   const others = nodes.filter(node => node.up && node.name !== leader && node.role === "voter");
   const list = el("datalist", { id: "others" }, others.map(node => el("option", { value: node.name })));
@@ -32,7 +38,6 @@ async function nodesView() {
   const [cluster, raft] = await Promise.all([get("/cluster"), get("/raft/state")]), health = await get("/health");
   const led = new Map();
   for (const group of cluster.groups) led.set(group.leader, (led.get(group.leader) ?? 0) + 1);
-  const stateOf = node => node.damaged ? el("span", { class: "bad" }, "data corrupt") : node.up ? "up" : el("span", { class: "bad" }, "down");
   return [el("h1", null, "Nodes"),
     table([{ text: "Node" }, { text: "State" }, { text: "Memory" }, { text: "Disk" }, { text: "Groups led", n: 1, wide: 1 }, { text: "Lag (entries)", n: 1, wide: 1 }, { text: "Clock offset", n: 1, wide: 1 }, { text: "Role", wide: 1 }, { text: "HTTP", wide: 1 }, { text: "RPC", wide: 1 }],
       cluster.nodes.map(node => [[name(node.name), node.name === raft.node && el("span", { class: "tag" }, "this node")], stateOf(node), memoryText(node), diskText(node), count(led.get(node.name) ?? 0), behindText(node), clockText(node), node.role, node.http, node.rpc]), { label: "Nodes" }),

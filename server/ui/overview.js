@@ -28,6 +28,7 @@ function problems(health, cluster, stats, quotas) {
   if (health.backlog?.segments_corrupt) says(`Node ${visible(health.node)} has ${counted(health.backlog.segments_corrupt, "corrupt or missing segment file")}. It fetches a copy from the other nodes. If this persists, run rukun doctor.`, "nodes");
   for (const node of cluster.nodes) {
     if (node.damaged) says(`Node ${visible(node.name)} has corrupt data and must be replaced.`, "nodes");
+    else if (node.problem) says(`N${visible(node.problem.slice(1))}.`, "nodes");
     else if (!node.up) says(`Node ${visible(node.name)} is down.`, "nodes");
     if (node.up && node.memory === "full") says(`Node ${visible(node.name)} is at its memory limit. The cluster rejects writes that add data. Consume or purge messages, or raise --memory-bytes.`, "nodes");
     else if (node.up && node.memory === "high") says(`Node ${visible(node.name)} is near its memory limit. The cluster rejects publishes and cache writes. Consume or purge messages, or raise --memory-bytes.`, "nodes");

@@ -71,6 +71,7 @@ STEPS = [
     ("certs renew n1", ""), ("certs revoke ada", ""), ("certs rotate", ""), ("certs retire", ""),
     ("cluster transfer 0 --to n1", "^Requested"), ("cluster add n2 --peer PEER --learner", ""),
     ("cluster info", r"nodes +1 of 2 up\n.*NODE +ID +ROLE +STATE.*n1 +1 +voter +up +[\d.]+ .iB"),
+    ("cluster can-stop n2", "^Node n2 can be stopped"),
     ("cluster promote n2", ""), ("cluster replace n2", ""), ("cluster remove n2 --wait 30s", ""),
 ]
 # These print a script, roff, and the output of rukund.

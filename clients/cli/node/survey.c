@@ -6,12 +6,28 @@
 
 #include "c/src/net/here.h"
 
-/* A little more than the default election timeout, after which a node counts as down. */
+/* Enough for the nodes to reconnect, or to notice a failure, and to report it. */
 static const struct timespec notice_time = {1, 200000000};
 
 bool survey_is_bootstrapped(const json_t *cluster)
 {
     return document_text(cluster, "cluster")[0] != '\0';
+}
+
+const json_t *survey_node(const struct survey *survey, const char *name)
+{
+    size_t i;
+    json_t *node;
+    json_array_foreach(json_object_get(survey->cluster, "nodes"), i, node)
+    {
+        if (strcmp(document_text(node, "name"), name) == 0) return node;
+    }
+    return NULL;
+}
+
+const char *survey_leader(const json_t *cluster)
+{
+    return document_text(json_array_get(json_object_get(cluster, "groups"), 0), "leader");
 }
 
 static size_t rank_of(const json_t *cluster)
@@ -23,7 +39,10 @@ static size_t rank_of(const json_t *cluster)
     {
         up += document_is_true(node, "up");
     }
-    return 1 + up + (survey_is_bootstrapped(cluster) ? SURVEY_NODES_MAX : 0);
+    bool is_leader = survey_leader(cluster)[0] != '\0' &&
+                     strcmp(survey_leader(cluster), document_text(cluster, "node")) == 0;
+    return 1 + up + (is_leader ? SURVEY_NODES_MAX : 0) +
+           (survey_is_bootstrapped(cluster) ? 2 * SURVEY_NODES_MAX : 0);
 }
 
 /* Of equally good documents, the later one is taken. */
@@ -85,18 +104,27 @@ static void ask_nodes(struct survey *survey)
     json_decref(former);
 }
 
-/* The others may not have noticed yet that a node has just failed. */
+/* The others may not have noticed yet that a node has just failed, returned or been
+ * elected.
+ */
 static bool is_outdated(const struct survey *survey)
 {
+    const json_t *nodes = json_object_get(survey->cluster, "nodes");
+    bool is_all_up = json_array_size(nodes) >= 3, is_any_needed = false;
     size_t i;
     json_t *node;
-    json_array_foreach(json_object_get(survey->cluster, "nodes"), i, node)
+    json_array_foreach(nodes, i, node)
     {
-        if (document_is_true(node, "up") &&
-            !survey_has_response(survey, document_text(node, "name")))
+        const char *health = document_text(node, "health");
+        bool is_up = document_is_true(node, "up");
+        if (survey_has_response(survey, document_text(node, "name"))
+                ? health[0] != '\0' && strcmp(health, "ok") != 0
+                : is_up)
             return true;
+        is_all_up &= is_up;
+        is_any_needed |= json_is_false(json_object_get(node, "can_stop"));
     }
-    return false;
+    return is_all_up && is_any_needed;
 }
 
 static void visit_nodes(struct survey *survey)

@@ -9,7 +9,8 @@ enum survey_port { SURVEY_RPC, SURVEY_HTTP, SURVEY_PORTS };
 
 struct survey {
     struct connection_settings settings;
-    /* The cluster as seen by the node that reaches the most others; NULL: none told. */
+    /* The cluster as seen by the leader of group 0, or else by the node that reaches the
+     * most others. NULL: no node responded with it. */
     json_t *cluster;
     json_t *nodes; /* the nodes that were probed, in the order of `ports` */
     size_t endpoint_count;
@@ -26,5 +27,9 @@ void survey_free(struct survey *survey);
 const struct probe *survey_probe(const struct survey *survey, const char *node,
                                  enum survey_port port);
 bool survey_has_response(const struct survey *survey, const char *node);
+/* The entry of "nodes" in survey->cluster, or NULL. */
+const json_t *survey_node(const struct survey *survey, const char *name);
 bool survey_is_bootstrapped(const json_t *cluster);
+/* The name of the leader of group 0; "" if there is none. */
+const char *survey_leader(const json_t *cluster);
 #endif

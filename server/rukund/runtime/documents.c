@@ -67,7 +67,21 @@ static void print_figures(struct rk_buf *out, const struct rk_host_node_status *
     rk_buf_printf(out, ",\"clock_ms\":%lld", (long long)node->clock_ms);
 }
 
-static void print_nodes(struct rk_buf *out, const struct rk_host_status *status)
+static void print_health(struct rk_buf *out, const struct rk_host *host,
+                         const struct rk_host_status *status, uint32_t at)
+{
+    char text[RK_HOST_PROBLEM_SIZE];
+    if (status->group_count == 0) return; /* before bootstrap */
+    text_field(out, "health", status->nodes[at].health);
+    rk_host_node_problem(text, host, at);
+    if (text[0] != '\0') text_field(out, "problem", text);
+    bool can_stop = rk_host_can_stop(host, at, text);
+    bool_field(out, "can_stop", can_stop);
+    if (!can_stop) text_field(out, "stop_risk", text);
+}
+
+static void print_nodes(struct rk_buf *out, const struct rk_host *host,
+                        const struct rk_host_status *status)
 {
     rk_buf_append_string(out, ",\"nodes\":[");
     for (uint32_t i = 0; i < status->node_count; i++) {
@@ -85,6 +99,7 @@ static void print_nodes(struct rk_buf *out, const struct rk_host_status *status)
         text_field(out, "memory", level_names[node->levels[RK_ROOM_MEMORY]]);
         text_field(out, "disk", level_names[node->levels[RK_ROOM_DISK]]);
         print_figures(out, node);
+        print_health(out, host, status, i);
         rk_buf_append_string(out, "}");
     }
     rk_buf_append_string(out, "]");
@@ -149,7 +164,7 @@ void rk_document_cluster(struct rk_buf *out, const struct rk_services *services,
     bool_field(out, "reconciled", status.is_reconciled);
     text_field(out, "placement", status.placement.is_spread ? "spread" : "together");
     text_field(out, "placement_reason", status.placement.reason_text);
-    print_nodes(out, &status);
+    print_nodes(out, services->host, &status);
     rk_buf_append_string(out, ",\"groups\":[");
     for (uint32_t i = 0; i < status.group_count; i++) {
         rk_buf_printf(out, "%s{\"id\":%u", i == 0 ? "" : ",", status.groups[i].id);

@@ -27,6 +27,22 @@ static void print_groups(struct rk_buf *out, const struct rk_host_status *status
     }
 }
 
+static void print_members(struct rk_buf *out, const struct rk_host_status *status)
+{
+    static const char *const names[] = {"rukun_member_up", "rukun_member_healthy"};
+    for (int column = 0; column < 2; column++) {
+        rk_metrics_head(out, names[column]);
+        for (uint32_t i = 0; status->group_count > 0 && i < status->node_count; i++) {
+            const struct rk_host_node_status *node = &status->nodes[i];
+            if (strcmp(node->role, "removed") == 0) continue;
+            rk_buf_printf(out, "%s{member=\"", names[column]);
+            rk_metrics_label(out, rk_slice_of_string(node->name));
+            rk_buf_printf(out, "\"} %d\n",
+                          column == 0 ? node->is_up : strcmp(node->health, "ok") == 0);
+        }
+    }
+}
+
 static void print_pressure(struct rk_buf *out, const struct rk_pressure *pressure)
 {
     struct rk_fs_space space;
@@ -121,6 +137,7 @@ void rk_document_metrics(struct rk_buf *out, const struct rk_services *services)
         rk_metrics_print_one(out, "rukun_last_backup_timestamp_seconds",
                              rk_machine_last_backup(settings) / 1000);
     print_groups(out, &status);
+    print_members(out, &status);
     rk_metrics_print_requests(out, metrics, (uint32_t)services->config->metrics_clients);
     print_state(out, services);
     rk_broker_metrics(services->broker, print_sample, &(struct samples){out, ""});
