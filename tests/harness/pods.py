@@ -168,10 +168,11 @@ class Pod:
                 self.start()
             time.sleep(0.1)
 
-    def stop(self):
+    def stop(self, has_hook=True):
         """The hook, then the signal, within the time that the manifest gives."""
         end = time.monotonic() + self.kube.pod["terminationGracePeriodSeconds"]
-        self.execute(*self.kube.container["lifecycle"]["preStop"]["exec"]["command"])
+        if has_hook:
+            self.execute(*self.kube.container["lifecycle"]["preStop"]["exec"]["command"])
         os.kill(self.first(), signal.SIGTERM)
         self.process.wait(end - time.monotonic())
         self.assert_no_crash()

@@ -1,5 +1,6 @@
 """The chart: what it renders, and its steps with the real programs, as pods would run them."""
 
+import concurrent.futures
 import contextlib
 import json
 import os
@@ -160,7 +161,7 @@ def test_the_first_pod_loses_its_volume_after_kubectl_scale(install):
     start_all(kube, 3)
     first, *others = kube.pods[:3]
     for pod in (first, *others):  # the others cannot tell the first pod about the cluster
-        pod.stop()
+        pod.stop(has_hook=False)
     first.lose_volume()
     first.start()
     assert peers_of(first) == ["rukun-0", "rukun-1", "rukun-2"]
@@ -176,7 +177,7 @@ def test_the_first_three_pods_lose_their_volumes_after_kubectl_scale(install):
     start_all(kube, 3)
     start_all(kube, 5)
     for pod in kube.pods[:3]:
-        pod.stop()
+        pod.stop(has_hook=False)
         pod.lose_volume()
     for pod in kube.pods[:3]:
         pod.start()
@@ -184,6 +185,35 @@ def test_the_first_three_pods_lose_their_volumes_after_kubectl_scale(install):
         assert len(peers_of(pod)) == 5
         wait_until(lambda: "a different data directory" in (pod.folder / "log").read_text())
         assert not pod.is_ready()
+
+
+@pytest.mark.parametrize("replicas, command", [(3, "can-stop"), (2, "remove")])
+def test_the_hook_waits_while_another_pod_is_down(install, replicas, command):
+    kube = install(SECURED)
+    start_all(kube, 3)
+    down, _, last = kube.pods[:3]
+    down.stop()
+    kube.scale(replicas)
+    started = set()
+
+    def has_been_denied():
+        """The hook runs `remove` again, and `can-stop` is denied here too."""
+        listed = last.execute("sh", "-c", f'grep -las "cluster.[{command[0]}]{command[1:]}" '
+                                          "/proc/[0-9]*/cmdline", check=False).stdout.split()
+        started.update(listed)
+        if command == "remove":
+            return len(started) > 1
+        return listed and kube.tool("cluster", "can-stop", "rukun-2", check=False).returncode == 75
+
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        stopped = pool.submit(last.stop)
+        wait_until(has_been_denied, what="the hook waits")
+        kube.tool("cache", "put", "during", "1")
+        assert not stopped.done()
+        down.start()
+        stopped.result()
+    kube.tool("cache", "put", "after", "1")
+    assert len(members(kube)) == replicas
 
 
 def walk(kube):

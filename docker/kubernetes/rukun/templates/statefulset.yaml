@@ -18,7 +18,7 @@ spec:
         checksum/member: {{ .Files.Get "files/member" | sha256sum }}
     spec:
       serviceAccountName: {{ .Release.Name }}
-      # Time to transfer leaderships and, when scaling down, to leave the cluster.
+      # Time to wait for a majority of the others, or to leave the cluster when scaling down.
       terminationGracePeriodSeconds: 120
       securityContext: {{- include "rukun.podSecurity" . | nindent 8 }}
       affinity:
