@@ -22,6 +22,30 @@ groups:
           description: >-
             Prometheus cannot scrape the node. Check its log and restart it before another node
             fails.
+      - alert: RukunNodeUnreachable
+        # A node without a quorum is ignored, because it may be the one that is cut off.
+        expr: >-
+          count by (job, namespace, service, member)
+          (rukun_member_up == 0 and ignoring (member) rukun_quorum == 1)
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: "Rukun node {{ $labels.member }} cannot exchange messages with other nodes"
+          description: >-
+            The node is down, or the network lets messages pass in one direction at most. Run "rukun
+            doctor", and do not stop another node.
+      - alert: RukunNodeUnhealthy
+        expr: >-
+          count by (job, namespace, service, member)
+          ((rukun_member_healthy == 0 and rukun_member_up == 1)
+          and ignoring (member) rukun_quorum == 1)
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Rukun node {{ $labels.member }} is up but not healthy"
+          description: >-
+            The node lags, its disk hangs, or it has another fault that keeps it from counting toward
+            the majority. Run "rukun doctor" for the cause.
       - alert: RukunDataDamaged
         expr: rukun_data_damaged == 1
         labels: {severity: page}

@@ -89,6 +89,23 @@ def test_alerts_of_backups(tmp_path, values, alerts):
             "expr": 'count by (alertname) (ALERTS{alertstate="firing"})', "eval_time": "40h",
             "exp_samples": [{"labels": f'{{alertname="{name}"}}', "value": 1}
                             for name in alerts]}]}]}))
+@pytest.mark.parametrize("up, healthy, quorum, alert", [
+    (0, 0, 1, "RukunNodeUnreachable"), (1, 0, 1, "RukunNodeUnhealthy"), (1, 1, 1, None),
+    (0, 0, 0, None)])
+def test_alerts_about_a_member(tmp_path, up, healthy, quorum, alert):
+    """n1 reports on n3. Without a quorum, n1 may be the node that is cut off."""
+    series = {'rukun_member_up{instance="n1",member="n3"}': up, 'rukun_quorum{instance="n2"}': 1,
+              'rukun_member_healthy{instance="n1",member="n3"}': healthy,
+              'rukun_quorum{instance="n1"}': quorum}
+    (tmp_path / "test.yml").write_text(json.dumps({"rule_files": [str(RULES)], "tests": [{
+        "interval": "1m",
+        "input_series": [{"series": name, "values": f"{value}x20"}
+                         for name, value in series.items()],
+        "promql_expr_test": [{
+            "expr": 'count by (alertname, member) (ALERTS{alertstate="firing"})',
+            "eval_time": "20m",
+            "exp_samples": [{"labels": f'{{alertname="{alert}",member="n3"}}', "value": 1}]
+            if alert else []}]}]}))
     promtool("test", "rules", tmp_path / "test.yml")
 
 
