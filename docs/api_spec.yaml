@@ -3245,6 +3245,9 @@ paths:
                     behind: 0
                     knows_version: 6
                     clock_ms: 0
+                    health: "ok"
+                    can_stop: false
+                    stop_risk: "the remaining voters would not form a majority (0 of 1): add a voter first"
                 groups:
                   -
                     id: 0
@@ -3361,7 +3364,7 @@ paths:
     post:
       operationId: "cluster.remove"
       summary: "Remove a node"
-      description: "Removes a node. The node transfers its leaderships, leaves every group and stops serving requests. The last voter cannot be removed.\n\nPermission: `cluster.remove`. Built-in roles: `admin`. Recorded in the audit log."
+      description: "Removes a node. The node transfers its leaderships, leaves every group and stops serving requests. The request is rejected unless a majority of the remaining voters acknowledges entries. The last voter cannot be removed.\n\nPermission: `cluster.remove`. Built-in roles: `admin`. Recorded in the audit log."
       tags:
         - "cluster"
       parameters:
@@ -3407,7 +3410,7 @@ paths:
     post:
       operationId: "cluster.replace"
       summary: "Replace a node that lost its data"
-      description: "Allows a node to rejoin under its old name with an empty data directory and a new Raft ID. The old node stops voting immediately, so the request is rejected unless the other voters form a majority.\n\nPermission: `cluster.replace`. Built-in roles: `admin`. Recorded in the audit log."
+      description: "Allows a node to rejoin under its old name with an empty data directory and a new Raft ID. The old node stops voting immediately, so the request is rejected unless the other voters that acknowledge entries form a majority.\n\nPermission: `cluster.replace`. Built-in roles: `admin`. Recorded in the audit log."
       tags:
         - "cluster"
       parameters:
@@ -13002,7 +13005,7 @@ components:
           description: "Membership state, such as `voter`, `learner` or `joining`."
         up:
           type: "boolean"
-          description: "Whether the responding node can reach it."
+          description: "Whether messages pass in both directions between it and the responding node."
         damaged:
           type: "boolean"
           description: "Whether it has found corrupt data."
@@ -13044,6 +13047,18 @@ components:
           type: "integer"
           format: "int64"
           description: "Clock offset from the responding node, in milliseconds."
+        health:
+          type: "string"
+          description: "`ok`, `empty`, `down`, `one_way`, `corrupt`, `stopping`, `disk_hung`, `paused`, `behind` or `partitioned`."
+        problem:
+          type: "string"
+          description: "Its health as text for people. Absent if that is `ok`."
+        can_stop:
+          type: "boolean"
+          description: "Whether every group keeps a majority if it stops now."
+        stop_risk:
+          type: "string"
+          description: "Why it cannot be stopped safely, and the remedy."
       required:
         - "name"
         - "number"

@@ -36,7 +36,7 @@ data:
     # Manages the membership of a pod. `member run` is the main process, `member leave` the preStop
     # hook, and `member probe PATH` the probe when client certificates are required.
     # A new pod joins the cluster, a pod that lost its volume is replaced, and a pod that is scaled
-    # away leaves. A plain restart does not change the membership.
+    # away leaves. A plain restart does not change the membership, and waits until it is safe.
     set -eu
 
     data=${RUKUND_DATA:?}
@@ -152,15 +152,38 @@ data:
             tr -d ' \n' | sed -n 's/.*"spec":{"replicas":\([0-9]*\)}.*/\1/p'
     }
 
+    # Kubernetes stops the pod whatever the hook returns, so the hook can only delay that.
+    await_majority() {
+        if probe /readyz; then rukun cluster can-stop "$name" --wait 90s || true; fi
+    }
+
+    # The cluster rejects the removal with 64 while the other nodes would have no majority.
+    remove() {
+        deadline=$(($(date +%s) + 90))
+        status=64
+        while [ "$status" -eq 64 ] && left=$((deadline - $(date +%s))) && [ "$left" -gt 0 ]; do
+            status=0
+            rukun cluster remove "$name" --wait "${left}s" || status=$?
+            [ "$status" -ne 64 ] || sleep 1
+        done
+        # 75: the removal continues in the background.
+        case $status in
+        0 | 75) : >"$data.left" ;;
+        64) say "$name is still a member; remove it with: rukun cluster remove $name" ;;
+        esac
+    }
+
     # A missing count or 0 means that the whole cluster is stopping, so no pod leaves it.
+    # Fewer than three pods never have a majority without one of them.
     leave() {
         replicas=$(wanted)
-        if [ "${replicas:-0}" -eq 0 ] || [ "$number" -lt "$replicas" ]; then return; fi
-        say "removing $name from the cluster: scaled down to $replicas replicas"
-        status=0
-        rukun cluster remove "$name" --wait 90s || status=$?
-        # 75: the removal continues in the background.
-        if [ "$status" -eq 0 ] || [ "$status" -eq 75 ]; then : >"$data.left"; fi
+        if [ "${replicas:-0}" -eq 0 ]; then return; fi
+        if [ "$number" -ge "$replicas" ]; then
+            say "removing $name from the cluster: scaled down to $replicas replicas"
+            remove
+        elif [ "$replicas" -ge 3 ]; then
+            await_majority
+        fi
     }
 
     "$@"
@@ -250,10 +273,10 @@ spec:
         app.kubernetes.io/name: rukun
         app.kubernetes.io/instance: "rukun"
       annotations:
-        checksum/member: e06a312500e5375699a880c81035d916d8445ccecb3948d48f9352ccc22cc9e1
+        checksum/member: 39c3a58f58900b902c9834c868b2823a908e2ceefa13a98cc9fa1859e12f7a47
     spec:
       serviceAccountName: rukun
-      # Time to transfer leaderships and, when scaling down, to leave the cluster.
+      # Time to wait for a majority of the others, or to leave the cluster when scaling down.
       terminationGracePeriodSeconds: 120
       securityContext:
         runAsNonRoot: true

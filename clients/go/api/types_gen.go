@@ -655,7 +655,7 @@ type ClusterNode struct {
 	Peer string `msgpack:"peer"`
 	// Membership state, such as `voter`, `learner` or `joining`.
 	Role string `msgpack:"role"`
-	// Whether the responding node can reach it.
+	// Whether messages pass in both directions between it and the responding node.
 	Up bool `msgpack:"up"`
 	// Whether it has found corrupt data.
 	Damaged bool `msgpack:"damaged"`
@@ -679,6 +679,15 @@ type ClusterNode struct {
 	KnowsVersion int64 `msgpack:"knows_version,omitempty"`
 	// Clock offset from the responding node, in milliseconds.
 	ClockMs int64 `msgpack:"clock_ms"`
+	// `ok`, `empty`, `down`, `one_way`, `corrupt`, `stopping`, `disk_hung`, `paused`, `behind` or
+	// `partitioned`.
+	Health string `msgpack:"health,omitempty"`
+	// Its health as text for people. Absent if that is `ok`.
+	Problem string `msgpack:"problem,omitempty"`
+	// Whether every group keeps a majority if it stops now.
+	CanStop bool `msgpack:"can_stop,omitempty"`
+	// Why it cannot be stopped safely, and the remedy.
+	StopRisk string `msgpack:"stop_risk,omitempty"`
 }
 
 // ClusterGroup is an item of `groups` in ClusterInfoResponse.
@@ -715,7 +724,8 @@ type ClusterPromoteResponse struct {
 // ClusterRemoveRequest is the request of `cluster.remove`.
 //
 // Removes a node. The node transfers its leaderships, leaves every group and stops serving
-// requests. The last voter cannot be removed.
+// requests. The request is rejected unless a majority of the remaining voters acknowledges entries.
+// The last voter cannot be removed.
 //
 // Permission: `cluster.remove`. Built-in roles: `admin`. Recorded in the audit log.
 type ClusterRemoveRequest struct {
@@ -737,8 +747,8 @@ type ClusterRemoveResponse struct {
 // ClusterReplaceRequest is the request of `cluster.replace`.
 //
 // Allows a node to rejoin under its old name with an empty data directory and a new Raft ID. The
-// old node stops voting immediately, so the request is rejected unless the other voters form a
-// majority.
+// old node stops voting immediately, so the request is rejected unless the other voters that
+// acknowledge entries form a majority.
 //
 // Permission: `cluster.replace`. Built-in roles: `admin`. Recorded in the audit log.
 type ClusterReplaceRequest struct {

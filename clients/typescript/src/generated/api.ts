@@ -679,7 +679,7 @@ export interface ClusterNode {
   peer: string;
   /** Membership state, such as `voter`, `learner` or `joining`. */
   role: string;
-  /** Whether the responding node can reach it. */
+  /** Whether messages pass in both directions between it and the responding node. */
   up: boolean;
   /** Whether it has found corrupt data. */
   damaged: boolean;
@@ -703,6 +703,17 @@ export interface ClusterNode {
   knows_version?: number;
   /** Clock offset from the responding node, in milliseconds. */
   clock_ms: number;
+  /**
+   * `ok`, `empty`, `down`, `one_way`, `corrupt`, `stopping`, `disk_hung`, `paused`, `behind` or
+   * `partitioned`.
+   */
+  health?: string;
+  /** Its health as text for people. Absent if that is `ok`. */
+  problem?: string;
+  /** Whether every group keeps a majority if it stops now. */
+  can_stop?: boolean;
+  /** Why it cannot be stopped safely, and the remedy. */
+  stop_risk?: string;
 }
 
 /** An item of `groups` in ClusterInfoResponse. */
@@ -739,7 +750,8 @@ export interface ClusterPromoteResponse {
  * The request of `cluster.remove`.
  *
  * Removes a node. The node transfers its leaderships, leaves every group and stops serving
- * requests. The last voter cannot be removed.
+ * requests. The request is rejected unless a majority of the remaining voters acknowledges entries.
+ * The last voter cannot be removed.
  *
  * Permission: `cluster.remove`. Built-in roles: `admin`. Recorded in the audit log.
  */
@@ -760,8 +772,8 @@ export interface ClusterRemoveResponse {
  * The request of `cluster.replace`.
  *
  * Allows a node to rejoin under its old name with an empty data directory and a new Raft ID. The
- * old node stops voting immediately, so the request is rejected unless the other voters form a
- * majority.
+ * old node stops voting immediately, so the request is rejected unless the other voters that
+ * acknowledge entries form a majority.
  *
  * Permission: `cluster.replace`. Built-in roles: `admin`. Recorded in the audit log.
  */
