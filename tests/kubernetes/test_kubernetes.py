@@ -191,7 +191,7 @@ def test_the_first_three_pods_lose_their_volumes_after_kubectl_scale(install):
 def test_the_hook_waits_while_another_pod_is_down(install, replicas, command):
     kube = install(SECURED)
     start_all(kube, 3)
-    down, _, last = kube.pods[:3]
+    _, down, last = kube.pods[:3]
     down.stop()
     kube.scale(replicas)
     started = set()
@@ -202,7 +202,7 @@ def test_the_hook_waits_while_another_pod_is_down(install, replicas, command):
                                           "/proc/[0-9]*/cmdline", check=False).stdout.split()
         started.update(listed)
         if command == "remove":
-            return len(started) > 1
+            return len(started) > 2
         return listed and kube.tool("cluster", "can-stop", "rukun-2", check=False).returncode == 75
 
     with concurrent.futures.ThreadPoolExecutor() as pool:
