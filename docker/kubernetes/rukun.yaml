@@ -178,6 +178,8 @@ data:
     leave() {
         replicas=$(wanted)
         if [ "${replicas:-0}" -eq 0 ]; then return; fi
+        # The service may route to no pod, or to one that has just failed.
+        RUKUN_ENDPOINTS=$RUKUN_ENDPOINTS,${RUKUN_CA:+tls://}$(host_of "$name"):7500
         if [ "$number" -ge "$replicas" ]; then
             say "removing $name from the cluster: scaled down to $replicas replicas"
             remove
@@ -273,7 +275,7 @@ spec:
         app.kubernetes.io/name: rukun
         app.kubernetes.io/instance: "rukun"
       annotations:
-        checksum/member: 39c3a58f58900b902c9834c868b2823a908e2ceefa13a98cc9fa1859e12f7a47
+        checksum/member: 6416a9e30c8a2a989a02bc25df85871db2d740dc84d4c6150960189bb53fdac7
     spec:
       serviceAccountName: rukun
       # Time to wait for a majority of the others, or to leave the cluster when scaling down.
