@@ -262,7 +262,7 @@ static void test_a_replaced_leader_approves_nothing(void **state)
 {
     struct load load;
     (void)state;
-    begin(&load, 3);
+    begin(&load, 4);
     uint64_t first = start(&load, RK_OP_CLUSTER_REPLACE, "n1");
     uint64_t second = start(&load, RK_OP_CLUSTER_REPLACE, "n2");
     finish(&load, first, NULL);
