@@ -125,3 +125,10 @@ test("who waits stands left of whom it waits for, and rings are found", () => {
   assert.deepStrictEqual([...page.rings(edges)].sort(), ["a", "b", "c"]);
   assert.strictEqual(page.layers(edges).flat().length, 4);
 });
+
+test("a node's state shows its health", () => {
+  const script = fs.readFileSync(path.join(folder, "nodes.js"), "utf8");
+  const stateOf = new Function("el", `${script}; return stateOf;`)((tag, attributes, text) => `${attributes.class}: ${text}`);
+  const nodes = [{ up: true, health: "ok" }, { up: false, health: "down" }, { up: false, health: "one_way" }, { up: true, health: "disk_hung" }, { up: true, health: "corrupt", damaged: true }];
+  assert.deepStrictEqual(nodes.map(stateOf), ["up", "bad: down", "bad: reachable one way only", "bad: disk hangs", "bad: data corrupt"]);
+});
