@@ -89,6 +89,9 @@ def test_alerts_of_backups(tmp_path, values, alerts):
             "expr": 'count by (alertname) (ALERTS{alertstate="firing"})', "eval_time": "40h",
             "exp_samples": [{"labels": f'{{alertname="{name}"}}', "value": 1}
                             for name in alerts]}]}]}))
+    promtool("test", "rules", tmp_path / "test.yml")
+
+
 @pytest.mark.parametrize("up, healthy, quorum, alert", [
     (0, 0, 1, "RukunNodeUnreachable"), (1, 0, 1, "RukunNodeUnhealthy"), (1, 1, 1, None),
     (0, 0, 0, None)])
