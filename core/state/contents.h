@@ -13,6 +13,8 @@ RK_MUST_CHECK enum rk_status rk_machine_contents(const struct rk_machine *machin
                                                  rk_content_take *take, void *context);
 /* The machine, a fresh one, is to hold contents as of that index and group time. */
 void rk_machine_fill_begin(struct rk_machine *machine, uint64_t index, uint64_t now_ms);
+/* Messages get higher numbers than `number` from now on. */
+void rk_machine_fill_above(struct rk_machine *machine, uint64_t number);
 /* Takes one thing; topics and caches come before what stands in them. A message gets a new
  * number, *number; of a window it is the number of its message in this machine, or 0 for
  * one that is gone. A cache is made large enough for its entries. What is there already

@@ -287,6 +287,10 @@ const char *rk_machine_record_name(const struct rk_machine *machine,
  * birth. Deterministic: it follows the machine version, as apply does. RK_ENOMEM: throw it
  * away. */
 RK_MUST_CHECK enum rk_status rk_machine_retire(struct rk_machine *machine);
+/* After that: skips the fencing tokens and object numbers that other histories can have
+ * issued since the backup, even if they are ahead of the clock. 0 is an unknown age.
+ * Returns how many indexes the caller must skip. Does nothing before machine version 12. */
+uint64_t rk_machine_skip(struct rk_machine *machine, uint64_t elapsed_ms);
 
 /* Digest of all records in creation order: equal on all nodes at the same index. O(n). */
 RK_MUST_CHECK enum rk_status rk_machine_hash(struct rk_machine *machine, uint64_t *out);

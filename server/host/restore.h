@@ -9,6 +9,9 @@
 #include "host/host.h"
 #include "storage/backup.h"
 
+/* A restored group starts at least this far above its index in the backup. */
+enum { RK_RESTORE_INDEX_STEP = 1 << 20 };
+
 enum { RK_RESTORE_KINDS = 64 };
 
 struct rk_restore_group {

@@ -96,6 +96,7 @@ rukund_library(rk_rukund_commands
         commands/inspect_backlog.c commands/migrate_ids.c commands/progress.c commands/salvage.c
         commands/sources.c
         commands/segments.c
+        commands/migrate_numbers.c commands/segments.c
     DEPENDS rk_rukund_sys rk_host rk_redis_migrate)
 rukund_library(rk_rukund
     SOURCES iteration.c protocols.c remedy.c worker.c

@@ -12,6 +12,11 @@ void rk_machine_fill_begin(struct rk_machine *machine, uint64_t index, uint64_t 
     machine->time_ms = now_ms;
 }
 
+void rk_machine_fill_above(struct rk_machine *machine, uint64_t number)
+{
+    if (machine->object_id < number) machine->object_id = number;
+}
+
 static bool is_topic_name(struct rk_slice name)
 {
     return name.size != 0 && name.size <= RK_NAME_MAX + RK_TOPIC_DEAD_SUFFIX.size;

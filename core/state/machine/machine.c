@@ -1,5 +1,6 @@
 #include "state/machine.h"
 
+#include "api/message_clock.h"
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "base/blob.h"
@@ -31,12 +32,22 @@
 static const uint64_t YEAR_2020_MS = UINT64_C(1577836800000);
 enum { FENCE_SHIFT = 20 };
 
+/* A restored group's indexes start at the wall clock of the restore. Its message numbers
+ * and audit cursors continue from there too, above all that the lost history issued. */
+static void continue_numbers(struct rk_machine *machine, uint64_t index)
+{
+    if (machine->version >= RK_RECOVERY_VERSION && index >= RK_CLOCK_EPOCH_US &&
+        machine->object_id < index)
+        machine->object_id = index;
+}
+
 static enum rk_status apply_birth(struct rk_machine *machine, struct rk_apply *apply)
 {
     uint64_t floor = apply->request->fence_floor;
     uint64_t seconds = apply->now > YEAR_2020_MS ? (apply->now - YEAR_2020_MS) / 1000 : 0;
     if (floor < seconds << FENCE_SHIFT) floor = seconds << FENCE_SHIFT;
     if (machine->fence < floor) machine->fence = floor;
+    continue_numbers(machine, apply->index);
     machine->history = apply->request->history;
     apply->reply->ok = true;
     enum rk_status status = rk_routes_renew(machine, apply->now);
@@ -54,6 +65,7 @@ static enum rk_status apply_version(struct rk_machine *machine, struct rk_apply 
                      apply->request->number >= RK_RESOURCES_VERSION;
     if (apply->request->number > machine->version)
         machine->version = (uint32_t)apply->request->number;
+    continue_numbers(machine, apply->index);
     apply->reply->ok = true;
     enum rk_status status = begins_2 ? rk_topics_begin(machine) : RK_OK;
     if (status == RK_OK && begins_2) status = rk_caches_begin(machine);

@@ -77,3 +77,12 @@ enum rk_status rk_machine_retire(struct rk_machine *machine)
     rk_buf_reset(&machine->members);
     return status;
 }
+
+uint64_t rk_machine_skip(struct rk_machine *machine, uint64_t elapsed_ms)
+{
+    if (machine->version < RK_RECOVERY_VERSION) return 0;
+    uint64_t count = elapsed_ms * 1000;
+    if (machine->group == 0) machine->fence += count;
+    machine->object_id += count != 0 ? count : FENCE_STEP;
+    return count;
+}

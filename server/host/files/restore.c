@@ -2,6 +2,7 @@
 
 #include "host/files/files_internal.h"
 
+#include "api/message_clock.h"
 #include "host/backlog/backlog.h"
 #include "raft/wire.h"
 
@@ -15,8 +16,7 @@ static const char unfinished_name[] = "backup.tmp";
 
 enum {
     SLICE_BYTES = 256 << 10,
-    RESTORED_TERM = 1,    /* of the entry that the first snapshots stand for */
-    INDEX_STEP = 1 << 20, /* at least so far beyond the backup's index */
+    RESTORED_TERM = 1, /* of the entry that the first snapshots stand for */
 };
 
 /* --- loading ------------------------------------------------------------------------- */
@@ -150,7 +150,8 @@ static enum rk_status group_verify(const struct rk_backup_reader *backup, uint32
     const struct rk_backup_part *part = rk_backup_reader_part(backup, group);
     struct rk_restore_group found = {
         .group = group, .index = part->index, .term = part->term, .bytes = part->bytes};
-    const struct load load = {backup, &found, group, 0, part->index + INDEX_STEP};
+    const struct load load = {backup, &found, group, 0,
+                              part->index + RK_RESTORE_INDEX_STEP};
     struct rk_machine *machine = NULL;
     enum rk_status status = machine_load(&load, &machine, error);
     if (status != RK_OK) return status;
@@ -374,9 +375,18 @@ enum rk_status rk_files_restore_open(struct rk_files *files, const char *data,
 
 /* Versions of cache entries are indexes: like fences they go on above all that the lost end
  * of the old history can have given out. */
-static uint64_t restored_index(const struct rk_backup_part *part, uint64_t floor)
+static uint64_t restored_index(uint64_t last, uint64_t skipped, uint64_t floor)
 {
-    return part->index + INDEX_STEP > floor ? part->index + INDEX_STEP : floor;
+    last += skipped != 0 ? skipped : RK_RESTORE_INDEX_STEP;
+    return last > floor ? last : floor;
+}
+
+/* The same on all nodes, because the floor is the time of the bootstrap. */
+static uint64_t backup_age_ms(const struct rk_backup_reader *backup, uint64_t floor)
+{
+    uint64_t saved_ms = rk_backup_reader_header(backup)->saved_ms, now_ms = floor / 1000;
+    bool is_known = saved_ms >= RK_CLOCK_EPOCH_US / 1000 && saved_ms < now_ms;
+    return is_known ? now_ms - saved_ms : 0;
 }
 
 static enum rk_status block_write(struct rk_snapshot_encoder *encoder,
@@ -448,7 +458,8 @@ static enum rk_status group_convert(struct rk_files_restore *restore,
     const struct rk_backup_part *part = rk_backup_reader_part(backup, group);
     struct rk_snapshot_id *id = &restore->ids[group];
     struct rk_machine *machine = NULL;
-    *id = (struct rk_snapshot_id){group, restored_index(part, restore->from.index_floor),
+    uint64_t floor = restore->from.index_floor;
+    *id = (struct rk_snapshot_id){group, restored_index(part->index, 0, floor),
                                   RESTORED_TERM};
     const struct load load = {backup, NULL, group, restore->machine_version, id->index};
     /* What an earlier attempt left. */
@@ -461,6 +472,8 @@ static enum rk_status group_convert(struct rk_files_restore *restore,
     status = machine_load(&load, &machine, error);
     if (status != RK_OK) return status;
     status = rk_machine_retire(machine);
+    uint64_t skipped = rk_machine_skip(machine, backup_age_ms(backup, floor));
+    id->index = restored_index(part->index, skipped, floor);
     if (status != RK_OK)
         rk_storage_fail(error, status, "out of memory");
     else

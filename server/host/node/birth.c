@@ -74,7 +74,7 @@ static void mint(struct rk_node *node)
     } while (node->cluster.high == 0 || node->history == 0);
     if (node->beginning.digest != 0) {
         loop->group_count = node->beginning.group_count;
-        node->beginning.index_floor = rk_node_time_floor(node);
+        node->beginning.index_floor = rk_node_index_floor(node);
         /* Clients recognize a restore of their cluster by this half of the ID. */
         if (node->beginning.origin != 0) node->cluster.high = node->beginning.origin;
     }

@@ -139,16 +139,29 @@ void rk_node_disk_mint(struct rk_node *node)
     while (node->disk == 0);
 }
 
+/* Releases up to 0.2.0 stored the value of rk_node_time_floor. */
+static uint64_t seconds_of(uint64_t index_floor)
+{
+    uint64_t seconds = index_floor / 1000000;
+    return seconds >= YEAR_2020 ? seconds : YEAR_2020 + (index_floor >> 20);
+}
+
 struct rk_node_identity rk_node_identity(const struct rk_node *node)
 {
     const struct rk_beginning *from = &node->beginning;
-    uint64_t restored_at = from->digest != 0 ? YEAR_2020 + (from->index_floor >> 20) : 0;
+    uint64_t restored_at = from->digest != 0 ? seconds_of(from->index_floor) : 0;
     return (struct rk_node_identity){node->cluster, node->cluster_name, node->history,
                                      from->digest, restored_at};
 }
 
 uint64_t rk_node_time_floor(const struct rk_node *node)
 {
-    uint64_t seconds = node->loop->now.wall_ms / 1000;
-    return seconds > YEAR_2020 ? (seconds - YEAR_2020) << 20 : 0;
+    uint64_t now_ms = node->loop->now.wall_ms;
+    return now_ms > YEAR_2020 * 1000 ? ((now_ms - YEAR_2020 * 1000) << 20) / 1000 : 0;
+}
+
+uint64_t rk_node_index_floor(const struct rk_node *node)
+{
+    uint64_t now_ms = node->loop->now.wall_ms;
+    return now_ms > YEAR_2020 * 1000 ? now_ms * 1000 : 0;
 }

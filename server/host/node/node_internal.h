@@ -124,8 +124,10 @@ bool rk_node_hears(const struct rk_node *node, const struct rk_group *group,
 
 /* identity.c */
 enum rk_status rk_node_identity_write(struct rk_node *node); /* into the next batch */
-/* Seconds since 2020, times 2^20: above what any earlier history can have counted up to. */
+/* 2^20 per second since 2020: above the fencing tokens of any earlier history. */
 uint64_t rk_node_time_floor(const struct rk_node *node);
+/* Microseconds since 1970, the scale of cache versions in Redis; 0 before 2020. */
+uint64_t rk_node_index_floor(const struct rk_node *node);
 
 /* birth.c */
 void rk_node_birth_beat(struct rk_node *node);

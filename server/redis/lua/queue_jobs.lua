@@ -35,8 +35,9 @@ end
 -- clock where a topic takes more than one a millisecond. Those of another engine are as old as
 -- their topic is here.
 local function published_ms(home, m)
-    if m.number >= CLOCK_MIN then return math.min(m.number + EPOCH_MS, now) end
-    return tonumber(call('HGET', home.base .. ':info', 'came_ms') or 0)
+    home.came_ms = home.came_ms or tonumber(call('HGET', home.base .. ':info', 'came_ms') or 0)
+    if m.number < CLOCK_MIN then return home.came_ms end
+    return math.max(home.came_ms, math.min(m.number + EPOCH_MS, now))
 end
 
 -- The same for a message with first_at. It stays the same from one delivery to the next.

@@ -164,7 +164,7 @@ static size_t id_print(const struct rk_import *import, char out[RK_DELIVERY_ID_S
     const struct rk_import_name *maker = maker_of(import, name);
     if (maker == NULL) return 0;
     const struct rk_delivery_id id = {.slot = (uint16_t)rk_slot_of_topic(name),
-                                      .history = import->history,
+                                      .history = import->history & ~RK_HISTORY_BY_TOPIC,
                                       .message = maker->number << RK_NUMBER_BITS | number};
     return rk_delivery_id_print(out, &id);
 }

@@ -326,7 +326,7 @@ static bool has_foreign(const struct rk_ask *call)
     struct rk_delivery_id id;
     for (uint32_t i = 0; i < call->request.ids.count; i++)
         if (rk_delivery_id_parse(&id, call->request.ids.items[i]) == RK_OK &&
-            id.history != call->store->history)
+            (id.history | RK_HISTORY_BY_TOPIC) != call->store->history)
             return true;
     return false;
 }

@@ -2,7 +2,7 @@
 #ifndef RK_REDIS_QUEUES_INTERNAL_H
 #define RK_REDIS_QUEUES_INTERNAL_H
 
-#include "api/delivery_id.h"
+#include "api/message_clock.h"
 #include "api/outbox.h"
 #include "base/slot.h"
 #include "redis/queues/store_internal.h"
@@ -11,7 +11,6 @@ enum {
     RK_STORE_TOPICS_MAX = 1000000,  /* in one Redis; more are refused */
     RK_STORE_TOPICS_KNOWN = 65536,  /* remembered by a node while nobody uses them */
     RK_CONSUME_BYTES_MAX = 1 << 20, /* of bodies in one answer, after the first message */
-    RK_NUMBER_BITS = 40,            /* of a message's number within its topic */
     RK_AWAIT_MS = 30000,            /* Redis knows so long that a topic is waited for, */
     RK_AWAIT_AGAIN_MS = 10000,      /* and is told again after this */
     RK_INFO_SINCE = 23,   /* of an answer to queue.info: since when the oldest waits */

@@ -142,7 +142,7 @@ void rk_job_start(struct rk_ask *call)
         return;
     }
     /* Of a history that may have begun since this node asked: see queues_ids.c. */
-    if (id.history != store->history && rk_ask_doubt(call)) {
+    if ((id.history | RK_HISTORY_BY_TOPIC) != store->history && rk_ask_doubt(call)) {
         rk_ask_begin(call);
         return;
     }

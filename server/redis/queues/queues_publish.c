@@ -122,12 +122,14 @@ static void add_id_head(struct rk_args *args, const struct rk_store_topic *topic
     struct rk_store *store = args->store;
     char text[RK_DELIVERY_ID_SIZE];
     struct rk_delivery_id id = {.slot = topic->slot, .history = store->history};
+    if (store->io.ranks_by_clock != NULL && store->io.ranks_by_clock(store->io.context))
+        id.history &= ~RK_HISTORY_BY_TOPIC;
     (void)rk_delivery_id_print(text, &id);
     rk_buf_reset(&store->scratch);
     rk_buf_u8(&store->scratch, 'm');
     rk_buf_u8(&store->scratch, RK_DELIVERY_ID_VERSION);
     rk_buf_varint(&store->scratch, topic->slot);
-    rk_buf_varint(&store->scratch, store->history);
+    rk_buf_varint(&store->scratch, id.history);
     struct rk_slice bytes = rk_buf_slice(&store->scratch);
     *out = (struct id_head){0};
     size_t bits = 8 * (bytes.size - 1);

@@ -53,6 +53,8 @@ struct rk_store_io {
     bool (*can_refill)(void *context);
     /* Whether this node has a quorum. If NULL, outages start no grace period. */
     bool (*has_quorum)(void *context);
+    /* Whether all nodes know IDs that rank by their time. May be NULL if they do not. */
+    bool (*ranks_by_clock)(void *context);
 };
 
 struct rk_store_options {

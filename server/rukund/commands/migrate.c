@@ -5,6 +5,7 @@
 #include "redis/migrate/export.h"
 #include "redis/migrate/import.h"
 #include "rukund/commands/migrate_file.h"
+#include "rukund/commands/migrate_numbers.h"
 #include "rukund/commands/progress.h"
 #include "state/contents.h"
 
@@ -39,6 +40,7 @@ struct move {
     struct rk_offline offline;
     struct rk_import *import;
     struct rk_migrate_file *file;
+    struct rk_migrate_numbers numbers; /* of the group that goes to Redis */
     struct rk_migrate_source source;
     struct rk_storage_error *error;
     struct rk_progress_printer printer;
@@ -134,8 +136,17 @@ static enum rk_status check_is_new(const char *path, struct rk_storage_error *er
 static enum rk_status content_import(void *context, const struct rk_content *content)
 {
     struct move *move = context;
-    const struct rk_content kept = without_undefined_routes(move, content);
-    return rk_import_take(move->import, &kept);
+    struct rk_content kept = without_undefined_routes(move, content);
+    enum rk_status status = rk_migrate_numbers_replace(&move->numbers, &kept);
+    return status == RK_OK ? rk_import_take(move->import, &kept) : status;
+}
+
+static enum rk_status group_import(struct move *move, struct rk_machine *machine)
+{
+    rk_migrate_numbers_init(&move->numbers, machine);
+    enum rk_status status = rk_machine_contents(machine, content_import, move);
+    rk_migrate_numbers_fini(&move->numbers);
+    return status;
 }
 
 static enum rk_status group_move(void *context, struct rk_machine *machine,
@@ -147,7 +158,7 @@ static enum rk_status group_move(void *context, struct rk_machine *machine,
         move->old.kinds[i].name = found->kinds[i].name;
         move->old.kinds[i].count += found->kinds[i].count;
     }
-    if (found->group != 0) return rk_machine_contents(machine, content_import, move);
+    if (found->group != 0) return group_import(move, machine);
     move->fence = rk_machine_fence(machine);
     move->source = (struct rk_migrate_source){.history = found->history, .clock_us = 1};
     return move->definitions != NULL ? write_with(move, move->definitions, machine) : RK_OK;

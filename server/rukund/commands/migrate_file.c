@@ -1,7 +1,9 @@
 #include "rukund/commands/migrate_file.h"
 
+#include "api/message_clock.h"
 #include "base/alloc.h"
 #include "base/slot.h"
+#include "host/restore.h"
 #include "rukund/commands/backup_file.h"
 #include "rukund/sys/clock.h"
 #include "state/contents.h"
@@ -97,11 +99,20 @@ static struct rk_machine *fullest(struct rk_migrate_file *file)
     return sum > RK_SEGMENTS_HOT_BYTES ? found : NULL;
 }
 
+/* The number in a message ID, or 0 if the text is no ID. */
+static uint64_t number_of(struct rk_slice id)
+{
+    struct rk_delivery_id parsed;
+    return rk_delivery_id_parse(&parsed, id) == RK_OK ? parsed.message : 0;
+}
+
 static enum rk_status message_taken(struct rk_migrate_file *file,
                                     const struct rk_content *content, struct rk_slice id,
                                     uint64_t number)
 {
-    enum rk_status status = rk_migrate_ids_add(&file->ids, id, number);
+    uint64_t old = number_of(id);
+    if (old == 0) return RK_ECORRUPT;
+    enum rk_status status = rk_migrate_ids_add(&file->ids, old, number);
     file->unchecked_bytes +=
         MESSAGE_BYTES + content->value.size + content->message.headers.size;
     if (file->unchecked_bytes < CHECK_BYTES) return status;
@@ -158,10 +169,15 @@ enum rk_status rk_migrate_file_take(void *context, const struct rk_content *cont
     if (content->kind == RK_CONTENT_CACHE) return cache_take(file, content);
     struct rk_machine *machine = machine_of(file, content, id);
     if (content->kind == RK_CONTENT_ENTRY) status = entry_begin(machine, content);
-    if (content->kind == RK_CONTENT_WINDOW) number = rk_migrate_ids_find(&file->ids, id);
+    if (content->kind == RK_CONTENT_TOPIC)
+        rk_machine_fill_above(machine, rk_clock_of_redis_number(content->topic.last));
+    if (content->kind == RK_CONTENT_WINDOW)
+        number = rk_migrate_ids_find(&file->ids, number_of(id));
     if (status == RK_OK) status = rk_machine_fill(machine, content, &number);
     if (status != RK_OK) return status;
     file->taken[content->kind]++;
+    if (content->kind == RK_CONTENT_ENTRY && content->entry.version > file->version_max)
+        file->version_max = content->entry.version;
     return content->kind == RK_CONTENT_MESSAGE ? message_taken(file, content, id, number)
                                                : RK_OK;
 }
@@ -243,7 +259,12 @@ enum rk_status rk_migrate_file_write(struct rk_migrate_file *file, const char *p
                                      const struct rk_migrate_source *source,
                                      struct rk_storage_error *error)
 {
-    struct output output = {file, source->clock_us, source->definitions};
+    /* The step of a restore would put the new versions ahead of the clock. */
+    uint64_t last =
+        source->clock_us > file->version_max ? source->clock_us : file->version_max;
+    struct output output = {file,
+                            last > RK_RESTORE_INDEX_STEP ? last - RK_RESTORE_INDEX_STEP : 1,
+                            source->definitions};
     const struct rk_backup_header header = {
         .id = source->id,
         .history = source->history,

@@ -22,12 +22,13 @@ struct rk_migrate_file {
     uint64_t unchecked_bytes; /* of the messages taken since the last look at memory */
     struct rk_migrate_record *records;
     size_t record_count, record_capacity;
+    uint64_t version_max; /* of the cache entries */
     uint64_t taken[RK_CONTENT_KINDS];
 };
 
 struct rk_migrate_source {
     uint64_t history;
-    uint64_t clock_us; /* indexes begin here: versions are not above it */
+    uint64_t clock_us; /* of Redis; the restored indexes are above it */
     uint64_t id;       /* of the file; random */
     bool is_dry;
     struct rk_machine *definitions; /* group 0, in place of the lock records; or NULL */

@@ -1,7 +1,5 @@
 #include "rukund/commands/migrate_ids.h"
 
-#include "api/delivery_id.h"
-
 #include <stdlib.h>
 
 /* The message `old + i` has the number `number + i * step`. */
@@ -30,15 +28,12 @@ static bool run_extend(struct run *run, uint64_t old, uint64_t number)
     return true;
 }
 
-enum rk_status rk_migrate_ids_add(struct rk_migrate_ids *ids, struct rk_slice id,
-                                  uint64_t number)
+enum rk_status rk_migrate_ids_add(struct rk_migrate_ids *ids, uint64_t old, uint64_t number)
 {
-    struct rk_delivery_id parsed;
     size_t count = 0;
     struct run *runs = runs_of(ids, &count);
-    if (rk_delivery_id_parse(&parsed, id) != RK_OK) return RK_ECORRUPT;
-    if (count > 0 && run_extend(&runs[count - 1], parsed.message, number)) return RK_OK;
-    const struct run run = {parsed.message, number, 1, 0};
+    if (count > 0 && run_extend(&runs[count - 1], old, number)) return RK_OK;
+    const struct run run = {old, number, 1, 0};
     ids->is_sorted = false;
     rk_buf_append(&ids->runs, &run, sizeof(run));
     return rk_buf_check(&ids->runs);
@@ -57,14 +52,13 @@ static int by_range(const void *key, const void *item)
     return old < run->old ? -1 : old - run->old >= run->count;
 }
 
-uint64_t rk_migrate_ids_find(struct rk_migrate_ids *ids, struct rk_slice id)
+uint64_t rk_migrate_ids_find(struct rk_migrate_ids *ids, uint64_t old)
 {
-    struct rk_delivery_id parsed;
     size_t count = 0;
     struct run *runs = runs_of(ids, &count);
-    if (count == 0 || rk_delivery_id_parse(&parsed, id) != RK_OK) return 0;
+    if (count == 0) return 0;
     if (!ids->is_sorted) qsort(runs, count, sizeof(*runs), by_old);
     ids->is_sorted = true;
-    const struct run *run = bsearch(&parsed.message, runs, count, sizeof(*runs), by_range);
-    return run != NULL ? run->number + (parsed.message - run->old) * run->step : 0;
+    const struct run *run = bsearch(&old, runs, count, sizeof(*runs), by_range);
+    return run != NULL ? run->number + (old - run->old) * run->step : 0;
 }

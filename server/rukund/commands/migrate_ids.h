@@ -1,7 +1,7 @@
-/* migrate_ids.h - the new numbers of migrated messages, by their IDs in Redis.
+/* migrate_ids.h - the new numbers of migrated messages, by their old numbers.
  *
- * Deduplication windows name their messages by ID. Both numbers usually advance evenly, so
- * the table stores runs, and takes almost no memory for a plain queue. */
+ * Deduplication windows name their messages by number. Both numbers usually advance evenly,
+ * so the table stores runs, and takes almost no memory for a plain queue. */
 #ifndef RK_RUKUND_MIGRATE_IDS_H
 #define RK_RUKUND_MIGRATE_IDS_H
 
@@ -14,9 +14,9 @@ struct rk_migrate_ids {
 };
 
 void rk_migrate_ids_fini(struct rk_migrate_ids *ids);
-/* RK_ECORRUPT: id is not a message ID. RK_ENOMEM. */
-RK_MUST_CHECK enum rk_status rk_migrate_ids_add(struct rk_migrate_ids *ids,
-                                                struct rk_slice id, uint64_t number);
+/* RK_ENOMEM. */
+RK_MUST_CHECK enum rk_status rk_migrate_ids_add(struct rk_migrate_ids *ids, uint64_t old,
+                                                uint64_t number);
 /* 0: there is no such message. The first call after an add sorts the table. */
-uint64_t rk_migrate_ids_find(struct rk_migrate_ids *ids, struct rk_slice id);
+uint64_t rk_migrate_ids_find(struct rk_migrate_ids *ids, uint64_t old);
 #endif

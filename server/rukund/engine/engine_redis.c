@@ -311,6 +311,13 @@ static bool can_refill(void *context)
     return machine != NULL && rk_machine_version(machine) >= RK_RESOURCES_VERSION;
 }
 
+static bool ranks_by_clock(void *context)
+{
+    struct rk_redis_engine *engine = context;
+    const struct rk_machine *machine = rk_host_machine(engine->base->host, 0);
+    return machine != NULL && rk_machine_version(machine) >= RK_RECOVERY_VERSION;
+}
+
 static uint32_t group_of_slot(void *context, uint32_t slot)
 {
     struct rk_redis_engine *engine = context;
@@ -419,7 +426,7 @@ static enum rk_status open_store(struct rk_redis_engine *engine)
         .wait = engine->url.wait,
         .seed = rk_random_next(base->random),
         .io = {engine, on_reply, on_log, cluster_of, is_led_here, on_ready, group_of_slot,
-               on_outbox, has_relay, can_refill, has_quorum},
+               on_outbox, has_relay, can_refill, has_quorum, ranks_by_clock},
     };
     return rk_store_new(&engine->store, &options);
 }

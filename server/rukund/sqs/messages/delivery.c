@@ -125,12 +125,13 @@ static bool add_system_attributes(json_t *out, const struct rk_sqs_exchange *exc
          * group of its own. */
         struct rk_slice id = rk_sqs_member(out, "MessageId");
         char number[RK_SQS_SEQUENCE_NUMBER_SIZE];
+        bool is_of_redis = !rk_engine_is_embedded(exchange->services->engine);
         select_text(&selection, "MessageGroupId", first_of(delivery->group, id));
         select_text(
             &selection, "MessageDeduplicationId",
             first_of(rk_sqs_header(delivery->headers, RK_SQS_HEADER_DEDUPLICATION_ID), id));
         select_text(&selection, "SequenceNumber",
-                    rk_sqs_sequence_number(number, delivery->message_id));
+                    rk_sqs_sequence_number(number, delivery->message_id, is_of_redis));
     } else {
         select_text(&selection, "MessageGroupId",
                     first_of(delivery->group, delivery->tenant));

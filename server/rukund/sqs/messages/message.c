@@ -2,6 +2,7 @@
 
 #include "api/api.h"
 #include "api/encoding/out.h"
+#include "api/message_clock.h"
 #include "base/assert.h"
 #include "base/hash.h"
 #include "rukund/sqs/messages/text.h"
@@ -90,10 +91,12 @@ struct rk_slice rk_sqs_message_id(char out[RK_SQS_MESSAGE_ID_SIZE],
 }
 
 struct rk_slice rk_sqs_sequence_number(char out[RK_SQS_SEQUENCE_NUMBER_SIZE],
-                                       struct rk_slice native_id)
+                                       struct rk_slice native_id, bool is_of_redis)
 {
     struct rk_delivery_id id;
-    uint64_t number = rk_delivery_id_parse(&id, native_id) == RK_OK ? id.message : 0;
+    uint64_t number = rk_delivery_id_parse(&id, native_id) == RK_OK
+                          ? rk_message_rank(&id, is_of_redis)
+                          : 0;
     /* With a fixed width of 20 digits, as on AWS, the texts sort like the numbers. */
     (void)snprintf(out, RK_SQS_SEQUENCE_NUMBER_SIZE, "1%019" PRIu64, number);
     return rk_slice_of_string(out);

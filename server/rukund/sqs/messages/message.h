@@ -31,7 +31,7 @@ RK_MUST_CHECK enum rk_status rk_sqs_body_decode(struct rk_slice *out, bool *is_b
 struct rk_slice rk_sqs_message_id(char out[RK_SQS_MESSAGE_ID_SIZE],
                                   struct rk_slice native_id);
 struct rk_slice rk_sqs_sequence_number(char out[RK_SQS_SEQUENCE_NUMBER_SIZE],
-                                       struct rk_slice native_id);
+                                       struct rk_slice native_id, bool is_of_redis);
 
 /* A receipt handle is a delivery ID and a hash of the queue's name. The hash detects
  * mistakes. It grants nothing, because access control checks the message's own topic. */
