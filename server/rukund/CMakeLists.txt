@@ -63,7 +63,7 @@ rukund_library(rk_rukund_auth
     SOURCES auth/access.c auth/access_calls.c auth/access_delegate.c auth/access_filter.c
         auth/access_first.c auth/access_limits.c auth/access_mask.c auth/access_names.c
         auth/access_notes.c auth/access_own.c auth/access_keys.c auth/access_waits.c
-        auth/call.c auth/keys.c
+        auth/call.c auth/keys.c auth/secret_file.c
     DEPENDS rk_rukund_metrics rk_rukund_net rk_rukund_config)
 rukund_library(rk_rukund_runtime
     SOURCES runtime/call_log.c runtime/calls.c runtime/calls_held.c runtime/documents.c

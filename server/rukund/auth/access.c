@@ -3,15 +3,13 @@
 #include "base/alloc.h"
 #include "base/hash.h"
 #include "base/token.h"
-#include "pem/pem.h"
 #include "rukund/sys/hide.h"
 
 #include <openssl/crypto.h>
 #include <openssl/sha.h>
 #include <stdio.h>
-#include <stdlib.h>
 
-enum { DOUBT_US = 1000000, FILE_TOKEN_MIN = 32 };
+enum { DOUBT_US = 1000000, FILES_CHECK_US = 1000000, FILE_TOKEN_MIN = 32 };
 
 void rk_access_hash(uint8_t out[RK_TOKEN_HASH_SIZE], struct rk_slice token)
 {
@@ -95,14 +93,15 @@ bool rk_access_is_open(const struct rk_access *access)
     return access->anyone.is_known;
 }
 
-/* Those with an older secret than `least`. */
+/* Those with an older secret than `least`, or with an access key whose key is gone. */
 static bool end_logins(struct rk_access *access, struct rk_who *who, uint32_t least)
 {
     struct rk_list ending;
     rk_list_init(&ending);
     rk_list_each_safe (link, &who->logins) {
         const struct rk_login *login = RK_CONTAINER(link, struct rk_login, link);
-        if (least != UINT32_MAX && (login->secret >= least || login->is_certified))
+        if (least != UINT32_MAX && (login->secret >= least || login->is_certified) &&
+            rk_access_has_key(access, login->key))
             continue;
         rk_list_remove(link);
         rk_list_push_back(&ending, link);
@@ -360,6 +359,7 @@ static bool refresh(struct rk_access *access)
 void rk_access_doubt(struct rk_access *access, struct rk_doubt *doubt)
 {
     rk_reactor_touch(access->options.reactor);
+    access->files_check_us = 0; /* the client may have the new content of a file */
     doubt->asked = rk_host_fresh_ask(access->options.host, 0);
     doubt->after_us = rk_clock_us() + rk_access_penalty_us(access, doubt->fd);
     doubt->until_us = rk_clock_us() + DOUBT_US;
@@ -395,14 +395,30 @@ static bool settle(struct rk_access *access)
     return has_some;
 }
 
+/* What a replaced token or a removed key authorized ends as after a revocation. */
+static bool reload_files(struct rk_access *access)
+{
+    uint8_t hash[RK_TOKEN_HASH_SIZE];
+    uint64_t now_us = access->options.reactor->start_us;
+    if (now_us < access->files_check_us) return false;
+    access->files_check_us = now_us + FILES_CHECK_US;
+    memcpy(hash, access->file_hash, sizeof(hash));
+    bool is_reloaded = rk_secret_file_check(&access->token_file);
+    is_reloaded |= rk_secret_file_check(&access->key_file);
+    if (!is_reloaded) return false;
+    bool has_ended = end_logins(access, &access->of_file,
+                                is_equal(hash, access->file_hash) ? 0 : UINT32_MAX);
+    return refresh(access) || has_ended;
+}
+
 bool rk_access_run(struct rk_access *access)
 {
     const struct rk_machine *machine = rk_access_machine(access);
     uint64_t version = machine != NULL ? rk_machine_rights_version(machine) : 0;
-    bool has_ended = false;
+    bool has_ended = reload_files(access);
     if (version != access->version) {
         access->version = version;
-        has_ended = refresh(access);
+        has_ended |= refresh(access);
     }
     if (!access->is_sure && machine != NULL) look_sure(access);
     if (!rk_list_is_empty(&access->doubts)) has_ended |= settle(access);
@@ -412,33 +428,24 @@ bool rk_access_run(struct rk_access *access)
 
 /* --- life ---------------------------------------------------------------------------- */
 
-static enum rk_status read_file(struct rk_access *access)
+static enum rk_status take_token(void *context, struct rk_slice content,
+                                 char why[RK_PEM_WHY_MAX])
 {
-    const char *typed = access->options.config->admin_token;
-    char *path = typed[0] != '\0' ? rk_pem_path(typed, getenv("HOME")) : NULL;
-    char why[RK_PEM_WHY_MAX] = "must contain exactly one token of 32 to 255 characters";
-    struct rk_buf file, token;
-    if (path == NULL) return typed[0] == '\0' ? RK_OK : RK_ENOMEM;
-    rk_buf_init(&file);
+    struct rk_access *access = context;
+    struct rk_buf token;
     rk_buf_init(&token);
-    enum rk_status status = rk_pem_load(&file, path, why);
-    if (status == RK_OK) status = rk_token_of_file(&token, rk_buf_slice(&file));
+    (void)snprintf(why, RK_PEM_WHY_MAX,
+                   "must contain exactly one token of 32 to 255 characters");
+    enum rk_status status = rk_token_of_file(&token, content);
     if (status == RK_OK &&
         (token.size < FILE_TOKEN_MIN || token.size > RK_ACCESS_TOKEN_MAX))
         status = RK_EINVAL;
-    access->has_file = status == RK_OK;
-    if (status == RK_OK)
+    if (status == RK_OK) {
         rk_access_hash(access->file_hash, rk_buf_slice(&token));
-    else
-        rk_log_event(access->options.log, RK_LOG_ERROR,
-                     "cannot load the admin token file (--admin-token-file)",
-                     RK_LOG_TEXT("file", path),
-                     RK_LOG_TEXT("reason", status == RK_EINVAL ? why : "out of memory"));
-    if (file.data != NULL) OPENSSL_cleanse(file.data, file.size);
+        access->has_file = true;
+    }
     if (token.data != NULL) OPENSSL_cleanse(token.data, token.size);
-    rk_buf_fini(&file);
     rk_buf_fini(&token);
-    rk_free(path);
     return status;
 }
 
@@ -465,7 +472,13 @@ enum rk_status rk_access_new(struct rk_access **out,
         rk_callers_take(&options->metrics->tokens, RK_SLICE_LITERAL("admin-token"));
     access->anyone.caller = rk_callers_take(&options->metrics->tokens, RK_SLICE_EMPTY);
     set_role(access, &access->of_file, RK_SLICE_LITERAL("admin"));
-    enum rk_status status = read_file(access);
+    access->token_file =
+        (struct rk_secret_file){.title = "the admin token file (--admin-token-file)",
+                                .log = options->log,
+                                .context = access,
+                                .take = take_token};
+    enum rk_status status =
+        rk_secret_file_open(&access->token_file, options->config->admin_token);
     if (status == RK_OK) status = rk_access_keys_load(access);
     if (status != RK_OK) {
         rk_access_free(access);
@@ -490,6 +503,8 @@ void rk_access_free(struct rk_access *access)
     rk_map_fini(&access->whos);
     rk_rights_fini(&access->anyone.rights);
     rk_rights_fini(&access->of_file.rights);
+    rk_secret_file_close(&access->token_file);
+    rk_secret_file_close(&access->key_file);
     OPENSSL_cleanse(&access->keys, sizeof(access->keys));
     rk_free(access);
 }

@@ -48,13 +48,14 @@ struct rk_who {
 struct rk_login {
     struct rk_list link;
     struct rk_who *who;
-    uint32_t secret;    /* which one of the token's it was */
-    int fd;             /* from where; -1: not known */
-    bool is_certified;  /* by a certificate instead of a secret */
-    bool is_connection; /* counted as one, see rk_access_connect */
-    bool is_stream;     /* likewise, see rk_access_open_stream */
-    /* The login's token or secret was revoked or has expired. NULL: nothing is to be done.
-     * May free the login. */
+    uint32_t secret;                       /* which one of the token's it was */
+    int fd;                                /* from where; -1: not known */
+    char key[RK_KEY_FINGERPRINT_SIZE + 1]; /* of its access key; "": it used none */
+    bool is_certified;                     /* by a certificate instead of a secret */
+    bool is_connection;                    /* counted as one, see rk_access_connect */
+    bool is_stream;                        /* likewise, see rk_access_open_stream */
+    /* The login's token, secret or key was revoked or has expired. NULL: nothing is to be
+     * done. May free the login. */
     void (*ended)(struct rk_login *login);
     /* Optional, and set after rk_access_hold. The token's role has lost a permission. May
      * free the login. */
@@ -123,8 +124,8 @@ enum rk_key_search {
  * keep both results for later requests. */
 enum rk_key_search rk_access_find_key(struct rk_access *access, struct rk_key_owner *owner,
                                       struct rk_key_pair *pair, struct rk_slice id);
-/* Logs in a client that proved to have the owner's pair. RK_EAUTH: the owner's secret is no
- * longer valid. RK_ENOMEM. */
+/* Logs in a client that proved to have the owner's pair. RK_EAUTH: the owner's secret or
+ * key is no longer valid. RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_access_login_key(struct rk_access *access,
                                                  struct rk_login *out,
                                                  const struct rk_key_owner *owner);

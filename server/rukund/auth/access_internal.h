@@ -3,6 +3,7 @@
 #define RK_RUKUND_ACCESS_INTERNAL_H
 
 #include "rukund/auth/access.h"
+#include "rukund/auth/secret_file.h"
 #include "rukund/config/config.h"
 #include "rukund/metrics/metrics.h"
 #include "rukund/net/reactor.h"
@@ -34,6 +35,8 @@ struct rk_access {
     struct rk_login first_login;
     uint64_t first_us; /* before which it is not tried again */
     struct rk_failures failures[RK_FAILURES];
+    struct rk_secret_file token_file, key_file;
+    uint64_t files_check_us; /* when they are checked for changes next */
     uint8_t file_hash[RK_TOKEN_HASH_SIZE];
     struct rk_keys keys;         /* of the setting sqs-key-file */
     uint64_t key_quiet_until_us; /* log rate limit for pairs from other keys */
@@ -93,6 +96,8 @@ RK_MUST_CHECK enum rk_status rk_access_secret_make(char token[RK_ACCESS_TOKEN_MA
 struct rk_who *rk_access_who(struct rk_access *access, const struct rk_token_view *token);
 /* Reads the key file, if there is one. RK_EINVAL: the log says why. RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_access_keys_load(struct rk_access *access);
+/* Whether the key file has that key. True for "", which stands for no key. */
+bool rk_access_has_key(const struct rk_access *access, const char *fingerprint);
 /* For a node that requires tokens: warns once if its SQS port has no key file. */
 void rk_access_keys_check(struct rk_access *access);
 /* Whether token.access_key asks for the pair of the secret that the caller logged in with.

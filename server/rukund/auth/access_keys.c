@@ -1,12 +1,7 @@
 /* Access key pairs (keys.h): the key file, issuing a pair, and finding its token. */
 #include "rukund/auth/access_internal.h"
 
-#include "base/alloc.h"
-#include "pem/pem.h"
-
 #include <openssl/crypto.h>
-#include <stdio.h>
-#include <stdlib.h>
 
 enum { WARNING_INTERVAL_US = 60 * 1000000 };
 
@@ -15,30 +10,31 @@ _Static_assert((int)RK_KEY_NAME_MAX == (int)RK_TOKEN_NAME_MAX &&
                    (int)RK_KEY_HASH_SIZE == (int)RK_TOKEN_HASH_SIZE,
                "names and hashes are copied");
 
-enum rk_status rk_access_keys_load(struct rk_access *access)
+static enum rk_status take_keys(void *context, struct rk_slice content,
+                                char why[RK_PEM_WHY_MAX])
 {
-    const char *typed = access->options.config->sqs_key_file;
-    if (typed[0] == '\0') return RK_OK;
-    char *path = rk_pem_path(typed, getenv("HOME"));
-    if (path == NULL) return RK_ENOMEM;
-    char why[RK_KEYS_WHY_MAX] = "";
-    struct rk_buf file;
-    rk_buf_init(&file);
-    enum rk_status status = rk_pem_load(&file, path, why);
-    if (status == RK_OK) status = rk_keys_parse(&access->keys, rk_buf_slice(&file), why);
-    if (status != RK_OK)
-        rk_log_event(access->options.log, RK_LOG_ERROR,
-                     "cannot load the SQS key file (--sqs-key-file)",
-                     RK_LOG_TEXT("file", path),
-                     RK_LOG_TEXT("reason", status == RK_EINVAL ? why : "out of memory"));
-    for (uint32_t i = 0; i < access->keys.count; i++)
+    struct rk_access *access = context;
+    enum rk_status status = rk_keys_parse(&access->keys, content, why);
+    for (uint32_t i = 0; status == RK_OK && i < access->keys.count; i++)
         rk_log_event(access->options.log, RK_LOG_INFO, "loaded an SQS key",
                      RK_LOG_TEXT("fingerprint", access->keys.items[i].fingerprint),
                      RK_LOG_TEXT("use", i == 0 ? "issue and verify" : "verify"));
-    if (file.data != NULL) OPENSSL_cleanse(file.data, file.size);
-    rk_buf_fini(&file);
-    rk_free(path);
     return status;
+}
+
+enum rk_status rk_access_keys_load(struct rk_access *access)
+{
+    access->key_file = (struct rk_secret_file){.title = "the SQS key file (--sqs-key-file)",
+                                               .log = access->options.log,
+                                               .context = access,
+                                               .take = take_keys};
+    return rk_secret_file_open(&access->key_file, access->options.config->sqs_key_file);
+}
+
+bool rk_access_has_key(const struct rk_access *access, const char *fingerprint)
+{
+    return fingerprint[0] == '\0' ||
+           rk_keys_find(&access->keys, rk_slice_of_string(fingerprint)) != NULL;
 }
 
 void rk_access_keys_check(struct rk_access *access)
@@ -170,6 +166,7 @@ enum rk_key_search rk_access_find_key(struct rk_access *access, struct rk_key_ow
         if (rk_key_derive(pair, key, &candidates[i]) != RK_OK) return RK_KEY_NO_MEMORY;
         if (strlen(pair->id) == id.size && CRYPTO_memcmp(pair->id, id.data, id.size) == 0) {
             *owner = candidates[i];
+            memcpy(owner->key, key->fingerprint, sizeof(owner->key));
             return RK_KEY_FOUND;
         }
     }
@@ -184,7 +181,11 @@ enum rk_status rk_access_login_key(struct rk_access *access, struct rk_login *ou
     struct rk_token_view token;
     struct rk_key_owner current;
     struct rk_who *who = &access->of_file;
-    if (owner->secret != 0) {
+    if (!rk_access_has_key(access, owner->key)) return RK_EAUTH;
+    if (owner->secret == 0) {
+        if (memcmp(access->file_hash, owner->hash, RK_TOKEN_HASH_SIZE) != 0)
+            return RK_EAUTH;
+    } else {
         if (machine == NULL ||
             !rk_machine_token(machine, rk_slice_of_string(owner->name), &token) ||
             !owner_of_token(&current, &token, owner->secret) ||
@@ -195,5 +196,6 @@ enum rk_status rk_access_login_key(struct rk_access *access, struct rk_login *ou
     }
     if (who == NULL) return RK_ENOMEM;
     *out = (struct rk_login){.who = who, .secret = owner->secret, .fd = -1};
+    memcpy(out->key, owner->key, sizeof(out->key));
     return RK_OK;
 }

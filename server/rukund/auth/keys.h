@@ -42,6 +42,7 @@ struct rk_key_owner {
     uint8_t hash[RK_KEY_HASH_SIZE];
     uint64_t serial; /* as in struct rk_token_view */
     uint32_t secret; /* likewise; 0 for the token of --admin-token-file */
+    char key[RK_KEY_FINGERPRINT_SIZE + 1]; /* that a client's pair comes from */
 };
 
 struct rk_key_pair {

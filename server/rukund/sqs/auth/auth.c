@@ -127,11 +127,14 @@ static enum rk_status verify(struct rk_login *out, struct attempt *attempt)
     if (attempt->parsed != RK_OK ||
         !rk_sigv4_check_time(&attempt->signature, now, attempt->failure))
         return RK_EAUTH;
-    struct signing_key *slot = cache_slot(attempt, &is_hit),
-                       *key = is_hit ? slot : &derived;
+    struct rk_access *access = auth->services->access;
+    struct signing_key *slot = cache_slot(attempt, &is_hit);
+    /* For an outdated entry, the search finds the reason to report. */
+    is_hit = is_hit && rk_access_login_key(access, &login, &slot->owner) == RK_OK;
+    struct signing_key *key = is_hit ? slot : &derived;
     enum rk_status status = is_hit ? RK_OK : derive_key(&derived, attempt);
     if (status != RK_OK) return status;
-    status = rk_access_login_key(auth->services->access, &login, &key->owner);
+    if (!is_hit) status = rk_access_login_key(access, &login, &derived.owner);
     if (status == RK_EAUTH) return reject_key(attempt, RK_KEY_UNKNOWN);
     if (status == RK_OK && !attempt->is_head_only)
         status = rk_signer_verify(&auth->signer, &attempt->signature, key->bytes);
