@@ -2,7 +2,7 @@
 
 import pytest
 from probe import Probe, sleep
-from harness.redis_server import Cluster, wait_until
+from harness.redis_server import Cluster, Redis, wait_until
 
 SCRIPT = "redis.call('INCR', KEYS[1]) return redis.call('GET', KEYS[1])"
 
@@ -210,11 +210,31 @@ def test_slots_without_a_master(cluster):
         wait_until(cluster.is_whole, what="whole again")
 
 
-def test_wrong_kinds(cluster, redis):
-    with Probe(f"redis://{cluster.servers[0].address}") as probe:
-        refused = probe.send("GET", "k", deadline=800)
-        assert refused["status"] == "unavailable" and "redis+cluster://" in refused["text"]
-    with Probe(f"redis+cluster://{redis.address}") as probe:
-        refused = probe.send("GET", "k", deadline=800)
-        assert refused["status"] == "unavailable"
-        assert "cluster support disabled" in refused["text"]
+def assert_rejected(url, right, key="k"):
+    with Probe(url) as probe:
+        def is_advised():
+            refused = probe.send("GET", key, deadline=200)
+            assert refused["status"] == "unavailable"
+            return refused["text"].endswith(f"the URL must begin with {right}")
+        wait_until(is_advised, what=f"{url} is rejected with {right}")
+
+
+def test_a_url_of_the_wrong_kind_is_rejected_with_the_right_one(cluster, redis):
+    node = cluster.servers[0].address
+    with Redis(watch=[f"monitor main 127.0.0.1 {redis.port} 1"]) as sentinel:
+        right = {redis.address: f"redis://{redis.address}", node: f"redis+cluster://{node}",
+                 sentinel.address: f"redis+sentinel://{sentinel.address}/MASTER-NAME"}
+        for address, url in right.items():
+            for wrong in (f"redis://{address}", f"redis+cluster://{address}",
+                          f"redis+sentinel://{address}/main"):
+                if wrong.split(":")[0] != url.split(":")[0]:
+                    assert_rejected(wrong, url)
+        assert_rejected(f"redis://{node}/2", right[node])
+        assert_rejected(f"redis://{sentinel.address}/2", right[sentinel.address] + "/2")
+
+
+def test_a_redirect_reveals_a_cluster_to_a_user_without_info(cluster):
+    server = next(one for one in cluster.servers if one is not cluster.owner(cluster.slot("k")))
+    server("ACL", "SETUSER", "blind", "on", ">pa55word", "~*", "&*", "+@all", "-info")
+    assert_rejected(f"redis://blind:pa55word@{server.address}",
+                    f"redis+cluster://blind:***@{server.address}")

@@ -114,8 +114,14 @@ static void redirect(struct rk_redis_link *link, struct rk_redis_call *call,
     uint32_t slot;
     uint16_t port;
     note_text(call, text);
-    if (!rk_redis_is_cluster(redis) ||
-        rk_redis_read_redirect(text, &slot, host, &port) != RK_OK) {
+    if (!rk_redis_is_cluster(redis)) { /* the user may not ask INFO, which would tell */
+        char advice[RK_REDIS_TEXT_MAX];
+        rk_redis_advise_url(advice, link, RK_REDIS_CLUSTER);
+        note_text(call, rk_slice_of_string(advice));
+        pause(redis, call);
+        return;
+    }
+    if (rk_redis_read_redirect(text, &slot, host, &port) != RK_OK) {
         finish_text(redis, call, RK_EIO, call->text);
         return;
     }

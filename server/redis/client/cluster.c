@@ -205,7 +205,7 @@ static void reply(struct rk_redis_link *link, const struct redisReply *answer)
         enum rk_status status;
         /* No Cluster, or not for this user. */
         link->is_denied = rk_redis_judge(rk_redis_text(answer), &status) == RK_REDIS_ANSWER;
-        rk_redis_link_fail(link, "%.200s", answer->str);
+        rk_redis_guide_fail(link, answer->str);
         return;
     }
     if (answer->type != REDIS_REPLY_ARRAY) {

@@ -25,14 +25,19 @@ bool rk_redis_greet(struct rk_redis_link *link)
     struct rk_redis *redis = link->redis;
     char db[16];
     bool is_said = say_auth(link);
+    link->kind = redis->url->kind;
+    if (is_said && link == redis->guide)
+        is_said =
+            rk_redis_link_say(link, CALL_MODE, 2, (const char *const[]){"INFO", "server"});
+    /* Before SELECT, which a Cluster and a Sentinel reject less helpfully. */
+    if (is_said && link->role->is_data) is_said = rk_redis_greet_again(link);
     if (is_said && link->role->is_data && redis->url->db != 0) {
         (void)snprintf(db, sizeof(db), "%u", redis->url->db);
         is_said =
             rk_redis_link_say(link, CALL_SELECT, 2, (const char *const[]){"SELECT", db});
     }
     if (is_said && link->role->is_data)
-        is_said = rk_redis_greet_again(link) &&
-                  rk_redis_link_say(link, CALL_ROLE, 1, (const char *const[]){"ROLE"});
+        is_said = rk_redis_link_say(link, CALL_ROLE, 1, (const char *const[]){"ROLE"});
     /* The last one: its answer, whatever it is, ends the greeting. */
     const char *name = redis->client_name != NULL ? redis->client_name : "";
     return is_said && rk_redis_link_say(link, CALL_NAME, 3,
@@ -46,12 +51,57 @@ bool rk_redis_greet_again(struct rk_redis_link *link)
                              (const char *const[]){"CONFIG", "GET", "appendfsync"});
 }
 
+/* Valkey 8 renamed the field. */
+static enum rk_redis_kind kind_of(struct rk_slice info)
+{
+    struct rk_slice mode = rk_redis_info_field(info, "redis_mode");
+    if (mode.size == 0) mode = rk_redis_info_field(info, "server_mode");
+    if (rk_slice_is_equal(mode, RK_SLICE_LITERAL("cluster"))) return RK_REDIS_CLUSTER;
+    return rk_slice_is_equal(mode, RK_SLICE_LITERAL("sentinel")) ? RK_REDIS_SENTINEL
+                                                                 : RK_REDIS_SINGLE;
+}
+
+void rk_redis_advise_url(char out[RK_REDIS_TEXT_MAX], const struct rk_redis_link *link,
+                         enum rk_redis_kind kind)
+{
+    static const char *const names[] = {[RK_REDIS_SINGLE] = "a single Redis server",
+                                        [RK_REDIS_SENTINEL] = "a Sentinel",
+                                        [RK_REDIS_CLUSTER] = "a Redis Cluster node"};
+    struct rk_redis_url right = *link->redis->url;
+    right.kind = kind;
+    right.master = "MASTER-NAME";
+    if (kind == RK_REDIS_CLUSTER) right.db = 0;
+    right.addresses[0] = (struct rk_redis_address){link->host, link->port};
+    right.address_count = 1;
+    size_t size = (size_t)snprintf(
+        out, RK_REDIS_TEXT_MAX, "the server is %s; the URL must begin with ", names[kind]);
+    rk_redis_url_print(out + size, RK_REDIS_TEXT_MAX - size, &right);
+}
+
+static void reject_kind(struct rk_redis_link *link, enum rk_redis_kind kind)
+{
+    char text[RK_REDIS_TEXT_MAX];
+    rk_redis_advise_url(text, link, kind);
+    link->is_denied = true;
+    rk_redis_link_fail(link, "%s", text);
+}
+
+/* Some proxies serve a slot map but report another mode, so the mode alone rejects none. */
+void rk_redis_guide_fail(struct rk_redis_link *link, const char *error)
+{
+    if (link->kind != link->redis->url->kind)
+        reject_kind(link, link->kind);
+    else
+        rk_redis_link_fail(link, "%.200s", error);
+}
+
 static void take_info(struct rk_redis_link *link, const struct redisReply *reply)
 {
     bool is_loading = false;
     struct rk_redis_server *server = &link->server;
     if (!rk_redis_is_text(reply)) return;
     rk_redis_read_info(server, rk_redis_text(reply), &link->is_replica, &is_loading);
+    enum rk_redis_kind kind = kind_of(rk_redis_text(reply));
     if (is_loading) {
         rk_redis_link_fail(link, "LOADING: Redis is loading its dataset");
     } else if (!server->is_valkey && server->version[0] != '\0' &&
@@ -59,13 +109,8 @@ static void take_info(struct rk_redis_link *link, const struct redisReply *reply
         link->is_denied = true;
         rk_redis_link_fail(link, "Redis %s is too old: %d.0 or newer is required",
                            server->version, OLDEST_REDIS);
-    } else if (!rk_redis_is_cluster(link->redis) &&
-               rk_slice_is_equal(rk_redis_info_field(rk_redis_text(reply), "redis_mode"),
-                                 RK_SLICE_LITERAL("cluster"))) {
-        link->is_denied = true;
-        rk_redis_link_fail(
-            link,
-            "the server is a Redis Cluster node; the URL must begin with redis+cluster://");
+    } else if (kind != RK_REDIS_SINGLE && kind != link->redis->url->kind) {
+        reject_kind(link, kind);
     }
 }
 
@@ -119,7 +164,7 @@ static void take_role(struct rk_redis_link *link, const struct redisReply *reply
  * says is for people only. */
 static bool is_bearable(const struct rk_redis_call *call, struct rk_slice text)
 {
-    if (call->kind == CALL_FSYNC) return true;
+    if (call->kind == CALL_FSYNC || call->kind == CALL_MODE) return true;
     if (call->kind == CALL_AUTH || call->kind == CALL_SELECT) return false;
     return rk_slice_has_prefix(text, RK_SLICE_LITERAL("NOPERM")) ||
            rk_slice_has_prefix(text, RK_SLICE_LITERAL("ERR unknown"));
@@ -137,6 +182,21 @@ static bool needs_person(struct rk_slice text)
     return false;
 }
 
+static void fail_auth(struct rk_redis_link *link, const char *error)
+{
+    const struct rk_redis_url *url = link->redis->url;
+    /* The error for an unknown command quotes its arguments. */
+    if (strncmp(error, "ERR unknown", 11) == 0)
+        rk_redis_link_fail(link, "the server has no AUTH command; remove the password");
+    else if (link->role != &rk_redis_sentinel_role && url->password[0] == '\0')
+        rk_redis_link_fail(link,
+                           "%.140s (the URL has a user but no password; write a password "
+                           "alone as :PASSWORD@HOST)",
+                           error);
+    else
+        rk_redis_link_fail(link, "%.200s", error);
+}
+
 void rk_redis_greeted(struct rk_redis_link *link, const struct rk_redis_call *call,
                       const struct redisReply *reply)
 {
@@ -150,10 +210,14 @@ void rk_redis_greeted(struct rk_redis_link *link, const struct rk_redis_call *ca
         if (!is_bearable(call, text)) {
             /* Only a person mends a wrong password or database: no haste, but loud. */
             link->is_denied = needs_person(text);
-            rk_redis_link_fail(link, "%.*s", (int)(text.size < 200 ? text.size : 200),
-                               (const char *)text.data);
+            if (call->kind == CALL_AUTH)
+                fail_auth(link, reply->str);
+            else
+                rk_redis_link_fail(link, "%.200s", reply->str);
             return;
         }
+    } else if (call->kind == CALL_MODE) {
+        if (rk_redis_is_text(reply)) link->kind = kind_of(rk_redis_text(reply));
     } else if (call->kind == CALL_INFO) {
         take_info(link, reply);
     } else if (call->kind == CALL_FSYNC) {

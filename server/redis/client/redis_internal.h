@@ -45,6 +45,7 @@ enum call_kind {
     CALL_AUTH,
     CALL_SELECT,
     CALL_INFO,
+    CALL_MODE, /* INFO, of a guide */
     CALL_FSYNC,
     CALL_ROLE,
     CALL_NAME, /* the last of the greeting */
@@ -120,6 +121,7 @@ struct link_role {
 
 struct rk_redis_link {
     struct rk_redis_timer timer;
+    enum rk_redis_kind kind; /* that a guide's server reports, or else that of the URL */
     struct rk_redis *redis;
     const struct link_role *role;
     struct rk_list in_dirty;  /* redis->dirty */
@@ -323,6 +325,11 @@ void rk_redis_link_read(struct rk_redis_link *link);
 bool rk_redis_greet(struct rk_redis_link *link);
 /* Asks for the configuration once more. False without memory. */
 bool rk_redis_greet_again(struct rk_redis_link *link);
+/* An error message with the URL that the link's server needs if it is of that kind. */
+void rk_redis_advise_url(char out[RK_REDIS_TEXT_MAX], const struct rk_redis_link *link,
+                         enum rk_redis_kind kind);
+/* Fails a guide with that URL if its server is of another kind, or else with `error`. */
+void rk_redis_guide_fail(struct rk_redis_link *link, const char *error);
 /* The reply to one of the commands that these sent. May fail the link. */
 void rk_redis_greeted(struct rk_redis_link *link, const struct rk_redis_call *call,
                       const struct redisReply *reply);

@@ -78,7 +78,7 @@ static void take_master(struct rk_redis_link *guide, struct rk_slice host,
 static void reply(struct rk_redis_link *link, const struct redisReply *answer)
 {
     if (answer->type == REDIS_REPLY_ERROR)
-        rk_redis_link_fail(link, "%.200s", answer->str);
+        rk_redis_guide_fail(link, answer->str);
     else if (answer->type != REDIS_REPLY_ARRAY || answer->elements != 2 ||
              !rk_redis_is_text(answer->element[0]) || !rk_redis_is_text(answer->element[1]))
         rk_redis_link_fail(link,

@@ -8,6 +8,7 @@ struct parsing {
     struct rk_redis_url *url;
     struct rk_redis_error *err; /* may be NULL */
     uint32_t seen;              /* parameters, by their place in the table */
+    bool may_be_password;       /* the query has an '@' */
 };
 
 __attribute__((format(printf, 2, 3))) static enum rk_status refuse(struct parsing *parsing,
@@ -289,6 +290,8 @@ static enum rk_status read_parameter(struct parsing *parsing, struct rk_slice te
         parsing->seen |= 1u << i;
         return read_value(parsing, parameter, value);
     }
+    /* It may be the rest of a password in which '?' or '&' was not percent-encoded. */
+    if (value.data == NULL || parsing->may_be_password) name = RK_SLICE_LITERAL("query");
     return refuse(
         parsing,
         "%.*s: unknown parameter; valid parameters: prefix, timeout-ms, wait, wait-ms, "
@@ -330,7 +333,7 @@ static void set_defaults(struct rk_redis_url *url)
 enum rk_status rk_redis_url_parse(struct rk_redis_url *out, const char *text,
                                   struct rk_redis_error *err)
 {
-    struct parsing parsing = {out, err, 0};
+    struct parsing parsing = {out, err, 0, false};
     struct rk_slice rest, query, path;
     set_defaults(out);
     if (strlen(text) > RK_REDIS_URL_MAX)
@@ -341,6 +344,7 @@ enum rk_status rk_redis_url_parse(struct rk_redis_url *out, const char *text,
         return refuse(&parsing, "URL: # is not allowed; write it as %%23 in a password");
 
     rest = cut(rk_slice_of_string(text), '?', &query);
+    parsing.may_be_password = query.size > 0 && memchr(query.data, '@', query.size) != NULL;
     status = read_authority(&parsing, cut(rest, '/', &path));
     if (status == RK_OK) status = read_path(&parsing, path);
     if (status == RK_OK) status = read_query(&parsing, query);
@@ -370,8 +374,11 @@ void rk_redis_url_print(char *out, size_t size, const struct rk_redis_url *url)
     static const char *const kinds[] = {"", "+sentinel", "+cluster"};
     size_t at = 0;
     put(out, size, &at, "redis%s%s://", url->is_tls ? "s" : "", kinds[url->kind]);
-    if (url->user[0] != '\0' || url->password[0] != '\0')
-        put(out, size, &at, "%s%s@", url->user, url->password[0] != '\0' ? ":***" : "");
+    /* A user alone may be a password without its colon. */
+    if (url->password[0] != '\0')
+        put(out, size, &at, "%s:***@", url->user);
+    else if (url->user[0] != '\0')
+        put(out, size, &at, "***@");
     for (uint32_t i = 0; i < url->address_count; i++) {
         const struct rk_redis_address *address = &url->addresses[i];
         put(out, size, &at, strchr(address->host, ':') != NULL ? "%s[%s]:%u" : "%s%s:%u",

@@ -120,6 +120,7 @@ static void test_printed_without_secrets(void **state)
 {
     (void)state;
     assert_prints("redis://u:secret@h:1/2?prefix=x", "redis://u:***@h:1/2");
+    assert_prints("redis://secret@h", "redis://***@h:6379");
     assert_prints("redis://:secret@h", "redis://:***@h:6379");
     assert_prints("rediss+cluster://u@[::1],b", "rediss+cluster://u@[::1]:6379,b:6379");
     assert_prints("redis+sentinel://a/m?sentinel-password=secret",
@@ -172,6 +173,8 @@ static void test_refused(void **state)
         {"redis+sentinel://h/m/x", "db: must be"},
         {"redis://h?", NULL},
         {"redis://h?prefix", "prefix: has no value"},
+        {"redis://u:12?rest=of@h", "query: unknown parameter"},
+        {"redis+sentinel://h/m?sentinel-password=a&rest", "query: unknown parameter"},
         {"redis://h?prefixes=1", "prefixes: unknown parameter; valid parameters: prefix, "},
         {"redis://h?wait=1&wait=1", "wait: given twice"},
         {"redis://h?wait=17", "wait: must be a number from 0 to 16"},
