@@ -191,6 +191,7 @@ int cli_misuse(const char *message);
 void cli_print_object(const struct cli *cli, struct json_t *object);
 void cli_print_base64(const unsigned char *data, size_t size);
 
-/* From now on, what looks like the secret of a token is masked on stderr. */
-void cli_mask_errors(void);
+/* From now on, tokens and the secrets in the arguments and variables are masked on stderr.
+ */
+void cli_mask_errors(int argc, char **argv);
 #endif

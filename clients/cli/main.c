@@ -271,7 +271,7 @@ static int run(int argc, char **argv)
 
 int main(int argc, char **argv)
 {
-    cli_mask_errors();
+    cli_mask_errors(argc, argv);
     spawn_init();
     (void)setlocale(LC_CTYPE, "C.UTF-8"); /* names are that, whatever is set */
     return spawn_exit(end(run(argc, argv)));

@@ -1,4 +1,4 @@
-/* mask.c - keeps a token that was typed in the wrong place out of error messages. */
+/* mask.c - keeps a secret that was typed in the wrong place out of error messages. */
 #include "cli.h"
 
 #include <stdio.h>
@@ -7,10 +7,13 @@
 #include <unistd.h>
 
 #include "base/alloc.h"
+#include "base/secrets/secrets.h"
 #include "base/token.h"
 #include "cli/terminal/screen.h"
 
 enum { SECRET_MIN = 8 }; /* a shorter one would match ordinary words */
+
+static struct rk_secrets misplaced;
 
 /* The token in use may have a format that rk_token_mask does not know. */
 static void mask_own(char *text, size_t size)
@@ -53,6 +56,7 @@ static ssize_t write_masked(void *cookie, const char *data, size_t size)
     char *text = rk_memdup(data, size);
     (void)cookie;
     if (text == NULL) return 0;
+    rk_secrets_mask(&misplaced, text, size);
     (void)rk_token_mask(text, size);
     mask_own(text, size);
     size_t at = isatty(STDERR_FILENO) ? write_escaped(text, size) : write_all(text, size);
@@ -60,8 +64,33 @@ static ssize_t write_masked(void *cookie, const char *data, size_t size)
     return (ssize_t)at;
 }
 
-void cli_mask_errors(void)
+/* Names of topics, keys and locks may be hashes, which errors should show. */
+static void add_arguments(int argc, char **argv)
 {
+    for (int i = 1; i < argc; i++) {
+        bool is_setting = i <= 2 || argv[i][0] == '-' || argv[i - 1][0] == '-';
+        rk_secrets_add(&misplaced, argv[i],
+                       is_setting ? RK_SECRET_IN_SETTING : RK_SECRET_IN_NAME);
+    }
+}
+
+static void add_variables(void)
+{
+    static const char *const files[] = {"RUKUN_TOKEN_FILE", "RUKUN_CA", "RUKUN_CERT",
+                                        "RUKUN_KEY", "RUKUN_RUKUND"};
+    const char *endpoints = getenv("RUKUN_ENDPOINTS");
+    if (endpoints != NULL) rk_secrets_add(&misplaced, endpoints, RK_SECRET_IN_SETTING);
+    for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
+        const char *path = getenv(files[i]);
+        if (path != NULL && access(path, F_OK) != 0)
+            rk_secrets_add(&misplaced, path, RK_SECRET_IN_MISTAKE);
+    }
+}
+
+void cli_mask_errors(int argc, char **argv)
+{
+    add_arguments(argc, argv);
+    add_variables();
     FILE *masked = fopencookie(NULL, "w", (cookie_io_functions_t){.write = write_masked});
     if (masked == NULL) return;
     (void)setvbuf(masked, NULL, _IONBF, 0); /* one write for each fprintf */

@@ -1,6 +1,5 @@
 /* rukund: a node of Rukun. */
 #include "base/commit.h"
-#include "base/token.h"
 #include "rukund/commands/backups.h"
 #include "rukund/config/config.h"
 #include "rukund/sys/hide.h"
@@ -30,7 +29,6 @@ static int print_settings(const struct rk_config *config)
     rk_buf_init(&text);
     bool has_passwords = rk_hide_is_needed(config->redis_url) && rk_hide_output();
     rk_config_print(&text, config, has_passwords);
-    if (!has_passwords) (void)rk_token_mask(text.data, text.size);
     (void)fwrite(text.data, 1, text.size, stdout);
     rk_buf_fini(&text);
     return 0;
@@ -43,24 +41,36 @@ static bool has_secrets(const struct rk_config *config)
            config->sqs_key_file[0] != '\0' || rk_hide_is_needed(config->redis_url);
 }
 
+/* The exit code, or -1 if the arguments name no offline command. */
+static int run_command(int argc, char **argv)
+{
+    static const struct {
+        const char *name;
+        int (*run)(int argc, char *const *argv);
+    } commands[] = {{"inspect", rk_inspect_main},
+                    {"verify", rk_verify_main},
+                    {"restore", rk_restore_main},
+                    {"recover", rk_recover_main},
+                    {"migrate", rk_migrate_main}};
+    for (size_t i = 0; argc > 1 && i < sizeof(commands) / sizeof(commands[0]); i++) {
+        if (strcmp(argv[1], commands[i].name) != 0) continue;
+        for (int at = 2; at < argc; at++)
+            rk_hide_value(argv[at], RK_SECRET_IN_SETTING);
+        return commands[i].run(argc - 2, argv + 2);
+    }
+    return -1;
+}
+
 int main(int argc, char **argv)
 {
     struct rk_config config;
     char error[RK_CONFIG_ERROR_MAX];
-    int code = 0;
     rk_memory_prepare();
     rk_hide_errors();
     argv = rk_hide_arguments(argc, argv);
-    if (argc > 1 && strcmp(argv[1], "inspect") == 0)
-        return rk_inspect_main(argc - 2, argv + 2);
-    if (argc > 1 && strcmp(argv[1], "verify") == 0)
-        return rk_verify_main(argc - 2, argv + 2);
-    if (argc > 1 && strcmp(argv[1], "restore") == 0)
-        return rk_restore_main(argc - 2, argv + 2);
-    if (argc > 1 && strcmp(argv[1], "recover") == 0)
-        return rk_recover_main(argc - 2, argv + 2);
-    if (argc > 1 && strcmp(argv[1], "migrate") == 0)
-        return rk_migrate_main(argc - 2, argv + 2);
+    int code = run_command(argc, argv);
+    if (code >= 0) return code;
+    code = 0;
     if (rk_config_load(&config, argc, argv, environ, error) != RK_OK) {
         (void)fprintf(stderr, "rukund: %s\n", error);
         rk_config_fini(&config);

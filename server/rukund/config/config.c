@@ -37,6 +37,7 @@ fail(struct loading *loading, enum rk_status status, const char *format, ...)
 static enum rk_status unknown_setting(struct loading *loading, const char *name)
 {
     const char *nearest = rk_setting_nearest(name);
+    rk_hide_value(name, RK_SECRET_IN_SETTING);
     if (nearest == NULL)
         return fail(loading, RK_EINVAL, "unknown setting \"%.64s\" (%s)", name,
                     loading->source);
@@ -243,6 +244,10 @@ static enum rk_status take_typed(struct loading *loading, const struct rk_settin
     if (status == RK_OK && strcmp(row->name, "data") == 0)
         status = check_former_folder(loading, typed, value);
     if (status == RK_OK) status = set_value(loading, row, value);
+    if (status == RK_OK)
+        rk_setting_hide(row, value);
+    else
+        rk_hide_value(value, RK_SECRET_IN_MISTAKE);
     rk_free(copy);
     return status;
 }
@@ -265,6 +270,7 @@ static enum rk_status load_file(struct loading *loading, const char *path)
     const struct rk_config_reader reader = {loading, is_list, take_line};
     char why[RK_CONFIG_ERROR_MAX] = "";
     uint32_t line = 0;
+    rk_hide_value(path, RK_SECRET_IN_MISTAKE);
     loading->source = "file";
     loading->error[0] = '\0';
     enum rk_status status = rk_config_file_read(path, &reader, &line, why);
@@ -325,16 +331,11 @@ static bool is_switch_word(const char *text)
     return text != NULL && parse_switch(&ignored, text);
 }
 
-/* It may be the URL of --redis-url, without that. */
 static enum rk_status fail_stray(struct loading *loading, const char *typed)
 {
-    char *shown = rk_strdup(typed);
-    if (shown == NULL) return fail(loading, RK_ENOMEM, "out of memory");
-    (void)rk_hide_url(shown);
-    enum rk_status status =
-        fail(loading, RK_EINVAL, "unexpected argument \"%.64s\"; see rukund --help", shown);
-    rk_free(shown);
-    return status;
+    rk_hide_value(typed, RK_SECRET_IN_MISTAKE);
+    return fail(loading, RK_EINVAL, "unexpected argument \"%.64s\"; see rukund --help",
+                typed);
 }
 
 /* Splits argv[*at] (and the next) into name and value; false at the end of the flags. */
@@ -382,6 +383,9 @@ static enum rk_status walk_flags(struct loading *loading, int argc, char *const 
             continue;
         }
         const struct rk_setting *row = rk_setting_find(name);
+        /* The name may be cut from a whole "--flag value" that a program passed as one
+         * word. */
+        if (row == NULL) rk_hide_value(argv[i], RK_SECRET_IN_SETTING);
         if (row == NULL) return unknown_setting(loading, name);
         if (config_path != NULL) continue;
         status = take_typed(loading, row, name, value, RK_VALUE_OF_FLAG);

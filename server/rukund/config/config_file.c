@@ -2,6 +2,7 @@
 
 #include "base/alloc.h"
 #include "base/encoding.h"
+#include "rukund/sys/hide.h"
 
 #include <errno.h>
 #include <stdarg.h>
@@ -189,6 +190,7 @@ static enum rk_status begin_section(struct reading *reading, char *text)
         return refuse(reading->why, "unexpected \"%.40s\" after the section header",
                       behind);
     *end = '\0';
+    rk_hide_value(name, RK_SECRET_IN_SETTING);
     (void)snprintf(reading->section, sizeof(reading->section), "%s", trim(name));
     return RK_OK;
 }
@@ -227,6 +229,13 @@ static enum rk_status read_line(struct reading *reading, char *text)
     return status;
 }
 
+/* The error may quote any of the parts into which parsing has cut the line. */
+static void hide_line(const char *line, const char *end)
+{
+    for (; line < end; line += strlen(line) + 1)
+        rk_hide_value(line, RK_SECRET_IN_SETTING);
+}
+
 enum rk_status rk_config_file_read(const char *path, const struct rk_config_reader *reader,
                                    uint32_t *line, char why[RK_CONFIG_WHY_MAX])
 {
@@ -245,6 +254,7 @@ enum rk_status rk_config_file_read(const char *path, const struct rk_config_read
         *end = '\0';
         reading.line++;
         status = read_line(&reading, at);
+        if (status != RK_OK) hide_line(at, end);
         at = next;
     }
     if (status == RK_OK) status = finish(&reading);

@@ -70,7 +70,9 @@ static bool print_hidden(struct rk_buf *out, const char *text)
 {
     char *copy = rk_strdup(text);
     if (copy == NULL) return false;
-    bool is_hidden = rk_hide_url(copy);
+    (void)rk_secret_cover(copy, RK_SECRET_IN_NAME);
+    rk_hide_text(copy, strlen(copy));
+    bool is_hidden = strcmp(copy, text) != 0;
     print_text(out, copy);
     rk_free(copy);
     return is_hidden;

@@ -42,6 +42,9 @@ const char *rk_setting_words(const struct rk_setting *row, bool is_standard);
  */
 struct rk_slice rk_setting_translate(const char *word, const char *from, const char *to);
 
+/* Masks a secret that does not belong in this setting in all later output. */
+void rk_setting_hide(const struct rk_setting *row, const char *value);
+
 /* settings_docs.c */
 const char *rk_setting_topic(const struct rk_setting *row); /* NULL unless it starts one */
 const char *rk_setting_argument(const struct rk_setting *row);

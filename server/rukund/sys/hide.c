@@ -10,33 +10,26 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-static bool cover(char *from, const char *end)
+/* Filled before any thread starts. */
+static struct rk_secrets misplaced;
+
+void rk_hide_value(const char *value, enum rk_secret_place place)
 {
-    if (from >= end) return false;
-    memset(from, '*', (size_t)(end - from));
-    return true;
+    if (place == RK_SECRET_IN_MISTAKE && access(value, F_OK) == 0)
+        place = RK_SECRET_IN_SETTING;
+    rk_secrets_add(&misplaced, value, place);
 }
 
-bool rk_hide_url(char *text)
+void rk_hide_text(void *text, size_t size)
 {
-    static const char name[] = "password=";
-    char *host = strstr(text, "://");
-    if (host == NULL) return false;
-    host += 3;
-    size_t size = strcspn(host, "/?");
-    char *colon = memchr(host, ':', size), *at = memrchr(host, '@', size);
-    bool is_hidden = colon != NULL && at != NULL && cover(colon + 1, at);
-    for (char *found = host; (found = strstr(found, name)) != NULL;) {
-        found += sizeof(name) - 1;
-        is_hidden |= cover(found, found + strcspn(found, "& \t\"'"));
-    }
-    return is_hidden;
+    rk_secrets_mask(&misplaced, text, size);
+    (void)rk_token_mask(text, size);
 }
 
 bool rk_hide_is_needed(const char *url)
 {
     char *copy = rk_strdup(url);
-    bool is_needed = copy == NULL || rk_hide_url(copy);
+    bool is_needed = copy == NULL || rk_secret_cover(copy, RK_SECRET_IN_NAME);
     rk_free(copy);
     return is_needed;
 }
@@ -48,7 +41,8 @@ char **rk_hide_arguments(int argc, char **argv)
     for (int i = 0; own != NULL && i < argc; i++) {
         own[i] = rk_strdup(argv[i]);
         if (own[i] == NULL) abort();
-        if (rk_hide_url(argv[i])) rk_hide_memory();
+        if (rk_hide_is_needed(argv[i])) rk_hide_memory();
+        (void)rk_secret_cover(argv[i], RK_SECRET_IN_SETTING);
         (void)rk_token_mask(argv[i], strlen(argv[i]));
     }
     return own != NULL ? own : argv;
@@ -72,7 +66,7 @@ static ssize_t write_masked(void *cookie, const char *data, size_t size)
     size_t at = 0;
     (void)cookie;
     if (text == NULL) return 0;
-    (void)rk_token_mask(text, size);
+    rk_hide_text(text, size);
     while (at < size) {
         ssize_t written = write(STDERR_FILENO, text + at, size - at);
         if (written <= 0) break;

@@ -1,6 +1,6 @@
 #include "rukund/sys/log.h"
 
-#include "base/token.h"
+#include "rukund/sys/hide.h"
 
 #include <stdio.h>
 #include <time.h>
@@ -91,7 +91,7 @@ void rk_log_write(struct rk_log *log, enum rk_log_level level, const char *messa
     for (size_t i = 0; i < count; i++)
         append_field(log, &fields[i]);
     rk_buf_append_string(line, log->is_json ? "}\n" : "\n");
-    (void)rk_token_mask(line->data, line->size);
+    rk_hide_text(line->data, line->size);
     for (size_t at = 0; at < line->size;) {
         ssize_t written = write(STDERR_FILENO, line->data + at, line->size - at);
         if (written <= 0) break;
