@@ -27,8 +27,7 @@ bool rk_redis_greet(struct rk_redis_link *link)
     bool is_said = say_auth(link);
     link->kind = redis->url->kind;
     if (is_said && link == redis->guide)
-        is_said =
-            rk_redis_link_say(link, CALL_MODE, 2, (const char *const[]){"INFO", "server"});
+        is_said = rk_redis_link_say(link, CALL_MODE, 1, (const char *const[]){"INFO"});
     /* Before SELECT, which a Cluster and a Sentinel reject less helpfully. */
     if (is_said && link->role->is_data) is_said = rk_redis_greet_again(link);
     if (is_said && link->role->is_data && redis->url->db != 0) {

@@ -117,8 +117,7 @@ static void test_errors(void **state)
         {"STAYING", RK_EUNAVAILABLE, "not executed before the deadline: MISCONF disk"},
         {"FULL", RK_EFULL, "OOM x"},
         {"DENIED", RK_EDENIED, "NOPERM x"},
-        {"MOVED", RK_EIO, "MOVED 1 127.0.0.1:1"}, /* the URL names no Cluster */
-        {"SCRIPTED", RK_EIO, "NOSCRIPT x"},       /* no script of ours */
+        {"SCRIPTED", RK_EIO, "NOSCRIPT x"}, /* no script of ours */
         {"OTHER", RK_EIO, "WRONGTYPE x"},
     };
     (void)state;
@@ -129,6 +128,10 @@ static void test_errors(void **state)
         assert_int_equal(end->status, cases[i].status);
         assert_string_equal(end->text, cases[i].text);
     }
+    struct end *moved = ask_for(&world, "MOVED", 800, false);
+    finish(&world);
+    assert_int_equal(moved->status, RK_EUNAVAILABLE);
+    assert_non_null(strstr(moved->text, "must begin with redis+cluster://127.0.0.1:"));
     assert_int_equal(world.fake.connects, 1);
     world_fini(&world);
 }

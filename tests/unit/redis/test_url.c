@@ -122,7 +122,7 @@ static void test_printed_without_secrets(void **state)
     assert_prints("redis://u:secret@h:1/2?prefix=x", "redis://u:***@h:1/2");
     assert_prints("redis://secret@h", "redis://***@h:6379");
     assert_prints("redis://:secret@h", "redis://:***@h:6379");
-    assert_prints("rediss+cluster://u@[::1],b", "rediss+cluster://u@[::1]:6379,b:6379");
+    assert_prints("rediss+cluster://u@[::1],b", "rediss+cluster://***@[::1]:6379,b:6379");
     assert_prints("redis+sentinel://a/m?sentinel-password=secret",
                   "redis+sentinel://a:26379/m");
     struct rk_redis_url url = parsed("redis://u:secret@h:1/2");
