@@ -194,4 +194,6 @@ void cli_print_base64(const unsigned char *data, size_t size);
 /* From now on, tokens and the secrets in the arguments and variables are masked on stderr.
  */
 void cli_mask_errors(int argc, char **argv);
+/* Masks the same in an error that goes to standard output. */
+void cli_mask(char *text, size_t size);
 #endif

@@ -18,6 +18,7 @@ void diagnosis_add(struct diagnosis *diagnosis, enum finding_level level, const 
     va_start(arguments, format);
     (void)vsnprintf(what, sizeof(what), format, arguments);
     va_end(arguments);
+    cli_mask(what, strlen(what));
     /* Parts come from the network and from certificates. */
     for (char *at = what; *at != '\0'; at++)
         if (*at < ' ' || *at > '~') *at = '?';

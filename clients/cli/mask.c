@@ -29,6 +29,13 @@ static void mask_own(char *text, size_t size)
             memset(text + at, '*', secret.size);
 }
 
+void cli_mask(char *text, size_t size)
+{
+    rk_secrets_mask(&misplaced, text, size);
+    (void)rk_token_mask(text, size);
+    mask_own(text, size);
+}
+
 static size_t write_all(const void *data, size_t size)
 {
     size_t at = 0;
@@ -56,9 +63,7 @@ static ssize_t write_masked(void *cookie, const char *data, size_t size)
     char *text = rk_memdup(data, size);
     (void)cookie;
     if (text == NULL) return 0;
-    rk_secrets_mask(&misplaced, text, size);
-    (void)rk_token_mask(text, size);
-    mask_own(text, size);
+    cli_mask(text, size);
     size_t at = isatty(STDERR_FILENO) ? write_escaped(text, size) : write_all(text, size);
     rk_free(text);
     return (ssize_t)at;

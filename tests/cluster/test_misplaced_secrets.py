@@ -120,3 +120,13 @@ def test_the_cli(tmp_path):
                 assert_hidden(secret, output_of(RUKUN, *words, cwd=tmp_path, **{
                     "RUKUN_ENDPOINTS": nowhere, variable: value}), (words, variable))
     assert not os.listdir(tmp_path)
+
+
+def test_doctor_with_a_token_as_its_endpoint(tmp_path):
+    """The namespace keeps the lookup of that name on this machine."""
+    if subprocess.run(["unshare", "-rn", "true"], capture_output=True, check=False).returncode:
+        pytest.skip("network namespaces are not available")
+    shown = output_of("unshare", "-rn", RUKUN, "doctor", "--endpoints", f"root.{KEY[:32]}",
+                      cwd=tmp_path)
+    assert "the endpoint root.***" in shown
+    assert_hidden(KEY[:32], shown, "doctor")

@@ -106,8 +106,8 @@ def test_audit_cursors_after_a_restore(start, tmp_path):
     observer, node = Observer(), start(flags=flags)
     token = ok(node, "/token/create", name="root", role="admin")["token"]
     backup = save(node, tmp_path / "backup")
-    for _ in range(2):
-        for number in range(2):
+    for count in (20, 2):
+        for number in range(count):
             assert node.post("/role/set", {"name": f"r{number}", "rules": ["queue.* a"]},
                              headers={"Authorization": f"Bearer {token}"}).status == 200
         observer.see("cursor", wait_until(

@@ -41,7 +41,7 @@ static void test_passwords_of_urls_are_covered_everywhere(void **state)
         "redis://host:6379?prefix=a",
         "https://example.com/@ada",
         "ada@example.com",
-        HEX_32 HEX_32,
+        (HEX_32 HEX_32),
     };
     (void)state;
     for (size_t i = 0; i < sizeof(patterns) / sizeof(patterns[0]); i++)
