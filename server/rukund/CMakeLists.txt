@@ -94,9 +94,7 @@ rukund_library(rk_rukund_commands
     SOURCES commands/backup_file.c commands/backups.c commands/inspect.c commands/migrate.c
         commands/migrate_file.c commands/read_only_fs.c commands/recover.c
         commands/inspect_backlog.c commands/migrate_ids.c commands/progress.c commands/salvage.c
-        commands/sources.c
-        commands/segments.c
-        commands/migrate_numbers.c commands/segments.c
+        commands/migrate_numbers.c commands/segments.c commands/sources.c
     DEPENDS rk_rukund_sys rk_host rk_redis_migrate)
 rukund_library(rk_rukund
     SOURCES iteration.c protocols.c remedy.c worker.c
