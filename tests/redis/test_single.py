@@ -30,7 +30,8 @@ def test_commands_and_facts(redis):
         server = probe.server_of()
         assert server["run_id"] == redis.info("run_id")
         assert server["replid"] == redis.info("master_replid")
-        assert server["version"] == redis.info("redis_version")
+        version = redis.info("valkey_version") or redis.info("redis_version")
+        assert server["version"] == version
         assert server["policy"] == "noeviction" and server["maxmemory"] == 0
         assert server["address"] == redis.address and server["aof"] is False
 
