@@ -62,7 +62,8 @@ def ready_count(node, topic):
     return ok(node, "/queue/stats", topic=topic)["ready"]
 
 
-@pytest.mark.parametrize("size, change", [pytest.param(1, reboot, marks=pytest.mark.full), (3, step)])
+@pytest.mark.parametrize("size, change", [
+    pytest.param(1, reboot, marks=pytest.mark.full), (3, step)])
 def test_cron_follows_the_corrected_clock(clock, size, change):
     with start(clock, size) as cluster:
         node = cluster.wait_ready()["n1"]

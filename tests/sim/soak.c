@@ -270,6 +270,7 @@ void sim_soak_end(struct sim *sim)
     for (uint32_t group = 0; group <= sim->config.groups; group++) {
         const struct rk_machine *machine = machine_of(sim, group);
         uint64_t kept = group == 0 ? 0 : 2; /* what probes.c put: an entry, and its cache */
+        kept += machine->calendar != NULL;
         if (rk_machine_object_count(machine) > kept)
             sim_broken(sim, SIM_RULE_ENDS,
                        "group %u has %" PRIu64 " objects long after the last caller left",

@@ -210,6 +210,9 @@ static void write_huge_tokens(void)
 
 static void let_time_pass_for_data(int64_t ms)
 {
+    /* A step of the wall clocks alone would move only the calendar. */
+    for (uint32_t group = 1; group <= GROUPS; group++)
+        cluster->nodes[0].host->shard->groups[group]->lead_base_ms += (uint64_t)ms;
     move_clocks(ms);
     lead_data(1);
     cluster_run(cluster, 200);
