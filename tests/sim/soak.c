@@ -4,6 +4,8 @@
  * since of a week most is waiting. */
 #include "client.h"
 
+#include "state/kernel/object.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 
