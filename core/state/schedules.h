@@ -54,6 +54,7 @@ struct rk_schedule {
     bool is_paused;
     uint64_t last_at, fired;
     struct rk_fired_spans spans; /* empty before RK_RECOVERY_VERSION */
+    uint64_t former_since; /* the latest `since` that a step back has replaced, or 0 */
 };
 
 /* Converts group time to the clock of a schedule, and that to the time to report. */

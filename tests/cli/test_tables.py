@@ -38,6 +38,7 @@ STEPS = [
     (f"queue consumers {TOPIC}", "^(CONSUMER +ADDRESS +WAITING +LAST SEEN|No recent consumers)"),
     (f"queue pause {TOPIC}", "^Paused"), (f"queue resume {TOPIC}", "^Resumed"),
     (f"queue redrive {TOPIC}", "^Requeued 0 dead letters"),
+    (f"queue discard-lost {TOPIC}", "lost messages"),
     (f"queue purge {TOPIC}", "^Deleted 2 messages"), (f"queue drop {TOPIC}", "^Deleted topic"),
     ("cache put k word --cache c", "^version"), ("cache get k --cache c", '^"word"'),
     ("cache stats", r"size +\d+ B\n"), ("cache delete k", "^absent"), ("cache add n 5", "^5"),

@@ -9,6 +9,7 @@ import pytest
 from harness.clocks import Clock
 from harness.rukun_cluster import ROOT, RUKUND, Cluster, wait_until
 from test_backup import RUKUN, ok, rukun
+from test_calendar import HOUR, HOUR_MS, reboot, start, step
 
 pytestmark = pytest.mark.embedded("the data is in Redis")
 
@@ -53,7 +54,7 @@ def test_doctor_warns_of_an_old_backup_until_the_timer_runs(tmp_path):
 
     directory = tmp_path / "my backups"
     directory.mkdir()
-    old = ["rukun-20200101T000000Z", "rukun-20200102T000000Z"]
+    old = ["rukun-29990101T000000Z", "rukun-29990102T000000Z"]  # named by a fast clock
     for name in *old, "rukun-20200103T000000Z.part", "notes":
         (directory / name).touch()
     with Cluster(1, start=False) as cluster:
@@ -73,6 +74,27 @@ def test_doctor_warns_of_an_old_backup_until_the_timer_runs(tmp_path):
         assert run_timer() == 0
         wait_until(lambda: "backup" not in str(report()["findings"]))
         assert report()["last_backup"]["age_ms"] < 3_600_000
-    notes, kept, new = sorted(path.name for path in directory.iterdir() if not path.suffix)
+    notes, new, kept = sorted(path.name for path in directory.iterdir() if not path.suffix)
     assert (notes, kept) == ("notes", old[1])
     rukun("snapshot", "verify", directory / new)
+
+
+@pytest.mark.full
+def test_the_time_of_the_last_backup_survives_wrong_clocks(tmp_path):
+    def save():
+        before = last_backup(node)
+        assert node.get("/snapshot").status == 200
+        return wait_until(lambda: last_backup(node) != before and last_backup(node))
+
+    clock = Clock(tmp_path, -72 * HOUR)
+    with start(clock) as cluster:
+        node = cluster.wait_ready()["n1"]
+        saved_at = save()
+        step(cluster, clock, 0)
+        for ahead in 72 * HOUR, 0, -1000 * HOUR, 0:
+            reboot(cluster, clock, ahead)
+        assert last_backup(node) == saved_at
+        step(cluster, clock, 72 * HOUR)
+        save()
+        step(cluster, clock, 0)
+        assert 0 <= clock.now_ms() + 2000 - last_backup(node) < HOUR_MS

@@ -109,6 +109,23 @@ def test_schedules_go_on_after_a_step_back_and_repeat_no_time(clock):
             assert name == "interval" or len(set(times)) == len(times)
 
 
+@pytest.mark.parametrize("correct", [pytest.param(step, marks=pytest.mark.full), reboot])
+def test_a_start_with_a_slow_clock_misses_nothing_and_expires_nothing(clock, correct):
+    with start(clock) as cluster:
+        node = cluster.wait_ready()["n1"]
+        ok(node, "/queue/publish", topic="kept", data=1, ttl_ms=24 * HOUR_MS)
+        ok(node, "/schedule/set", name="daily", topic="t", data=1, missed="all",
+           cron=daily(clock.now_ms() + HOUR_MS))
+        planned = line(node, "daily")["next_at"]
+        reboot(cluster, clock, -90 * 24 * HOUR)
+        wait_until(lambda: line(node, "daily").get("next_at", planned) < planned)
+        correct(cluster, clock, 0)
+        wait_until(lambda: line(node, "daily").get("next_at") == planned)
+        ok(node, "/schedule/set", name="probe", topic="u", data=1, every_ms=100)
+        wait_fired(node, "probe", 2)
+        assert drain(node, "t") == [] and len(drain(node, "kept")) == 1
+
+
 def test_a_schedule_changes_between_cron_and_an_interval_after_a_correction(clock):
     with start(clock) as cluster:
         node = cluster.wait_ready()["n1"]

@@ -384,6 +384,7 @@ def use_other_routes(api):
     origin = {"Origin": f"http://{api.node.http}"}
     api.request("ui.login", json.dumps({"token": TOKEN}), origin)
     api.request("ui.logout", None, origin)
+    api.request("node.snapshot")
     api.request("node.snapshot_confirm")
     api.request("node.events", topic=["a", "b"], cache=["c"])
     api.request("node.events", lock=["d"], owner="a")

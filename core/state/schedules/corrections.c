@@ -82,20 +82,26 @@ void rk_schedule_change_clock(const struct rk_machine *machine,
 
 static void step_back(struct rk_schedule *schedule, struct rk_calendar_step step)
 {
-    struct rk_schedule_timing *timing = &schedule->timing;
+    const struct rk_schedule_timing *timing = &schedule->timing;
     uint64_t back_ms = step.before_ms - step.after_ms;
     /* A firing that is due may have been delivered, although it is not recorded yet. */
     bool is_due = timing->next_at != 0 && timing->next_at <= step.before_ms;
     assume_past(schedule);
+    if (timing->since > step.after_ms && timing->since > schedule->former_since)
+        schedule->former_since = timing->since;
     if (is_due && !schedule->is_paused)
         span_add(&schedule->spans, (struct rk_fired_span){timing->next_at, step.before_ms});
     if (is_due || schedule->last_at > step.after_ms) start_stream(schedule);
     if (schedule->last_at > step.after_ms)
         schedule->last_at = schedule->last_at > back_ms ? schedule->last_at - back_ms : 0;
+}
+
+static void plan_again(struct rk_schedule *schedule, uint64_t since)
+{
     schedule->spans.is_open = false;
-    timing->revision++;
-    timing->since = step.after_ms;
-    timing->next_at = 0;
+    schedule->timing.revision++;
+    schedule->timing.since = since;
+    schedule->timing.next_at = 0;
 }
 
 enum rk_status rk_schedule_calendar_moved(struct rk_machine *machine,
@@ -107,10 +113,15 @@ enum rk_status rk_schedule_calendar_moved(struct rk_machine *machine,
     const struct rk_schedule_timing *timing = &stored->schedule.timing;
     uint64_t planned = timing->next_at != 0 ? timing->next_at : timing->since;
     if (timing->every_ms != 0) return RK_OK;
-    if (step.after_ms < step.before_ms && planned > step.after_ms) {
+    bool is_back = step.after_ms < step.before_ms;
+    /* When a slow clock is corrected, the times before the schedule began are not missed.
+     */
+    uint64_t since = is_back ? step.after_ms : stored->schedule.former_since;
+    if (is_back ? planned > since : planned < since && since <= step.after_ms) {
         enum rk_status status = rk_object_touch(machine, object);
         if (status != RK_OK) return status;
-        step_back(&stored->schedule, step);
+        if (is_back) step_back(&stored->schedule, step);
+        plan_again(&stored->schedule, since);
     }
     rk_schedule_requeue(machine, stored, 0);
     return RK_OK;

@@ -230,26 +230,30 @@ static void schedule_encode(const struct rk_machine *machine,
     rk_buf_varint(out, schedule->last_at);
     rk_buf_varint(out, schedule->fired);
     const struct rk_fired_spans *spans = &schedule->spans;
-    if (spans->count != 0) rk_buf_u8(out, spans->is_open);
+    if (spans->count == 0 && schedule->former_since == 0) return;
+    rk_buf_varint(out, schedule->former_since);
+    rk_buf_u8(out, spans->is_open);
     for (uint32_t i = 0; i < spans->count; i++) {
         rk_buf_varint(out, spans->items[i].from);
         rk_buf_varint(out, spans->items[i].until);
     }
 }
 
-static void take_spans(struct rk_fired_spans *out, struct rk_reader *in)
+static void take_history(struct rk_schedule *out, struct rk_reader *in)
 {
+    struct rk_fired_spans *spans = &out->spans;
     if (rk_reader_left(in) == 0) return;
+    out->former_since = rk_read_varint(in);
     uint8_t is_open = rk_read_u8(in);
-    out->is_open = is_open != 0;
-    do {
-        struct rk_fired_span *span = &out->items[out->count++];
+    spans->is_open = is_open != 0;
+    while (rk_reader_left(in) != 0 && spans->count < RK_SCHEDULE_SPANS_MAX) {
+        struct rk_fired_span *span = &spans->items[spans->count++];
         span->from = rk_read_varint(in);
         span->until = rk_read_varint(in);
-        if (is_open > 1 || span->until < span->from ||
-            (out->count > 1 && span->from <= span[-1].until))
+        if (span->until < span->from || (spans->count > 1 && span->from <= span[-1].until))
             in->is_failed = true;
-    } while (rk_reader_left(in) != 0 && out->count < RK_SCHEDULE_SPANS_MAX);
+    }
+    if (is_open > 1 || (spans->count == 0 && out->former_since == 0)) in->is_failed = true;
 }
 
 static enum rk_status check_message(struct rk_slice bytes, struct rk_arena *arena)
@@ -276,7 +280,7 @@ static enum rk_status schedule_restore(struct rk_machine *machine, struct rk_rea
     schedule.is_paused = paused != 0;
     schedule.last_at = rk_read_varint(body);
     schedule.fired = rk_read_varint(body);
-    take_spans(&schedule.spans, body);
+    take_history(&schedule, body);
     if (body->is_failed || schedule.name.size == 0 || schedule.topic.size == 0 ||
         schedule.missed > RK_MISSED_ALL || schedule.overlap > RK_OVERLAP_SKIP ||
         paused > 1 || schedule.message.size > RK_SCHEDULE_MESSAGE_MAX ||

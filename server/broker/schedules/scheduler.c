@@ -2,6 +2,7 @@
 #include "broker/schedules/scheduler.h"
 
 #include "base/alloc.h"
+#include "state/calendar.h"
 
 #include <stdlib.h>
 
@@ -15,6 +16,8 @@ enum {
     FLIGHT_COUNT_MAX = 512,
     FLIGHT_MESSAGES_MAX = 2000,
     FLIGHT_BYTES_MAX = 16 << 20,
+    CALENDAR_OFF_MS = 10000,
+    CORRECTION_WAIT_MS = 1000,
     ZONE_RETRY_MS = 2000,
     ZONE_ERROR_EVERY_MS = 60000,
 };
@@ -180,6 +183,16 @@ static uint64_t lead(struct rk_scheduler *scheduler, const struct rk_machine *ma
     return RK_SCHEDULER_RETRY_MS;
 }
 
+/* A new leader may be about to correct the calendar, which decides what was missed. */
+static uint64_t first_tick_time(struct rk_broker *broker)
+{
+    uint64_t now = rk_broker_time(broker);
+    uint64_t calendar = rk_calendar_time(rk_broker_definitions(broker), now);
+    uint64_t wall = rk_host_now(rk_broker_host(broker)).wall_ms;
+    bool is_off = (calendar > wall ? calendar - wall : wall - calendar) > CALENDAR_OFF_MS;
+    return is_off ? now + CORRECTION_WAIT_MS : 0;
+}
+
 static uint64_t tick(void *state)
 {
     struct rk_scheduler *scheduler = state;
@@ -188,7 +201,10 @@ static uint64_t tick(void *state)
     if (rk_schedules_count(machine) == 0 && scheduler->open_record == NULL)
         return UINT64_MAX;
     uint64_t term = rk_broker_leads(broker, 0);
-    if (term != scheduler->term) scheduler->confirmed_at = scheduler->ask_after = 0;
+    if (term != scheduler->term) {
+        scheduler->confirmed_at = 0;
+        scheduler->ask_after = first_tick_time(broker);
+    }
     scheduler->term = term;
     uint64_t wait_ms = term != 0 ? lead(scheduler, machine) : UINT64_MAX;
     rk_scheduler_flush(scheduler);

@@ -26,8 +26,11 @@ void rk_group_clock_lead(struct rk_group *group)
     group->lead_boot_ms = rk_loop_now(loop);
     group->lead_base_ms = followed_time(group);
     if (!outside->median_lead(outside->context, &lead)) return;
-    uint64_t median =
-        rk_calendar_group_time(group->machine, loop->now.wall_ms + (uint64_t)lead);
+    /* A negative offset may stem from a slow clock that is right again. Counting it as
+     * downtime would end TTLs early, so the calendar makes up for that instead. */
+    uint64_t median = loop->now.wall_ms + (uint64_t)lead;
+    if (rk_calendar_offset(group->machine) > 0)
+        median = rk_calendar_group_time(group->machine, median);
     if (median > group->lead_base_ms) group->lead_base_ms = median;
     group->calendar_after_ms = 0;
 }
