@@ -8,6 +8,13 @@
 
 enum { TEXT_SIZE = 700 };
 
+void diagnosis_clean(char *text)
+{
+    cli_mask(text, strlen(text));
+    for (char *at = text; *at != '\0'; at++)
+        if (*at < ' ' || *at > '~') *at = '?';
+}
+
 void diagnosis_add(struct diagnosis *diagnosis, enum finding_level level, const char *node,
                    const char *advice, const char *format, ...)
 {
@@ -18,10 +25,7 @@ void diagnosis_add(struct diagnosis *diagnosis, enum finding_level level, const 
     va_start(arguments, format);
     (void)vsnprintf(what, sizeof(what), format, arguments);
     va_end(arguments);
-    cli_mask(what, strlen(what));
-    /* Parts come from the network and from certificates. */
-    for (char *at = what; *at != '\0'; at++)
-        if (*at < ' ' || *at > '~') *at = '?';
+    diagnosis_clean(what);
     json_array_foreach(diagnosis->findings, i, finding)
     {
         if (strcmp(document_text(finding, "what"), what) == 0) return;

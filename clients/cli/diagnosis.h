@@ -19,6 +19,8 @@ struct diagnosis {
 bool diagnosis_init(struct diagnosis *out, const struct cli *cli, rukun_error *err);
 void diagnosis_fini(struct diagnosis *diagnosis);
 bool diagnosis_is_wrong(const json_t *finding);
+/* Masks secrets and unprintable bytes in text from the network or from a certificate. */
+void diagnosis_clean(char *text);
 
 /* For the files that add findings. A repeated finding is dropped. node may be NULL. */
 enum finding_level { FINDING_NOTE, FINDING_WRONG /* somebody has to act */ };

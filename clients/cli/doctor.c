@@ -14,6 +14,8 @@ static void print_finding(const json_t *finding)
     table_wrap(stdout, document_text(finding, "what"), column, column);
     printf("%*s", INDENT, "");
     table_wrap(stdout, document_text(finding, "advice"), INDENT, INDENT);
+    const char *command = document_text(finding, "command");
+    if (command[0] != '\0') printf("%*s%s\n", 2 * INDENT, "", command);
 }
 
 /* Whether nothing is wrong. */

@@ -1,5 +1,6 @@
 #include "rukund/remedy.h"
 
+#include "base/shell/shell.h"
 #include "storage/fs.h"
 
 #include <stdio.h>
@@ -14,21 +15,25 @@ static bool awaits_restore(const char *data)
 /* The membership is in the corrupt data, so the setting `peers` decides. */
 void rk_remedy_log(struct rk_log *log, const struct rk_config *config)
 {
-    char command[RK_FS_PATH_MAX + RK_CONFIG_ERROR_MAX];
+    char word[RK_SHELL_WORD_SIZE(RK_FS_PATH_MAX)];
+    char command[sizeof(word) + RK_CONFIG_ERROR_MAX];
+    const char *data =
+        rk_shell_word(word, sizeof(word), rk_slice_of_string(config->data), "DIR");
+    const char *prefix = config->data[0] == '-' ? "./" : "";
     const char *text;
     if (awaits_restore(config->data)) {
         text =
             "the node's data is corrupt, and its restore is not finished; empty the data "
             "directory and restore the backup again";
-        (void)snprintf(command, sizeof(command), "rukund restore BACKUP --data %s",
-                       config->data);
+        (void)snprintf(command, sizeof(command), "rukund restore BACKUP --data %s%s",
+                       prefix, data);
     } else if (config->node_count <= 1) {
         text = "the node's data is corrupt; if the cluster has other nodes, replace this "
                "one; otherwise run this command, which saves what is readable and lists "
                "what is lost, then restore its backup or your own";
         (void)snprintf(command, sizeof(command),
-                       "rukund recover %s --drop-corrupt --to rukun-recovered.backup",
-                       config->data);
+                       "rukund recover %s%s --drop-corrupt --to rukun-recovered.backup",
+                       prefix, data);
     } else {
         text = "the node's data is corrupt, so the node cannot vote; move the data "
                "directory away, run this command against another node, then start this "

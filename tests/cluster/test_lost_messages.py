@@ -1,6 +1,8 @@
 """A page of a segment file that no node can read blocks only its topic."""
 
 import json
+import os
+import subprocess
 
 import pytest
 
@@ -69,6 +71,26 @@ def test_the_procedure_for_lost_messages(fresh, size):
 
 
 @embedded
+@pytest.mark.full
+@pytest.mark.parametrize("topic", ["-mail  eu; x", "it's $HOME\n" + "\u00e9" * 240],
+                         ids=["dash", "escapes"])
+def test_the_printed_command_works_in_a_shell(fresh, topic):
+    cluster = fresh(size=1, flags=damage.FLAGS).wait_ready()
+    node = cluster["n1"]
+    damage.fill(node, topic)
+    lose_page(cluster)
+    assert damage.drain(node, topic)[1]["code"] == "corrupt"
+    wait_until(lambda: "rukun queue discard-lost" in node.log_text())
+    command, = [line.strip() for line in run("rukun doctor", cluster, code=1).splitlines()
+                if "discard-lost" in line]
+    assert command.replace("\\", "\\\\") in node.log_text()
+    subprocess.run(["bash", "-c", command], check=True, timeout=60, env={
+        **os.environ, "RUKUN_ENDPOINTS": node.rpc,
+        "PATH": f"{damage.RUKUN.parent}:{os.environ['PATH']}"})
+    assert damage.drain(node, topic)[1] is None
+
+
+@embedded
 @pytest.mark.parametrize("verb", ["purge", pytest.param("drop", marks=pytest.mark.full)])
 def test_the_topic_can_be_given_up(fresh, verb):
     cluster, _, numbers = blocked(fresh)
@@ -97,6 +119,7 @@ def test_a_backup_keeps_the_loss_and_a_valid_file_ends_it(fresh):
     node.start()
     cluster.wait_ready()
     assert damage.drain(node)[1]["code"] == "corrupt"
+    wait_until(lambda: "lost_segment" in node.get("/health")["backlog"])
 
     (node.data / "backlog" / name).write_bytes(copy.read_bytes())
     wait_until(lambda: "lost_segment" not in node.get("/health")["backlog"])

@@ -35,7 +35,7 @@ static bool quorum_needs_refetch(const struct sim_node *node, uint32_t id)
     const struct rk_loop *loop = &node->host->loop;
     const struct sim_conf *conf = sim_conf_last(sim, id);
     /* Only a failed fetch delays the next pass by more than a heartbeat. */
-    uint64_t due_ms = node->host->files->groups[id].repair.all.due_ms;
+    uint64_t due_ms = node->host->files->groups[id].repair.others.due_ms;
     if (conf == NULL || due_ms <= rk_loop_now(loop) + loop->heartbeat_ms ||
         !awaits_segments(node, id))
         return false;

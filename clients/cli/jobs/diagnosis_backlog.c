@@ -22,6 +22,28 @@ static const json_t *backlog_of(const struct diagnosis *diagnosis, const json_t 
     return json_object_get(health->document, "backlog");
 }
 
+#define LOSS_ADVICE "See docs/operations/troubleshooting.md#lost-messages."
+
+/* A command at the end of the text gets its own field, which is never cut or wrapped. */
+static void report_loss(struct diagnosis *diagnosis, const char *name, const char *text)
+{
+    const char *end = strstr(text, " with: rukun queue discard-lost ");
+    char *command = end != NULL ? strdup(strstr(end, "rukun")) : NULL;
+    if (command == NULL) {
+        diagnosis_add(diagnosis, FINDING_WRONG, name, LOSS_ADVICE, "node %s: %s", name,
+                      text);
+        return;
+    }
+    size_t at = json_array_size(diagnosis->findings);
+    diagnosis_add(diagnosis, FINDING_WRONG, name,
+                  LOSS_ADVICE " To delete them, run:", "node %s: %.*s", name,
+                  (int)(end - text), text);
+    diagnosis_clean(command);
+    (void)json_object_set_new(json_array_get(diagnosis->findings, at), "command",
+                              json_string(command));
+    free(command);
+}
+
 static void check_segments(struct diagnosis *diagnosis, const char *name,
                            const json_t *backlog)
 {
@@ -46,10 +68,7 @@ static void check_segments(struct diagnosis *diagnosis, const char *name,
                       "node %s has %.0f corrupt or missing segment file%s%s%s", name,
                       corrupt, corrupt == 1 ? "" : "s", has_cause ? ": " : "",
                       has_cause ? problem : "");
-    if (lost[0] != '\0')
-        diagnosis_add(diagnosis, FINDING_WRONG, name,
-                      "See docs/operations/troubleshooting.md#lost-messages.",
-                      "node %s: %s", name, lost);
+    if (lost[0] != '\0') report_loss(diagnosis, name, lost);
     if (blocked > 0)
         diagnosis_add(diagnosis, FINDING_WRONG, name, repair_advice,
                       "%.0f Raft group%s on node %s cannot continue until a segment is "

@@ -127,6 +127,11 @@ RK_MUST_CHECK enum rk_status rk_backlog_put(struct rk_backlog *backlog,
                                             const struct rk_segment_id *id,
                                             const uint8_t *image);
 
+/* Verifies every file once, without the pace of the scrub. Corrupt ones become wanted. Does
+ * nothing while such a sweep is in progress. */
+void rk_backlog_sweep(struct rk_backlog *backlog);
+bool rk_backlog_is_sweeping(const struct rk_backlog *backlog);
+
 /* `image` is a verified blob of id->size bytes, lent for the call, or NULL after an error.
  */
 typedef void (*rk_backlog_read_done)(void *context, const struct rk_segment_id *id,

@@ -117,6 +117,13 @@ struct rk_backlog_reader {
     void *context;
 };
 
+struct rk_backlog_sweep {
+    bool is_active;
+    uint32_t group;
+    uint64_t number;       /* of the segment verified last */
+    uint64_t write_serial; /* as of its start; later files are skipped */
+};
+
 struct rk_backlog {
     struct rk_loop *loop;
     struct rk_fs *fs;
@@ -142,6 +149,7 @@ struct rk_backlog {
     double scrub_credit; /* bytes that may be verified now */
     uint32_t scrub_group;
     uint64_t scrub_number; /* of the segment verified last */
+    struct rk_backlog_sweep sweep;
     struct rk_fs_space space;
     bool is_disk_low;
     uint64_t hysteresis_bytes; /* required in addition while the disk is low */

@@ -240,6 +240,37 @@ static struct rk_copy *scrub_next(struct rk_backlog *backlog)
     return segment;
 }
 
+void rk_backlog_sweep(struct rk_backlog *backlog)
+{
+    if (backlog->sweep.is_active) return;
+    backlog->sweep =
+        (struct rk_backlog_sweep){.is_active = true, .write_serial = backlog->write_serial};
+    rk_backlog_notify(backlog);
+}
+
+bool rk_backlog_is_sweeping(const struct rk_backlog *backlog)
+{
+    return backlog->sweep.is_active;
+}
+
+static struct rk_copy *sweep_next(struct rk_backlog *backlog)
+{
+    struct rk_backlog_sweep *sweep = &backlog->sweep;
+    while (sweep->is_active) {
+        const struct rk_backlog_group *group = &backlog->groups[sweep->group];
+        for (size_t at = rk_copy_position(group, sweep->number); at < group->count; at++) {
+            struct rk_copy *segment = group->segments[at];
+            if (!segment->is_stored || segment->write_serial > sweep->write_serial)
+                continue;
+            sweep->number = segment->id.number;
+            return segment;
+        }
+        sweep->number = 0;
+        sweep->is_active = ++sweep->group <= backlog->loop->group_count;
+    }
+    return NULL;
+}
+
 /* Corrupt files are read again in turn, in case an operator has replaced one. */
 static struct rk_copy *recheck_next(struct rk_backlog *backlog)
 {
@@ -256,6 +287,7 @@ static struct rk_copy *recheck_next(struct rk_backlog *backlog)
 static void verify_fill(struct rk_backlog *backlog, struct rk_backlog_job *job)
 {
     struct rk_copy *segment = recheck_next(backlog);
+    if (segment == NULL) segment = sweep_next(backlog);
     if (segment == NULL) segment = scrub_next(backlog);
     if (segment != NULL) (void)item_add(job, RK_JOB_VERIFY, &segment->id, NULL);
 }

@@ -9,6 +9,7 @@
  * refer to follow them (backup_segments.c). */
 
 enum {
+    SETTLE_MS = 20000, /* plus CONFIRM_MS, below the CLI's timeout for a silent node */
     CONFIRM_MS = 10000,
     SNAPSHOT_MS = 30000,
     AWAY_MS = 1000,
@@ -42,6 +43,7 @@ enum rk_status rk_files_backup_begin(struct rk_files *files, const char *program
     rk_buf_init(&backup->piece);
     (void)snprintf(backup->program, sizeof(backup->program), "%s", program);
     backup->moved_ms = backup->read_ms = rk_loop_now(loop);
+    backup->backlog.settle_ms = rk_loop_now(loop) + SETTLE_MS;
     return RK_OK;
 }
 
@@ -272,6 +274,10 @@ static enum rk_status step(struct rk_files *files, struct rk_buf *out, bool *is_
         *is_done = backup->is_done = status == RK_OK;
         loop->metrics.backups += backup->is_done;
         return status;
+    }
+    if (rk_files_backup_awaits_repairs(files)) {
+        backup->moved_ms = rk_loop_now(loop);
+        return RK_EBUSY;
     }
     status = backup->id.index == 0 ? part_begin(files, &files->groups[backup->group])
                                    : piece_take(files, out);

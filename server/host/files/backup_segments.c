@@ -39,6 +39,18 @@ bool rk_files_has_segments(struct rk_files *files)
     return false;
 }
 
+/* A snapshot from before a salvage names a file that the backup can never read. */
+bool rk_files_backup_awaits_repairs(struct rk_files *files)
+{
+    struct rk_backup_backlog *backlog = &files->backup.backlog;
+    if (rk_loop_now(files->loop) >= backlog->settle_ms) return false;
+    if (rk_backlog_is_sweeping(files->loop->backlog)) return true;
+    for (uint32_t id = 1; id <= files->loop->group_count; id++)
+        if (rk_files_is_repairing(&files->groups[id])) return true;
+    backlog->settle_ms = 0;
+    return false;
+}
+
 static void record_take(void *context, struct rk_slice record)
 {
     struct rk_host_backup *backup = context;
@@ -166,7 +178,12 @@ enum rk_status rk_files_backup_segment_take(struct rk_files *files, struct rk_bu
         backlog->next++;
     }
     read_ahead(files);
-    if (backlog->image == NULL) return segment_wait(files, error);
+    if (backlog->image == NULL) {
+        enum rk_status status = segment_wait(files, error);
+        /* Otherwise every further corrupt file would fail another backup. */
+        if (status == RK_ECORRUPT) rk_backlog_sweep(files->loop->backlog);
+        return status;
+    }
     const struct rk_segment_id *id = id_at(backlog, backlog->next - 1);
     uint32_t size = id->size - backlog->offset;
     if (size > PIECE_SIZE) size = PIECE_SIZE;

@@ -114,6 +114,7 @@ struct rk_backup_backlog {
     uint32_t offset;                   /* in image */
     bool is_reading;
     uint64_t retry_ms;
+    uint64_t settle_ms; /* boot time until which the start may wait for repairs */
     uint64_t sent_bytes, total_bytes;
 };
 
@@ -406,6 +407,8 @@ bool rk_files_has_segments(struct rk_files *files);
 void rk_files_backup_pin(struct rk_files *files, uint32_t group, uint64_t index);
 /* Collects the segments that the next bytes of the current snapshot refer to. */
 enum rk_status rk_files_backup_scan(struct rk_host_backup *backup, struct rk_slice piece);
+/* Whether the backup's first snapshot should still wait for repairs. */
+bool rk_files_backup_awaits_repairs(struct rk_files *files);
 void rk_files_backup_sort(struct rk_backup_backlog *backlog); /* after the last snapshot */
 bool rk_files_backup_has_segments_left(const struct rk_host_backup *backup);
 /* Appends the next piece of a segment. RK_EBUSY: it has not been read yet. */

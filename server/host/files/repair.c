@@ -6,6 +6,7 @@
 #include "host/files/files_internal.h"
 
 #include "base/hash.h"
+#include "base/shell/shell.h"
 
 #include <stdio.h>
 
@@ -43,11 +44,11 @@ static bool scan_step(struct rk_files_group *group, struct rk_scan *scan)
 {
     struct rk_loop *loop = group->loop;
     uint64_t now = rk_loop_now(loop);
-    bool is_blocking_only = scan == &group->repair.blocking;
+    bool is_blocking = scan == &group->repair.blocking;
     struct rk_backlog_want want;
     if (scan->after == 0 && now < scan->due_ms) return false;
     while (rk_backlog_next_wanted(loop->backlog, group->id, scan->after, &want)) {
-        bool is_chosen = want.is_blocking || !is_blocking_only;
+        bool is_chosen = want.is_blocking == is_blocking;
         if (is_chosen &&
             (!may_fetch(group->files, &want) || !rk_files_fetch(group->files, &want)))
             return false;
@@ -71,7 +72,7 @@ void rk_files_repair_run(struct rk_files *files)
     for (uint32_t idle = 0, steps = 0; idle < count && steps < RK_FETCHES_MAX;) {
         segments->group_at = (segments->group_at + 1) % count;
         struct rk_files_group *group = &files->groups[segments->group_at];
-        bool has_stepped = scan_step(group, &group->repair.all);
+        bool has_stepped = scan_step(group, &group->repair.others);
         idle = has_stepped ? 0 : idle + 1;
         steps += has_stepped;
     }
@@ -79,7 +80,7 @@ void rk_files_repair_run(struct rk_files *files)
 
 void rk_files_repair_wake(struct rk_files_group *group)
 {
-    group->repair.all = (struct rk_scan){0, 0};
+    group->repair.others = (struct rk_scan){0, 0};
     group->files->segments.is_active = true;
 }
 
@@ -93,6 +94,15 @@ bool rk_files_needs_segment(const struct rk_files_group *group,
            rk_segment_id_is_equal(&info.id, id) && !info.is_lost;
 }
 
+bool rk_files_is_repairing(const struct rk_files_group *group)
+{
+    struct rk_backlog_want want = {.id.number = 0};
+    if (group->repair.is_reported) return false;
+    while (rk_backlog_next_wanted(group->loop->backlog, group->id, want.id.number, &want))
+        if (rk_files_needs_segment(group, &want.id)) return true;
+    return false;
+}
+
 void rk_files_fetch_failed(struct rk_files *files, const struct rk_segment_id *id)
 {
     struct rk_backlog *backlog = files->loop->backlog;
@@ -101,8 +111,10 @@ void rk_files_fetch_failed(struct rk_files *files, const struct rk_segment_id *i
     uint64_t now = rk_loop_now(files->loop);
     struct rk_backlog_want want, lost;
     if (!want_find(&want, backlog, id)) return;
-    repair->all.due_ms = now + (want.is_live ? RETRY_MS : RETRY_CATCH_UP_MS);
-    if (want.is_blocking) repair->blocking.due_ms = now + RETRY_BLOCKING_MS;
+    if (want.is_blocking)
+        repair->blocking.due_ms = now + RETRY_BLOCKING_MS;
+    else
+        repair->others.due_ms = now + (want.is_live ? RETRY_MS : RETRY_CATCH_UP_MS);
     if (!rk_files_needs_segment(group, id)) return;
     if (want_find(&lost, backlog, &repair->lost) &&
         rk_files_needs_segment(group, &repair->lost) &&
@@ -189,18 +201,30 @@ static struct rk_loss first_loss(const struct rk_files_group *group)
     return loss;
 }
 
+void rk_files_discard_command(char *out, size_t size, struct rk_slice topic)
+{
+    char word[RK_SHELL_WORD_SIZE(RK_NAME_MAX)];
+    size_t at = (size_t)snprintf(out, size, "rukun queue discard-lost %s",
+                                 topic.size > 0 && topic.data[0] == '-' ? "-- " : "");
+    size_t left = size - at;
+    (void)snprintf(
+        out + at, left, "%s",
+        rk_shell_word(word, left < sizeof(word) ? left : sizeof(word), topic, "TOPIC"));
+}
+
+/* `rukun doctor` takes the command from the end of this text. */
 static const char *loss_describe(const struct rk_files_group *group,
                                  const struct rk_loss *loss)
 {
     char name[RK_BACKLOG_NAME_SIZE];
     char *text = group->files->segments.lost_text;
     rk_backlog_file_name(name, &loss->segment);
-    (void)snprintf(text, RK_LOST_TEXT_SIZE,
-                   "%s/%s is missing or corrupt on every node, and its lost messages block "
-                   "their topic; copy a valid file into its place, or delete them with: "
-                   "rukun queue discard-lost %.*s",
-                   rk_backlog_dir(group->loop->backlog), name, (int)loss->topic.size,
-                   (const char *)loss->topic.data);
+    size_t at = (size_t)snprintf(
+        text, RK_LOST_TEXT_SIZE,
+        "%s/%s is missing or corrupt on every node, and its lost messages block "
+        "their topic; copy a valid file into its place, or delete them with: ",
+        rk_backlog_dir(group->loop->backlog), name);
+    rk_files_discard_command(text + at, RK_LOST_TEXT_SIZE - at, loss->topic);
     return text;
 }
 
@@ -227,11 +251,14 @@ static void unrepaired_check(struct rk_files_group *group)
         !rk_files_needs_segment(group, &repair->lost)) {
         repair->lost.number = 0;
         repair->is_reported = false;
+        /* The next salvage begins only after another fetch has failed. */
+        repair->blocking.due_ms = repair->others.due_ms = 0;
         return;
     }
     /* A salvage that is possible gets its time first. */
-    uint64_t since_ms = repair->doubt_ms != 0 ? repair->doubt_ms + 2 * (uint64_t)REPORT_MS
-                                              : repair->lost_ms + REPORT_MS;
+    uint64_t since_ms = repair->lost_ms + REPORT_MS;
+    if (repair->doubt_ms != 0 && since_ms < repair->doubt_ms + 2 * (uint64_t)REPORT_MS)
+        since_ms = repair->doubt_ms + 2 * (uint64_t)REPORT_MS;
     if (group->receive.state != RK_RECEIVE_NONE || repair->is_reported ||
         rk_loop_now(loop) < since_ms)
         return;

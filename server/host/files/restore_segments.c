@@ -83,10 +83,11 @@ static void segment_keep(void *context, const struct rk_segment_id *id, uint64_t
 /* The machine does not ask the store for a lost page, so the reason is prepared here. */
 static bool loss_explain(void *context, const struct rk_loss *loss)
 {
-    (void)rk_storage_fail(context, RK_PAGE_LOST,
-                          "the backup has lost messages; discard them and save it again: "
-                          "rukun queue discard-lost %.*s",
-                          (int)loss->topic.size, (const char *)loss->topic.data);
+    char command[RK_STORAGE_MESSAGE_MAX - 64];
+    rk_files_discard_command(command, sizeof(command), loss->topic);
+    (void)rk_storage_fail(
+        context, RK_PAGE_LOST,
+        "the backup has lost messages; discard them and save it again: %s", command);
     return false;
 }
 

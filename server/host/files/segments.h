@@ -14,7 +14,7 @@ enum {
     RK_SEGMENT_WINDOW_SIZE = 4 * RK_SEGMENT_CHUNK_SIZE, /* requested and not yet received */
     RK_FETCHES_MAX = 4, /* the last one is reserved for a segment that blocks a request */
     RK_SERVES_MAX = 8,
-    RK_LOST_TEXT_SIZE = RK_FS_PATH_MAX + 2 * RK_NAME_MAX + 384,
+    RK_LOST_TEXT_SIZE = RK_FS_PATH_MAX + 4 * RK_NAME_MAX + 384,
 };
 
 /* The numbers are part of the peer protocol. */
@@ -58,7 +58,8 @@ struct rk_scan {
 };
 
 struct rk_repair {
-    struct rk_scan blocking, all;
+    /* Each segment belongs to one scan, so its failures do not delay the other scan. */
+    struct rk_scan blocking, others;
     struct rk_segment_id lost; /* live, and no peer provided it; number 0: none */
     uint64_t lost_ms;          /* boot time since which that is so */
     bool is_reported;
@@ -125,6 +126,10 @@ void rk_files_repair_wake(struct rk_files_group *group);
 /* Whether the group's machine has the segment, and not as a lost one. */
 bool rk_files_needs_segment(const struct rk_files_group *group,
                             const struct rk_segment_id *id);
+/* Whether the group needs a corrupt segment that a fetch or a salvage may soon settle. */
+bool rk_files_is_repairing(const struct rk_files_group *group);
+/* The command that deletes a topic's lost messages. `size` is at least 64. */
+void rk_files_discard_command(char *out, size_t size, struct rk_slice topic);
 /* Every reachable peer was asked for the segment without success. */
 void rk_files_fetch_failed(struct rk_files *files, const struct rk_segment_id *id);
 /* Whether the group's next entry waits for a segment that no peer provided. */

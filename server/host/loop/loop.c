@@ -37,7 +37,7 @@ void rk_loop_applied(struct rk_loop *loop, uint64_t size)
 void rk_loop_log(const struct rk_loop *loop, enum rk_log_level level, const char *format,
                  ...)
 {
-    char text[512];
+    char text[4096]; /* a path, and a command with a quoted name */
     va_list arguments;
     va_start(arguments, format);
     vsnprintf(text, sizeof(text), format, arguments);

@@ -1,6 +1,7 @@
 #include "rukund/commands/migrate.h"
 
 #include "base/random.h"
+#include "base/shell/shell.h"
 #include "host/restore.h"
 #include "redis/migrate/export.h"
 #include "redis/migrate/import.h"
@@ -205,9 +206,11 @@ static void print_moved(const struct move *move)
         print_count(stats->left[i], rk_import_why((enum rk_import_left)i));
     print_ended(move);
     print_undefined(move);
+    char word[RK_SHELL_WORD_SIZE(RK_FS_PATH_MAX)];
     if (move->definitions != NULL && !move->is_dry)
         (void)printf("on each new node, run: rukun snapshot restore %s --data DIR\n",
-                     move->definitions);
+                     rk_shell_word(word, sizeof(word),
+                                   rk_slice_of_string(move->definitions), "FILE"));
     (void)printf("start the nodes with --min-fencing-token %" PRIu64
                  " so that fencing tokens keep increasing\n",
                  move->fence);

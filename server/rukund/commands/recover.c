@@ -3,6 +3,7 @@
 #include "rukund/commands/recover.h"
 
 #include "base/hash.h"
+#include "base/shell/shell.h"
 #include "rukund/commands/backup_file.h"
 #include "rukund/commands/backups.h"
 #include "rukund/sys/hide.h"
@@ -205,13 +206,15 @@ static enum rk_status backup_write(struct recovery *recovery,
     if (recovery->salvage.may_drop)
         (void)printf("Dropped %" PRIu64 " messages in corrupt or missing backlog pages.\n",
                      recovery->salvage.dropped_count);
+    char word[RK_SHELL_WORD_SIZE(RK_FS_PATH_MAX)];
     (void)printf(
         "Wrote and verified %s. Restore it on every node: rukund restore %s --data DIR\n"
         "Unless you passed the directories of a majority, writes stored only on other "
         "nodes are missing.\n"
         "With the Redis engine, queues, caches and locks are in Redis and not in this "
         "backup.\n",
-        recovery->path, recovery->path);
+        recovery->path,
+        rk_shell_word(word, sizeof(word), rk_slice_of_string(recovery->path), "FILE"));
     return RK_OK;
 }
 

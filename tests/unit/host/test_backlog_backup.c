@@ -209,6 +209,32 @@ static void test_a_backup_fails_if_no_peer_has_the_segment(void **state)
     rk_buf_fini(&file);
 }
 
+static void test_many_corrupt_segments_fail_only_one_backup(void **state)
+{
+    (void)state;
+    for (uint32_t nodes = 1; nodes <= 3; nodes += 2) {
+        char name[RK_BACKLOG_NAME_SIZE], path[RK_FS_PATH_MAX], error[256] = "";
+        struct cluster *cluster = cluster_filled(nodes);
+        const struct listing listing = segments_of(&cluster->nodes[0]);
+        struct rk_buf file;
+        for (uint32_t i = 0; i < nodes * listing.count; i++) {
+            struct node *node = &cluster->nodes[i % nodes];
+            node->is_chatty = true;
+            rk_backlog_file_name(name, &listing.ids[i / nodes]);
+            assert_int_equal(rk_fs_join(path, "data/backlog", name), RK_OK);
+            assert_int_equal(rk_memfs_flip(node->disk, path, 100, 1), RK_OK);
+        }
+        backup_start(cluster, &file);
+        assert_int_equal(backup_read(cluster, 0, &file, true, error), RK_ECORRUPT);
+        rk_host_backup_end(cluster->nodes[0].host);
+        rk_buf_fini(&file);
+        backup_start(cluster, &file);
+        backup_finish(cluster, &file);
+        rk_buf_fini(&file);
+        cluster_free(cluster);
+    }
+}
+
 /* A file with valid checksums that has `skip` segments fewer, or one more. */
 static void forge(struct rk_buf *out, const struct rk_buf *file, size_t skip,
                   bool has_extra)
@@ -313,6 +339,7 @@ int main(void)
         cmocka_unit_test(test_a_slow_backup_keeps_the_segments_that_consumers_emptied),
         cmocka_unit_test(test_a_backup_waits_for_the_repair_of_a_segment),
         cmocka_unit_test(test_a_backup_fails_if_no_peer_has_the_segment),
+        cmocka_unit_test(test_many_corrupt_segments_fail_only_one_backup),
         cmocka_unit_test(test_a_missing_or_extra_segment_is_found),
         cmocka_unit_test(test_a_disk_that_is_too_small_is_reported),
         cmocka_unit_test(test_power_may_fail_at_any_step_of_the_bootstrap),

@@ -199,6 +199,46 @@ static void test_a_cluster_continues_without_a_lost_page(void **state)
     check_lost_page(3);
 }
 
+static void check_repair_after_a_loss(uint32_t nodes)
+{
+    struct queue queue = small_open(nodes);
+    struct cluster *cluster = queue.cluster;
+    (void)lose_page(&queue, nodes);
+    uint64_t call = consume_until_blocked(&queue);
+    assert_int_equal(cluster_answer(cluster, call, 20000)->status, RK_ECORRUPT);
+    cluster_run(cluster, 5000);
+    const struct rk_segment_id id = live_segments(cluster, 0).ids[5];
+    flip(cluster, 0, &id);
+    /* Unlike a consume, a backup finds the file without making it block a request. */
+    struct rk_host *host = cluster->nodes[0].host;
+    struct rk_buf file;
+    char error[256];
+    bool is_done = false;
+    rk_buf_init(&file);
+    assert_int_equal(rk_host_backup_begin(host, "test"), RK_OK);
+    while (!is_done && rk_host_backup_read(host, &file, SIZE_MAX, &is_done, error) == RK_OK)
+        cluster_step(cluster);
+    rk_host_backup_end(host);
+    rk_buf_fini(&file);
+    if (nodes > 1)
+        assert_int_equal(file_check(cluster, 0, &id), RK_OK);
+    else
+        assert_non_null(strstr(error, "no longer needs it"));
+    cluster_free(cluster);
+}
+
+static void test_a_lost_page_does_not_stop_other_salvages(void **state)
+{
+    (void)state;
+    check_repair_after_a_loss(1);
+}
+
+static void test_a_lost_page_does_not_stop_other_repairs(void **state)
+{
+    (void)state;
+    check_repair_after_a_loss(3);
+}
+
 /* The page is valid again when the consume is replayed, which must not change its result.
  */
 static void test_a_replay_repeats_the_loss(void **state)
@@ -299,6 +339,8 @@ int main(void)
         cmocka_unit_test(test_an_adoption_survives_power_cuts),
         cmocka_unit_test(test_a_single_node_continues_without_a_lost_page),
         cmocka_unit_test(test_a_cluster_continues_without_a_lost_page),
+        cmocka_unit_test(test_a_lost_page_does_not_stop_other_salvages),
+        cmocka_unit_test(test_a_lost_page_does_not_stop_other_repairs),
         cmocka_unit_test(test_a_replay_repeats_the_loss),
         cmocka_unit_test(test_a_member_that_is_down_may_have_the_page),
         cmocka_unit_test(test_pages_are_collected_from_corrupt_copies),
