@@ -232,7 +232,8 @@ static const struct manual_entry json_outputs[] = {
             "`caches`, `locks` and `topics`"},
     {"doctor",
      "`ok` and `findings`, each with `level`, `node`, `what` and `advice`. The level "
-     "is `wrong` for an error and `note` for a warning. If messages are on disk, `backlog` "
+     "is `wrong` for an error and `note` for a warning. A finding about lost messages "
+     "also has `command`. If messages are on disk, `backlog` "
      "lists `nodes` and `topics`, each with `memory_bytes`, `disk_bytes` and "
      "`disk_messages`"},
     {"bench",
