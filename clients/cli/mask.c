@@ -69,11 +69,18 @@ static ssize_t write_masked(void *cookie, const char *data, size_t size)
     return (ssize_t)at;
 }
 
+static bool is_existing_path(const char *argument)
+{
+    const char *equals = argument[0] == '-' ? strchr(argument, '=') : NULL;
+    return access(equals != NULL ? equals + 1 : argument, F_OK) == 0;
+}
+
 /* Names of topics, keys and locks may be hashes, which errors should show. */
 static void add_arguments(int argc, char **argv)
 {
     for (int i = 1; i < argc; i++) {
-        bool is_setting = i <= 2 || argv[i][0] == '-' || argv[i - 1][0] == '-';
+        bool is_setting = (i <= 2 || argv[i][0] == '-' || argv[i - 1][0] == '-') &&
+                          !is_existing_path(argv[i]);
         rk_secrets_add(&misplaced, argv[i],
                        is_setting ? RK_SECRET_IN_SETTING : RK_SECRET_IN_NAME);
     }

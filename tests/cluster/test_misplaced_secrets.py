@@ -75,8 +75,25 @@ def test_a_secret_outside_any_setting(tmp_path):
 
 def test_ordinary_mistakes_are_still_quoted(tmp_path):
     for words in (["--engine", "rediss"], ["--memory-bytes", "1024MiBs"], ["--name", KEY[:32]],
-                  ["--tls-cert", "certs/node12.pem"], ["--http", "node12:76000"]):
+                  ["--tls-cert", "certs/node12.pem"], ["--http", "node12:76000"],
+                  ["--cluster", "prod.eu-west-1a-k8s-v2-blue01x"], ["--engine", "redis7"],
+                  ["--http", "node01"], ["--peers", "node01"],
+                  ["--election-timeout-ms", "1h30minutes5s"]):
         assert words[1] in output_of(RUKUND, *words, "--check-config", cwd=tmp_path)
+    missing = "backup.2026-12-29T14-00-00Z-prod1"
+    assert missing in output_of(RUKUN, "snapshot", "verify", missing, cwd=tmp_path)
+
+
+def test_a_path_is_quoted_once_it_exists(tmp_path):
+    name = f"rukun.{KEY[:32]}"
+    commands = ([RUKUND, "--data", name, "--check-config"], [RUKUND, "verify", name],
+                [RUKUN, "queue", "list", "--limit", name],
+                [RUKUN, "queue", "list", f"--limit={name}"])
+    for command in commands:
+        assert_hidden(KEY[:32], output_of(*command, cwd=tmp_path), command)
+    (tmp_path / name).mkdir()
+    for command in commands:
+        assert name in output_of(*command, cwd=tmp_path), command
 
 
 @pytest.mark.parametrize("flag", ["--admin-token-file", "--sqs-key-file", "--tls-cert"])
@@ -109,7 +126,7 @@ def test_the_offline_commands(tmp_path):
 def test_the_cli(tmp_path):
     nowhere = f"127.0.0.1:{free_ports(1)[0]}"
     for value, secret in VALUES.items():
-        for words in ([value], ["queue", value], ["queue", "list", "--deadline", value],
+        for words in ([value], ["queue", value], ["queue", "list", "--limit", value],
                       ["queue", "list", f"--password={value}"], ["snapshot", "verify", value]):
             assert_hidden(secret, output_of(RUKUN, *words, cwd=tmp_path, RUKUN_ENDPOINTS=nowhere),
                           words)

@@ -3,13 +3,18 @@
 #include <string.h>
 
 #define DIGITS       "0123456789"
-#define ALPHANUMERIC DIGITS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
+#define LOWERCASE    "abcdefghijklmnopqrstuvwxyz"
+#define ALPHANUMERIC DIGITS LOWERCASE "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 
 enum {
     PASSWORD_MIN = 6,
     QUANTITY_MAX = 11,     /* a longer word is not a size or duration with a typing error */
     TOKEN_SECRET_MIN = 24, /* after the name and the dot */
     KEY_MIN = 32,
+    PART_MAX = 11,      /* of a hyphenated name; the last part of a UUID is longer */
+    TIMESTAMP_MAX = 16, /* 20260131T235959Z */
+    NUMBERED_MAX = 7,   /* rukun01 */
+    NUMBERED_LETTERS_MAX = 5,
     CONTEXT_MIN = 8, /* of a quote that has the end of a secret and what follows it */
     MIDDLE_MIN = 16, /* of a quote that has neither end of a secret */
 };
@@ -86,11 +91,59 @@ static struct mix mix_of(const char *word, size_t size)
     return mix;
 }
 
+static bool is_name_part(const char *part, size_t size)
+{
+    if (strspn(part, DIGITS "TZ") >= size && strcspn(part, "TZ") < size)
+        return size <= TIMESTAMP_MAX;
+    return size <= PART_MAX && strspn(part, DIGITS LOWERCASE) >= size &&
+           mix_of(part, size).change_count <= 3;
+}
+
+/* Such as "prod-eu1-nvme0n1" or "2026-01-31T23-59-59Z", but not hex digits in groups. */
+static bool is_hyphenated_name(const char *word, size_t size)
+{
+    if (strcspn(word, "-_") >= size || strspn(word, DIGITS "abcdef-_") >= size)
+        return false;
+    for (size_t at = 0; at < size;) {
+        size_t part_size = strcspn(word + at, "-_");
+        if (part_size > size - at) part_size = size - at;
+        if (!is_name_part(word + at, part_size)) return false;
+        at += part_size + 1;
+    }
+    return true;
+}
+
+/* Such as "node01" or "redis7". */
+static bool is_numbered_name(const char *word)
+{
+    size_t letter_count = strspn(word, LOWERCASE);
+    size_t size = letter_count + strspn(word + letter_count, DIGITS);
+    return word[size] == '\0' && size <= NUMBERED_MAX &&
+           letter_count <= NUMBERED_LETTERS_MAX;
+}
+
+/* Numbers with units of time, which may be abbreviated: "1h30minutes5s". */
+static bool is_duration(const char *word)
+{
+    static const char *const units[] = {"days", "hours", "hrs",  "minutes",
+                                        "mins", "ms",    "secs", "seconds"};
+    while (*word != '\0') {
+        size_t digit_count = strspn(word, DIGITS);
+        size_t letter_count = strspn(word + digit_count, LOWERCASE);
+        bool is_unit = false;
+        for (size_t i = 0; i < sizeof(units) / sizeof(units[0]); i++)
+            is_unit |= strncmp(units[i], word + digit_count, letter_count) == 0;
+        if (digit_count == 0 || letter_count == 0 || !is_unit) return false;
+        word += digit_count + letter_count;
+    }
+    return true;
+}
+
 /* Paths, labels of host names and machine IDs can be random too, and do not count. */
 static bool is_random(const char *word, size_t size, bool follows_dot)
 {
     struct mix mix = mix_of(word, size);
-    if (mix.change_count < 3) return false;
+    if (mix.change_count < 3 || is_hyphenated_name(word, size)) return false;
     bool has_both_cases = (mix.classes & (LOWER | UPPER)) == (LOWER | UPPER);
     if (size >= KEY_MIN && has_both_cases && 3 * mix.change_count >= size) return true;
     if (memchr(word, '/', size) != NULL || word[size] == '.') return false;
@@ -124,6 +177,9 @@ static bool cover_password(char *value)
     bool is_mixed =
         (mix.classes & DIGIT) != 0 ? mix.change_count > 0 : mix.change_count > 3;
     bool is_long = size >= TOKEN_SECRET_MIN && mix.classes != DIGIT;
+    /* A passphrase is long and hyphenated too, but has at most one numbered word. */
+    if (is_hyphenated_name(word, size) && (!is_long || mix.change_count > 1)) return false;
+    if (is_numbered_name(word) || is_duration(word)) return false;
     return (is_long || (is_mixed && !is_quantity)) && cover(word, word + size);
 }
 

@@ -13,11 +13,17 @@
 /* Filled before any thread starts. */
 static struct rk_secrets misplaced;
 
+/* A path that exists is no misplaced secret, however random it looks. */
+static enum rk_secret_place place_of(const char *value, enum rk_secret_place place)
+{
+    const char *equals = value[0] == '-' ? strchr(value, '=') : NULL;
+    return access(equals != NULL ? equals + 1 : value, F_OK) == 0 ? RK_SECRET_IN_NAME
+                                                                  : place;
+}
+
 void rk_hide_value(const char *value, enum rk_secret_place place)
 {
-    if (place == RK_SECRET_IN_MISTAKE && access(value, F_OK) == 0)
-        place = RK_SECRET_IN_SETTING;
-    rk_secrets_add(&misplaced, value, place);
+    rk_secrets_add(&misplaced, value, place_of(value, place));
 }
 
 void rk_hide_text(void *text, size_t size)
@@ -42,7 +48,7 @@ char **rk_hide_arguments(int argc, char **argv)
         own[i] = rk_strdup(argv[i]);
         if (own[i] == NULL) abort();
         if (rk_hide_is_needed(argv[i])) rk_hide_memory();
-        (void)rk_secret_cover(argv[i], RK_SECRET_IN_SETTING);
+        (void)rk_secret_cover(argv[i], place_of(argv[i], RK_SECRET_IN_SETTING));
         (void)rk_token_mask(argv[i], strlen(argv[i]));
     }
     return own != NULL ? own : argv;

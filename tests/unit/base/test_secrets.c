@@ -81,6 +81,38 @@ static void test_short_passwords_are_covered_in_mistakes(void **state)
         assert_covers(RK_SECRET_IN_MISTAKE, patterns[i]);
 }
 
+static void test_ordinary_names_are_not_covered(void **state)
+{
+    static const char *const names[] = {
+        "rukun.prod-eu1-az2-node3-data01",
+        "/mnt/disks/rukun.prod-eu1-az2-node3-nvme0n1",
+        "prod.eu-west-1a-k8s-v2-blue01x",
+        "backup.2026-12-29T14-00-00Z-prod1",
+        "rukun.20261229T140000Z-node1-full",
+        "node01",
+        "redis7",
+        "tls1_3",
+        "1h30minutes5s",
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+        assert_covers(RK_SECRET_IN_SETTING, names[i]);
+        assert_covers(RK_SECRET_IN_MISTAKE, names[i]);
+    }
+}
+
+static void test_secrets_that_resemble_names_are_covered(void **state)
+{
+    (void)state;
+    assert_covers(RK_SECRET_IN_SETTING, "root.[9f86-d081-884c-7d65-9a2f-eaa0-c55a-d015]");
+    assert_covers(RK_SECRET_IN_SETTING, "root.[k3Jx-Qm9ZpA7v_Lw2Rt8Yb-N4cHs6Df]");
+    assert_covers(RK_SECRET_IN_SETTING, "root.[prod-" HEX_32 "]");
+    assert_covers(RK_SECRET_IN_MISTAKE, "[correct-horse-battery-staple9]");
+    assert_covers(RK_SECRET_IN_MISTAKE, "[admin123]");
+    assert_covers(RK_SECRET_IN_MISTAKE, "[1h30minutes5x]");
+    assert_covers(RK_SECRET_IN_MISTAKE, "redis://:[node01]@host");
+}
+
 static void assert_masks(const struct rk_secrets *secrets, const char *text,
                          const char *expected)
 {
@@ -123,6 +155,8 @@ int main(void)
         cmocka_unit_test(test_passwords_of_urls_are_covered_everywhere),
         cmocka_unit_test(test_random_words_are_covered_in_settings),
         cmocka_unit_test(test_short_passwords_are_covered_in_mistakes),
+        cmocka_unit_test(test_ordinary_names_are_not_covered),
+        cmocka_unit_test(test_secrets_that_resemble_names_are_covered),
         cmocka_unit_test(test_partial_quotes_are_masked_and_coincidences_are_not),
         cmocka_unit_test(test_a_value_beyond_the_capacity_is_cut),
     };
