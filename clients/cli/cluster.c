@@ -124,8 +124,10 @@ static int wait_for(struct cli *cli, const struct goal *goal)
 
 /* --- stopping a node ----------------------------------------------------------------- */
 
-/* Returns an exit code. Unless that is EXIT_DONE, `why` receives the reason. */
-static int judge_stop(const struct cli *cli, bool trusts_cluster, char why[STOP_WHY_SIZE])
+/* Returns an exit code. Unless that is EXIT_DONE, `why` receives the reason. `is_final`,
+ * which may be NULL, is set if the cluster is too small for waiting to help. */
+static int judge_stop(const struct cli *cli, bool trusts_cluster, char why[STOP_WHY_SIZE],
+                      bool *is_final)
 {
     struct diagnosis diagnosis;
     rukun_error err;
@@ -143,6 +145,7 @@ static int judge_stop(const struct cli *cli, bool trusts_cluster, char why[STOP_
         code = EXIT_ERROR;
     } else if (!stop_is_safe(diagnosis.survey, node, trusts_cluster, why)) {
         code = EXIT_BUSY;
+        if (is_final != NULL) *is_final = stop_is_never_safe(diagnosis.survey);
     }
     diagnosis_fini(&diagnosis);
     return code;
@@ -154,12 +157,13 @@ static int cluster_can_stop(struct cli *cli)
     const char *name = cli->arguments[0];
     uint64_t began = now_ms();
     char why[STOP_WHY_SIZE];
+    bool is_final = false;
     progress_begin("checking the nodes");
-    int code = judge_stop(cli, false, why);
+    int code = judge_stop(cli, false, why, &is_final);
     while ((code == EXIT_BUSY || code == EXIT_UNAVAILABLE) && CLI_HAS(cli, WAIT) &&
-           now_ms() - began < cli->wait_ms) {
+           !is_final && now_ms() - began < cli->wait_ms) {
         (void)nanosleep(&pause, NULL);
-        code = judge_stop(cli, false, why);
+        code = judge_stop(cli, false, why, &is_final);
     }
     progress_end();
     cli_print_object(cli, json_pack("{s:b, s:s, s:s*}", "ok", code == EXIT_DONE, "name",
@@ -168,6 +172,10 @@ static int cluster_can_stop(struct cli *cli)
         fprintf(stderr, "rukun: do not stop node %s: %s\n", name, why);
     else if (!cli->is_json)
         printf("Node %s can be stopped safely.\n", name);
+    if (is_final)
+        fprintf(stderr,
+                "rukun: waiting cannot help with fewer than three voters; to accept "
+                "an outage until the node is back, stop it without this check\n");
     return code;
 }
 
@@ -234,7 +242,7 @@ static int cluster_replace(struct cli *cli)
     char why[STOP_WHY_SIZE];
     /* An older leader accepts a replacement even if it costs the majority. */
     if (before.has_old_leader && strcmp(before.role, "voter") == 0 &&
-        judge_stop(cli, true, why) == EXIT_BUSY) {
+        judge_stop(cli, true, why, NULL) == EXIT_BUSY) {
         fprintf(stderr, "rukun: cannot replace node %s: %s\n", cli->arguments[0], why);
         return EXIT_USAGE; /* as when the leader rejects it */
     }

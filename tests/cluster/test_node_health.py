@@ -102,3 +102,10 @@ def test_can_stop_guards_a_rolling_restart(fresh):
     cluster_command(n1, "can-stop n2 --wait 30s", 0)
     assert n2.stop() == 0
     assert can_write(n3)
+
+
+@pytest.mark.parametrize("size", [1, 2])
+def test_can_stop_does_not_wait_in_a_cluster_that_is_too_small(fresh, size):
+    n1 = fresh(size=size, flags=FLAGS).wait_ready()["n1"]
+    cluster_command(n1, "can-stop n1 --wait 24h", 75, "do not stop node n1",
+                    "waiting cannot help with fewer than three voters")

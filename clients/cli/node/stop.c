@@ -61,3 +61,16 @@ bool stop_is_safe(const struct survey *survey, const json_t *node, bool trusts_c
                    voters, cause);
     return false;
 }
+
+bool stop_is_never_safe(const struct survey *survey)
+{
+    size_t i, voters = 0;
+    json_t *node;
+    json_array_foreach(json_object_get(survey->cluster, "nodes"), i, node)
+    {
+        if (strcmp(document_text(node, "role"), "learner") == 0) continue;
+        if (!is_voter(node) || fault_of(survey, node, true) != NULL) return false;
+        voters++;
+    }
+    return voters < 3;
+}

@@ -14,4 +14,7 @@ enum { STOP_WHY_SIZE = 400 };
  * `why` receives the reason and a remedy. */
 bool stop_is_safe(const struct survey *survey, const json_t *node, bool trusts_cluster,
                   char why[STOP_WHY_SIZE]);
+/* Whether the cluster has one or two voters, all healthy, and no node joins or leaves.
+ * Waiting then cannot make it safe to stop a voter. */
+bool stop_is_never_safe(const struct survey *survey);
 #endif
