@@ -1,7 +1,9 @@
 """Data of a cluster on one engine go to a cluster on the other, with the tool."""
+import re
 import time
 
 import pytest
+from harness.clocks import Clock
 from harness.migration import ok, rukun, url_of
 from harness.redis_server import Cluster as RedisCluster
 from harness.redis_server import Redis, RedisError, wait_until
@@ -360,3 +362,28 @@ def test_what_is_not_there_is_named(redis, tmp_path):
     for count in "0", "4x", "-1", "":
         said = rukun("migrate", url_of(redis), "--to", tmp_path / "f", "--groups", count, code=2)
         assert "groups" in said and not list(tmp_path.iterdir())
+
+
+@pytest.mark.full
+def test_versions_from_a_restore_under_a_fast_clock(tmp_path):
+    first, empty, ahead = (tmp_path / name for name in ("first", "empty", "ahead"))
+    with Cluster(1, flags=["--groups", "1"]) as nodes:
+        rukun("snapshot", "save", first, cluster=nodes.wait_ready())
+    with Cluster(1, flags=["--groups", "1"], start=False) as nodes:
+        node = nodes["n1"]
+        rukun("snapshot", "restore", first, "--data", node.data)
+        Clock(tmp_path, ahead=7200).attach(node)
+        nodes.start()
+        nodes.wait_ready()
+        ok(node, "/queue/publish", topic="work", data=1)
+        rukun("snapshot", "save", empty, cluster=nodes)
+        ok(node, "/cache/put", key="k", value=1)
+        rukun("snapshot", "save", ahead, cluster=nodes)
+    with Redis() as redis:
+        for options in (["--dry-run"], []):
+            said = rukun("migrate", ahead, "--to", url_of(redis), *options, code=1)
+            assert "if that clock is slow" in said
+            assert 3600 < int(re.search(r"under a fast clock, wait (\d+) s", said)[1]) < 10800
+            assert redis("DBSIZE") == 0
+        # Only cache entries have such versions.
+        assert "1 messages" in rukun("migrate", empty, "--to", url_of(redis))

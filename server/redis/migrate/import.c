@@ -224,6 +224,7 @@ enum rk_status rk_import_begin(struct rk_import **out, struct rk_offline *offlin
 enum rk_status rk_import_end(struct rk_import *import)
 {
     enum rk_status status = rk_offline_drain(import->offline);
+    if (status == RK_OK) status = rk_import_versions_check(import);
     if (status != RK_OK || import->is_dry) return status;
     /* A version that Redis gives next is above those that came along, also of a key that is
      * deleted first: versions are its clock. */

@@ -37,6 +37,8 @@ enum rk_status rk_import_take(void *context, const struct rk_content *content);
 /* All is there. Waits until Redis's clock is above the versions of all entries. RK_ERANGE:
  * it is far behind them. */
 RK_MUST_CHECK enum rk_status rk_import_end(struct rk_import *import);
+/* Whether a cache entry with this version is too far ahead of the Redis clock to import. */
+bool rk_import_is_ahead(const struct rk_import *import, uint64_t version);
 void rk_import_free(struct rk_import *import); /* NULL is fine */
 const struct rk_import_stats *rk_import_stats(const struct rk_import *import);
 /* Words for people: "messages", "cache entries that had expired". */

@@ -92,19 +92,31 @@ static enum rk_status cache_run(struct rk_import *import, const struct rk_import
     return rk_offline_eval(import->offline, &eval, NULL, NULL);
 }
 
+bool rk_import_is_ahead(const struct rk_import *import, uint64_t version)
+{
+    return version > import->clock_us + VERSIONS_AHEAD_MS * UINT64_C(1000);
+}
+
+enum rk_status rk_import_versions_check(struct rk_import *import)
+{
+    if (!rk_import_is_ahead(import, import->highest)) return RK_OK;
+    uint64_t seconds = (import->highest - import->clock_us) / 1000000 + 1;
+    return rk_offline_fail(import->offline, RK_ERANGE,
+                           "cache versions are %" PRIu64 " s ahead of the Redis clock; if "
+                           "that clock is slow, correct it; if the cluster was restored "
+                           "under a fast clock, wait %" PRIu64 " s and migrate again",
+                           seconds, seconds);
+}
+
 enum rk_status rk_import_entry(struct rk_import *import, const struct rk_content *content)
 {
     static const char *const encodings[] = {"json", "json", "msgpack", "raw"};
     const struct rk_content_entry *entry = &content->entry;
     struct rk_import_args args = {.count = 0};
-    if (entry->version > import->clock_us + VERSIONS_AHEAD_MS * UINT64_C(1000))
-        return rk_offline_fail(import->offline, RK_ERANGE,
-                               "cache entry version %" PRIu64
-                               " is far ahead of the Redis clock (%" PRIu64
-                               " us); check the clock of the Redis server",
-                               entry->version, import->clock_us);
     if (entry->version > import->highest) import->highest = entry->version;
-    if (import->is_dry) return RK_OK;
+    if (import->is_dry) return RK_OK; /* rk_import_end checks the highest version */
+    enum rk_status status = rk_import_versions_check(import);
+    if (status != RK_OK) return status;
     rk_import_add_text(&args, "entry");
     rk_import_add(&args, content->value);
     rk_import_add_text(&args, encodings[content->encoding]);

@@ -73,6 +73,8 @@ enum rk_status rk_import_watermark(struct rk_import *import,
                                    const struct rk_content *content);
 /* import_caches.c: likewise. */
 enum rk_status rk_import_cache(struct rk_import *import, const struct rk_content *content);
+/* RK_ERANGE if the highest cache version so far is too far ahead of the Redis clock. */
+enum rk_status rk_import_versions_check(struct rk_import *import);
 enum rk_status rk_import_entry(struct rk_import *import, const struct rk_content *content);
 enum rk_status rk_import_cache_fence(struct rk_import *import,
                                      const struct rk_content *content);

@@ -46,6 +46,7 @@ struct move {
     struct rk_storage_error *error;
     struct rk_progress_printer printer;
     uint64_t exported_bytes;
+    uint64_t index_max; /* of the groups in the backup */
     bool has_written;
     uint64_t routes_left;        /* topics whose routes were left out */
     uint64_t fence;              /* the last one given */
@@ -232,15 +233,48 @@ static int complain(enum rk_status status, const char *text)
     }
 }
 
+static void index_note(void *context, const struct rk_restore_group *found)
+{
+    struct move *move = context;
+    if (found->index > move->index_max) move->index_max = found->index;
+}
+
+static enum rk_status entry_try(void *trial, const struct rk_content *content)
+{
+    return content->kind == RK_CONTENT_ENTRY ? rk_import_take(trial, content) : RK_OK;
+}
+
+static enum rk_status group_try(void *trial, struct rk_machine *machine,
+                                const struct rk_restore_group *found)
+{
+    return found->group != 0 ? rk_machine_contents(machine, entry_try, trial) : RK_OK;
+}
+
+/* Finds cache versions that are ahead of the Redis clock before anything is written. They
+ * follow the log indexes, so the backup is read again only if an index is ahead. */
+static enum rk_status check_versions(struct move *move, struct rk_storage_error *error)
+{
+    struct rk_import *trial = NULL;
+    enum rk_status status = rk_import_begin(&trial, &move->offline, history_new(), true);
+    if (status == RK_OK && rk_import_is_ahead(trial, move->index_max))
+        status = rk_restore_load(rk_fs_posix(), move->from, group_try, trial,
+                                 &move->printer.progress, error);
+    if (status == RK_OK) status = rk_import_end(trial);
+    rk_import_free(trial);
+    return status;
+}
+
 static enum rk_status to_redis(struct move *move, struct rk_storage_error *error)
 {
     struct rk_offline *offline = &move->offline;
-    const struct rk_restore_report report = {.progress = &move->printer.progress};
+    const struct rk_restore_report report = {
+        .group = index_note, .context = move, .progress = &move->printer.progress};
     /* The file first: what is damaged is to be known before anything is written. */
     enum rk_status status = rk_restore_verify(rk_fs_posix(), move->from, &report, error);
     if (status == RK_OK) status = check_is_new(move->definitions, error);
     if (status != RK_OK) return status;
     status = rk_offline_open(offline, move->to, "rukun-migrate");
+    if (status == RK_OK && !move->is_dry) status = check_versions(move, error);
     if (status == RK_OK)
         status = rk_import_begin(&move->import, offline, history_new(), move->is_dry);
     if (status == RK_OK)
