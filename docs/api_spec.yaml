@@ -5206,7 +5206,7 @@ paths:
         -
           name: "confirm"
           in: "query"
-          description: "With `true`, the backup counts as complete only after `POST /snapshot/confirm`."
+          description: "With `true`, the backup counts as complete only after `POST /snapshot-confirm`."
           schema:
             type: "boolean"
       responses:
@@ -5219,7 +5219,7 @@ paths:
                 format: "binary"
         default:
           "$ref": "#/components/responses/Problem"
-  /snapshot/confirm:
+  /snapshot-confirm:
     post:
       operationId: "node.snapshot_confirm"
       summary: "Records that a backup was stored and verified. Embedded engine only."

@@ -189,7 +189,7 @@ static int request(const struct cli *cli, enum step step, const char *address, F
                      ? connection_get(&connection, &settings, endpoint.address,
                                       "/snapshot?confirm=true", out, size)
                      : connection_post(&connection, &settings, endpoint.address,
-                                       "/snapshot/confirm", out, size);
+                                       "/snapshot-confirm", out, size);
     }
     (void)snprintf(error, CONNECTION_ERROR_SIZE, "%s", connection.error);
     connection_close(&connection);

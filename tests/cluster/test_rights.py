@@ -241,7 +241,7 @@ def test_other_doors(guarded):
     backup = 200 if guarded.redis is None else 501
     assert [status("/snapshot", role, "HEAD") for role in ROLES] == [backup, 403, 403]
     confirmed = 202 if guarded.redis is None else 501
-    assert [status("/snapshot/confirm", role, "POST") for role in ROLES] == [confirmed, 403, 403]
+    assert [status("/snapshot-confirm", role, "POST") for role in ROLES] == [confirmed, 403, 403]
     assert [status("/cluster", role) for role in ROLES] == [200, 200, 200]
     assert [status("/raw/cache/-/k", role, "DELETE") for role in ROLES] == [200, 403, 200]
 

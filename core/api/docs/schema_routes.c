@@ -94,7 +94,7 @@ static const struct parameter delete_parameters[] = {
 static const struct parameter snapshot_parameters[] = {
     PLAIN(
         "confirm", "query", "boolean",
-        "With `true`, the backup counts as complete only after `POST /snapshot/confirm`."),
+        "With `true`, the backup counts as complete only after `POST /snapshot-confirm`."),
     END};
 static const struct parameter event_parameters[] = {
     PLAIN("cache", "query", "array", "Send `cache.invalidated` for these caches."),
@@ -176,7 +176,7 @@ static const struct route routes[] = {
      "Streams a backup of the cluster. Embedded engine only.",
      .parameters = snapshot_parameters,
      .responses = {{"200", "The backup.", .types = {"application/octet-stream"}}}},
-    {"/snapshot/confirm", {"post"}, "node.snapshot_confirm", "node",
+    {"/snapshot-confirm", {"post"}, "node.snapshot_confirm", "node",
      "Records that a backup was stored and verified. Embedded engine only.",
      .responses = {{"202", .doc = "The cluster will report it as its last backup."}}},
     {"/cluster", {"get"}, "node.cluster", "node",

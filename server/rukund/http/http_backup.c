@@ -119,7 +119,7 @@ static void confirm(struct http_request *in)
 
 bool rk_http_backup(struct http_request *in)
 {
-    bool is_confirmation = strcmp(in->path, "/snapshot/confirm") == 0;
+    bool is_confirmation = strcmp(in->path, "/snapshot-confirm") == 0;
     if (!is_confirmation && strcmp(in->path, "/snapshot") != 0) return false;
     if (!rk_http_allow(in, is_confirmation ? "POST" : "GET, HEAD") ||
         !rk_http_may(in, RK_RIGHT_BACKUP))
