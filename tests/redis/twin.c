@@ -3,6 +3,7 @@
  * own. Redis is a real one; only the time is the test's. */
 #include "twin.h"
 
+#include "api/outbox.h"
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "redis/queues/store.h"
@@ -427,9 +428,32 @@ static void forgive_peek(const struct bench *bench, const struct rk_reply *expec
     }
 }
 
+/* Redis has one clock, so its outboxes need not mark which times are delays. */
+static struct rk_slice without_delay_marks(struct rk_slice messages)
+{
+    struct rk_reader in;
+    struct rk_buf out;
+    rk_reader_init(&in, messages);
+    rk_buf_init(&out);
+    while (rk_reader_left(&in) != 0) {
+        struct rk_message_in message;
+        enum rk_status status = rk_message_decode(&message, &in, &twin->arena);
+        RK_ASSERT(status == RK_OK);
+        message.delay_ms = 0;
+        rk_message_encode(&out, &message);
+    }
+    messages = rk_arena_copy(&twin->arena, rk_buf_slice(&out));
+    rk_buf_fini(&out);
+    return messages;
+}
+
 /* A refusal is what a client sees of it; else all that is in the reply counts. */
 static void compare(const struct rk_reply *expected, const struct rk_reply *reply)
 {
+    struct rk_reply plain = *expected;
+    if (plain.op == RK_OP_OUTBOX_READ && plain.value.bytes.size != 0)
+        plain.value.bytes = without_delay_marks(plain.value.bytes);
+    expected = &plain;
     if (is_same(expected, reply, expected->status != RK_OK, false)) return;
     (void)fprintf(stderr, "call %llu, %s: two engines, two answers\n",
                   (unsigned long long)twin->calls, rk_op_info(expected->op)->name);
