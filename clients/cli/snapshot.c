@@ -150,7 +150,7 @@ static void print_problem(const char *address, FILE *file)
     json_decref(problem);
 }
 
-enum { SILENCE_S = 60, PROGRESS_BYTES = 256 << 20 };
+enum { SILENCE_S = 60, CONFIRM_S = 5, PROGRESS_BYTES = 256 << 20 };
 
 static void print_progress(uint64_t before, uint64_t after)
 {
@@ -183,7 +183,8 @@ static int request(const struct cli *cli, enum step step, const char *address, F
     if (endpoints == NULL || endpoint.tls != RK_TLS_UNSAID) endpoints = address;
     if (!connection_settings_init(&settings, endpoints, error)) return 0;
     (void)signal(SIGPIPE, SIG_IGN); /* OpenSSL writes without MSG_NOSIGNAL */
-    if (connection_open(&connection, &settings, endpoint.address, SILENCE_S)) {
+    if (connection_open(&connection, &settings, endpoint.address,
+                        step == DOWNLOAD ? SILENCE_S : CONFIRM_S)) {
         connection.received = print_progress;
         status = step == DOWNLOAD
                      ? connection_get(&connection, &settings, endpoint.address,
