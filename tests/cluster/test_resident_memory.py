@@ -133,8 +133,10 @@ def test_a_backup_of_a_full_node_whose_values_are_being_replaced():
                 with pytest.raises(RpcError, match="memory"):
                     pipeline(rpc, calls, window=50)
             before = peak(node)
+            # Only replacements are accepted now, and the last window of the fill can have gaps.
+            count = rpc.call("cache.stats", cache="c")["entries"] - 50
             backup = pool.submit(node.get, "/snapshot", timeout=120)
-            keys = (n * 7919 % 4000 for n in itertools.count())
+            keys = (n * 7919 % count for n in itertools.count())
             while not backup.done():
                 pipeline(rpc, map(put, itertools.islice(keys, 50)))
             assert backup.result().status == 200
