@@ -7960,35 +7960,58 @@ components:
         visibility_ms:
           type: "integer"
           format: "int64"
-          description: "Default visibility timeout in milliseconds."
+          description: "Visibility timeout: the time until an unacknowledged message is redelivered. In milliseconds."
         deliveries_max:
           type: "integer"
           format: "int64"
-          description: "Number of deliveries after which a failed message is dead-lettered. 0 means no limit."
+          description: "Deliveries after which a failed message moves to the dead-letter queue. Ignored for `<topic>/dead`. 0 means no limit."
         retry_ms:
           type: "integer"
           format: "int64"
-          description: "Redelivery delay after the first nack, in milliseconds."
+          description: "Redelivery delay after the first nack. It doubles with each further failure. A message that times out is ready again without a delay. In milliseconds."
         retry_max_ms:
           type: "integer"
           format: "int64"
-          description: "Maximum redelivery delay in milliseconds."
+          description: "Maximum redelivery delay. It must be at least the first delay. In milliseconds."
         dedup_ms:
           type: "integer"
           format: "int64"
-          description: "Deduplication window in milliseconds."
+          description: "Deduplication window for publish IDs, and for unique keys with the scope `window`. In milliseconds."
         ttl_ms:
           type: "integer"
           format: "int64"
-          description: "Default message TTL in milliseconds. 0 means no expiry."
+          description: "Time to live of new messages that have none of their own. 0 means no expiry. In milliseconds."
         messages_max:
           type: "integer"
           format: "int64"
-          description: "Maximum number of messages. 0 means no limit."
+          description: "Maximum number of messages. A publish that would exceed it fails with `busy`. 0 means no limit."
         bytes_max:
           type: "integer"
           format: "int64"
-          description: "Maximum size in bytes. 0 means no limit."
+          description: "Maximum size, including per-message overhead. A publish that would exceed it fails with `busy`. In bytes. 0 means no limit."
+        keep_ms:
+          type: "integer"
+          format: "int64"
+          description: "How long finished jobs stay in the job history. 0 turns the history off. Each data group keeps up to 64 MiB and drops the oldest jobs first. In milliseconds. Absent if 0."
+        in_flight_max:
+          type: "integer"
+          format: "int64"
+          description: "Maximum number of messages in flight, across all consumers. 0 means no limit. Absent if 0."
+        rate_max:
+          type: "integer"
+          format: "int64"
+          description: "Maximum deliveries per second, across all consumers. 0 means no limit. Absent if 0."
+        tenant_in_flight_max:
+          type: "integer"
+          format: "int64"
+          description: "Maximum number of messages in flight for each tenant. 0 means no limit. Absent if 0."
+        tenant_rate_max:
+          type: "integer"
+          format: "int64"
+          description: "Maximum deliveries per second for each tenant. 0 means no limit. Absent if 0."
+        dead_topic:
+          type: "string"
+          description: "Topic that receives the dead letters. Absent if it is `<topic>/dead`."
         outbox:
           type: "integer"
           format: "int64"
@@ -8005,29 +8028,6 @@ components:
           type: "integer"
           format: "int64"
           description: "Number of named tenants that have messages. Absent if 0."
-        in_flight_max:
-          type: "integer"
-          format: "int64"
-          description: "Maximum number of messages in flight. Absent if there is no limit."
-        rate_max:
-          type: "integer"
-          format: "int64"
-          description: "Maximum deliveries per second. Absent if there is no limit."
-        tenant_in_flight_max:
-          type: "integer"
-          format: "int64"
-          description: "Like `in_flight_max`, for each tenant."
-        tenant_rate_max:
-          type: "integer"
-          format: "int64"
-          description: "Like `rate_max`, for each tenant."
-        dead_topic:
-          type: "string"
-          description: "Topic that receives the dead letters. Absent if it is `<topic>/dead`."
-        keep_ms:
-          type: "integer"
-          format: "int64"
-          description: "Retention of finished jobs in milliseconds. Absent if 0."
         sqs:
           type: "string"
           description: "`standard` or `fifo` if the topic is an SQS queue. Otherwise absent."
@@ -8335,37 +8335,37 @@ components:
           format: "int64"
           minimum: 100
           maximum: 86400000
-          description: "Visibility timeout: milliseconds until an unacknowledged message is redelivered. Default: 30000 for a new topic."
+          description: "Visibility timeout: the time until an unacknowledged message is redelivered. In milliseconds. Default: 30000 for a new topic."
         deliveries_max:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 1000000
-          description: "A message that fails after this many deliveries moves to the dead-letter queue. 0 means no limit. Ignored for `<topic>/dead`. Default: 16 for a new topic."
+          description: "Deliveries after which a failed message moves to the dead-letter queue. Ignored for `<topic>/dead`. 0 means no limit. Default: 16 for a new topic."
         retry_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 86400000
-          description: "Redelivery delay after the first nack, in milliseconds. It doubles with each further failure. A message that times out is ready again without a delay. Default: 1000 for a new topic."
+          description: "Redelivery delay after the first nack. It doubles with each further failure. A message that times out is ready again without a delay. In milliseconds. Default: 1000 for a new topic."
         retry_max_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 86400000
-          description: "Maximum redelivery delay in milliseconds. It must be at least `retry_ms`. Default: 300000 for a new topic."
+          description: "Maximum redelivery delay. It must be at least the first delay. In milliseconds. Default: 300000 for a new topic."
         dedup_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 604800000
-          description: "Deduplication window for `publish_id` and the `unique` scope `window`, in milliseconds. Default: 300000 for a new topic."
+          description: "Deduplication window for publish IDs, and for unique keys with the scope `window`. In milliseconds. Default: 300000 for a new topic."
         ttl_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 31536000000
-          description: "TTL in milliseconds for new messages that have none of their own. 0 means no expiry. Default: 0 for a new topic."
+          description: "Time to live of new messages that have none of their own. 0 means no expiry. In milliseconds. Default: 0 for a new topic."
         messages_max:
           type: "integer"
           format: "int64"
@@ -8377,18 +8377,13 @@ components:
           format: "int64"
           minimum: 0
           maximum: 9007199254740991
-          description: "Maximum size in bytes, including per-message overhead. A publish that would exceed it fails with `busy`. 0 means no limit. Default: 0 for a new topic."
+          description: "Maximum size, including per-message overhead. A publish that would exceed it fails with `busy`. In bytes. 0 means no limit. Default: 0 for a new topic."
         keep_ms:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 31536000000
-          description: "Milliseconds for which `queue.job` can report a finished job. 0 turns job history off. Each data group keeps up to 64 MiB and drops the oldest jobs first. Default: 0 for a new topic."
-        dead_topic:
-          type: "string"
-          minLength: 0
-          maxLength: 512
-          description: "Topic that receives the dead letters. An empty string restores the default. A cycle of dead-letter topics and subscriptions is rejected. Default: `<topic>/dead` for a new topic."
+          description: "How long finished jobs stay in the job history. 0 turns the history off. Each data group keeps up to 64 MiB and drops the oldest jobs first. In milliseconds. Default: 0 for a new topic."
         in_flight_max:
           type: "integer"
           format: "int64"
@@ -8406,13 +8401,18 @@ components:
           format: "int64"
           minimum: 0
           maximum: 1000000
-          description: "Like `in_flight_max`, for each tenant. Default: 0 for a new topic."
+          description: "Maximum number of messages in flight for each tenant. 0 means no limit. Default: 0 for a new topic."
         tenant_rate_max:
           type: "integer"
           format: "int64"
           minimum: 0
           maximum: 1000000
-          description: "Like `rate_max`, for each tenant. Default: 0 for a new topic."
+          description: "Maximum deliveries per second for each tenant. 0 means no limit. Default: 0 for a new topic."
+        dead_topic:
+          type: "string"
+          minLength: 0
+          maxLength: 512
+          description: "Topic that receives the dead letters. An empty string restores the default. A cycle of dead-letter topics and subscriptions is rejected. Default: `<topic>/dead` for a new topic."
         client:
           type: "string"
           minLength: 1

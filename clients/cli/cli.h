@@ -33,8 +33,6 @@ struct cli {
     uint64_t wait_ms; /* RUKUN_WAIT_FOREVER unless given */
     uint64_t every_ms;
     uint64_t delay_ms;
-    uint64_t ttl_ms;
-    uint64_t visibility_ms;
     uint64_t limit;
     int priority;
     const char *cache;
@@ -81,18 +79,9 @@ struct cli {
     uint64_t per_ms;
     uint64_t burst;
     uint64_t cost;
-    uint64_t deliveries_max; /* settings of a topic or a quota */
-    uint64_t retry_ms;
-    uint64_t retry_max_ms;
-    uint64_t dedup_ms;
+    RK_TOPIC_SETTINGS(RK_TOPIC_SETTING_MEMBER)
     const char *dead_topic;
-    uint64_t messages_max;
     uint64_t objects_max;
-    uint64_t bytes_max;
-    uint64_t in_flight_max;
-    uint64_t rate_max;
-    uint64_t tenant_in_flight_max;
-    uint64_t tenant_rate_max;
     char **arguments; /* positional ones */
     int argument_count;
     char **command; /* after "--"; NULL-terminated; NULL: none */
@@ -110,11 +99,8 @@ int cli_lock_once(struct cli *cli);
 int cli_queue_run(struct cli *cli);
 
 /* The options of `queue configure`. */
-#define CLI_TOPIC_SETTINGS                                                                 \
-    (CLI_BIT(VISIBILITY) | CLI_BIT(DELIVERIES_MAX) | CLI_BIT(RETRY) | CLI_BIT(RETRY_MAX) | \
-     CLI_BIT(DEDUP) | CLI_BIT(TTL) | CLI_BIT(MESSAGES_MAX) | CLI_BIT(BYTES_MAX) |          \
-     CLI_BIT(KEEP) | CLI_BIT(DEAD_TOPIC) | CLI_BIT(IN_FLIGHT_MAX) | CLI_BIT(RATE_MAX) |    \
-     CLI_BIT(TENANT_IN_FLIGHT_MAX) | CLI_BIT(TENANT_RATE_MAX))
+#define CLI_SETTING_BIT(FIELD, ...) | CLI_BIT(FIELD)
+#define CLI_TOPIC_SETTINGS          (CLI_BIT(DEAD_TOPIC) RK_TOPIC_SETTINGS(CLI_SETTING_BIT))
 
 int cli_queue_configure(struct cli *cli);
 int cli_queue_subscribe(struct cli *cli);

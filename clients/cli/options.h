@@ -8,7 +8,22 @@
 #include <stdint.h>
 #include <stdio.h>
 
+#include "api/topic_settings.h"
 #include "rukun.h"
+
+/* The row of options.def for a topic setting, unless its flag is SHARED. */
+#define CLI_SETTING_OPTION(FIELD, name, unit, initial, range, since, cli, label, text)     \
+    CLI_APPLY(CLI_SETTING_ROW, CLI_COLUMNS_##cli, FIELD, name, CLI_UNIT_##unit(text))
+#define CLI_APPLY(macro, ...)         macro(__VA_ARGS__)
+#define CLI_COLUMNS_CLI(...)          __VA_ARGS__
+#define CLI_SETTING_ROW(sharing, ...) CLI_SETTING_##sharing(__VA_ARGS__)
+#define CLI_SETTING_SHARED(...)
+#define CLI_SETTING_OWN(flag, label, FIELD, name, kind, value, text)                       \
+    CLI_OPTION(FIELD, flag, "", kind, name, value, text)
+#define CLI_UNIT_DURATION(text)       SPAN, "TIME", text
+#define CLI_UNIT_DURATION_LIMIT(text) SPAN, "TIME", text
+#define CLI_UNIT_COUNT_LIMIT(text)    COUNT_LIMIT, "N", text " `none` removes the limit."
+#define CLI_UNIT_BYTES_LIMIT(text)    SIZE_LIMIT, "SIZE", text " `none` removes the limit."
 
 enum cli_option {
 #define CLI_OPTION(id, name, alias, kind, field, value, doc) CLI_##id,

@@ -399,23 +399,23 @@ static int queue_discard_lost(struct cli *cli)
 const struct cli_command cli_queue_commands[] = {
     {"queue", "publish", "TOPIC [VALUE]", "publish a message to a topic",
      CLI_BIT(FILE) | CLI_BIT(LINES) | CLI_BIT(TEXT) | CLI_BIT(RAW) | CLI_BIT(PRIORITY) |
-         CLI_BIT(DELAY) | CLI_BIT(TTL) | CLI_BIT(GROUP) | CLI_BIT(PUBLISH_ID) |
+         CLI_BIT(DELAY) | CLI_BIT(TTL_MS) | CLI_BIT(GROUP) | CLI_BIT(PUBLISH_ID) |
          CLI_BIT(TENANT) | CLI_BIT(HEADER) | CLI_BIT(QUIET),
      1, 2, false, queue_publish},
     {"queue", "consume", "TOPIC ...", "receive messages without acknowledging them",
-     CLI_BIT(LIMIT) | CLI_BIT(WAIT) | CLI_BIT(VISIBILITY) | CLI_BIT(CONSUMER) |
+     CLI_BIT(LIMIT) | CLI_BIT(WAIT) | CLI_BIT(VISIBILITY_MS) | CLI_BIT(CONSUMER) |
          CLI_BIT(ORDER),
      1, CLI_TOPICS_MAX, false, queue_consume},
     {"queue", "ack", "ID ...", "acknowledge deliveries",
-     CLI_BIT(PUBLISH) | CLI_BIT(TEXT) | CLI_BIT(PRIORITY) | CLI_BIT(DELAY) | CLI_BIT(TTL) |
-         CLI_BIT(GROUP) | CLI_BIT(TENANT) | CLI_BIT(HEADER),
+     CLI_BIT(PUBLISH) | CLI_BIT(TEXT) | CLI_BIT(PRIORITY) | CLI_BIT(DELAY) |
+         CLI_BIT(TTL_MS) | CLI_BIT(GROUP) | CLI_BIT(TENANT) | CLI_BIT(HEADER),
      1, 1000, false, queue_ack},
     {"queue", "nack", "ID ...", "requeue deliveries for another attempt", CLI_BIT(DELAY), 1,
      1000, false, queue_nack},
     {"queue", "job", "ID", "show the state and history of a message", 0, 1, 1, false,
      queue_job},
     {"queue", "run", "TOPIC ...", "run a command for each message",
-     CLI_BIT(LIMIT) | CLI_BIT(WAIT) | CLI_BIT(VISIBILITY) | CLI_BIT(CONSUMER) |
+     CLI_BIT(LIMIT) | CLI_BIT(WAIT) | CLI_BIT(VISIBILITY_MS) | CLI_BIT(CONSUMER) |
          CLI_BIT(TEXT) | CLI_BIT(GRACE) | CLI_BIT(ORDER),
      1, CLI_TOPICS_MAX, true, cli_queue_run},
     {"queue", "peek", "TOPIC", "show messages without consuming them",

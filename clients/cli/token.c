@@ -100,7 +100,7 @@ static int token_rotate(struct cli *cli)
     uint64_t keep_ms = 0;
     if (!take_life(&keep_ms, "--keep", cli->keep)) return EXIT_USAGE;
     json_t *request = json_pack("{s:s}", "name", cli->arguments[0]);
-    if (CLI_HAS(cli, KEEP))
+    if (CLI_HAS(cli, KEEP_MS))
         json_object_set_new(request, "ttl_ms", json_integer((json_int_t)keep_ms));
     return ask_secret(cli, "token.rotate", request, print_token);
 }
@@ -182,7 +182,7 @@ const struct cli_command cli_token_commands[] = {
     {"token", "list", "", "list tokens without their secrets",
      CLI_BIT(PREFIX) | CLI_BIT(LIMIT) | CLI_BIT(AFTER), 0, 0, false, token_list},
     {"token", "rotate", "NAME", "replace the secret of a token and print the new token",
-     CLI_BIT(KEEP), 1, 1, false, token_rotate},
+     CLI_BIT(KEEP_MS), 1, 1, false, token_rotate},
     {"token", "revoke", "NAME", "revoke a token and close its connections", 0, 1, 1, false,
      token_revoke},
     {"token", "aws-credentials", "[NAME]",

@@ -18,6 +18,9 @@ enum { LABEL_WIDTH = 16, TABLES_MAX = 3 };
     {                                                                                      \
         key, label, CELL_##kind                                                            \
     }
+#define LABEL_CLI(sharing, flag, label) label
+#define SETTING(FIELD, name, unit, initial, range, since, cli, ...)                        \
+    {#name, LABEL_##cli, CELL_##unit},
 
 struct view_table {
     const char *key;
@@ -72,19 +75,12 @@ static const struct view views[] = {
                         AS("published_at", "PUBLISHED", NEAR), AS("due_at", "DUE", NEAR),
                         AS("message", "MESSAGE", PREVIEW))}}},
     {"queue.info",
-     .fields = FIELDS(
-         SAME("topic", TEXT),
-         SAME("sqs", TEXT), SAME("ready", COUNT), SAME("delayed", COUNT),
-         SAME("in_flight", COUNT), SAME("dead", COUNT), AS("bytes", "size", BYTES),
-         SAME("paused", TEXT), AS("visibility_ms", "visibility", DURATION),
-         SAME("deliveries_max", COUNT_LIMIT), AS("retry_ms", "retry", DURATION),
-         AS("retry_max_ms", "retry_max", DURATION), AS("dedup_ms", "dedup", DURATION),
-         AS("ttl_ms", "ttl", DURATION_LIMIT), SAME("messages_max", COUNT_LIMIT),
-         AS("bytes_max", "size_max", BYTES_LIMIT), AS("keep_ms", "keep", DURATION),
-         SAME("dead_topic", TEXT), SAME("in_flight_max", COUNT), SAME("rate_max", COUNT),
-         SAME("tenant_in_flight_max", COUNT), SAME("tenant_rate_max", COUNT),
-         SAME("tenants", COUNT), SAME("subscriptions", COUNT), SAME("outbox", COUNT),
-         AS("outbox_bytes", "outbox_size", BYTES))},
+     .fields = FIELDS(SAME("topic", TEXT), SAME("sqs", TEXT), SAME("ready", COUNT),
+                      SAME("delayed", COUNT), SAME("in_flight", COUNT), SAME("dead", COUNT),
+                      AS("bytes", "size", BYTES), SAME("paused", TEXT),
+                      RK_TOPIC_SETTINGS(SETTING) SAME("dead_topic", TEXT),
+                      SAME("tenants", COUNT), SAME("subscriptions", COUNT),
+                      SAME("outbox", COUNT), AS("outbox_bytes", "outbox_size", BYTES))},
     {"queue.stats",
      .fields =
          FIELDS(SAME("topic", TEXT), SAME("ready", COUNT), SAME("delayed", COUNT),

@@ -1,5 +1,6 @@
 """Renders the model as TypeScript source."""
 
+import dataclasses
 import json
 from typing import Iterable, Iterator
 
@@ -66,11 +67,28 @@ def struct_lines(struct: Struct) -> Iterator[str]:
     yield "}"
 
 
+def camel_case(name: str) -> str:
+    first, *rest = name.split("_")
+    return first + "".join(map(str.capitalize, rest))
+
+
+def topic_settings(model: Model) -> Iterator[str]:
+    fields = [field for field in model.structs["QueueConfigureRequest"].fields
+              if field.name != "topic"]
+    renamed = tuple(dataclasses.replace(field, name=camel_case(field.name)) for field in fields)
+    yield from struct_lines(Struct("TopicSettings", True, renamed, "the settings of a topic."))
+    yield from ("", "/** The field of `queue.configure` for each setting. */",
+                "export const topicSettingFields = {")
+    yield from (f'  {camel_case(field.name)}: "{field.name}",' for field in fields)
+    yield from ("} as const;", "")
+
+
 def api(model: Model) -> Iterator[str]:
     yield from (HEADER, "", 'import type { ErrorCode } from "./errors";', "")
     for struct in model.structs.values():
         yield from struct_lines(struct)
         yield ""
+    yield from topic_settings(model)
     yield "/** The request and response types of every public operation, by method name. */"
     yield "export interface Operations {"
     for one in model.operations:

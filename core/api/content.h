@@ -7,6 +7,7 @@
 #define RK_API_CONTENT_H
 
 #include "api/cache_policy.h"
+#include "api/topic_settings.h"
 #include "base/bytes.h"
 
 enum rk_content_kind {
@@ -24,9 +25,7 @@ enum rk_content_kind {
 };
 
 struct rk_content_topic {
-    uint64_t visibility_ms, deliveries_max, retry_ms, retry_max_ms, dedup_ms, ttl_ms;
-    uint64_t messages_max, bytes_max, keep_ms;
-    uint64_t in_flight_max, rate_max, tenant_in_flight_max, tenant_rate_max;
+    struct rk_topic_settings settings;
     uint64_t published, delivered, acked, failed, expired;
     uint64_t last; /* no message of it has a higher number */
     bool is_paused;

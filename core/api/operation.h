@@ -11,7 +11,7 @@ enum rk_op {
     RK_OP_NONE = 0,
 #define RK_OPERATION(id, number, ...) RK_OP_##id = (number),
 #include "api/operations.def"
-    RK_OP_MAX = 128
+    RK_OP_MAX = 256 /* the log stores the number in one byte */
 };
 
 /* What the operation does to the data. WRITE and later values go through the log. */

@@ -86,12 +86,10 @@ struct rk_topic_stats {
     uint64_t ready, delayed, in_flight, dead, bytes;
     uint64_t published, delivered, acked, failed, expired;
     bool paused;
-    uint64_t visibility_ms, deliveries_max, retry_ms, retry_max_ms, dedup_ms, ttl_ms;
-    uint64_t messages_max, bytes_max;
+    struct rk_topic_settings settings;
     uint64_t outbox, outbox_bytes; /* messages that wait for the relay */
     uint64_t unrouted;             /* published messages that matched no subscription */
     uint64_t subscriptions, tenants;
-    uint64_t in_flight_max, rate_max, tenant_in_flight_max, tenant_rate_max;
     struct rk_slice dead_topic;
 };
 
@@ -284,8 +282,8 @@ struct rk_reply {
     uint32_t subscription_count, outbox_count, tenant_count, consumer_count;
     struct rk_memory_line *memory; /* not in the log form */
     uint32_t schedule_count, quota_count, memory_count;
-    uint64_t keep_ms;
-    struct rk_strings ids; /* bulk publish */
+    uint64_t logged_keep_ms; /* where the log form has keep_ms of topic_stats */
+    struct rk_strings ids;   /* bulk publish */
     const struct rk_topic_stats *topic_stats;
     const struct rk_cache_stats *cache_stats;
     struct rk_slice policy;     /* in the stats of one cache */

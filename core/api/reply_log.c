@@ -155,6 +155,13 @@ static void put_part(struct rk_buf *out, uint8_t version, const struct rk_part *
 
 void rk_reply_encode(struct rk_buf *out, const struct rk_reply *reply)
 {
+    const struct rk_topic_stats *stats = reply->topic_stats;
+    if (stats != NULL && stats->settings.keep_ms != reply->logged_keep_ms) {
+        struct rk_reply logged = *reply;
+        logged.logged_keep_ms = stats->settings.keep_ms;
+        rk_reply_encode(out, &logged);
+        return;
+    }
     const struct rk_shape *shape = &rk_shape_reply_log;
     uint64_t parts = 0;
 #ifndef __clang__
@@ -316,7 +323,8 @@ enum rk_status rk_reply_decode(struct rk_reply *out, struct rk_slice bytes,
     uint8_t version = rk_read_u8(&reader);
     uint8_t op = rk_read_u8(&reader);
     if (reader.is_failed || version == 0) return RK_EPROTO;
-    if (version > LOG_VERSION || op >= RK_OP_MAX) return RK_EUNSUPPORTED;
+    if (version > LOG_VERSION || (op != RK_OP_NONE && rk_op_info((enum rk_op)op) == NULL))
+        return RK_EUNSUPPORTED;
     memset(out, 0, sizeof(*out));
     out->op = (enum rk_op)op;
     out->status = (enum rk_status)take_int(&reader, -1000, 0);
@@ -326,5 +334,7 @@ enum rk_status rk_reply_decode(struct rk_reply *out, struct rk_slice bytes,
     for (; parts != 0 && !reader.is_failed; parts &= parts - 1)
         take_part(&take, &shape->parts[__builtin_ctzll(parts)], out, false);
     if (take.is_full) return RK_ENOMEM;
+    struct rk_topic_stats *stats = (void *)(uintptr_t)out->topic_stats; /* in the arena */
+    if (stats != NULL) stats->settings.keep_ms = out->logged_keep_ms;
     return rk_reader_check(&reader, true);
 }

@@ -83,22 +83,21 @@ SHAPE(entry, rk_entry_out, ENTRY(TEXT, key, ALWAYS), ENTRY(BOOL, found, ALWAYS),
 #define TOPIC_COUNTS                                                                       \
     TOPIC(U64, published), TOPIC(U64, delivered), TOPIC(U64, acked), TOPIC(U64, failed),   \
         TOPIC(U64, expired)
-#define TOPIC_SETTINGS                                                                     \
-    TOPIC(BOOL, paused), TOPIC(U64, visibility_ms), TOPIC(U64, deliveries_max),            \
-        TOPIC(U64, retry_ms), TOPIC(U64, retry_max_ms), TOPIC(U64, dedup_ms),              \
-        TOPIC(U64, ttl_ms), TOPIC(U64, messages_max), TOPIC(U64, bytes_max)
 #define TOPIC_SET(kind, member) PART_OF(rk_topic_stats, kind, member, #member, SET)
 #define TOPIC_OUTBOX            TOPIC_SET(U64, outbox), TOPIC_SET(U64, outbox_bytes)
-#define TOPIC_JOB_SETTINGS                                                                 \
-    TOPIC_SET(U64, subscriptions), TOPIC_SET(U64, tenants), TOPIC_SET(U64, in_flight_max), \
-        TOPIC_SET(U64, rate_max), TOPIC_SET(U64, tenant_in_flight_max),                    \
-        TOPIC_SET(U64, tenant_rate_max), TOPIC_SET(TEXT, dead_topic)
-SHAPE(topic_info, rk_topic_stats, TOPIC_STATE, TOPIC_SETTINGS, TOPIC_OUTBOX,
-      TOPIC_JOB_SETTINGS);
+#define TOPIC_ROUTES            TOPIC_SET(U64, subscriptions), TOPIC_SET(U64, tenants)
+/* A setting that the first release lacks is left out while it is 0. */
+#define SHOWN_SETTING(FIELD, member, unit, initial, range, since, ...)                     \
+    {.name = #member,                                                                      \
+     .offset = offsetof(struct rk_topic_stats, settings.member),                           \
+     .name_size = sizeof(#member) - 1,                                                     \
+     .kind = RK_PART_U64,                                                                  \
+     .when = RK_TOPIC_SETTING_##since == 1 ? RK_WHEN_ALWAYS : RK_WHEN_SET},
+SHAPE(topic_info, rk_topic_stats, TOPIC_STATE, TOPIC(BOOL, paused),
+      RK_TOPIC_SETTINGS(SHOWN_SETTING) TOPIC_SET(TEXT, dead_topic), TOPIC_OUTBOX,
+      TOPIC_ROUTES);
 SHAPE(topic_counts, rk_topic_stats, TOPIC_STATE, TOPIC_COUNTS, TOPIC_OUTBOX,
       TOPIC_SET(U64, unrouted));
-GROWN_SHAPE(topic_all, rk_topic_stats, 10, TOPIC_STATE, TOPIC_COUNTS, TOPIC_SETTINGS,
-            TOPIC_OUTBOX, TOPIC_SET(U64, unrouted), TOPIC_JOB_SETTINGS);
 
 #define RIGHT(kind, member, when) PART_OF(rk_right_out, kind, member, #member, when)
 #define RIGHT_TIMES                                                                        \
@@ -263,6 +262,14 @@ SHAPE(log_result, rk_result, RESULT_ID, RESULT(STATUS, status, "status", ALWAYS)
 SHAPE(log_right, rk_right_out, RIGHT(TEXT, name, ALWAYS), RIGHT(TEXT, role, ALWAYS),
       RIGHT(STRINGS, rules, ALWAYS), RIGHT_TIMES, RIGHT(TEXT, limits, ALWAYS));
 GROWN_SHAPE(log_topic, rk_topic_line, 2, TOPIC_NUMBERS, TOPIC_NUMBERS_ADDED);
+#define SETTING(member) PART_OF(rk_topic_stats, U64, settings.member, #member, SET)
+GROWN_SHAPE(topic_all, rk_topic_stats, 10, TOPIC_STATE, TOPIC_COUNTS, TOPIC(BOOL, paused),
+            SETTING(visibility_ms), SETTING(deliveries_max), SETTING(retry_ms),
+            SETTING(retry_max_ms), SETTING(dedup_ms), SETTING(ttl_ms),
+            SETTING(messages_max), SETTING(bytes_max), TOPIC_OUTBOX,
+            TOPIC_SET(U64, unrouted), TOPIC_ROUTES, SETTING(in_flight_max),
+            SETTING(rate_max), SETTING(tenant_in_flight_max), SETTING(tenant_rate_max),
+            TOPIC_SET(TEXT, dead_topic));
 SHAPE(log_cache, rk_cache_line, CACHE_NUMBERS);
 SHAPE(log_quota, rk_quota_line, QUOTA_PARTS);
 SHAPE(log_note, rk_note_out, NOTE_PARTS);
@@ -324,7 +331,7 @@ static const struct rk_part reply_log_parts[] = {
     LOG_LIST(caches, cache_count, log_cache),
     LOG_INLINE(job, job),
     LOG_LIST(tries, try_count, try_line),
-    LOG(U64, keep_ms),
+    LOG(U64, logged_keep_ms),
     LOG_LIST(notes, note_count, log_note),
     LOG(TEXT, policy),
     LOG_LIST(subscriptions, subscription_count, subscription_line),

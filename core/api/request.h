@@ -7,6 +7,7 @@
 #define RK_API_REQUEST_H
 
 #include "api/operation.h"
+#include "api/topic_settings.h"
 
 enum {
     RK_NAME_MAX = 512,          /* bytes of UTF-8 in any name */
@@ -197,8 +198,8 @@ struct rk_request {
     struct rk_value value;
     struct rk_value filter;
 
-    /* Numbers. */
-    uint64_t ttl_ms;
+    /* Numbers. Other operations also use ttl_ms, visibility_ms and bytes_max. */
+    RK_TOPIC_SETTINGS(RK_TOPIC_SETTING_MEMBER)
     uint64_t soft_ttl_ms;
     uint64_t lease_ms;
     uint64_t wait_ms;
@@ -206,7 +207,6 @@ struct rk_request {
     uint64_t max_hold_ms;
     uint64_t lock_delay_ms;
     uint64_t delay_ms;
-    uint64_t visibility_ms;
     uint64_t fill_ms;
     uint64_t fence;
     uint64_t if_version;
@@ -220,18 +220,7 @@ struct rk_request {
     struct rk_slice reason;
     struct rk_slice contains; /* of searches, as are below and sort */
     struct rk_slice below;
-    uint64_t deliveries_max;
-    uint64_t retry_ms;
-    uint64_t retry_max_ms;
-    uint64_t dedup_ms;
-    uint64_t messages_max;
-    uint64_t keep_ms; /* queue.configure */
-    uint64_t bytes_max;
     uint64_t objects_max;
-    uint64_t in_flight_max;
-    uint64_t rate_max;
-    uint64_t tenant_in_flight_max;
-    uint64_t tenant_rate_max;
     uint64_t every_ms;
     uint64_t rate;
     uint64_t per_ms;

@@ -11,8 +11,8 @@
 #include "api/api.h"
 
 /* What a node offers beside its operations; rules name it `cluster.metrics` and
- * `cluster.backup`. */
-enum rk_right { RK_RIGHT_METRICS = RK_OP_MAX - 2, RK_RIGHT_BACKUP = RK_OP_MAX - 1 };
+ * `cluster.backup`. Audit entries store these numbers, and no operation may have them. */
+enum rk_right { RK_RIGHT_METRICS = 126, RK_RIGHT_BACKUP = 127 };
 
 enum { RK_RIGHT_WORDS = RK_OP_MAX / 64 };
 

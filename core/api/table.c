@@ -53,6 +53,12 @@ const struct rk_field_info *rk_field_info(enum rk_field field)
 #define RK_BOOL(name, flags, ...)           RK_UINT(name, flags, 0, 1, __VA_ARGS__)
 #define RK_WORD(name, flags, ...)           RK_UINT(name, flags, 0, UINT8_MAX, __VA_ARGS__)
 
+#define RULE_RANGE(min_, max_)              .min = (min_), .max = (max_)
+#define RULE_SINCE(setting, zero)                                                          \
+    .version = (zero) > 1 ? (zero) : 0, .is_zero_new = (zero) != (setting)
+#define RK_SETTING_RULE(FIELD, name, unit, initial, range, since, ...)                     \
+    {.field = RK_FIELD_##FIELD, RULE_##range, RULE_##since},
+
 #define RK_MESSAGE_OPTIONS                                                                 \
     RK_NAME(PUBLISH_ID, 0), {.field = RK_FIELD_UNIQUE},                                    \
         RK_UINT(MESSAGE_DELAY_MS, 0, 0, RK_MONTH_MS, 0),                                   \
@@ -103,7 +109,8 @@ struct rk_rules rk_item_rules(const struct rk_field_rule *rule)
 #define UNWRAP(...) __VA_ARGS__
 #define RK_OPERATION(id, number, area, verb, since, effect, route, permission, audit,      \
                      engines, fields, reply)                                               \
-    _Static_assert((number) > RK_OP_NONE && (number) < RK_RIGHT_METRICS,                   \
+    _Static_assert((number) > RK_OP_NONE && (number) < RK_OP_MAX &&                        \
+                       (number) != RK_RIGHT_METRICS && (number) != RK_RIGHT_BACKUP,        \
                    "number of " #id);                                                      \
     static const struct rk_field_rule rules_##id[] = {UNWRAP fields};
 #include "api/operations.def"

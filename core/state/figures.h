@@ -34,7 +34,7 @@ void rk_machine_counted(struct rk_machine *machine, uint64_t index);
 
 /* Whether the timeouts and the delivery limit are those of a topic that nobody configured.
  */
-bool rk_topic_has_default_settings(const struct rk_topic_stats *stats);
+bool rk_topic_has_default_settings(const struct rk_topic_settings *settings);
 
 /* Fills out with at most max topics and returns how many: first those with the largest
  * backlogs and the most dead letters, about from 16 messages on, then those through which

@@ -67,27 +67,13 @@ static bool send_for(struct check *check, struct rk_request *request, rk_broker_
 
 static void encode_settings(struct rk_buf *out, const struct rk_reply *info)
 {
-    const struct rk_topic_stats *stats = info->topic_stats;
-    const struct rk_op_info *configure = rk_op_info(RK_OP_QUEUE_CONFIGURE);
-    struct rk_request request = {.op = RK_OP_QUEUE_CONFIGURE,
-                                 .topic = info->topic,
-                                 .visibility_ms = stats->visibility_ms,
-                                 .deliveries_max = stats->deliveries_max,
-                                 .retry_ms = stats->retry_ms,
-                                 .retry_max_ms = stats->retry_max_ms,
-                                 .dedup_ms = stats->dedup_ms,
-                                 .ttl_ms = stats->ttl_ms,
-                                 .messages_max = stats->messages_max,
-                                 .bytes_max = stats->bytes_max,
-                                 .keep_ms = info->keep_ms,
-                                 .in_flight_max = stats->in_flight_max,
-                                 .rate_max = stats->rate_max,
-                                 .tenant_in_flight_max = stats->tenant_in_flight_max,
-                                 .tenant_rate_max = stats->tenant_rate_max};
     /* dead_topic is a route, which repair.c restores. */
-    for (uint32_t i = 0; i < configure->rule_count; i++)
-        if (configure->rules[i].field != RK_FIELD_DEAD_TOPIC)
-            rk_fields_add(request.given, configure->rules[i].field);
+    struct rk_request request = {.op = RK_OP_QUEUE_CONFIGURE, .topic = info->topic};
+    RK_SET(&request, TOPIC);
+#define GIVE(FIELD, name, ...)                                                             \
+    request.name = info->topic_stats->settings.name;                                       \
+    RK_SET(&request, FIELD);
+    RK_TOPIC_SETTINGS(GIVE)
     rk_request_encode(out, &request);
 }
 
@@ -137,7 +123,8 @@ static void on_info(void *context, const struct rk_reply *reply)
     bool continues = false;
     if (queue != NULL && queue->created_index == check->created_index &&
         rk_broker_leads(check->broker, 0) != 0) {
-        if (reply->status == RK_OK && !rk_topic_has_default_settings(reply->topic_stats))
+        if (reply->status == RK_OK &&
+            !rk_topic_has_default_settings(&reply->topic_stats->settings))
             continues = save(check, reply);
         else if (reply->status == RK_OK || reply->status == RK_ENOENT)
             continues = restore(check);

@@ -19,7 +19,8 @@ endif()
 set(ui_folder ${PROJECT_SOURCE_DIR}/server/ui)
 set(ui_scripts text series dom api charts waits topics consumers subscriptions messages schedules
     locks caches limits nodes audit overview main)
-set(ui_files ${ui_folder}/index.html ${ui_folder}/style.css)
+set(ui_files ${ui_folder}/index.html ${ui_folder}/style.css
+    ${PROJECT_SOURCE_DIR}/core/api/topic_settings.def)
 foreach(part ${ui_scripts})
     list(APPEND ui_files ${ui_folder}/${part}.js)
 endforeach()

@@ -1,5 +1,7 @@
 # Puts the page of FOLDER together, one file with style and script in it, and writes it as a C array
 # to OUTPUT, beside the policy that lets exactly this style and this script run.
+cmake_policy(VERSION 3.25)
+include(${CMAKE_CURRENT_LIST_DIR}/../../cmake/topic_settings.cmake)
 
 # The way in which a content security policy names a text.
 function(name_text out text)
@@ -21,7 +23,8 @@ endfunction()
 
 file(READ ${FOLDER}/index.html page)
 file(READ ${FOLDER}/style.css style)
-set(script "")
+rk_topic_settings(settings [[{ name: "@name@", version: @version@, label: "@label@" }, ]])
+set(script "const topicSettings = [${settings}];\n")
 foreach(part ${SCRIPTS})
     file(READ ${FOLDER}/${part}.js text)
     string(APPEND script "${text}")

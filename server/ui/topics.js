@@ -131,15 +131,10 @@ async function publish(topic) {
     submit: form => post("/queue/publish", jsonWith({ topic: form.topic, tenant: form.tenant || undefined }, { data: form.data, headers: form.headers })) });
 }
 
-const settings = [["visibility_ms", "Visibility timeout (ms)"], ["deliveries_max", "Maximum deliveries before dead-lettering"], ["retry_ms", "Initial retry delay (ms)"],
-  ["retry_max_ms", "Maximum retry delay (ms)"], ["dedup_ms", "Deduplication window for publish IDs (ms)"], ["ttl_ms", "Message TTL (ms, 0 = no expiry)"], ["messages_max", "Maximum messages (0 = unlimited)"], ["bytes_max", "Maximum size (bytes, 0 = unlimited)"],
-  ["keep_ms", "Job history retention (ms, 0 = off)"]];
-
-const flowSettings = [["in_flight_max", "in flight", "Maximum in flight (0 = unlimited)"], ["rate_max", "per second", "Maximum deliveries per second (0 = unlimited)"],
-  ["tenant_in_flight_max", "in flight per tenant", "Maximum in flight per tenant (0 = unlimited)"], ["tenant_rate_max", "per second per tenant", "Maximum deliveries per second per tenant (0 = unlimited)"]];
+const deliveryLimits = [["in_flight_max", "in flight"], ["rate_max", "per second"], ["tenant_in_flight_max", "in flight per tenant"], ["tenant_rate_max", "per second per tenant"]];
 
 function configure(topic, info) {
-  const numbers = [...settings, ...isUpgraded ? flowSettings : []].map(row => ({ name: row[0], label: row.at(-1), value: info[row[0]] ?? (info.isAbsent ? "" : 0), type: "number", required: !info.isAbsent }));
+  const numbers = topicSettings.filter(({ version }) => isUpgraded || version < JOB_SYSTEM_VERSION).map(({ name, label }) => ({ name, label, value: info[name] ?? (info.isAbsent ? "" : 0), type: "number", required: !info.isAbsent }));
   const fields = [...numbers, ...isUpgraded && !isDeadName(topic) ? [{ name: "dead_topic", label: "Dead-letter topic", value: info.dead_topic ?? "", placeholder: topic + DEAD, max: 512 }] : []];
   const submit = async form => {
     const changed = fields.filter(field => form[field.name] !== String(field.value)).map(field => [field.name, field.type ? Number(form[field.name]) : form[field.name]]);
@@ -194,7 +189,7 @@ async function topicUsage(topic) {
 const usageFacts = usage => [["In memory", bytes(usage.memory_bytes)], ["On disk", bytes(usage.disk_bytes)], ["Messages on disk", count(usage.disk_messages)]];
 
 function topicFacts(topic, info, stats, { series, consumers, oldestMs, usage }) {
-  const rate = (text, key) => series && [text, perSecond(series.rate(key))], limits = flowSettings.filter(([key]) => info[key]);
+  const rate = (text, key) => series && [text, perSecond(series.rate(key))], limits = deliveryLimits.filter(([key]) => info[key]);
   return [facts([["Ready", count(info.ready)], ["In flight", count(info.in_flight)], ["Delayed", count(info.delayed)], !isDeadName(topic) && ["Dead letters", worry(info.dead)],
     oldestMs !== undefined && ["Oldest ready", span(oldestMs)], consumers && ["Consumers", worry(consumers.length, !consumers.length && info.ready > 0)],
     info.outbox > 0 && ["In the relay", count(info.outbox)], stats?.unrouted > 0 && ["Matched no subscription", count(stats.unrouted)],

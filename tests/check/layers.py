@@ -96,7 +96,7 @@ LAYERS = {
     "clients/c": ({"core/base", "core/pem", "core/api", "clients/c"}, None),
     # Commands that contact single nodes use librukun's code for endpoints, HTTP and msgpack.
     "clients/cli": ({"core/base", "core/pem", "clients/c/include", "clients/c/src/net",
-                     "core/api/api.h", "clients/cli"}, None),
+                     "core/api/api.h", "core/api/topic_settings.h", "clients/cli"}, None),
     "bindings": ({"clients/c/include", "bindings"}, None),
 }
 

@@ -74,7 +74,7 @@ void check_deliveries(struct delivery_watch *watch, const struct rk_reply *reply
     const struct rk_topic *topic = watch->topic;
     if (topic == NULL || topic->delivered == watch->delivered) return; /* a retry */
     check_group_order(topic, reply);
-    const struct rk_flow_limits limits = rk_flow_limits_of(topic);
+    const struct rk_topic_settings limits = topic->settings;
     if (limits.in_flight_max != 0 && count_in_flight(topic, NULL) > limits.in_flight_max)
         fail("a consume exceeds in_flight_max");
     for (uint32_t i = 0; i < reply->message_count; i++) {
@@ -102,7 +102,7 @@ static bool is_blocked_by_group(struct rk_ref ref)
 
 static bool is_deliverable(struct rk_ref ref, const struct rk_tenant *tenant)
 {
-    const struct rk_flow_limits *limits = &tenant->flow->limits;
+    const struct rk_topic_settings *limits = &tenant->flow->topic->settings;
     if (rk_ref_state(ref) != RK_MESSAGE_READY || is_blocked_by_group(ref)) return false;
     if (limits->tenant_rate_max != 0 && tenant->is_throttled) return false;
     return limits->tenant_in_flight_max == 0 ||
@@ -153,7 +153,7 @@ static void check_next(const struct rk_machine *machine, const struct rk_topic *
     const struct rk_ref chosen = rk_message_first_ready(topic);
     if (next.hot != chosen.hot || next.run != chosen.run || next.slot != chosen.slot)
         fail("the wrong tenant is next");
-    uint64_t in_flight_max = topic->flow->limits.in_flight_max;
+    uint64_t in_flight_max = topic->settings.in_flight_max;
     bool is_blocked = !rk_ref_exists(next) || topic->is_paused ||
                       (in_flight_max != 0 && count_in_flight(topic, NULL) >= in_flight_max);
     bool is_offered = rk_topic_deliverable(topic, machine->time_ms) != 0;

@@ -72,7 +72,7 @@ static void command(struct rk_buf *out, const char *what)
     rk_request_encode(&bytes, &request);
     check("request", rk_buf_check(&bytes));
     if (strcmp(what, "request-version") == 0) bytes.data[0] = LATER;
-    if (strcmp(what, "operation") == 0) bytes.data[1] = RK_OP_MAX - 1;
+    if (strcmp(what, "operation") == 0) bytes.data[1] = 127; /* never an operation */
     struct rk_command command = {.stamp_ms = 1, .request = rk_buf_slice(&bytes)};
     rk_command_encode(out, &command);
     check("command", rk_buf_check(out));

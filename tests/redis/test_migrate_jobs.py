@@ -1,12 +1,13 @@
 """Routes, outboxes, tenants, limits and the definitions of group 0 move between the engines."""
 import json
+import re
 import subprocess
 import time
 
 import pytest
 from harness.redis_server import Cluster as RedisCluster
 from harness.redis_server import Redis, wait_until
-from harness.rukun_cluster import RUKUND
+from harness.rukun_cluster import ROOT, RUKUND
 from test_migrate import HOUR, Cluster, ok, rukun, url_of
 
 SOURCE, FULL = "ev{e}:nts", "fu{l}:l"
@@ -20,8 +21,17 @@ def info(node, topic):
     return ok(node, "/queue/info", topic=topic)
 
 
+def every_setting():
+    """A distinct value for each row of the table, within its limits and not its default."""
+    table = (ROOT / "core/api/topic_settings.def").read_text()
+    names = re.findall(r"^    X\(\w+, (\w+),", table, re.MULTILINE)
+    assert {"visibility_ms", "tenant_rate_max"} < set(names)
+    return {name: 7000 + row for row, name in enumerate(names)}
+
+
 def fill(node):
     wait_until(lambda: node.post("/queue/configure", {"topic": "fair", **LIMITS}).status == 200)
+    ok(node, "/queue/configure", topic="settings", **every_setting())
     ok(node, "/queue/publish", topic="fair",
        messages=[{"data": i, "tenant": "big" if i < 5 else "small"} for i in range(6)])
     ok(node, "/queue/configure", topic="work", dead_topic="letters")
@@ -46,6 +56,7 @@ def fill(node):
 
 
 def shown(node):
+    assert info(node, "settings").items() >= every_setting().items()
     outboxes = ok(node, "/queue/outbox", topic=SOURCE)["outboxes"]
     quotas = ok(node, "/quota/list")["quotas"]
     return {
@@ -141,3 +152,13 @@ def test_routes_stay_behind_without_their_definitions(saved, tmp_path):
             ok(nodes["n1"], "/queue/publish", topic=SOURCE, data=1, headers={"kind": "a"})
             source = info(nodes["n1"], SOURCE)
             assert (source["ready"], source["outbox"]) == (1, 2 * WAITING)
+
+
+def test_every_setting_survives_a_backup_and_forwarding(saved, tmp_path):
+    with start(tmp_path / "restored", saved[0]) as nodes:
+        assert shown(nodes["n1"]) == saved[1]
+    with Cluster(3, folder=tmp_path / "three") as nodes:
+        request = {"topic": "settings", **every_setting()}
+        wait_until(lambda: nodes["n1"].post("/queue/configure", request).status == 200)
+        for node in nodes.running():
+            assert info(node, "settings").items() >= request.items()

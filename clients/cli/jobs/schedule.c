@@ -50,7 +50,7 @@ static int schedule_set(struct cli *cli)
     if (CLI_HAS(cli, EVERY) && cli->every_ms == 0)
         return cli_misuse("--every must be longer than 0, such as --every 5m");
     /* --overlap is an alias of --keep, so it would be ignored without a word. */
-    if (CLI_HAS(cli, KEEP))
+    if (CLI_HAS(cli, KEEP_MS))
         return cli_misuse("schedule set has no --overlap or --keep; use --no-overlap");
     if (cli->argument_count == 2 && cli->file == NULL) return save(cli, NULL);
     struct rk_buf data;
@@ -99,7 +99,7 @@ const struct cli_command cli_schedule_commands[] = {
     {"schedule", "set", "NAME TOPIC [VALUE]", "create or replace a schedule",
      CLI_BIT(CRON) | CLI_BIT(EVERY) | CLI_BIT(TIMEZONE) | CLI_BIT(MISSED) |
          CLI_BIT(NO_OVERLAP) | CLI_BIT(FILE) | CLI_BIT(TEXT) | CLI_BIT(RAW) |
-         CLI_BIT(PRIORITY) | CLI_BIT(TTL) | CLI_BIT(GROUP) | CLI_BIT(TENANT) |
+         CLI_BIT(PRIORITY) | CLI_BIT(TTL_MS) | CLI_BIT(GROUP) | CLI_BIT(TENANT) |
          CLI_BIT(HEADER),
      2, 3, false, schedule_set},
     {"schedule", "list", "", "list schedules and their next firing times",

@@ -19,25 +19,14 @@ int cli_queue_configure(struct cli *cli)
                           "the settings with rukun queue info");
     rukun_topic_opts opts;
     rukun_topic_opts_init(&opts);
-    if (cli->keep != NULL && rk_duration_parse(&opts.keep_ms, cli->keep, 1000) != RK_OK) {
+    if (cli->keep != NULL && rk_duration_parse(&cli->keep_ms, cli->keep, 1000) != RK_OK) {
         fprintf(stderr,
                 "rukun: invalid value \"%s\" for --keep: expected a duration such as 1h\n",
                 cli->keep);
         return EXIT_USAGE;
     }
-    set(&opts.visibility_ms, CLI_HAS(cli, VISIBILITY), cli->visibility_ms);
-    set(&opts.deliveries_max, CLI_HAS(cli, DELIVERIES_MAX), cli->deliveries_max);
-    set(&opts.retry_ms, CLI_HAS(cli, RETRY), cli->retry_ms);
-    set(&opts.retry_max_ms, CLI_HAS(cli, RETRY_MAX), cli->retry_max_ms);
-    set(&opts.dedup_ms, CLI_HAS(cli, DEDUP), cli->dedup_ms);
-    set(&opts.ttl_ms, CLI_HAS(cli, TTL), cli->ttl_ms);
-    set(&opts.messages_max, CLI_HAS(cli, MESSAGES_MAX), cli->messages_max);
-    set(&opts.bytes_max, CLI_HAS(cli, BYTES_MAX), cli->bytes_max);
-    set(&opts.in_flight_max, CLI_HAS(cli, IN_FLIGHT_MAX), cli->in_flight_max);
-    set(&opts.rate_max, CLI_HAS(cli, RATE_MAX), cli->rate_max);
-    set(&opts.tenant_in_flight_max, CLI_HAS(cli, TENANT_IN_FLIGHT_MAX),
-        cli->tenant_in_flight_max);
-    set(&opts.tenant_rate_max, CLI_HAS(cli, TENANT_RATE_MAX), cli->tenant_rate_max);
+#define SET(FIELD, name, ...) set(&opts.name, CLI_HAS(cli, FIELD), cli->name);
+    RK_TOPIC_SETTINGS(SET)
     opts.dead_topic = cli->dead_topic;
     int code = EXIT_DONE;
     if (cli_client(cli, &code) == NULL) return code;

@@ -1309,46 +1309,47 @@ type QueueAckResult struct {
 type QueueConfigureRequest struct {
 	// Name of the topic.
 	Topic string `msgpack:"topic"`
-	// Visibility timeout: milliseconds until an unacknowledged message is redelivered. Default: 30000
-	// for a new topic.
+	// Visibility timeout: the time until an unacknowledged message is redelivered. In milliseconds.
+	// Default: 30000 for a new topic.
 	VisibilityMs int64 `msgpack:"visibility_ms,omitempty"`
-	// A message that fails after this many deliveries moves to the dead-letter queue. 0 means no
-	// limit. Ignored for `<topic>/dead`. Default: 16 for a new topic.
+	// Deliveries after which a failed message moves to the dead-letter queue. Ignored for
+	// `<topic>/dead`. 0 means no limit. Default: 16 for a new topic.
 	DeliveriesMax *int64 `msgpack:"deliveries_max,omitempty"`
-	// Redelivery delay after the first nack, in milliseconds. It doubles with each further failure. A
-	// message that times out is ready again without a delay. Default: 1000 for a new topic.
+	// Redelivery delay after the first nack. It doubles with each further failure. A message that
+	// times out is ready again without a delay. In milliseconds. Default: 1000 for a new topic.
 	RetryMs *int64 `msgpack:"retry_ms,omitempty"`
-	// Maximum redelivery delay in milliseconds. It must be at least `retry_ms`. Default: 300000 for a
-	// new topic.
-	RetryMaxMs *int64 `msgpack:"retry_max_ms,omitempty"`
-	// Deduplication window for `publish_id` and the `unique` scope `window`, in milliseconds. Default:
-	// 300000 for a new topic.
-	DedupMs *int64 `msgpack:"dedup_ms,omitempty"`
-	// TTL in milliseconds for new messages that have none of their own. 0 means no expiry. Default: 0
+	// Maximum redelivery delay. It must be at least the first delay. In milliseconds. Default: 300000
 	// for a new topic.
+	RetryMaxMs *int64 `msgpack:"retry_max_ms,omitempty"`
+	// Deduplication window for publish IDs, and for unique keys with the scope `window`. In
+	// milliseconds. Default: 300000 for a new topic.
+	DedupMs *int64 `msgpack:"dedup_ms,omitempty"`
+	// Time to live of new messages that have none of their own. 0 means no expiry. In milliseconds.
+	// Default: 0 for a new topic.
 	TTLMs *int64 `msgpack:"ttl_ms,omitempty"`
 	// Maximum number of messages. A publish that would exceed it fails with `busy`. 0 means no limit.
 	// Default: 0 for a new topic.
 	MessagesMax *int64 `msgpack:"messages_max,omitempty"`
-	// Maximum size in bytes, including per-message overhead. A publish that would exceed it fails with
-	// `busy`. 0 means no limit. Default: 0 for a new topic.
+	// Maximum size, including per-message overhead. A publish that would exceed it fails with `busy`.
+	// In bytes. 0 means no limit. Default: 0 for a new topic.
 	BytesMax *int64 `msgpack:"bytes_max,omitempty"`
-	// Milliseconds for which `queue.job` can report a finished job. 0 turns job history off. Each data
-	// group keeps up to 64 MiB and drops the oldest jobs first. Default: 0 for a new topic.
+	// How long finished jobs stay in the job history. 0 turns the history off. Each data group keeps
+	// up to 64 MiB and drops the oldest jobs first. In milliseconds. Default: 0 for a new topic.
 	KeepMs *int64 `msgpack:"keep_ms,omitempty"`
-	// Topic that receives the dead letters. An empty string restores the default. A cycle of
-	// dead-letter topics and subscriptions is rejected. Default: `<topic>/dead` for a new topic.
-	DeadTopic *string `msgpack:"dead_topic,omitempty"`
 	// Maximum number of messages in flight, across all consumers. 0 means no limit. Default: 0 for a
 	// new topic.
 	InFlightMax *int64 `msgpack:"in_flight_max,omitempty"`
 	// Maximum deliveries per second, across all consumers. 0 means no limit. Default: 0 for a new
 	// topic.
 	RateMax *int64 `msgpack:"rate_max,omitempty"`
-	// Like `in_flight_max`, for each tenant. Default: 0 for a new topic.
+	// Maximum number of messages in flight for each tenant. 0 means no limit. Default: 0 for a new
+	// topic.
 	TenantInFlightMax *int64 `msgpack:"tenant_in_flight_max,omitempty"`
-	// Like `rate_max`, for each tenant. Default: 0 for a new topic.
+	// Maximum deliveries per second for each tenant. 0 means no limit. Default: 0 for a new topic.
 	TenantRateMax *int64 `msgpack:"tenant_rate_max,omitempty"`
+	// Topic that receives the dead letters. An empty string restores the default. A cycle of
+	// dead-letter topics and subscriptions is rejected. Default: `<topic>/dead` for a new topic.
+	DeadTopic *string `msgpack:"dead_topic,omitempty"`
 }
 
 // Method returns "queue.configure".
@@ -1787,22 +1788,39 @@ type QueueInfoResponse struct {
 	Bytes int64 `msgpack:"bytes"`
 	// Whether delivery is paused.
 	Paused bool `msgpack:"paused"`
-	// Default visibility timeout in milliseconds.
+	// Visibility timeout: the time until an unacknowledged message is redelivered. In milliseconds.
 	VisibilityMs int64 `msgpack:"visibility_ms"`
-	// Number of deliveries after which a failed message is dead-lettered. 0 means no limit.
+	// Deliveries after which a failed message moves to the dead-letter queue. Ignored for
+	// `<topic>/dead`. 0 means no limit.
 	DeliveriesMax int64 `msgpack:"deliveries_max"`
-	// Redelivery delay after the first nack, in milliseconds.
+	// Redelivery delay after the first nack. It doubles with each further failure. A message that
+	// times out is ready again without a delay. In milliseconds.
 	RetryMs int64 `msgpack:"retry_ms"`
-	// Maximum redelivery delay in milliseconds.
+	// Maximum redelivery delay. It must be at least the first delay. In milliseconds.
 	RetryMaxMs int64 `msgpack:"retry_max_ms"`
-	// Deduplication window in milliseconds.
+	// Deduplication window for publish IDs, and for unique keys with the scope `window`. In
+	// milliseconds.
 	DedupMs int64 `msgpack:"dedup_ms"`
-	// Default message TTL in milliseconds. 0 means no expiry.
+	// Time to live of new messages that have none of their own. 0 means no expiry. In milliseconds.
 	TTLMs int64 `msgpack:"ttl_ms"`
-	// Maximum number of messages. 0 means no limit.
+	// Maximum number of messages. A publish that would exceed it fails with `busy`. 0 means no limit.
 	MessagesMax int64 `msgpack:"messages_max"`
-	// Maximum size in bytes. 0 means no limit.
+	// Maximum size, including per-message overhead. A publish that would exceed it fails with `busy`.
+	// In bytes. 0 means no limit.
 	BytesMax int64 `msgpack:"bytes_max"`
+	// How long finished jobs stay in the job history. 0 turns the history off. Each data group keeps
+	// up to 64 MiB and drops the oldest jobs first. In milliseconds. Absent if 0.
+	KeepMs int64 `msgpack:"keep_ms,omitempty"`
+	// Maximum number of messages in flight, across all consumers. 0 means no limit. Absent if 0.
+	InFlightMax int64 `msgpack:"in_flight_max,omitempty"`
+	// Maximum deliveries per second, across all consumers. 0 means no limit. Absent if 0.
+	RateMax int64 `msgpack:"rate_max,omitempty"`
+	// Maximum number of messages in flight for each tenant. 0 means no limit. Absent if 0.
+	TenantInFlightMax int64 `msgpack:"tenant_in_flight_max,omitempty"`
+	// Maximum deliveries per second for each tenant. 0 means no limit. Absent if 0.
+	TenantRateMax int64 `msgpack:"tenant_rate_max,omitempty"`
+	// Topic that receives the dead letters. Absent if it is `<topic>/dead`.
+	DeadTopic string `msgpack:"dead_topic,omitempty"`
 	// Number of messages on their way to other topics. Absent if 0.
 	Outbox int64 `msgpack:"outbox,omitempty"`
 	// Size of those messages in bytes. Absent if 0.
@@ -1811,18 +1829,6 @@ type QueueInfoResponse struct {
 	Subscriptions int64 `msgpack:"subscriptions,omitempty"`
 	// Number of named tenants that have messages. Absent if 0.
 	Tenants int64 `msgpack:"tenants,omitempty"`
-	// Maximum number of messages in flight. Absent if there is no limit.
-	InFlightMax int64 `msgpack:"in_flight_max,omitempty"`
-	// Maximum deliveries per second. Absent if there is no limit.
-	RateMax int64 `msgpack:"rate_max,omitempty"`
-	// Like `in_flight_max`, for each tenant.
-	TenantInFlightMax int64 `msgpack:"tenant_in_flight_max,omitempty"`
-	// Like `rate_max`, for each tenant.
-	TenantRateMax int64 `msgpack:"tenant_rate_max,omitempty"`
-	// Topic that receives the dead letters. Absent if it is `<topic>/dead`.
-	DeadTopic string `msgpack:"dead_topic,omitempty"`
-	// Retention of finished jobs in milliseconds. Absent if 0.
-	KeepMs int64 `msgpack:"keep_ms,omitempty"`
 	// `standard` or `fifo` if the topic is an SQS queue. Otherwise absent.
 	SQS string `msgpack:"sqs,omitempty"`
 	// Read position (a session consistency token). The client tracks it for you.

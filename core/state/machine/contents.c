@@ -18,24 +18,10 @@ static enum rk_status topic_give(const struct rk_machine *machine,
                                  const struct rk_topic *topic, rk_content_take *take,
                                  void *context)
 {
-    const struct rk_topic_settings *settings = &topic->settings;
-    const struct rk_flow_limits limits = rk_flow_limits_of(topic);
     const struct rk_content content = {
         .kind = RK_CONTENT_TOPIC,
         .name = rk_topic_name(topic),
-        .topic = {.visibility_ms = settings->visibility_ms,
-                  .deliveries_max = settings->deliveries_max,
-                  .retry_ms = settings->retry_ms,
-                  .retry_max_ms = settings->retry_max_ms,
-                  .dedup_ms = settings->dedup_ms,
-                  .ttl_ms = settings->ttl_ms,
-                  .messages_max = settings->messages_max,
-                  .bytes_max = settings->bytes_max,
-                  .keep_ms = settings->keep_ms,
-                  .in_flight_max = limits.in_flight_max,
-                  .rate_max = limits.rate_max,
-                  .tenant_in_flight_max = limits.tenant_in_flight_max,
-                  .tenant_rate_max = limits.tenant_rate_max,
+        .topic = {.settings = topic->settings,
                   .published = topic->published,
                   .delivered = topic->delivered,
                   .acked = topic->acked,

@@ -27,33 +27,19 @@ static enum rk_status topic_fill(struct rk_machine *machine,
 {
     const struct rk_content_topic *from = &content->topic;
     struct rk_topic *topic = NULL;
-    const struct rk_flow_limits limits = {from->in_flight_max, from->rate_max,
-                                          from->tenant_in_flight_max,
-                                          from->tenant_rate_max};
-    if (!is_topic_name(content->name) || limits.rate_max > RK_FLOW_MAX ||
-        limits.tenant_rate_max > RK_FLOW_MAX)
+    if (!is_topic_name(content->name) || from->settings.rate_max > RK_FLOW_MAX ||
+        from->settings.tenant_rate_max > RK_FLOW_MAX)
         return RK_ERANGE;
     if (rk_topic_find(machine, content->name) != NULL) return RK_OK;
     enum rk_status status = rk_topic_enter(machine, content->name, 0, &topic);
     if (status != RK_OK) return status;
-    topic->settings = (struct rk_topic_settings){
-        .visibility_ms = from->visibility_ms,
-        .deliveries_max = from->deliveries_max,
-        .retry_ms = from->retry_ms,
-        .retry_max_ms = from->retry_max_ms,
-        .dedup_ms = from->dedup_ms,
-        .ttl_ms = from->ttl_ms,
-        .messages_max = from->messages_max,
-        .bytes_max = from->bytes_max,
-        .keep_ms = from->keep_ms,
-    };
     topic->published = from->published;
     topic->delivered = from->delivered;
     topic->acked = from->acked;
     topic->failed = from->failed;
     topic->expired = from->expired;
     topic->is_paused = from->is_paused;
-    return rk_flow_configure(machine, topic, &limits);
+    return rk_topic_configure(machine, topic, &from->settings);
 }
 
 static void message_time(struct rk_machine *machine, struct rk_message *message,

@@ -28,7 +28,7 @@ static void explain_request(const struct rk_machine *machine, struct rk_slice by
     uint8_t op = rk_read_u8(&reader);
     explain_version(out, "request", version, RK_REQUEST_LOG_VERSION);
     if (out[0] != '\0' || reader.is_failed) return;
-    const struct rk_op_handler *handler = op < RK_OP_MAX ? machine->handlers[op] : NULL;
+    const struct rk_op_handler *handler = machine->handlers[op];
     if (handler == NULL || handler->apply == NULL) {
         (void)snprintf(out, RK_MACHINE_WHY_SIZE, "operation %u is unknown to this binary",
                        op);

@@ -49,7 +49,7 @@ static bool wait_for_token(struct rk_machine *machine, struct rk_object *object,
 
 uint64_t rk_tenant_refill_ms(const struct rk_tenant *tenant, uint64_t now)
 {
-    uint64_t rate = tenant->flow->limits.tenant_rate_max;
+    uint64_t rate = tenant->flow->topic->settings.tenant_rate_max;
     return rate != 0 ? (bucket_used(&tenant->bucket, rate, now) + rate - 1) / rate : 0;
 }
 
@@ -80,7 +80,7 @@ static uint64_t in_flight_left(uint64_t max, const uint64_t state_counts[3])
 /* It depends on no clock, so that a restored machine has the same schedule. */
 static uint64_t offer_of(const struct rk_tenant *tenant)
 {
-    const struct rk_flow_limits *limits = &tenant->flow->limits;
+    const struct rk_topic_settings *limits = &tenant->flow->topic->settings;
     uint64_t count = min(tenant->ready->count, in_flight_left(limits->tenant_in_flight_max,
                                                               tenant->state_counts));
     if (limits->tenant_rate_max == 0) return count;
@@ -145,36 +145,32 @@ void rk_flow_purge(struct rk_flow *flow)
 
 /* --- limits */
 
-struct rk_flow_limits rk_flow_limits_of(const struct rk_topic *topic)
-{
-    return topic->flow != NULL ? topic->flow->limits : (struct rk_flow_limits){0};
-}
-
-static bool has_any(struct rk_flow_limits limits)
-{
-    return (limits.in_flight_max | limits.rate_max | limits.tenant_in_flight_max |
-            limits.tenant_rate_max) != 0;
-}
-
 bool rk_flow_has_limits(const struct rk_topic *topic)
 {
-    return has_any(rk_flow_limits_of(topic));
+    const struct rk_topic_settings *limits = &topic->settings;
+    return (limits->in_flight_max | limits->rate_max | limits->tenant_in_flight_max |
+            limits->tenant_rate_max) != 0;
 }
 
-enum rk_status rk_flow_configure(struct rk_machine *machine, struct rk_topic *topic,
-                                 const struct rk_flow_limits *limits)
+enum rk_status rk_topic_configure(struct rk_machine *machine, struct rk_topic *topic,
+                                  const struct rk_topic_settings *next)
 {
-    const struct rk_flow_limits old = rk_flow_limits_of(topic);
-    if (memcmp(&old, limits, sizeof(old)) == 0) return RK_OK;
+    const struct rk_topic_settings old = topic->settings;
+    bool changes_tenants = old.tenant_in_flight_max != next->tenant_in_flight_max ||
+                           old.tenant_rate_max != next->tenant_rate_max;
+    if (!changes_tenants && old.in_flight_max == next->in_flight_max &&
+        old.rate_max == next->rate_max) {
+        topic->settings = *next;
+        return RK_OK;
+    }
     enum rk_status status = rk_flow_ensure(machine, topic);
     if (status == RK_OK) status = rk_object_touch(machine, &topic->flow->object);
     if (status != RK_OK) return status;
     struct rk_flow *flow = topic->flow;
-    flow->limits = *limits;
+    topic->settings = *next;
     if (old.rate_max != 0) bucket_take(&flow->bucket, old.rate_max, machine->time_ms, 0);
-    (void)wait_for_token(machine, &flow->object, &flow->bucket, limits->rate_max);
-    if (old.tenant_in_flight_max != limits->tenant_in_flight_max ||
-        old.tenant_rate_max != limits->tenant_rate_max) {
+    (void)wait_for_token(machine, &flow->object, &flow->bucket, next->rate_max);
+    if (changes_tenants) {
         rk_list_each (link, &flow->tenants) {
             struct rk_tenant *tenant = RK_CONTAINER(link, struct rk_tenant, link);
             rk_tenant_refresh(tenant);
@@ -186,7 +182,7 @@ enum rk_status rk_flow_configure(struct rk_machine *machine, struct rk_topic *to
 
 uint64_t rk_flow_allowance(const struct rk_flow *flow, uint64_t now)
 {
-    const struct rk_flow_limits *limits = &flow->limits;
+    const struct rk_topic_settings *limits = &flow->topic->settings;
     uint64_t count = min(flow->offered,
                          in_flight_left(limits->in_flight_max, flow->topic->state_counts));
     if (limits->rate_max == 0) return count;
@@ -198,7 +194,7 @@ bool rk_flow_admits(const struct rk_message *message)
     const struct rk_topic *topic = message->topic;
     const struct rk_tenant *tenant = rk_tenant_find(topic, rk_message_tenant(message));
     if (tenant == NULL) return true;
-    const struct rk_flow_limits *limits = &topic->flow->limits;
+    const struct rk_topic_settings *limits = &topic->settings;
     return in_flight_left(limits->in_flight_max, topic->state_counts) != 0 &&
            in_flight_left(limits->tenant_in_flight_max, tenant->state_counts) != 0;
 }
@@ -212,11 +208,11 @@ enum rk_status rk_flow_charge(struct rk_machine *machine, const struct rk_messag
     if (status != RK_OK) return status;
     rk_tenant_unschedule(tenant);
     tenant->turns[message->priority] = ++flow->turn;
-    uint64_t rate = flow->limits.rate_max;
+    uint64_t rate = flow->topic->settings.rate_max;
     if (rate != 0) bucket_take(&flow->bucket, rate, machine->time_ms, 1);
     if (!rk_timer_is_armed(&flow->object))
         (void)wait_for_token(machine, &flow->object, &flow->bucket, rate);
-    rate = flow->limits.tenant_rate_max;
+    rate = flow->topic->settings.tenant_rate_max;
     if (rate != 0) bucket_take(&tenant->bucket, rate, machine->time_ms, 1);
     tenant->is_throttled = wait_for_token(machine, &tenant->object, &tenant->bucket, rate);
     return RK_OK;
@@ -226,7 +222,7 @@ enum rk_status rk_flow_due(struct rk_machine *machine, struct rk_apply *apply,
                            struct rk_object *object)
 {
     struct rk_flow *flow = RK_CONTAINER(object, struct rk_flow, object);
-    if (!wait_for_token(machine, object, &flow->bucket, flow->limits.rate_max))
+    if (!wait_for_token(machine, object, &flow->bucket, flow->topic->settings.rate_max))
         rk_topic_tell_ready(apply, flow->topic);
     return RK_OK;
 }
@@ -235,7 +231,7 @@ enum rk_status rk_tenant_due(struct rk_machine *machine, struct rk_apply *apply,
                              struct rk_object *object)
 {
     struct rk_tenant *tenant = RK_CONTAINER(object, struct rk_tenant, object);
-    uint64_t rate = tenant->flow->limits.tenant_rate_max;
+    uint64_t rate = tenant->flow->topic->settings.tenant_rate_max;
     if (rate != 0) bucket_take(&tenant->bucket, rate, apply->now, 0);
     tenant->is_throttled = wait_for_token(machine, object, &tenant->bucket, rate);
     rk_tenant_refresh(tenant);

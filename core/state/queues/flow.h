@@ -16,11 +16,6 @@ enum {
     RK_TENANT_BYTES = 640,
 };
 
-/* 0 is no limit. Rates are per second. */
-struct rk_flow_limits {
-    uint64_t in_flight_max, rate_max, tenant_in_flight_max, tenant_rate_max;
-};
-
 /* A token bucket that holds one second's worth of deliveries. Zeroed, it is full. */
 struct rk_bucket {
     uint64_t used; /* thousandths of a token that were missing at at_ms */
@@ -30,8 +25,9 @@ struct rk_bucket {
 struct rk_flow {
     struct rk_object
         object; /* first; its timer expires when the bucket has a token again */
+    /* The flow's record holds the topic's four limits on delivery, so the flow is touched
+     * before they change. */
     struct rk_topic *topic;
-    struct rk_flow_limits limits;
     struct rk_bucket bucket;
     uint64_t turn; /* the last one given to a tenant */
 
@@ -77,13 +73,11 @@ struct rk_tenant {
 
 /* --- flow.c: limits and the schedule */
 
-/* All 0 for a topic without a flow. */
-struct rk_flow_limits rk_flow_limits_of(const struct rk_topic *topic);
 bool rk_flow_has_limits(const struct rk_topic *topic);
-/* Changes the limits of a touched topic. O(tenants) if a tenant limit changes. */
-RK_MUST_CHECK enum rk_status rk_flow_configure(struct rk_machine *machine,
-                                               struct rk_topic *topic,
-                                               const struct rk_flow_limits *limits);
+/* Changes the settings of a touched topic. O(tenants) if a tenant limit changes. */
+RK_MUST_CHECK enum rk_status rk_topic_configure(struct rk_machine *machine,
+                                                struct rk_topic *topic,
+                                                const struct rk_topic_settings *next);
 /* A number of messages that can be delivered at `now`. It is 0 only if none can. */
 uint64_t rk_flow_allowance(const struct rk_flow *flow, uint64_t now);
 /* The first message of the tenant that is next, or none. Ignores the topic's limits. */
@@ -115,9 +109,9 @@ RK_MUST_CHECK enum rk_status rk_flow_ensure(struct rk_machine *machine,
 /* Removes the flow of a topic if it has neither limits nor named tenants. */
 RK_MUST_CHECK enum rk_status rk_flow_release(struct rk_machine *machine,
                                              struct rk_topic *topic);
-/* For queue.drop, after the purge: removes the limits and one step of tenants. */
-RK_MUST_CHECK enum rk_status rk_flow_drop(struct rk_machine *machine,
-                                          struct rk_topic *topic);
+/* For queue.drop, after the purge: resets the settings and removes one step of tenants. */
+RK_MUST_CHECK enum rk_status rk_topic_reset(struct rk_machine *machine,
+                                            struct rk_topic *topic);
 /* The tenant with that name, up to date. NULL if there is none, or no flow. */
 struct rk_tenant *rk_tenant_find(const struct rk_topic *topic, struct rk_slice name);
 /* Resets a tenant whose messages were purged. */

@@ -145,13 +145,13 @@ enum rk_status rk_flow_release(struct rk_machine *machine, struct rk_topic *topi
     return RK_OK;
 }
 
-enum rk_status rk_flow_drop(struct rk_machine *machine, struct rk_topic *topic)
+enum rk_status rk_topic_reset(struct rk_machine *machine, struct rk_topic *topic)
 {
     struct rk_flow *flow = topic->flow;
-    if (flow == NULL) return RK_OK;
-    enum rk_status status = rk_object_touch(machine, &flow->object);
+    enum rk_status status = flow != NULL ? rk_object_touch(machine, &flow->object) : RK_OK;
     if (status != RK_OK) return status;
-    flow->limits = (struct rk_flow_limits){0};
+    topic->settings = rk_topic_settings_usual(topic->is_dead);
+    if (flow == NULL) return RK_OK;
     status = tenants_remove(machine, flow, rk_machine_step(machine, RK_PURGE_SLICE));
     return status == RK_OK ? rk_flow_release(machine, topic) : status;
 }
@@ -232,10 +232,10 @@ static void flow_encode(const struct rk_machine *machine, const struct rk_object
     (void)machine;
     const struct rk_flow *flow = (const void *)object;
     rk_buf_varint(out, flow->topic->object.id);
-    rk_buf_varint(out, flow->limits.in_flight_max);
-    rk_buf_varint(out, flow->limits.rate_max);
-    rk_buf_varint(out, flow->limits.tenant_in_flight_max);
-    rk_buf_varint(out, flow->limits.tenant_rate_max);
+    rk_buf_varint(out, flow->topic->settings.in_flight_max);
+    rk_buf_varint(out, flow->topic->settings.rate_max);
+    rk_buf_varint(out, flow->topic->settings.tenant_in_flight_max);
+    rk_buf_varint(out, flow->topic->settings.tenant_rate_max);
     rk_buf_varint(out, flow->turn);
     bucket_encode(out, &flow->bucket);
 }
@@ -249,10 +249,10 @@ static enum rk_status flow_restore(struct rk_machine *machine, struct rk_reader 
     enum rk_status status = flow_enter(machine, topic, id);
     if (status != RK_OK) return status;
     struct rk_flow *flow = topic->flow;
-    flow->limits.in_flight_max = rk_read_varint(body);
-    flow->limits.rate_max = rk_read_varint(body);
-    flow->limits.tenant_in_flight_max = rk_read_varint(body);
-    flow->limits.tenant_rate_max = rk_read_varint(body);
+    topic->settings.in_flight_max = rk_read_varint(body);
+    topic->settings.rate_max = rk_read_varint(body);
+    topic->settings.tenant_in_flight_max = rk_read_varint(body);
+    topic->settings.tenant_rate_max = rk_read_varint(body);
     flow->turn = rk_read_varint(body);
     bucket_decode(&flow->bucket, body);
     *out = &flow->object;

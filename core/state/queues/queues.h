@@ -25,12 +25,6 @@ enum {
     RK_CONSUME_COST_MAX = 4 * RK_CONSUME_BYTES_MAX, /* likewise, with their headers */
     RK_PRIORITY_COUNT = 10,
 
-    RK_TOPIC_VISIBILITY_MS = 30000, /* the settings of a topic that nobody configured */
-    RK_TOPIC_DELIVERIES_MAX = 16,
-    RK_TOPIC_RETRY_MS = 1000,
-    RK_TOPIC_RETRY_MAX_MS = 300000,
-    RK_TOPIC_DEDUP_MS = 300000,
-
     /* Logical bytes beside keys and bodies, near what the allocator gives: version 1. */
     RK_TOPIC_BYTES = 768,
     RK_MESSAGE_BYTES = 320,
@@ -43,17 +37,6 @@ enum rk_message_state { /* stand in records */
                         RK_MESSAGE_IN_FLIGHT = 2,
 };
 
-struct rk_topic_settings {
-    uint64_t visibility_ms;
-    uint64_t deliveries_max; /* 0: no bound (dead letters never die again) */
-    uint64_t retry_ms;
-    uint64_t retry_max_ms;
-    uint64_t dedup_ms;
-    uint64_t ttl_ms;       /* 0: none */
-    uint64_t messages_max; /* 0: none */
-    uint64_t bytes_max;    /* 0: none */
-    uint64_t keep_ms;      /* of jobs that ended; 0: nothing is kept, see jobs.h */
-};
 /* Header with the reason of a message's last failure. */
 #define RK_MESSAGE_REASON RK_SLICE_LITERAL("rukun-reason")
 

@@ -26,8 +26,7 @@ static uint64_t activity_of(const struct rk_topic *topic)
 static bool is_configured(const struct rk_topic *topic)
 {
     const struct rk_topic_settings usual = rk_topic_settings_usual(topic->is_dead);
-    return topic->is_paused || rk_flow_has_limits(topic) ||
-           memcmp(&topic->settings, &usual, sizeof(usual)) != 0;
+    return topic->is_paused || memcmp(&topic->settings, &usual, sizeof(usual)) != 0;
 }
 
 /* Its dead letters are asked for by its name. */
@@ -144,7 +143,6 @@ static enum rk_status topic_drop(struct rk_machine *machine, struct rk_apply *ap
     if (status != RK_OK) return status;
     apply->reply->count += topic->message_count;
     counters_leave(machine, topic);
-    topic->settings = rk_topic_settings_usual(topic->is_dead);
     topic->is_paused = false;
     rk_topic_purge(topic);
     if (machine->version >= RK_RESOURCES_VERSION) topic->dropped = machine->object_id;
@@ -153,7 +151,7 @@ static enum rk_status topic_drop(struct rk_machine *machine, struct rk_apply *ap
         status = rk_object_touch(machine, &source->object);
         rk_source_reset_unrouted(machine, source);
     }
-    if (status == RK_OK) status = rk_flow_drop(machine, topic);
+    if (status == RK_OK) status = rk_topic_reset(machine, topic);
     if (status == RK_OK) status = sweep(machine, apply, topic);
     if (status != RK_OK) return status;
     if (can_go(machine, topic)) return topic_remove(machine, topic);

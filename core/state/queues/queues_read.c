@@ -189,8 +189,6 @@ void rk_topic_stats_of(const struct rk_machine *machine, const struct rk_topic *
                        struct rk_topic_stats *out)
 {
     const struct rk_topic *dead = topic->is_dead ? topic : rk_topic_dead(machine, topic);
-    const struct rk_topic_settings *settings = &topic->settings;
-    const struct rk_flow_limits limits = rk_flow_limits_of(topic);
     *out = (struct rk_topic_stats){
         .ready = topic->state_counts[RK_MESSAGE_READY],
         .delayed = topic->state_counts[RK_MESSAGE_DELAYED],
@@ -203,19 +201,8 @@ void rk_topic_stats_of(const struct rk_machine *machine, const struct rk_topic *
         .failed = topic->failed,
         .expired = topic->expired,
         .paused = topic->is_paused,
-        .visibility_ms = settings->visibility_ms,
-        .deliveries_max = settings->deliveries_max,
-        .retry_ms = settings->retry_ms,
-        .retry_max_ms = settings->retry_max_ms,
-        .dedup_ms = settings->dedup_ms,
-        .ttl_ms = settings->ttl_ms,
-        .messages_max = settings->messages_max,
-        .bytes_max = settings->bytes_max,
+        .settings = topic->settings,
         .tenants = topic->flow != NULL ? topic->flow->active_count : 0,
-        .in_flight_max = limits.in_flight_max,
-        .rate_max = limits.rate_max,
-        .tenant_in_flight_max = limits.tenant_in_flight_max,
-        .tenant_rate_max = limits.tenant_rate_max,
     };
     const struct rk_source *source = rk_source_find(machine, rk_topic_name(topic));
     if (source == NULL) return;
@@ -236,7 +223,6 @@ enum rk_status rk_queue_info(struct rk_machine *machine, const struct rk_request
     if (stats == NULL) return RK_ENOMEM;
     rk_topic_stats_of(machine, topic, stats);
     reply->topic = rk_topic_name(topic);
-    reply->keep_ms = topic->settings.keep_ms;
     reply->topic_stats = stats;
     return RK_OK;
 }

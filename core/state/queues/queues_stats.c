@@ -263,11 +263,12 @@ enum rk_status rk_queue_table(struct rk_machine *machine, const struct rk_reques
     return RK_OK;
 }
 
-bool rk_topic_has_default_settings(const struct rk_topic_stats *stats)
+bool rk_topic_has_default_settings(const struct rk_topic_settings *settings)
 {
     const struct rk_topic_settings usual = rk_topic_settings_usual(false);
-    return stats->visibility_ms == usual.visibility_ms &&
-           stats->deliveries_max == usual.deliveries_max &&
-           stats->retry_ms == usual.retry_ms && stats->retry_max_ms == usual.retry_max_ms &&
-           stats->dedup_ms == usual.dedup_ms && stats->ttl_ms == usual.ttl_ms;
+    return settings->visibility_ms == usual.visibility_ms &&
+           settings->deliveries_max == usual.deliveries_max &&
+           settings->retry_ms == usual.retry_ms &&
+           settings->retry_max_ms == usual.retry_max_ms &&
+           settings->dedup_ms == usual.dedup_ms && settings->ttl_ms == usual.ttl_ms;
 }

@@ -15,13 +15,10 @@ struct rk_topic *rk_topic_find(const struct rk_machine *machine, struct rk_slice
 
 struct rk_topic_settings rk_topic_settings_usual(bool is_dead)
 {
-    return (struct rk_topic_settings){
-        .visibility_ms = RK_TOPIC_VISIBILITY_MS,
-        .deliveries_max = is_dead ? 0 : RK_TOPIC_DELIVERIES_MAX,
-        .retry_ms = RK_TOPIC_RETRY_MS,
-        .retry_max_ms = RK_TOPIC_RETRY_MAX_MS,
-        .dedup_ms = RK_TOPIC_DEDUP_MS,
-    };
+#define DEFAULT(FIELD, name, unit, initial, ...) .name = (initial),
+    struct rk_topic_settings settings = {RK_TOPIC_SETTINGS(DEFAULT)};
+    if (is_dead) settings.deliveries_max = 0;
+    return settings;
 }
 
 enum rk_status rk_topic_enter_unlisted(struct rk_machine *machine, struct rk_slice name,
@@ -220,8 +217,8 @@ static void reschedule(struct rk_apply *apply, struct rk_tenant *tenant, uint8_t
 {
     const struct rk_flow *flow = tenant->flow;
     rk_tenant_schedule(tenant);
-    if (before == RK_MESSAGE_IN_FLIGHT &&
-        (flow->limits.in_flight_max != 0 || flow->limits.tenant_in_flight_max != 0))
+    if (before == RK_MESSAGE_IN_FLIGHT && (flow->topic->settings.in_flight_max != 0 ||
+                                           flow->topic->settings.tenant_in_flight_max != 0))
         rk_topic_tell_ready(apply, flow->topic);
 }
 

@@ -288,8 +288,7 @@ enum rk_status rk_replay_topics(struct rk_replay *replay, uint32_t group,
 static enum rk_op op_of(struct rk_slice data)
 {
     struct rk_command command;
-    if (rk_command_decode(&command, data) != RK_OK || command.request.size < 2 ||
-        command.request.data[1] >= RK_OP_MAX)
+    if (rk_command_decode(&command, data) != RK_OK || command.request.size < 2)
         return RK_OP_NONE;
     enum rk_op op = (enum rk_op)command.request.data[1];
     return rk_op_info(op) != NULL ? op : RK_OP_NONE;

@@ -79,6 +79,8 @@ static uint64_t number_of(const struct redisReply *info, const char *name)
     return rk_export_number(rk_export_field(info, name));
 }
 
+#define SETTING_OF(FIELD, name, ...) .name = number_of(info, #name),
+
 /* What is in flight was not handed out, as after a restore. */
 static void on_info(void *context, const struct redisReply *info)
 {
@@ -87,19 +89,7 @@ static void on_info(void *context, const struct redisReply *info)
     struct rk_content content = {
         .kind = RK_CONTENT_TOPIC,
         .name = export->topic->name,
-        .topic = {.visibility_ms = number_of(info, "visibility_ms"),
-                  .deliveries_max = number_of(info, "deliveries_max"),
-                  .retry_ms = number_of(info, "retry_ms"),
-                  .retry_max_ms = number_of(info, "retry_max_ms"),
-                  .dedup_ms = number_of(info, "dedup_ms"),
-                  .ttl_ms = number_of(info, "ttl_ms"),
-                  .messages_max = number_of(info, "messages_max"),
-                  .bytes_max = number_of(info, "bytes_max"),
-                  .keep_ms = number_of(info, "keep_ms"),
-                  .in_flight_max = number_of(info, "in_flight_max"),
-                  .rate_max = number_of(info, "rate_max"),
-                  .tenant_in_flight_max = number_of(info, "tenant_in_flight_max"),
-                  .tenant_rate_max = number_of(info, "tenant_rate_max"),
+        .topic = {.settings = {RK_TOPIC_SETTINGS(SETTING_OF)},
                   .published = number_of(info, "published"),
                   .delivered = delivered > export->cursor ? delivered - export->cursor : 0,
                   .acked = number_of(info, "acked"),

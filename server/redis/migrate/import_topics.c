@@ -113,28 +113,12 @@ enum rk_status rk_import_topic(struct rk_import *import, const struct rk_content
     const struct {
         const char *name;
         uint64_t value;
-    } fields[] = {
-        {"visibility_ms", topic->visibility_ms},
-        {"deliveries_max", topic->deliveries_max},
-        {"retry_ms", topic->retry_ms},
-        {"retry_max_ms", topic->retry_max_ms},
-        {"dedup_ms", topic->dedup_ms},
-        {"ttl_ms", topic->ttl_ms},
-        {"messages_max", topic->messages_max},
-        {"bytes_max", topic->bytes_max},
-        {"keep_ms", topic->keep_ms},
-        {"in_flight_max", topic->in_flight_max},
-        {"rate_max", topic->rate_max},
-        {"tenant_in_flight_max", topic->tenant_in_flight_max},
-        {"tenant_rate_max", topic->tenant_rate_max},
-        {"published", topic->published},
-        {"delivered", topic->delivered},
-        {"acked", topic->acked},
-        {"failed", topic->failed},
-        {"expired", topic->expired},
-        {"last", topic->last},
-        {"paused", topic->is_paused},
-    };
+    } fields[] = {{"published", topic->published}, {"delivered", topic->delivered},
+                  {"acked", topic->acked},         {"failed", topic->failed},
+                  {"expired", topic->expired},     {"last", topic->last},
+                  {"paused", topic->is_paused},
+#define SETTING(FIELD, name, ...) {#name, topic->settings.name},
+                  RK_TOPIC_SETTINGS(SETTING)};
     struct rk_import_args args;
     uint64_t number = 1;
     if (topic->last >> RK_NUMBER_BITS != 0)

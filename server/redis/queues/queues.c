@@ -2,7 +2,7 @@
 
 #include "api/encoding/pack.h"
 
-enum { COMMON_ARGS = 8, SETTINGS_MAX = 13 };
+enum { COMMON_ARGS = 8 };
 
 /* --- arguments --------------------------------------------------------------------- */
 
@@ -196,31 +196,12 @@ static void ruled(struct rk_ask *call, const struct redisReply *reply)
 
 static void add_settings(struct rk_args *args, const struct rk_request *request)
 {
-    const struct {
-        const char *name;
-        uint64_t value;
-        bool is_given;
-    } settings[] = {
-        {"visibility_ms", request->visibility_ms, RK_HAS(request, VISIBILITY_MS)},
-        {"deliveries_max", request->deliveries_max, RK_HAS(request, DELIVERIES_MAX)},
-        {"retry_ms", request->retry_ms, RK_HAS(request, RETRY_MS)},
-        {"retry_max_ms", request->retry_max_ms, RK_HAS(request, RETRY_MAX_MS)},
-        {"dedup_ms", request->dedup_ms, RK_HAS(request, DEDUP_MS)},
-        {"ttl_ms", request->ttl_ms, RK_HAS(request, TTL_MS)},
-        {"messages_max", request->messages_max, RK_HAS(request, MESSAGES_MAX)},
-        {"bytes_max", request->bytes_max, RK_HAS(request, BYTES_MAX)},
-        {"keep_ms", request->keep_ms, RK_HAS(request, KEEP_MS)},
-        {"in_flight_max", request->in_flight_max, RK_HAS(request, IN_FLIGHT_MAX)},
-        {"rate_max", request->rate_max, RK_HAS(request, RATE_MAX)},
-        {"tenant_in_flight_max", request->tenant_in_flight_max,
-         RK_HAS(request, TENANT_IN_FLIGHT_MAX)},
-        {"tenant_rate_max", request->tenant_rate_max, RK_HAS(request, TENANT_RATE_MAX)},
-    };
-    for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]); i++) {
-        if (!settings[i].is_given) continue;
-        rk_args_text(args, settings[i].name);
-        rk_args_number(args, settings[i].value);
+#define ADD(FIELD, name, ...)                                                              \
+    if (RK_HAS(request, FIELD)) {                                                          \
+        rk_args_text(args, #name);                                                         \
+        rk_args_number(args, request->name);                                               \
     }
+    RK_TOPIC_SETTINGS(ADD)
 }
 
 /* The text of a message's id, as Redis has it, of a message or delivery id. A text that is
@@ -244,7 +225,8 @@ static void rule(struct rk_ask *call)
 {
     const struct rk_request *request = &call->request;
     struct rk_args args;
-    rk_args_begin(&args, call, rk_op_info(request->op)->verb, 5 + 2 * SETTINGS_MAX);
+    rk_args_begin(&args, call, rk_op_info(request->op)->verb,
+                  5 + 2 * RK_TOPIC_SETTING_COUNT);
     rk_args_made(&args, call, call->topic);
     rk_args_text(&args, request->dead ? "1" : "0");
     rk_args_text(&args, "0");
@@ -294,7 +276,7 @@ static void shown(struct rk_ask *call, const struct redisReply *reply)
     rk_figures_told(call, reply);
     out.topic = line.name;
     out.topic_stats = &line.stats;
-    out.keep_ms = rk_answer_number(reply, RK_INFO_KEEP);
+    line.stats.settings.keep_ms = rk_answer_number(reply, RK_INFO_KEEP);
     if (call->whole != NULL) { /* which is queue.table */
         out.topics = &line;
         out.topic_count = 1;

@@ -5,7 +5,7 @@ compiler=$1 core=$2
 scratch=$(mktemp -d)
 trap 'rm -r "$scratch"' EXIT
 mkdir "$scratch/api"
-row='RK_OPERATION(TEST, 29, "queue", "test", SINCE(1), WRITE, ROUTE(TOPIC), PERMISSION(APP, TOPIC, LIMITED), AUDIT(NONE), ENGINES(MACHINE, NONE), (), ())'
+row='RK_OPERATION(TEST, 254, "queue", "test", SINCE(1), WRITE, ROUTE(TOPIC), PERMISSION(APP, TOPIC, LIMITED), AUDIT(NONE), ENGINES(MACHINE, NONE), (), ())'
 
 # Compiles the table with the row, after the given sed command has edited the row.
 compiles() {
@@ -14,7 +14,8 @@ compiles() {
 }
 
 compiles ''
-for edit in 's/29, //' 's/29/10/' 's/29/126/' 's/SINCE(1), //' 's/SINCE(1)/SINCE()/' \
+for edit in 's/254, //' 's/254/10/' 's/254/126/' 's/254/127/' 's/254/256/' \
+    's/SINCE(1), //' 's/SINCE(1)/SINCE()/' \
     's/WRITE, //' 's/WRITE//' 's/ROUTE(TOPIC)//' 's/ROUTE(TOPIC)/ROUTE()/' 's/, LIMITED//' \
     's/APP//' 's/AUDIT(NONE), //' 's/AUDIT(NONE)/ROUTE(NONE)/' 's/MACHINE, NONE/MACHINE/'; do
     if compiles "$edit" 2>/dev/null; then

@@ -252,7 +252,7 @@ static void test_replies_round_trip(void **state)
     assert_int_equal(back.results[1].status, RK_ESTALE);
     assert_int_equal(back.waiters[0].priority, -3);
     assert_true(back.number_value == INT64_MIN);
-    assert_int_equal(back.topic_stats->messages_max, 17);
+    assert_int_equal(back.topic_stats->settings.messages_max, 17);
     body_each_op(info)
     {
         back.op = info->op;

@@ -18,7 +18,7 @@ static const struct {
      "{\"topic\":\"t\",\"wide_count\":5,\"wide_text\":\"x\",\"wide_list\":[\"a\"]}",
      "021c000508" TOP_BIT "0100808080808080040174050178010161"},
     {RK_OP_TEST_NEW, 8, "{\"wide_text\":\"x\"}",
-     "021d02030000" TOP_BIT TOP_BIT "0100070178"},
+     "02ff02030000" TOP_BIT TOP_BIT "0100070178"},
 };
 
 static void test_golden_bytes_and_round_trips(void **state)
@@ -86,8 +86,8 @@ static void test_malformed_and_newer_requests(void **state)
          "0178",
          RK_EPROTO}, /* a default of an absent field */
         {"021c02020800" TOP_BIT TOP_BIT "017400", RK_EPROTO}, /* a default of zero */
-        {"021d000200" TOP_BIT "07", RK_EPROTO},      /* the required field 128 is missing */
-        {"011d0000", RK_EPROTO},                     /* likewise */
+        {"02ff000200" TOP_BIT "07", RK_EPROTO},      /* the required field 128 is missing */
+        {"01ff0000", RK_EPROTO},                     /* likewise */
         {"021c00020801017400", RK_EUNSUPPORTED},     /* the unknown field 64 */
         {"0229000308000101740178", RK_EUNSUPPORTED}, /* field 128 in queue.pause */
         {"021c0006080000000001017400", RK_EUNSUPPORTED}, /* an unknown word */

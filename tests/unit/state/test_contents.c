@@ -40,8 +40,8 @@ static enum rk_status show(void *context, const struct rk_content *content)
     if (content->kind == RK_CONTENT_TOPIC) {
         const struct rk_content_topic *topic = &content->topic;
         rk_buf_printf(out, " %" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64 " %d",
-                      topic->visibility_ms, topic->deliveries_max, topic->published,
-                      topic->delivered, topic->is_paused);
+                      topic->settings.visibility_ms, topic->settings.deliveries_max,
+                      topic->published, topic->delivered, topic->is_paused);
     } else if (content->kind == RK_CONTENT_MESSAGE) {
         const struct rk_content_message *message = &content->message;
         rk_buf_printf(out, " %" PRIu64 " %" PRIu64 " %u %u %u %d %d %d %d %d",

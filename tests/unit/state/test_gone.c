@@ -112,7 +112,7 @@ static void test_any_topic_can_be_deleted(void **state)
     assert_int_equal(q_simple(bench, RK_OP_QUEUE_DROP, "t"), RK_OK);
     assert_int_equal(bench->reply.count, 0);
     q_put(bench, "2");
-    assert_int_equal(q_info(bench, "t")->messages_max, 0);
+    assert_int_equal(q_info(bench, "t")->settings.messages_max, 0);
     assert_int_equal(q_info(bench, "t")->published, 1);
     assert_int_equal(totals(bench).published, RK_PURGE_SLICE + 11);
 }

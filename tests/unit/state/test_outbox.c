@@ -470,7 +470,8 @@ static void test_a_restored_backup_migrates_with_everything(void **state)
     q_put(to, "2");
     relay(to, "t", "all", 2);
     const struct rk_topic_stats *stats = q_info(to, "all");
-    assert_true(stats->ready == 2 && stats->tenants == 1 && stats->tenant_rate_max == 7);
+    assert_true(stats->ready == 2 && stats->tenants == 1 &&
+                stats->settings.tenant_rate_max == 7);
     assert_int_equal(q_json(to, RK_OP_QUEUE_REDRIVE, "{'topic':'all'}")->count, 1);
     assert_int_equal(read_outbox(to, "all", "t", 0), 1);
     bench_free(from);

@@ -522,13 +522,13 @@ static void test_settings(void **state)
     q_take(bench, "t", "1", NULL);
     bench_pass(bench, 4000);
     q_take(bench, "t", NULL, NULL);
-    assert_int_equal(q_info(bench, "t")->deliveries_max, 16);
+    assert_int_equal(q_info(bench, "t")->settings.deliveries_max, 16);
     configure = q_configure_request("t");
     configure.retry_max_ms = 10;
     RK_SET(&configure, RETRY_MAX_MS);
     assert_int_equal(bench_call(bench, &configure)->status, RK_ERANGE);
-    assert_int_equal(q_info(bench, "t")->retry_max_ms, 300000);
-    assert_int_equal(q_info(bench, "t")->visibility_ms, 1000);
+    assert_int_equal(q_info(bench, "t")->settings.retry_max_ms, 300000);
+    assert_int_equal(q_info(bench, "t")->settings.visibility_ms, 1000);
 }
 
 static void test_events_wake_consumers(void **state)

@@ -3,31 +3,6 @@
 
 #include "shared/options.h"
 
-#define SETTING(FIELD, member)                                                             \
-    {                                                                                      \
-        RK_FIELD_##FIELD, offsetof(rukun_topic_opts, member),                              \
-            offsetof(struct rk_request, member)                                            \
-    }
-
-static const struct setting {
-    enum rk_field field;
-    size_t from, to; /* offsets in the options and in the request */
-} settings[] = {
-    SETTING(VISIBILITY_MS, visibility_ms),
-    SETTING(DELIVERIES_MAX, deliveries_max),
-    SETTING(RETRY_MS, retry_ms),
-    SETTING(RETRY_MAX_MS, retry_max_ms),
-    SETTING(DEDUP_MS, dedup_ms),
-    SETTING(TTL_MS, ttl_ms),
-    SETTING(MESSAGES_MAX, messages_max),
-    SETTING(BYTES_MAX, bytes_max),
-    SETTING(KEEP_MS, keep_ms),
-    SETTING(IN_FLIGHT_MAX, in_flight_max),
-    SETTING(RATE_MAX, rate_max),
-    SETTING(TENANT_IN_FLIGHT_MAX, tenant_in_flight_max),
-    SETTING(TENANT_RATE_MAX, tenant_rate_max),
-};
-
 enum rk_status rk_configure_call(struct rk_call **out, rukun_client *client,
                                  const char *topic, const rukun_topic_opts *opts,
                                  rukun_error *err)
@@ -38,14 +13,12 @@ enum rk_status rk_configure_call(struct rk_call **out, rukun_client *client,
     if (status != RK_OK) return status;
     struct rk_request request;
     rk_request_about(&request, RK_OP_QUEUE_CONFIGURE, topic);
-    for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]); i++) {
-        const struct setting *setting = &settings[i];
-        uint64_t value = 0;
-        memcpy(&value, (const char *)&own + setting->from, sizeof(value));
-        if (value == RUKUN_UNCHANGED) continue;
-        memcpy((char *)&request + setting->to, &value, sizeof(value));
-        request.given[setting->field / 64] |= UINT64_C(1) << setting->field % 64;
+#define GIVE(FIELD, name, ...)                                                             \
+    if (own.name != RUKUN_UNCHANGED) {                                                     \
+        request.name = own.name;                                                           \
+        RK_SET(&request, FIELD);                                                           \
     }
+    RK_TOPIC_SETTINGS(GIVE)
     RK_SET_TEXT(&request, DEAD_TOPIC, dead_topic, own.dead_topic);
     return rk_request_call(out, client, &request, err);
 }

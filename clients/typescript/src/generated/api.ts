@@ -1378,33 +1378,33 @@ export interface QueueConfigureRequest {
   /** Name of the topic. */
   topic: string;
   /**
-   * Visibility timeout: milliseconds until an unacknowledged message is redelivered. Default: 30000
-   * for a new topic.
+   * Visibility timeout: the time until an unacknowledged message is redelivered. In milliseconds.
+   * Default: 30000 for a new topic.
    */
   visibility_ms?: number | undefined;
   /**
-   * A message that fails after this many deliveries moves to the dead-letter queue. 0 means no
-   * limit. Ignored for `<topic>/dead`. Default: 16 for a new topic.
+   * Deliveries after which a failed message moves to the dead-letter queue. Ignored for
+   * `<topic>/dead`. 0 means no limit. Default: 16 for a new topic.
    */
   deliveries_max?: number | undefined;
   /**
-   * Redelivery delay after the first nack, in milliseconds. It doubles with each further failure. A
-   * message that times out is ready again without a delay. Default: 1000 for a new topic.
+   * Redelivery delay after the first nack. It doubles with each further failure. A message that
+   * times out is ready again without a delay. In milliseconds. Default: 1000 for a new topic.
    */
   retry_ms?: number | undefined;
   /**
-   * Maximum redelivery delay in milliseconds. It must be at least `retry_ms`. Default: 300000 for a
-   * new topic.
+   * Maximum redelivery delay. It must be at least the first delay. In milliseconds. Default: 300000
+   * for a new topic.
    */
   retry_max_ms?: number | undefined;
   /**
-   * Deduplication window for `publish_id` and the `unique` scope `window`, in milliseconds.
-   * Default: 300000 for a new topic.
+   * Deduplication window for publish IDs, and for unique keys with the scope `window`. In
+   * milliseconds. Default: 300000 for a new topic.
    */
   dedup_ms?: number | undefined;
   /**
-   * TTL in milliseconds for new messages that have none of their own. 0 means no expiry. Default: 0
-   * for a new topic.
+   * Time to live of new messages that have none of their own. 0 means no expiry. In milliseconds.
+   * Default: 0 for a new topic.
    */
   ttl_ms?: number | undefined;
   /**
@@ -1413,20 +1413,15 @@ export interface QueueConfigureRequest {
    */
   messages_max?: number | undefined;
   /**
-   * Maximum size in bytes, including per-message overhead. A publish that would exceed it fails
-   * with `busy`. 0 means no limit. Default: 0 for a new topic.
+   * Maximum size, including per-message overhead. A publish that would exceed it fails with `busy`.
+   * In bytes. 0 means no limit. Default: 0 for a new topic.
    */
   bytes_max?: number | undefined;
   /**
-   * Milliseconds for which `queue.job` can report a finished job. 0 turns job history off. Each
-   * data group keeps up to 64 MiB and drops the oldest jobs first. Default: 0 for a new topic.
+   * How long finished jobs stay in the job history. 0 turns the history off. Each data group keeps
+   * up to 64 MiB and drops the oldest jobs first. In milliseconds. Default: 0 for a new topic.
    */
   keep_ms?: number | undefined;
-  /**
-   * Topic that receives the dead letters. An empty string restores the default. A cycle of
-   * dead-letter topics and subscriptions is rejected. Default: `<topic>/dead` for a new topic.
-   */
-  dead_topic?: string | undefined;
   /**
    * Maximum number of messages in flight, across all consumers. 0 means no limit. Default: 0 for a
    * new topic.
@@ -1437,10 +1432,20 @@ export interface QueueConfigureRequest {
    * topic.
    */
   rate_max?: number | undefined;
-  /** Like `in_flight_max`, for each tenant. Default: 0 for a new topic. */
+  /**
+   * Maximum number of messages in flight for each tenant. 0 means no limit. Default: 0 for a new
+   * topic.
+   */
   tenant_in_flight_max?: number | undefined;
-  /** Like `rate_max`, for each tenant. Default: 0 for a new topic. */
+  /**
+   * Maximum deliveries per second for each tenant. 0 means no limit. Default: 0 for a new topic.
+   */
   tenant_rate_max?: number | undefined;
+  /**
+   * Topic that receives the dead letters. An empty string restores the default. A cycle of
+   * dead-letter topics and subscriptions is rejected. Default: `<topic>/dead` for a new topic.
+   */
+  dead_topic?: string | undefined;
 }
 
 /** The response of `queue.configure`. */
@@ -1877,22 +1882,55 @@ export interface QueueInfoResponse {
   bytes: number;
   /** Whether delivery is paused. */
   paused: boolean;
-  /** Default visibility timeout in milliseconds. */
+  /**
+   * Visibility timeout: the time until an unacknowledged message is redelivered. In milliseconds.
+   */
   visibility_ms: number;
-  /** Number of deliveries after which a failed message is dead-lettered. 0 means no limit. */
+  /**
+   * Deliveries after which a failed message moves to the dead-letter queue. Ignored for
+   * `<topic>/dead`. 0 means no limit.
+   */
   deliveries_max: number;
-  /** Redelivery delay after the first nack, in milliseconds. */
+  /**
+   * Redelivery delay after the first nack. It doubles with each further failure. A message that
+   * times out is ready again without a delay. In milliseconds.
+   */
   retry_ms: number;
-  /** Maximum redelivery delay in milliseconds. */
+  /** Maximum redelivery delay. It must be at least the first delay. In milliseconds. */
   retry_max_ms: number;
-  /** Deduplication window in milliseconds. */
+  /**
+   * Deduplication window for publish IDs, and for unique keys with the scope `window`. In
+   * milliseconds.
+   */
   dedup_ms: number;
-  /** Default message TTL in milliseconds. 0 means no expiry. */
+  /**
+   * Time to live of new messages that have none of their own. 0 means no expiry. In milliseconds.
+   */
   ttl_ms: number;
-  /** Maximum number of messages. 0 means no limit. */
+  /**
+   * Maximum number of messages. A publish that would exceed it fails with `busy`. 0 means no limit.
+   */
   messages_max: number;
-  /** Maximum size in bytes. 0 means no limit. */
+  /**
+   * Maximum size, including per-message overhead. A publish that would exceed it fails with `busy`.
+   * In bytes. 0 means no limit.
+   */
   bytes_max: number;
+  /**
+   * How long finished jobs stay in the job history. 0 turns the history off. Each data group keeps
+   * up to 64 MiB and drops the oldest jobs first. In milliseconds. Absent if 0.
+   */
+  keep_ms?: number;
+  /** Maximum number of messages in flight, across all consumers. 0 means no limit. Absent if 0. */
+  in_flight_max?: number;
+  /** Maximum deliveries per second, across all consumers. 0 means no limit. Absent if 0. */
+  rate_max?: number;
+  /** Maximum number of messages in flight for each tenant. 0 means no limit. Absent if 0. */
+  tenant_in_flight_max?: number;
+  /** Maximum deliveries per second for each tenant. 0 means no limit. Absent if 0. */
+  tenant_rate_max?: number;
+  /** Topic that receives the dead letters. Absent if it is `<topic>/dead`. */
+  dead_topic?: string;
   /** Number of messages on their way to other topics. Absent if 0. */
   outbox?: number;
   /** Size of those messages in bytes. Absent if 0. */
@@ -1901,18 +1939,6 @@ export interface QueueInfoResponse {
   subscriptions?: number;
   /** Number of named tenants that have messages. Absent if 0. */
   tenants?: number;
-  /** Maximum number of messages in flight. Absent if there is no limit. */
-  in_flight_max?: number;
-  /** Maximum deliveries per second. Absent if there is no limit. */
-  rate_max?: number;
-  /** Like `in_flight_max`, for each tenant. */
-  tenant_in_flight_max?: number;
-  /** Like `rate_max`, for each tenant. */
-  tenant_rate_max?: number;
-  /** Topic that receives the dead letters. Absent if it is `<topic>/dead`. */
-  dead_topic?: string;
-  /** Retention of finished jobs in milliseconds. Absent if 0. */
-  keep_ms?: number;
   /** `standard` or `fifo` if the topic is an SQS queue. Otherwise absent. */
   sqs?: string;
   /** Read position (a session consistency token). The client tracks it for you. */
@@ -3504,6 +3530,97 @@ export interface ProblemEdge {
   /** The blocking owner: a holder, or a waiter earlier in the queue. */
   by: string;
 }
+
+/** The settings of a topic. */
+export interface TopicSettings {
+  /**
+   * Visibility timeout: the time until an unacknowledged message is redelivered. In milliseconds.
+   * Default: 30000 for a new topic.
+   */
+  visibilityMs?: number | undefined;
+  /**
+   * Deliveries after which a failed message moves to the dead-letter queue. Ignored for
+   * `<topic>/dead`. 0 means no limit. Default: 16 for a new topic.
+   */
+  deliveriesMax?: number | undefined;
+  /**
+   * Redelivery delay after the first nack. It doubles with each further failure. A message that
+   * times out is ready again without a delay. In milliseconds. Default: 1000 for a new topic.
+   */
+  retryMs?: number | undefined;
+  /**
+   * Maximum redelivery delay. It must be at least the first delay. In milliseconds. Default: 300000
+   * for a new topic.
+   */
+  retryMaxMs?: number | undefined;
+  /**
+   * Deduplication window for publish IDs, and for unique keys with the scope `window`. In
+   * milliseconds. Default: 300000 for a new topic.
+   */
+  dedupMs?: number | undefined;
+  /**
+   * Time to live of new messages that have none of their own. 0 means no expiry. In milliseconds.
+   * Default: 0 for a new topic.
+   */
+  ttlMs?: number | undefined;
+  /**
+   * Maximum number of messages. A publish that would exceed it fails with `busy`. 0 means no limit.
+   * Default: 0 for a new topic.
+   */
+  messagesMax?: number | undefined;
+  /**
+   * Maximum size, including per-message overhead. A publish that would exceed it fails with `busy`.
+   * In bytes. 0 means no limit. Default: 0 for a new topic.
+   */
+  bytesMax?: number | undefined;
+  /**
+   * How long finished jobs stay in the job history. 0 turns the history off. Each data group keeps
+   * up to 64 MiB and drops the oldest jobs first. In milliseconds. Default: 0 for a new topic.
+   */
+  keepMs?: number | undefined;
+  /**
+   * Maximum number of messages in flight, across all consumers. 0 means no limit. Default: 0 for a
+   * new topic.
+   */
+  inFlightMax?: number | undefined;
+  /**
+   * Maximum deliveries per second, across all consumers. 0 means no limit. Default: 0 for a new
+   * topic.
+   */
+  rateMax?: number | undefined;
+  /**
+   * Maximum number of messages in flight for each tenant. 0 means no limit. Default: 0 for a new
+   * topic.
+   */
+  tenantInFlightMax?: number | undefined;
+  /**
+   * Maximum deliveries per second for each tenant. 0 means no limit. Default: 0 for a new topic.
+   */
+  tenantRateMax?: number | undefined;
+  /**
+   * Topic that receives the dead letters. An empty string restores the default. A cycle of
+   * dead-letter topics and subscriptions is rejected. Default: `<topic>/dead` for a new topic.
+   */
+  deadTopic?: string | undefined;
+}
+
+/** The field of `queue.configure` for each setting. */
+export const topicSettingFields = {
+  visibilityMs: "visibility_ms",
+  deliveriesMax: "deliveries_max",
+  retryMs: "retry_ms",
+  retryMaxMs: "retry_max_ms",
+  dedupMs: "dedup_ms",
+  ttlMs: "ttl_ms",
+  messagesMax: "messages_max",
+  bytesMax: "bytes_max",
+  keepMs: "keep_ms",
+  inFlightMax: "in_flight_max",
+  rateMax: "rate_max",
+  tenantInFlightMax: "tenant_in_flight_max",
+  tenantRateMax: "tenant_rate_max",
+  deadTopic: "dead_topic",
+} as const;
 
 /** The request and response types of every public operation, by method name. */
 export interface Operations {

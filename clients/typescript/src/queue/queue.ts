@@ -3,39 +3,14 @@
 import { checkOptions } from "../core/arguments";
 import { CallOptions, Core } from "../core/core";
 import { callOptions, optionalMs, optionNames } from "../fields";
-import type * as api from "../generated/api";
+import * as api from "../generated/api";
 import { listSubscriptions, pages } from "../listing";
 import { peek, PeekOptions, redrive, RedriveOptions } from "./browse";
 import { Consumer } from "./consumer";
 import { PublishManyOptions, publishManyRequest, PublishOptions, publishRequest } from "./publish";
 
 /** Omitted settings keep their values. For the limits, 0 means no limit. */
-export interface QueueSettings extends CallOptions {
-  /** The time until an unacknowledged message is redelivered. */
-  visibilityMs?: number | undefined;
-  /** A message that fails after this many deliveries is dead-lettered. */
-  deliveriesMax?: number | undefined;
-  /** The delay after the first nack. It doubles with each failure, up to `retryMaxMs`. */
-  retryMs?: number | undefined;
-  retryMaxMs?: number | undefined;
-  /** The deduplication window of publish IDs. */
-  dedupMs?: number | undefined;
-  /** The TTL of messages that have none of their own. */
-  ttlMs?: number | undefined;
-  /** A publish that would exceed this number of messages, or `bytesMax`, fails with `busy`. */
-  messagesMax?: number | undefined;
-  bytesMax?: number | undefined;
-  /** How long `queue.job` reports a finished job. Progress and results require this. */
-  keepMs?: number | undefined;
-  /** Where dead letters go. An empty string restores `<topic>/dead`. */
-  deadTopic?: string | undefined;
-  /** The limit on unacknowledged jobs, across all consumers. */
-  inFlightMax?: number | undefined;
-  /** The limit on deliveries per second, across all consumers. */
-  rateMax?: number | undefined;
-  tenantInFlightMax?: number | undefined;
-  tenantRateMax?: number | undefined;
-}
+export interface QueueSettings extends CallOptions, api.TopicSettings {}
 
 export interface PurgeOptions extends CallOptions {
   /** Purges the topic's dead-letter queue instead. */
@@ -56,9 +31,8 @@ export interface SubscribeOptions extends CallOptions {
   filter?: Readonly<Record<string, HeaderCondition>> | undefined;
 }
 
-const SETTINGS = optionNames<QueueSettings>("visibilityMs", "deliveriesMax", "retryMs",
-  "retryMaxMs", "dedupMs", "ttlMs", "messagesMax", "bytesMax", "keepMs", "deadTopic", "inFlightMax",
-  "rateMax", "tenantInFlightMax", "tenantRateMax");
+const SETTING_NAMES = Object.keys(api.topicSettingFields) as (keyof api.TopicSettings)[];
+const SETTINGS = optionNames<QueueSettings>(...SETTING_NAMES);
 const PURGE_OPTIONS = optionNames<PurgeOptions>("dead");
 const TENANTS_OPTIONS = optionNames<TenantsOptions>("limit");
 const SUBSCRIBE_OPTIONS = optionNames<SubscribeOptions>("filter");
@@ -91,23 +65,10 @@ export class Queue<T = unknown> extends Consumer<T> {
   /** Changes the topic's settings, and creates the topic if necessary. */
   async configure(settings: QueueSettings): Promise<void> {
     checkOptions(settings, SETTINGS);
-    await this.core.request("queue.configure", {
-      topic: this.topic,
-      visibility_ms: optionalMs("visibilityMs", settings.visibilityMs),
-      deliveries_max: settings.deliveriesMax,
-      retry_ms: optionalMs("retryMs", settings.retryMs),
-      retry_max_ms: optionalMs("retryMaxMs", settings.retryMaxMs),
-      dedup_ms: optionalMs("dedupMs", settings.dedupMs),
-      ttl_ms: optionalMs("ttlMs", settings.ttlMs),
-      messages_max: settings.messagesMax,
-      bytes_max: settings.bytesMax,
-      keep_ms: optionalMs("keepMs", settings.keepMs),
-      dead_topic: settings.deadTopic,
-      in_flight_max: settings.inFlightMax,
-      rate_max: settings.rateMax,
-      tenant_in_flight_max: settings.tenantInFlightMax,
-      tenant_rate_max: settings.tenantRateMax,
-    }, settings);
+    const fields = SETTING_NAMES.map((name): [string, unknown] => [api.topicSettingFields[name],
+      name.endsWith("Ms") ? optionalMs(name, settings[name] as number) : settings[name]]);
+    await this.core.request("queue.configure", { topic: this.topic, ...Object.fromEntries(fields) },
+      settings);
     this.source.forgetVisibility();
   }
 

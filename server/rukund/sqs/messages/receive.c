@@ -205,7 +205,7 @@ static void on_stats(struct rk_sqs_exchange *exchange, const struct rk_reply *re
         return;
     }
     if (reply->status == RK_OK && reply->topic_stats != NULL)
-        receive->visibility_ms = reply->topic_stats->visibility_ms;
+        receive->visibility_ms = reply->topic_stats->settings.visibility_ms;
     else
         receive->attempt_id = RK_SLICE_EMPTY;
     consume(exchange);

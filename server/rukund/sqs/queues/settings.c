@@ -344,13 +344,14 @@ static bool report_topic(struct rk_sqs_exchange *exchange, json_t *report,
         {"ApproximateNumberOfMessages", stats->ready},
         {"ApproximateNumberOfMessagesNotVisible", stats->in_flight},
         {"ApproximateNumberOfMessagesDelayed", stats->delayed},
-        {"VisibilityTimeout", (stats->visibility_ms + 999) / 1000},
-        {"MessageRetentionPeriod", (stats->ttl_ms + 999) / 1000},
+        {"VisibilityTimeout", (stats->settings.visibility_ms + 999) / 1000},
+        {"MessageRetentionPeriod", (stats->settings.ttl_ms + 999) / 1000},
     };
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
         if (!rk_sqs_member_set(exchange, report, rows[i].name, number_text(rows[i].value)))
             return false;
-    const struct rk_sqs_redrive policy = {stats->dead_topic, stats->deliveries_max};
+    const struct rk_sqs_redrive policy = {stats->dead_topic,
+                                          stats->settings.deliveries_max};
     return policy.target.size == 0 || policy.receives_max == 0 ||
            rk_sqs_member_set(exchange, report, "RedrivePolicy",
                              rk_sqs_redrive_print(exchange, policy));
@@ -366,8 +367,8 @@ json_t *rk_sqs_settings_report(struct rk_sqs_exchange *exchange,
                                const struct rk_reply *info)
 {
     /* The topic is missing during a deletion, and after data loss in Redis. */
-    static const struct rk_topic_stats missing = {.visibility_ms = 30000,
-                                                  .ttl_ms = 345600000};
+    static const struct rk_topic_stats missing = {.settings.visibility_ms = 30000,
+                                                  .settings.ttl_ms = 345600000};
     const json_t *stored = json_object_get(queue->value, "attributes");
     json_t *report = rk_sqs_keep(
         exchange,
