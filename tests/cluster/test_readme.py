@@ -1,4 +1,6 @@
-"""The README's examples run against a cluster. tests/docker runs its Compose section in Docker."""
+"""The examples of the README and of try-it.md run against a cluster.
+
+tests/docker runs the Compose section of try-it.md in Docker."""
 
 import os
 import re
@@ -10,11 +12,12 @@ from harness.authority import Authority
 from harness.rukun_cluster import ROOT
 
 README = (ROOT / "README.md").read_text()
+TRY_IT = (ROOT / "docs/operations/try-it.md").read_text()
 NEEDED = "PYTHONPATH"  # of `./dev env`, which `./dev test` sets
 
 
-def blocks(heading, language):
-    section = README.split(f"# {heading}\n")[1].split("\n## ")[0]
+def blocks(heading, language, page=README):
+    section = page.split(f"# {heading}\n")[1].split("\n## ")[0]
     return re.findall(rf"```{language}\n(.*?)```", section, re.DOTALL)
 
 
@@ -39,7 +42,7 @@ def test_python(environment, tmp_path):
 
 
 def test_curl_and_cli(environment, cluster, tmp_path):
-    (block,) = blocks("Use the local cluster", "sh")
+    _setup, block = blocks("Quick start", "sh")
     for number, node in enumerate(cluster, 1):
         block = block.replace(f"localhost:740{number}", node.http)
     out = run(["bash", "-ec", block], environment, tmp_path)
@@ -55,8 +58,8 @@ def test_clients_of_the_compose_section(environment, fresh, tmp_path):
     (tmp_path / "admin.token").chmod(0o600)
     authority = Authority(tmp_path / "ca")
     flags = [*authority.node("n1").flags, "--admin-token", str(tmp_path / "admin.token")]
-    (node,) = fresh(size=1, flags=flags)  # not awaited: the README says that the CLI waits
-    start, python = blocks("Run with Docker Compose", "sh")
+    (node,) = fresh(size=1, flags=flags)  # not awaited: the page says that the CLI waits
+    start, python = blocks("Run with Docker Compose", "sh", TRY_IT)
     clients = start.split("\n}\n")[1] + python.split("\n", 1)[1]
     clients = clients.replace("127.0.0.1:7401", node.http)
     clients = clients.replace(".venv/bin/python", "/usr/bin/python3")
