@@ -373,3 +373,34 @@ size_t rk_slice_plain_size(struct rk_slice slice)
         at++;
     return at;
 }
+
+char *rk_hex_encode(char *out, const uint8_t *data, size_t size, enum rk_hex_case letters)
+{
+    const char *digits = letters == RK_HEX_UPPER ? "0123456789ABCDEF" : "0123456789abcdef";
+    for (size_t i = 0; i < size; i++) {
+        *out++ = digits[data[i] >> 4];
+        *out++ = digits[data[i] & 15];
+    }
+    return out;
+}
+
+static int hex_value(uint8_t digit, enum rk_hex_case letters)
+{
+    if (digit >= '0' && digit <= '9') return digit - '0';
+    if (digit >= 'a' && digit <= 'f' && letters != RK_HEX_UPPER) return digit - 'a' + 10;
+    if (digit >= 'A' && digit <= 'F' && letters != RK_HEX_LOWER) return digit - 'A' + 10;
+    return -1;
+}
+
+bool rk_hex_decode(uint8_t *out, size_t size, struct rk_slice text,
+                   enum rk_hex_case letters)
+{
+    if (text.size / 2 < size) return false;
+    for (size_t i = 0; i < size; i++) {
+        int high = hex_value(text.data[2 * i], letters);
+        int low = hex_value(text.data[2 * i + 1], letters);
+        if (high < 0 || low < 0) return false;
+        out[i] = (uint8_t)(high << 4 | low);
+    }
+    return true;
+}

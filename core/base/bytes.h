@@ -40,6 +40,12 @@ static inline bool rk_slice_is_equal(struct rk_slice a, struct rk_slice b)
     return a.size == b.size && (a.size == 0 || memcmp(a.data, b.data, a.size) == 0);
 }
 
+/* The bytes from `offset` on, which must not exceed the size. */
+static inline struct rk_slice rk_slice_from(struct rk_slice slice, size_t offset)
+{
+    return (struct rk_slice){slice.data + offset, slice.size - offset};
+}
+
 /* memcmp order, shorter first on a common prefix: <0, 0, >0. */
 int rk_slice_compare(struct rk_slice a, struct rk_slice b);
 bool rk_slice_has_prefix(struct rk_slice slice, struct rk_slice prefix);
@@ -181,6 +187,14 @@ struct rk_slice rk_read_blob(struct rk_reader *reader);
 struct rk_slice rk_read_bytes(struct rk_reader *reader, size_t size);
 /* RK_EPROTO after a failed read, or with bytes left over when must_end. */
 RK_MUST_CHECK enum rk_status rk_reader_check(const struct rk_reader *reader, bool must_end);
+
+enum rk_hex_case { RK_HEX_LOWER, RK_HEX_UPPER, RK_HEX_ANY /* to decode */ };
+/* Writes 2 * size digits without a NUL, and returns the position after them. */
+char *rk_hex_encode(char *out, const uint8_t *data, size_t size, enum rk_hex_case letters);
+/* Decodes `size` bytes. False: the text does not begin with 2 * size digits of that case,
+ * and the contents of `out` are unspecified. */
+bool rk_hex_decode(uint8_t *out, size_t size, struct rk_slice text,
+                   enum rk_hex_case letters);
 
 /* True for well-formed UTF-8 without NUL (RFC 3629). */
 bool rk_slice_is_utf8(struct rk_slice slice);

@@ -11,8 +11,6 @@
  * valid until the next apply. A node that never calls this loses nothing. */
 bool rk_machine_outbox_take(struct rk_machine *machine, struct rk_slice *topic,
                             struct rk_slice *to);
-/* Whether rk_machine_outbox_take would report one. */
-bool rk_machine_outbox_has_news(const struct rk_machine *machine);
 
 /* The version of the routes that are installed for a topic; 0 if there are none. */
 uint64_t rk_machine_routes_version(const struct rk_machine *machine, struct rk_slice topic);

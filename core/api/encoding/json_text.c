@@ -1,24 +1,13 @@
 /* Strings of a JSON text: their escapes and what they stand for. */
 #include "api/encoding/json.h"
 
-static int hex_digit(uint8_t byte)
-{
-    if (byte >= '0' && byte <= '9') return byte - '0';
-    byte |= 0x20;
-    return byte >= 'a' && byte <= 'f' ? byte - 'a' + 10 : -1;
-}
-
 /* Of backslash, u and four digits; -1: it is something else. */
 static int32_t unit_at(const uint8_t *at, const uint8_t *end)
 {
-    int32_t unit = 0;
+    uint8_t unit[2];
     if (end - at < 6 || at[0] != '\\' || at[1] != 'u') return -1;
-    for (int i = 2; i < 6; i++) {
-        int digit = hex_digit(at[i]);
-        if (digit < 0) return -1;
-        unit = unit << 4 | digit;
-    }
-    return unit;
+    if (!rk_hex_decode(unit, 2, rk_slice_of(at + 2, 4), RK_HEX_ANY)) return -1;
+    return unit[0] << 8 | unit[1];
 }
 
 static bool is_high(int32_t unit)

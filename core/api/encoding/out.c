@@ -143,8 +143,8 @@ bool rk_out_real_is(double value, struct rk_slice text)
 
 static void escape(struct rk_out *out, uint8_t byte)
 {
-    static const char hex[] = "0123456789abcdef";
-    char text[6] = {'\\', 'u', '0', '0', hex[byte >> 4], hex[byte & 15]};
+    char text[6] = {'\\', 'u', '0', '0'};
+    rk_hex_encode(text + 4, &byte, 1, RK_HEX_LOWER);
     switch (byte) {
     case '"':
     case '\\': text[1] = (char)byte; break;

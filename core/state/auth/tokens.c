@@ -105,34 +105,18 @@ static enum rk_status refuse_name(struct rk_apply *apply)
                      RK_TOKEN_NAME_MAX);
 }
 
-static int hex_digit(uint8_t digit)
-{
-    if (digit >= '0' && digit <= '9') return digit - '0';
-    if (digit >= 'a' && digit <= 'f') return digit - 'a' + 10;
-    return -1;
-}
-
 static bool hash_parse(uint8_t out[RK_TOKEN_HASH_SIZE], struct rk_slice text)
 {
-    if (text.size != (size_t)2 * RK_TOKEN_HASH_SIZE) return false;
-    for (int i = 0; i < RK_TOKEN_HASH_SIZE; i++) {
-        int high = hex_digit(text.data[2 * i]), low = hex_digit(text.data[2 * i + 1]);
-        if (high < 0 || low < 0) return false;
-        out[i] = (uint8_t)(high << 4 | low);
-    }
-    return true;
+    return text.size == (size_t)2 * RK_TOKEN_HASH_SIZE &&
+           rk_hex_decode(out, RK_TOKEN_HASH_SIZE, text, RK_HEX_LOWER);
 }
 
 /* What the answer tells of a token. */
 static enum rk_status show(struct rk_apply *apply, const struct rk_token *token)
 {
-    static const char digits[] = "0123456789abcdef";
-    uint8_t *text = rk_arena_alloc(apply->arena, (size_t)2 * RK_TOKEN_HASH_SIZE);
+    char *text = rk_arena_alloc(apply->arena, (size_t)2 * RK_TOKEN_HASH_SIZE);
     if (text == NULL) return RK_ENOMEM;
-    for (int i = 0; i < RK_TOKEN_HASH_SIZE; i++) {
-        text[2 * i] = (uint8_t)digits[token->hash[i] >> 4];
-        text[2 * i + 1] = (uint8_t)digits[token->hash[i] & 15];
-    }
+    rk_hex_encode(text, token->hash, RK_TOKEN_HASH_SIZE, RK_HEX_LOWER);
     apply->reply->hash = rk_slice_of(text, (size_t)2 * RK_TOKEN_HASH_SIZE);
     apply->reply->ttl_ms = token->life_ms;
     return RK_OK;

@@ -52,11 +52,9 @@ static struct rk_slice session_name(const struct rk_session *session)
     /* To make space for the nonce, a long name may have been cut within a character. */
     while (name.size > 0 && !rk_slice_is_utf8(name))
         name.size--;
-    if (name.size < RK_SESSION_NONCE_DIGITS) return name;
-    for (size_t i = 0; i < RK_SESSION_NONCE_DIGITS; i++)
-        if (strchr("0123456789abcdef", name.data[i]) == NULL) return name;
-    return rk_slice_of(name.data + RK_SESSION_NONCE_DIGITS,
-                       name.size - RK_SESSION_NONCE_DIGITS);
+    uint8_t nonce[RK_SESSION_NONCE_DIGITS / 2];
+    if (!rk_hex_decode(nonce, sizeof(nonce), name, RK_HEX_LOWER)) return name;
+    return rk_slice_from(name, RK_SESSION_NONCE_DIGITS);
 }
 
 static enum rk_status list_holders(const struct rk_machine *machine,

@@ -249,11 +249,6 @@ bool rk_machine_outbox_take(struct rk_machine *machine, struct rk_slice *topic,
     return true;
 }
 
-bool rk_machine_outbox_has_news(const struct rk_machine *machine)
-{
-    return !rk_list_is_empty(&machine->outboxes->news);
-}
-
 bool rk_machine_source_next(const struct rk_machine *machine, struct rk_slice after,
                             struct rk_slice *topic, bool *has_routes)
 {

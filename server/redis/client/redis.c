@@ -344,14 +344,9 @@ void rk_redis_forget(struct rk_redis *redis, uint64_t id)
 
 void rk_redis_script_init(struct rk_redis_script *script)
 {
-    static const char digits[] = "0123456789abcdef";
     unsigned char sha[SHA_DIGEST_LENGTH];
     (void)SHA1((const unsigned char *)script->text, script->size, sha);
-    for (size_t i = 0; i < sizeof(sha); i++) {
-        script->sha[2 * i] = digits[sha[i] >> 4];
-        script->sha[2 * i + 1] = digits[sha[i] & 15];
-    }
-    script->sha[2 * sizeof(sha)] = '\0';
+    *rk_hex_encode(script->sha, sha, sizeof(sha), RK_HEX_LOWER) = '\0';
 }
 
 /* ---- life --------------------------------------------------------------------------- */

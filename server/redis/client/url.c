@@ -40,13 +40,6 @@ static struct rk_slice cut(struct rk_slice text, char at, struct rk_slice *rest)
     return rk_slice_of(text.data, before);
 }
 
-static int hex_digit(uint8_t c)
-{
-    if (c >= '0' && c <= '9') return c - '0';
-    c |= 0x20;
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
 /* A NUL-terminated copy without percent signs. what names the part in errors: its bytes
  * may be a password's, so they are not shown. */
 static enum rk_status decode(struct parsing *parsing, const char **out, const char *what,
@@ -58,11 +51,8 @@ static enum rk_status decode(struct parsing *parsing, const char **out, const ch
     for (size_t i = 0; i < text.size; i++) {
         uint8_t c = text.data[i];
         if (c == '%') {
-            int high = i + 2 < text.size ? hex_digit(text.data[i + 1]) : -1;
-            int low = high >= 0 ? hex_digit(text.data[i + 2]) : -1;
-            if (low < 0)
+            if (!rk_hex_decode(&c, 1, rk_slice_from(text, i + 1), RK_HEX_ANY))
                 return refuse(parsing, "%s: %% must be followed by two hex digits", what);
-            c = (uint8_t)(high << 4 | low);
             i += 2;
         }
         if (c < ' ' || c == 0x7f)

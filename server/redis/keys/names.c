@@ -7,9 +7,9 @@ static bool is_special(uint8_t byte)
 
 static void escape_byte(struct rk_buf *out, uint8_t byte)
 {
-    rk_buf_u8(out, '%');
-    rk_buf_u8(out, (uint8_t) "0123456789ABCDEF"[byte >> 4]);
-    rk_buf_u8(out, (uint8_t) "0123456789ABCDEF"[byte & 15]);
+    char text[3] = {'%'};
+    rk_hex_encode(text + 1, &byte, 1, RK_HEX_UPPER);
+    rk_buf_append(out, text, sizeof(text));
 }
 
 void rk_redis_name_escape(struct rk_buf *out, struct rk_slice name)
@@ -35,22 +35,15 @@ void rk_redis_name_pattern(struct rk_buf *out, struct rk_slice name)
     }
 }
 
-static int digit_of(uint8_t byte)
-{
-    if (byte >= '0' && byte <= '9') return byte - '0';
-    return byte >= 'A' && byte <= 'F' ? byte - 'A' + 10 : -1;
-}
-
 enum rk_status rk_redis_name_unescape(struct rk_buf *out, struct rk_slice text)
 {
     size_t before = out->size;
     for (size_t i = 0; i < text.size; i++) {
         uint8_t byte = text.data[i];
         if (is_special(byte)) {
-            int high = byte == '%' && i + 2 < text.size ? digit_of(text.data[i + 1]) : -1;
-            int low = high >= 0 ? digit_of(text.data[i + 2]) : -1;
-            byte = low >= 0 ? (uint8_t)(high << 4 | low) : 0;
-            if (!is_special(byte)) {
+            if (byte != '%' ||
+                !rk_hex_decode(&byte, 1, rk_slice_from(text, i + 1), RK_HEX_UPPER) ||
+                !is_special(byte)) {
                 out->size = before;
                 return RK_EINVAL;
             }

@@ -6,7 +6,6 @@
 #include "state/routes.h"
 
 #include <openssl/crypto.h>
-#include <stdio.h>
 #include <sys/random.h>
 
 /* --- rights -------------------------------------------------------------------------- */
@@ -185,8 +184,7 @@ enum rk_status rk_access_secret_make(char token[RK_ACCESS_TOKEN_MAX + 1],
     size += RK_KEY_SECRET_SIZE;
     OPENSSL_cleanse(bits, sizeof(bits));
     rk_access_hash(digest, rk_slice_of(token, size));
-    for (int i = 0; i < RK_TOKEN_HASH_SIZE; i++)
-        (void)snprintf(hash + 2 * i, 3, "%02x", digest[i]);
+    *rk_hex_encode(hash, digest, sizeof(digest), RK_HEX_LOWER) = '\0';
     return RK_OK;
 }
 

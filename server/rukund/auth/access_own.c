@@ -17,13 +17,6 @@ enum {
     SERIAL_SIZE = 17, /* "#" and 16 hex digits */
 };
 
-static char *print_hex(char *out, const uint8_t *bytes, size_t count)
-{
-    for (size_t i = 0; i < count; i++)
-        (void)snprintf(out + 2 * i, 3, "%02x", bytes[i]);
-    return out + 2 * count;
-}
-
 /* Maps the id into a namespace of the token. Tokens from before machine version 6 have no
  * serial, so that old and new nodes map their ids alike. */
 static bool make_private(const struct rk_access *access, const struct rk_who *who,
@@ -42,7 +35,7 @@ static bool make_private(const struct rk_access *access, const struct rk_who *wh
     memcpy(text + size, client->data, client->size);
     (void)SHA256((const uint8_t *)text, size + client->size, digest);
     own[0] = '=';
-    (void)print_hex(own + 1, digest, OWN_BYTES);
+    *rk_hex_encode(own + 1, digest, OWN_BYTES, RK_HEX_LOWER) = '\0';
     *client = rk_slice_of(own, OWN_SIZE);
     return true;
 }
@@ -70,7 +63,7 @@ static bool hide_session(const struct rk_access *access, const struct rk_call *c
     if (size > most) size = most;
     char *name = rk_arena_alloc(access->options.arena, 2 * NONCE_BYTES + size + 1);
     if (name == NULL || getrandom(nonce, sizeof(nonce), 0) != sizeof(nonce)) return false;
-    char *end = print_hex(name, nonce, sizeof(nonce));
+    char *end = rk_hex_encode(name, nonce, sizeof(nonce), RK_HEX_LOWER);
     if (size > 0) memcpy(end, request->name.data, size);
     request->name = rk_slice_of(name, 2 * NONCE_BYTES + size);
     RK_SET(request, NAME);

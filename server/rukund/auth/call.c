@@ -21,22 +21,17 @@ void rk_call_subject_put(char out[RK_SUBJECT_MAX + 1], const struct rk_access *a
     out[size] = '\0';
 }
 
-static bool is_hex(const uint8_t *text, size_t size)
-{
-    for (size_t i = 0; i < size; i++)
-        if (strchr("0123456789abcdef", text[i]) == NULL || text[i] == '\0') return false;
-    return true;
-}
-
 /* Later versions of the standard begin with the same fields. */
 static void trace_put(char out[RK_TRACE_SIZE + 1], struct rk_slice text)
 {
     static const uint8_t parts[] = {2, 32, 16, 2};
+    uint8_t bytes[16];
     size_t at = 0;
     out[0] = '\0';
     if (text.size < RK_TRACE_SIZE) return;
     for (size_t i = 0; i < sizeof(parts); i++) {
-        if (!is_hex(text.data + at, parts[i])) return;
+        if (!rk_hex_decode(bytes, parts[i] / 2, rk_slice_from(text, at), RK_HEX_LOWER))
+            return;
         at += parts[i];
         if (at < text.size && text.data[at++] != '-') return;
     }

@@ -12,15 +12,6 @@ enum { DIGITS_AT = 2, NAME_AT = RK_KEY_ID_MAX - RK_KEY_NAME_MAX };
 /* The first byte of each MAC's input, which keeps their results unrelated. */
 enum purpose { FOR_FINGERPRINT = 'f', FOR_TAG = 't', FOR_SECRET = 's' };
 
-static const char hex_digits[] = "0123456789ABCDEF";
-
-static void print_hex(char *out, const uint8_t *bytes, size_t digit_count)
-{
-    for (size_t i = 0; i < digit_count; i++)
-        out[i] = hex_digits[bytes[i / 2] >> (i % 2 == 0 ? 4 : 0) & 15];
-    out[digit_count] = '\0';
-}
-
 void rk_secret_print(char out[RK_KEY_SECRET_SIZE + 1], const uint8_t bits[RK_KEY_SIZE])
 {
     static const char letters[] = "abcdefghijklmnopqrstuvwxyz234567";
@@ -77,7 +68,8 @@ static enum rk_status add_key(struct rk_keys *keys, struct rk_slice line)
     if (SHA256(line.data, line.size, key->bytes) == NULL ||
         !mac(digest, key, FOR_FINGERPRINT, &(struct rk_key_owner){.secret = 0}))
         return RK_ENOMEM;
-    print_hex(key->fingerprint, digest, RK_KEY_FINGERPRINT_SIZE);
+    *rk_hex_encode(key->fingerprint, digest, RK_KEY_FINGERPRINT_SIZE / 2, RK_HEX_UPPER) =
+        '\0';
     return RK_OK;
 }
 
@@ -122,7 +114,7 @@ enum rk_status rk_key_derive(struct rk_key_pair *out, const struct rk_key *key,
     uint8_t digest[RK_KEY_SIZE];
     char tag[RK_KEY_TAG_SIZE + 1];
     if (!mac(digest, key, FOR_TAG, owner)) return RK_ENOMEM;
-    print_hex(tag, digest, RK_KEY_TAG_SIZE);
+    *rk_hex_encode(tag, digest, RK_KEY_TAG_SIZE / 2, RK_HEX_UPPER) = '\0';
     if (!mac(digest, key, FOR_SECRET, owner)) return RK_ENOMEM;
     memset(out, 0, sizeof(*out));
     (void)snprintf(out->id, sizeof(out->id), "RK%s%s-%s", key->fingerprint, tag,
@@ -137,8 +129,9 @@ bool rk_key_id_parse(struct rk_key_id *out, struct rk_slice text)
     if (text.size <= NAME_AT || text.size > RK_KEY_ID_MAX ||
         !rk_slice_has_prefix(text, RK_SLICE_LITERAL("RK")) || text.data[NAME_AT - 1] != '-')
         return false;
-    for (size_t i = DIGITS_AT; i < NAME_AT - 1; i++)
-        if (memchr(hex_digits, text.data[i], sizeof(hex_digits) - 1) == NULL) return false;
+    uint8_t bytes[(RK_KEY_FINGERPRINT_SIZE + RK_KEY_TAG_SIZE) / 2];
+    if (!rk_hex_decode(bytes, sizeof(bytes), rk_slice_from(text, DIGITS_AT), RK_HEX_UPPER))
+        return false;
     out->fingerprint = rk_slice_of(text.data + DIGITS_AT, RK_KEY_FINGERPRINT_SIZE);
     out->name = rk_slice_of(text.data + NAME_AT, text.size - NAME_AT);
     return true;

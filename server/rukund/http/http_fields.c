@@ -7,7 +7,6 @@
 #include "base/near.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <strings.h>
 
 static const char prefix[] = "Rukun-";
@@ -20,16 +19,14 @@ bool rk_http_decode(struct rk_arena *arena, struct rk_slice *out, struct rk_slic
     size_t used = 0;
     if (to == NULL) return false;
     for (size_t i = 0; i < text.size; i++) {
-        char byte = (char)text.data[i], digits[3] = {0};
+        uint8_t byte = text.data[i];
         if (byte == '+' && is_query) byte = ' ';
         if (byte == '%') {
-            if (i + 2 >= text.size) return false;
-            memcpy(digits, text.data + i + 1, 2);
-            if (strspn(digits, "0123456789abcdefABCDEF") != 2) return false;
-            byte = (char)strtoul(digits, NULL, 16);
+            if (!rk_hex_decode(&byte, 1, rk_slice_from(text, i + 1), RK_HEX_ANY))
+                return false;
             i += 2;
         }
-        to[used++] = byte;
+        to[used++] = (char)byte;
     }
     to[used] = '\0';
     *out = rk_slice_of(to, used);

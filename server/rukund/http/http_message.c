@@ -45,7 +45,6 @@ static bool is_repeated(struct rk_headers headers, uint32_t at)
 
 static void encode(struct rk_buf *out, struct rk_slice text)
 {
-    static const char digits[] = "0123456789ABCDEF";
     for (size_t i = 0; i < text.size; i++) {
         uint8_t byte = text.data[i];
         bool is_letter = (byte | 0x20) >= 'a' && (byte | 0x20) <= 'z';
@@ -53,9 +52,9 @@ static void encode(struct rk_buf *out, struct rk_slice text)
             (byte != 0 && strchr("-._~", byte) != NULL)) {
             rk_buf_u8(out, byte);
         } else {
-            rk_buf_u8(out, '%');
-            rk_buf_u8(out, (uint8_t)digits[byte >> 4]);
-            rk_buf_u8(out, (uint8_t)digits[byte & 15]);
+            char escape[3] = {'%'};
+            rk_hex_encode(escape + 1, &byte, 1, RK_HEX_UPPER);
+            rk_buf_append(out, escape, sizeof(escape));
         }
     }
 }

@@ -48,17 +48,12 @@ static bool is_space(uint8_t byte)
     return byte == ' ' || byte == '\t';
 }
 
-static struct rk_slice skip(struct rk_slice text, size_t size)
-{
-    return rk_slice_of(text.data + size, text.size - size);
-}
-
 static struct rk_slice trim(struct rk_slice text)
 {
     while (text.size > 0 && is_space(text.data[text.size - 1]))
         text.size--;
     while (text.size > 0 && is_space(text.data[0]))
-        text = skip(text, 1);
+        text = rk_slice_from(text, 1);
     return text;
 }
 
@@ -173,7 +168,7 @@ static bool check_framing(struct rk_http_parser *parser, struct rk_slice line)
     parser->has_framing = true;
     parser->may_be_folded = false;
     if (!is_coding) return is_first;
-    struct rk_slice value = trim(skip(line, sizeof(coding) - 1));
+    struct rk_slice value = trim(rk_slice_from(line, sizeof(coding) - 1));
     parser->is_chunked = true;
     return is_first && value.size == 7 && starts_with(value, "chunked");
 }
@@ -224,7 +219,7 @@ static bool add_chunk_line(struct rk_http_parser *parser, struct rk_slice line)
     size_t digits = 0;
     while (digits < line.size && isxdigit(line.data[digits]))
         digits++;
-    struct rk_slice rest = trim(skip(line, digits));
+    struct rk_slice rest = trim(rk_slice_from(line, digits));
     if (digits == 0 || (rest.size > 0 && rest.data[0] != ';') ||
         !feed(parser, line.data, digits) || !feed(parser, "\r\n", 2))
         return false;
@@ -242,7 +237,7 @@ static enum rk_http_event read_line(struct rk_http_parser *parser, struct rk_sli
     const uint8_t *end = memchr(input->data, '\n', input->size < most ? input->size : most);
     if (end == NULL) return input->size < most ? RK_HTTP_MORE : error;
     struct rk_slice line = rk_slice_of(input->data, (size_t)(end - input->data));
-    *input = skip(*input, line.size + 1);
+    *input = rk_slice_from(*input, line.size + 1);
     bool has_cr = line.size > 0 && end[-1] == '\r';
     line.size -= has_cr;
     if (memchr(line.data, '\r', line.size) != NULL ||
@@ -259,7 +254,7 @@ static enum rk_http_event read_data(struct rk_http_parser *parser, struct rk_sli
     rk_buf_append(&parser->body, input->data, size);
     if (parser->body.is_failed) return RK_HTTP_NO_MEMORY;
     if (!feed(parser, input->data, size)) return RK_HTTP_MALFORMED;
-    *input = skip(*input, size);
+    *input = rk_slice_from(*input, size);
     parser->left -= size;
     if (parser->state == COMPLETE) return RK_HTTP_COMPLETE;
     if (parser->left == 0) parser->state = CHUNK_END;

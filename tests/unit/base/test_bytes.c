@@ -5,6 +5,8 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <setjmp.h>
 
 #include <cmocka.h>
@@ -259,6 +261,51 @@ static void test_truncations(void **state)
     rk_buf_fini(&buf);
 }
 
+static void test_hex_encodes_every_byte(void **state)
+{
+    (void)state;
+    for (unsigned value = 0; value < 256; value++) {
+        const uint8_t data[2] = {(uint8_t)value, 0xa5};
+        char text[] = "....!", expected[8];
+        assert_ptr_equal(rk_hex_encode(text, data, 2, RK_HEX_LOWER), text + 4);
+        (void)snprintf(expected, sizeof(expected), "%02xa5!", value);
+        assert_string_equal(text, expected);
+        rk_hex_encode(text, data, 2, RK_HEX_UPPER);
+        (void)snprintf(expected, sizeof(expected), "%02XA5!", value);
+        assert_string_equal(text, expected);
+    }
+}
+
+static void test_hex_decodes_only_digits_of_the_case(void **state)
+{
+    (void)state;
+    static const char *const digits[] = {[RK_HEX_LOWER] = "0123456789abcdef",
+                                         [RK_HEX_UPPER] = "0123456789ABCDEF",
+                                         [RK_HEX_ANY] = "0123456789abcdefABCDEF"};
+    for (enum rk_hex_case letters = RK_HEX_LOWER; letters <= RK_HEX_ANY; letters++)
+        for (int i = 0; i < 4 * 256; i++) {
+            char text[] = "1234";
+            uint8_t out[2];
+            text[i / 256] = (char)(i % 256);
+            bool is_valid = strspn(text, digits[letters]) == 4;
+            assert_int_equal(rk_hex_decode(out, 2, rk_slice_of(text, 4), letters),
+                             is_valid);
+            if (is_valid) assert_int_equal(out[0] << 8 | out[1], strtoul(text, NULL, 16));
+        }
+}
+
+static void test_hex_decodes_a_prefix(void **state)
+{
+    (void)state;
+    uint8_t out[2] = {0, 7};
+    struct rk_slice text = RK_SLICE_LITERAL("%41zz");
+    assert_true(rk_hex_decode(out, 1, rk_slice_from(text, 1), RK_HEX_ANY));
+    assert_memory_equal(out, "A\7", 2);
+    assert_false(rk_hex_decode(out, 2, rk_slice_of("1234", 3), RK_HEX_ANY));
+    assert_false(rk_hex_decode(out, 1, rk_slice_from(text, text.size), RK_HEX_ANY));
+    assert_true(rk_hex_decode(out, 0, RK_SLICE_EMPTY, RK_HEX_ANY));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -271,6 +318,9 @@ int main(void)
         cmocka_unit_test(test_varint_refused),
         cmocka_unit_test(test_reads_past_the_end),
         cmocka_unit_test(test_truncations),
+        cmocka_unit_test(test_hex_encodes_every_byte),
+        cmocka_unit_test(test_hex_decodes_only_digits_of_the_case),
+        cmocka_unit_test(test_hex_decodes_a_prefix),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

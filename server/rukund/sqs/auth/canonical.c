@@ -16,7 +16,6 @@ struct rk_slice rk_canonical_split(struct rk_slice *text, char separator)
 /* Writes one or three bytes and returns their number. */
 static size_t encode_byte(uint8_t out[3], uint8_t byte)
 {
-    static const char digits[] = "0123456789ABCDEF";
     if ((byte >= 'a' && byte <= 'z') || (byte >= 'A' && byte <= 'Z') ||
         (byte >= '0' && byte <= '9') || byte == '-' || byte == '_' || byte == '.' ||
         byte == '~') {
@@ -24,16 +23,8 @@ static size_t encode_byte(uint8_t out[3], uint8_t byte)
         return 1;
     }
     out[0] = '%';
-    out[1] = (uint8_t)digits[byte >> 4];
-    out[2] = (uint8_t)digits[byte & 15];
+    rk_hex_encode((char *)out + 1, &byte, 1, RK_HEX_UPPER);
     return 3;
-}
-
-static int hex_value(uint8_t digit)
-{
-    if (digit >= '0' && digit <= '9') return digit - '0';
-    digit |= 0x20;
-    return digit >= 'a' && digit <= 'f' ? digit - 'a' + 10 : -1;
 }
 
 /* Writes both forms to *space, which has 4 bytes for each one of the text, and advances it.
@@ -44,11 +35,10 @@ static void recode(struct rk_slice *encoded, struct rk_slice *decoded, uint8_t *
     uint8_t *plain = *space, *canonical = plain + text.size;
     size_t plain_size = 0, canonical_size = 0;
     for (size_t i = 0; i < text.size; i++) {
-        uint8_t byte = text.data[i] == '+' ? ' ' : text.data[i];
-        int high = byte == '%' && i + 2 < text.size ? hex_value(text.data[i + 1]) : -1;
-        int low = high >= 0 ? hex_value(text.data[i + 2]) : -1;
-        if (low >= 0) {
-            byte = (uint8_t)(high << 4 | low);
+        uint8_t byte = text.data[i] == '+' ? ' ' : text.data[i], escaped;
+        if (byte == '%' &&
+            rk_hex_decode(&escaped, 1, rk_slice_from(text, i + 1), RK_HEX_ANY)) {
+            byte = escaped;
             i += 2;
         }
         plain[plain_size++] = byte;

@@ -33,15 +33,6 @@ void rk_signer_fini(struct rk_signer *signer)
     rk_buf_fini(&signer->text);
 }
 
-static void print_hex(char out[HEX_SIZE], const uint8_t digest[DIGEST_SIZE])
-{
-    static const char digits[] = "0123456789abcdef";
-    for (size_t i = 0; i < DIGEST_SIZE; i++) {
-        out[2 * i] = digits[digest[i] >> 4];
-        out[2 * i + 1] = digits[digest[i] & 15];
-    }
-}
-
 static bool hash(char out[HEX_SIZE], struct rk_signer *signer, struct rk_slice data)
 {
     uint8_t digest[DIGEST_SIZE];
@@ -49,7 +40,7 @@ static bool hash(char out[HEX_SIZE], struct rk_signer *signer, struct rk_slice d
         EVP_DigestUpdate(signer->digest, data.data, data.size) != 1 ||
         EVP_DigestFinal_ex(signer->digest, digest, NULL) != 1)
         return false;
-    print_hex(out, digest);
+    rk_hex_encode(out, digest, DIGEST_SIZE, RK_HEX_LOWER);
     return true;
 }
 
@@ -103,6 +94,6 @@ enum rk_status rk_signer_verify(struct rk_signer *signer, const struct rk_sigv4 
     if (rk_buf_check(text) != RK_OK ||
         !mac(digest, signer, rk_slice_of(key, RK_SIGNING_KEY_SIZE), rk_buf_slice(text)))
         return RK_ENOMEM;
-    print_hex(hex, digest);
+    rk_hex_encode(hex, digest, DIGEST_SIZE, RK_HEX_LOWER);
     return CRYPTO_memcmp(hex, signature->signature.data, HEX_SIZE) == 0 ? RK_OK : RK_EAUTH;
 }

@@ -340,7 +340,7 @@ enum rk_status rk_sqs_attributes_md5(char out[RK_SQS_MD5_SIZE],
                 digest_field(&md5, attribute->bytes);
     }
     if (!is_ok || !MD5_Final(digest, &md5)) return RK_ENOMEM;
-    rk_sqs_hex(out, digest, sizeof(digest));
+    *rk_hex_encode(out, digest, sizeof(digest), RK_HEX_LOWER) = '\0';
     return RK_OK;
 }
 
@@ -357,5 +357,5 @@ void rk_sqs_md5(char out[RK_SQS_MD5_SIZE], struct rk_slice text)
 {
     uint8_t digest[MD5_DIGEST_LENGTH];
     (void)MD5(text.data, text.size, digest);
-    rk_sqs_hex(out, digest, sizeof(digest));
+    *rk_hex_encode(out, digest, sizeof(digest), RK_HEX_LOWER) = '\0';
 }

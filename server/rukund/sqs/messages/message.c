@@ -84,7 +84,7 @@ struct rk_slice rk_sqs_message_id(char out[RK_SQS_MESSAGE_ID_SIZE],
     for (size_t i = 0; i < sizeof(group_sizes); i++) {
         char *at = out + 2 * used + i;
         if (i != 0) at[-1] = '-';
-        rk_sqs_hex(at, bytes + used, group_sizes[i]);
+        *rk_hex_encode(at, bytes + used, group_sizes[i], RK_HEX_LOWER) = '\0';
         used += group_sizes[i];
     }
     return rk_slice_of(out, RK_SQS_MESSAGE_ID_SIZE - 1);
@@ -110,7 +110,7 @@ struct rk_slice rk_sqs_handle_print(char out[RK_SQS_HANDLE_SIZE], struct rk_slic
     rk_put_u32(hash, (uint32_t)rk_hash(queue));
     memcpy(out, delivery_id.data, delivery_id.size);
     out[delivery_id.size] = '-';
-    rk_sqs_hex(out + delivery_id.size + 1, hash, sizeof(hash));
+    *rk_hex_encode(out + delivery_id.size + 1, hash, sizeof(hash), RK_HEX_LOWER) = '\0';
     return rk_slice_of(out, delivery_id.size + HANDLE_SUFFIX_SIZE);
 }
 

@@ -141,7 +141,7 @@ static bool deduplicate(struct rk_message_in *out, struct outgoing *message,
         char *text = rk_arena_alloc(arena, 2 * sizeof(digest) + 1);
         if (text == NULL || SHA256(message->body.data, message->body.size, digest) == NULL)
             return false;
-        rk_sqs_hex(text, digest, sizeof(digest));
+        *rk_hex_encode(text, digest, sizeof(digest), RK_HEX_LOWER) = '\0';
         message->deduplication_id = rk_slice_of_string(text);
     }
     /* Neither ID contains a space, so different pairs give different texts. */

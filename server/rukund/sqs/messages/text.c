@@ -42,16 +42,6 @@ bool rk_sqs_is_token(struct rk_slice text)
     return true;
 }
 
-void rk_sqs_hex(char *out, const uint8_t *bytes, size_t size)
-{
-    static const char digits[] = "0123456789abcdef";
-    for (size_t i = 0; i < size; i++) {
-        *out++ = digits[bytes[i] >> 4];
-        *out++ = digits[bytes[i] & 15];
-    }
-    *out = '\0';
-}
-
 struct rk_slice rk_sqs_member(const json_t *object, const char *name)
 {
     const json_t *value = json_object_get(object, name);

@@ -22,9 +22,6 @@ bool rk_sqs_is_text(struct rk_slice text);
 /* True for a valid MessageGroupId or MessageDeduplicationId. */
 bool rk_sqs_is_token(struct rk_slice text);
 
-/* Writes 2 * size lowercase digits and a NUL. */
-void rk_sqs_hex(char *out, const uint8_t *bytes, size_t size);
-
 /* A string member of a JSON object; data is NULL if there is none. */
 struct rk_slice rk_sqs_member(const json_t *object, const char *name);
 

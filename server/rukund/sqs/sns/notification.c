@@ -143,7 +143,7 @@ static bool parse_ordering(struct rk_sns_notification *out,
     char *hex = rk_arena_alloc(&exchange->arena, 2 * sizeof(digest) + 1);
     if (hex == NULL || SHA256(text.data, text.size, digest) == NULL)
         return rk_sns_no_memory(exchange);
-    rk_sqs_hex(hex, digest, sizeof(digest));
+    *rk_hex_encode(hex, digest, sizeof(digest), RK_HEX_LOWER) = '\0';
     out->deduplication_id = rk_slice_of_string(hex);
     return true;
 }

@@ -34,13 +34,6 @@ static bool is_word(struct rk_slice text, const char *word)
            strncasecmp((const char *)text.data, word, text.size) == 0;
 }
 
-/* 16 or more if it is not a hexadecimal digit. */
-static unsigned hex_value(uint8_t byte)
-{
-    if (byte >= '0' && byte <= '9') return byte - (unsigned)'0';
-    return (byte | 0x20) >= 'a' ? (byte | 0x20u) - 'a' + 10 : 16;
-}
-
 static bool unescape(struct rk_slice *text, struct rk_arena *arena,
                      struct rk_sqs_failure *failure)
 {
@@ -55,10 +48,9 @@ static bool unescape(struct rk_slice *text, struct rk_arena *arena,
             out[size++] = in[at] == '+' ? ' ' : in[at];
             continue;
         }
-        if (text->size - at < 3 || (hex_value(in[at + 1]) | hex_value(in[at + 2])) >= 16)
+        if (!rk_hex_decode(&out[size++], 1, rk_slice_from(*text, at + 1), RK_HEX_ANY))
             return rk_sqs_reject(failure, RK_SQS_E_MALFORMED_QUERY_STRING,
                                  "A parameter has invalid percent-encoding.");
-        out[size++] = (uint8_t)(hex_value(in[at + 1]) << 4 | hex_value(in[at + 2]));
         at += 2;
     }
     *text = rk_slice_of(out, size);
