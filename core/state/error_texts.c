@@ -5,19 +5,15 @@
 enum { CAPTURES_MAX = 3 };
 
 struct row {
-    enum rk_status status; /* RK_OK: any status and field */
-    const char *field;
-    const char *stored;
-    const char *shown;
+    enum rk_status status;
+    const char *field, *stored, *shown;
 };
 
 static const struct row rows[] = {
-#define RK_ERROR_TEXT(stored, shown) {RK_OK, "", stored, shown},
-#define RK_ERROR_TEXT_WITH_NAME(status, field, stored, shown)                              \
-    {status, field, stored, shown},
+#define RK_ERROR_ROW(name, status, field, stored, shown)                                   \
+    {RK_##status, field, stored, shown},
 #include "state/error_texts.def"
-#undef RK_ERROR_TEXT
-#undef RK_ERROR_TEXT_WITH_NAME
+#undef RK_ERROR_ROW
 };
 
 /* --- values of the request ----------------------------------------------------------- */
@@ -58,7 +54,8 @@ void rk_error_context_init(struct rk_error_context *context,
 
 /* Whether the whole text was printed with the format. A string conversion takes the longest
  * match, so a name that imitates the rest of the format stays a name. */
-static bool matches(const char *format, const char *text, struct rk_slice *captures)
+static bool matches(const char *format, const char *text, bool allows_string,
+                    struct rk_slice *captures)
 {
     for (; *format != '%'; format++, text++) {
         if (*format != *text) return false;
@@ -66,10 +63,11 @@ static bool matches(const char *format, const char *text, struct rk_slice *captu
     }
     const char *conversion = format + strcspn(format, "dus");
     bool is_string = *conversion == 's';
+    if (is_string && !allows_string) return false;
     size_t size = is_string ? strlen(text) : strspn(text, "0123456789");
     for (; size > 0; size--) {
         *captures = rk_slice_of(text, size);
-        if (matches(conversion + 1, text + size, captures + 1)) return true;
+        if (matches(conversion + 1, text + size, allows_string, captures + 1)) return true;
         if (!is_string) break;
     }
     return false;
@@ -77,17 +75,15 @@ static bool matches(const char *format, const char *text, struct rk_slice *captu
 
 static bool has_field(const struct rk_reply *reply, const char *field)
 {
-    return rk_slice_is_equal(reply->field, rk_slice_of_string(field));
+    return rk_slice_is_equal(reply->field, rk_slice_of_string(field != NULL ? field : ""));
 }
 
 static const struct row *find_row(const struct rk_reply *reply, struct rk_slice *captures)
 {
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         const struct row *row = &rows[i];
-        if (row->status != RK_OK &&
-            (row->status != reply->status || !has_field(reply, row->field)))
-            continue;
-        if (matches(row->stored, reply->text, captures)) return row;
+        bool allows_string = row->status == reply->status && has_field(reply, row->field);
+        if (matches(row->stored, reply->text, allows_string, captures)) return row;
     }
     return NULL;
 }
@@ -122,7 +118,7 @@ void rk_error_reword(struct rk_reply *reply, const struct rk_error_context *cont
 {
     struct rk_slice captures[CAPTURES_MAX] = {0};
     const struct row *row = reply->status != RK_OK ? find_row(reply, captures) : NULL;
-    if (row == NULL) return;
+    if (row == NULL || row->shown == NULL) return;
     struct output out = {.size = 0};
     for (const char *at = row->shown; *at != '\0'; at++) {
         if (*at != '$') {

@@ -1,4 +1,4 @@
-/* error_texts.h - rewords the error texts of the state machine for users.
+/* error_texts.h - the errors of the state machine, and their wording for users.
  *
  * Stored texts are replicated state and never change. The node that sends a response to a
  * client rewords it, so peers and idempotency records only ever see stored texts. The table
@@ -7,6 +7,19 @@
 #define RK_STATE_ERROR_TEXTS_H
 
 #include "api/reply.h"
+
+/* Constants instead of an array, so that the compiler checks the values of each format. */
+#define RK_ERROR_ROW(name, status, field, stored, shown)                                   \
+    static const enum rk_status rk_error_status_##name = RK_##status;                      \
+    static const char *const rk_error_field_##name = (field);                              \
+    static const char rk_error_text_##name[] = stored;
+#include "state/error_texts.def"
+#undef RK_ERROR_ROW
+
+/* The status, field and format of a row, as in rk_refuse(reply, RK_ERROR(NO_TOPIC)). */
+#define RK_ERROR(name)           RK_ERROR_IN(name, rk_error_field_##name)
+#define RK_ERROR_IN(name, field) rk_error_status_##name, field, RK_ERROR_TEXT(name)
+#define RK_ERROR_TEXT(name)      rk_error_text_##name
 
 enum { RK_ERROR_VALUE_MAX = 64 };
 

@@ -100,9 +100,7 @@ bool rk_token_name_is_valid(struct rk_slice name)
 
 static enum rk_status refuse_name(struct rk_apply *apply)
 {
-    return rk_refuse(apply->reply, RK_ERANGE, "name",
-                     "name: 1 to %d letters, digits, dots, dashes, underscores",
-                     RK_TOKEN_NAME_MAX);
+    return rk_refuse(apply->reply, RK_ERROR(BAD_NAME), RK_TOKEN_NAME_MAX);
 }
 
 static bool hash_parse(uint8_t out[RK_TOKEN_HASH_SIZE], struct rk_slice text)
@@ -182,19 +180,16 @@ static bool may_create(const struct rk_machine *machine, struct rk_apply *apply)
     if (!rk_token_name_is_valid(request->name))
         (void)refuse_name(apply);
     else if (rk_token_find(machine, request->name) != NULL)
-        (void)rk_refuse(apply->reply, RK_EEXIST, "name", "there is a token %.*s already",
-                        (int)request->name.size, (const char *)request->name.data);
+        (void)rk_refuse(apply->reply, RK_ERROR(TOKEN_EXISTS), (int)request->name.size,
+                        (const char *)request->name.data);
     else if (!rk_token_name_is_valid(role) ||
              (!rk_role_is_builtin(role) && rk_role_find(machine, role) == NULL))
-        (void)rk_refuse(apply->reply, RK_ENOENT, "role", "there is no such role");
+        (void)rk_refuse(apply->reply, RK_ERROR(NO_ROLE));
     else if (machine->tokens->lasting_admins == 0 &&
              (!lasts || !rk_slice_is_equal(role, RK_SLICE_LITERAL("admin"))))
-        (void)rk_refuse(apply->reply, RK_EINVAL, "role",
-                        "the first token has the role admin and does not end: from then on "
-                        "calls need one");
+        (void)rk_refuse(apply->reply, RK_ERROR(FIRST_TOKEN));
     else if (machine->tokens->tokens.count == RK_TOKENS_MAX)
-        (void)rk_refuse(apply->reply, RK_ELIMIT, NULL, "there are %d tokens",
-                        RK_TOKENS_MAX);
+        (void)rk_refuse(apply->reply, RK_ERROR(TOKENS_MAX), RK_TOKENS_MAX);
     else
         return true;
     return false;
@@ -202,8 +197,7 @@ static bool may_create(const struct rk_machine *machine, struct rk_apply *apply)
 
 static enum rk_status refuse_hash(struct rk_apply *apply)
 {
-    return rk_refuse(apply->reply, RK_EINVAL, "hash",
-                     "hash: a SHA-256 in 64 digits 0-9 and a-f");
+    return rk_refuse(apply->reply, RK_ERROR(BAD_HASH));
 }
 
 static enum rk_status apply_create(struct rk_machine *machine, struct rk_apply *apply)
@@ -235,8 +229,7 @@ static enum rk_status apply_create(struct rk_machine *machine, struct rk_apply *
 static struct rk_token *token_named(struct rk_machine *machine, struct rk_apply *apply)
 {
     struct rk_token *token = rk_token_find(machine, apply->request->name);
-    if (token == NULL)
-        (void)rk_refuse(apply->reply, RK_ENOENT, "name", "there is no such token");
+    if (token == NULL) (void)rk_refuse(apply->reply, RK_ERROR(NO_TOKEN));
     return token;
 }
 
@@ -280,10 +273,8 @@ static enum rk_status apply_revoke(struct rk_machine *machine, struct rk_apply *
     struct rk_token *token = token_named(machine, apply);
     if (token == NULL) return RK_OK;
     if (is_lasting_admin(token) && machine->tokens->lasting_admins == 1)
-        return rk_refuse(apply->reply, RK_EINVAL, "name",
-                         "%.*s is the last token that administers and does not end: make "
-                         "another one first, or rotate it",
-                         (int)token->name_size, (const char *)token->name);
+        return rk_refuse(apply->reply, RK_ERROR(LAST_ADMIN), (int)token->name_size,
+                         (const char *)token->name);
     apply->reply->ok = true;
     return token_end(machine, apply, token);
 }
@@ -349,10 +340,9 @@ static enum rk_status apply_set(struct rk_machine *machine, struct rk_apply *app
     struct rk_role *role = rk_role_find(machine, request->name);
     if (!rk_token_name_is_valid(request->name)) return refuse_name(apply);
     if (rk_role_is_builtin(request->name))
-        return rk_refuse(apply->reply, RK_EINVAL, "name",
-                         "the roles admin, observer and app stay as they are");
+        return rk_refuse(apply->reply, RK_ERROR(ROLE_BUILT_IN));
     if (role == NULL && machine->tokens->roles.count == RK_ROLES_MAX)
-        return rk_refuse(apply->reply, RK_ELIMIT, NULL, "there are %d roles", RK_ROLES_MAX);
+        return rk_refuse(apply->reply, RK_ERROR(ROLES_MAX), RK_ROLES_MAX);
     enum rk_status status = RK_OK;
     if (role != NULL) {
         status = rk_object_touch(machine, &role->object);
@@ -374,12 +364,9 @@ static enum rk_status apply_set(struct rk_machine *machine, struct rk_apply *app
 static enum rk_status apply_delete(struct rk_machine *machine, struct rk_apply *apply)
 {
     struct rk_role *role = rk_role_find(machine, apply->request->name);
-    if (role == NULL)
-        return rk_refuse(apply->reply, RK_ENOENT, "name",
-                         "there is no such role, or it always is");
+    if (role == NULL) return rk_refuse(apply->reply, RK_ERROR(NO_OWN_ROLE));
     if (role->token_count != 0)
-        return rk_refuse(apply->reply, RK_EINVAL, "name", "%u tokens have this role",
-                         role->token_count);
+        return rk_refuse(apply->reply, RK_ERROR(ROLE_IN_USE), role->token_count);
     enum rk_status status = rk_object_touch(machine, &role->object);
     if (status != RK_OK) return status;
     rk_names_remove(&machine->tokens->role_names, &role->order);

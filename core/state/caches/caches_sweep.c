@@ -227,7 +227,7 @@ static enum rk_status sweep_cancel(struct rk_machine *machine, struct rk_apply *
 {
     struct sweep *sweep = RK_CONTAINER(object, struct sweep, object);
     struct rk_reply reply = {.op = RK_OP_CACHE_INVALIDATE};
-    (void)rk_refuse(&reply, RK_ECANCELLED, NULL, "it goes on, and nobody waits for it");
+    (void)rk_refuse(&reply, RK_ERROR(SWEEP_DETACHED));
     reply.outcome = RK_OUTCOME_UNKNOWN;
     enum rk_status status = rk_object_touch(machine, object);
     return status == RK_OK ? answer(machine, apply, sweep, &reply) : status;

@@ -25,8 +25,7 @@ static enum rk_status cache_ensure(struct rk_machine *machine, struct rk_slice n
 
 static enum rk_status refuse_cache(struct rk_apply *apply)
 {
-    return rk_refuse(apply->reply, RK_ELIMIT, "cache", "%d caches exist already",
-                     RK_CACHES_MAX);
+    return rk_refuse(apply->reply, RK_ERROR(CACHES_MAX), RK_CACHES_MAX);
 }
 
 /* The entry as the time of this log entry has it: an expired one is none. */
@@ -113,9 +112,7 @@ static bool has_size(struct rk_apply *apply, const struct rk_cache *cache,
     uint64_t share = cache != NULL ? cache->bytes_max : RK_CACHE_BYTES_MAX;
     uint64_t cost = rk_entry_cost(apply->request->key.size, value_size);
     if (cost <= share / RK_CACHE_ITEM_DIVISOR) return true;
-    (void)rk_refuse(apply->reply, RK_ESIZE, "value",
-                    "the entry takes %llu bytes, at most %llu may be one of this cache",
-                    (unsigned long long)cost,
+    (void)rk_refuse(apply->reply, RK_ERROR(ENTRY_SIZE), (unsigned long long)cost,
                     (unsigned long long)(share / RK_CACHE_ITEM_DIVISOR));
     return false;
 }
@@ -131,9 +128,9 @@ static bool has_space(struct rk_apply *apply, const struct rk_cache *cache,
     if (cost <= freed) return true; /* also above a limit that was lowered */
     if (!has_size(apply, cache, value_size)) return false;
     if (rk_cache_bytes(cache) - freed + cost <= cache->bytes_max) return true;
-    (void)rk_refuse(
-        apply->reply, RK_EFULL, "cache", "the cache is full: %llu of %llu bytes are used",
-        (unsigned long long)rk_cache_bytes(cache), (unsigned long long)cache->bytes_max);
+    (void)rk_refuse(apply->reply, RK_ERROR(CACHE_FULL),
+                    (unsigned long long)rk_cache_bytes(cache),
+                    (unsigned long long)cache->bytes_max);
     return false;
 }
 
@@ -155,7 +152,7 @@ static bool has_token(const struct rk_machine *machine, struct rk_apply *apply)
     if (!RK_HAS(request, FILL_TOKEN)) return true;
     struct rk_fill_token token;
     if (rk_fill_token_parse(&token, request->fill_token) != RK_OK) {
-        (void)rk_refuse(apply->reply, RK_ERANGE, "fill_token", "this is no fill token");
+        (void)rk_refuse(apply->reply, RK_ERROR(BAD_FILL_TOKEN));
         return false;
     }
     struct rk_slice name = rk_cache_name_of(request);
@@ -163,8 +160,7 @@ static bool has_token(const struct rk_machine *machine, struct rk_apply *apply)
                    token.history != machine->history ||
                    !rk_machine_may_fill(machine, name, request->key, token.index);
     if (!is_void) return true;
-    (void)rk_refuse(apply->reply, RK_EVOID, "fill_token",
-                    "the key was changed or deleted since the token was given");
+    (void)rk_refuse(apply->reply, RK_ERROR(FILL_VOID));
     return false;
 }
 
@@ -176,8 +172,7 @@ static bool has_version(struct rk_apply *apply, const struct rk_entry *live)
         RK_MUTANT(version_unchecked))
         return true;
     apply->reply->version = version;
-    (void)rk_refuse(apply->reply, RK_EVERSION, "if_version",
-                    "the version is %llu, not %llu", (unsigned long long)version,
+    (void)rk_refuse(apply->reply, RK_ERROR(VERSION_DIFFERS), (unsigned long long)version,
                     (unsigned long long)request->if_version);
     return false;
 }
@@ -189,8 +184,7 @@ static bool may_put(const struct rk_machine *machine, struct rk_apply *apply,
     const struct rk_entry *live = live_find(cache, request->key, apply->now);
     if (request->if_absent && live != NULL) {
         apply->reply->version = live->version;
-        (void)rk_refuse(apply->reply, RK_EEXIST, "if_absent",
-                        "the key has an entry of version %llu",
+        (void)rk_refuse(apply->reply, RK_ERROR(KEY_EXISTS),
                         (unsigned long long)live->version);
         return false;
     }
@@ -262,10 +256,9 @@ enum rk_status rk_cache_add(struct rk_machine *machine, struct rk_apply *apply)
     const struct rk_entry *live = live_find(cache, request->key, apply->now);
     int64_t number = request->initial;
     if (live != NULL && !number_of(live, apply->arena, &number))
-        return rk_refuse(apply->reply, RK_ECONVERT, "key", "the entry is no whole number");
+        return rk_refuse(apply->reply, RK_ERROR(NOT_INTEGER));
     if (__builtin_add_overflow(number, request->delta, &number))
-        return rk_refuse(apply->reply, RK_ERANGE, "delta",
-                         "the sum is beyond 64 bits with sign");
+        return rk_refuse(apply->reply, RK_ERROR(OVERFLOW));
     char text[24];
     int size = snprintf(text, sizeof(text), "%lld", (long long)number);
     if (!has_space(apply, cache, (size_t)size)) return RK_OK;
@@ -432,7 +425,7 @@ enum rk_status rk_cache_configure(struct rk_machine *machine, struct rk_apply *a
     if (RK_HAS(request, POLICY) &&
         (!rk_cache_policy_parse(&policy, request->policy) ||
          (policy == RK_CACHE_NO_EVICTION && machine->version < 7)))
-        return rk_refuse(apply->reply, RK_ERANGE, "policy", "policy is s3fifo or lru");
+        return rk_refuse(apply->reply, RK_ERROR(BAD_POLICY));
     struct rk_cache *cache;
     enum rk_status status = cache_ensure(machine, rk_cache_name_of(request), &cache);
     if (status != RK_OK) return status;

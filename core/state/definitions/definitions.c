@@ -136,9 +136,7 @@ static enum rk_status delete_row(struct rk_machine *machine, struct rk_apply *ap
 
 static enum rk_status reject_invalid(struct rk_apply *apply)
 {
-    return rk_refuse(apply->reply, RK_ERANGE, NULL,
-                     "a definition needs a kind, a topic and a value of at most %d bytes",
-                     RK_DEFINITION_VALUE_MAX);
+    return rk_refuse(apply->reply, RK_ERROR(BAD_DEFINITION), RK_DEFINITION_VALUE_MAX);
 }
 
 static bool has_other_version(const struct rk_request *request, const struct row *row)
@@ -150,8 +148,7 @@ static bool has_other_version(const struct rk_request *request, const struct row
 static enum rk_status reject_version(struct rk_apply *apply, const struct row *row)
 {
     apply->reply->version = row == NULL ? 0 : row->definition.version;
-    return rk_refuse(apply->reply, RK_EVERSION, "if_version",
-                     "the definition was changed by another request; retry");
+    return rk_refuse(apply->reply, RK_ERROR(DEFINITION_CHANGED));
 }
 
 static enum rk_status store(struct rk_machine *machine, struct rk_apply *apply,
@@ -189,15 +186,10 @@ static enum rk_status apply_put(struct rk_machine *machine, struct rk_apply *app
                      find(machine, RK_DEFINITION_SQS_QUEUE, request->topic) == NULL;
     if (is_orphan || has_other_version(request, row)) return reject_version(apply, row);
     if (row == NULL && table->counts[request->number] >= RK_DEFINITIONS_MAX)
-        return rk_refuse(apply->reply, RK_ELIMIT, NULL,
-                         "the limit of %d SQS queues or SNS topics is reached; "
-                         "delete unused ones",
-                         RK_DEFINITIONS_MAX);
+        return rk_refuse(apply->reply, RK_ERROR(DEFINITIONS_MAX), RK_DEFINITIONS_MAX);
     uint64_t others = table->bytes - (row == NULL ? 0 : row->object.bytes);
     if (others + cost_of(request->topic, value) > RK_DEFINITIONS_BYTES_MAX)
-        return rk_refuse(apply->reply, RK_ELIMIT, NULL,
-                         "the definitions of all SQS queues and SNS topics would exceed %d "
-                         "bytes; delete unused ones",
+        return rk_refuse(apply->reply, RK_ERROR(DEFINITIONS_SIZE),
                          RK_DEFINITIONS_BYTES_MAX);
     return store(machine, apply, row);
 }

@@ -87,17 +87,14 @@ static enum rk_status check_unknown(struct rk_machine *machine, struct rk_apply 
     if (machine->version < 2) {
         if (machine->fences->by_name.count < RK_FENCES_MAX) return RK_OK;
         *is_passed = false;
-        return rk_refuse(apply->reply, RK_ELIMIT, "fence",
-                         "%d fences are remembered already", RK_FENCES_MAX);
+        return rk_refuse(apply->reply, RK_ERROR(FENCES_MAX), RK_FENCES_MAX);
     }
     if (fence >= floor || apply->command->is_held || RK_MUTANT(fence_floor_ignored))
         return RK_OK;
     *is_passed = false;
     apply->reply->fence = floor;
-    return rk_refuse(apply->reply, RK_EFENCE, "fence",
-                     "fence %llu is below %llu, the highest that is no longer known by "
-                     "name, and no lock is held under it",
-                     (unsigned long long)fence, (unsigned long long)floor);
+    return rk_refuse(apply->reply, RK_ERROR(BELOW_FLOOR), (unsigned long long)fence,
+                     (unsigned long long)floor);
 }
 
 enum rk_status rk_fence_check(struct rk_machine *machine, struct rk_apply *apply,
@@ -114,7 +111,7 @@ enum rk_status rk_fence_check(struct rk_machine *machine, struct rk_apply *apply
     if (apply->request->fence >= fence->highest) return RK_OK;
     *is_passed = false;
     apply->reply->fence = fence->highest;
-    return rk_refuse(apply->reply, RK_EFENCE, "fence", "fence %llu is below %llu",
+    return rk_refuse(apply->reply, RK_ERROR(STALE_FENCE),
                      (unsigned long long)apply->request->fence,
                      (unsigned long long)fence->highest);
 }

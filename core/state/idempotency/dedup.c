@@ -10,7 +10,7 @@ enum { FULL_AGAIN_MS = 1000 };
 
 static enum rk_status say_cancelled(struct rk_reply *reply)
 {
-    return rk_refuse(reply, RK_ECANCELLED, NULL, "the request was cancelled");
+    return rk_refuse(reply, RK_ERROR(CANCELLED));
 }
 
 /* After its deadline a request is not carried out, and none may have a later one. */
@@ -74,8 +74,7 @@ static enum rk_status meet_client(struct rk_machine *machine, struct rk_apply *a
     if (machine->version >= 2) rk_client_watch(machine, client, apply->now);
     *is_done = true;
     if (command->seq < client->first_unanswered)
-        return rk_refuse(apply->reply, RK_EGONE, NULL,
-                         "the answer to request %llu was given and acknowledged",
+        return rk_refuse(apply->reply, RK_ERROR(ACKNOWLEDGED),
                          (unsigned long long)command->seq);
     struct rk_answer *answer = rk_answer_find(client, command->seq);
     if (RK_MUTANT(dedup_skipped) && answer != NULL && answer->state == RK_ANSWER_GIVEN) {
@@ -138,11 +137,9 @@ static enum rk_status refuse_count(struct rk_machine *machine, struct rk_apply *
 {
     *is_refused = true;
     if (client == NULL && machine->clients.count >= RK_CLIENTS_MAX)
-        return rk_refuse(apply->reply, RK_EBUSY, "client",
-                         "%d clients are remembered already", RK_CLIENTS_MAX);
+        return rk_refuse(apply->reply, RK_ERROR(CLIENTS_MAX), RK_CLIENTS_MAX);
     if (client != NULL && client->answer_count >= RK_CLIENT_REPLIES_MAX)
-        return rk_refuse(apply->reply, RK_EBUSY, what,
-                         "%d answers of this client are kept already",
+        return rk_refuse(apply->reply, RK_ERROR_IN(RESPONSES_MAX, what),
                          RK_CLIENT_REPLIES_MAX);
     *is_refused = false;
     return RK_OK;
@@ -157,15 +154,13 @@ static enum rk_status refuse_growth(struct rk_machine *machine, struct rk_apply 
     if (!*is_refused) return RK_OK;
     if (client != NULL && client->bytes >= RK_CLIENT_BYTES_MAX) {
         apply->reply->retry_after_ms = FULL_AGAIN_MS;
-        return rk_refuse(apply->reply, RK_EBUSY, "first_unanswered",
-                         "client %.*s: %llu bytes of answers are kept, of %d",
-                         (int)client->node.key.size, (const char *)client->node.key.data,
+        return rk_refuse(apply->reply, RK_ERROR(CLIENT_SIZE), (int)client->node.key.size,
+                         (const char *)client->node.key.data,
                          (unsigned long long)client->bytes, RK_CLIENT_BYTES_MAX);
     }
     if (machine->dedup_bytes >= RK_DEDUP_MAX) {
         apply->reply->retry_after_ms = FULL_AGAIN_MS;
-        return rk_refuse(apply->reply, RK_EBUSY, NULL,
-                         "%llu bytes of answers to clients are kept, of %d",
+        return rk_refuse(apply->reply, RK_ERROR(RESPONSES_SIZE),
                          (unsigned long long)machine->dedup_bytes, RK_DEDUP_MAX);
     }
     *is_refused = false;
@@ -226,11 +221,9 @@ enum rk_status rk_dedup_begin(struct rk_machine *machine, struct rk_apply *apply
 
     uint64_t deadline = machine->version >= 2 ? deadline_of(command) : command->deadline_ms;
     if (deadline != 0 && apply->now > deadline)
-        return rk_refuse(apply->reply, RK_ECANCELLED, "deadline_ms",
-                         "the deadline passed before the request was carried out");
+        return rk_refuse(apply->reply, RK_ERROR(DEADLINE));
     if (command->seq < command->first_unanswered)
-        return rk_refuse(apply->reply, RK_EINVAL, "first_unanswered",
-                         "first_unanswered is above the request's own seq");
+        return rk_refuse(apply->reply, RK_ERROR(BAD_FIRST_UNANSWERED));
     status = machine->version >= 2
                  ? refuse_growth(machine, apply, client, is_done)
                  : refuse_count(machine, apply, client, "first_unanswered", is_done);
@@ -356,14 +349,13 @@ enum rk_status rk_dedup_cancel(struct rk_machine *machine, struct rk_apply *appl
     struct rk_slice name = apply->request->target_client;
     uint64_t seq = apply->request->target_seq;
     if (name.size == 0 || name.size > RK_CLIENT_NAME_MAX)
-        return rk_refuse(apply->reply, RK_ERANGE, "client", "1 to %d bytes are allowed",
+        return rk_refuse(apply->reply, RK_ERROR_IN(BAD_LENGTH, "client"),
                          RK_CLIENT_NAME_MAX);
     if (rk_slice_is_equal(name, apply->command->client) && seq == apply->command->seq)
-        return rk_refuse(apply->reply, RK_EINVAL, "seq", "a request cannot cancel itself");
+        return rk_refuse(apply->reply, RK_ERROR(CANCELS_ITSELF));
     struct rk_client *client = rk_client_find(machine, name);
     if (client != NULL && seq < client->first_unanswered)
-        return rk_refuse(apply->reply, RK_EGONE, "seq",
-                         "the answer to request %llu was given and acknowledged",
+        return rk_refuse(apply->reply, RK_ERROR_IN(ACKNOWLEDGED, "seq"),
                          (unsigned long long)seq);
     struct rk_answer *answer = client != NULL ? rk_answer_find(client, seq) : NULL;
     struct compact compact;

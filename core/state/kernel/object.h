@@ -9,6 +9,7 @@
 #include "base/heap.h"
 #include "base/list.h"
 #include "base/map.h"
+#include "state/error_texts.h"
 #include "state/kernel/names.h"
 #include "state/machine.h"
 

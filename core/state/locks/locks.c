@@ -15,7 +15,6 @@ struct acquire {
 };
 
 /* Prints a name for an error text, cut to its first bytes. */
-#define NAME_FORMAT "%.*s"
 #define NAME_ARGS(name)                                                                    \
     (int)((name).size < 64 ? (name).size : 64), (const char *)(name).data
 
@@ -37,13 +36,12 @@ static enum rk_status take_wants(struct rk_machine *machine, struct rk_apply *ap
         struct rk_slice name = items[i].resource;
         *is_refused = true;
         if (name.size == 0 || name.size > RK_NAME_MAX)
-            return rk_refuse(apply->reply, RK_ERANGE, "resource",
-                             "1 to %d bytes are allowed", RK_NAME_MAX);
+            return rk_refuse(apply->reply, RK_ERROR_IN(BAD_LENGTH, "resource"),
+                             RK_NAME_MAX);
         struct rk_lock *lock = rk_lock_take(machine, name);
         if (lock == NULL) return RK_ENOMEM;
         if (lock->seen == apply->index)
-            return rk_refuse(apply->reply, RK_EINVAL, "resources",
-                             NAME_FORMAT " is named twice", NAME_ARGS(name));
+            return rk_refuse(apply->reply, RK_ERROR(LISTED_TWICE), NAME_ARGS(name));
         lock->seen = apply->index;
         acquire->wants[acquire->want_count++] = (struct rk_want){lock, items[i].mode};
     }
@@ -60,18 +58,15 @@ static enum rk_status check_limit(struct rk_machine *machine, struct rk_apply *a
     uint64_t limit = RK_HAS(request, LIMIT) ? request->limit : 0;
     *is_refused = true;
     if (limit != 0 && acquire->want_count > 1)
-        return rk_refuse(apply->reply, RK_EUNSUPPORTED, "limit",
-                         "limit with several resources is not offered");
+        return rk_refuse(apply->reply, RK_ERROR(LIMIT_MULTIPLE));
     if (limit != 0 && acquire->wants[0].mode != RK_MODE_EXCLUSIVE)
-        return rk_refuse(apply->reply, RK_EINVAL, "mode",
-                         "a lock with a limit has no shared mode");
+        return rk_refuse(apply->reply, RK_ERROR(LIMIT_SHARED));
     for (uint32_t i = 0; i < acquire->want_count; i++) {
         struct rk_lock *lock = acquire->wants[i].lock;
         if (lock->limit == limit) continue;
         bool is_used = lock->hold_count != 0 || lock->place_count != 0;
         if (is_used && (limit == 0 || lock->limit == 0))
-            return rk_refuse(apply->reply, RK_EINVAL, "limit",
-                             "the lock is in use with limit %llu, 0 meaning none",
+            return rk_refuse(apply->reply, RK_ERROR(LIMIT_DIFFERS),
                              (unsigned long long)lock->limit);
         enum rk_status status = rk_object_touch(machine, &lock->object);
         if (status != RK_OK) return status;
@@ -107,20 +102,15 @@ static enum rk_status prepare(struct rk_machine *machine, struct rk_apply *apply
     struct rk_session *session = NULL;
     *is_refused = true;
     if (request->owner.size == 0 || request->owner.size > RK_NAME_MAX)
-        return rk_refuse(apply->reply, RK_ERANGE, "owner", "1 to %d bytes are allowed",
-                         RK_NAME_MAX);
+        return rk_refuse(apply->reply, RK_ERROR_IN(BAD_LENGTH, "owner"), RK_NAME_MAX);
     if (request->session.size != 0) {
         session = rk_session_find(machine, request->session);
-        if (session == NULL)
-            return rk_refuse(apply->reply, RK_ESESSION, "session",
-                             "the session was closed or has expired");
+        if (session == NULL) return rk_refuse(apply->reply, RK_ERROR(NO_SESSION));
         if (RK_HAS(request, LEASE_MS))
-            return rk_refuse(apply->reply, RK_EINVAL, "lease_ms",
-                             "a lock tied to a session has no lease of its own");
+            return rk_refuse(apply->reply, RK_ERROR(SESSION_LEASE));
     }
     if (request->wait_ms != 0 && apply->command->client.size == 0)
-        return rk_refuse(apply->reply, RK_EINVAL, "wait_ms",
-                         "a request without client and seq cannot wait");
+        return rk_refuse(apply->reply, RK_ERROR(WAIT_WITHOUT_SEQ));
     enum rk_status status = take_wants(machine, apply, acquire, is_refused);
     if (status != RK_OK || *is_refused) return status;
     status = check_limit(machine, apply, acquire, is_refused);
@@ -147,28 +137,25 @@ static enum rk_status refuse_held(struct rk_apply *apply, const struct acquire *
     enum rk_status status = rk_locks_show_holders(apply, locks, acquire->want_count,
                                                   acquire->owner, apply->reply);
     if (status != RK_OK) return status;
-    bool is_closed = apply->reply->holder_count == 0;
-    return rk_refuse(apply->reply, RK_EHELD, NULL,
-                     is_closed ? "closed after a hold" : "held by another owner");
+    if (apply->reply->holder_count == 0)
+        return rk_refuse(apply->reply, RK_ERROR(LOCK_DELAY));
+    return rk_refuse(apply->reply, RK_ERROR(HELD));
 }
 
 /* Not by anyone's hold: the leader does not know of all that its store has lost. */
 static enum rk_status refuse_holding(struct rk_apply *apply)
 {
     apply->is_forgotten = true;
-    return rk_refuse(apply->reply, RK_EUNAVAILABLE, NULL,
-                     "grants are held back: the store may have lost some");
+    return rk_refuse(apply->reply, RK_ERROR(GRANTS_PAUSED));
 }
 
 static enum rk_status refuse_crowd(const struct rk_machine *machine, struct rk_apply *apply,
                                    const struct rk_lock *lock)
 {
     if (machine->version < 2)
-        return rk_refuse(apply->reply, RK_EBUSY, "resource", "%d requests wait already",
-                         RK_LOCK_WAITERS_MAX);
+        return rk_refuse(apply->reply, RK_ERROR(WAITERS_MAX_V1), RK_LOCK_WAITERS_MAX);
     apply->reply->retry_after_ms = CROWD_AGAIN_MS;
-    return rk_refuse(apply->reply, RK_EBUSY, "resource",
-                     "%d requests wait for " NAME_FORMAT " already", RK_LOCK_WAITERS_MAX,
+    return rk_refuse(apply->reply, RK_ERROR(WAITERS_MAX), RK_LOCK_WAITERS_MAX,
                      NAME_ARGS(rk_lock_name(lock)));
 }
 
@@ -214,8 +201,7 @@ static enum rk_status refuse_second_upgrade(struct rk_apply *apply,
     reply->edges[0] = (struct rk_wait_edge){ours, apply->request->resource, theirs};
     if (apply->request->resource.size == 0) reply->edges[0].resource = name;
     reply->edges[1] = (struct rk_wait_edge){theirs, reply->edges[0].resource, ours};
-    return rk_refuse(reply, RK_EDEADLOCK, "mode",
-                     "another shared holder waits already to hold it alone");
+    return rk_refuse(reply, RK_ERROR(UPGRADE_DEADLOCK));
 }
 
 static enum rk_status upgrade(struct rk_machine *machine, struct rk_apply *apply,
@@ -251,16 +237,13 @@ static enum rk_status acquire_again(struct rk_machine *machine, struct rk_apply 
         if (hold->mode > acquire->wants[i].mode) is_enough = false;
         own = hold;
     }
-    if (!is_one)
-        return rk_refuse(apply->reply, RK_EEXIST, "resources",
-                         "the owner holds some of them under another fence");
+    if (!is_one) return rk_refuse(apply->reply, RK_ERROR(OTHER_FENCE));
     if (machine->is_holding && own->grant->fence <= machine->doubted)
         return refuse_holding(apply);
     if (is_enough)
         return rk_grant_repeat(machine, apply, own->grant, &acquire->terms, apply->reply);
     if (own->grant->hold_count > 1)
-        return rk_refuse(apply->reply, RK_EUNSUPPORTED, "mode",
-                         "a shared hold over several locks cannot become exclusive");
+        return rk_refuse(apply->reply, RK_ERROR(UPGRADE_MULTIPLE));
     return upgrade(machine, apply, acquire, own);
 }
 
@@ -308,8 +291,7 @@ static enum rk_status apply_acquire(struct rk_machine *machine, struct rk_apply 
     status = count_held(machine, apply, &acquire, &held_count);
     if (status != RK_OK) return status;
     if (!is_under_fence(machine, apply, &acquire))
-        status = rk_refuse(apply->reply, RK_ENOTOWNER, "fence",
-                           "not held by this owner under this fence");
+        status = rk_refuse(apply->reply, RK_ERROR(NOT_HELD_FENCE));
     else if (held_count != 0)
         status = acquire_again(machine, apply, &acquire, held_count);
     else if (!machine->is_holding && rk_wants_are_free(acquire.wants, acquire.want_count))
@@ -345,16 +327,15 @@ static struct rk_hold *named_hold(struct rk_machine *machine, struct rk_apply *a
              !rk_slice_is_equal(rk_session_id(session), request->session)))
             continue;
         if (found != NULL) {
-            (void)rk_refuse(apply->reply, RK_EINVAL, "fence",
-                            "owners of this name hold it in several sessions");
+            (void)rk_refuse(apply->reply, RK_ERROR(SEVERAL_SESSIONS));
             return NULL;
         }
         found = hold;
     }
-    if (found == NULL)
-        (void)rk_refuse(apply->reply, RK_ENOTOWNER, "owner",
-                        request->fence != 0 ? "not held by this owner under this fence"
-                                            : "not held by this owner");
+    if (found == NULL && request->fence != 0)
+        (void)rk_refuse(apply->reply, RK_ERROR_IN(NOT_HELD_FENCE, "owner"));
+    else if (found == NULL)
+        (void)rk_refuse(apply->reply, RK_ERROR(NOT_HELD));
     return found;
 }
 
@@ -366,8 +347,7 @@ static enum rk_status apply_renew(struct rk_machine *machine, struct rk_apply *a
     const struct rk_request *request = apply->request;
     if (RK_HAS(request, LEASE_MS)) {
         if (grant->owner->session != NULL)
-            return rk_refuse(apply->reply, RK_EINVAL, "lease_ms",
-                             "a lock tied to a session has no lease of its own");
+            return rk_refuse(apply->reply, RK_ERROR(SESSION_LEASE));
         enum rk_status status = rk_object_touch(machine, &grant->object);
         if (status != RK_OK) return status;
         if (grant->terms.lease_ms != request->lease_ms) rk_grant_note(machine, grant);
@@ -385,9 +365,7 @@ static enum rk_status apply_release(struct rk_machine *machine, struct rk_apply 
     struct rk_wait *heir = NULL;
     if (machine->version >= 3 && apply->request->to.size != 0) {
         heir = rk_wait_of(hold->lock, apply->request->to);
-        if (heir == NULL)
-            return rk_refuse(apply->reply, RK_ENOENT, "to",
-                             "no owner of this name waits for the lock");
+        if (heir == NULL) return rk_refuse(apply->reply, RK_ERROR(NOT_WAITING));
     }
     apply->reply->released = true;
     apply->reply->count = hold->grant->count - 1;
@@ -402,8 +380,7 @@ static enum rk_status apply_return(struct rk_machine *machine, struct rk_apply *
 {
     struct rk_hold *hold = named_hold(machine, apply);
     if (hold == NULL) return RK_OK;
-    if (hold->grant->told != 1)
-        return rk_refuse(apply->reply, RK_ENOTOWNER, "owner", "its owner knows of it");
+    if (hold->grant->told != 1) return rk_refuse(apply->reply, RK_ERROR(GRANT_RECEIVED));
     enum rk_status status = rk_grant_release(machine, apply, hold->grant);
     return status == RK_OK ? rk_locks_settle(machine, apply) : status;
 }

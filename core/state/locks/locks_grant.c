@@ -342,8 +342,7 @@ static enum rk_status grant_wait(struct rk_machine *machine, struct rk_apply *ap
     if (own != NULL)
         status = rk_grant_upgrade(machine, apply, own, &wait->terms, &reply);
     else if (wait->is_fenced)
-        status = rk_refuse(&reply, RK_ENOTOWNER, "fence",
-                           "the shared hold was lost during the wait");
+        status = rk_refuse(&reply, RK_ERROR(SHARED_LOST));
     else
         status = rk_grant_give(machine, apply, owner, wants, wait->place_count,
                                &wait->terms, &reply);
@@ -452,8 +451,7 @@ enum rk_status rk_locks_end_session(struct rk_machine *machine, struct rk_apply 
             RK_CONTAINER(session->waits.next, struct rk_wait, session_link);
         struct rk_reply reply;
         begin_reply(&reply, wait);
-        enum rk_status status =
-            rk_refuse(&reply, RK_ESESSION, "session", "the session ended while waiting");
+        enum rk_status status = rk_refuse(&reply, RK_ERROR(SESSION_ENDED));
         if (status == RK_OK) status = rk_wait_finish(machine, apply, wait, &reply);
         if (status != RK_OK) return status;
     }

@@ -271,7 +271,6 @@ static void print_cycle(struct rk_reply *reply, uint32_t edge_count,
 {
     struct rk_buf text;
     rk_buf_init(&text);
-    rk_buf_append_string(&text, "waiting closes the cycle ");
     for (uint32_t i = 0; i < edge_count && text.size < sizeof(reply->text); i++) {
         rk_buf_append_slice(&text, edges[i].owner);
         rk_buf_append_string(&text, " -> ");
@@ -281,7 +280,7 @@ static void print_cycle(struct rk_reply *reply, uint32_t edge_count,
     rk_buf_append_slice(&text, edges[0].owner);
     int size =
         text.size < sizeof(reply->text) ? (int)text.size : (int)sizeof(reply->text) - 1;
-    (void)rk_refuse(reply, RK_EDEADLOCK, NULL, "%.*s", size, (const char *)text.data);
+    (void)rk_refuse(reply, RK_ERROR(DEADLOCK), size, (const char *)text.data);
     rk_buf_fini(&text);
 }
 

@@ -270,8 +270,8 @@ static enum rk_status wait_due(struct rk_machine *machine, struct rk_apply *appl
     enum rk_status status =
         rk_locks_show_holders(apply, locks, wait->place_count, wait->owner, &reply);
     if (status == RK_OK)
-        status = rk_refuse(&reply, RK_ETIMEOUT, "wait_ms", "not granted within %llu ms",
-                           (unsigned long long)wait->wait_ms);
+        status =
+            rk_refuse(&reply, RK_ERROR(WAIT_TIMEOUT), (unsigned long long)wait->wait_ms);
     machine->locks->totals.timeouts += rk_machine_is_counting(machine);
     if (status == RK_OK) status = rk_wait_finish(machine, apply, wait, &reply);
     return status == RK_OK ? rk_locks_settle(machine, apply) : status;
@@ -285,8 +285,7 @@ static enum rk_status wait_cancel(struct rk_machine *machine, struct rk_apply *a
     memset(&reply, 0, sizeof(reply));
     reply.op = RK_OP_LOCK_ACQUIRE;
     reply.is_bulk = wait->is_bulk;
-    enum rk_status status =
-        rk_refuse(&reply, RK_ECANCELLED, NULL, "the wait was cancelled");
+    enum rk_status status = rk_refuse(&reply, RK_ERROR(WAIT_CANCELLED));
     if (status == RK_OK) status = rk_wait_finish(machine, apply, wait, &reply);
     return status == RK_OK ? rk_locks_settle(machine, apply) : status;
 }

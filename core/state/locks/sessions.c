@@ -129,9 +129,7 @@ enum rk_status rk_session_end(struct rk_machine *machine, struct rk_apply *apply
 static enum rk_status apply_close(struct rk_machine *machine, struct rk_apply *apply)
 {
     struct rk_session *session = rk_session_find(machine, apply->request->session);
-    if (session == NULL)
-        return rk_refuse(apply->reply, RK_ESESSION, "session",
-                         "the session was closed or has expired");
+    if (session == NULL) return rk_refuse(apply->reply, RK_ERROR(NO_SESSION));
     apply->reply->closed = true;
     return rk_session_end(machine, apply, session, false);
 }

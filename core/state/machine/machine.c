@@ -239,8 +239,7 @@ static enum rk_status carry_out(struct rk_machine *machine, struct entry *entry)
     const struct rk_command *command = &entry->command;
     enum rk_status status;
     if (command->client.size != 0 && !apply->is_resumed) {
-        if (command->seq == 0)
-            return rk_refuse(apply->reply, RK_EINVAL, "seq", "requests are counted from 1");
+        if (command->seq == 0) return rk_refuse(apply->reply, RK_ERROR(BAD_SEQ));
         bool is_done = false;
         status = rk_dedup_begin(machine, apply, &entry->client, &is_done);
         if (status != RK_OK || is_done) return status;

@@ -20,7 +20,7 @@ static enum rk_status end_waits(struct rk_machine *machine, struct rk_apply *app
         memset(&reply, 0, sizeof(reply));
         reply.op = RK_OP_LOCK_ACQUIRE;
         reply.is_bulk = wait->is_bulk;
-        status = rk_refuse(&reply, RK_ECANCELLED, NULL, "the history ended");
+        status = rk_refuse(&reply, RK_ERROR(RESTORED));
         if (status == RK_OK) status = rk_wait_finish(machine, apply, wait, &reply);
     }
     return status;

@@ -144,11 +144,10 @@ static enum rk_status apply_members(struct rk_machine *machine, struct rk_apply 
     if (value.size > 0 && value.data[0] == 1) return table_set(machine, apply, value);
     enum rk_status status = rk_member_table_decode(&next, value);
     if (status == RK_EUNSUPPORTED) return status; /* of a newer program */
-    if (status != RK_OK)
-        return rk_refuse(apply->reply, RK_EINVAL, "value", "no member table");
+    if (status != RK_OK) return rk_refuse(apply->reply, RK_ERROR(BAD_MEMBERS));
     if (rk_member_table_decode(&now, rk_buf_slice(&machine->members)) == RK_OK &&
         next.version != now.version + 1)
-        return rk_refuse(apply->reply, RK_EVERSION, NULL, "the member table has changed");
+        return rk_refuse(apply->reply, RK_ERROR(MEMBERS_CHANGED));
     return table_set(machine, apply, value);
 }
 
@@ -156,7 +155,7 @@ static enum rk_status table_open(struct rk_machine *machine, struct rk_apply *ap
                                  struct rk_member_table *out)
 {
     if (rk_member_table_decode(out, rk_buf_slice(&machine->members)) == RK_OK) return RK_OK;
-    (void)rk_refuse(apply->reply, RK_EUNAVAILABLE, NULL, "the cluster has no members yet");
+    (void)rk_refuse(apply->reply, RK_ERROR(NO_MEMBERS));
     return RK_EUNAVAILABLE;
 }
 
@@ -198,19 +197,16 @@ static bool is_address(struct rk_slice text)
 /* The addresses of the request are fit, where given. The answer says if not. */
 static bool addresses_check(struct rk_apply *apply)
 {
-    const struct {
-        const char *field;
-        struct rk_slice text;
-    } all[] = {{"peer", apply->request->peer},
-               {"http", apply->request->http},
-               {"rpc", apply->request->rpc}};
-    for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
-        if (all[i].text.size == 0 || is_address(all[i].text)) continue;
-        (void)rk_refuse(apply->reply, RK_ERANGE, all[i].field, "%s: host:port is needed",
-                        all[i].field);
-        return false;
-    }
-    return true;
+    const struct rk_request *request = apply->request;
+    if (request->peer.size != 0 && !is_address(request->peer))
+        (void)rk_refuse(apply->reply, RK_ERROR(BAD_PEER));
+    else if (request->http.size != 0 && !is_address(request->http))
+        (void)rk_refuse(apply->reply, RK_ERROR(BAD_HTTP));
+    else if (request->rpc.size != 0 && !is_address(request->rpc))
+        (void)rk_refuse(apply->reply, RK_ERROR(BAD_RPC));
+    else
+        return true;
+    return false;
 }
 
 static struct rk_member_row *row_named(struct rk_apply *apply,
@@ -220,7 +216,7 @@ static struct rk_member_row *row_named(struct rk_apply *apply,
     struct rk_member_row *row = rk_member_table_find(table, name);
     if (row == NULL)
         (void)rk_refuse(
-            apply->reply, RK_ENOENT, "name", "node %.*s is not a member",
+            apply->reply, RK_ERROR(NOT_MEMBER),
             (int)(name.size < RK_MEMBERS_NAME_MAX ? name.size : RK_MEMBERS_NAME_MAX),
             (const char *)name.data);
     return row;
@@ -241,15 +237,12 @@ static enum rk_status apply_add(struct rk_machine *machine, struct rk_apply *app
     if (table_open(machine, apply, &table) != RK_OK || !addresses_check(apply))
         return RK_OK;
     if (!is_name(request->name))
-        return rk_refuse(apply->reply, RK_ERANGE, "name",
-                         "name: 1 to %d letters, digits, dots, dashes, underscores",
-                         RK_MEMBERS_NAME_MAX);
+        return rk_refuse(apply->reply, RK_ERROR(BAD_NAME), RK_MEMBERS_NAME_MAX);
     if (rk_member_table_find(&table, request->name) != NULL)
-        return rk_refuse(apply->reply, RK_EEXIST, "name", "node %.*s is a member already",
-                         (int)request->name.size, (const char *)request->name.data);
+        return rk_refuse(apply->reply, RK_ERROR(MEMBER_EXISTS), (int)request->name.size,
+                         (const char *)request->name.data);
     if (table.count == RK_MEMBERS_ROWS_MAX || wished_count(&table) == RK_MEMBERS_NODES_MAX)
-        return rk_refuse(apply->reply, RK_ELIMIT, NULL, "a cluster has at most %d nodes",
-                         RK_MEMBERS_NODES_MAX);
+        return rk_refuse(apply->reply, RK_ERROR(NODES_MAX), RK_MEMBERS_NODES_MAX);
     if (RK_MUTANT(number_reused))
         table.next_number = table.rows[table.count - 1].number + 1;
     table.rows[table.count++] = (struct rk_member_row){
@@ -286,8 +279,7 @@ static enum rk_status apply_remove(struct rk_machine *machine, struct rk_apply *
         others += &table.rows[i] != row && table.rows[i].wish == RK_MEMBER_VOTER &&
                   table.rows[i].disk != 0;
     if (row->wish == RK_MEMBER_VOTER && others == 0)
-        return rk_refuse(apply->reply, RK_EINVAL, "name",
-                         "the last voter can not be removed");
+        return rk_refuse(apply->reply, RK_ERROR(LAST_VOTER));
     row->wish = RK_MEMBER_LEAVING;
     return table_close(machine, apply, &table);
 }
@@ -340,12 +332,9 @@ static enum rk_status apply_replace(struct rk_machine *machine, struct rk_apply 
     struct rk_member_row *row = old;
     if (old->disk != 0) {
         if (table.count == RK_MEMBERS_ROWS_MAX)
-            return rk_refuse(apply->reply, RK_ELIMIT, NULL,
-                             "too many nodes leave at the same time");
+            return rk_refuse(apply->reply, RK_ERROR(REMOVALS_MAX));
         if (checks_majority(machine) && !keeps_majority(&table, old))
-            return rk_refuse(apply->reply, RK_EINVAL, "name",
-                             "the other voters are no majority without this node; finish "
-                             "other replacements or add a node first");
+            return rk_refuse(apply->reply, RK_ERROR(NO_MAJORITY));
         row = &table.rows[table.count++];
         *row = *old;
         row->number = table.next_number++;

@@ -25,8 +25,7 @@ void rk_machine_diverge(struct rk_machine *machine, uint64_t until)
 
 enum rk_status rk_refuse_lost(struct rk_reply *reply)
 {
-    return rk_refuse(reply, RK_PAGE_LOST, NULL,
-                     "a message is lost in a corrupt segment file");
+    return rk_refuse(reply, RK_ERROR(MESSAGE_LOST));
 }
 
 /* --- requests */

@@ -468,14 +468,13 @@ enum rk_status rk_queue_job(struct rk_machine *machine, const struct rk_request 
     (void)now;
     struct rk_delivery_id id;
     if (rk_delivery_id_parse(&id, request->id) != RK_OK)
-        return rk_refuse(reply, RK_ERANGE, "id", "this is no message or delivery id");
+        return rk_refuse(reply, RK_ERROR(BAD_ID));
     const struct rk_job *job = job_find(machine, id.message);
     if (job != NULL && rk_job_is_dropped(job)) job = NULL;
     const struct rk_ref ref = rk_message_find(machine, &id);
     bool has_message = rk_ref_exists(ref) && !rk_ref_is_purged(ref);
     if (id.history != machine->history || (job == NULL && !has_message))
-        return rk_refuse(reply, RK_ENOENT, "id",
-                         "there is no such job, or it is not kept any more");
+        return rk_refuse(reply, RK_ERROR(NO_JOB));
     struct rk_job_out *out = rk_arena_calloc(arena, 1, sizeof(*out));
     if (out == NULL) return RK_ENOMEM;
     enum rk_status status = has_message ? message_fill(machine, ref, arena, out) : RK_OK;
@@ -486,7 +485,7 @@ enum rk_status rk_queue_job(struct rk_machine *machine, const struct rk_request 
     /* Whoever may ask about some topics only has to name one, and hears of no other. */
     if (status == RK_OK && request->topic.size != 0 &&
         !rk_slice_is_equal(rk_topic_base(out->topic), rk_topic_base(request->topic)))
-        return rk_refuse(reply, RK_ENOENT, "id", "there is no such job of that topic");
+        return rk_refuse(reply, RK_ERROR(JOB_TOPIC));
     show_calendar_times(machine, out, reply);
     reply->job = out;
     return status;

@@ -24,8 +24,7 @@ enum rk_status rk_queue_configure(struct rk_machine *machine, struct rk_apply *a
     RK_TOPIC_SETTINGS(TAKE)
     if (topic->is_dead) next.deliveries_max = 0;
     if (next.retry_max_ms < next.retry_ms)
-        return rk_refuse(apply->reply, RK_ERANGE, "retry_max_ms",
-                         "retry_max_ms %llu is below retry_ms %llu",
+        return rk_refuse(apply->reply, RK_ERROR(BAD_RETRY),
                          (unsigned long long)next.retry_max_ms,
                          (unsigned long long)next.retry_ms);
     rk_topic_watch(machine, topic);

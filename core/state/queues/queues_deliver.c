@@ -54,10 +54,10 @@ static enum rk_status delivery_check(const struct rk_message *message, uint32_t 
 static const char *reason_of(enum rk_status status)
 {
     switch (status) {
-    case RK_ERANGE: return "this is no delivery id";
-    case RK_ESTALE: return "a later delivery exists, or this one was given back";
-    case RK_EGONE: return "the message is gone";
-    default: return "refused";
+    case RK_ERANGE: return RK_ERROR_TEXT(BAD_DELIVERY_ID);
+    case RK_ESTALE: return RK_ERROR_TEXT(STALE_DELIVERY);
+    case RK_EGONE: return RK_ERROR_TEXT(MESSAGE_GONE);
+    default: return RK_ERROR_TEXT(REJECTED);
     }
 }
 
@@ -430,9 +430,8 @@ enum rk_status rk_queue_delete(struct rk_machine *machine, struct rk_apply *appl
     apply->reply->is_bulk = request->is_bulk;
     if (!request->is_bulk && count == 1 && results[0].status != RK_OK)
         return rk_refuse(apply->reply, results[0].status, "id", "%s",
-                         results[0].status == RK_EGONE
-                             ? "the message is gone"
-                             : "this is no message or delivery id");
+                         results[0].status == RK_EGONE ? RK_ERROR_TEXT(MESSAGE_GONE)
+                                                       : RK_ERROR_TEXT(BAD_ID));
     apply->reply->results = results;
     apply->reply->result_count = count;
     return RK_OK;

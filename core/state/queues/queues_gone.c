@@ -12,8 +12,7 @@ bool rk_topics_are_full(const struct rk_machine *machine, struct rk_apply *apply
 {
     if (machine->version >= 2 || machine->queues->topics.count < RK_TOPICS_MAX)
         return false;
-    return rk_refuse(apply->reply, RK_ELIMIT, field, "%d topics exist already",
-                     RK_TOPICS_MAX) == RK_OK;
+    return rk_refuse(apply->reply, RK_ERROR_IN(TOPICS_MAX, field), RK_TOPICS_MAX) == RK_OK;
 }
 
 /* Rises with all that happens to it; never 0. */

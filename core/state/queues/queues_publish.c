@@ -155,16 +155,14 @@ static bool has_room(const struct rk_machine *machine, const struct target *targ
     if (added.count == 0) return true;
     if (settings->messages_max != 0 && held.count + added.count > settings->messages_max) {
         if (reply != NULL)
-            (void)rk_refuse(
-                reply, RK_EBUSY, "topic", "the topic holds %llu of at most %llu messages",
-                (unsigned long long)held.count, (unsigned long long)settings->messages_max);
+            (void)rk_refuse(reply, RK_ERROR(TOPIC_MESSAGES), (unsigned long long)held.count,
+                            (unsigned long long)settings->messages_max);
         return false;
     }
     if (settings->bytes_max != 0 && held.bytes + added.bytes > settings->bytes_max) {
         if (reply != NULL)
-            (void)rk_refuse(
-                reply, RK_EBUSY, "topic", "the topic holds %llu of at most %llu bytes",
-                (unsigned long long)held.bytes, (unsigned long long)settings->bytes_max);
+            (void)rk_refuse(reply, RK_ERROR(TOPIC_BYTES), (unsigned long long)held.bytes,
+                            (unsigned long long)settings->bytes_max);
         return false;
     }
     return true;
@@ -198,8 +196,7 @@ enum rk_status rk_queue_publish(struct rk_machine *machine, struct rk_apply *app
 {
     const struct rk_request *request = apply->request;
     if (request->topic.size == 0 || request->message_count == 0)
-        return rk_refuse(apply->reply, RK_EINVAL, "messages",
-                         "there is nothing to publish");
+        return rk_refuse(apply->reply, RK_ERROR(NO_MESSAGES));
     bool is_passed;
     enum rk_status status = rk_fence_check(machine, apply, RK_FENCE_TOPIC, request->topic,
                                            RK_SLICE_EMPTY, &is_passed);
@@ -214,8 +211,7 @@ enum rk_status rk_queue_publish(struct rk_machine *machine, struct rk_apply *app
     /* Limits are checked before anything changes: all or nothing. */
     if (target.is_fanout &&
         rk_fanout_batch_count(target.source, request) < request->message_count)
-        return rk_refuse(apply->reply, RK_ERANGE, "messages",
-                         "the batch is too large for %llu subscriptions",
+        return rk_refuse(apply->reply, RK_ERROR(FANOUT_SIZE),
                          (unsigned long long)target.source->routes.count);
     if (!has_room(machine, &target, request->messages, request->message_count,
                   apply->reply))

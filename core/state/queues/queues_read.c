@@ -57,7 +57,7 @@ enum rk_status rk_message_show(const struct rk_machine *machine,
 
 enum rk_status rk_topic_refuse_unknown(struct rk_reply *reply)
 {
-    return rk_refuse(reply, RK_ENOENT, "topic", "there is no such topic");
+    return rk_refuse(reply, RK_ERROR(NO_TOPIC));
 }
 
 struct rk_ref rk_message_in(const struct rk_machine *machine, const struct rk_topic *topic,
@@ -97,8 +97,7 @@ static enum rk_status peek_one(const struct rk_machine *machine,
 {
     const struct rk_ref ref = rk_message_in(machine, topic, text);
     const struct rk_message *message;
-    if (!rk_ref_exists(ref))
-        return rk_refuse(reply, RK_ENOENT, "id", "there is no such message in the topic");
+    if (!rk_ref_exists(ref)) return rk_refuse(reply, RK_ERROR(NO_MESSAGE));
     reply->messages = rk_arena_calloc(arena, 1, sizeof(*reply->messages));
     if (reply->messages == NULL) return RK_ENOMEM;
     enum rk_status status = rk_ref_view(&message, machine, ref, arena);
@@ -143,8 +142,7 @@ static enum rk_status peek_page(const struct rk_machine *machine,
     struct rk_walk walk = {.topic = topic, .order = topic->purged_order};
     if (request->after.size != 0) {
         const struct rk_ref after = rk_message_in(machine, topic, request->after);
-        if (!rk_ref_exists(after))
-            return rk_refuse(reply, RK_EGONE, "after", "that message is gone");
+        if (!rk_ref_exists(after)) return rk_refuse(reply, RK_ERROR(CURSOR_GONE));
         walk.order = rk_ref_order(after);
     }
     bool is_filtered = request->state != RK_STATE_ANY;

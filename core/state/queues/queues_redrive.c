@@ -181,11 +181,9 @@ enum rk_status rk_queue_redrive(struct rk_machine *machine, struct rk_apply *app
     struct rk_slice base = rk_topic_base(request->topic);
     struct rk_slice to = request->to.size != 0 ? request->to : base;
     if (machine->version < 8 && rk_slot_of_topic(to) != rk_slot_of_topic(base))
-        return rk_refuse(apply->reply, RK_ERANGE, "to",
-                         "dead letters go to topics of the same {tag} only");
+        return rk_refuse(apply->reply, RK_ERROR(REDRIVE_TAG));
     if (rk_topic_base(to).size != to.size)
-        return rk_refuse(apply->reply, RK_ERANGE, "to",
-                         "dead letters cannot go to dead letters");
+        return rk_refuse(apply->reply, RK_ERROR(REDRIVE_TO_DEAD));
     struct rk_topic *named = rk_topic_find(machine, request->topic);
     struct redrive redrive = {
         .machine = machine,

@@ -17,8 +17,7 @@ enum rk_status rk_queue_routes(struct rk_machine *machine, struct rk_apply *appl
             rk_source_set_routes(machine, source, request->number, request->value.bytes);
     if (status == RK_ENOMEM) return status;
     rk_source_watch(machine, source);
-    if (status != RK_OK)
-        return rk_refuse(apply->reply, RK_EINVAL, "value", "the routes are malformed");
+    if (status != RK_OK) return rk_refuse(apply->reply, RK_ERROR(BAD_ROUTES));
     apply->reply->ok = true;
     struct rk_topic *topic = rk_topic_find(machine, request->topic);
     if (topic != NULL || !rk_source_is_used(source)) return RK_OK;

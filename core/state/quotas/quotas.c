@@ -40,13 +40,10 @@ static enum rk_status apply_set(struct rk_machine *machine, struct rk_apply *app
 {
     const struct rk_request *request = apply->request;
     if (!is_prefix_valid(request->prefix))
-        return rk_refuse(apply->reply, RK_ERANGE, "prefix",
-                         "the prefix of a quota must have 1 to %d bytes", RK_NAME_MAX);
+        return rk_refuse(apply->reply, RK_ERROR(BAD_QUOTA_PREFIX), RK_NAME_MAX);
     struct rk_quota *quota = find(machine, request->prefix);
     if (quota == NULL && machine->quotas->count == RK_QUOTAS_MAX)
-        return rk_refuse(apply->reply, RK_ELIMIT, NULL,
-                         "the limit of %d quotas is reached; delete unused quotas",
-                         RK_QUOTAS_MAX);
+        return rk_refuse(apply->reply, RK_ERROR(QUOTAS_MAX), RK_QUOTAS_MAX);
     if (quota == NULL) quota = enter(machine, request->prefix, 0);
     if (quota == NULL) return RK_ENOMEM;
     enum rk_status status = rk_object_touch(machine, &quota->object);

@@ -173,8 +173,7 @@ enum rk_status rk_subscriptions_query(struct rk_machine *machine,
     if (request->after.size != 0 &&
         (!cursor_parse(&last, request->after) ||
          (is_one && !rk_slice_is_equal(last.topic, request->topic))))
-        return rk_refuse(reply, RK_EINVAL, "after",
-                         "the cursor of subscriptions is invalid");
+        return rk_refuse(reply, RK_ERROR(BAD_CURSOR));
     reply->subscriptions = rk_arena_calloc(arena, limit, sizeof(*reply->subscriptions));
     if (reply->subscriptions == NULL) return RK_ENOMEM;
     const struct rk_route_source *source = rk_route_source_find(machine, last.topic);

@@ -31,15 +31,12 @@ static enum rk_status check_edge(struct rk_machine *machine, struct rk_apply *ap
     struct rk_slice topic = apply->request->topic;
     struct rk_strings cycle;
     if (rk_topic_base(topic).size != topic.size)
-        return rk_refuse(apply->reply, RK_EINVAL, "topic",
-                         "a built-in dead-letter queue cannot have routes");
+        return rk_refuse(apply->reply, RK_ERROR(ROUTE_FROM_DEAD));
     if (is_additional && machine->route_table->edge_count >= RK_ROUTES_MAX)
-        return rk_refuse(apply->reply, RK_ELIMIT, field, "the cluster has %d routes",
-                         RK_ROUTES_MAX);
+        return rk_refuse(apply->reply, RK_ERROR_IN(ROUTES_MAX, field), RK_ROUTES_MAX);
     enum rk_status status =
         rk_machine_routes_cycle(machine, topic, to, apply->arena, &cycle);
-    if (status == RK_OK)
-        return rk_refuse(apply->reply, RK_EEXIST, field, "the route would close a cycle");
+    if (status == RK_OK) return rk_refuse(apply->reply, RK_ERROR_IN(ROUTE_CYCLE, field));
     return status == RK_ENOENT ? RK_OK : status;
 }
 
@@ -51,15 +48,14 @@ static enum rk_status subscribe(struct rk_machine *machine, struct rk_apply *app
     struct rk_api_error error;
     enum rk_status status = rk_filter_parse(&route, request->filter, apply->arena, &error);
     if (status == RK_ENOMEM) return status;
-    if (status != RK_OK)
-        return rk_refuse(apply->reply, RK_EINVAL, "filter", "the filter is invalid");
+    if (status != RK_OK) return rk_refuse(apply->reply, RK_ERROR(BAD_FILTER));
     if (route.condition_count != 0) line.filter = request->filter;
 
     struct rk_route_source *source = rk_route_source_find(machine, request->topic);
     struct rk_subscription *old = rk_subscription_find(source, request->to);
     if (old == NULL && source != NULL &&
         source->subscription_count >= RK_TOPIC_SUBSCRIPTIONS_MAX)
-        return rk_refuse(apply->reply, RK_ELIMIT, "to", "the topic has %d subscriptions",
+        return rk_refuse(apply->reply, RK_ERROR(SUBSCRIPTIONS_MAX),
                          RK_TOPIC_SUBSCRIPTIONS_MAX);
     if (old == NULL) status = check_edge(machine, apply, request->to, "to", true);
     if (status != RK_OK || apply->reply->status != RK_OK) return status;

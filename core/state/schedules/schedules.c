@@ -92,20 +92,13 @@ static bool is_within_limits(const struct rk_schedules *schedules,
 {
     uint64_t others = schedules->bytes - (old != NULL ? old->object.bytes : 0);
     if (schedule->message.size > RK_SCHEDULE_MESSAGE_MAX)
-        (void)rk_refuse(reply, RK_ESIZE, "data",
-                        "the message of a schedule has %llu bytes with its headers (limit "
-                        "%d); store the data elsewhere and send a reference",
+        (void)rk_refuse(reply, RK_ERROR(SCHEDULE_SIZE),
                         (unsigned long long)schedule->message.size,
                         RK_SCHEDULE_MESSAGE_MAX);
     else if (old == NULL && schedules->count >= RK_SCHEDULES_MAX)
-        (void)rk_refuse(reply, RK_ELIMIT, "name",
-                        "the limit of %d schedules is reached; delete unused schedules",
-                        RK_SCHEDULES_MAX);
+        (void)rk_refuse(reply, RK_ERROR(SCHEDULES_MAX), RK_SCHEDULES_MAX);
     else if (others + rk_schedule_cost(schedule) > RK_SCHEDULES_BYTES_MAX)
-        (void)rk_refuse(reply, RK_ELIMIT, "data",
-                        "all schedules together would exceed %d bytes; delete unused "
-                        "schedules or send less data",
-                        RK_SCHEDULES_BYTES_MAX);
+        (void)rk_refuse(reply, RK_ERROR(SCHEDULES_SIZE), RK_SCHEDULES_BYTES_MAX);
     return reply->status == RK_OK;
 }
 
@@ -116,8 +109,7 @@ static enum rk_status set(struct rk_machine *machine, struct rk_apply *apply)
         request->message_count != 1 ||
         (request->every_ms == 0) == (request->cron.size == 0) ||
         request->missed > RK_MISSED_ALL || request->overlap > RK_OVERLAP_SKIP)
-        return rk_refuse(apply->reply, RK_EINVAL, NULL,
-                         "a schedule needs a name, a topic, data, and cron or every_ms");
+        return rk_refuse(apply->reply, RK_ERROR(BAD_SCHEDULE));
     struct rk_schedule_object *object = rk_schedule_find(machine, request->name);
     struct rk_schedule schedule = {.history = machine->history};
     if (object != NULL) schedule = object->schedule;
@@ -137,8 +129,7 @@ static enum rk_status set(struct rk_machine *machine, struct rk_apply *apply)
 static enum rk_status pause_or_resume(struct rk_machine *machine, struct rk_apply *apply)
 {
     struct rk_schedule_object *object = rk_schedule_find(machine, apply->request->name);
-    if (object == NULL)
-        return rk_refuse(apply->reply, RK_ENOENT, "name", "the schedule does not exist");
+    if (object == NULL) return rk_refuse(apply->reply, RK_ERROR(NO_SCHEDULE));
     bool is_paused = apply->request->op == RK_OP_SCHEDULE_PAUSE;
     if (object->schedule.is_paused != is_paused) {
         enum rk_status status = rk_object_touch(machine, &object->object);

@@ -93,7 +93,8 @@ static void check_row(enum rk_status status, const char *field, const char *form
     struct rk_request request = {.name = rk_slice_of_string(name),
                                  .id = rk_slice_of_string(name)};
     print_longest(stored, format, name);
-    const char *text = shown(&request, status, field, stored);
+    const char *text = shown(&request, status, field != NULL ? field : "", stored);
+    if (wording == NULL) wording = stored;
     const char *last = strrchr(wording, '$');
     const char *tail = last != NULL ? last + 2 : wording;
     assert_in_range(strlen(text), strlen(tail), sizeof(stored) - 2);
@@ -104,8 +105,8 @@ static void check_row(enum rk_status status, const char *field, const char *form
 static void test_every_row_matches_and_fits(void **state)
 {
     (void)state;
-#define RK_ERROR_TEXT(stored, shown) check_row(RK_EINVAL, "id", stored, shown);
-#define RK_ERROR_TEXT_WITH_NAME(...) check_row(__VA_ARGS__);
+#define RK_ERROR_ROW(name, status, field, stored, shown)                                   \
+    check_row(RK_##status, field, stored, shown);
 #include "state/error_texts.def"
 }
 
