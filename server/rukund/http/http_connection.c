@@ -141,25 +141,22 @@ static bool check_expectation(struct http_connection *connection)
     const char *expect = rk_http_header(&connection->request, "Expect");
     struct rk_reply problem;
     if (expect == NULL || connection->parser.is_http_1_0) return true;
-    connection->request.expects_continue = strcasecmp(expect, "100-continue") == 0;
-    if (connection->request.expects_continue) return true;
+    connection->parser.expects_continue = strcasecmp(expect, "100-continue") == 0;
+    if (connection->parser.expects_continue) return true;
     rk_reply_problem(&problem, RK_OP_NONE, RK_EINVAL, "Expect",
                      "the Expect header supports only 100-continue");
     reject(connection, &problem);
     return false;
 }
 
-static void await_input(struct http_connection *connection)
+void rk_http_await_input(struct rk_stream *stream, struct rk_http_parser *parser)
 {
-    struct rk_stream *stream = &connection->base.stream;
-    struct http_request *in = &connection->request;
-    stream->held_size = connection->parser.head_size + connection->parser.body.size;
-    rk_connection_set_timeout(&connection->base, IDLE_MS);
-    if (in->expects_continue && connection->parser.body.size == 0) {
+    stream->held_size = parser->head_size + parser->body.size;
+    if (parser->expects_continue && parser->body.size == 0) {
         rk_buf_append_string(&stream->out, "HTTP/1.1 100 Continue\r\n\r\n");
         rk_stream_touch(stream);
     }
-    in->expects_continue = false;
+    parser->expects_continue = false;
 }
 
 static void read_request(struct http_connection *connection, struct rk_slice *input)
@@ -184,7 +181,8 @@ static void read_request(struct http_connection *connection, struct rk_slice *in
         event = rk_http_parse(parser, input);
     }
     if (event == RK_HTTP_MORE) {
-        await_input(connection);
+        rk_connection_set_timeout(&connection->base, IDLE_MS);
+        rk_http_await_input(&connection->base.stream, parser);
     } else if (event == RK_HTTP_COMPLETE) {
         set_serving(connection);
         rk_connection_heard(&connection->base);

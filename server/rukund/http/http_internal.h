@@ -7,8 +7,6 @@
 #include "rukund/http/parser.h"
 #include "rukund/runtime/events.h"
 
-#include <time.h>
-
 enum { HTTP_ASKED_MAX = 24, HTTP_UNAUTHENTICATED_BODY_MAX = 64 << 10 };
 
 struct rk_http {
@@ -20,8 +18,7 @@ struct rk_http {
     struct http_request *backup; /* the reader of /snapshot, or NULL */
     bool is_backup_drained;      /* it is ready for the next piece */
     uint32_t linger_count;       /* connections in HTTP_LINGERING */
-    time_t date_time;
-    char date_line[48];
+    struct rk_http_date date;
 };
 
 /* What stands behind the '?' of an address: decoded, each text ends with a NUL. */
@@ -39,7 +36,6 @@ struct http_request {
     enum llhttp_method method;
     struct rk_media answer;
     struct rk_login login; /* if held, it is logged out when the response ends */
-    bool expects_continue; /* and has not been sent "100 Continue" */
     bool is_body_allowed;  /* see rk_http_allow_body */
 
     struct http_parameters parameters;

@@ -57,17 +57,17 @@ static void append_number(struct rk_buf *out, uint64_t number)
     rk_buf_append(out, text + at, sizeof(text) - at);
 }
 
-/* The "Date" header line, formatted once per second. The process uses the C locale. */
-static const char *date_line(struct rk_http *http)
+/* The process uses the C locale. */
+const char *rk_http_date_line(struct rk_http_date *date)
 {
     time_t now = time(NULL);
     struct tm parts;
-    if (now != http->date_time && gmtime_r(&now, &parts) != NULL) {
-        http->date_time = now;
-        (void)strftime(http->date_line, sizeof(http->date_line),
+    if (now != date->time && gmtime_r(&now, &parts) != NULL) {
+        date->time = now;
+        (void)strftime(date->line, sizeof(date->line),
                        "Date: %a, %d %b %Y %H:%M:%S GMT\r\n", &parts);
     }
-    return http->date_line;
+    return date->line;
 }
 
 void rk_http_add_header(struct http_request *in, const char *name, const char *value)
@@ -107,7 +107,7 @@ void rk_http_begin(struct http_request *in, int code, const char *type, uint64_t
         append(out, "\r\n");
     }
     append(out, "Cache-Control: no-store\r\n");
-    append(out, date_line(in->http));
+    append(out, rk_http_date_line(&in->http->date));
     if (size == HTTP_SIZE_UNKNOWN && in->method != HTTP_HEAD) {
         /* HTTP/1.0 has no chunks: the body ends with the connection. */
         in->is_chunked = !is_http_1_0;

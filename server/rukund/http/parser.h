@@ -45,7 +45,8 @@ struct rk_http_parser {
     bool is_http_1_0;
     bool is_keep_alive;
     bool is_chunked;
-    bool has_unread_body; /* on HEAD, TRACE or CONNECT, which must not have one */
+    bool has_unread_body;  /* on HEAD, TRACE or CONNECT, which must not have one */
+    bool expects_continue; /* set by the protocol, until "100 Continue" is sent */
 
     llhttp_t llhttp;
     size_t head_size, request_line_size;

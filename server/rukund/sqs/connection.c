@@ -23,7 +23,6 @@ static struct sqs_connection *connection_of(struct rk_connection *base)
 static void set_serving(struct sqs_connection *connection)
 {
     connection->is_serving = true;
-    connection->expects_continue = false;
     connection->is_json = rk_sqs_request_header(connection, "X-Amz-Target") != NULL;
     connection->is_last = !connection->parser.is_keep_alive;
     connection->started_us = connection->active_us;
@@ -66,23 +65,12 @@ static void begin_body(struct sqs_connection *connection)
 {
     struct rk_http_parser *parser = &connection->parser;
     const char *expect = rk_sqs_request_header(connection, "Expect");
-    connection->expects_continue =
+    parser->expects_continue =
         expect != NULL && strcasecmp(expect, "100-continue") == 0 && !parser->is_http_1_0;
     parser->body_max = body_max(connection);
     if (parser->body_max > UNAUTHENTICATED_BODY_MAX &&
         !rk_access_is_open(connection->port->services->access))
         parser->body_max = UNAUTHENTICATED_BODY_MAX;
-}
-
-static void await_input(struct sqs_connection *connection)
-{
-    struct rk_stream *stream = &connection->base.stream;
-    stream->held_size = connection->parser.head_size + connection->parser.body.size;
-    if (connection->expects_continue && connection->parser.body.size == 0) {
-        rk_buf_append_string(&stream->out, "HTTP/1.1 100 Continue\r\n\r\n");
-        rk_stream_touch(stream);
-    }
-    connection->expects_continue = false;
 }
 
 static void read_request(struct sqs_connection *connection, struct rk_slice *input)
@@ -103,7 +91,7 @@ static void read_request(struct sqs_connection *connection, struct rk_slice *inp
         event = rk_http_parse(parser, input);
     }
     if (event == RK_HTTP_MORE) {
-        await_input(connection);
+        rk_http_await_input(&connection->base.stream, parser);
     } else if (event == RK_HTTP_COMPLETE) {
         set_serving(connection);
         rk_connection_heard(&connection->base);

@@ -1,7 +1,6 @@
 /* Writes responses, and reports them in the metrics and the debug log. */
 #include "rukund/sqs/sqs_internal.h"
 
-#include "rukund/http/http.h"
 #include "rukund/sqs/wire/json.h"
 #include "rukund/sqs/wire/query.h"
 
@@ -30,19 +29,6 @@ static void make_request_id(char out[REQUEST_ID_SIZE + 1], struct rk_random *ran
     }
 }
 
-/* SDKs correct their clock skew by this header. The process uses the C locale. */
-static const char *date_line(struct sqs_port *port)
-{
-    time_t now = time(NULL);
-    struct tm parts;
-    if (now != port->date_time && gmtime_r(&now, &parts) != NULL) {
-        port->date_time = now;
-        (void)strftime(port->date_line, sizeof(port->date_line),
-                       "Date: %a, %d %b %Y %H:%M:%S GMT\r\n", &parts);
-    }
-    return port->date_line;
-}
-
 /* All but the Connection header and the empty line. */
 static void put_head(struct rk_buf *out, struct sqs_port *port,
                      const struct response *response, size_t body_size)
@@ -53,7 +39,7 @@ static void put_head(struct rk_buf *out, struct sqs_port *port,
         rk_buf_printf(out, "HTTP/1.1 %d %s\r\n%s", response->status,
                       rk_http_reason(response->status),
                       response->status == 405 ? "Allow: GET, POST\r\n" : "");
-    rk_buf_append_string(out, date_line(port));
+    rk_buf_append_string(out, rk_http_date_line(&port->date)); /* for clock skew */
     rk_buf_append_string(out, "Cache-Control: no-store\r\nx-amzn-RequestId: ");
     rk_buf_append(out, response->id, REQUEST_ID_SIZE);
     rk_buf_append_string(out, "\r\nContent-Type: ");

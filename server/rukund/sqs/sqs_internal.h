@@ -3,11 +3,10 @@
 #ifndef RK_RUKUND_SQS_INTERNAL_H
 #define RK_RUKUND_SQS_INTERNAL_H
 
+#include "rukund/http/http.h"
 #include "rukund/sqs/auth/auth.h"
 #include "rukund/sqs/exchange/node.h"
 #include "rukund/sqs/wire/shapes.h"
-
-#include <time.h>
 
 enum { SQS_HOST_MAX = 261, SQS_BASE_URL_MAX = 300 };
 
@@ -19,8 +18,7 @@ struct sqs_port {
     /* Responses by operation and error. The last row has those without an operation. */
     uint64_t counts[RK_SQS_OPERATION_COUNT + 1][RK_SQS_ERROR_COUNT];
     struct rk_random random; /* for request IDs */
-    time_t date_time;
-    char date_line[48];
+    struct rk_http_date date;
 };
 
 struct sqs_connection {
@@ -36,8 +34,7 @@ struct sqs_connection {
     const struct rk_sqs_operation *operation; /* NULL until it is known */
     struct rk_sqs_exchange *exchange;         /* NULL unless it is in flight */
     uint64_t started_us;
-    bool expects_continue; /* 100 Continue is not sent yet */
-    bool is_serving;       /* it was read and has no response yet */
+    bool is_serving; /* it was read and has no response yet */
     bool is_json;
     bool is_last; /* the connection closes after the response */
     char base_url[SQS_BASE_URL_MAX + 1];
