@@ -200,7 +200,7 @@ static void on_signal(evutil_socket_t number, short what, void *context)
 static bool has_useless_backup(struct rk_worker *worker)
 {
     char path[RK_FS_PATH_MAX];
-    if (rk_engine_is_embedded(&worker->engine) ||
+    if (worker->engine.ops->no_backup_reason == NULL ||
         rk_fs_join(path, worker->config->data, "backup") != RK_OK ||
         !rk_backup_has_data(path))
         return false;
@@ -260,7 +260,7 @@ static enum rk_status open_host(struct rk_worker *worker)
         .has_slices = true,
         .notes_newest = true,
         .may_shed_segments = true,
-        .has_store = !rk_engine_is_embedded(&worker->engine),
+        .has_store = worker->engine.ops->store_write != NULL,
         .store_hold_ms = (uint32_t)config->redis_hold_ms,
         .side_bytes = part_of_memory(worker, SIDE_SHARE, SIDE_MIN, SIDE_MAX),
         .uncommitted_bytes = part_of_memory(worker, OPEN_SHARE, OPEN_MIN, OPEN_MAX),
@@ -443,7 +443,7 @@ enum rk_status rk_worker_open_services(struct rk_worker *worker)
         .reactor = &worker->reactor,
         .host = worker->host,
         .arena = &worker->arena,
-        .has_messages = rk_engine_is_embedded(engine),
+        .has_messages = engine->ops->has_host_data,
         .context = worker,
         .start = start_own_call,
         .allow = submit,
@@ -453,7 +453,7 @@ enum rk_status rk_worker_open_services(struct rk_worker *worker)
     const struct rk_broker_options broker = {
         .host = worker->host,
         .io = {worker, call_engine, drop_call, respond, io_log},
-        .has_store = !rk_engine_is_embedded(engine),
+        .has_store = !engine->ops->has_host_data,
         .read_zone = rk_zoneinfo_read,
     };
     enum rk_status status = rk_broker_new(&services->broker, &broker);

@@ -32,6 +32,9 @@ struct rk_engine {
 
 struct rk_engine_ops {
     const char *name;
+    /* Why nodes neither take nor restore backups of the data, or NULL if they do. */
+    const char *no_backup_reason;
+    bool has_host_data; /* the host's data groups hold the queues, backlogs and caches */
     /* Starts a request, which is borrowed. The engine calls `respond` once with the same
      * number, possibly before this function returns. */
     void (*call)(struct rk_engine *engine, uint64_t number,
@@ -68,11 +71,6 @@ struct rk_engine_ops {
 
 extern const struct rk_engine_ops rk_engine_embedded;
 extern const struct rk_engine_ops rk_engine_redis;
-
-static inline bool rk_engine_is_embedded(const struct rk_engine *engine)
-{
-    return engine->ops->store_write == NULL;
-}
 
 /* The host's status, without a quorum while the engine cannot serve. */
 static inline void rk_engine_status(struct rk_engine *engine, struct rk_host_status *out)

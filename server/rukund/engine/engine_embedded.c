@@ -29,6 +29,7 @@ static void figures(struct rk_engine *engine, struct rk_figures *out, uint32_t m
 
 const struct rk_engine_ops rk_engine_embedded = {
     .name = "embedded",
+    .has_host_data = true,
     .call = call,
     .drop = drop,
     .figures = figures,

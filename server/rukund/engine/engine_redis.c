@@ -573,6 +573,8 @@ static void print_metrics(struct rk_engine *base, struct rk_buf *out)
 
 const struct rk_engine_ops rk_engine_redis = {
     .name = "redis",
+    .no_backup_reason =
+        "with the Redis engine the data is stored in Redis; back up Redis instead",
     .open = open_engine,
     .close = close_engine,
     .flush = flush,

@@ -124,10 +124,9 @@ bool rk_http_backup(struct http_request *in)
     if (!rk_http_allow(in, is_confirmation ? "POST" : "GET, HEAD") ||
         !rk_http_may(in, RK_RIGHT_BACKUP))
         return true;
-    if (!rk_engine_is_embedded(in->http->services->engine))
-        rk_http_problem(
-            in, RK_EUNSUPPORTED, NULL,
-            "with the Redis engine the data is stored in Redis; back up Redis instead");
+    const char *reason = in->http->services->engine->ops->no_backup_reason;
+    if (reason != NULL)
+        rk_http_problem(in, RK_EUNSUPPORTED, NULL, "%s", reason);
     else if (is_confirmation)
         confirm(in);
     else

@@ -275,7 +275,7 @@ static void print_times(struct rk_buf *out, const struct rk_services *services)
     number_field(out, "clock_at", wall_ms);
     rk_buf_printf(out, ",\"calendar_ms\":%lld", furthest);
     const struct rk_machine *machine = rk_host_machine(host, 0);
-    if (machine != NULL && rk_engine_is_embedded(services->engine))
+    if (machine != NULL && services->engine->ops->no_backup_reason == NULL)
         number_field(out, "last_backup_at", rk_machine_last_backup(machine));
 }
 
@@ -304,7 +304,7 @@ bool rk_document_health(struct rk_buf *out, const struct rk_services *services)
                       (unsigned long long)space.free_bytes,
                       (unsigned long long)space.total_bytes);
     rk_buf_printf(out, ",\"bound\":%llu}", (unsigned long long)pressure->disk_bound);
-    if (engine->ops == &rk_engine_embedded) print_backlog(out, services->host, &status);
+    if (engine->ops->has_host_data) print_backlog(out, services->host, &status);
     print_connectivity(out, services->documents, &status);
     print_times(out, services);
     if (engine->ops->is_store_full != NULL && engine->ops->is_store_full(engine))

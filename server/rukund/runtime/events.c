@@ -50,7 +50,7 @@ void rk_events_fini(struct rk_events *events)
 bool rk_events_are_here(const struct rk_services *services, enum rk_event_part part)
 {
     struct rk_engine *engine = services->engine;
-    return rk_engine_is_embedded(engine) ||
+    return engine->ops->feed == NULL ||
            (part == RK_PART_DATA && engine->ops->feed(engine, 1) != NULL);
 }
 
@@ -63,7 +63,7 @@ enum { SLACK_US = 1000000 };
 
 static bool is_heard(const struct rk_events *events, uint32_t group)
 {
-    return group != 0 && !rk_engine_is_embedded(events->services->engine);
+    return group != 0 && events->services->engine->ops->feed != NULL;
 }
 
 static const struct rk_feed *feed_of(const struct rk_events *events, uint32_t group)
@@ -430,7 +430,7 @@ void rk_events_run(struct rk_events *events)
     }
     if (!rk_list_is_empty(&events->behind)) run_behind(events);
     if (!rk_list_is_empty(&events->asking)) answer_complete(events);
-    if (!rk_engine_is_embedded(events->services->engine)) await_topics(events);
+    if (events->services->engine->ops->listen != NULL) await_topics(events);
 }
 
 /* --- a new listener ------------------------------------------------------------------ */

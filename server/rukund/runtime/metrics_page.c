@@ -133,7 +133,7 @@ void rk_document_metrics(struct rk_buf *out, const struct rk_services *services)
         rk_buf_printf(out, "rukun_log_lines_total{level=\"%s\"} %llu\n", levels[i],
                       (unsigned long long)services->log->lines[i]);
     const struct rk_machine *settings = rk_host_machine(services->host, 0);
-    if (settings != NULL && rk_engine_is_embedded(engine))
+    if (settings != NULL && engine->ops->no_backup_reason == NULL)
         rk_metrics_print_one(out, "rukun_last_backup_timestamp_seconds",
                              rk_machine_last_backup(settings) / 1000);
     print_groups(out, &status);

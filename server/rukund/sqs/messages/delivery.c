@@ -125,7 +125,7 @@ static bool add_system_attributes(json_t *out, const struct rk_sqs_exchange *exc
          * group of its own. */
         struct rk_slice id = rk_sqs_member(out, "MessageId");
         char number[RK_SQS_SEQUENCE_NUMBER_SIZE];
-        bool is_of_redis = !rk_engine_is_embedded(exchange->services->engine);
+        bool is_of_redis = !exchange->services->engine->ops->has_host_data;
         select_text(&selection, "MessageGroupId", first_of(delivery->group, id));
         select_text(
             &selection, "MessageDeduplicationId",

@@ -200,7 +200,7 @@ static bool add_result(json_t *out, struct rk_sqs_exchange *exchange, uint32_t i
     struct rk_sqs_attributes system = {&message->trace, message->trace.name.size != 0, 0};
     char id[RK_SQS_MESSAGE_ID_SIZE], number[RK_SQS_SEQUENCE_NUMBER_SIZE],
         md5[RK_SQS_MD5_SIZE];
-    bool is_of_redis = !rk_engine_is_embedded(exchange->services->engine);
+    bool is_of_redis = !exchange->services->engine->ops->has_host_data;
     rk_sqs_md5(md5, message->body);
     return rk_sqs_add_member(out, "MessageId", rk_sqs_message_id(id, message->native_id)) &&
            rk_sqs_add_member(out, "MD5OfMessageBody", rk_slice_of_string(md5)) &&
