@@ -64,4 +64,10 @@ RK_MUST_CHECK enum rk_status rk_restore_prepare(struct rk_fs *fs, const char *pa
                                                 const char *data,
                                                 const struct rk_progress *progress,
                                                 struct rk_storage_error *error);
+
+typedef enum rk_status (*rk_restore_sink)(void *context, struct rk_snapshot_block *block);
+/* Encodes all records of the machine and lends each block to `sink`, until an error. */
+RK_MUST_CHECK enum rk_status rk_restore_encode(struct rk_machine *machine,
+                                               struct rk_snapshot_encoder *encoder,
+                                               rk_restore_sink sink, void *context);
 #endif

@@ -389,22 +389,20 @@ static uint64_t backup_age_ms(const struct rk_backup_reader *backup, uint64_t fl
     return is_known ? now_ms - saved_ms : 0;
 }
 
-static enum rk_status block_write(struct rk_snapshot_encoder *encoder,
-                                  struct rk_snapshot_file *file,
-                                  struct rk_storage_error *error)
+struct file_sink {
+    struct rk_snapshot_file *file;
+    struct rk_storage_error *error;
+};
+
+static enum rk_status block_write(void *context, struct rk_snapshot_block *block)
 {
-    struct rk_snapshot_block block;
-    rk_snapshot_encoder_take(encoder, &block);
-    enum rk_status status = rk_snapshot_file_write(file, &block, error);
-    rk_buf_fini(&block.bytes);
-    return status;
+    const struct file_sink *sink = context;
+    return rk_snapshot_file_write(sink->file, block, sink->error);
 }
 
-/* All of the machine's records, in slices, through the encoder into the file. */
-static enum rk_status records_write(struct rk_machine *machine,
-                                    struct rk_snapshot_encoder *encoder,
-                                    struct rk_snapshot_file *file,
-                                    struct rk_storage_error *error)
+enum rk_status rk_restore_encode(struct rk_machine *machine,
+                                 struct rk_snapshot_encoder *encoder, rk_restore_sink sink,
+                                 void *context)
 {
     struct rk_buf slice;
     bool is_done = false;
@@ -418,7 +416,11 @@ static enum rk_status records_write(struct rk_machine *machine,
         while (status == RK_OK && rk_reader_left(&in) > 0)
             status = rk_snapshot_encoder_add(encoder, rk_read_blob(&in));
         if (status == RK_OK && is_done) status = rk_snapshot_encoder_finish(encoder);
-        if (status == RK_OK) status = block_write(encoder, file, error);
+        if (status != RK_OK) break;
+        struct rk_snapshot_block block;
+        rk_snapshot_encoder_take(encoder, &block);
+        status = sink(context, &block);
+        rk_buf_fini(&block.bytes);
     }
     rk_machine_snapshot_end(machine);
     rk_buf_fini(&slice);
@@ -441,7 +443,8 @@ static enum rk_status snapshot_write(const struct rk_files_restore *restore,
     if (status == RK_OK)
         status =
             rk_snapshot_file_create(&file, restore->fs, restore->snapshot_dir, id, error);
-    if (status == RK_OK) status = records_write(machine, &encoder, file, error);
+    struct file_sink sink = {file, error};
+    if (status == RK_OK) status = rk_restore_encode(machine, &encoder, block_write, &sink);
     if (status == RK_OK)
         status = rk_snapshot_file_finish(file, error);
     else

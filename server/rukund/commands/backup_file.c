@@ -12,7 +12,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-enum { SLICE_BYTES = 256 << 10, FIRST_TERM = 1 };
+enum { FIRST_TERM = 1 };
 enum { NO_REPLACE = 1 }; /* RENAME_NOREPLACE, which not every C library declares */
 
 struct writer {
@@ -41,35 +41,11 @@ static enum rk_status put(struct writer *writer, struct rk_slice bytes)
     return RK_OK;
 }
 
-static enum rk_status block_put(struct writer *writer, struct rk_snapshot_encoder *encoder)
+static enum rk_status block_put(void *context, struct rk_snapshot_block *block)
 {
-    struct rk_snapshot_block block;
-    rk_snapshot_encoder_take(encoder, &block);
-    enum rk_status status = put(writer, rk_buf_slice(&block.bytes));
-    rk_backup_bytes(writer->encoder, rk_buf_slice(&block.bytes));
-    rk_buf_fini(&block.bytes);
-    return status;
-}
-
-static enum rk_status records_put(struct writer *writer, struct rk_machine *machine,
-                                  struct rk_snapshot_encoder *encoder)
-{
-    struct rk_buf slice;
-    bool is_done = false;
-    rk_buf_init(&slice);
-    enum rk_status status = rk_machine_snapshot_begin(machine);
-    while (status == RK_OK && !is_done) {
-        struct rk_reader in;
-        rk_buf_reset(&slice);
-        status = rk_machine_snapshot_step(machine, &slice, SLICE_BYTES, &is_done);
-        rk_reader_init(&in, rk_buf_slice(&slice));
-        while (status == RK_OK && rk_reader_left(&in) > 0)
-            status = rk_snapshot_encoder_add(encoder, rk_read_blob(&in));
-        if (status == RK_OK && is_done) status = rk_snapshot_encoder_finish(encoder);
-        if (status == RK_OK) status = block_put(writer, encoder);
-    }
-    rk_machine_snapshot_end(machine);
-    rk_buf_fini(&slice);
+    struct writer *writer = context;
+    enum rk_status status = put(writer, rk_buf_slice(&block->bytes));
+    rk_backup_bytes(writer->encoder, rk_buf_slice(&block->bytes));
     return status;
 }
 
@@ -131,7 +107,7 @@ static enum rk_status group_put(struct writer *writer, uint32_t group)
     rk_backup_part(writer->encoder, header.id);
     status = rk_buf_check(&bytes);
     if (status == RK_OK) status = rk_snapshot_encoder_init(&encoder, &header);
-    if (status == RK_OK) status = records_put(writer, machine, &encoder);
+    if (status == RK_OK) status = rk_restore_encode(machine, &encoder, block_put, writer);
     if (status == RK_OK) status = ids_collect(writer, machine);
     rk_snapshot_encoder_fini(&encoder);
     rk_buf_fini(&bytes);
