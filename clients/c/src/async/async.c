@@ -7,18 +7,18 @@
 #include "base/alloc.h"
 
 rukun_status rk_pending_begin(const struct rk_begin *begin, enum rk_gives gives,
-                              enum rk_status status, struct rk_call *call, rukun_error *err)
+                              enum rk_status status, rukun_error *err)
 {
     if (begin->out != NULL) *begin->out = NULL;
     if (status != RK_OK) return (rukun_status)status;
     struct rukun_pending *pending = NULL;
     status = rk_pending_new(&pending, begin->client, begin->to, begin->context, err);
     if (status != RK_OK) {
-        rk_call_free(call);
+        rk_call_free(begin->call);
         return (rukun_status)status;
     }
     pending->gives = gives;
-    pending->call = call;
+    pending->call = begin->call;
     if (begin->out != NULL) *begin->out = pending;
     rk_pending_start(pending);
     return RUKUN_OK;
@@ -54,7 +54,7 @@ rukun_status rukun_lock_acquire_start(rukun_pending **out, rukun_client *client,
                                       rukun_completions *to, void *context,
                                       rukun_error *err)
 {
-    return acquire(&(struct rk_begin){out, client, to, context},
+    return acquire(&(struct rk_begin){out, client, to, context, NULL},
                    &(struct rk_wanted){resource, NULL, 0, opts, false}, err);
 }
 
@@ -64,7 +64,7 @@ rukun_status rukun_lock_acquire_many_start(rukun_pending **out, rukun_client *cl
                                            rukun_completions *to, void *context,
                                            rukun_error *err)
 {
-    return acquire(&(struct rk_begin){out, client, to, context},
+    return acquire(&(struct rk_begin){out, client, to, context, NULL},
                    &(struct rk_wanted){NULL, resources, count, opts, false}, err);
 }
 
@@ -89,10 +89,9 @@ rukun_status rukun_lock_release_start(rukun_pending **out, rukun_lock *lock,
 {
     if (out != NULL) *out = NULL;
     if (lock == NULL) return (rukun_status)rk_error_set(err, RK_EINVAL, "lock is NULL");
-    struct rk_begin begin = {out, lock->client, to, context};
-    struct rk_call *call = NULL;
-    enum rk_status status = rk_release_call(&call, lock, err);
-    return rk_pending_begin(&begin, RK_GIVES_NOTHING, status, call, err);
+    struct rk_begin begin = {out, lock->client, to, context, NULL};
+    enum rk_status status = rk_release_call(&begin.call, lock, err);
+    return rk_pending_begin(&begin, RK_GIVES_NOTHING, status, err);
 }
 
 /* status is the result of beginning the operation. */
@@ -121,7 +120,8 @@ rukun_status rukun_lock_extend_start(rukun_pending **out, rukun_lock *lock,
 {
     struct rk_extend extend;
     enum rk_status status = rk_extend_begin(&extend, lock, lease_ms, err);
-    return start_extend(&(struct rk_begin){out, NULL, to, context}, status, &extend, err);
+    return start_extend(&(struct rk_begin){out, NULL, to, context, NULL}, status, &extend,
+                        err);
 }
 
 rukun_status rukun_lock_upgrade_start(rukun_pending **out, rukun_lock *lock,
@@ -130,7 +130,8 @@ rukun_status rukun_lock_upgrade_start(rukun_pending **out, rukun_lock *lock,
 {
     struct rk_extend extend;
     enum rk_status status = rk_extend_begin_upgrade(&extend, lock, wait_ms, err);
-    return start_extend(&(struct rk_begin){out, NULL, to, context}, status, &extend, err);
+    return start_extend(&(struct rk_begin){out, NULL, to, context, NULL}, status, &extend,
+                        err);
 }
 
 /* --- queues */
@@ -141,10 +142,9 @@ rukun_status rukun_queue_publish_start(rukun_pending **out, rukun_client *client
                                        rukun_completions *to, void *context,
                                        rukun_error *err)
 {
-    struct rk_begin begin = {out, client, to, context};
-    struct rk_call *call = NULL;
-    enum rk_status status = rk_publish_call(&call, client, topic, message, opts, err);
-    return rk_pending_begin(&begin, RK_GIVES_IDS, status, call, err);
+    struct rk_begin begin = {out, client, to, context, NULL};
+    enum rk_status status = rk_publish_call(&begin.call, client, topic, message, opts, err);
+    return rk_pending_begin(&begin, RK_GIVES_IDS, status, err);
 }
 
 rukun_status rukun_queue_publish_many_start(rukun_pending **out, rukun_client *client,
@@ -154,11 +154,10 @@ rukun_status rukun_queue_publish_many_start(rukun_pending **out, rukun_client *c
                                             rukun_completions *to, void *context,
                                             rukun_error *err)
 {
-    struct rk_begin begin = {out, client, to, context};
-    struct rk_call *call = NULL;
+    struct rk_begin begin = {out, client, to, context, NULL};
     enum rk_status status =
-        rk_publish_many_call(&call, client, topic, messages, count, opts, err);
-    return rk_pending_begin(&begin, RK_GIVES_IDS, status, call, err);
+        rk_publish_many_call(&begin.call, client, topic, messages, count, opts, err);
+    return rk_pending_begin(&begin, RK_GIVES_IDS, status, err);
 }
 
 rukun_status rukun_queue_consume_start(rukun_pending **out, rukun_client *client,
@@ -166,20 +165,19 @@ rukun_status rukun_queue_consume_start(rukun_pending **out, rukun_client *client
                                        rukun_completions *to, void *context,
                                        rukun_error *err)
 {
-    struct rk_begin begin = {out, client, to, context};
-    struct rk_call *call = NULL;
-    enum rk_status status = rk_consume_call(&call, client, topic, opts, err);
-    return rk_pending_begin(&begin, RK_GIVES_DELIVERIES, status, call, err);
+    struct rk_begin begin = {out, client, to, context, NULL};
+    enum rk_status status = rk_consume_call(&begin.call, client, topic, opts, err);
+    return rk_pending_begin(&begin, RK_GIVES_DELIVERIES, status, err);
 }
 
 rukun_status rukun_queue_ack_start(rukun_pending **out, rukun_client *client,
                                    const char *id, rukun_completions *to, void *context,
                                    rukun_error *err)
 {
-    struct rk_begin begin = {out, client, to, context};
-    struct rk_call *call = NULL;
-    enum rk_status status = rk_settle_call(&call, client, RK_OP_QUEUE_ACK, id, 0, err);
-    return rk_pending_begin(&begin, RK_GIVES_NOTHING, status, call, err);
+    struct rk_begin begin = {out, client, to, context, NULL};
+    enum rk_status status =
+        rk_settle_call(&begin.call, client, RK_OP_QUEUE_ACK, id, 0, err);
+    return rk_pending_begin(&begin, RK_GIVES_NOTHING, status, err);
 }
 
 rukun_status rukun_queue_ack_publish_start(rukun_pending **out, rukun_client *client,
@@ -188,32 +186,29 @@ rukun_status rukun_queue_ack_publish_start(rukun_pending **out, rukun_client *cl
                                            rukun_completions *to, void *context,
                                            rukun_error *err)
 {
-    struct rk_begin begin = {out, client, to, context};
-    struct rk_call *call = NULL;
+    struct rk_begin begin = {out, client, to, context, NULL};
     enum rk_status status =
-        rk_ack_publish_call(&call, client, id, job_result, follow_ups, count, err);
-    return rk_pending_begin(&begin, RK_GIVES_NOTHING, status, call, err);
+        rk_ack_publish_call(&begin.call, client, id, job_result, follow_ups, count, err);
+    return rk_pending_begin(&begin, RK_GIVES_NOTHING, status, err);
 }
 
 rukun_status rukun_queue_nack_start(rukun_pending **out, rukun_client *client,
                                     const char *id, uint64_t delay_ms,
                                     rukun_completions *to, void *context, rukun_error *err)
 {
-    struct rk_begin begin = {out, client, to, context};
-    struct rk_call *call = NULL;
+    struct rk_begin begin = {out, client, to, context, NULL};
     enum rk_status status =
-        rk_settle_call(&call, client, RK_OP_QUEUE_NACK, id, delay_ms, err);
-    return rk_pending_begin(&begin, RK_GIVES_NOTHING, status, call, err);
+        rk_settle_call(&begin.call, client, RK_OP_QUEUE_NACK, id, delay_ms, err);
+    return rk_pending_begin(&begin, RK_GIVES_NOTHING, status, err);
 }
 
 rukun_status rukun_queue_fail_start(rukun_pending **out, rukun_client *client,
                                     const char *id, uint64_t delay_ms, const char *reason,
                                     rukun_completions *to, void *context, rukun_error *err)
 {
-    struct rk_begin begin = {out, client, to, context};
-    struct rk_call *call = NULL;
-    enum rk_status status = rk_fail_call(&call, client, id, delay_ms, reason, err);
-    return rk_pending_begin(&begin, RK_GIVES_NOTHING, status, call, err);
+    struct rk_begin begin = {out, client, to, context, NULL};
+    enum rk_status status = rk_fail_call(&begin.call, client, id, delay_ms, reason, err);
+    return rk_pending_begin(&begin, RK_GIVES_NOTHING, status, err);
 }
 
 rukun_status rukun_queue_extend_start(rukun_pending **out, rukun_client *client,
@@ -221,11 +216,10 @@ rukun_status rukun_queue_extend_start(rukun_pending **out, rukun_client *client,
                                       rukun_completions *to, void *context,
                                       rukun_error *err)
 {
-    struct rk_begin begin = {out, client, to, context};
-    struct rk_call *call = NULL;
+    struct rk_begin begin = {out, client, to, context, NULL};
     enum rk_status status =
-        rk_settle_call(&call, client, RK_OP_QUEUE_EXTEND, id, visibility_ms, err);
-    return rk_pending_begin(&begin, RK_GIVES_NOTHING, status, call, err);
+        rk_settle_call(&begin.call, client, RK_OP_QUEUE_EXTEND, id, visibility_ms, err);
+    return rk_pending_begin(&begin, RK_GIVES_NOTHING, status, err);
 }
 
 /* --- caches */
@@ -235,20 +229,18 @@ rukun_status rukun_cache_put_start(rukun_pending **out, rukun_client *client,
                                    const rukun_message *value, const rukun_put_opts *opts,
                                    rukun_completions *to, void *context, rukun_error *err)
 {
-    struct rk_begin begin = {out, client, to, context};
-    struct rk_call *call = NULL;
-    enum rk_status status = rk_put_call(&call, client, cache, key, value, opts, err);
-    return rk_pending_begin(&begin, RK_GIVES_VERSION, status, call, err);
+    struct rk_begin begin = {out, client, to, context, NULL};
+    enum rk_status status = rk_put_call(&begin.call, client, cache, key, value, opts, err);
+    return rk_pending_begin(&begin, RK_GIVES_VERSION, status, err);
 }
 
 rukun_status rukun_cache_get_start(rukun_pending **out, rukun_client *client,
                                    const char *cache, const char *key,
                                    rukun_completions *to, void *context, rukun_error *err)
 {
-    struct rk_begin begin = {out, client, to, context};
-    struct rk_call *call = NULL;
-    enum rk_status status = rk_get_call(&call, client, cache, key, err);
-    return rk_pending_begin(&begin, RK_GIVES_VALUE, status, call, err);
+    struct rk_begin begin = {out, client, to, context, NULL};
+    enum rk_status status = rk_get_call(&begin.call, client, cache, key, err);
+    return rk_pending_begin(&begin, RK_GIVES_VALUE, status, err);
 }
 
 static enum rk_status near_read_new(struct rk_near_read **out, struct rk_call **call,
@@ -300,10 +292,10 @@ rukun_status rukun_cache_delete_start(rukun_pending **out, rukun_client *client,
                                       uint64_t if_version, rukun_completions *to,
                                       void *context, rukun_error *err)
 {
-    struct rk_begin begin = {out, client, to, context};
-    struct rk_call *call = NULL;
-    enum rk_status status = rk_delete_call(&call, client, cache, key, if_version, err);
-    return rk_pending_begin(&begin, RK_GIVES_DELETED, status, call, err);
+    struct rk_begin begin = {out, client, to, context, NULL};
+    enum rk_status status =
+        rk_delete_call(&begin.call, client, cache, key, if_version, err);
+    return rk_pending_begin(&begin, RK_GIVES_DELETED, status, err);
 }
 
 rukun_status rukun_cache_add_start(rukun_pending **out, rukun_client *client,
@@ -311,11 +303,10 @@ rukun_status rukun_cache_add_start(rukun_pending **out, rukun_client *client,
                                    int64_t initial, uint64_t ttl_ms, rukun_completions *to,
                                    void *context, rukun_error *err)
 {
-    struct rk_begin begin = {out, client, to, context};
-    struct rk_call *call = NULL;
+    struct rk_begin begin = {out, client, to, context, NULL};
     enum rk_status status =
-        rk_add_call(&call, client, cache, key, delta, initial, ttl_ms, err);
-    return rk_pending_begin(&begin, RK_GIVES_NUMBER, status, call, err);
+        rk_add_call(&begin.call, client, cache, key, delta, initial, ttl_ms, err);
+    return rk_pending_begin(&begin, RK_GIVES_NUMBER, status, err);
 }
 
 /* --- all else */
@@ -324,8 +315,7 @@ rukun_status rukun_call_start(rukun_pending **out, rukun_client *client,
                               const char *operation, const char *request,
                               rukun_completions *to, void *context, rukun_error *err)
 {
-    struct rk_begin begin = {out, client, to, context};
-    struct rk_call *call = NULL;
-    enum rk_status status = rk_named_call(&call, client, operation, request, err);
-    return rk_pending_begin(&begin, RK_GIVES_TEXT, status, call, err);
+    struct rk_begin begin = {out, client, to, context, NULL};
+    enum rk_status status = rk_named_call(&begin.call, client, operation, request, err);
+    return rk_pending_begin(&begin, RK_GIVES_TEXT, status, err);
 }

@@ -62,12 +62,12 @@ struct rk_begin {
     rukun_client *client;
     rukun_completions *to;
     void *context;
+    struct rk_call *call; /* for rk_pending_begin, which takes it */
 };
 
 /* async.c: starts the call, unless `status` says that it could not be built. */
 rukun_status rk_pending_begin(const struct rk_begin *begin, enum rk_gives gives,
-                              enum rk_status status, struct rk_call *call,
-                              rukun_error *err);
+                              enum rk_status status, rukun_error *err);
 
 /* Something that is not started yet. */
 enum rk_status rk_pending_new(struct rukun_pending **out, struct rukun_client *client,

@@ -81,16 +81,9 @@ rukun_status rukun_cache_put(rukun_client *client, const char *cache, const char
 {
     struct rk_call *call = NULL;
     enum rk_status status = rk_put_call(&call, client, cache, key, value, opts, err);
-    if (status != RK_OK) return (rukun_status)status;
-    struct rk_arena arena;
-    rk_arena_init(&arena);
     struct rk_reply reply;
-    status = rk_call_wait(call, &arena, &reply, err);
-    if (status == RK_OK) {
-        if (version != NULL) *version = reply.version;
-        rk_call_free(call);
-    }
-    rk_arena_fini(&arena);
+    if (status == RK_OK) status = rk_call_wait_numbers(call, &reply, err);
+    if (status == RK_OK && version != NULL) *version = reply.version;
     return (rukun_status)status;
 }
 
@@ -218,16 +211,9 @@ rukun_status rukun_cache_delete(rukun_client *client, const char *cache, const c
 {
     struct rk_call *call = NULL;
     enum rk_status status = rk_delete_call(&call, client, cache, key, if_version, err);
-    if (status != RK_OK) return (rukun_status)status;
-    struct rk_arena arena;
-    rk_arena_init(&arena);
     struct rk_reply reply;
-    status = rk_call_wait(call, &arena, &reply, err);
-    if (status == RK_OK) {
-        if (deleted != NULL) *deleted = reply.deleted;
-        rk_call_free(call);
-    }
-    rk_arena_fini(&arena);
+    if (status == RK_OK) status = rk_call_wait_numbers(call, &reply, err);
+    if (status == RK_OK && deleted != NULL) *deleted = reply.deleted;
     return (rukun_status)status;
 }
 
@@ -256,15 +242,8 @@ rukun_status rukun_cache_add(rukun_client *client, const char *cache, const char
     struct rk_call *call = NULL;
     enum rk_status status =
         rk_add_call(&call, client, cache, key, delta, initial, ttl_ms, err);
-    if (status != RK_OK) return (rukun_status)status;
-    struct rk_arena arena;
-    rk_arena_init(&arena);
     struct rk_reply reply;
-    status = rk_call_wait(call, &arena, &reply, err);
-    if (status == RK_OK) {
-        if (value != NULL) *value = reply.number_value;
-        rk_call_free(call);
-    }
-    rk_arena_fini(&arena);
+    if (status == RK_OK) status = rk_call_wait_numbers(call, &reply, err);
+    if (status == RK_OK && value != NULL) *value = reply.number_value;
     return (rukun_status)status;
 }

@@ -472,15 +472,21 @@ enum rk_status rk_call_wait(struct rk_call *call, struct rk_arena *arena,
     return status;
 }
 
-enum rk_status rk_call_wait_status(struct rk_call *call, rukun_error *err)
+enum rk_status rk_call_wait_numbers(struct rk_call *call, struct rk_reply *reply,
+                                    rukun_error *err)
 {
     struct rk_arena arena;
     rk_arena_init(&arena);
-    struct rk_reply reply;
-    enum rk_status status = rk_call_wait(call, &arena, &reply, err);
+    enum rk_status status = rk_call_wait(call, &arena, reply, err);
     if (status == RK_OK) rk_call_free(call);
     rk_arena_fini(&arena);
     return status;
+}
+
+enum rk_status rk_call_wait_status(struct rk_call *call, rukun_error *err)
+{
+    struct rk_reply reply;
+    return rk_call_wait_numbers(call, &reply, err);
 }
 
 enum rk_status rk_call_run(struct rk_call **out, struct rukun_client *client,

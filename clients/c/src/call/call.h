@@ -186,6 +186,9 @@ void rk_call_again(struct rk_call *call);
  */
 enum rk_status rk_call_wait(struct rk_call *call, struct rk_arena *arena,
                             struct rk_reply *reply, rukun_error *err);
+/* rk_call_wait that always takes the call. The reply's pointers are invalid afterwards. */
+enum rk_status rk_call_wait_numbers(struct rk_call *call, struct rk_reply *reply,
+                                    rukun_error *err);
 /* rk_call_wait for a call whose reply has no fields of interest. Always takes the call. */
 enum rk_status rk_call_wait_status(struct rk_call *call, rukun_error *err);
 /* New and wait in one. */
