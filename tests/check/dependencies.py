@@ -2,12 +2,12 @@
 
 One directory depends on another if it includes one of its files, or if it uses a function or a
 variable that the other defines. Function pointers do not count: they are how a lower layer
-calls a higher one."""
+calls a higher one. In librukun, the cycles between the files of a directory are limited too."""
 
 import collections
 import posixpath
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 from layers import INCLUDE, resolve
 from tree import Finding, Tree
@@ -15,22 +15,24 @@ from tree import Finding, Tree
 PRODUCT = ("core/", "server/", "clients/")
 PUBLIC = "clients/c/include"
 FILES_MAX = 40
+LIBRUKUN = "clients/c/src/"
+CYCLE_FILES_MAX = 3
 
 DEFINITION = re.compile(
     r"^(?!static\b|extern\b|typedef\b)(?:[A-Za-z_][^;{}()=#\n]*[ *\n])?((?:rk|rukun)_\w+)"
     r"(?:\([^;{}]*\)\n\{|(?:\[[^\]\n]*\])* =)", re.MULTILINE)
 NAME = re.compile(r"(?<!struct )(?<!enum )\b(?:rk|rukun)_\w+")
 
-#: For each directory, the directories that it depends on and the first place that shows it.
+#: For each directory or file, those that it depends on and the first place that shows it.
 Graph = dict[str, dict[str, Finding]]
 
 
-def uses(tree: Tree) -> Iterator[tuple[str, int, str, str]]:
+def uses(tree: Tree, under: tuple[str, ...]) -> Iterator[tuple[str, int, str, str]]:
     """Yields a file, an offset in it, the file that it uses there, and how."""
     known = set(tree.paths)
-    defined = {name: path for path in tree.select(".c", under=PRODUCT)
+    defined = {name: path for path in tree.select(".c", under=under)
                for name in DEFINITION.findall(tree.code(path))}
-    for path in tree.select(".c", ".h", ".def", under=PRODUCT):
+    for path in tree.select(".c", ".h", ".def", under=under):
         for match in INCLUDE.finditer(tree.text(path)):
             if match[1] == '"' and (target := resolve(path, match[2], known)):
                 yield path, match.start(), target, f"includes {target}"
@@ -51,10 +53,10 @@ def directory_of(path: str) -> str:
     return PUBLIC if path.startswith(PUBLIC) else posixpath.dirname(path)
 
 
-def graph_of(tree: Tree) -> Graph:
+def graph_of(tree: Tree, under: tuple[str, ...], node_of: Callable[[str], str]) -> Graph:
     graph: Graph = collections.defaultdict(dict)
-    for path, offset, target, how in uses(tree):
-        source, other = directory_of(path), directory_of(target)
+    for path, offset, target, how in uses(tree, under):
+        source, other = node_of(path), node_of(target)
         if source != other and other not in graph[source]:
             graph[source][other] = Finding(path, tree.text(path).count("\n", 0, offset) + 1, how)
     return graph
@@ -73,12 +75,23 @@ def route(graph: Graph, start: str, goal: str) -> list[str]:
 
 
 def check_cycles(tree: Tree) -> Iterator[Finding]:
-    graph = graph_of(tree)
+    graph = graph_of(tree, PRODUCT, directory_of)
     for source, others in graph.items():
         for other, use in others.items():
             if back := route(graph, other, source):
                 yield Finding(use.path, use.line,
                               f"{use.text}, in the cycle {' -> '.join([source, *back])}")
+
+
+def check_file_cycles(tree: Tree) -> Iterator[Finding]:
+    graph = graph_of(tree, (LIBRUKUN,), lambda path: path)
+    reached = {path: {other for other in graph if route(graph, path, other)} for path in graph}
+    for path in graph:
+        cycle = sorted(other for other in reached[path] if path in reached[other])
+        if len(cycle) > CYCLE_FILES_MAX and path == cycle[0]:
+            names = ", ".join(other.removeprefix(LIBRUKUN) for other in cycle)
+            yield Finding(path, 1, f"{len(cycle)} files depend on each other (the limit is "
+                                   f"{CYCLE_FILES_MAX}): {names}")
 
 
 def check_directory_sizes(tree: Tree) -> Iterator[Finding]:

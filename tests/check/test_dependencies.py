@@ -41,6 +41,18 @@ def test_comments_types_and_callbacks_are_no_dependencies(tmp_path):
     }) == []
 
 
+@pytest.mark.parametrize("names, found", [
+    ("abc", []),
+    ("abcd", ["clients/c/src/a.c:1: 4 files depend on each other (the limit is 3): "
+              "a.c, b.c, c.c, d.c"]),
+])
+def test_a_cycle_of_files_in_librukun(tmp_path, names, found):
+    calls = [*zip(names, names[1:] + names[0]), ("caller", "a")]
+    files = {f"clients/c/src/{one}.c": f"void rk_{one}(void)\n{{\n    rk_{other}();\n}}\n"
+             for one, other in calls}
+    assert findings(dependencies.check_file_cycles, tmp_path, files) == found
+
+
 def test_a_large_directory(tmp_path):
     files = {f"server/{name}/{number}.c": "" for name, count in (("full", 40), ("over", 41))
              for number in range(count)} | {"server/full/a_test.go": ""}

@@ -129,15 +129,6 @@ static struct rk_slice subject_of(const struct rk_request *request)
     return has_id ? request->ids.items[0] : RK_SLICE_EMPTY;
 }
 
-void rk_call_number(struct rk_call *call)
-{
-    struct rukun_client *client = call->client;
-    if (!call->is_write) return;
-    rk_list_remove(&call->open.link);
-    call->open.seq = client->calls->next_seq++;
-    rk_list_push_back(&client->calls->unanswered, &call->open.link);
-}
-
 enum rk_status rk_call_new(struct rk_call **out, struct rukun_client *client,
                            struct rk_request *request, uint64_t wait_ms, rukun_error *err)
 {

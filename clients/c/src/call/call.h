@@ -170,8 +170,6 @@ void rk_call_free(struct rk_call *call);
 void rk_call_submit(struct rk_call *call);
 /* Like rk_call_submit, but returns false instead of ending the call of a closed client. */
 bool rk_call_try_submit(struct rk_call *call);
-/* (lock) A new number, if it writes. */
-void rk_call_number(struct rk_call *call);
 /* The deadline that the calling thread has set, or else that of the client. */
 uint64_t rk_deadline_ms(const struct rukun_client *client);
 /* (lock) Ends it with RK_ECANCELLED, if it is not done; then wake the client. What follows
@@ -248,6 +246,8 @@ void rk_io_end_all(struct rukun_client *client);
 
 /* route.c: which connection gets a call, and what follows from its response. */
 void rk_route_pump(struct rukun_client *client, uint64_t now);
+/* (lock) A new number, if it writes. */
+void rk_call_number(struct rk_call *call);
 /* Handles a response. Returns false if no call waits for it. */
 bool rk_route_response(struct rk_link *link, uint64_t id, bool is_problem,
                        struct rk_slice body);

@@ -312,3 +312,12 @@ void rk_route_pump(struct rukun_client *client, uint64_t now)
         if (link != NULL) rk_link_send(link, call, may_forward);
     }
 }
+
+void rk_call_number(struct rk_call *call)
+{
+    struct rukun_client *client = call->client;
+    if (!call->is_write) return;
+    rk_list_remove(&call->open.link);
+    call->open.seq = client->calls->next_seq++;
+    rk_list_push_back(&client->calls->unanswered, &call->open.link);
+}
