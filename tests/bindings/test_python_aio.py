@@ -16,15 +16,25 @@ def run(coroutine, seconds=20):
     return asyncio.run(asyncio.wait_for(coroutine, seconds))
 
 
-def test_same_names():
-    for name in ("Lock", "Queue", "Job", "Cache"):
-        plain, aio = getattr(rukun, name), getattr(rukun.aio, name)
-        wanted = {attribute for attribute in vars(plain) if not attribute.startswith("_")}
-        assert wanted - set(dir(aio)) <= {"encoding", "raw"}, name
-    plain = {name for name in vars(rukun.Client) if not name.startswith("_")} - {"interrupt"}
-    assert plain <= set(dir(rukun.aio.Client))
-    plain = inspect.signature(rukun.Queue.consume).parameters
-    assert inspect.signature(rukun.aio.Queue.consume).parameters.keys() == plain.keys()
+#: These pass their options on to the blocking class.
+FORWARDING = {"Client.lock", "Client.locks", "Client.semaphore", "Queue.publish_many"}
+
+
+def parameters(function):
+    return [(one.name, one.kind, one.default)
+            for one in inspect.signature(function).parameters.values()
+            if not one.name.startswith("_")]
+
+
+@pytest.mark.parametrize("kind", sorted(set(rukun.aio.__all__) - {"connect"}))
+def test_same_names_and_signatures(kind):
+    plain, aio = getattr(rukun, kind), getattr(rukun.aio, kind)
+    for name, member in inspect.getmembers(plain):
+        if name.startswith("_") or (kind, name) == ("Client", "interrupt"):
+            continue
+        twin = getattr(aio, name)
+        if inspect.isfunction(member) and f"{kind}.{name}" not in FORWARDING:
+            assert parameters(twin) == parameters(member), name
 
 
 def test_lock_queue_cache(node):

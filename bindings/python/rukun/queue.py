@@ -4,32 +4,27 @@ from __future__ import annotations
 
 import contextlib
 import datetime
-import logging
 import threading
 import time
-import types
 from collections.abc import Callable, Generator, Iterable, Mapping
 from typing import TYPE_CHECKING, Any, Literal
 
-from . import _rukun, errors, failures, filters, paging, process, records, restarts, values
-from .messages import Message, ack_arguments, publish_options
+from . import _rukun, errors, filters, paging, records, restarts, values
+from .job import UNSETTLED, BaseJob
+from .job import Job as Job
 from .messages import carry as carry  # noqa: F401 (rukun.queue.carry is a released name)
+from .messages import publish_options
 from .runner import Runner
-from .settling import Settler
 from .values import Duration
 
 if TYPE_CHECKING:
     from .client import Client
-
-log = logging.getLogger("rukun")
 
 State = Literal["ready", "delayed", "in_flight"]
 
 #: Where the topic's own visibility timeout cannot be read.
 _VISIBILITY_DEFAULT = 30.0
 _VISIBILITY_CACHE_SECONDS = 10.0
-SETTLING_FAILED = "the handler returned after its attempt to settle the job had failed"
-_UNSETTLED = "the consumer's loop continued or ended without settling the job"
 
 
 def _headers(deliveries: Any, index: int) -> dict[str, str]:
@@ -41,184 +36,9 @@ def _headers(deliveries: Any, index: int) -> dict[str, str]:
     return found
 
 
-class Job:
-    """One delivery of a message.
-
-        with job:
-            handle(job.data)
-
-    A normal exit acknowledges, an exception gives the message back with the topic's backoff
-    (is recorded as its reason, and goes on), KeyboardInterrupt and its kin release it. A job that is neither
-    entered nor settled when its loop asks for the next one is given back as failed, never
-    acknowledged; `keep()` prevents that, for a job that another thread is to finish."""
-
-    def __init__(self, client: Client, id: str, message_id: str, attempt: int, data: bytes,
-                 encoding: int, received: float, headers: dict[str, str] | None = None,
-                 keepalive: Any = None, topic: str = "", tenant: str | None = None):
-        self._client = client
-        self._keepalive = keepalive  # librukun extends the job while this is referenced
-        self.headers = headers or {}
-        self.topic = topic
-        self.tenant = tenant
-        self.id = id
-        self.message_id = message_id
-        self.attempt = attempt
-        self.encoding = encoding
-        self.raw = data
-        self._received = received
-        self._data: Any = ...
-        self._is_kept = False
-        self._settler: Settler | None = None  # of the worker that runs the job
-        self._may_ack = True  # False once the application has tried anything but a plain ack
-        self._process = process.current()  # that settles it implicitly
-        self.is_settled = False
-
-    @property
-    def data(self) -> Any:
-        """What was published: an object, or bytes."""
-        if self._data is ...:
-            self._data = self._client._codec.decode(self.raw, self.encoding)
-        return self._data
-
-    def ack(self, result: Any = None, *,
-            publish: Message | Iterable[Message] | None = None) -> None:
-        """The message is done. StaleDelivery: it was delivered again since, and is not.
-
-        result: what `Queue.job` tells afterwards, where the topic is configured with keep_ms;
-            what has a JSON form.
-        publish: follow-up messages, which are published if and only if the ack is accepted."""
-        if publish is not None:
-            self._may_ack = False
-            self._settle(_rukun.queue_ack_publish, self.id,
-                         *ack_arguments(self._client._codec, result, publish))
-        elif result is None:
-            self._settle(_rukun.queue_ack, self.id)
-        else:
-            self._settle(_rukun.call, "queue.ack", self._ack_request(result))
-
-    def _ack_request(self, result: Any) -> str:
-        return values.to_json({"id": self.id, "value": self._client._codec.to_json(result)})
-
-    def _settle(self, function: Callable[..., Any], *arguments: Any) -> None:
-        if self._settler is None:
-            function(self._client._handle(), *arguments)
-        else:
-            self._settler.call(function, self._client._handle(), *arguments)
-        self.is_settled = True
-
-    def progress(self, value: Any) -> None:
-        """How far it is, for `Queue.job`: a number, or whatever has a JSON form of up to 4096
-        bytes. Kept where the topic is configured with keep_ms. It does not extend the job."""
-        self._client.call("queue.progress", id=self.id, value=self._client._codec.to_json(value))
-
-    def nack(self, delay: Duration | None = None,
-             reason: str | BaseException | None = None) -> None:
-        """Gives the message back, to be ready after `delay` seconds; None: the topic's
-        backoff.
-
-        reason: any text, or an exception, which is recorded with a short traceback. It is cut
-            to 1024 bytes. `Queue.job`, `Queue.peek`, the CLI and the web UI show it."""
-        self._may_ack = False
-        self._settle(_rukun.queue_fail, self.id, values.wait_milliseconds(delay, "delay"),
-                     failures.reason_of(reason))
-
-    def reject(self, reason: str | BaseException | None = None) -> None:
-        """It can never be done: a dead letter at once. The reason, as of `nack`, stays
-        with the message as its header "rukun-reason"; `Queue.peek(dead=True)` shows it."""
-        self._may_ack = False
-        self._settle(_rukun.queue_reject, self.id, failures.reason_of(reason))
-
-    def release(self) -> None:
-        """Gives the message back as if it had not been handed out: it counts neither as a
-        delivery nor as a failure."""
-        self._may_ack = False
-        _rukun.queue_return(self._client._handle(), self.id)
-        self.is_settled = True
-
-    def extend(self, visibility: Duration) -> None:
-        """From now on the message stays out of others' sight for that many seconds. A
-        keepalive renews this timeout afterwards."""
-        _rukun.queue_extend(self._client._handle(), self.id,
-                            values.milliseconds(visibility, "visibility"))
-
-    def check(self) -> None:
-        """Raises if the job's keepalive has failed permanently: StaleDelivery if the message
-        was redelivered, Gone if it was removed, Closed if the client was closed. It sends no
-        request, and never raises for a job without a keepalive."""
-        if self._keepalive is not None:
-            _rukun.keepalive_check(self._keepalive)
-
-    @property
-    def is_lost(self) -> bool:
-        """Whether `check` raises."""
-        try:
-            self.check()
-        except errors.Error:
-            return True
-        return False
-
-    def stop_keepalive(self) -> None:
-        """Stops extending the job. Unless it is settled, it is redelivered after its
-        visibility timeout."""
-        _rukun.keepalive_stop(self._keepalive)
-
-    def keep(self) -> Job:
-        """The loop that gave this job does not give it back; whoever has it settles it."""
-        self._is_kept = True
-        return self
-
-    @property
-    def _is_inherited(self) -> bool:
-        """A child that leaves a loop or a `with` block of its parent settles nothing."""
-        return self._process != process.current()
-
-    @property
-    def _is_done_with(self) -> bool:
-        return self.is_settled or self._is_kept or self._is_inherited
-
-    def _give_back(self) -> None:
-        """What cannot be told to the node now, the visibility timeout tells it later."""
-        if self._is_done_with:
-            return
-        try:
-            self.release()
-        except errors.Error as error:
-            log.debug("rukun: cannot requeue %s: %s", self.id, error)
-
-    def _leave(self) -> None:
-        """Its loop went on without a word: that counts, or a message that ends each loop
-        would come for ever."""
-        if self._is_done_with:
-            return
-        try:
-            self.nack(0, _UNSETTLED)
-        except errors.Error as error:
-            log.debug("rukun: cannot requeue %s: %s", self.id, error)
-
-    def __enter__(self) -> Job:
-        self._process = process.current()
-        self._is_kept = True
-        return self
-
-    def __exit__(self, kind: type[BaseException] | None, error: BaseException | None,
-                 trace: types.TracebackType | None) -> None:
-        if self.is_settled or self._is_inherited:
-            return
-        if error is None and self._may_ack:
-            self.ack()
-            return
-        try:
-            if error is None:
-                self.nack(reason=SETTLING_FAILED)
-            elif isinstance(error, Exception):
-                self.nack(reason=error)
-            else:
-                self.release()
-        except errors.Error as second:
-            log.debug("rukun: cannot requeue %s: %s", self.id, second)
-
-    def __repr__(self) -> str:
-        return f"<rukun.Job {self.id} attempt {self.attempt}>"
+def needs_extension(job: BaseJob, visibility: float) -> bool:
+    """The timeout of a whole batch began when it was taken, so later jobs restart theirs."""
+    return time.monotonic() - job._received >= visibility / 4
 
 
 class Consumer:
@@ -254,15 +74,15 @@ class Consumer:
                                   "wait_ms": values.wait_milliseconds(wait),
                                   "keepalive": keepalive}
 
-    def _jobs(self, deliveries: Any) -> list[Job]:
+    def _jobs(self, deliveries: Any, kind: type[BaseJob] = Job) -> list[Any]:
         received = time.monotonic()
-        return [Job(self._client, _rukun.delivery_id(deliveries, i),
-                    _rukun.delivery_message_id(deliveries, i),
-                    _rukun.delivery_attempt(deliveries, i),
-                    _rukun.delivery_data(deliveries, i),
-                    _rukun.delivery_encoding(deliveries, i), received,
-                    _headers(deliveries, i), _rukun.delivery_keepalive(deliveries, i),
-                    _rukun.delivery_topic(deliveries, i), _rukun.delivery_tenant(deliveries, i))
+        return [kind(self._client, _rukun.delivery_id(deliveries, i),
+                     _rukun.delivery_message_id(deliveries, i),
+                     _rukun.delivery_attempt(deliveries, i),
+                     _rukun.delivery_data(deliveries, i),
+                     _rukun.delivery_encoding(deliveries, i), received,
+                     _headers(deliveries, i), _rukun.delivery_keepalive(deliveries, i),
+                     _rukun.delivery_topic(deliveries, i), _rukun.delivery_tenant(deliveries, i))
                 for i in range(_rukun.deliveries_count(deliveries))]
 
     def consume(self, *, visibility: Duration | None = None, max: int = 1,
@@ -294,21 +114,21 @@ class Consumer:
                     try:
                         yield job
                     finally:
-                        job._leave()
+                        # This counts as a failure, or a job that ends each loop returns forever.
+                        if not job._is_done_with:
+                            with job._requeueing():
+                                job.nack(0, UNSETTLED)
         finally:
             for job in reversed(taken):
                 job._give_back()
 
     @staticmethod
     def _is_fresh(job: Job, visibility: float) -> bool:
-        """Its visibility began when it was taken, so later ones of a batch get it anew."""
         if job._is_inherited:
             return False
-        age = time.monotonic() - job._received
-        if age < visibility / 4:
-            return True
         try:
-            job.extend(visibility)
+            if needs_extension(job, visibility):
+                job.extend(visibility)
         except (errors.StaleDelivery, errors.Gone):
             return False
         return True
@@ -390,21 +210,25 @@ class Queue(Consumer):
 
         id: of this call; the same call again adds nothing and returns the same ids.
         ids: instead, a publish id for each message, as of `publish`."""
+        messages, options, lines = self._batch(
+            data, id, ids, group=group, delay=delay, priority=priority, ttl=ttl, headers=headers,
+            deliver_at=deliver_at, fence=fence, fence_name=fence_name, tenant=tenant)
+        if lines is None:
+            return _rukun.queue_publish_many(self._client._handle(), self._topic, messages,
+                                             options)
+        return self._client.call("queue.publish", topic=self._topic, messages=lines)["ids"]
+
+    def _batch(self, data: Iterable[Any], id: str | None, ids: Iterable[str] | None,
+               **given: Any) -> tuple[list[Any], dict[str, Any], list[dict[str, Any]] | None]:
+        """The arguments of queue_publish_many and, with `ids`, the messages of queue.publish."""
         if isinstance(ids, str) or (id is not None and ids is not None):
             raise TypeError("publish_many: pass either id (one str for the batch) or ids "
                             "(a list with one str per message)")
         messages = [self._client._codec.encode(item) for item in values.several(data, "data")]
-        options = publish_options(id, group, delay, priority, ttl, headers, deliver_at=deliver_at,
-                                  fence=fence, fence_name=fence_name, tenant=tenant)
+        options = publish_options(id, **given)
         if ids is None:
-            return _rukun.queue_publish_many(self._client._handle(), self._topic, messages,
-                                             options)
-        lines = self._lines(messages, list(ids), options)
-        return self._client.call("queue.publish", topic=self._topic, messages=lines)["ids"]
-
-    @staticmethod
-    def _lines(messages: list[tuple[bytes, int]], ids: list[str],
-               options: dict[str, Any]) -> list[dict[str, Any]]:
+            return messages, options, None
+        ids = list(ids)
         if len(ids) != len(messages):
             raise ValueError(f"ids: got {len(ids)} for {len(messages)} messages; pass one per message")
         if "fence" in options:
@@ -419,7 +243,7 @@ class Queue(Consumer):
                                 "bytes with an id")
             lines.append({"data": values.decode(data, encoding), "publish_id": publish_id,
                           **options})
-        return lines
+        return messages, options, lines
 
     _publish_options = staticmethod(publish_options)  # used by kombu-rukun
 

@@ -12,10 +12,11 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 from . import _rukun, errors, notices, termination, values
+from .job import BaseJob, Job
 from .settling import Settler
 
 if TYPE_CHECKING:
-    from .queue import Consumer, Job
+    from .queue import Consumer
 
 log = logging.getLogger("rukun")
 
@@ -38,6 +39,14 @@ def settler_of(source: Consumer) -> Settler:
 def pause_after(error: errors.Error, pause: float) -> float:
     """The pause before the next poll. In an outage, the poll itself waits for the cluster."""
     return 0.1 if errors.is_outage(error) else min(max(pause * 2, 0.1), RETRY_SECONDS_MAX)
+
+
+def log_failure(job: BaseJob, error: Exception) -> None:
+    label = BaseJob.__repr__(job)  # the same text for both clients
+    if isinstance(error, errors.Error):
+        log.warning("rukun: %s: %s: %s", job.topic, label, error)
+    else:
+        log.error("rukun: %s: %s failed and was nacked", job.topic, label, exc_info=error)
 
 
 class Runner:
@@ -193,10 +202,8 @@ class Runner:
         try:
             with job:
                 self._call_handler(job)
-        except errors.Error as error:
-            log.warning("rukun: %s: %r: %s", job.topic, job, error)
-        except Exception:
-            log.exception("rukun: %s: %r failed and was nacked", job.topic, job)
+        except Exception as error:
+            log_failure(job, error)
 
     def _call_handler(self, job: Job) -> None:
         try:

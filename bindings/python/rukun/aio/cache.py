@@ -58,10 +58,14 @@ class Cache:
             return {key: await self.entry(key) for key in keys}
         return dict(zip(keys, await asyncio.gather(*map(self.entry, keys))))
 
-    async def put(self, key: str, value: Any, **options: Any) -> int:
+    async def put(self, key: str, value: Any, *, ttl: Duration | None = None,
+                  soft_ttl: Duration | None = None, if_version: int | None = None,
+                  if_absent: bool = False, fence: int | None = None,
+                  fence_name: str | None = None) -> int:
         version: int = await self._calls.run(
             _rukun.cache_put_start, await self._handle(), self.name, key,
-            self._inner._codec.encode(value), self._inner._put_options(**options))
+            self._inner._codec.encode(value),
+            self._inner._put_options(ttl, soft_ttl, if_version, if_absent, fence, fence_name))
         return version
 
     async def put_many(self, entries: Mapping[str, Any], *, ttl: Duration | None = None,

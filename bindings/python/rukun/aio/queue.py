@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import asyncio
+import datetime
 import time
 import types
-from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable
+from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable, Mapping
 from typing import Any
 
 from .. import _rukun, errors, failures, filters, paging, records, restarts, runner, termination
 from .. import queue as _queue
 from .. import queues as _queues
 from .. import values
-from ..messages import Message, ack_arguments, publish_options
+from ..job import SETTLING_FAILED, UNSETTLED, BaseJob, Request, log
+from ..messages import Message, publish_options
 from ..values import Duration
 from .calls import Calls, awaited, until_over
 
@@ -35,77 +37,50 @@ def _return_start(handle: Any, id: str, completions: Any) -> int:
         _rukun.deadline_use(before)
 
 
-class Job:
+class Job(BaseJob):
     """See `rukun.Job`."""
 
-    def __init__(self, inner: _queue.Job, calls: Calls):
-        self._inner = inner
-        self._calls = calls
-        self.topic = inner.topic
-        self.tenant = inner.tenant
-        self.id = inner.id
-        self.message_id = inner.message_id
-        self.attempt = inner.attempt
+    _calls: Calls
 
-    @property
-    def data(self) -> Any:
-        return self._inner.data
-
-    @property
-    def raw(self) -> bytes:
-        return self._inner.raw
-
-    @property
-    def encoding(self) -> int:
-        return self._inner.encoding
-
-    @property
-    def headers(self) -> dict[str, str]:
-        return self._inner.headers
-
-    @property
-    def is_settled(self) -> bool:
-        return self._inner.is_settled
+    @classmethod
+    def _view(cls, blocking: BaseJob, calls: Calls) -> Job:
+        """Shares the state of a job that `rukun.worker` has taken."""
+        job = cls.__new__(cls)
+        job.__dict__ = blocking.__dict__
+        job._calls = calls
+        return job
 
     async def ack(self, result: Any = None, *,
                   publish: Message | Iterable[Message] | None = None) -> None:
-        if publish is not None:
-            self._inner._may_ack = False
-            await self._settle(self._calls.run, _rukun.queue_ack_publish_start, self.id,
-                               *ack_arguments(self._calls.client._codec, result, publish))
-        elif result is not None:
-            await self._settle(self._calls.run, _rukun.call_start, "queue.ack",
-                               self._inner._ack_request(result))
-        else:
-            await self._settle(self._calls.run, _rukun.queue_ack_start, self.id)
+        await self._settle(self._calls.run, self._ack(result, publish))
 
     async def _settle(self, outside_worker: Callable[..., Awaitable[Any]],
-                      start: Callable[..., int], *arguments: Any) -> None:
-        if self._inner._settler is None:
-            await outside_worker(start, await self._handle(), *arguments)
+                      request: Request) -> None:
+        name, arguments = request
+        start = getattr(_rukun, name + "_start")
+        if self._settler is None:
+            await outside_worker(start, await self._calls.handle(), *arguments)
         else:
-            await self._calls.settle(self._inner._settler, start, await self._handle(), *arguments)
-        self._inner.is_settled = True
+            await self._calls.settle(self._settler, start, await self._calls.handle(), *arguments)
+        self.is_settled = True
 
     async def progress(self, value: Any) -> None:
         await self._calls.call("queue.progress", id=self.id,
-                               value=self._calls.client._codec.to_json(value))
+                               value=self._client._codec.to_json(value))
 
     async def nack(self, delay: Duration | None = None,
                    reason: str | BaseException | None = None) -> None:
-        self._inner._may_ack = False
-        await self._settle(self._calls.run, _rukun.queue_fail_start, self.id,
-                           values.wait_milliseconds(delay, "delay"), failures.reason_of(reason))
+        await self._settle(self._calls.run, self._nack(delay, reason))
 
     async def reject(self, reason: str | BaseException | None = None) -> None:
-        self._inner._may_ack = False
+        self._may_ack = False
         fields = values.options(id=self.id, dead=True, reason=failures.reason_of(reason))
-        await self._settle(self._calls.run, _rukun.call_start, "queue.nack", values.to_json(fields))
+        await self._settle(self._calls.run, ("call", ("queue.nack", values.to_json(fields))))
 
     async def _return(self) -> None:
-        self._inner._settler = None  # requeueing is not worth waiting for
+        self._settler = None  # requeueing is not worth waiting for
         try:
-            await self._calls.run(_return_start, await self._handle(), self.id)
+            await self._calls.run(_return_start, await self._calls.handle(), self.id)
         except _RETURN_UNSUPPORTED as first:
             try:
                 await self.nack(0)
@@ -113,10 +88,10 @@ class Job:
                 if first.outcome == "unknown":
                     error.outcome = "unknown"
                 raise
-        self._inner.is_settled = True
+        self.is_settled = True
 
     async def release(self) -> None:
-        self._inner._may_ack = False
+        self._may_ack = False
         task = asyncio.ensure_future(self._return())
         try:
             await asyncio.shield(task)
@@ -126,68 +101,37 @@ class Job:
             raise
 
     async def extend(self, visibility: Duration) -> None:
-        await self._calls.run(_rukun.queue_extend_start, await self._handle(), self.id,
+        await self._calls.run(_rukun.queue_extend_start, await self._calls.handle(), self.id,
                               values.milliseconds(visibility, "visibility"))
 
-    def check(self) -> None:
-        self._inner.check()
-
-    @property
-    def is_lost(self) -> bool:
-        return self._inner.is_lost
-
-    def stop_keepalive(self) -> None:
-        self._inner.stop_keepalive()
-
-    def keep(self) -> Job:
-        self._inner.keep()
-        return self
-
-    async def _handle(self) -> Any:
-        return await self._calls.handle()
-
     async def _give_back(self) -> None:
-        """Whoever is cancelled meanwhile. What cannot be told to the node now, the visibility
-        timeout tells it later."""
+        """Continues even if the task is cancelled."""
         task = asyncio.ensure_future(self._return())
         await until_over(task)
-        error = task.exception()
-        if isinstance(error, errors.Error):
-            _queue.log.debug("rukun: cannot requeue %s: %s", self.id, error)
-        elif error is not None:
-            raise error
+        with self._requeueing():
+            task.result()
 
     async def _leave(self, delay: float | None, reason: str | BaseException) -> None:
-        """As failed."""
-        try:
-            await self._settle(self._calls.finish, _rukun.queue_fail_start, self.id,
-                               values.wait_milliseconds(delay, "delay"), failures.reason_of(reason))
-        except errors.Error as error:
-            _queue.log.debug("rukun: cannot requeue %s: %s", self.id, error)
+        with self._requeueing():
+            await self._settle(self._calls.finish, self._nack(delay, reason))
 
     def __repr__(self) -> str:
-        return repr(self._inner).replace("rukun.", "rukun.aio.", 1)
+        return super().__repr__().replace("rukun.", "rukun.aio.", 1)
 
     async def __aenter__(self) -> Job:
-        self._inner.__enter__()
-        return self
+        return self._enter()
 
     async def __aexit__(self, kind: type[BaseException] | None,
                         error: BaseException | None,
                         trace: types.TracebackType | None) -> None:
-        if self.is_settled or self._inner._is_inherited:
-            return
-        if error is None and not self._inner._may_ack:
-            await self._leave(None, _queue.SETTLING_FAILED)
-            return
-        if error is None:
-            await self._settle(self._calls.finish, _rukun.queue_ack_start, self.id)
-            return
-        if isinstance(error, asyncio.CancelledError):
-            await _together()
-        if isinstance(error, Exception):
-            await self._leave(None, error)
-        else:
+        action = self._at_exit(error)
+        if action == "ack":
+            await self._settle(self._calls.finish, self._ack(None, None))
+        elif action == "nack":
+            await self._leave(None, SETTLING_FAILED if error is None else error)
+        elif action == "release":
+            if isinstance(error, asyncio.CancelledError):
+                await _together()
             await self._give_back()
 
 
@@ -198,8 +142,9 @@ async def _together() -> None:
 class Consumer:
     """What `Queue` and `Queues` have in common."""
 
-    _inner: _queue.Consumer
-    _calls: Calls
+    def __init__(self, inner: _queue.Consumer, calls: Calls):
+        self._inner = inner
+        self._calls = calls
 
     async def _visibility(self) -> float:
         raise NotImplementedError
@@ -210,12 +155,15 @@ class Consumer:
             visibility = await self._visibility()
         topic, selection = self._inner._selection
         options = self._inner._take_options(visibility, max, wait, keepalive) | selection
-        deliveries = await self._calls.wait(_rukun.queue_consume_start, await self._handle(),
+        deliveries = await self._calls.wait(_rukun.queue_consume_start, await self._calls.handle(),
                                             topic, options, undo=self._refuse)
         return self._jobs(deliveries)
 
     def _jobs(self, deliveries: Any) -> list[Job]:
-        return [Job(job, self._calls) for job in self._inner._jobs(deliveries)]
+        jobs = self._inner._jobs(deliveries, Job)
+        for job in jobs:
+            job._calls = self._calls
+        return jobs
 
     async def _refuse(self, deliveries: Any) -> None:
         await _together()
@@ -245,14 +193,14 @@ class Consumer:
                     try:
                         yield job
                     finally:
-                        if not job._inner._is_done_with:
+                        if not job._is_done_with:
                             await _together()
-                            await job._leave(0, _queue._UNSETTLED)
+                            await job._leave(0, UNSETTLED)
             finally:
                 await self._give_back(taken)
 
     async def _give_back(self, jobs: list[Job]) -> None:
-        left = [job for job in jobs if not job._inner._is_done_with]
+        left = [job for job in jobs if not job._is_done_with]
         if left:
             await _together()
         for job in left:
@@ -260,13 +208,11 @@ class Consumer:
 
     @staticmethod
     async def _is_fresh(job: Job, visibility: float) -> bool:
-        """Its visibility began when it was taken, so later ones of a batch get it anew."""
-        if job._inner._is_inherited:
+        if job._is_inherited:
             return False
-        if time.monotonic() - job._inner._received < visibility / 4:
-            return True
         try:
-            await job.extend(visibility)
+            if _queue.needs_extension(job, visibility):
+                await job.extend(visibility)
         except (errors.StaleDelivery, errors.Gone):
             return False
         return True
@@ -289,9 +235,6 @@ class Consumer:
         with restarts.watching(topic, origin):
             await _Runner(self, handle, seconds, stop or asyncio.Event()).run(concurrency)
 
-    async def _handle(self) -> Any:
-        return await self._calls.handle()
-
     def __repr__(self) -> str:
         return repr(self._inner).replace("rukun.", "rukun.aio.", 1)
 
@@ -300,10 +243,6 @@ class Queues(Consumer):
     """See `rukun.Queues`."""
 
     _inner: _queues.Queues
-
-    def __init__(self, inner: _queues.Queues, calls: Calls):
-        self._inner = inner
-        self._calls = calls
 
     @property
     def topics(self) -> list[str]:
@@ -318,35 +257,31 @@ class Queue(Consumer):
 
     _inner: _queue.Queue
 
-    def __init__(self, inner: _queue.Queue, calls: Calls):
-        self._inner = inner
-        self._calls = calls
-
     @property
     def topic(self) -> str:
         return self._inner.topic
 
-    async def publish(self, data: Any, **options: Any) -> str:
+    async def publish(self, data: Any, *, id: str | None = None, group: str | None = None,
+                      delay: Duration = 0, priority: int = 0, ttl: Duration | None = None,
+                      headers: Mapping[str, str] | None = None, unique: str | None = None,
+                      unique_until: str = "acked",
+                      deliver_at: datetime.datetime | float | None = None, fence: int | None = None,
+                      fence_name: str | None = None, tenant: str | None = None) -> str:
         ids: list[str] = await self._calls.run(
-            _rukun.queue_publish_start, await self._handle(), self.topic,
-            self._calls.client._codec.encode(data), publish_options(**options))
+            _rukun.queue_publish_start, await self._calls.handle(), self.topic,
+            self._calls.client._codec.encode(data),
+            publish_options(id, group, delay, priority, ttl, headers, unique, unique_until,
+                            deliver_at, fence, fence_name, tenant))
         return ids[0]
 
     async def publish_many(self, data: Iterable[Any], *, id: str | None = None,
                            ids: Iterable[str] | None = None, **options: Any) -> list[str]:
-        if isinstance(ids, str) or (id is not None and ids is not None):
-            raise TypeError("publish_many: pass either id (one str for the batch) or ids "
-                            "(a list with one str per message)")
-        messages = [self._calls.client._codec.encode(item) for item in values.several(data, "data")]
-        fields = publish_options(id=id, **options)
-        published: list[str]
-        if ids is None:
-            published = await self._calls.run(_rukun.queue_publish_many_start, await self._handle(),
-                                              self.topic, messages, fields)
-        else:
-            lines = self._inner._lines(messages, list(ids), fields)
-            published = (await self._call("queue.publish", messages=lines))["ids"]
-        return published
+        messages, fields, lines = self._inner._batch(data, id, ids, **options)
+        if lines is None:
+            client = await self._calls.handle()
+            return list(await self._calls.run(_rukun.queue_publish_many_start, client, self.topic,
+                                              messages, fields))
+        return list((await self._call("queue.publish", messages=lines))["ids"])
 
     async def _visibility(self) -> float:
         if time.monotonic() >= self._inner._visibility_expires:
@@ -497,20 +432,17 @@ class _Runner:
             except errors.Closed:
                 raise
             except errors.Error as error:
-                _queue.log.warning("rukun: %s: cannot consume: %s", self._queue._inner._label,
-                                   error)
+                log.warning("rukun: %s: cannot consume: %s", self._queue._inner._label, error)
                 await asyncio.sleep(pause := runner.pause_after(error, pause))
         return []
 
     async def _process(self, job: Job) -> None:
-        job._inner._settler = self._settler
+        job._settler = self._settler
         try:
             async with job:
                 await self._call_handler(job)
-        except errors.Error as error:
-            _queue.log.warning("rukun: %s: %r: %s", job.topic, job._inner, error)
-        except Exception:
-            _queue.log.exception("rukun: %s: %r failed and was nacked", job.topic, job._inner)
+        except Exception as error:
+            runner.log_failure(job, error)
 
     async def _call_handler(self, job: Job) -> None:
         """A cancellation that is not meant for `run`, such as that of a task which the handler
@@ -520,7 +452,7 @@ class _Runner:
         except asyncio.CancelledError as error:
             if not self._is_cancelling:
                 await _together()  # asyncio.run() may cancel this task before the one of `run`
-            if self._is_cancelling or job._inner._is_inherited:
+            if self._is_cancelling or job._is_inherited:
                 raise
             uncancel = getattr(asyncio.current_task(), "uncancel", lambda: 0)  # Python 3.11
             while uncancel() > 0:

@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import datetime
+from collections.abc import Mapping
 from typing import Any
 
 from .. import paging, records
 from .. import schedule as _schedule
+from ..schedule import Missed, Overlap
+from ..values import Duration
 from .calls import Calls
 
 
@@ -21,8 +24,16 @@ class Schedule:
     def name(self) -> str:
         return self._name
 
-    async def set(self, topic: str, data: Any = None, **options: Any) -> datetime.datetime | None:
-        fields = _schedule.set_fields(self._calls.client._codec, topic, data, **options)
+    async def set(self, topic: str, data: Any = None, *, cron: str | None = None,
+                  every: Duration | None = None, timezone: str | datetime.tzinfo | None = None,
+                  missed: Missed | None = None, overlap: Overlap | None = None,
+                  headers: Mapping[str, str] | None = None, priority: int = 0,
+                  group: str | None = None, tenant: str | None = None,
+                  ttl: Duration | None = None) -> datetime.datetime | None:
+        fields = _schedule.set_fields(
+            self._calls.client._codec, topic, data, cron=cron, every=every, timezone=timezone,
+            missed=missed, overlap=overlap, headers=headers, priority=priority, group=group,
+            tenant=tenant, ttl=ttl)
         return _schedule.next_time(await self._call("schedule.set", **fields))
 
     async def info(self) -> records.Schedule:

@@ -227,7 +227,7 @@ class Worker:
         with _django_connections():
             if not handler.is_async:
                 return handler.function(job)
-            result = handler.function(aio.Job(job, self.aio._calls))
+            result = handler.function(aio.Job._view(job, self.aio._calls))
         return self._loop.run(self._await(result)) if inspect.isawaitable(result) else result
 
     async def _await(self, result: Awaitable[Any]) -> Any:

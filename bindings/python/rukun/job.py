@@ -1,0 +1,219 @@
+"""Jobs."""
+
+from __future__ import annotations
+
+import contextlib
+import logging
+import types
+from collections.abc import Iterable, Iterator
+from typing import TYPE_CHECKING, Any, Literal, TypeVar
+
+from . import _rukun, errors, failures, process, values
+from .messages import Message, ack_arguments
+from .settling import Settler
+from .values import Duration
+
+if TYPE_CHECKING:
+    from .client import Client
+
+log = logging.getLogger("rukun")
+
+J = TypeVar("J", bound="BaseJob")
+#: A function of the private module, and its arguments after the client. The asyncio client calls
+#: the variant whose name ends in `_start`.
+Request = tuple[str, tuple[Any, ...]]
+
+SETTLING_FAILED = "the handler returned after its attempt to settle the job had failed"
+UNSETTLED = "the consumer's loop continued or ended without settling the job"
+
+
+class BaseJob:
+    """The state and decisions of a job. The blocking and the asyncio subclass add the I/O."""
+
+    # Released as attributes of the class, where mocks look for them.
+    headers: dict[str, str] = {}
+    encoding = 0
+    raw = b""
+    is_settled = False
+
+    def __init__(self, client: Client, id: str, message_id: str, attempt: int, data: bytes,
+                 encoding: int, received: float, headers: dict[str, str] | None = None,
+                 keepalive: Any = None, topic: str = "", tenant: str | None = None):
+        self._client = client
+        self._keepalive = keepalive  # librukun extends the job while this is referenced
+        self.headers = headers or {}
+        self.topic = topic
+        self.tenant = tenant
+        self.id = id
+        self.message_id = message_id
+        self.attempt = attempt
+        self.encoding = encoding
+        self.raw = data
+        self._received = received
+        self._data: Any = ...
+        self._is_kept = False
+        self._settler: Settler | None = None  # of the worker that runs the job
+        self._may_ack = True  # False once the application has tried anything but a plain ack
+        self._process = process.current()  # that settles it implicitly
+
+    @property
+    def data(self) -> Any:
+        """What was published: an object, or bytes."""
+        if self._data is ...:
+            self._data = self._client._codec.decode(self.raw, self.encoding)
+        return self._data
+
+    def check(self) -> None:
+        """Raises if the job's keepalive has failed permanently: StaleDelivery if the message
+        was redelivered, Gone if it was removed, Closed if the client was closed. It sends no
+        request, and never raises for a job without a keepalive."""
+        if self._keepalive is not None:
+            _rukun.keepalive_check(self._keepalive)
+
+    @property
+    def is_lost(self) -> bool:
+        """Whether `check` raises."""
+        try:
+            self.check()
+        except errors.Error:
+            return True
+        return False
+
+    def stop_keepalive(self) -> None:
+        """Stops extending the job. Unless it is settled, it is redelivered after its
+        visibility timeout."""
+        _rukun.keepalive_stop(self._keepalive)
+
+    def keep(self: J) -> J:
+        """The loop that gave this job does not give it back; whoever has it settles it."""
+        self._is_kept = True
+        return self
+
+    @property
+    def _is_inherited(self) -> bool:
+        """A child that leaves a loop or a `with` block of its parent settles nothing."""
+        return self._process != process.current()
+
+    @property
+    def _is_done_with(self) -> bool:
+        return self.is_settled or self._is_kept or self._is_inherited
+
+    def _ack(self, result: Any, publish: Message | Iterable[Message] | None) -> Request:
+        if publish is not None:
+            self._may_ack = False
+            return "queue_ack_publish", (
+                self.id, *ack_arguments(self._client._codec, result, publish))
+        if result is None:
+            return "queue_ack", (self.id,)
+        fields = {"id": self.id, "value": self._client._codec.to_json(result)}
+        return "call", ("queue.ack", values.to_json(fields))
+
+    def _nack(self, delay: Duration | None, reason: str | BaseException | None) -> Request:
+        self._may_ack = False
+        return "queue_fail", (self.id, values.wait_milliseconds(delay, "delay"),
+                              failures.reason_of(reason))
+
+    def _enter(self: J) -> J:
+        self._process = process.current()
+        self._is_kept = True
+        return self
+
+    def _at_exit(self, error: BaseException | None) -> Literal["ack", "nack", "release", None]:
+        """How the end of a `with` block settles the job."""
+        if self.is_settled or self._process != process.current():
+            return None
+        if error is None:
+            return "ack" if self._may_ack else "nack"
+        return "nack" if isinstance(error, Exception) else "release"
+
+    @contextlib.contextmanager
+    def _requeueing(self) -> Iterator[None]:
+        """Only logs a failure, because the visibility timeout requeues the job later."""
+        try:
+            yield
+        except errors.Error as error:
+            log.debug("rukun: cannot requeue %s: %s", self.id, error)
+
+    def __repr__(self) -> str:
+        return f"<rukun.Job {self.id} attempt {self.attempt}>"
+
+
+class Job(BaseJob):
+    """One delivery of a message.
+
+        with job:
+            handle(job.data)
+
+    A normal exit acknowledges, an exception gives the message back with the topic's backoff
+    (is recorded as its reason, and goes on), KeyboardInterrupt and its kin release it. A job that
+    is neither entered nor settled when its loop asks for the next one is given back as failed,
+    never acknowledged; `keep()` prevents that, for a job that another thread is to finish."""
+
+    def ack(self, result: Any = None, *,
+            publish: Message | Iterable[Message] | None = None) -> None:
+        """The message is done. StaleDelivery: it was delivered again since, and is not.
+
+        result: what `Queue.job` tells afterwards, where the topic is configured with keep_ms;
+            what has a JSON form.
+        publish: follow-up messages, which are published if and only if the ack is accepted."""
+        self._settle(self._ack(result, publish))
+
+    def _settle(self, request: Request) -> None:
+        name, arguments = request
+        if self._settler is None:
+            getattr(_rukun, name)(self._client._handle(), *arguments)
+        else:
+            self._settler.call(getattr(_rukun, name), self._client._handle(), *arguments)
+        self.is_settled = True
+
+    def progress(self, value: Any) -> None:
+        """How far it is, for `Queue.job`: a number, or whatever has a JSON form of up to 4096
+        bytes. Kept where the topic is configured with keep_ms. It does not extend the job."""
+        self._client.call("queue.progress", id=self.id, value=self._client._codec.to_json(value))
+
+    def nack(self, delay: Duration | None = None,
+             reason: str | BaseException | None = None) -> None:
+        """Gives the message back, to be ready after `delay` seconds; None: the topic's
+        backoff.
+
+        reason: any text, or an exception, which is recorded with a short traceback. It is cut
+            to 1024 bytes. `Queue.job`, `Queue.peek`, the CLI and the web UI show it."""
+        self._settle(self._nack(delay, reason))
+
+    def reject(self, reason: str | BaseException | None = None) -> None:
+        """It can never be done: a dead letter at once. The reason, as of `nack`, stays
+        with the message as its header "rukun-reason"; `Queue.peek(dead=True)` shows it."""
+        self._may_ack = False
+        self._settle(("queue_reject", (self.id, failures.reason_of(reason))))
+
+    def release(self) -> None:
+        """Gives the message back as if it had not been handed out: it counts neither as a
+        delivery nor as a failure."""
+        self._may_ack = False
+        _rukun.queue_return(self._client._handle(), self.id)
+        self.is_settled = True
+
+    def extend(self, visibility: Duration) -> None:
+        """From now on the message stays out of others' sight for that many seconds. A
+        keepalive renews this timeout afterwards."""
+        _rukun.queue_extend(self._client._handle(), self.id,
+                            values.milliseconds(visibility, "visibility"))
+
+    def _give_back(self) -> None:
+        if not self._is_done_with:
+            with self._requeueing():
+                self.release()
+
+    __enter__ = BaseJob._enter
+
+    def __exit__(self, kind: type[BaseException] | None, error: BaseException | None,
+                 trace: types.TracebackType | None) -> None:
+        action = self._at_exit(error)
+        if action == "ack":
+            self.ack()
+        elif action == "nack":
+            with self._requeueing():
+                self.nack(reason=SETTLING_FAILED if error is None else error)
+        elif action == "release":
+            with self._requeueing():
+                self.release()
