@@ -4,6 +4,7 @@ ignore = {"431"} -- a shadowed upvalue
 files["bindings/lua/rukun/resty*.lua"] = { std = "max+ngx_lua" }
 files["tests/bindings/resty.lua"] = { std = "max+ngx_lua" }
 files["tests/conformance/drivers/openresty/main.lua"] = { std = "max+ngx_lua" }
-files["server/redis/lua"] = { read_globals = { "redis", "KEYS", "ARGV", "now_us" } }
+files["server/redis/lua"] = { read_globals = { "redis", "KEYS", "ARGV", "now_us" },
+    ignore = { "113/RK_.*" } }
 -- Parts of one script, put together by the build: what one has stands in another. Redis refuses globals.
 files["server/redis/lua/queue*.lua"] = { ignore = { "111", "112", "113", "211", "221", "431" } }

@@ -7,7 +7,7 @@ pkg_check_modules(OPENSSL REQUIRED IMPORTED_TARGET openssl)
 # `const char rk_lua_NAME[]` and `const uint32_t rk_lua_NAME_size`; the source to add to a
 # library goes to the variable.
 function(rk_redis_embed variable name)
-    set(output ${CMAKE_CURRENT_BINARY_DIR}/lua_${name}.c)
+    set(output ${CMAKE_CURRENT_BINARY_DIR}/lua_${name})
     set(parts)
     foreach(part ${ARGN})
         cmake_path(ABSOLUTE_PATH part BASE_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
@@ -15,10 +15,12 @@ function(rk_redis_embed variable name)
     endforeach()
     string(REPLACE ";" "|" joined "${parts}")
     set(maker ${PROJECT_SOURCE_DIR}/server/redis/embed.cmake)
-    add_custom_command(OUTPUT ${output}
+    add_custom_command(OUTPUT ${output}.c BYPRODUCTS ${output}.lua
         COMMAND ${CMAKE_COMMAND} -DNAME=${name} "-DPARTS=${joined}" -DOUTPUT=${output} -P ${maker}
-        DEPENDS ${parts} ${maker} VERBATIM)
-    set(${variable} ${output} PARENT_SCOPE)
+        DEPENDS ${parts} ${maker} lua/layout.def ${PROJECT_SOURCE_DIR}/core/base/status.def
+            ${PROJECT_SOURCE_DIR}/core/api/topic_settings.def
+            ${PROJECT_SOURCE_DIR}/cmake/topic_settings.cmake VERBATIM)
+    set(${variable} ${output}.c PARENT_SCOPE)
 endfunction()
 
 # rk_redis_function(NAME part.lua ...): sets NAME_parts to the parts of a script, wrapped in the
@@ -48,13 +50,13 @@ set(rule_parts lua/queue_ready.lua lua/queue_jobs.lua lua/queue_outbox.lua
     lua/queue_tenants.lua lua/queue_moves.lua lua/queue_answers.lua)
 set(queue_parts lua/queue.lua ${rule_parts})
 set(enter_parts ${rule_parts} lua/queue_fanout.lua lua/queue_enter.lua)
-rk_redis_function(publish lua/queue.lua lua/queue_ids.lua ${enter_parts} lua/queue_publish.lua)
+rk_redis_function(publish lua/queue.lua ${enter_parts} lua/queue_publish.lua)
 rk_redis_function(consume ${queue_parts} lua/queue_consume.lua)
 rk_redis_function(settle ${queue_parts} lua/queue_settle.lua)
-rk_redis_embed(lua_batch queue_batch lua/queue_id_format.lua ${publish_parts} ${consume_parts}
-    ${settle_parts} lua/queue_batch.lua)
-rk_redis_embed(lua_deliver queue_deliver lua/queue_id_format.lua lua/queue.lua lua/queue_ids.lua
-    lua/queue_append.lua ${enter_parts} lua/queue_deliver.lua)
+rk_redis_embed(lua_batch queue_batch lua/queue_id_format.lua lua/queue_append.lua ${publish_parts}
+    ${consume_parts} ${settle_parts} lua/queue_batch.lua)
+rk_redis_embed(lua_deliver queue_deliver lua/queue_id_format.lua lua/queue_append.lua lua/queue.lua
+    lua/queue_deliver_fast.lua ${enter_parts} lua/queue_deliver.lua)
 rk_redis_embed(lua_relay queue_relay ${queue_parts} lua/queue_relay.lua)
 rk_redis_embed(lua_redrive queue_redrive ${queue_parts} lua/queue_redrive.lua)
 rk_redis_embed(lua_watch watch lua/watch.lua)
@@ -92,8 +94,8 @@ rk_library(rk_redis_caches
 
 # Data of the embedded engine come and go, without a cluster.
 rk_redis_embed(lua_import import lua/import.lua)
-rk_redis_embed(lua_queue_import queue_import ${queue_parts} lua/queue_settings.lua
-    lua/queue_import.lua)
+rk_redis_embed(lua_queue_import queue_import lua/clock.lua ${queue_parts}
+    lua/queue_settings.lua lua/queue_import.lua)
 rk_redis_embed(lua_cache_import cache_import lua/caches/cache_import.lua)
 rk_library(rk_redis_migrate
     SOURCES migrate/export.c migrate/export_outboxes.c migrate/export_scan.c migrate/export_topics.c migrate/import.c migrate/import_caches.c migrate/import_outboxes.c migrate/import_topics.c migrate/offline.c ${lua_import} ${lua_queue_import} ${lua_cache_import}

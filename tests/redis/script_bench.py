@@ -1,8 +1,12 @@
 """A client of Redis that speaks bytes, and the scripts of server/redis/lua put together as the
 node puts them together, but for the clock, which the test sets."""
+import functools
 import hashlib
 import pathlib
+import re
 import socket
+import subprocess
+import tempfile
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 LUA = ROOT / "server" / "redis" / "lua"
@@ -58,19 +62,28 @@ PARTS = ("queue.lua", "queue_ready.lua", "queue_jobs.lua", "queue_outbox.lua", "
          "queue_moves.lua", "queue_answers.lua")
 
 
-def script(name, parts=PARTS, has_clock=True):
+@functools.cache
+def embedded(*parts, lua=LUA):
+    """The files joined, with names replaced as the build does it."""
+    with tempfile.TemporaryDirectory() as folder:
+        subprocess.run(["cmake", f"-DPARTS={'|'.join(str(lua / part) for part in parts)}",
+                        f"-DOUTPUT={folder}/script", "-P", lua.parent / "embed.cmake"], check=True)
+        return pathlib.Path(folder, "script.lua").read_text()
+
+
+def script(name, parts=PARTS, has_clock=True, lua=LUA):
     clock = (LUA / "clock.lua").read_text()
     if has_clock:
         clock = clock.replace("redis.call('TIME')", "{redis.call('GET', 'test:now') / 1000, 0}")
+    if name == "queue_deliver.lua":
+        parts = ("queue_append.lua", parts[0], "queue_deliver_fast.lua", *parts[1:])
     if name in ("queue_publish.lua", "queue_deliver.lua"):
-        fast_path = ["queue_append.lua"] if name == "queue_deliver.lua" else []
-        parts = ("queue_id_format.lua", parts[0], "queue_ids.lua", *fast_path, *parts[1:],
-                 "queue_fanout.lua", "queue_enter.lua")
+        parts = ("queue_id_format.lua", *parts, "queue_fanout.lua", "queue_enter.lua")
     if name in ("queue_admin.lua", "queue_import.lua"):
         parts = (*parts, "queue_settings.lua")
     if name in ("queue_admin.lua", "queue_read.lua"):
         parts = (*parts, "queue_reclaim.lua")
-    return clock + "\n".join((LUA / part).read_text() for part in (*parts, name))
+    return clock + embedded(*parts, name, lua=lua)
 
 
 class Topics:
@@ -87,10 +100,9 @@ class Topics:
                   "watermark"],
         "read": ["info", "numbers", "peek", "job", "tenants"],
         "import": ["topic", "message", "window", "fence", "entry"]}.items() for op in ops}
-    INFO = ("ready delayed in_flight dead bytes published delivered acked failed expired "
-            "paused visibility_ms deliveries_max retry_ms retry_max_ms dedup_ms ttl_ms "
-            "messages_max bytes_max count since keep_ms outbox outbox_bytes unrouted "
-            "subscriptions tenants").split()
+    INFO = [name.lower() for name in re.findall(r"RK_INFO_(\w+)", (LUA / "layout.def").read_text())]
+    INFO += re.findall(r"^    X\(\w+, (\w+),", (ROOT / "core/api/topic_settings.def").read_text(),
+                       re.MULTILINE)
     LATER_FIELDS = {"tenant": ""}  # of a message
 
     def __init__(self, connection, has_clock=True):
@@ -178,7 +190,8 @@ class Topics:
         return out and out[0]
 
     def info(self, topic):
-        return dict(zip(self.INFO, self.run("info", topic)))
+        info = dict(zip(self.INFO, self.run("info", topic)))
+        return {**info, "count": info["ready"] + info["delayed"] + info["in_flight"]}
 
     def peek(self, topic, dead=0, id="", after="", limit=100, bytes_max=1 << 20):
         after, *out = self.run("peek", topic, dead, id, after, limit, bytes_max, "")

@@ -4,7 +4,7 @@ import random
 import re
 
 import pytest
-from script_bench import LUA, Connection, RedisError, Refused, Topics, contents, script
+from script_bench import LUA, Connection, RedisError, Refused, Topics, contents, embedded, script
 
 BODY = b"\x01\x011"  # JSON, one byte
 GENERAL = ("publish", "consume", "settle")
@@ -13,12 +13,12 @@ OPTIONS = ("priority group delay_ms ttl_ms fence deliver_at tenant scope twice b
            "topic_keep_ms topic_in_flight_max").split()
 
 
-def batch_script():
+def batch_script(lua=LUA):
     """As server/redis/CMakeLists.txt builds it."""
-    clock = script("queue_id_format.lua", parts=())
+    clock = script("queue_append.lua", parts=("queue_id_format.lua",), lua=lua)
     wrapped = [f"local function general_{name}(KEYS, ARGV, redis)\n"
-               f"{script(f'queue_{name}.lua')}\nend\n" for name in GENERAL]
-    return clock + "".join(wrapped) + (LUA / "queue_batch.lua").read_text()
+               f"{script(f'queue_{name}.lua', lua=lua)}\nend\n" for name in GENERAL]
+    return clock + "".join(wrapped) + embedded("queue_batch.lua", lua=lua)
 
 
 def packed(keys, args):

@@ -6,7 +6,7 @@ import pytest
 from harness import redis_server
 from harness.redis_server import Redis, wait_until
 from harness.rukun_cluster import Cluster
-from script_bench import LUA, START_MS, Connection, Topics, script
+from script_bench import START_MS, Connection, Topics, script
 from test_queue_engine import consume, later, publish
 
 GAP_MS, GRACE_MS, LIMIT_MS = 2000, 10_000, 60_000
@@ -61,7 +61,7 @@ def test_a_long_outage_ends_with_a_grace_period(topics):
 
 
 def test_a_full_redis_accepts_heartbeats(topics):
-    text = (LUA / "clock.lua").read_text() + (LUA / "grace.lua").read_text()
+    text = script("grace.lua", parts=(), has_clock=False)
     topics.redis("CONFIG", "SET", "maxmemory", 1)
     topics.evaluate(text, ["rukun:meta"], [7, 1, GAP_MS, GRACE_MS, LIMIT_MS])
     assert topics.redis("HEXISTS", "rukun:meta", "heartbeat") == 1

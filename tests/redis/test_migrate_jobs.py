@@ -158,7 +158,20 @@ def test_every_setting_survives_a_backup_and_forwarding(saved, tmp_path):
     with start(tmp_path / "restored", saved[0]) as nodes:
         assert shown(nodes["n1"]) == saved[1]
     with Cluster(3, folder=tmp_path / "three") as nodes:
+        nodes.wait_ready()
         request = {"topic": "settings", **every_setting()}
         wait_until(lambda: nodes["n1"].post("/queue/configure", request).status == 200)
         for node in nodes.running():
             assert info(node, "settings").items() >= request.items()
+
+
+@pytest.mark.full
+def test_a_setting_that_is_not_stored_migrates_as_its_default(saved, tmp_path):
+    with Redis() as redis:
+        migrate(saved[0], "--to", url_of(redis))
+        [key] = redis("KEYS", "*q:{settings}:info")
+        assert redis("HDEL", key, "retry_ms") == 1
+        migrate(url_of(redis), "--to", tmp_path / "back")
+    with start(tmp_path / "embedded", tmp_path / "back") as nodes:
+        assert info(nodes["n1"], "settings").items() >= {
+            **every_setting(), "retry_ms": 1000}.items()

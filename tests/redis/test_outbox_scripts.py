@@ -4,7 +4,7 @@ import re
 
 import pytest
 from harness.redis_server import Redis
-from script_bench import HISTORY, LUA, START_MS, Connection, RedisError, Topics, contents
+from script_bench import HISTORY, START_MS, Connection, RedisError, Topics, contents, embedded
 
 BODY = b"\x01\x011"  # JSON, one byte
 UNWATCHED = 3
@@ -24,7 +24,7 @@ class Outboxes(Topics):
                  len(subscribers))
 
     def listed(self, *args):
-        return self.redis("EVAL", (LUA / "watch.lua").read_text(), 2, "watched", "names", *args)
+        return self.redis("EVAL", embedded("watch.lua"), 2, "watched", "names", *args)
 
     def watch(self, topic, floor=0):
         token = self.listed("add", topic, floor)
@@ -62,9 +62,9 @@ def test_copies_share_one_entry_until_the_last_is_trimmed(topics):
     assert topics.redis("HLEN", "q:{t}:outbox:entries") == 2
     assert topics.info("t")["outbox"] == 4
     first, last = topics.seqs("t", "a")
-    assert topics.run("outbox_trim", "t", "a", last) == [0]
+    assert topics.run("outbox_trim", "t", "a", last) == [0, 0]
     assert topics.seqs("t", "b") == [first, last]
-    assert topics.run("outbox_trim", "t", "b", first) == [1]
+    assert topics.run("outbox_trim", "t", "b", first) == [1, 0]
     assert topics.redis("HLEN", "q:{t}:outbox:entries") == 1
     topics.run("outbox_trim", "t", "b", last)
     assert sorted(topics.redis("KEYS", "q:*")) == [b"q:{t}:info", b"q:{t}:routes"]
@@ -77,7 +77,7 @@ def test_a_long_trim_takes_several_calls(topics):
     for _ in range(11):
         topics.publish("t", *[BODY] * 1000)
     assert topics.run("outbox_trim", "t", "a", 2 ** 52) == [1000, 1]
-    assert topics.run("outbox_trim", "t", "a", 2 ** 52) == [0]
+    assert topics.run("outbox_trim", "t", "a", 2 ** 52) == [0, 0]
 
 
 def test_expiry_and_trims_leave_no_timers(topics):
@@ -223,7 +223,7 @@ def test_a_full_redis_lets_the_relay_feed_consumers(topics):
     assert topics.settle("ack", "a", topics.take("a")) == 0
     assert topics.deliver("a", 2) == 1
     assert topics.deliver("a", 3, is_dead=1) == 1
-    assert topics.run("outbox_trim", "t", "a", topics.seqs("t", "a", confirm=1)[0]) == [0]
+    assert topics.run("outbox_trim", "t", "a", topics.seqs("t", "a", confirm=1)[0]) == [0, 0]
     assert topics.info("a")["published"] == 4
 
 

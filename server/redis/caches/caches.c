@@ -13,10 +13,6 @@ enum {
 extern const char rk_lua_cache_get[], rk_lua_cache_put[], rk_lua_cache_delete[],
     rk_lua_cache_touch[], rk_lua_cache_add[], rk_lua_cache_show[], rk_lua_cache_figures[],
     rk_lua_cache_mark[], rk_lua_cache_setting[];
-extern const uint32_t rk_lua_cache_get_size, rk_lua_cache_put_size,
-    rk_lua_cache_delete_size, rk_lua_cache_touch_size, rk_lua_cache_add_size,
-    rk_lua_cache_show_size, rk_lua_cache_figures_size, rk_lua_cache_mark_size,
-    rk_lua_cache_setting_size;
 
 uint64_t rk_redis_caches_now(void)
 {
@@ -471,24 +467,15 @@ static void on_timer(evutil_socket_t unused, short what, void *context)
 
 static void scripts_init(struct rk_redis_caches *caches)
 {
-    caches->get =
-        (struct rk_redis_script){"cache_get", rk_lua_cache_get, rk_lua_cache_get_size, ""};
-    caches->put =
-        (struct rk_redis_script){"cache_put", rk_lua_cache_put, rk_lua_cache_put_size, ""};
-    caches->remove = (struct rk_redis_script){"cache_delete", rk_lua_cache_delete,
-                                              rk_lua_cache_delete_size, ""};
-    caches->touch = (struct rk_redis_script){"cache_touch", rk_lua_cache_touch,
-                                             rk_lua_cache_touch_size, ""};
-    caches->add =
-        (struct rk_redis_script){"cache_add", rk_lua_cache_add, rk_lua_cache_add_size, ""};
-    caches->show = (struct rk_redis_script){"cache_show", rk_lua_cache_show,
-                                            rk_lua_cache_show_size, ""};
-    caches->figures.script = (struct rk_redis_script){"cache_figures", rk_lua_cache_figures,
-                                                      rk_lua_cache_figures_size, ""};
-    caches->mark = (struct rk_redis_script){"cache_mark", rk_lua_cache_mark,
-                                            rk_lua_cache_mark_size, ""};
-    caches->setting = (struct rk_redis_script){"cache_setting", rk_lua_cache_setting,
-                                               rk_lua_cache_setting_size, ""};
+    caches->get = RK_REDIS_SCRIPT(cache_get);
+    caches->put = RK_REDIS_SCRIPT(cache_put);
+    caches->remove = RK_REDIS_SCRIPT(cache_delete);
+    caches->touch = RK_REDIS_SCRIPT(cache_touch);
+    caches->add = RK_REDIS_SCRIPT(cache_add);
+    caches->show = RK_REDIS_SCRIPT(cache_show);
+    caches->figures.script = RK_REDIS_SCRIPT(cache_figures);
+    caches->mark = RK_REDIS_SCRIPT(cache_mark);
+    caches->setting = RK_REDIS_SCRIPT(cache_setting);
     rk_redis_script_init(&caches->setting);
     rk_redis_script_init(&caches->mark);
     rk_redis_script_init(&caches->show);

@@ -122,14 +122,16 @@ struct rk_redis_command {
 };
 
 /* A script from any text. rk_redis_embed(variable NAME part.lua ...) of CMake compiles
- * files in, one after the other: `extern const char rk_lua_NAME[]; extern const uint32_t
- * rk_lua_NAME_size;`. */
+ * files in as `const char rk_lua_NAME[]`, for RK_REDIS_SCRIPT(NAME). */
 struct rk_redis_script {
     const char *name; /* for logs */
     const char *text;
     size_t size;
     char sha[41]; /* set by rk_redis_script_init */
 };
+
+#define RK_REDIS_SCRIPT(name)                                                              \
+    ((struct rk_redis_script){#name, rk_lua_##name, strlen(rk_lua_##name), ""})
 
 struct rk_redis_eval {
     struct rk_redis_script *script; /* initialised; outlives the answer */

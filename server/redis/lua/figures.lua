@@ -61,7 +61,7 @@ end
 
 local function note()
     local sums
-    for i = 2, #ARGV, 2 do
+    for i = RK_INDEX_END + 1, #ARGV, 2 do
         local name, line = ARGV[i], ARGV[i + 1]
         if is_part(name) then line = line:gsub('^(%d+ %d+ %d+ %d+) %d+', '%1 0') end
         local old = call('HGET', KEYS[1], name)
@@ -86,11 +86,12 @@ end
 
 local function answer(names)
     local missing = call('HLEN', KEYS[4]) - call('HLEN', KEYS[1]) + 1
-    local out = {now_us, math.max(missing, 0), call('HGET', KEYS[1], '') or ''}
+    local out = {[RK_FIGURES_TIME_US] = now_us, [RK_FIGURES_MISSING] = math.max(missing, 0),
+        [RK_FIGURES_SUMS] = call('HGET', KEYS[1], '') or ''}
     local lines = #names > 0 and call('HMGET', KEYS[1], unpack(names)) or {}
     for i, name in ipairs(names) do
-        out[#out + 1] = name
-        out[#out + 1] = is_part(name) and '-' or lines[i] or ''
+        out[RK_FIGURES_END - 1 + 2 * i] = name
+        out[RK_FIGURES_END + 2 * i] = is_part(name) and '-' or lines[i] or ''
     end
     return out
 end
@@ -111,9 +112,9 @@ local function find(prefix, after, most)
     return call('ZRANGEBYLEX', KEYS[5], from, to, 'LIMIT', 0, most + 1)
 end
 
-if ARGV[1] == 'note' then
+if ARGV[RK_INDEX_OP] == 'note' then
     note()
     return answer({})
 end
-if ARGV[1] == 'top' then return answer(top(ARGV[2] + 0)) end
-return answer(find(ARGV[2], ARGV[3], ARGV[4] + 0))
+if ARGV[RK_INDEX_OP] == 'top' then return answer(top(ARGV[RK_TOP_LIMIT] + 0)) end
+return answer(find(ARGV[RK_PAGE_PREFIX], ARGV[RK_PAGE_AFTER], ARGV[RK_PAGE_LIMIT] + 0))

@@ -1,11 +1,11 @@
 -- A node's heartbeat, which detects outages; see store_grace.c. KEYS: 1 rukun:meta.
--- ARGV: history, whether the node is ready, the gap that is an outage, the grace period, its limit.
--- The response has the time, the rest of the grace period (-1: at its limit), and its end.
 local call, now = redis.call, math.floor(now_us / 1000)
-local is_ready, gap_ms, grace_ms, limit_ms = ARGV[2] == '1', ARGV[3] + 0, ARGV[4] + 0, ARGV[5] + 0
+local is_ready, gap_ms = ARGV[RK_BEAT_IS_READY] == '1', ARGV[RK_BEAT_GAP_MS] + 0
+local grace_ms, limit_ms = ARGV[RK_BEAT_GRACE_MS] + 0, ARGV[RK_BEAT_LIMIT_MS] + 0
+local out = {[RK_BEAT_OUT_NOW] = now, [RK_BEAT_OUT_LEFT_MS] = 0, [RK_BEAT_OUT_ENDS_AT] = 0}
 
 local held = call('HMGET', KEYS[1], 'history', 'heartbeat')
-if held[1] ~= ARGV[1] or not (held[2] or is_ready) then return {now, 0, 0} end
+if held[1] ~= ARGV[RK_BEAT_HISTORY] or not (held[2] or is_ready) then return out end
 local ready_at, called_at, ends_at, spent_ms = (held[2] or ''):match('^(%d+) (%d+) (%d+) (%d+)$')
 ready_at, called_at = tonumber(ready_at) or now, tonumber(called_at) or now
 ends_at, spent_ms = tonumber(ends_at) or 0, tonumber(spent_ms) or 0
@@ -25,4 +25,6 @@ ends_at = math.min(ends_at, now + grace_ms) -- the clock may have gone back
 call('HDEL', KEYS[1], '') -- a full Redis checks only the first write
 call('HSET', KEYS[1], 'heartbeat',
     string.format('%.0f %.0f %.0f %.0f', is_ready and now or ready_at, now, ends_at, spent_ms))
-return {now, spent_ms >= limit_ms and -1 or math.max(ends_at - now, 0), ends_at}
+out[RK_BEAT_OUT_LEFT_MS] = spent_ms >= limit_ms and -1 or math.max(ends_at - now, 0)
+out[RK_BEAT_OUT_ENDS_AT] = ends_at
+return out

@@ -14,17 +14,9 @@
 -- script only where all keys that were named exist, and fails it at the first other key that
 -- has moved or is new: in the middle. A key that is nowhere makes it answer TRYAGAIN instead.
 -- Of a call that may make a topic two more may follow: see is_as_told.
--- ARGV: 1 operation, 2 whether the topic holds dead letters, 3 size of the prefix,
--- 4 channel, 5 client or '', 6 seq, 7 first_unanswered, 8 how long the answer is kept.
--- ARGV[3] may continue with ' <valid until>' and '+<rest of the grace period> <its ID>': see
--- store_grace.c.
--- Answers: status, time in us, whether a topic is to be listed, then what the operation
--- says; of a refusal field, text and a number. Status 1: the topic has to be listed first;
--- 2: Redis holds, or held when the topic was made, another history than the node knows;
--- 3: the topic whose name follows has to be on the watch list first.
+-- layout.def has the arguments and replies.
 local call, format = redis.call, string.format
 local now = math.floor(now_us / 1000)
-local ARGS = 8 -- before those of the operation
 
 local DUE_MAX = 256    -- timers carried out by one call
 local EDGE_MAX = 64    -- how far from a list's ends an entry is looked for
@@ -33,12 +25,10 @@ local REPLIES_MAX = 4096
 local SMALL_BYTES = 2 ^ 20 -- a topic or its outboxes may grow to this size in a full Redis
 
 local FIELDS = {
-    'number', 'last', 'order', 'count', 'bytes', 'delayed', 'poppable', 'stale', 'published',
-    'delivered', 'acked', 'failed', 'expired', 'paused', 'visibility_ms', 'deliveries_max',
-    'retry_ms', 'retry_max_ms', 'dedup_ms', 'ttl_ms', 'messages_max', 'bytes_max', 'keep_ms',
-    'jobs', 'jobs_bytes', 'topic', 'levels', 'history', 'extended',
+    'topic', 'levels', 'history', 'extended', -- the others are numbers
+    'order', 'number', 'last', 'count', 'bytes', 'delayed', 'poppable', 'stale', 'published',
+    'delivered', 'acked', 'failed', 'expired', 'paused', 'jobs', 'jobs_bytes', RK_BASIC_SETTINGS
 }
-local COUNT = #FIELDS - 4 -- those that are numbers
 
 -- The first write, which changes nothing. For want of memory, disk or replicas Redis refuses
 -- the first write of a script alone, so that the call is refused as a whole or not at all. A
@@ -49,14 +39,14 @@ local has_begun = false
 local function begin(grows)
     if has_begun then return end
     has_begun = true
-    if grows then call('RPUSHX', KEYS[3], '') else call('UNLINK', KEYS[3]) end
+    if grows then call('RPUSHX', KEYS[RK_KEYS_NONE], '') else call('UNLINK', KEYS[RK_KEYS_NONE]) end
 end
 
 -- Whether Redis is at maxmemory; false after the first write. If it is not, this takes the place of
 -- begin and costs no more.
 local function lacks_memory()
     if has_begun then return false end
-    local reply = redis.pcall('RPUSHX', KEYS[3], '')
+    local reply = redis.pcall('RPUSHX', KEYS[RK_KEYS_NONE], '')
     has_begun = type(reply) ~= 'table'
     return not has_begun and reply.err:find('OOM', 1, true) ~= nil
 end
@@ -81,17 +71,20 @@ end
 
 local function add(topic, field, by) set(topic, field, topic[field] + by) end
 
--- Loads the fields that only topics with routes, outboxes, tenants or limits have. Only a topic
--- with the field `extended` is loaded when it is opened.
+-- Loads the fields that only topics with routes, outboxes, tenants or a later setting have. Only a
+-- topic with the field `extended` is loaded when it is opened, and takes no fast path.
 local function extension_load(topic)
     local names = {
         'dead_topic', 'subscriptions', 'routes_version', 'unrouted', 'outbox', 'outbox_bytes',
         'seq', 'watched', 'watched_at', 'retired', 'fair', 'turn', 'rate_used', 'rate_at',
-        'in_flight_max', 'rate_max', 'tenant_in_flight_max', 'tenant_rate_max', 'recheck',
-        'outbox_due',
+        'recheck', 'outbox_due', RK_LATER_SETTINGS
     }
     local values = call('HMGET', topic.base .. ':info', unpack(names))
-    for i = 2, #names do topic[names[i]] = tonumber(values[i]) or 0 end
+    local defaults = {RK_LATER_DEFAULTS}
+    for i = 2, #names do
+        local name, value = names[i], values[i]
+        topic[name] = value and value + 0 or defaults[name] or 0
+    end
     topic.dead_topic, topic.is_extended = values[1] or '', true
     topic.tenants = topic.fair ~= 0 and fairness()
 end
@@ -104,15 +97,15 @@ end
 
 -- The topic without its extension. Only read: it may be absent.
 local function topic_read(base, is_dead)
-    local prefix = ARGV[3]:match('^%d+') + 0
+    local prefix = ARGV[RK_ARG_PREFIX]:match('^%d+') + 0
     local values = call('HMGET', base .. ':info', unpack(FIELDS))
     local topic = {
-        base = base, is_dead = is_dead, changed = {}, is_absent = not values[3],
+        base = base, is_dead = is_dead, changed = {}, is_absent = not values[5],
         flight = base:sub(1, prefix + 2) .. 'inflight:' .. base:sub(prefix + 3),
-        name = values[COUNT + 1] or '', levels = values[COUNT + 2] or '0',
-        history = values[COUNT + 3] or '', has_extension = values[COUNT + 4],
+        name = values[1] or '', levels = values[2] or '0', history = values[3] or '',
+        has_extension = values[4], RK_BASIC_DEFAULTS -- only reserve their slots
     }
-    for i = 1, COUNT do
+    for i = 5, #FIELDS do
         local value = values[i]
         topic[FIELDS[i]] = value and value ~= '0' and value + 0 or 0
     end
@@ -130,28 +123,25 @@ end
 -- that is listed, and whose data this is. Where Redis is one server the two keys that say so
 -- follow the others, from KEYS[at] on, so that no loss comes in between. In a Cluster they are
 -- in slots of their own, and what one master loses is not what others lose.
-local function is_as_told(at, name, number, history)
-    return not KEYS[at] or (call('HGET', KEYS[at], name) == number and
-        call('HGET', KEYS[at + 1], 'history') == history)
+local function is_as_told(at)
+    return not KEYS[at] or (call('HGET', KEYS[at], ARGV[RK_MADE_NAME]) == ARGV[RK_MADE_NUMBER] and
+        call('HGET', KEYS[at + 1], 'history') == ARGV[RK_MADE_HISTORY])
 end
 
 -- The settings of a topic that nobody configured.
 local function set_usual(topic)
-    for _, field in ipairs({'paused', 'ttl_ms', 'messages_max', 'bytes_max', 'keep_ms'}) do
-        set(topic, field, 0)
-    end
-    set(topic, 'visibility_ms', 30000)
-    set(topic, 'deliveries_max', topic.is_dead and 0 or 16)
-    set(topic, 'retry_ms', 1000)
-    set(topic, 'retry_max_ms', 300000)
-    set(topic, 'dedup_ms', 300000)
+    for name, value in pairs({paused = 0, RK_BASIC_DEFAULTS}) do set(topic, name, value) end
+    if topic.is_dead then set(topic, 'deliveries_max', 0) end
 end
 
-local function topic_create(topic, name, number)
-    topic.is_absent = false
-    topic.name = name
+-- Without a name, it is the topic that the arguments describe.
+local function topic_create(topic, name)
+    if not name then set(topic, 'history', ARGV[RK_MADE_HISTORY]) end
+    local number = not name and tonumber(ARGV[RK_MADE_NUMBER]) or 0
+    name = name or ARGV[RK_MADE_NAME]
+    topic.is_absent, topic.name = false, name
     set(topic, 'topic', name)
-    for i = 1, COUNT do set(topic, FIELDS[i], 0) end
+    for i = 5, #FIELDS do set(topic, FIELDS[i], 0) end
     set(topic, 'number', number)
     set_usual(topic)
 end
@@ -176,7 +166,7 @@ local function topic_save(topic)
     if size > 0 then call('HSET', topic.base .. ':info', unpack(values)) end
     topic.changed = {}
     if topic.wakes and topic.paused == 0 and is_awaited(topic) then
-        call('PUBLISH', ARGV[4], topic.base)
+        call('PUBLISH', ARGV[RK_ARG_CHANNEL], topic.base)
     end
 end
 
@@ -241,15 +231,15 @@ local function message_save(topic, m)
     call('HSET', topic.base .. ':state', m.id, message_state(m))
 end
 
-local MESSAGE_ARGS = 12
-
 -- A message to publish, from the arguments after ARGV[at].
 local function message_in(at)
     return {
-        body = ARGV[at + 1], cost = ARGV[at + 2] + 0, size = ARGV[at + 3] + 0,
-        priority = ARGV[at + 4] + 0, group = ARGV[at + 5], delay_ms = ARGV[at + 6] + 0,
-        deliver_at = ARGV[at + 7] + 0, ttl_ms = ARGV[at + 8] + 0, publish_id = ARGV[at + 9],
-        scope = ARGV[at + 10], unique = ARGV[at + 11], tenant = ARGV[at + 12],
+        body = ARGV[at + RK_MSG_BODY], cost = ARGV[at + RK_MSG_COST] + 0,
+        size = ARGV[at + RK_MSG_SIZE] + 0, priority = ARGV[at + RK_MSG_PRIORITY] + 0,
+        group = ARGV[at + RK_MSG_GROUP], delay_ms = ARGV[at + RK_MSG_DELAY_MS] + 0,
+        deliver_at = ARGV[at + RK_MSG_DELIVER_AT] + 0, ttl_ms = ARGV[at + RK_MSG_TTL_MS] + 0,
+        publish_id = ARGV[at + RK_MSG_PUBLISH_ID], scope = ARGV[at + RK_MSG_SCOPE],
+        unique = ARGV[at + RK_MSG_UNIQUE], tenant = ARGV[at + RK_MSG_TENANT],
     }
 end
 

@@ -1,25 +1,19 @@
 -- configure, pause, resume, purge, drop, and what nodes do by themselves: number (a topic was
--- listed). KEYS 4, 5: see is_as_told. ARGV after the common ones: 1 name, 2 number or '',
--- 3 history, 4 whether dead letters are meant (purge), 5 unused, then names and values of settings.
-local function arg(i) return ARGV[ARGS + i] end
-
+-- listed).
 local PURGED_JOBS_MAX = 1000 -- that end at once
 local JOBS_DROP_BATCH = 1000 -- keys in one UNLINK
 
-local function unknown() return refuse(-4, 'topic', 'there is no such topic') end
+local function unknown() return refuse(RK_ENOENT, 'topic', 'there is no such topic') end
 
 local admin = {}
 
 -- The topic is made, or gets its number. Or: what is answered instead.
 local function ensure(topic)
     if not topic.is_absent and topic.number ~= 0 then return nil end
-    local answer = not_yet(4)
+    local answer = not_yet(RK_KEYS_END + 1)
     if answer then return answer end
-    if topic.is_absent then
-        topic_create(topic, arg(1), 0)
-        set(topic, 'history', arg(3))
-    end
-    set(topic, 'number', tonumber(arg(2)))
+    if topic.is_absent then topic_create(topic) end
+    set(topic, 'number', tonumber(ARGV[RK_MADE_NUMBER]))
     needs_listing = false
     return nil
 end
@@ -28,10 +22,10 @@ function admin.configure(topic)
     local answer = ensure(topic)
     if answer then return answer end
     local wanted = {retry_ms = topic.retry_ms, retry_max_ms = topic.retry_max_ms}
-    for i = ARGS + 6, #ARGV, 2 do wanted[ARGV[i]] = tonumber(ARGV[i + 1]) end
+    settings_in(wanted, RK_ADMIN_END)
     if topic.is_dead then wanted.deliveries_max = 0 end
     if wanted.retry_max_ms < wanted.retry_ms then
-        return refuse(-6, 'retry_max_ms', 'retry_max_ms ' .. text(wanted.retry_max_ms) ..
+        return refuse(RK_ERANGE, 'retry_max_ms', 'retry_max_ms ' .. text(wanted.retry_max_ms) ..
             ' is below retry_ms ' .. text(wanted.retry_ms))
     end
     settings_apply(topic, wanted)
@@ -83,7 +77,7 @@ end
 
 function admin.purge(topic)
     if topic.is_absent then return answer_of(0) end
-    if arg(4) == '1' and not topic.is_dead then topic = topic_dead(topic) end
+    if ARGV[RK_ADMIN_DEAD] == '1' and not topic.is_dead then topic = topic_dead(topic) end
     return answer_of(empty(topic))
 end
 
@@ -112,12 +106,9 @@ function admin.drop(topic)
         count = count + empty(one)
         if not one.is_absent then
             set_usual(one)
+            settings_apply(one, {RK_LATER_DEFAULTS})
             set(one, 'dropped', one.last) -- see window_find
             drop_reclaim_begin(one)
-        end
-        if one.tenants then
-            one.tenants.configure(one,
-                {in_flight_max = 0, rate_max = 0, tenant_in_flight_max = 0, tenant_rate_max = 0})
         end
     end
     jobs_drop(topic)
@@ -126,17 +117,19 @@ end
 
 -- The topic stands in the list of topics under that number now.
 function admin.number(topic)
-    if not topic.is_absent and topic.number == 0 then set(topic, 'number', tonumber(arg(2))) end
-    return {0, now_us, 0, 0}
+    local number = tonumber(ARGV[RK_MADE_NUMBER])
+    if not topic.is_absent and topic.number == 0 then set(topic, 'number', number) end
+    return {RK_OK, now_us, 0, 0}
 end
 
 local function main()
     local answer = repeated_answer()
     if answer then return answer end
-    begin(ARGV[1] == 'configure' and topic_open(KEYS[1], ARGV[2] == '1').is_absent)
+    begin(ARGV[RK_ARG_OP] == 'configure' and
+        topic_open(KEYS[RK_KEYS_TOPIC], ARGV[RK_ARG_IS_DEAD] == '1').is_absent)
     forget()
-    answer = admin[ARGV[1]](topic_begin())
-    if answer[1] <= 0 then return remember(answer) end
+    answer = admin[ARGV[RK_ARG_OP]](topic_begin())
+    if answer[RK_REPLY_STATUS] <= RK_OK then return remember(answer) end
     forget(true)
     return answer
 end

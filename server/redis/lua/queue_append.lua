@@ -1,101 +1,50 @@
--- Part of the deliver script, right after queue_ids.lua: watermarks, and a fast path for plain
--- messages to a plain topic. Schedules and the relay mostly send those. The fast path returns
--- before Redis creates the functions of the other parts, and writes each key once per batch.
--- It must store exactly what queue_deliver.lua would.
-local EACH = MESSAGE_ARGS + 4
-local WATERMARK_MS = 7 * 86400000
+-- Part of the batch and deliver scripts, after queue_id_format.lua: how their fast paths add plain
+-- messages to a plain topic. It must store exactly what queue_enter.lua would.
+local call, format = redis.call, string.format
+local now = math.floor(now_us / 1000)
 
--- The watermark key of each message, and key -> the highest seq. A purge also raises the
--- watermark of stream 0, which applies to all streams of its source.
-local function marks_load()
-    local keys, distinct, marks = {}, {}, {}
-    for origin = ARGS + BEFORE + MESSAGE_ARGS, #ARGV - 1, EACH do
-        local key = KEYS[1] .. ':mark:' .. ARGV[origin + 2] .. ':' .. ARGV[origin + 1]
-        if not marks[key] then
-            distinct[#distinct + 1], marks[key] = key, 0
-            distinct[#distinct + 1] = KEYS[1] .. ':mark:0:' .. ARGV[origin + 1]
-        end
-        keys[#keys + 1] = key
-    end
-    for i, value in ipairs(call('MGET', unpack(distinct))) do
-        local key = distinct[i - (i - 1) % 2]
-        local seq, expires_at = (value or ''):match('^(%d+) until=(%d+)$')
-        if seq and now < expires_at + 0 then marks[key] = math.max(marks[key], seq + 0) end
-    end
-    return keys, marks
-end
+-- %d is several times faster, but has only 32 bits on some platforms.
+local function text(number) return format(number < 2 ^ 30 and '%d' or '%.0f', number) end
 
--- Also after a repeat: WAIT confirms the first attempt only if this one writes, too.
-local function marks_save(marks)
-    local suffix, ttl_ms = ' until=' .. text(now + WATERMARK_MS), keep_ms(WATERMARK_MS)
-    for key, seq in pairs(marks) do
-        if seq ~= 0 then call('SET', key, text(seq) .. suffix, 'PX', ttl_ms) end
-    end
-end
-
--- No priority, group, delay, TTL, publish ID, unique key or tenant, and no dead letter.
-local function are_plain()
-    for at = ARGS + BEFORE, #ARGV - 1, EACH do
-        if ARGV[at + 4] ~= '0' or ARGV[at + 5] ~= '' or ARGV[at + 6] ~= '0' or
-            ARGV[at + 7] ~= '0' or ARGV[at + 8] ~= '0' or ARGV[at + 9] ~= '' or
-            ARGV[at + 10] ~= '0' or ARGV[at + 12] ~= '' or ARGV[at + EACH] ~= '0' then
-            return false
+-- Stores the messages among the arguments `a`, one every `step` up to `last`, except those whose
+-- offset is in `skipped`. number, order: those of the topic's last message. The caller updates the
+-- topic. Returns the response of a publish, and the new number and order as text.
+local function append(a, step, last, skipped, base, topic_number, number, order, expires_at)
+    local response, ids = {RK_OK, now_us, 0, ''}, {''}
+    local bodies, states, orders = {'', ''}, {'', ''}, {'', ''}
+    local head, crc = a[RK_ENTER_ID_HEAD], a[RK_ENTER_ID_CRC] + 0
+    local bits, bit_count = a[RK_ENTER_ID_BITS] + 0, a[RK_ENTER_ID_BIT_COUNT] + 0
+    local n, dedup_ms, number_text, order_text = 0, nil, nil, nil
+    number = math.max(number, now - 1577836800001) -- see id_next
+    for at = RK_ENTER_END, last - 1, step do
+        if not (skipped and skipped[at]) then
+            n, number = n + 1, number + 1
+            number_text, order_text = text(number), text(order + n)
+            local id = id_format(head, crc, bits, bit_count, topic_number, number)
+            local value = 2 * n
+            local field, publish_id = value - 1, a[at + RK_MSG_PUBLISH_ID]
+            response[RK_REPLY_END + n], ids[n] = id, id
+            bodies[field], bodies[value] = id, a[at + RK_MSG_BODY]
+            orders[field], orders[value] = order_text, id
+            states[field], states[value] = id, 'Rl-- ' .. number_text .. ' ' .. order_text ..
+                ' 0 ' .. expires_at .. ' 0 0 0 ' .. a[at + RK_MSG_COST] .. ' ' ..
+                a[at + RK_MSG_SIZE] .. ' 0 0 0 '
+            if publish_id ~= '' then
+                dedup_ms = dedup_ms or call('HGET', base .. ':info', 'dedup_ms') + 0
+                if dedup_ms ~= 0 then
+                    call('SET', base .. ':id:' .. publish_id, text(now + dedup_ms) .. ' ' .. id,
+                        'PX', keep_ms(dedup_ms))
+                end
+            end
         end
     end
-    return true
-end
-
-local function is_plain(topic)
-    if topic.has_extension or topic.is_dead then return false end
-    if topic.is_absent then return is_as_told(4, arg(1), arg(2), arg(3)) end
-    return topic.number ~= 0 and topic.history == arg(3) and
-        topic.ttl_ms + topic.messages_max + topic.bytes_max == 0 and
-        call('ZCOUNT', topic.base .. ':due', '-inf', now_text) == 0
-end
-
-local function append(topic)
-    local keys, marks = marks_load()
-    local ids, bodies, states, orders, bytes = {}, {}, {}, {}, 0
-    local m = {
-        state = 'R', place = 'l', settled = '-', ghost = '-', priority = 0, expires_at = 0,
-        attempt = 0, deliveries = 0, failures = 0, scope = '0', group = '', unique = '', home = '',
-    }
-    if topic.is_absent then
-        topic_create(topic, arg(1), tonumber(arg(2)))
-        set(topic, 'history', arg(3))
+    call('HSET', base .. ':msg', unpack(bodies))
+    call('ZADD', base .. ':order', unpack(orders))
+    if expires_at ~= '0' then
+        for i = 1, n do orders[2 * i - 1] = expires_at end
+        call('ZADD', base .. ':due', unpack(orders))
     end
-    for i, key in ipairs(keys) do
-        local at = ARGS + BEFORE + (i - 1) * EACH
-        local seq = ARGV[at + MESSAGE_ARGS + 3] + 0
-        if seq > marks[key] then
-            local n = #ids + 1
-            m.number, m.order = number_next(topic), topic.order + n
-            m.cost, m.size = ARGV[at + 2] + 0, ARGV[at + 3] + 0
-            local id = id_text(topic, m.number)
-            ids[n], marks[key], bytes = id, seq, bytes + m.cost
-            bodies[2 * n - 1], bodies[2 * n] = id, ARGV[at + 1]
-            states[2 * n - 1], states[2 * n] = id, message_state(m)
-            orders[2 * n - 1], orders[2 * n] = text(m.order), id
-        end
-    end
-    begin(#ids > 0 and topic.bytes >= SMALL_BYTES) -- see grows in queue_deliver.lua
-    if #ids > 0 then
-        call('HSET', topic.base .. ':msg', unpack(bodies))
-        call('HSET', topic.base .. ':state', unpack(states))
-        call('ZADD', topic.base .. ':order', unpack(orders))
-        call('RPUSH', topic.base, unpack(ids))
-        for _, field in ipairs({'order', 'published', 'count', 'poppable'}) do
-            add(topic, field, #ids)
-        end
-        add(topic, 'bytes', bytes)
-        topic.wakes = true
-    end
-    marks_save(marks)
-    return {0, now_us, 0, #keys}
-end
-
-do
-    local topic = topic_read(KEYS[1], ARGV[2] == '1')
-    if topic.is_absent and topic.history == '' and arg(2) == '' then return {1, now_us, 0} end
-    if arg(6) == '' and are_plain() and is_plain(topic) then return finish(append(topic)) end
+    call('RPUSH', base, unpack(ids))
+    call('HSET', base .. ':state', unpack(states))
+    return response, number_text, order_text
 end

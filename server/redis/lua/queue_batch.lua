@@ -7,16 +7,10 @@
 --
 -- The build wraps the general scripts in general_publish, general_consume and general_settle.
 -- The functions in `fast` are shortcuts for plain messages in a plain topic. They take the decoded
--- request and the index of its last argument; the general scripts list the arguments. Each returns
--- the same response and stores the same data as its general script, or returns nil without any
--- effect. tests/redis/test_batch_script.py compares the two.
-local call, format, pack = redis.call, string.format, cmsgpack.pack
-local now = math.floor(now_us / 1000)
-local now_text = format('%.0f', now)
-local fast = {}
-
--- %d is several times faster, but has only 32 bits on some platforms.
-local function text(number) return format(number < 2 ^ 30 and '%d' or '%.0f', number) end
+-- request and the index of its last argument. Each returns the same response and stores the same
+-- data as its general script, or returns nil without any effect. RK_ONLY lists the arguments that
+-- a shortcut handles. tests/redis/test_batch_script.py compares the two paths.
+local pack, now_text, fast = cmsgpack.pack, format('%.0f', now), {}
 
 -- --- idempotency records (see queue_answers.lua)
 
@@ -67,11 +61,12 @@ end
 
 -- False for a repeated request, and for one that may have to be rejected.
 local function is_new(a, base)
-    record_key, record_first, obsolete, is_first_raised = nil, a[7], nil, false
-    if a[5] == '' then return true end
-    record_key = base .. ':client:' .. a[5]
-    if a[6] == a[7] then return records_read_all(a[6], a[7] + 0) end
-    return records_read_window(a[6], a[6] + 0, a[7] + 0)
+    local client, seq, first = a[RK_ARG_CLIENT], a[RK_ARG_SEQ], a[RK_ARG_FIRST_UNANSWERED]
+    record_key, record_first, obsolete, is_first_raised = nil, first, nil, false
+    if client == '' then return true end
+    record_key = base .. ':client:' .. client
+    if seq == first then return records_read_all(seq, first + 0) end
+    return records_read_window(seq, seq + 0, first + 0)
 end
 
 local function obsolete_delete()
@@ -80,26 +75,25 @@ end
 
 local function record(a, response, short)
     if not record_key then return response end
-    call('HSET', record_key, 'first', record_first, a[6],
-        short and pack({-20, 0, 0}, a[1], short) or pack(response, a[1]))
+    call('HSET', record_key, 'first', record_first, a[RK_ARG_SEQ],
+        short and pack({RK_EUNKNOWN, 0, 0}, a[RK_ARG_OP], short) or pack(response, a[RK_ARG_OP]))
     obsolete_delete()
-    call('PEXPIRE', record_key, a[8])
+    call('PEXPIRE', record_key, a[RK_ARG_KEEP_MS])
     return response
 end
 
 -- --- publish
 
--- No priority, group, delay, own TTL, unique key, tenant or RK_HEADER_DESTINATIONS, and no
--- publish ID that is known. Returns the cost of the messages.
+-- The cost of the messages. nil unless all are plain, and have neither RK_HEADER_DESTINATIONS nor a
+-- publish ID that is known.
 local function plain_cost(a, base, last)
     local cost, seen = 0, nil
-    for at = 20, last - 1, 12 do
-        if a[at + 4] ~= '0' or a[at + 5] ~= '' or a[at + 6] ~= '0' or a[at + 7] ~= '0' or
-            a[at + 8] ~= '0' or a[at + 10] ~= '0' or a[at + 12] ~= '' or
-            a[at + 1]:find('\0destinations', 1, true) then
+    for at = RK_ENTER_END, last - 1, RK_MSG_END do
+        if not RK_ONLY(a, at, 'MSG', 'BODY COST SIZE PUBLISH_ID') or
+            a[at + RK_MSG_BODY]:find('\0destinations', 1, true) then
             return nil
         end
-        local publish_id = a[at + 9]
+        local publish_id = a[at + RK_MSG_PUBLISH_ID]
         if publish_id ~= '' then
             seen = seen or {}
             if seen[publish_id] or call('EXISTS', base .. ':id:' .. publish_id) == 1 then
@@ -107,57 +101,22 @@ local function plain_cost(a, base, last)
             end
             seen[publish_id] = true
         end
-        cost = cost + a[at + 2]
+        cost = cost + a[at + RK_MSG_COST]
     end
     return cost
 end
 
--- Returns the response, and the number and order of the last message as text.
-local function append(a, base, last, topic_number, number, order, expires_at)
-    local response, ids = {0, now_us, 0, ''}, {''}
-    local bodies, states, orders = {'', ''}, {'', ''}, {'', ''}
-    local head, crc, bits, bit_count = a[12], a[13] + 0, a[19] + 0, a[20] + 0
-    local n, dedup_ms, number_text, order_text = 0, nil, nil, nil
-    number = math.max(number, now - 1577836800001) -- see number_next
-    for at = 20, last - 1, 12 do
-        n, number = n + 1, number + 1
-        number_text, order_text = text(number), text(order + n)
-        local id = id_format(head, crc, bits, bit_count, topic_number, number)
-        response[3 + n], ids[n] = id, id
-        bodies[2 * n - 1], bodies[2 * n] = id, a[at + 1]
-        orders[2 * n - 1], orders[2 * n] = order_text, id
-        states[2 * n - 1], states[2 * n] = id, 'Rl-- ' .. number_text .. ' ' .. order_text ..
-            ' 0 ' .. expires_at .. ' 0 0 0 ' .. a[at + 2] .. ' ' .. a[at + 3] .. ' 0 0 0 '
-        if a[at + 9] ~= '' then
-            dedup_ms = dedup_ms or call('HGET', base .. ':info', 'dedup_ms') + 0
-            if dedup_ms ~= 0 then
-                call('SET', base .. ':id:' .. a[at + 9], text(now + dedup_ms) .. ' ' .. id, 'PX',
-                    keep_ms(dedup_ms))
-            end
-        end
-    end
-    call('HSET', base .. ':msg', unpack(bodies))
-    call('ZADD', base .. ':order', unpack(orders))
-    if expires_at ~= '0' then
-        for i = 1, n do orders[2 * i - 1] = expires_at end
-        call('ZADD', base .. ':due', unpack(orders))
-    end
-    call('RPUSH', base, unpack(ids))
-    call('HSET', base .. ':state', unpack(states))
-    return response, number_text, order_text
-end
-
 function fast.publish(a, last)
-    local base, n = a[last + 1], (last - 20) / 12
-    if a[14] ~= '' then return nil end -- a fence
-    local cost = plain_cost(a, base, last)
+    local base, n = a[last + RK_KEYS_TOPIC], (last - RK_ENTER_END) / RK_MSG_END
+    local cost = RK_ONLY(a, 0, 'ENTER', 'ID_HEAD ID_CRC ID_BITS ID_BIT_COUNT FENCE_MS IS_CHECKED')
+        and plain_cost(a, base, last)
     if not cost then return nil end
     local info = base .. ':info'
     local number, last_number, order, count, bytes, poppable, published, paused, ttl_ms,
         messages_max, bytes_max, history, extended = unpack(call('HMGET', info, 'number', 'last',
         'order', 'count', 'bytes', 'poppable', 'published', 'paused', 'ttl_ms', 'messages_max',
         'bytes_max', 'history', 'extended'))
-    if history ~= a[11] or number == '0' or extended then return nil end
+    if history ~= a[RK_MADE_HISTORY] or number == '0' or extended then return nil end
     count, bytes = count + n, bytes + cost
     if (messages_max ~= '0' and count > messages_max + 0) or
         (bytes_max ~= '0' and bytes > bytes_max + 0) or
@@ -165,13 +124,13 @@ function fast.publish(a, last)
         return nil
     end
     local response
-    response, last_number, order = append(a, base, last, number + 0, last_number + 0, order + 0,
-        ttl_ms == '0' and ttl_ms or text(now + ttl_ms))
+    response, last_number, order = append(a, RK_MSG_END, last, nil, base, number + 0,
+        last_number + 0, order + 0, ttl_ms == '0' and ttl_ms or text(now + ttl_ms))
     call('HSET', info, 'last', last_number, 'order', order, 'count', text(count), 'bytes',
         text(bytes), 'poppable', text(poppable + n), 'published', text(published + n))
     record(a, response)
     if paused == '0' and call('EXISTS', base .. ':awaited') == 1 then
-        call('PUBLISH', a[4], base)
+        call('PUBLISH', a[RK_ARG_CHANNEL], base)
     end
     return response
 end
@@ -203,26 +162,31 @@ local function take(base, max, poppable, bytes_max, published)
 end
 
 local function hand_out(a, last, response, ids, states, until_ms, published)
-    local base, until_text = a[last + 1], text(until_ms)
-    local flight = 'attempt=1 until=' .. until_text .. ' consumer=' .. a[12]
+    local base, until_text = a[last + RK_KEYS_TOPIC], text(until_ms)
+    local flight = 'attempt=1 until=' .. until_text .. ' consumer=' .. a[RK_CONSUME_CONSUMER]
     local bodies = call('HMGET', base .. ':msg', unpack(ids))
     local timers, flights = {'', ''}, {'', ''}
     for i = 1, #ids do
         local id = ids[i]
-        response[5 + i] = published and {id, 1, 0, '', bodies[i], '', 'F', published[i], 0, now, 1}
-            or {id, 1, 0, '', bodies[i]}
+        response[RK_TAKEN_END + i] = not published and {id, 1, 0, '', bodies[i]} or
+            {id, 1, 0, '', bodies[i], '', 'F', published[i], 0, now, 1}
         timers[2 * i - 1], timers[2 * i] = until_text, id
         flights[2 * i - 1], flights[2 * i] = id, flight
     end
     if #ids == 1 then call('LPOP', base) else call('LTRIM', base, text(#ids), '-1') end
     call('ZADD', base .. ':due', unpack(timers))
-    call('HSET', a[last + 2], unpack(flights))
+    call('HSET', a[last + RK_KEYS_FLIGHT], unpack(flights))
     call('HSET', base .. ':state', unpack(states))
 end
 
 function fast.consume(a, last)
-    if a[3]:find('+', 1, true) then return nil end -- a grace period
-    local base, max = a[last + 1], a[9] + 0
+    local flags = last >= RK_CONSUME_FLAGS and a[RK_CONSUME_FLAGS] or ''
+    local details, names = flags:match('^g?(d?)(n?)$')
+    if not names or a[RK_ARG_PREFIX]:find('+', 1, true) or -- a grace period
+        not RK_ONLY(a, 0, 'CONSUME', 'MAX VISIBILITY_MS BYTES CONSUMER AWAIT_MS FLAGS') then
+        return nil
+    end
+    local base, max = a[last + RK_KEYS_TOPIC], a[RK_CONSUME_MAX] + 0
     local info = base .. ':info'
     local number, poppable, delivered, paused, visibility_ms, keep, jobs, levels, extended =
         unpack(call('HMGET', info, 'number', 'poppable', 'delivered', 'paused', 'visibility_ms',
@@ -235,29 +199,30 @@ function fast.consume(a, last)
     due, poppable = due and due + 0, poppable + 0
     if (due and due <= now) or not is_new(a, base) then return nil end
     if poppable == 0 or max == 0 then
-        if a[13] ~= '' then call('SET', base .. ':awaited', '1', 'PX', a[13]) end
+        local await_ms = a[RK_CONSUME_AWAIT_MS]
+        if await_ms ~= '' then call('SET', base .. ':awaited', '1', 'PX', await_ms) end
         if is_first_raised then
             call('HSET', record_key, 'first', record_first)
             obsolete_delete()
         end
-        return {0, now_us, 0, poppable, due and due - now or -1}
+        return {RK_OK, now_us, 0, poppable, due and due - now or -1}
     end
     local is_awaited = call('EXISTS', base .. ':back', base .. ':awaited') ~= 0
     if is_awaited and call('EXISTS', base .. ':back') == 1 then return nil end
-    local until_ms = now + (a[10] ~= '' and a[10] or visibility_ms)
-    local flags = last >= 14 and a[14] or ''
-    local published = flags:find('d') and {}
-    local ids, states, has_ttl = take(base, max, poppable, a[11] + 0, published)
+    if a[RK_CONSUME_VISIBILITY_MS] ~= '' then visibility_ms = a[RK_CONSUME_VISIBILITY_MS] end
+    local until_ms, published = now + visibility_ms, details ~= '' and {}
+    local ids, states, has_ttl = take(base, max, poppable, a[RK_CONSUME_BYTES] + 0, published)
     if not ids or until_ms == now then return nil end
     local is_next_timer = not due or until_ms < due
-    local response = {0, now_us, 0, poppable - #ids, (is_next_timer and until_ms or due) - now, 0}
+    local due_ms = (is_next_timer and until_ms or due) - now
+    local response = {RK_OK, now_us, 0, poppable - #ids, due_ms, 0}
     hand_out(a, last, response, ids, states, until_ms, published)
     if has_ttl and not is_next_timer then -- the first timer may have been one of these TTLs
-        response[5] = call('ZRANGE', base .. ':due', '0', '0', 'WITHSCORES')[2] - now
+        response[RK_TAKEN_DUE_MS] = call('ZRANGE', base .. ':due', '0', '0', 'WITHSCORES')[2] - now
     end
     call('HSET', info, 'poppable', text(poppable - #ids), 'delivered', text(delivered + #ids))
-    record(a, response, flags:find('n') and ids)
-    if is_awaited and is_next_timer then call('PUBLISH', a[4], base) end
+    record(a, response, names ~= '' and ids)
+    if is_awaited and is_next_timer then call('PUBLISH', a[RK_ARG_CHANNEL], base) end
     return response
 end
 
@@ -275,7 +240,7 @@ end
 local function acked_ids(a, base, n)
     local ids, seen, cost = {''}, n > 1 and {}, 0
     for i = 1, n do
-        local id = a[12 + 2 * i]
+        local id = a[RK_SETTLE_END - RK_RECEIPT_END + RK_RECEIPT_ID + RK_RECEIPT_END * i]
         if seen then
             if seen[id] then return nil end
             seen[id] = true
@@ -285,15 +250,16 @@ local function acked_ids(a, base, n)
     for i, state in ipairs(call('HMGET', base .. ':state', unpack(ids))) do
         local attempt, its_cost, tail = (state or ''):match(
             '^F%-%-%- %d+ %d+ %d %d+ (%d+) %d+ %d+ (%d+) %d+ 0 0 0 (%z?%z?%z?)[%d ]*$')
-        if attempt ~= a[13 + 2 * i] or #tail % 3 ~= 0 then return nil end
+        local given = a[RK_SETTLE_END - RK_RECEIPT_END + RK_RECEIPT_ATTEMPT + RK_RECEIPT_END * i]
+        if attempt ~= given or #tail % 3 ~= 0 then return nil end
         cost = cost + its_cost
     end
     return ids, cost
 end
 
 function fast.ack(a, last)
-    local base, has_scope = a[last + 1], last % 2 == 0
-    if a[11] ~= '0' then return nil end -- follow-up messages
+    local base, has_scope = a[last + RK_KEYS_TOPIC], (last - RK_SETTLE_END) % RK_RECEIPT_END == 1
+    if not RK_ONLY(a, 0, 'SETTLE', 'DELAY_MS BURY REASON VALUE') then return nil end
     local info, due = base .. ':info', base .. ':due'
     local number, count, bytes, acked, jobs, extended =
         unpack(call('HMGET', info, 'number', 'count', 'bytes', 'acked', 'jobs', 'extended'))
@@ -301,7 +267,7 @@ function fast.ack(a, last)
         (has_scope and not is_in_scope(a[last], call('HGET', info, 'topic'))) then
         return nil
     end
-    local n = (last - (has_scope and 14 or 13)) / 2
+    local n = (last - RK_SETTLE_END - (has_scope and 1 or 0)) / RK_RECEIPT_END
     local ids, cost = acked_ids(a, base, n)
     if not ids or call('ZCOUNT', due, '-inf', now_text) ~= 0 or not is_new(a, base) then
         return nil
@@ -309,12 +275,12 @@ function fast.ack(a, last)
     call('HDEL', base .. ':state', unpack(ids))
     call('ZREM', base .. ':order', unpack(ids))
     call('ZREM', due, unpack(ids))
-    call('HDEL', a[last + 2], unpack(ids))
+    call('HDEL', a[last + RK_KEYS_FLIGHT], unpack(ids))
     call('HDEL', base .. ':msg', unpack(ids))
     call('HSET', info, 'count', text(count - n), 'bytes', text(bytes - cost), 'acked',
         text(acked + n))
-    local response = {0, now_us, 0, 0}
-    for i = 2, n do response[3 + i] = 0 end
+    local response = {RK_OK, now_us, 0, RK_OK}
+    for i = 2, n do response[RK_REPLY_END + i] = RK_OK end
     return record(a, response)
 end
 
@@ -322,7 +288,7 @@ end
 
 -- Redis checks memory only at a script's first write, so one probe decides for the whole batch.
 -- If it fails, each request that adds data gets its error from `begin` in queue.lua.
-local probe = redis.pcall('RPUSHX', KEYS[3], '')
+local probe = redis.pcall('RPUSHX', KEYS[RK_KEYS_NONE], '')
 local is_writable = type(probe) ~= 'table'
 local server = is_writable and redis or {
     pcall = function(command, ...)
@@ -337,10 +303,12 @@ local server = is_writable and redis or {
 local function run(request)
     local a = {cmsgpack.unpack(request)}
     if not a[2] then a = a[1] end
-    local size, operation = #a, a[1]
+    local size, operation = #a, a[RK_ARG_OP]
     local last = size - 1 - a[size]
-    local path = is_writable and a[2] == '0' and fast[operation]
-    local response = path and path(a, last)
+    local path = is_writable and fast[operation]
+    local response = path and
+        RK_ONLY(a, 0, 'ARG', 'OP PREFIX CHANNEL CLIENT SEQ FIRST_UNANSWERED KEEP_MS') and
+        path(a, last)
     if response then return response end
     local keys = {unpack(a, last + 1, size - 1)}
     for i = size, last + 1, -1 do a[i] = nil end

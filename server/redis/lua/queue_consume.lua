@@ -1,15 +1,9 @@
--- queue.consume. ARGV after the common ones: 1 max, 2 visibility_ms or '', 3 bytes of bodies
--- after the first message, 4 consumer, 5 for how long the caller waits, in ms, or '',
--- 6 optional flags: g for group_batch, d for details, n to store only the names of the deliveries.
--- The answer goes on with how many more there are, in how many ms to look again (-1: nothing is
--- due), and the deliveries: message id, attempt, priority, group, body, tenant. With details, these
--- follow: state, time of the publish, 0, time of the first delivery, deliveries. A retry gets a
--- status in place of a delivery that has ended.
-local function arg(i) return ARGV[ARGS + i] end
-
-local is_group_batch, has_details = (arg(6) or ''):find('g'), (arg(6) or ''):find('d')
+-- queue.consume. The answer has how many more messages there are, in how many ms to look again
+-- (-1: nothing is due), and the deliveries. A retry gets a status in place of one that has ended.
+local flags = ARGV[RK_CONSUME_FLAGS] or ''
+local is_group_batch, has_details = flags:find('g'), flags:find('d')
 -- Of each delivery: the message id alone, or id, attempt and home unless those are 1 and ''.
-local names = ARGV[5] ~= '' and (arg(6) or ''):find('n') and {}
+local names = ARGV[RK_ARG_CLIENT] ~= '' and flags:find('n') and {}
 
 local function due_in(topic, rate_wait_ms)
     local bases, least = {topic.base}, rate_wait_ms and now + rate_wait_ms
@@ -57,7 +51,7 @@ local function hand_out(topic, m, visibility_ms)
     m.deliveries = m.deliveries + 1
     m.settled = '-'
     add(topic, 'delivered', 1)
-    job_taken(topic, m, arg(4))
+    job_taken(topic, m, ARGV[RK_CONSUME_CONSUMER])
     if topic.tenants then topic.tenants.charge(topic, m) end
     -- It is the first of where it stands, or stands nowhere because it follows in its group.
     if m.place == 't' then
@@ -75,8 +69,8 @@ local function hand_out(topic, m, visibility_ms)
     if has_details then m.first_at = m.first_at or now end
     m.place, m.state = '-', 'F'
     visibility_set(topic, m, visibility_ms)
-    call('HSET', topic.flight, m.id,
-        format('attempt=%.0f until=%.0f consumer=', m.attempt, now + visibility_ms) .. arg(4))
+    call('HSET', topic.flight, m.id, format('attempt=%.0f until=%.0f consumer=', m.attempt,
+        now + visibility_ms) .. ARGV[RK_CONSUME_CONSUMER])
     message_save(topic, m)
     if names then
         names[#names + 1] = m.attempt == 1 and m.home == '' and m.id or {m.id, m.attempt, m.home}
@@ -92,7 +86,7 @@ local function refill(stored)
         if type(name) == 'table' then id, attempt, home = unpack(name) end
         local place, m = topic, message_load(topic, id)
         if not m then place, m = find(job_home(topic, {home = home}), id) end
-        out[i] = not m and -12 or (m.state ~= 'F' or m.attempt ~= attempt) and -11 or
+        out[i] = not m and RK_EGONE or (m.state ~= 'F' or m.attempt ~= attempt) and RK_ESTALE or
             delivery_show(place, m)
     end
     return answer_of(topic.paused == 0 and topic.poppable or 0, -1, unpack(out))
@@ -108,7 +102,7 @@ local function next_in_group(topic, m)
 end
 
 local function consume(topic, out, visibility_ms)
-    local max, bytes_max, bytes = tonumber(arg(1)), tonumber(arg(3)), 0
+    local max, bytes_max, bytes = ARGV[RK_CONSUME_MAX] + 0, ARGV[RK_CONSUME_BYTES] + 0, 0
     local expired, cost = 0, 0 -- the cost includes headers; core/state has the same limit
     local first, follower = ready_first, nil
     if topic.tenants then
@@ -149,14 +143,14 @@ local function main()
     end
     topic.wakes = false -- what became ready is taken here, or told by `left`
     if has_some then
-        local visibility_ms = tonumber(arg(2)) or topic.visibility_ms
+        local visibility_ms = tonumber(ARGV[RK_CONSUME_VISIBILITY_MS]) or topic.visibility_ms
         begin()
         consume(topic, out, visibility_ms)
         if visibility_ms == 0 then due_move_all(topic) end
     end
-    if arg(5) ~= '' and #out == 0 then
+    if ARGV[RK_CONSUME_AWAIT_MS] ~= '' and #out == 0 then
         begin()
-        call('SET', topic.base .. ':awaited', '1', 'PX', arg(5))
+        call('SET', topic.base .. ':awaited', '1', 'PX', ARGV[RK_CONSUME_AWAIT_MS])
         topic.awaited = true
     end
     local left, rate_wait_ms = topic.paused == 0 and topic.poppable or 0, nil

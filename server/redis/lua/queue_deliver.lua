@@ -1,22 +1,20 @@
--- internal.deliver. The arguments are those of queue_enter.lua, with objects_max or '' in place of
--- the fence. Four more follow each message: source, stream, seq, and whether it is a dead letter.
--- The response has the number of messages that were stored or dropped. queue_append.lua has the
--- watermarks and a fast path.
+-- internal.deliver. The response has the number of messages that were stored or dropped.
+-- queue_deliver_fast.lua has the watermarks and a fast path.
 local TTL_EXPIRED = 2 ^ 50 -- RK_OUTBOX_TTL_EXPIRED
 
 local mark_keys, marks = marks_load()
 
 local function inputs_read(topic)
     local inputs = {}
-    for at = ARGS + BEFORE, #ARGV - 1, EACH do
-        local input, origin = message_in(at), at + MESSAGE_ARGS
+    for at = RK_ENTER_END, #ARGV - 1, RK_ORIGIN_END do
+        local input = message_in(at)
         input.mark = mark_keys[#inputs + 1]
-        input.seq = ARGV[origin + 3] + 0
-        input.is_own = ARGV[origin + 1] == arg(1)
-        if ARGV[origin + 4] == '1' then
+        input.seq = ARGV[at + RK_ORIGIN_SEQ] + 0
+        input.is_own = ARGV[at + RK_ORIGIN_SOURCE] == ARGV[RK_MADE_NAME]
+        if ARGV[at + RK_ORIGIN_IS_DEAD] == '1' then
             input.is_dead, input.publish_id, input.scope = true, '', '0'
             if not topic.routed then
-                input.source = ARGV[origin + 1]
+                input.source = ARGV[at + RK_ORIGIN_SOURCE]
                 input.cost = cost_of(input, input.body)
             end
         end
@@ -77,16 +75,16 @@ local function deliver(topic, inputs, allowed)
 end
 
 local function main()
-    local topic = topic_open(KEYS[1], ARGV[2] == '1')
+    local topic = topic_open(KEYS[RK_KEYS_TOPIC], ARGV[RK_ARG_IS_DEAD] == '1')
     local answer = not_ready(topic)
     if answer then return answer end
     local inputs = inputs_read(topic)
-    local allowed = tonumber(arg(6)) or #inputs
+    local allowed = tonumber(ARGV[RK_ENTER_OBJECTS_MAX]) or #inputs
     if allowed_when_full(topic, inputs) == 0 then
         -- A full Redis rejects the batch, unless expired messages or duplicates lead it.
         if is_stored(topic, inputs[1]) then
             begin(allowed > 0)
-        elseif type(redis.pcall('RPUSHX', KEYS[3], '')) == 'table' then
+        elseif type(redis.pcall('RPUSHX', KEYS[RK_KEYS_NONE], '')) == 'table' then
             allowed = 0
         end
     end

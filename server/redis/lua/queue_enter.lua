@@ -1,11 +1,13 @@
 -- Part of the publish and deliver scripts: how a message enters a topic.
--- KEYS 4, 5: see is_as_told. ARGV after the common ones: 1 name, 2 number or '', 3 history,
--- 4 the beginning of ids, 5 its CRC-32C, 6 fence or '', 7 whether it has a name, 8 that, 9 how
--- long a fence is kept, 10 whether the history was asked for just now, 11 the bits of the
--- beginning that do not fill a digit, 12 how many they are, then for each message:
--- body, cost, size, priority, group, delay_ms, deliver_at, ttl_ms, publish id, scope of the
--- unique key, unique key, tenant.
 local SCOPE_WINDOW = '3'
+
+-- The ID of the next message. Its number is the milliseconds since 2020, or one more than the last
+-- one if that is higher. A replica that was behind when it became the master thus repeats no ID.
+local function id_next(topic)
+    set(topic, 'last', math.max(topic.last + 1, now - EPOCH_MS))
+    return id_format(ARGV[RK_ENTER_ID_HEAD], ARGV[RK_ENTER_ID_CRC] + 0, ARGV[RK_ENTER_ID_BITS] + 0,
+        ARGV[RK_ENTER_ID_BIT_COUNT] + 0, topic.number, topic.last)
+end
 
 -- The message ID under a deduplication key, unless its window has ended. queue.drop deletes
 -- these keys only in steps, so it records the last number that it has made void.
@@ -46,11 +48,11 @@ end
 
 local function enter(topic, input)
     add(topic, 'order', 1)
-    local number = number_next(topic)
+    local id = id_next(topic)
     add(topic, 'published', 1)
     local ttl_ms = input.ttl_ms ~= 0 and input.ttl_ms or topic.ttl_ms
     local m = {
-        id = id_text(topic, number), number = number, order = topic.order,
+        id = id, number = topic.last, order = topic.order,
         state = 'R', place = '-', settled = '-', ghost = '-', priority = input.priority,
         expires_at = ttl_ms ~= 0 and now + ttl_ms or 0, attempt = 0, deliveries = 0,
         failures = 0, cost = input.cost, size = input.size, group = input.group,
@@ -83,10 +85,10 @@ local function publish_one(topic, input)
     local id = repeated(topic, input)
     if not id and topic.routed then
         topic.routed.enter(input)
-        id = id_text(topic, number_next(topic))
+        id = id_next(topic)
     elseif not id and lists_destinations(input) then
         add(topic, 'published', 1)
-        id = id_text(topic, number_next(topic))
+        id = id_next(topic)
     end
     id = id or enter(topic, input)
     -- Also when a unique key refused it: a later repeat gets the same answer.
@@ -111,11 +113,11 @@ local function no_room(topic, inputs, with_outbox)
     local held, held_bytes = topic.count, topic.bytes
     if with_outbox then held, held_bytes = held + topic.outbox, held_bytes + topic.outbox_bytes end
     if topic.messages_max ~= 0 and held + count > topic.messages_max then
-        return refuse(-18, 'topic', 'the topic holds ' .. text(held) ..
+        return refuse(RK_EBUSY, 'topic', 'the topic holds ' .. text(held) ..
             ' of at most ' .. text(topic.messages_max) .. ' messages')
     end
     if topic.bytes_max ~= 0 and held_bytes + bytes > topic.bytes_max then
-        return refuse(-18, 'topic', 'the topic holds ' .. text(held_bytes) ..
+        return refuse(RK_EBUSY, 'topic', 'the topic holds ' .. text(held_bytes) ..
             ' of at most ' .. text(topic.bytes_max) .. ' bytes')
     end
     return nil
@@ -123,10 +125,11 @@ end
 
 -- The response if the node has to do something before the topic can take messages, else nil.
 local function not_ready(topic)
-    if topic.history ~= '' and topic.history ~= arg(3) and arg(10) ~= '1' then
-        return {2, now_us, 0}
+    if topic.history ~= '' and topic.history ~= ARGV[RK_MADE_HISTORY] and
+        ARGV[RK_ENTER_IS_CHECKED] ~= '1' then
+        return {RK_NEEDS_HISTORY, now_us, 0}
     end
-    local answer = topic.number == 0 and not_yet(4)
+    local answer = topic.number == 0 and not_yet(RK_KEYS_END + 1)
     if answer then return answer end
     if topic.is_extended and topic.subscriptions ~= 0 then
         topic.routed = fanout(topic)
@@ -136,8 +139,8 @@ local function not_ready(topic)
 end
 
 local function prepare(topic)
-    if topic.is_absent then topic_create(topic, arg(1), 0) end
-    if topic.number == 0 then set(topic, 'number', tonumber(arg(2))) end
-    if topic.history ~= arg(3) then set(topic, 'history', arg(3)) end
+    if topic.is_absent then topic_create(topic) end
+    if topic.number == 0 then set(topic, 'number', tonumber(ARGV[RK_MADE_NUMBER])) end
+    if topic.history ~= ARGV[RK_MADE_HISTORY] then set(topic, 'history', ARGV[RK_MADE_HISTORY]) end
     needs_listing = false
 end

@@ -101,11 +101,8 @@ local function fanout(topic)
     function routed.enter(input)
         local destinations = routed.destinations(input)
         local copy = setmetatable({publish_id = '', is_dead = false}, {__index = input})
-        if input.destinations then -- the body may have lost a header: see rk_message_in_cost
-            local _, data_at = number_read(input.body, 2)
-            local copy_size = #input.body - data_at + 1 + #input.group + #input.tenant
-            copy.cost = 320 + math.ceil(copy_size / 16) * 16
-        end
+        -- The body may have lost a header.
+        if input.destinations then copy.cost = cost_of(input, input.body) end
         if input.ttl_ms == 0 then copy.ttl_ms = topic.ttl_ms end
         add(topic, 'published', 1)
         if #destinations == 0 then

@@ -112,7 +112,7 @@ local function bury(topic, m, at)
     end
     local dead = topic_dead(topic)
     if dead.is_absent then
-        topic_create(dead, topic.name .. '/dead', 0)
+        topic_create(dead, topic.name .. '/dead')
         needs_listing = true
     end
     unique_release(topic, m)
@@ -156,8 +156,8 @@ end
 local function visibility_set(topic, m, ms)
     timer_set(topic, m, now + ms)
     if ms == 0 then topic.expires_now = true end
-    if not ARGV[3]:find('+', 1, true) then return end
-    local left_ms, id = ARGV[3]:match('%+(%d+) (%d+)')
+    if not ARGV[RK_ARG_PREFIX]:find('+', 1, true) then return end
+    local left_ms, id = ARGV[RK_ARG_PREFIX]:match('%+(%d+) (%d+)')
     call('HSET', topic.base .. ':fresh', m.id, id)
     call('PEXPIRE', topic.base .. ':fresh', keep_ms(left_ms + 1000))
 end
@@ -171,7 +171,7 @@ end
 -- A visibility timeout ran out. If an outage may have kept the consumer from acking, the timer
 -- moves to the end of the grace period. An outdated request waits for the node's next heartbeat.
 local function visibility_end(topic, m, at)
-    local valid_until, left_ms, id = ARGV[3]:match(' (%d+)%+?(%d*) ?(%d*)')
+    local valid_until, left_ms, id = ARGV[RK_ARG_PREFIX]:match(' (%d+)%+?(%d*) ?(%d*)')
     local wait_ms = tonumber(left_ms or '') or 0
     if topic.expires_now and at == now then
         wait_ms = 0
@@ -232,7 +232,7 @@ end
 
 -- The topic of this call, after what was due. What its topic buries now is its concern, too.
 local function topic_begin()
-    local topic = topic_open(KEYS[1], ARGV[2] == '1')
+    local topic = topic_open(KEYS[RK_KEYS_TOPIC], ARGV[RK_ARG_IS_DEAD] == '1')
     if topic.is_dead then
         local above = topic.base:sub(1, -6)
         if call('ZCOUNT', above .. ':due', '-inf', now_text) > 0 then

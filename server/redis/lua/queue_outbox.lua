@@ -26,7 +26,8 @@ function outboxes()
     -- can append. See queues_watch.c.
     function outbox.unwatched(topic)
         if topic.is_extended and topic.watched ~= 0 then return nil end
-        return {3, now_us, 0, topic.name, topic.retired or 0}
+        return {RK_NEEDS_WATCH, now_us, 0, [RK_UNWATCHED_TOPIC] = topic.name,
+            [RK_UNWATCHED_RETIRED] = topic.retired or 0}
     end
 
     -- Whether it has entries, or can get one when a visibility timeout expires.
@@ -34,15 +35,16 @@ function outboxes()
         return topic.outbox ~= 0 or (topic.dead_topic ~= '' and call('HLEN', topic.flight) > 0)
     end
 
-    function outbox.set_routes(topic, version, encoded, dead_topic, subscriptions)
+    function outbox.set_routes(topic)
+        local dead_topic, subscriptions = ARGV[RK_ROUTING_DEAD_TOPIC], ARGV[RK_ROUTING_COUNT]
         extend(topic)
-        set(topic, 'routes_version', version + 0)
+        set(topic, 'routes_version', ARGV[RK_ROUTING_VERSION] + 0)
         set(topic, 'dead_topic', dead_topic)
         set(topic, 'subscriptions', subscriptions + 0)
         if dead_topic == '' and subscriptions == '0' then
             call('UNLINK', topic.base .. ':routes')
         else
-            call('SET', topic.base .. ':routes', encoded)
+            call('SET', topic.base .. ':routes', ARGV[RK_ROUTING_ENCODED])
         end
     end
 
@@ -116,8 +118,8 @@ function outboxes()
                 woken[#woken + 1] = to
             end
         end
-        if #woken > 2 and ARGV[4] ~= '' then
-            call('PUBLISH', ARGV[4], table.concat(woken, '\0'))
+        if #woken > 2 and ARGV[RK_ARG_CHANNEL] ~= '' then
+            call('PUBLISH', ARGV[RK_ARG_CHANNEL], table.concat(woken, '\0'))
         end
     end
 

@@ -1,12 +1,6 @@
--- queue.info, numbers (the same, for who looks after the topic), await (somebody wants to hear
--- of its messages; ARGV: for how many ms), queue.job (ARGV: a message's id) and queue.peek, whose
--- ARGV after the common ones: 1 whether the dead letters are meant, 2 a message's id or '',
--- 3 the id after which the page begins or '', 4 limit, 5 bytes of bodies after the first message,
--- 6 the only state to show or ''.
--- queue.tenants has its limit, usage a quota's prefix, and message_usage a message's id.
+-- queue.info, queue.job, queue.peek, queue.tenants, usage, message_usage, numbers (info for the
+-- node that checks the topic) and await (a node wants to be notified of messages).
 -- Beside what became due or is reclaimed nothing changes.
-local function arg(i) return ARGV[ARGS + i] end
-
 local LOOKS = 16                -- for the oldest, in each place
 local PEEK_EXAMINED_MAX = 8192  -- messages for one page with a state filter
 local JOBS_LOOK_MS = 3600000    -- between two checks of a job
@@ -79,22 +73,34 @@ local function reclaim(topic)
     return drop_reclaim(topic) or has_more
 end
 
--- The answer ends with a 1 if the topic should be checked again soon.
+-- Completes an answer whose elements are given by position.
+local function answer_with(answer)
+    answer[RK_REPLY_STATUS], answer[RK_REPLY_TIME_US] = RK_OK, now_us
+    answer[RK_REPLY_UNLISTED] = needs_listing and 1 or 0
+    return answer
+end
+
 local function info(topic)
-    local has_more = ARGV[1] == 'numbers' and reclaim(topic)
+    local has_more = ARGV[RK_ARG_OP] == 'numbers' and reclaim(topic)
     local in_flight = call('HLEN', topic.flight)
     local dead = topic
     if not topic.is_dead then dead = topic_dead(topic) end
     jobs_look(topic, topic.count + dead.count)
-    return answer_of(topic.count - topic.delayed - in_flight, topic.delayed, in_flight,
-        dead.count, topic.bytes, topic.published, topic.delivered, topic.acked, topic.failed,
-        topic.expired, topic.paused, topic.visibility_ms, topic.deliveries_max,
-        topic.retry_ms, topic.retry_max_ms, topic.dedup_ms, topic.ttl_ms, topic.messages_max,
-        topic.bytes_max, topic.count, waits_since(topic), topic.keep_ms, topic.outbox or 0,
-        topic.outbox_bytes or 0, topic.unrouted or 0, topic.subscriptions or 0,
-        topic.tenants and topic.tenants.named_count(topic) or 0, topic.in_flight_max or 0,
-        topic.rate_max or 0, topic.tenant_in_flight_max or 0, topic.tenant_rate_max or 0,
-        topic.dead_topic or '', has_more and 1 or nil)
+    local settings, defaults = {RK_SETTINGS}, {RK_LATER_DEFAULTS}
+    local out = answer_of(unpack({}, RK_REPLY_END + 1, RK_INFO_END + #settings)) -- never grows
+    out[RK_INFO_READY], out[RK_INFO_DEAD] = topic.count - topic.delayed - in_flight, dead.count
+    out[RK_INFO_DELAYED], out[RK_INFO_IN_FLIGHT] = topic.delayed, in_flight
+    out[RK_INFO_BYTES], out[RK_INFO_PUBLISHED] = topic.bytes, topic.published
+    out[RK_INFO_DELIVERED], out[RK_INFO_ACKED] = topic.delivered, topic.acked
+    out[RK_INFO_FAILED], out[RK_INFO_EXPIRED] = topic.failed, topic.expired
+    out[RK_INFO_PAUSED], out[RK_INFO_SINCE] = topic.paused, waits_since(topic)
+    out[RK_INFO_OUTBOX], out[RK_INFO_OUTBOX_BYTES] = topic.outbox or 0, topic.outbox_bytes or 0
+    out[RK_INFO_UNROUTED], out[RK_INFO_DEAD_TOPIC] = topic.unrouted or 0, topic.dead_topic or ''
+    out[RK_INFO_SUBSCRIPTIONS] = topic.subscriptions or 0
+    out[RK_INFO_TENANTS] = topic.tenants and topic.tenants.named_count(topic) or 0
+    out[RK_INFO_AGAIN] = has_more and 1 or 0 -- the topic should be checked again soon
+    for i = 1, #settings do out[RK_INFO_END + i] = topic[settings[i]] or defaults[settings[i]] end
+    return out
 end
 
 local function show(topic, m)
@@ -127,21 +133,21 @@ end
 
 -- The answer goes on with the id after which the next page begins or '', and the messages.
 local function peek(topic)
-    if arg(2) ~= '' then
-        local m = message_load(topic, arg(2))
+    if ARGV[RK_PEEK_ID] ~= '' then
+        local m = message_load(topic, ARGV[RK_PEEK_ID])
         if not m then
-            return refuse(-4, 'id', 'there is no such message in the topic')
+            return refuse(RK_ENOENT, 'id', 'there is no such message in the topic')
         end
         return answer_of('', show(topic, m))
     end
     local from = '-inf'
-    if arg(3) ~= '' then
-        local m = message_load(topic, arg(3))
-        if not m then return refuse(-12, 'after', 'that message is gone') end
+    if ARGV[RK_PEEK_AFTER] ~= '' then
+        local m = message_load(topic, ARGV[RK_PEEK_AFTER])
+        if not m then return refuse(RK_EGONE, 'after', 'that message is gone') end
         from = text(m.order)
     end
-    local limit, bytes_max, bytes = tonumber(arg(4)), tonumber(arg(5)), 0
-    local ids, after = page_ids(topic, from, limit, arg(6))
+    local limit, bytes_max, bytes = ARGV[RK_PEEK_LIMIT] + 0, ARGV[RK_PEEK_BYTES] + 0, 0
+    local ids, after = page_ids(topic, from, limit, ARGV[RK_PEEK_STATE])
     local out = {}
     local cost = 0 -- includes headers; core/state has the same limit
     for i = 1, #ids do
@@ -159,14 +165,22 @@ end
 -- The answer goes on with the number of tenants, and a line for each of the largest.
 local function tenants_show(topic)
     if topic.tenants then topic.tenants.save(topic) end
+    local count, tenants = math.min(topic.count, 1), {}
     if topic.tenants then
-        local count, lines = topic.tenants.largest(topic, arg(1) + 0)
-        return answer_of(count, unpack(lines))
+        count, tenants = topic.tenants.largest(topic, ARGV[RK_READ_LIMIT] + 0)
+    elseif count > 0 then
+        tenants[1] = {name = '', count = topic.count, delayed = topic.delayed, bytes = topic.bytes,
+            in_flight = call('HLEN', topic.flight)}
     end
-    if topic.count == 0 then return answer_of(0) end
-    local in_flight = call('HLEN', topic.flight)
-    return answer_of(1,
-        {'', topic.count - topic.delayed - in_flight, topic.delayed, in_flight, topic.bytes})
+    local answer = answer_of(count)
+    for i, one in ipairs(tenants) do
+        answer[RK_RESULT_END + i] = {
+            [RK_TENANT_OUT_NAME] = one.name, [RK_TENANT_OUT_BYTES] = one.bytes,
+            [RK_TENANT_OUT_READY] = one.count - one.delayed - one.in_flight,
+            [RK_TENANT_OUT_DELAYED] = one.delayed, [RK_TENANT_OUT_IN_FLIGHT] = one.in_flight,
+        }
+    end
+    return answer
 end
 
 local JOB = {'topic', 'state', 'attempts', 'failures', 'published', 'reason', 'consumer', 'taken',
@@ -196,23 +210,27 @@ local function job_now(home, topic, m, job)
     end
 end
 
--- The answer has the fields of JOB up to the result, then each try that failed: when it began and
--- ended, how, who had it, why.
 local function job_show(home, id)
     local topic, m
     if not home.is_absent then topic, m = find(home, id) end
     local job = home.jobs ~= 0 and job_read(home, id)
     if not job and not m then
-        return refuse(-4, 'id', 'there is no such job, or it is not kept any more')
+        return refuse(RK_ENOENT, 'id', 'there is no such job, or it is not kept any more')
     end
     job = job or {consumer = '', taken = 0, ended = 0, progress = '', result = '', tries = ''}
     if m then job_now(home, topic, m, job) end
-    local out = {}
-    for i = 1, 11 do out[i] = job[JOB[i]] end
-    for _, try in ipairs(job.tries ~= '' and cmsgpack.unpack(job.tries) or {}) do
-        out[#out + 1] = try
+    local answer = answer_with({
+        [RK_JOB_OUT_TOPIC] = job.topic, [RK_JOB_OUT_STATE] = job.state,
+        [RK_JOB_OUT_ATTEMPTS] = job.attempts, [RK_JOB_OUT_FAILURES] = job.failures,
+        [RK_JOB_OUT_PUBLISHED] = job.published, [RK_JOB_OUT_REASON] = job.reason,
+        [RK_JOB_OUT_CONSUMER] = job.consumer, [RK_JOB_OUT_TAKEN] = job.taken,
+        [RK_JOB_OUT_ENDED] = job.ended, [RK_JOB_OUT_PROGRESS] = job.progress,
+        [RK_JOB_OUT_RESULT] = job.result,
+    })
+    for i, try in ipairs(job.tries ~= '' and cmsgpack.unpack(job.tries) or {}) do
+        answer[RK_JOB_OUT_END + i] = try
     end
-    return answer_of(unpack(out))
+    return answer
 end
 
 -- The objects and bytes that count toward a quota, and those that count toward its allowance for
@@ -226,31 +244,34 @@ local function usage(topic, prefix)
             bytes = bytes + call('HGET', topic.base .. ':outbox:bytes', to)
         end
     end
-    return answer_of(topic.count + objects, topic.bytes + bytes, (topic.outbox or 0) - objects,
-        (topic.outbox_bytes or 0) - bytes)
+    return answer_with({
+        [RK_USAGE_OBJECTS] = topic.count + objects, [RK_USAGE_BYTES] = topic.bytes + bytes,
+        [RK_USAGE_OUTBOX] = (topic.outbox or 0) - objects,
+        [RK_USAGE_OUTBOX_BYTES] = (topic.outbox_bytes or 0) - bytes,
+    })
 end
 
 -- The response has the message's topic and cost, or nothing if it is gone.
 local function message_usage(home, id)
     if home.is_absent then return answer_of() end
     local topic, m = find(home, id)
-    return m and answer_of(topic.name, m.cost) or answer_of()
+    return answer_with(m and {[RK_COST_TOPIC] = topic.name, [RK_COST_BYTES] = m.cost} or {})
 end
 
 local function main()
-    local topic = topic_begin()
-    if ARGV[1] == 'job' then return job_show(topic, arg(1)) end
-    if ARGV[1] == 'usage' then return usage(topic, arg(1)) end
-    if ARGV[1] == 'message_usage' then return message_usage(topic, arg(1)) end
-    if ARGV[1] == 'await' then
+    local topic, operation = topic_begin(), ARGV[RK_ARG_OP]
+    if operation == 'job' then return job_show(topic, ARGV[RK_READ_ID]) end
+    if operation == 'usage' then return usage(topic, ARGV[RK_READ_PREFIX]) end
+    if operation == 'message_usage' then return message_usage(topic, ARGV[RK_READ_ID]) end
+    if operation == 'await' then
         begin()
-        call('SET', topic.base .. ':awaited', '1', 'PX', arg(1))
+        call('SET', topic.base .. ':awaited', '1', 'PX', ARGV[RK_READ_AWAIT_MS])
         return answer_of(topic.paused == 0 and topic.poppable or 0)
     end
-    if topic.is_absent then return refuse(-4, 'topic', 'there is no such topic') end
-    if ARGV[1] == 'tenants' then return tenants_show(topic) end
-    if ARGV[1] ~= 'peek' then return info(topic) end
-    if arg(1) == '1' and not topic.is_dead then topic = topic_dead(topic) end
+    if topic.is_absent then return refuse(RK_ENOENT, 'topic', 'there is no such topic') end
+    if operation == 'tenants' then return tenants_show(topic) end
+    if operation ~= 'peek' then return info(topic) end
+    if ARGV[RK_PEEK_DEAD] == '1' and not topic.is_dead then topic = topic_dead(topic) end
     if topic.is_absent then return answer_of('') end
     return peek(topic)
 end

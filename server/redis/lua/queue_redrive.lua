@@ -1,10 +1,8 @@
 -- queue.redrive. KEYS 4: the destination if it is in the same slot, else the topic itself;
--- 5, 6: see is_as_told. ARGV after the common ones: 1 name of the destination, 2 its number or '',
--- 3 history, 4 flags, 5 limit, then the only ids that are meant. The flags are 'far' if the
--- destination is in another slot, and 'named' if the request has `to`.
-local function arg(i) return ARGV[ARGS + i] end
-
-local is_far, has_to = arg(4):find('far'), arg(4):find('named')
+-- 5, 6: see is_as_told. The flags are 'far' if the destination is in another slot, and 'named'
+-- if the request has `to`.
+local to_name, flags = ARGV[RK_MADE_NAME], ARGV[RK_REDRIVE_FLAGS]
+local is_far, has_to = flags:find('far'), flags:find('named')
 
 -- The topic that made a message finds it where it is.
 local function settle_home(m, from, to)
@@ -52,14 +50,14 @@ end
 -- Each of these moves a message, or returns false if its destination is full.
 local function movers(topic, from, to)
     local function move_letter(m)
-        send(topic, topic, m, has_to and arg(1) or m.source)
+        send(topic, topic, m, has_to and to_name or m.source)
         return true
     end
     local function move_dead(m)
         if topic == from and (m.source or '') ~= '' then return move_letter(m) end
         if to and is_full(to, m) then return false end
         -- One that also failed in its dead_topic returns there as a dead letter.
-        if to then revive(m, from, to, to == topic) else send(topic, from, m, arg(1)) end
+        if to then revive(m, from, to, to == topic) else send(topic, from, m, to_name) end
         return true
     end
     return move_dead, move_letter
@@ -87,7 +85,7 @@ end
 
 local function redrive_all(topic, from, to)
     local move_dead, move_letter = movers(topic, from, to)
-    local limit, count, is_stopped = tonumber(arg(5)), 0, false
+    local limit, count, is_stopped = tonumber(ARGV[RK_REDRIVE_LIMIT]), 0, false
     local last = text(topic.order)
     if from then count, is_stopped = redrive(from, ':order', '+inf', limit, move_dead) end
     if is_stopped or topic.is_dead then return count end
@@ -99,7 +97,7 @@ end
 local function redrive_named(topic, base, from, to)
     local move_dead, move_letter = movers(topic, from, to)
     local count = 0
-    for i = ARGS + 6, #ARGV do
+    for i = RK_REDRIVE_END + 1, #ARGV do
         local dead = from and message_load(from, ARGV[i])
         local m = not dead and message_load(base, ARGV[i])
         local is_moved = dead and dead.state ~= 'F' and move_dead(dead)
@@ -116,25 +114,26 @@ end
 
 -- The destination of direct moves, or nil if they go through the outbox. Or nil and a response.
 local function destination()
-    local to = not is_far and topic_open(KEYS[4], false)
+    local to = not is_far and topic_open(KEYS[RK_KEYS_END + 1], false)
     if not to or (to.is_extended and to.subscriptions ~= 0) then return nil end
     if not to.is_absent then
         due_move(to)
         return to
     end
-    local answer = not_yet(5)
+    local answer = not_yet(RK_KEYS_END + 2)
     if answer then return nil, answer end
-    topic_create(to, arg(1), tonumber(arg(2)))
-    set(to, 'history', arg(3))
+    topic_create(to)
     return to
 end
 
 local function run(topic)
-    local base, is_named = topic_open(strip(KEYS[1]), false), #ARGV > ARGS + 5
+    local base, is_named = topic_open(strip(KEYS[RK_KEYS_TOPIC]), false), #ARGV > RK_REDRIVE_END
     local from, to, answer = topic, nil, nil
     if not topic.is_dead then from = not topic.is_absent and topic_dead(topic) or nil end
     if from and from.is_absent then from = nil end
-    if not from and base.is_absent then return refuse(-4, 'topic', 'there is no such topic') end
+    if not from and base.is_absent then
+        return refuse(RK_ENOENT, 'topic', 'there is no such topic')
+    end
     if from or is_named then to, answer = destination() end
     local has_letters = topic.is_extended and call('EXISTS', topic.base .. ':letters') == 1
     if not answer and (has_letters or (from and from.count > 0 and not to)) then
@@ -152,7 +151,7 @@ local function main()
     begin()
     forget()
     answer = run(topic_begin())
-    if answer[1] <= 0 then return remember(answer) end
+    if answer[RK_REPLY_STATUS] <= RK_OK then return remember(answer) end
     forget(true)
     return answer
 end

@@ -351,15 +351,11 @@ function fairness()
         topic.wakes = topic.wakes or topic.poppable > 0
     end
 
-    -- The number of tenants, and name, ready, delayed, in flight and bytes of the largest.
+    -- The number of tenants, and the largest.
     function tenants.largest(topic, limit)
-        local lines = {}
-        for i, name in ipairs(call('ZRANGE', key(topic, ':size'), 0, limit - 1)) do
-            local one = load(topic, name)
-            lines[i] = {name, one.count - one.delayed - one.in_flight, one.delayed, one.in_flight,
-                one.bytes}
-        end
-        return call('HLEN', key(topic, '')), lines
+        local found = call('ZRANGE', key(topic, ':size'), 0, limit - 1)
+        for i, name in ipairs(found) do found[i] = load(topic, name) end
+        return call('HLEN', key(topic, '')), found
     end
 
     return tenants

@@ -79,7 +79,9 @@ static uint64_t number_of(const struct redisReply *info, const char *name)
     return rk_export_number(rk_export_field(info, name));
 }
 
-#define SETTING_OF(FIELD, name, ...) .name = number_of(info, #name),
+/* A topic lacks the later settings that were never changed. */
+#define SETTING_OF(FIELD, name, unit, usual, ...)                                          \
+    .name = rk_export_field(info, #name) != NULL ? number_of(info, #name) : (usual),
 
 /* What is in flight was not handed out, as after a restore. */
 static void on_info(void *context, const struct redisReply *info)

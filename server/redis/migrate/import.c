@@ -7,18 +7,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-extern const char rk_lua_clock[];
-extern const uint32_t rk_lua_clock_size;
-extern const char rk_lua_import[];
-extern const uint32_t rk_lua_import_size;
-extern const char rk_lua_store_topics[];
-extern const uint32_t rk_lua_store_topics_size;
-extern const char rk_lua_queue_import[];
-extern const uint32_t rk_lua_queue_import_size;
-extern const char rk_lua_cache_import[];
-extern const uint32_t rk_lua_cache_import_size;
-extern const char rk_lua_watch[];
-extern const uint32_t rk_lua_watch_size;
+extern const char rk_lua_import[], rk_lua_store_topics[], rk_lua_queue_import[],
+    rk_lua_cache_import[], rk_lua_watch[];
 
 static const char *const kinds[] = {
     [RK_CONTENT_TOPIC] = "topics",
@@ -61,22 +51,27 @@ const struct rk_import_stats *rk_import_stats(const struct rk_import *import)
 
 /* --- arguments ------------------------------------------------------------------------ */
 
-void rk_import_add(struct rk_import_args *args, struct rk_slice item)
+void rk_import_key(struct rk_import *import, struct rk_args *keys, uint32_t at,
+                   const char *suffix)
 {
-    RK_ASSERT(args->count < RK_IMPORT_ARGS_MAX);
-    args->items[args->count++] = item;
+    size_t size = import->keys.size;
+    rk_buf_append_string(&import->keys, suffix);
+    rk_args_buf(keys, at, &import->keys);
+    import->keys.size = size;
 }
 
-void rk_import_add_text(struct rk_import_args *args, const char *text)
+enum rk_status rk_import_eval(struct rk_import *import, struct rk_redis_script *script,
+                              const struct rk_args *keys, const struct rk_args *args,
+                              void (*heard)(void *, const struct redisReply *))
 {
-    rk_import_add(args, rk_slice_of_string(text));
-}
-
-void rk_import_add_number(struct rk_import_args *args, uint64_t number)
-{
-    char *text = args->numbers[args->count];
-    int size = snprintf(text, RK_IMPORT_NUMBER_SIZE, "%" PRIu64, number);
-    rk_import_add(args, rk_slice_of(text, (size_t)size));
+    if (keys->items == NULL || args->items == NULL || import->text.is_failed)
+        return rk_import_memory(import);
+    const struct rk_redis_eval eval = {.script = script,
+                                       .keys = keys->items,
+                                       .key_count = keys->count,
+                                       .args = args->items,
+                                       .arg_count = args->count};
+    return rk_offline_eval(import->offline, &eval, heard, import);
 }
 
 enum rk_status rk_import_memory(struct rk_import *import)
@@ -119,19 +114,16 @@ static void on_time(void *context, const struct redisReply *reply)
 
 static enum rk_status meta_run(struct rk_import *import, const char *what)
 {
-    struct rk_import_args args = {.count = 0};
-    struct rk_slice key = rk_import_plain_key(import, "rukun:meta");
-    rk_import_add_text(&args, what);
-    rk_import_add_number(&args, RK_STORE_FORMAT);
-    rk_import_add_number(&args, import->history);
-    rk_import_add_text(&args, RK_STORE_UNFINISHED);
-    if (rk_buf_check(&import->keys) != RK_OK) return rk_import_memory(import);
-    const struct rk_redis_eval eval = {.script = &import->meta,
-                                       .keys = &key,
-                                       .key_count = 1,
-                                       .args = args.items,
-                                       .arg_count = args.count};
-    enum rk_status status = rk_offline_eval(import->offline, &eval, on_whose, import);
+    struct rk_args keys, args;
+    rk_args_init(&keys, &import->arena, 1, 0);
+    (void)rk_import_plain_key(import, "rukun:meta");
+    rk_args_buf(&keys, 0, &import->keys);
+    rk_args_init(&args, &import->arena, RK_CLAIM_END, 0);
+    rk_args_set(&args, RK_INDEX_OP, rk_slice_of_string(what));
+    rk_args_number(&args, RK_CLAIM_FORMAT, RK_STORE_FORMAT);
+    rk_args_number(&args, RK_CLAIM_HISTORY, import->history);
+    rk_args_set(&args, RK_CLAIM_CLUSTER, rk_slice_of_string(RK_STORE_UNFINISHED));
+    enum rk_status status = rk_import_eval(import, &import->meta, &keys, &args, on_whose);
     return status == RK_OK ? rk_offline_drain(import->offline) : status;
 }
 
@@ -172,27 +164,19 @@ static enum rk_status refused(struct rk_import *import)
                            import->whose);
 }
 
-static void script(struct rk_redis_script *out, const char *name, const char *text,
-                   size_t size)
+static void script(struct rk_redis_script *out, struct rk_redis_script embedded)
 {
-    *out = (struct rk_redis_script){.name = name, .text = text, .size = size};
+    *out = embedded;
     rk_redis_script_init(out);
 }
 
-static enum rk_status scripts_init(struct rk_import *import)
+static void scripts_init(struct rk_import *import)
 {
-    size_t size = rk_lua_clock_size + rk_lua_queue_import_size;
-    import->queue_text = rk_malloc(size);
-    if (import->queue_text == NULL) return RK_ENOMEM;
-    memcpy(import->queue_text, rk_lua_clock, rk_lua_clock_size);
-    memcpy(import->queue_text + rk_lua_clock_size, rk_lua_queue_import,
-           rk_lua_queue_import_size);
-    script(&import->meta, "import", rk_lua_import, rk_lua_import_size);
-    script(&import->list, "topics", rk_lua_store_topics, rk_lua_store_topics_size);
-    script(&import->queue, "queue_import", import->queue_text, size);
-    script(&import->watch, "watch", rk_lua_watch, rk_lua_watch_size);
-    script(&import->cache, "cache_import", rk_lua_cache_import, rk_lua_cache_import_size);
-    return RK_OK;
+    script(&import->meta, RK_REDIS_SCRIPT(import));
+    script(&import->list, RK_REDIS_SCRIPT(store_topics));
+    script(&import->queue, RK_REDIS_SCRIPT(queue_import));
+    script(&import->watch, RK_REDIS_SCRIPT(watch));
+    script(&import->cache, RK_REDIS_SCRIPT(cache_import));
 }
 
 enum rk_status rk_import_begin(struct rk_import **out, struct rk_offline *offline,
@@ -210,7 +194,7 @@ enum rk_status rk_import_begin(struct rk_import **out, struct rk_offline *offlin
     rk_buf_init(&import->keys);
     rk_buf_init(&import->text);
     rk_arena_init(&import->arena);
-    if (scripts_init(import) != RK_OK) return rk_import_memory(import);
+    scripts_init(import);
     enum rk_status status = clock_read(import);
     if (status == RK_OK) status = meta_run(import, "look");
     if (status == RK_OK) status = refused(import);
@@ -272,7 +256,6 @@ void rk_import_free(struct rk_import *import)
     rk_buf_fini(&import->keys);
     rk_buf_fini(&import->text);
     rk_arena_fini(&import->arena);
-    rk_free(import->queue_text);
     rk_free(import);
 }
 
@@ -308,6 +291,7 @@ enum rk_status rk_import_take(void *context, const struct rk_content *content)
         return RK_OK;
     }
     if (content->kind != RK_CONTENT_CACHE) import->stats.taken[content->kind]++;
+    rk_arena_reset(&import->arena);
     switch (content->kind) {
     case RK_CONTENT_TOPIC: return rk_import_topic(import, content);
     case RK_CONTENT_MESSAGE: return rk_import_message(import, content);

@@ -28,7 +28,7 @@ static enum rk_status carry(struct rk_import *import, const char *command, const
 static enum rk_status cache_carry(struct rk_import *import,
                                   const struct rk_content *content)
 {
-    char bytes[RK_IMPORT_NUMBER_SIZE];
+    char bytes[24];
     enum rk_status status = RK_OK;
     int size = snprintf(bytes, sizeof(bytes), "%" PRIu64, content->cache.bytes_max);
     if (content->cache.bytes_max != 0)
@@ -43,7 +43,6 @@ static enum rk_status cache_carry(struct rk_import *import,
 enum rk_status rk_import_cache(struct rk_import *import, const struct rk_content *content)
 {
     const struct rk_content_cache *cache = &content->cache;
-    struct rk_import_args args = {.count = 0};
     enum rk_status status = import->is_dry ? RK_OK : cache_carry(import, content);
     if (status != RK_OK) return status;
     if (rk_map_find(&import->caches, content->name) != NULL) return RK_OK;
@@ -56,40 +55,26 @@ enum rk_status rk_import_cache(struct rk_import *import, const struct rk_content
         cache->ttl_ms != 0 || cache->bytes_max != 0 || cache->policy != RK_CACHE_S3FIFO;
     if (import->is_dry || !is_set) return RK_OK;
     struct rk_slice key = rk_import_plain_key(import, "cache:settings");
-    if (rk_buf_check(&import->keys) != RK_OK) return rk_import_memory(import);
-    rk_import_add_text(&args, "HSET");
-    rk_import_add(&args, key);
-    rk_import_add(&args, content->name);
-    rk_import_add_number(&args, cache->ttl_ms);
-    const struct rk_redis_command command = {
-        .args = args.items, .arg_count = args.count, .key = key};
+    struct rk_slice ttl = rk_number_text(&import->arena, cache->ttl_ms);
+    if (import->keys.is_failed || ttl.size == 0) return rk_import_memory(import);
+    const struct rk_slice args[] = {RK_SLICE_LITERAL("HSET"), key, content->name, ttl};
+    const struct rk_redis_command command = {.args = args, .arg_count = 4, .key = key};
     return rk_offline_send(import->offline, &command, NULL, NULL);
 }
 
-static enum rk_status cache_run(struct rk_import *import, const struct rk_import_args *args,
+static enum rk_status cache_run(struct rk_import *import, const struct rk_args *args,
                                 const struct rk_content *content)
 {
     struct rk_slice cache = content->name;
     if (rk_slice_is_equal(cache, RK_SLICE_LITERAL("default"))) cache = RK_SLICE_EMPTY;
     rk_buf_reset(&import->keys);
     rk_redis_cache_key(&import->keys, import->prefix, cache, content->key);
-    size_t size = import->keys.size;
-    rk_redis_cache_key(&import->keys, import->prefix, cache, content->key);
-    rk_buf_append_string(&import->keys, ":fences");
-    size_t none = import->keys.size;
-    rk_redis_cache_key(&import->keys, import->prefix, cache, content->key);
-    rk_buf_append_string(&import->keys, ":none");
-    if (rk_buf_check(&import->keys) != RK_OK) return rk_import_memory(import);
-    const struct rk_slice keys[] = {
-        rk_slice_of(import->keys.data, size),
-        rk_slice_of(import->keys.data + size, none - size),
-        rk_slice_of(import->keys.data + none, import->keys.size - none)};
-    const struct rk_redis_eval eval = {.script = &import->cache,
-                                       .keys = keys,
-                                       .key_count = 3,
-                                       .args = args->items,
-                                       .arg_count = args->count};
-    return rk_offline_eval(import->offline, &eval, NULL, NULL);
+    struct rk_args keys;
+    rk_args_init(&keys, &import->arena, 3, 0);
+    rk_import_key(import, &keys, 0, "");
+    rk_import_key(import, &keys, 1, ":fences");
+    rk_import_key(import, &keys, 2, ":none");
+    return rk_import_eval(import, &import->cache, &keys, args, NULL);
 }
 
 bool rk_import_is_ahead(const struct rk_import *import, uint64_t version)
@@ -112,26 +97,29 @@ enum rk_status rk_import_entry(struct rk_import *import, const struct rk_content
 {
     static const char *const encodings[] = {"json", "json", "msgpack", "raw"};
     const struct rk_content_entry *entry = &content->entry;
-    struct rk_import_args args = {.count = 0};
+    struct rk_args args;
     if (entry->version > import->highest) import->highest = entry->version;
     if (import->is_dry) return RK_OK; /* rk_import_end checks the highest version */
     enum rk_status status = rk_import_versions_check(import);
     if (status != RK_OK) return status;
-    rk_import_add_text(&args, "entry");
-    rk_import_add(&args, content->value);
-    rk_import_add_text(&args, encodings[content->encoding]);
-    rk_import_add_number(&args, entry->version);
-    rk_import_add_number(&args, entry->expires_at);
-    rk_import_add_number(&args, entry->soft_at * 1000);
+    rk_args_init(&args, &import->arena, RK_CACHED_END, 0);
+    rk_args_set(&args, RK_INDEX_OP, RK_SLICE_LITERAL("entry"));
+    rk_args_set(&args, RK_CACHED_VALUE, content->value);
+    rk_args_set(&args, RK_CACHED_ENCODING,
+                rk_slice_of_string(encodings[content->encoding]));
+    rk_args_number(&args, RK_CACHED_VERSION, entry->version);
+    rk_args_number(&args, RK_CACHED_EXPIRES_AT, entry->expires_at);
+    rk_args_number(&args, RK_CACHED_SOFT_US, entry->soft_at * 1000);
     return cache_run(import, &args, content);
 }
 
 enum rk_status rk_import_cache_fence(struct rk_import *import,
                                      const struct rk_content *content)
 {
-    struct rk_import_args args = {.count = 0};
+    struct rk_args args;
     if (import->is_dry) return RK_OK;
-    rk_import_add_text(&args, "fence");
-    rk_import_add_number(&args, content->fence.highest);
+    rk_args_init(&args, &import->arena, RK_CACHED_END, 0);
+    rk_args_set(&args, RK_INDEX_OP, RK_SLICE_LITERAL("fence"));
+    rk_args_number(&args, RK_CACHED_VALUE, content->fence.highest);
     return cache_run(import, &args, content);
 }

@@ -7,9 +7,7 @@
 #include "base/assert.h"
 #include "base/map.h"
 #include "redis/migrate/import.h"
-#include "redis/queues/store.h"
-
-enum { RK_IMPORT_ARGS_MAX = 56, RK_IMPORT_NUMBER_SIZE = 24 };
+#include "redis/queues/queues_internal.h"
 
 struct rk_import_name {
     struct rk_map_node node;
@@ -29,22 +27,20 @@ struct rk_import {
     struct rk_map topics; /* rk_import_name, as caches */
     struct rk_map caches; /* counted, though several groups hold them */
     struct rk_redis_script meta, list, queue, cache, watch;
-    char *queue_text; /* owned */
     struct rk_buf keys, text;
     struct rk_arena arena; /* of the content being written */
     struct rk_import_stats stats;
 };
 
-/* Of a script or command; numbers stand in it as texts. */
-struct rk_import_args {
-    struct rk_slice items[RK_IMPORT_ARGS_MAX];
-    char numbers[RK_IMPORT_ARGS_MAX][RK_IMPORT_NUMBER_SIZE];
-    uint32_t count;
-};
-
-void rk_import_add(struct rk_import_args *args, struct rk_slice item);
-void rk_import_add_text(struct rk_import_args *args, const char *text);
-void rk_import_add_number(struct rk_import_args *args, uint64_t number);
+/* Sets a key to import->keys and a suffix. */
+void rk_import_key(struct rk_import *import, struct rk_args *keys, uint32_t at,
+                   const char *suffix);
+enum rk_status rk_import_eval(struct rk_import *import, struct rk_redis_script *script,
+                              const struct rk_args *keys, const struct rk_args *args,
+                              void (*heard)(void *, const struct redisReply *));
+/* Adds a topic to the list of topics or to the watch list. */
+enum rk_status rk_import_list(struct rk_import *import, struct rk_slice name,
+                              bool is_watch);
 enum rk_status rk_import_memory(struct rk_import *import); /* there is none */
 /* The prefix and that, in import->keys, which is to be checked. */
 struct rk_slice rk_import_plain_key(struct rk_import *import, const char *name);
@@ -54,10 +50,13 @@ enum rk_status rk_import_name_enter(struct rk_import *import, struct rk_map *map
                                     struct rk_slice name, uint64_t number);
 
 /* Starts the arguments of queue_import.lua, and runs it on the topic. */
-void rk_import_topic_args(struct rk_import *import, struct rk_import_args *args,
-                          const char *what, struct rk_slice name);
-enum rk_status rk_import_topic_run(struct rk_import *import,
-                                   const struct rk_import_args *args, struct rk_slice name);
+void rk_import_topic_args(struct rk_import *import, struct rk_args *args, const char *what,
+                          struct rk_slice name, uint32_t count, uint32_t more);
+enum rk_status rk_import_topic_run(struct rk_import *import, const struct rk_args *args,
+                                   struct rk_slice name);
+/* Stores a fencing token or watermark under the key suffix in import->text. */
+enum rk_status rk_import_mark(struct rk_import *import, struct rk_slice name,
+                              uint64_t value, uint64_t keep_ms);
 
 /* import_topics.c: one thing of that kind, counted already. */
 enum rk_status rk_import_topic(struct rk_import *import, const struct rk_content *content);

@@ -2,15 +2,8 @@
  */
 #include "redis/migrate/import_internal.h"
 
-#include "redis/queues/queues_internal.h"
-
 #include <inttypes.h>
 #include <stdio.h>
-
-enum {
-    MESSAGE_BYTES = 320, /* as core/state counts them beside body, headers and group */
-    FENCE_IDLE_MS = 86400000,
-};
 
 static const struct rk_import_name *topic_find(const struct rk_import *import,
                                                struct rk_slice name)
@@ -33,33 +26,26 @@ static const struct rk_import_name *maker_of(const struct rk_import *import,
     return base != NULL ? base : topic_find(import, name);
 }
 
+enum rk_status rk_import_list(struct rk_import *import, struct rk_slice name, bool is_watch)
+{
+    struct rk_args keys, args;
+    rk_args_init(&keys, &import->arena, 0, 3);
+    (void)rk_import_plain_key(import, is_watch ? "{q:topics}:watched" : "{q:topics}");
+    rk_import_key(import, &keys, rk_args_grow(&keys, 1), "");
+    if (!is_watch) rk_import_key(import, &keys, rk_args_grow(&keys, 1), ":numbers");
+    rk_import_key(import, &keys, rk_args_grow(&keys, 1), ":names");
+    rk_args_init(&args, &import->arena, RK_NAMED_END, 0);
+    rk_args_set(&args, RK_INDEX_OP, RK_SLICE_LITERAL("add"));
+    rk_args_set(&args, RK_NAMED_TOPIC, name);
+    rk_args_number(&args, RK_NAMED_NUMBER, is_watch ? 0 : RK_STORE_TOPICS_MAX);
+    return rk_import_eval(import, is_watch ? &import->watch : &import->list, &keys, &args,
+                          rk_import_on_number);
+}
+
 static enum rk_status topic_number(struct rk_import *import, struct rk_slice name,
                                    uint64_t *out)
 {
-    static const char *const names[] = {"{q:topics}", "{q:topics}:numbers",
-                                        "{q:topics}:names"};
-    struct rk_import_args args = {.count = 0};
-    struct rk_slice keys[3];
-    size_t ends[3];
-    rk_buf_reset(&import->keys);
-    for (int i = 0; i < 3; i++) {
-        rk_buf_printf(&import->keys, "%s%s", import->prefix, names[i]);
-        ends[i] = import->keys.size;
-    }
-    if (rk_buf_check(&import->keys) != RK_OK) return rk_import_memory(import);
-    for (int i = 0; i < 3; i++)
-        keys[i] = rk_slice_of(import->keys.data + (i > 0 ? ends[i - 1] : 0),
-                              ends[i] - (i > 0 ? ends[i - 1] : 0));
-    rk_import_add_text(&args, "add");
-    rk_import_add(&args, name);
-    rk_import_add_number(&args, RK_STORE_TOPICS_MAX);
-    const struct rk_redis_eval eval = {.script = &import->list,
-                                       .keys = keys,
-                                       .key_count = 3,
-                                       .args = args.items,
-                                       .arg_count = args.count};
-    enum rk_status status =
-        rk_offline_eval(import->offline, &eval, rk_import_on_number, import);
+    enum rk_status status = rk_import_list(import, name, false);
     if (status == RK_OK) status = rk_offline_drain(import->offline);
     if (status == RK_OK && import->answer == 0)
         status = rk_offline_fail(import->offline, RK_ELIMIT,
@@ -70,41 +56,28 @@ static enum rk_status topic_number(struct rk_import *import, struct rk_slice nam
 }
 
 /* The arguments that all scripts of topics take. */
-void rk_import_topic_args(struct rk_import *import, struct rk_import_args *args,
-                          const char *what, struct rk_slice name)
+void rk_import_topic_args(struct rk_import *import, struct rk_args *args, const char *what,
+                          struct rk_slice name, uint32_t count, uint32_t more)
 {
-    args->count = 0;
-    rk_import_add_text(args, what);
-    rk_import_add_text(args, is_dead(name) ? "1" : "0");
-    rk_import_add_number(args, strlen(import->prefix));
-    rk_import_add_text(args, ""); /* nobody waits */
-    rk_import_add_text(args, ""); /* no client: three more of it */
-    for (int i = 0; i < 3; i++)
-        rk_import_add_text(args, "0");
+    rk_args_init(args, &import->arena, count, more);
+    rk_args_set(args, RK_ARG_OP, rk_slice_of_string(what));
+    rk_args_number(args, RK_ARG_IS_DEAD, is_dead(name));
+    rk_args_number(args, RK_ARG_PREFIX, strlen(import->prefix));
 }
 
-enum rk_status rk_import_topic_run(struct rk_import *import,
-                                   const struct rk_import_args *args, struct rk_slice name)
+enum rk_status rk_import_topic_run(struct rk_import *import, const struct rk_args *args,
+                                   struct rk_slice name)
 {
+    struct rk_args keys;
+    rk_args_init(&keys, &import->arena, RK_KEYS_END, 0);
     rk_buf_reset(&import->keys);
     rk_topic_key(&import->keys, import->prefix, "q:", name);
-    size_t size = import->keys.size;
+    rk_import_key(import, &keys, RK_KEYS_TOPIC, "");
+    rk_import_key(import, &keys, RK_KEYS_NONE, RK_TOPIC_NONE_SUFFIX);
+    rk_buf_reset(&import->keys);
     rk_topic_key(&import->keys, import->prefix, "q:inflight:", name);
-    size_t none = import->keys.size;
-    rk_topic_key(&import->keys, import->prefix, "q:", name);
-    rk_buf_append_slice(&import->keys, RK_TOPIC_NONE_SUFFIX);
-    if (rk_buf_check(&import->keys) != RK_OK || rk_buf_check(&import->text) != RK_OK)
-        return rk_import_memory(import);
-    const struct rk_slice keys[] = {
-        rk_slice_of(import->keys.data, size),
-        rk_slice_of(import->keys.data + size, none - size),
-        rk_slice_of(import->keys.data + none, import->keys.size - none)};
-    const struct rk_redis_eval eval = {.script = &import->queue,
-                                       .keys = keys,
-                                       .key_count = 3,
-                                       .args = args->items,
-                                       .arg_count = args->count};
-    return rk_offline_eval(import->offline, &eval, NULL, NULL);
+    rk_import_key(import, &keys, RK_KEYS_FLIGHT, "");
+    return rk_import_eval(import, &import->queue, &keys, args, NULL);
 }
 
 enum rk_status rk_import_topic(struct rk_import *import, const struct rk_content *content)
@@ -119,7 +92,8 @@ enum rk_status rk_import_topic(struct rk_import *import, const struct rk_content
                   {"paused", topic->is_paused},
 #define SETTING(FIELD, name, ...) {#name, topic->settings.name},
                   RK_TOPIC_SETTINGS(SETTING)};
-    struct rk_import_args args;
+    enum { FIELDS = sizeof(fields) / sizeof(fields[0]) };
+    struct rk_args args;
     uint64_t number = 1;
     if (topic->last >> RK_NUMBER_BITS != 0)
         return rk_offline_fail(import->offline, RK_ERANGE,
@@ -130,14 +104,13 @@ enum rk_status rk_import_topic(struct rk_import *import, const struct rk_content
     if (status == RK_OK)
         status = rk_import_name_enter(import, &import->topics, content->name, number);
     if (status != RK_OK || import->is_dry) return status;
-    rk_import_topic_args(import, &args, "topic", content->name);
-    rk_import_add(&args, content->name);
-    rk_import_add_number(&args, number);
-    rk_import_add_number(&args, import->history);
-    for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {
-        rk_import_add_text(&args, fields[i].name);
-        rk_import_add_number(&args, fields[i].value);
-    }
+    rk_import_topic_args(import, &args, "topic", content->name, RK_MADE_END,
+                         FIELDS * RK_SETTING_END);
+    rk_args_set(&args, RK_MADE_NAME, content->name);
+    rk_args_number(&args, RK_MADE_NUMBER, number);
+    rk_args_number(&args, RK_MADE_HISTORY, import->history);
+    for (size_t i = 0; i < FIELDS; i++)
+        rk_args_setting(&args, fields[i].name, fields[i].value);
     return rk_import_topic_run(import, &args, content->name);
 }
 
@@ -170,7 +143,7 @@ enum rk_status rk_import_message(struct rk_import *import, const struct rk_conte
 {
     const struct rk_content_message *message = &content->message;
     char id[RK_DELIVERY_ID_SIZE];
-    struct rk_import_args args;
+    struct rk_args args;
     size_t id_size = id_print(import, id, content->name, message->number);
     size_t size = content->value.size + message->headers.size + message->group.size +
                   message->tenant.size + message->dead_source.size;
@@ -182,31 +155,31 @@ enum rk_status rk_import_message(struct rk_import *import, const struct rk_conte
     rk_buf_u8(&import->text, content->encoding);
     rk_buf_blob(&import->text, content->value);
     rk_buf_append(&import->text, message->headers.data, message->headers.size);
-    rk_import_topic_args(import, &args, "message", content->name);
-    rk_import_add(&args, rk_slice_of(id, id_size));
-    rk_import_add(&args, rk_buf_slice(&import->text));
-    rk_import_add_number(&args, message->number);
-    rk_import_add_text(&args, message->is_delayed ? "D" : "R");
-    rk_import_add_number(&args, message->is_delayed ? due_of(import, message) : 0);
-    rk_import_add_number(&args, message->priority);
-    rk_import_add_number(&args, message->expires_at);
-    rk_import_add_number(&args, message->attempt);
-    rk_import_add_number(&args, message->deliveries);
-    rk_import_add_number(&args, message->failures);
-    rk_import_add_text(&args, message->is_settled ? "s" : "-");
-    rk_import_add_number(&args, MESSAGE_BYTES + (size + 15) / 16 * 16);
-    rk_import_add_number(&args, content->value.size);
-    rk_import_add(&args, message->group);
-    rk_import_add_number(&args, message->unique_scope);
-    rk_import_add(&args, message->unique_key);
-    rk_import_add_text(&args,
-                       is_dead(content->name) &&
-                               topic_find(import, rk_topic_base(content->name)) == NULL
-                           ? "1"
-                           : "0");
-    rk_import_add(&args, message->tenant);
-    rk_import_add(&args, message->dead_source);
-    rk_import_add_number(&args, message->first_delivered_at);
+    rk_import_topic_args(import, &args, "message", content->name, RK_SAVED_END, 0);
+    rk_args_set(&args, RK_SAVED_ID, rk_slice_of(id, id_size));
+    rk_args_set(&args, RK_SAVED_BODY, rk_buf_slice(&import->text));
+    rk_args_number(&args, RK_SAVED_NUMBER, message->number);
+    rk_args_set(&args, RK_SAVED_STATE, rk_slice_of_string(message->is_delayed ? "D" : "R"));
+    rk_args_number(&args, RK_SAVED_DUE_AT,
+                   message->is_delayed ? due_of(import, message) : 0);
+    rk_args_number(&args, RK_SAVED_PRIORITY, message->priority);
+    rk_args_number(&args, RK_SAVED_EXPIRES_AT, message->expires_at);
+    rk_args_number(&args, RK_SAVED_ATTEMPT, message->attempt);
+    rk_args_number(&args, RK_SAVED_DELIVERIES, message->deliveries);
+    rk_args_number(&args, RK_SAVED_FAILURES, message->failures);
+    rk_args_set(&args, RK_SAVED_SETTLED,
+                rk_slice_of_string(message->is_settled ? "s" : "-"));
+    rk_args_number(&args, RK_SAVED_COST, RK_STORE_COST(size));
+    rk_args_number(&args, RK_SAVED_SIZE, content->value.size);
+    rk_args_set(&args, RK_SAVED_GROUP, message->group);
+    rk_args_number(&args, RK_SAVED_SCOPE, message->unique_scope);
+    rk_args_set(&args, RK_SAVED_UNIQUE, message->unique_key);
+    rk_args_number(&args, RK_SAVED_IS_HOME,
+                   is_dead(content->name) &&
+                       topic_find(import, rk_topic_base(content->name)) == NULL);
+    rk_args_set(&args, RK_SAVED_TENANT, message->tenant);
+    rk_args_set(&args, RK_SAVED_SOURCE, message->dead_source);
+    rk_args_number(&args, RK_SAVED_FIRST_AT, message->first_delivered_at);
     return rk_import_topic_run(import, &args, content->name);
 }
 
@@ -214,32 +187,39 @@ enum rk_status rk_import_window(struct rk_import *import, const struct rk_conten
 {
     const struct rk_content_window *window = &content->window;
     char id[RK_DELIVERY_ID_SIZE];
-    struct rk_import_args args;
+    struct rk_args args;
     size_t id_size = id_print(import, id, window->home, window->number);
     if (id_size == 0) return homeless(import, window->home);
     if (import->is_dry) return RK_OK;
     rk_buf_reset(&import->text);
     rk_buf_append_string(&import->text, window->is_unique ? ":window:" : ":id:");
     rk_buf_append(&import->text, content->key.data, content->key.size);
-    rk_import_topic_args(import, &args, "window", content->name);
-    rk_import_add(&args, rk_buf_slice(&import->text));
-    rk_import_add(&args, rk_slice_of(id, id_size));
-    rk_import_add_number(&args, window->expires_at);
+    rk_import_topic_args(import, &args, "window", content->name, RK_TIMED_END, 0);
+    rk_args_set(&args, RK_TIMED_SUFFIX, rk_buf_slice(&import->text));
+    rk_args_set(&args, RK_TIMED_VALUE, rk_slice_of(id, id_size));
+    rk_args_number(&args, RK_TIMED_MS, window->expires_at);
     return rk_import_topic_run(import, &args, content->name);
+}
+
+enum rk_status rk_import_mark(struct rk_import *import, struct rk_slice name,
+                              uint64_t value, uint64_t keep_ms)
+{
+    struct rk_args args;
+    rk_import_topic_args(import, &args, "fence", name, RK_TIMED_END, 0);
+    rk_args_set(&args, RK_TIMED_SUFFIX, rk_buf_slice(&import->text));
+    rk_args_number(&args, RK_TIMED_VALUE, value);
+    rk_args_number(&args, RK_TIMED_MS, keep_ms);
+    return rk_import_topic_run(import, &args, name);
 }
 
 enum rk_status rk_import_topic_fence(struct rk_import *import,
                                      const struct rk_content *content)
 {
-    struct rk_import_args args;
     if (import->is_dry) return RK_OK;
     rk_buf_reset(&import->text);
     rk_buf_append_string(&import->text, content->fence.is_named ? ":fence:" : ":fence");
     if (content->fence.is_named)
         rk_buf_append(&import->text, content->key.data, content->key.size);
-    rk_import_topic_args(import, &args, "fence", content->name);
-    rk_import_add(&args, rk_buf_slice(&import->text));
-    rk_import_add_number(&args, content->fence.highest);
-    rk_import_add_number(&args, FENCE_IDLE_MS);
-    return rk_import_topic_run(import, &args, content->name);
+    return rk_import_mark(import, content->name, content->fence.highest,
+                          RK_TOPIC_FENCE_IDLE_MS);
 }

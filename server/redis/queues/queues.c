@@ -2,48 +2,77 @@
 
 #include "api/encoding/pack.h"
 
-enum { COMMON_ARGS = 8 };
-
 /* --- arguments --------------------------------------------------------------------- */
 
-void rk_args_add(struct rk_args *args, struct rk_slice item)
+void rk_args_init(struct rk_args *args, struct rk_arena *arena, uint32_t count,
+                  uint32_t more)
 {
-    if (args->items == NULL) return;
-    RK_ASSERT(args->count < args->capacity);
-    args->items[args->count++] = item;
+    *args = (struct rk_args){.arena = arena, .count = count, .capacity = count + more};
+    args->items = rk_arena_calloc(arena, args->capacity, sizeof(*args->items));
 }
 
-void rk_args_text(struct rk_args *args, const char *text)
+uint32_t rk_args_grow(struct rk_args *args, uint32_t count)
 {
-    rk_args_add(args, rk_slice_of_string(text));
+    args->count += count;
+    RK_ASSERT(args->count <= args->capacity);
+    return args->count - count;
 }
 
-void rk_args_number(struct rk_args *args, uint64_t number)
+void rk_args_set(struct rk_args *args, uint32_t at, struct rk_slice item)
 {
-    struct rk_slice text = rk_store_text(args->store, number);
+    RK_ASSERT(at < args->count);
+    if (args->items != NULL) args->items[at] = item;
+}
+
+/* For a text that is empty only for lack of memory. */
+static void set_required(struct rk_args *args, uint32_t at, struct rk_slice text)
+{
     if (text.size == 0) args->items = NULL;
-    rk_args_add(args, text);
+    rk_args_set(args, at, text);
+}
+
+void rk_args_number(struct rk_args *args, uint32_t at, uint64_t number)
+{
+    set_required(args, at, rk_number_text(args->arena, number));
+}
+
+void rk_args_buf(struct rk_args *args, uint32_t at, const struct rk_buf *text)
+{
+    if (text->is_failed) args->items = NULL;
+    if (text->size != 0)
+        set_required(args, at, rk_arena_copy(args->arena, rk_buf_slice(text)));
+}
+
+void rk_args_id(struct rk_args *args, uint32_t at, const struct rk_delivery_id *id)
+{
+    char text[RK_DELIVERY_ID_SIZE];
+    size_t size = rk_delivery_id_print(text, id);
+    set_required(args, at, rk_arena_copy(args->arena, rk_slice_of(text, size)));
+}
+
+void rk_args_setting(struct rk_args *args, const char *name, uint64_t value)
+{
+    uint32_t at = rk_args_grow(args, RK_SETTING_END);
+    rk_args_set(args, at + RK_SETTING_NAME, rk_slice_of_string(name));
+    rk_args_number(args, at + RK_SETTING_VALUE, value);
 }
 
 void rk_args_begin(struct rk_args *args, struct rk_ask *call, const char *op,
-                   uint32_t capacity)
+                   uint32_t count, uint32_t more)
 {
     struct rk_store *store = call->store;
     struct rk_slice ids[4];
     rk_arena_reset(&store->args);
-    *args = (struct rk_args){.store = store, .capacity = COMMON_ARGS + capacity};
-    args->items = rk_arena_calloc(&store->args, args->capacity, sizeof(*args->items));
-    rk_args_text(args, op);
-    rk_args_text(args, call->topic->is_dead ? "1" : "0");
-    struct rk_slice grace = rk_grace_argument(store, call->topic->key);
-    if (grace.size == 0) args->items = NULL;
-    rk_args_add(args, grace);
-    rk_args_add(args, store->queues->channel);
+    rk_args_init(args, &store->args, count, more);
+    rk_args_set(args, RK_ARG_OP, rk_slice_of_string(op));
+    rk_args_number(args, RK_ARG_IS_DEAD, call->topic->is_dead);
+    set_required(args, RK_ARG_PREFIX, rk_grace_argument(store, call->topic->key));
+    rk_args_set(args, RK_ARG_CHANNEL, store->queues->channel);
     rk_ask_ids(call, ids);
-    for (int i = 0; i < 4; i++) {
-        if (i > 0 && ids[i].size == 0) args->items = NULL;
-        rk_args_add(args, ids[i]);
-    }
+    rk_args_set(args, RK_ARG_CLIENT, ids[0]);
+    set_required(args, RK_ARG_SEQ, ids[1]);
+    set_required(args, RK_ARG_FIRST_UNANSWERED, ids[2]);
+    set_required(args, RK_ARG_KEEP_MS, ids[3]);
 }
 
 /* Encodes the request as lua/queue_batch.lua describes. */
@@ -75,8 +104,10 @@ void rk_args_eval(struct rk_args *args, struct rk_ask *call, enum rk_store_scrip
                   const struct rk_store_topic *other, rk_ask_heard *answered)
 {
     const struct rk_store_topic *topic = call->topic;
-    struct rk_slice keys[6] = {topic->key, topic->flight, topic->none};
-    uint32_t count = 3;
+    struct rk_slice keys[RK_KEYS_END + 3] = {[RK_KEYS_TOPIC] = topic->key,
+                                             [RK_KEYS_FLIGHT] = topic->flight,
+                                             [RK_KEYS_NONE] = topic->none};
+    uint32_t count = RK_KEYS_END;
     if (args->items == NULL) {
         rk_ask_fail(call, RK_ENOMEM, NULL, "out of memory");
         return;
@@ -98,14 +129,28 @@ void rk_topic_list(struct rk_ask *call, struct rk_slice name, rk_ask_heard *answ
 {
     struct rk_store *store = call->store;
     rk_arena_reset(&store->args);
-    struct rk_slice args[] = {RK_SLICE_LITERAL("add"), name,
-                              rk_store_text(store, RK_STORE_TOPICS_MAX),
-                              RK_SLICE_LITERAL("force")};
     /* A full Redis must list the relay's destination, and a dead-letter queue that exists
      * already: see rk_topic_announce. */
     enum rk_op op = call->request.op;
-    uint32_t count = op == RK_OP_DELIVER || op == RK_OP_QUEUE_INFO ? 4 : 3;
-    rk_ask_eval(call, RK_SCRIPT_TOPICS, store->queues->topics_keys, 3, args, count,
+    struct rk_slice args[] = {
+        [RK_INDEX_OP] = RK_SLICE_LITERAL("add"),
+        [RK_NAMED_TOPIC] = name,
+        [RK_NAMED_NUMBER] = rk_store_text(store, RK_STORE_TOPICS_MAX),
+        [RK_NAMED_FORCE] = rk_slice_of("1", op == RK_OP_DELIVER || op == RK_OP_QUEUE_INFO)};
+    rk_ask_eval(call, RK_SCRIPT_TOPICS, store->queues->topics_keys, 3, args, RK_NAMED_END,
+                answered);
+}
+
+void rk_topic_page(struct rk_ask *call, struct rk_slice prefix, struct rk_slice after,
+                   uint32_t limit, rk_ask_heard *answered)
+{
+    struct rk_store *store = call->store;
+    rk_arena_reset(&store->args);
+    struct rk_slice args[] = {[RK_INDEX_OP] = RK_SLICE_LITERAL("page"),
+                              [RK_PAGE_PREFIX] = prefix,
+                              [RK_PAGE_AFTER] = after,
+                              [RK_PAGE_LIMIT] = rk_store_text(store, limit)};
+    rk_ask_eval(call, RK_SCRIPT_TOPICS, store->queues->topics_keys, 3, args, RK_PAGE_END,
                 answered);
 }
 
@@ -169,67 +214,49 @@ void rk_topic_list_first(struct rk_ask *call)
 void rk_args_made(struct rk_args *args, const struct rk_ask *call,
                   const struct rk_store_topic *topic)
 {
-    rk_args_add(args, topic->name);
-    if (call->listed != 0)
-        rk_args_number(args, call->listed);
-    else
-        rk_args_text(args, "");
-    rk_args_number(args, call->store->history);
+    rk_args_set(args, RK_MADE_NAME, topic->name);
+    if (call->listed != 0) rk_args_number(args, RK_MADE_NUMBER, call->listed);
+    rk_args_number(args, RK_MADE_HISTORY, call->store->history);
 }
 
 static void ruled(struct rk_ask *call, const struct redisReply *reply)
 {
-    bool needs_listing;
-    if (!rk_script_ok(call, reply, &needs_listing)) {
-        if (needs_listing) rk_topic_list_first(call);
-        return;
-    }
-    struct rk_reply out;
-    memset(&out, 0, sizeof(out));
+    if (!rk_script_ok(call, reply)) return;
+    struct rk_reply out = {0};
     rk_topic_changed(call->store, call->topic);
     if (call->request.op == RK_OP_QUEUE_REDRIVE && is_near(&call->request))
         rk_topic_changed(call->store, made_topic(call));
     out.ok = true;
-    out.count = rk_answer_number(reply, 3);
+    out.count = rk_answer_number(reply, RK_RESULT_VALUE);
     rk_ask_answer(call, &out);
 }
 
 static void add_settings(struct rk_args *args, const struct rk_request *request)
 {
 #define ADD(FIELD, name, ...)                                                              \
-    if (RK_HAS(request, FIELD)) {                                                          \
-        rk_args_text(args, #name);                                                         \
-        rk_args_number(args, request->name);                                               \
-    }
+    if (RK_HAS(request, FIELD)) rk_args_setting(args, #name, request->name);
     RK_TOPIC_SETTINGS(ADD)
 }
 
 /* The text of a message's id, as Redis has it, of a message or delivery id. A text that is
  * none finds no message. */
-static void add_message_id(struct rk_args *args, struct rk_slice text)
+static void set_message_id(struct rk_args *args, uint32_t at, struct rk_slice text)
 {
     struct rk_delivery_id id;
-    char out[RK_DELIVERY_ID_SIZE];
-    if (text.size == 0 || rk_delivery_id_parse(&id, text) != RK_OK) {
-        rk_args_add(args, text);
-        return;
-    }
+    rk_args_set(args, at, text);
+    if (text.size == 0 || rk_delivery_id_parse(&id, text) != RK_OK) return;
     id.attempt = 0;
-    struct rk_slice copy =
-        rk_arena_copy(&args->store->args, rk_slice_of(out, rk_delivery_id_print(out, &id)));
-    if (copy.data == NULL) args->items = NULL;
-    rk_args_add(args, copy);
+    rk_args_id(args, at, &id);
 }
 
 static void rule(struct rk_ask *call)
 {
     const struct rk_request *request = &call->request;
     struct rk_args args;
-    rk_args_begin(&args, call, rk_op_info(request->op)->verb,
-                  5 + 2 * RK_TOPIC_SETTING_COUNT);
+    rk_args_begin(&args, call, rk_op_info(request->op)->verb, RK_ADMIN_END,
+                  RK_SETTING_END * RK_TOPIC_SETTING_COUNT);
     rk_args_made(&args, call, call->topic);
-    rk_args_text(&args, request->dead ? "1" : "0");
-    rk_args_text(&args, "0");
+    rk_args_number(&args, RK_ADMIN_DEAD, request->dead);
     if (request->op == RK_OP_QUEUE_CONFIGURE) add_settings(&args, request);
     rk_args_eval(&args, call, RK_SCRIPT_ADMIN, NULL, ruled);
 }
@@ -255,12 +282,13 @@ static void redrive(struct rk_ask *call)
                     "dead letters go to topics of the same {tag} only");
         return;
     }
-    rk_args_begin(&args, call, "redrive", 5 + request->ids.count);
+    rk_args_begin(&args, call, "redrive", RK_REDRIVE_END, request->ids.count);
     rk_args_made(&args, call, to);
-    rk_args_text(&args, flags);
-    rk_args_number(&args, request->limit != 0 ? request->limit : RK_BATCH_MAX);
+    rk_args_set(&args, RK_REDRIVE_FLAGS, rk_slice_of_string(flags));
+    rk_args_number(&args, RK_REDRIVE_LIMIT,
+                   request->limit != 0 ? request->limit : RK_BATCH_MAX);
     for (uint32_t i = 0; i < request->ids.count; i++)
-        add_message_id(&args, request->ids.items[i]);
+        set_message_id(&args, rk_args_grow(&args, 1), request->ids.items[i]);
     rk_args_eval(&args, call, RK_SCRIPT_REDRIVE, is_near(request) ? to : call->topic,
                  ruled);
 }
@@ -268,15 +296,12 @@ static void redrive(struct rk_ask *call)
 static void shown(struct rk_ask *call, const struct redisReply *reply)
 {
     struct rk_topic_line line = {.name = call->topic->name};
-    struct rk_reply out;
-    bool needs_listing;
-    if (!rk_script_ok(call, reply, &needs_listing)) return;
-    memset(&out, 0, sizeof(out));
+    struct rk_reply out = {0};
+    if (!rk_script_ok(call, reply)) return;
     rk_stats_read(reply, &line);
     rk_figures_told(call, reply);
     out.topic = line.name;
     out.topic_stats = &line.stats;
-    line.stats.settings.keep_ms = rk_answer_number(reply, RK_INFO_KEEP);
     if (call->whole != NULL) { /* which is queue.table */
         out.topics = &line;
         out.topic_count = 1;
@@ -287,30 +312,28 @@ static void shown(struct rk_ask *call, const struct redisReply *reply)
 static void info(struct rk_ask *call)
 {
     struct rk_args args;
-    rk_args_begin(&args, call, "info", 0);
+    rk_args_begin(&args, call, "info", RK_ARG_END, 0);
     rk_args_eval(&args, call, RK_SCRIPT_READ, NULL, shown);
 }
 
 static void peeked(struct rk_ask *call, const struct redisReply *reply)
 {
     struct rk_store *store = call->store;
-    struct rk_reply out;
-    bool needs_listing;
-    if (!rk_script_ok(call, reply, &needs_listing)) return;
-    memset(&out, 0, sizeof(out));
+    struct rk_reply out = {0};
+    if (!rk_script_ok(call, reply)) return;
     out.is_bulk = true;
-    size_t count = reply->elements > 4 ? reply->elements - 4 : 0;
+    size_t count = rk_answer_rest(reply, RK_RESULT_END);
     out.messages = rk_arena_calloc(&store->replies, count + 1, sizeof(*out.messages));
     enum rk_status status = out.messages != NULL ? RK_OK : RK_ENOMEM;
     bool is_dead = call->topic->is_dead || call->request.dead;
     for (size_t i = 0; status == RK_OK && i < count; i++)
-        status = rk_message_read(store, reply->element[4 + i], false, is_dead,
+        status = rk_message_read(store, reply->element[RK_RESULT_END + i], false, is_dead,
                                  &out.messages[out.message_count++]);
     if (status != RK_OK) {
         rk_ask_unreadable(call, status);
         return;
     }
-    if (reply->elements > 3) out.after = rk_answer_text(reply->element[3]);
+    out.after = rk_answer_text_at(reply, RK_RESULT_VALUE);
     rk_ask_answer(call, &out);
 }
 
@@ -322,40 +345,39 @@ static void peek(struct rk_ask *call)
                                          [RK_STATE_IN_FLIGHT] = "F"};
     const struct rk_request *request = &call->request;
     struct rk_args args;
-    rk_args_begin(&args, call, "peek", 6);
-    rk_args_text(&args, request->dead ? "1" : "0");
-    add_message_id(&args, request->id);
-    add_message_id(&args, request->after);
-    rk_args_number(&args, request->limit != 0 ? request->limit : 100);
-    rk_args_number(&args, RK_CONSUME_BYTES_MAX);
-    rk_args_text(&args, states[request->state]);
+    rk_args_begin(&args, call, "peek", RK_PEEK_END, 0);
+    rk_args_number(&args, RK_PEEK_DEAD, request->dead);
+    set_message_id(&args, RK_PEEK_ID, request->id);
+    set_message_id(&args, RK_PEEK_AFTER, request->after);
+    rk_args_number(&args, RK_PEEK_LIMIT, request->limit != 0 ? request->limit : 100);
+    rk_args_number(&args, RK_PEEK_BYTES, RK_CONSUME_BYTES_MAX);
+    rk_args_set(&args, RK_PEEK_STATE, rk_slice_of_string(states[request->state]));
     rk_args_eval(&args, call, RK_SCRIPT_READ, NULL, peeked);
 }
 
 static void tenants_read(struct rk_ask *call, const struct redisReply *reply)
 {
     struct rk_reply out = {.is_bulk = true};
-    bool needs_listing;
-    if (!rk_script_ok(call, reply, &needs_listing)) return;
-    size_t count = reply->elements > 4 ? reply->elements - 4 : 0;
-    out.count = rk_answer_number(reply, 3);
+    if (!rk_script_ok(call, reply)) return;
+    size_t count = rk_answer_rest(reply, RK_RESULT_END);
+    out.count = rk_answer_number(reply, RK_RESULT_VALUE);
     out.tenants = rk_arena_calloc(&call->store->replies, count + 1, sizeof(*out.tenants));
     if (out.tenants == NULL) {
         rk_ask_unreadable(call, RK_ENOMEM);
         return;
     }
     for (size_t i = 0; i < count; i++) {
-        const struct redisReply *line = reply->element[4 + i];
-        if (line->type != REDIS_REPLY_ARRAY || line->elements != 5) {
+        const struct redisReply *line = reply->element[RK_RESULT_END + i];
+        if (line->type != REDIS_REPLY_ARRAY || line->elements != RK_TENANT_OUT_END) {
             rk_ask_unreadable(call, RK_EPROTO);
             return;
         }
         out.tenants[out.tenant_count++] = (struct rk_tenant_line){
-            .tenant = rk_answer_text(line->element[0]),
-            .ready = rk_answer_number(line, 1),
-            .delayed = rk_answer_number(line, 2),
-            .in_flight = rk_answer_number(line, 3),
-            .bytes = rk_answer_number(line, 4),
+            .tenant = rk_answer_text_at(line, RK_TENANT_OUT_NAME),
+            .ready = rk_answer_number(line, RK_TENANT_OUT_READY),
+            .delayed = rk_answer_number(line, RK_TENANT_OUT_DELAYED),
+            .in_flight = rk_answer_number(line, RK_TENANT_OUT_IN_FLIGHT),
+            .bytes = rk_answer_number(line, RK_TENANT_OUT_BYTES),
         };
     }
     rk_ask_answer(call, &out);
@@ -364,8 +386,9 @@ static void tenants_read(struct rk_ask *call, const struct redisReply *reply)
 static void tenants(struct rk_ask *call)
 {
     struct rk_args args;
-    rk_args_begin(&args, call, "tenants", 1);
-    rk_args_number(&args, call->request.limit != 0 ? call->request.limit : 100);
+    rk_args_begin(&args, call, "tenants", RK_READ_END, 0);
+    rk_args_number(&args, RK_READ_LIMIT,
+                   call->request.limit != 0 ? call->request.limit : 100);
     rk_args_eval(&args, call, RK_SCRIPT_READ, NULL, tenants_read);
 }
 

@@ -125,8 +125,7 @@ void rk_queues_woken(struct rk_ask *call)
                     "deadline_ms");
         return;
     }
-    struct rk_reply out;
-    memset(&out, 0, sizeof(out));
+    struct rk_reply out = {0};
     out.is_bulk = RK_HAS(&call->request, MAX);
     rk_ask_answer(call, &out);
 }
@@ -158,13 +157,13 @@ static enum rk_status deliveries_read(struct rk_ask *call, const struct redisRep
                                       struct rk_reply *out)
 {
     struct rk_store *store = call->store;
-    size_t count = reply->elements > 5 ? reply->elements - 5 : 0;
+    size_t count = rk_answer_rest(reply, RK_TAKEN_END);
     memset(out, 0, sizeof(*out));
     out->is_bulk = RK_HAS(&call->request, MAX);
     out->messages = rk_arena_calloc(&store->replies, count + 1, sizeof(*out->messages));
     if (out->messages == NULL) return RK_ENOMEM;
     for (size_t i = 0; i < count; i++) {
-        const struct redisReply *line = reply->element[5 + i];
+        const struct redisReply *line = reply->element[RK_TAKEN_END + i];
         if (line->type ==
             REDIS_REPLY_INTEGER) { /* it has ended, as in rk_response_refill */
             out->found = true;
@@ -222,14 +221,16 @@ static bool watch_ends(struct rk_ask *call, const struct redisReply *reply)
 {
     struct rk_store_topic *topic = call->topic;
     struct rk_store *store = call->store;
-    if (reply->type != REDIS_REPLY_ARRAY || reply->elements < 4) return false;
-    long long status = reply->element[0]->integer;
-    bool is_found = status == RK_ERANGE || (status == RK_OK && reply->elements > 5);
+    if (reply->type != REDIS_REPLY_ARRAY || reply->elements <= RK_TAKEN_LEFT) return false;
+    long long status = reply->element[RK_REPLY_STATUS]->integer;
+    bool is_found =
+        status == RK_ERANGE || (status == RK_OK && reply->elements > RK_TAKEN_END);
     if (status != RK_OK && !is_found) return false;
-    uint64_t left = is_found ? 0 : rk_answer_number(reply, 3);
+    uint64_t left = is_found ? 0 : rk_answer_number(reply, RK_TAKEN_LEFT);
     bool waits = call->wait_ms > rk_store_now();
     if (waits && left == 0) return false;
-    if (rk_answer_number(reply, 2) != 0 && !is_found) rk_topic_announce(store, topic);
+    if (rk_answer_number(reply, RK_REPLY_UNLISTED) != 0 && !is_found)
+        rk_topic_announce(store, topic);
     bool is_served = waits && !call->is_dropped;
     call->is_looking = false;
     topic->looks--;
@@ -243,19 +244,17 @@ static void looked(struct rk_ask *call, const struct redisReply *reply)
 {
     struct rk_store_topic *topic = call->topic;
     struct rk_store *store = call->store;
-    bool needs_listing;
     if (is_watch(call) && watch_ends(call, reply)) return;
-    if (!rk_script_ok(call, reply, &needs_listing)) return;
+    if (!rk_script_ok(call, reply)) return;
     call->is_looking = false;
     topic->looks--;
-    if (reply->elements > 5) {
-        found(call, reply, rk_answer_number(reply, 3));
+    if (reply->elements > RK_TAKEN_END) {
+        found(call, reply, rk_answer_number(reply, RK_TAKEN_LEFT));
         return;
     }
     uint64_t now = rk_store_now();
     if (call->is_dropped || call->wait_ms <= now) {
-        struct rk_reply out;
-        memset(&out, 0, sizeof(out));
+        struct rk_reply out = {0};
         out.is_bulk = RK_HAS(&call->request, MAX);
         topic->holds++;
         rk_ask_answer(call, &out);
@@ -265,22 +264,12 @@ static void looked(struct rk_ask *call, const struct redisReply *reply)
     }
     park(call);
     /* A timer that ran out a moment ago is carried out by the next look. */
-    int64_t due = reply->elements > 4 ? reply->element[4]->integer : -1;
+    int64_t due =
+        reply->elements > RK_TAKEN_DUE_MS ? reply->element[RK_TAKEN_DUE_MS]->integer : -1;
     if (due >= 0) look_by(store, topic, now + (uint64_t)due + 1);
     look_if_woken(store, topic);
 }
 
-/* Replaces the client and seq among the common arguments, which a read leaves empty. */
-static void use_target_id(struct rk_args *args, const struct rk_request *request)
-{
-    enum { CLIENT_AT = 4, SEQ_AT = 5 };
-    if (args->items == NULL || request->target_client.size == 0) return;
-    args->items[CLIENT_AT] = request->target_client;
-    args->items[SEQ_AT] = rk_store_text(args->store, request->target_seq);
-    if (args->items[SEQ_AT].size == 0) args->items = NULL;
-}
-
-/* See lua/queue_consume.lua. */
 static struct rk_slice flags_of(char out[3], const struct rk_ask *call)
 {
     const struct rk_store_io *io = &call->store->io;
@@ -295,28 +284,26 @@ static void look(struct rk_ask *call)
 {
     const struct rk_request *request = &call->request;
     struct rk_args args;
-    rk_args_begin(&args, call, "consume", 6);
-    use_target_id(&args, request);
-    if (is_watch(call))
-        rk_args_number(&args, 0);
-    else
-        rk_args_number(&args, RK_HAS(request, MAX) ? request->max : 1);
+    rk_args_begin(&args, call, "consume", RK_CONSUME_END, 0);
+    if (request->target_client.size != 0) { /* a read has no ID of its own */
+        rk_args_set(&args, RK_ARG_CLIENT, request->target_client);
+        rk_args_number(&args, RK_ARG_SEQ, request->target_seq);
+    }
+    uint64_t max = RK_HAS(request, MAX) ? request->max : 1;
+    rk_args_number(&args, RK_CONSUME_MAX, is_watch(call) ? 0 : max);
     if (RK_HAS(request, VISIBILITY_MS))
-        rk_args_number(&args, request->visibility_ms);
-    else
-        rk_args_text(&args, "");
-    rk_args_number(&args, RK_CONSUME_BYTES_MAX);
+        rk_args_number(&args, RK_CONSUME_VISIBILITY_MS, request->visibility_ms);
+    rk_args_number(&args, RK_CONSUME_BYTES, RK_CONSUME_BYTES_MAX);
     /* Who gives no name is known by its client's, as in the embedded engine. */
     if (request->consumer.size != 0 || call->lane != 0)
-        rk_args_add(&args, request->consumer);
+        rk_args_set(&args, RK_CONSUME_CONSUMER, request->consumer);
     else
-        rk_args_add(&args, rk_slice_of(call->client, call->client_size));
+        rk_args_set(&args, RK_CONSUME_CONSUMER,
+                    rk_slice_of(call->client, call->client_size));
     if (call->wait_ms > rk_store_now())
-        rk_args_number(&args, RK_AWAIT_MS);
-    else
-        rk_args_text(&args, "");
+        rk_args_number(&args, RK_CONSUME_AWAIT_MS, RK_AWAIT_MS);
     char flags[3];
-    rk_args_add(&args, flags_of(flags, call));
+    rk_args_set(&args, RK_CONSUME_FLAGS, flags_of(flags, call));
     call->is_looking = true;
     call->topic->looks++;
     rk_args_eval(&args, call, RK_SCRIPT_BATCH, NULL, looked);

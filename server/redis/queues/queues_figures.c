@@ -11,8 +11,6 @@ enum {
     ROUNDS_MAX = 16,   /* that a call waits for */
     NOTE_MAX = 1024,   /* lines in one script, those of the sweep included */
     NOTE_DEADLINE_MS = 5000,
-    LINE_FIRST = 3, /* of an answer to queue.info: ready to paused */
-    LINE_LAST = 13,
 };
 
 /* --- asking -------------------------------------------------------------------------- */
@@ -34,22 +32,24 @@ void rk_figures_told(struct rk_ask *call, const struct redisReply *reply)
     struct rk_store *store = call->store;
     struct rk_buf *line = &store->scratch;
     rk_buf_reset(line);
-    rk_buf_printf(line, "%" PRIu64, rk_answer_number(reply, 1));
-    for (size_t i = LINE_FIRST; i <= LINE_LAST; i++)
-        rk_buf_printf(line, " %" PRIu64, rk_answer_number(reply, i));
-    rk_buf_printf(line, " %" PRIu64, rk_answer_number(reply, RK_INFO_SINCE));
-    if (rk_answer_number(reply, RK_INFO_OUTBOX) +
-            rk_answer_number(reply, RK_INFO_OUTBOX + 2) !=
-        0)
-        for (size_t i = RK_INFO_OUTBOX; i <= RK_INFO_OUTBOX + 2; i++)
-            rk_buf_printf(line, " %" PRIu64, rk_answer_number(reply, i));
+    static const uint8_t numbers[] = {RK_INFO_READY,     RK_INFO_DELAYED, RK_INFO_IN_FLIGHT,
+                                      RK_INFO_DEAD,      RK_INFO_BYTES,   RK_INFO_PUBLISHED,
+                                      RK_INFO_DELIVERED, RK_INFO_ACKED,   RK_INFO_FAILED,
+                                      RK_INFO_EXPIRED,   RK_INFO_PAUSED,  RK_INFO_SINCE};
+    uint64_t outbox = rk_answer_number(reply, RK_INFO_OUTBOX);
+    uint64_t unrouted = rk_answer_number(reply, RK_INFO_UNROUTED);
+    rk_buf_printf(line, "%" PRIu64, rk_answer_number(reply, RK_REPLY_TIME_US));
+    for (size_t i = 0; i < sizeof(numbers); i++)
+        rk_buf_printf(line, " %" PRIu64, rk_answer_number(reply, numbers[i]));
+    if (outbox + unrouted != 0)
+        rk_buf_printf(line, " %" PRIu64 " %" PRIu64 " %" PRIu64, outbox,
+                      rk_answer_number(reply, RK_INFO_OUTBOX_BYTES), unrouted);
     if (!line->is_failed) line_add(store, call->topic->name, rk_buf_slice(line));
 }
 
 static void numbered(struct rk_ask *job, const struct redisReply *reply)
 {
-    bool needs_listing;
-    if (!rk_script_ok(job, reply, &needs_listing)) return;
+    if (!rk_script_ok(job, reply)) return;
     rk_figures_told(job, reply);
     if (rk_answer_number(reply, RK_INFO_AGAIN) != 0)
         rk_topic_changed(job->store, job->topic);
@@ -82,7 +82,7 @@ bool rk_topic_note(struct rk_store *store, struct rk_slice name, bool is_sweep)
     struct rk_ask *job = rk_topic_job(store, name, asked);
     if (job == NULL) return false;
     store->queues->noting.asking++;
-    rk_args_begin(&args, job, "numbers", 0);
+    rk_args_begin(&args, job, "numbers", RK_ARG_END, 0);
     rk_args_eval(&args, job, RK_SCRIPT_READ, NULL, is_sweep ? swept : numbered);
     return true;
 }
@@ -107,7 +107,7 @@ static struct rk_ask *figures_job(struct rk_store *store,
 
 static void noted(struct rk_ask *job, const struct redisReply *reply)
 {
-    job->store->queues->noting.missing = rk_answer_number(reply, 1);
+    job->store->queues->noting.missing = rk_answer_number(reply, RK_FIGURES_MISSING);
     rk_ask_answer(job, &(struct rk_reply){.status = RK_OK});
 }
 
@@ -126,7 +126,7 @@ static void note(struct rk_store *store)
     noting->count = 0;
     if (job != NULL) {
         noting->is_noting = true;
-        noting->args[0] = RK_SLICE_LITERAL("note");
+        noting->args[RK_INDEX_OP] = RK_SLICE_LITERAL("note");
         rk_figures_eval(job, noting->args, 1 + count, noted);
     }
     if (noting->count == 0) rk_arena_reset(&noting->arena); /* the script has a copy */
@@ -230,20 +230,20 @@ static void collected(struct rk_ask *job, const struct redisReply *reply)
     struct rk_store *store = job->store;
     struct rk_figures_kept *kept = &store->queues->kept;
     uint64_t now = rk_store_now();
-    size_t count = reply->elements > 3 ? (reply->elements - 3) / 2 : 0;
+    size_t count = rk_answer_rest(reply, RK_FIGURES_END) / 2;
     /* What is due moves without a call: the largest are looked at now and then. */
     bool looks_after = now >= kept->look_ms;
     if (looks_after) kept->look_ms = now + RK_FIGURES_LOOK_MS;
-    store->queues->noting.missing = rk_answer_number(reply, 1);
+    store->queues->noting.missing = rk_answer_number(reply, RK_FIGURES_MISSING);
     rk_arena_reset(&kept->arena);
     kept->topic_count = 0;
     kept->topics = rk_arena_calloc(&kept->arena, count + 1, sizeof(*kept->topics));
     kept->at_ms = kept->topics != NULL ? now : 0;
     kept->topics_all = rk_figures_sums(reply, &kept->totals);
     for (size_t i = 0; i < count && kept->topics != NULL; i++) {
-        struct rk_slice name = rk_answer_text(reply->element[3 + 2 * i]);
+        struct rk_slice name = rk_answer_text(reply->element[RK_FIGURES_END + 2 * i]);
         struct rk_topic_line line;
-        if (!rk_figures_line(reply, 4 + 2 * i, &line)) continue;
+        if (!rk_figures_line(reply, RK_FIGURES_END + 2 * i + 1, &line)) continue;
         keep_line(kept, rk_topic_base(name), &line);
         if (looks_after && line.stats.in_flight + line.stats.delayed != 0)
             rk_topic_changed(store, rk_topic_make(store, name));
@@ -268,10 +268,7 @@ static void collect(struct rk_store *store, uint64_t now)
     struct rk_ask *job = figures_job(store, collect_ended);
     if (job == NULL) return;
     kept->is_asked = true;
-    rk_arena_reset(&store->args);
-    struct rk_slice args[] = {RK_SLICE_LITERAL("top"),
-                              rk_store_text(store, kept->most != 0 ? kept->most : 1)};
-    rk_figures_eval(job, args, 2, collected);
+    rk_figures_top(job, kept->most != 0 ? kept->most : 1, collected);
 }
 
 void rk_store_figures(struct rk_store *store, uint32_t most, struct rk_store_figures *out)

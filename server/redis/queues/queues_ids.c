@@ -41,7 +41,7 @@ static void settled_answer(struct rk_ask *call)
 {
     const struct rk_request *request = &call->request;
     const struct settling *settling = call->gathered;
-    struct rk_reply out;
+    struct rk_reply out = {0};
     bool is_all = true;
     for (uint32_t i = 0; i < settling->count; i++)
         is_all = is_all && settling->results[i].status == RK_OK;
@@ -50,7 +50,6 @@ static void settled_answer(struct rk_ask *call)
         rk_ask_fail(call, status, "id", "%s", reason_of(request->op, status));
         return;
     }
-    memset(&out, 0, sizeof(out));
     out.is_bulk = request->is_bulk;
     out.ack = request->op == RK_OP_QUEUE_ACK && is_all;
     out.deleted = request->op == RK_OP_QUEUE_DELETE && is_all;
@@ -74,9 +73,8 @@ static void set_status(struct rk_ask *call, struct settling *settling, uint32_t 
 static void settled(struct rk_ask *call, const struct redisReply *reply)
 {
     struct settling *settling = call->gathered;
-    bool needs_listing;
-    if (!rk_script_ok(call, reply, &needs_listing)) return;
-    size_t at = 3;
+    if (!rk_script_ok(call, reply)) return;
+    size_t at = RK_REPLY_END;
     for (uint32_t i = 0; i < settling->count; i++) {
         if (settling->lines[i].topic == 0) continue;
         int64_t status = at < reply->elements ? reply->element[at]->integer : RK_EIO;
@@ -87,70 +85,58 @@ static void settled(struct rk_ask *call, const struct redisReply *reply)
     settled_answer(call);
 }
 
-static void add_line(struct rk_args *args, const struct line *line)
+static void add_receipt(struct rk_args *args, const struct line *line)
 {
-    char text[RK_DELIVERY_ID_SIZE];
+    uint32_t at = rk_args_grow(args, RK_RECEIPT_END);
     struct rk_delivery_id id = {
         .slot = line->slot, .history = line->history, .message = line->number};
-    struct rk_slice copy = rk_arena_copy(
-        &args->store->args, rk_slice_of(text, rk_delivery_id_print(text, &id)));
-    if (copy.data == NULL) args->items = NULL;
-    rk_args_add(args, copy);
-    rk_args_number(args, line->attempt);
-}
-
-/* Encoding, then the bytes; empty where there is none. */
-static void add_value(struct rk_args *args, const struct rk_value *value)
-{
-    struct rk_buf *text = &args->store->scratch;
-    rk_buf_reset(text);
-    if (value->encoding != RK_ENCODING_NONE) {
-        rk_buf_u8(text, value->encoding);
-        rk_buf_append_slice(text, value->bytes);
-    }
-    struct rk_slice copy = rk_arena_copy(&args->store->args, rk_buf_slice(text));
-    if (rk_buf_check(text) != RK_OK || copy.size != text->size) args->items = NULL;
-    rk_args_add(args, copy);
+    rk_args_id(args, at + RK_RECEIPT_ID, &id);
+    rk_args_number(args, at + RK_RECEIPT_ATTEMPT, line->attempt);
 }
 
 /* Rules, like all names, contain no NUL. */
-static void add_scope(struct rk_args *args, struct rk_strings scope)
+static void add_scope(struct rk_args *args, struct rk_strings scope, struct rk_buf *text)
 {
-    struct rk_buf *text = &args->store->scratch;
     rk_buf_reset(text);
     for (uint32_t i = 0; i < scope.count; i++) {
         rk_buf_append_slice(text, scope.items[i]);
         rk_buf_u8(text, 0);
     }
-    struct rk_slice copy = rk_arena_copy(&args->store->args, rk_buf_slice(text));
-    if (rk_buf_check(text) != RK_OK || copy.size != text->size) args->items = NULL;
-    rk_args_add(args, copy);
+    rk_args_buf(args, rk_args_grow(args, 1), text);
 }
 
 static void settle(struct rk_ask *call)
 {
     const struct rk_request *request = &call->request;
     struct settling *settling = call->gathered;
+    struct rk_buf *text = &call->store->scratch;
     struct rk_args args;
     uint32_t follow_ups = request->message_count;
-    rk_args_begin(&args, call, rk_op_info(request->op)->verb,
-                  6 + follow_ups * (RK_MESSAGE_ARGS + 1) + 2 * settling->count);
+    rk_args_begin(&args, call, rk_op_info(request->op)->verb, RK_SETTLE_END,
+                  follow_ups * RK_FOLLOW_UP_END + settling->count * RK_RECEIPT_END + 1);
     if (request->op == RK_OP_QUEUE_NACK && RK_HAS(request, DELAY_MS))
-        rk_args_number(&args, request->delay_ms);
+        rk_args_number(&args, RK_SETTLE_DELAY_MS, request->delay_ms);
+    if (request->dead) rk_args_number(&args, RK_SETTLE_BURY, 1);
+    if (request->if_in_flight) rk_args_number(&args, RK_SETTLE_IF_IN_FLIGHT, 1);
+    if (request->op == RK_OP_QUEUE_ACK)
+        rk_args_number(&args, RK_SETTLE_FOLLOW_UPS, follow_ups);
     else
-        rk_args_text(&args, "");
-    rk_args_text(&args, request->dead || request->if_in_flight ? "1" : "0");
-    rk_args_number(&args,
-                   request->op == RK_OP_QUEUE_ACK ? follow_ups : request->visibility_ms);
-    rk_args_add(&args, request->reason);
-    add_value(&args, &request->value);
+        rk_args_number(&args, RK_SETTLE_VISIBILITY_MS, request->visibility_ms);
+    rk_args_set(&args, RK_SETTLE_REASON, request->reason);
+    if (request->value.encoding != RK_ENCODING_NONE) {
+        rk_buf_reset(text);
+        rk_buf_u8(text, request->value.encoding);
+        rk_buf_append_slice(text, request->value.bytes);
+        rk_args_buf(&args, RK_SETTLE_VALUE, text);
+    }
     for (uint32_t i = 0; i < follow_ups; i++) {
-        rk_args_message(&args, &request->messages[i]);
-        rk_args_add(&args, request->messages[i].topic);
+        uint32_t at = rk_args_grow(&args, RK_FOLLOW_UP_END);
+        rk_args_message(&args, at, &request->messages[i], text);
+        rk_args_set(&args, at + RK_FOLLOW_UP_TOPIC, request->messages[i].topic);
     }
     for (uint32_t i = 0; i < settling->count; i++)
-        if (settling->lines[i].topic != 0) add_line(&args, &settling->lines[i]);
-    if (request->scope.count > 0) add_scope(&args, request->scope);
+        if (settling->lines[i].topic != 0) add_receipt(&args, &settling->lines[i]);
+    if (request->scope.count > 0) add_scope(&args, request->scope, text);
     rk_args_eval(&args, call, RK_SCRIPT_BATCH, NULL, settled);
 }
 
@@ -186,23 +172,17 @@ static void named(struct rk_ask *call, const struct redisReply *reply)
     topic_known(call, rk_answer_text(reply));
 }
 
-static void find_topic(struct rk_ask *call)
+void rk_topic_name_read(struct rk_ask *call, uint64_t number, rk_ask_heard *answered)
 {
     struct rk_store *store = call->store;
-    const struct settling *settling = call->gathered;
-    struct rk_store_topic *topic = rk_topic_of_number(store, settling->topic);
-    if (topic != NULL) {
-        topic_known(call, topic->name);
-        return;
-    }
     rk_arena_reset(&store->args);
+    struct rk_slice text = rk_store_text(store, number);
     struct rk_slice args[] = {RK_SLICE_LITERAL("HGET"), store->queues->topics_keys[1],
-                              rk_store_text(store, settling->topic)};
-    if (args[2].size == 0) {
+                              text};
+    if (text.size == 0)
         rk_ask_fail(call, RK_ENOMEM, NULL, "out of memory");
-        return;
-    }
-    rk_ask_command(call, args, 3, named);
+    else
+        rk_ask_command(call, args, 3, answered);
 }
 
 /* --- several ----------------------------------------------------------------------- */
@@ -362,10 +342,13 @@ void rk_ids_start(struct rk_ask *call)
                     field);
         return;
     }
+    const struct rk_store_topic *topic = rk_topic_of_number(call->store, settling->topic);
     if (!settling->has_topics)
         settled_answer(call);
-    else if (settling->topic != 0)
-        find_topic(call);
-    else
+    else if (settling->topic == 0)
         settle_parts(call);
+    else if (topic != NULL)
+        topic_known(call, topic->name);
+    else
+        rk_topic_name_read(call, settling->topic, named);
 }

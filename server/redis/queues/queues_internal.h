@@ -13,19 +13,22 @@ enum {
     RK_CONSUME_BYTES_MAX = 1 << 20, /* of bodies in one answer, after the first message */
     RK_AWAIT_MS = 30000,            /* Redis knows so long that a topic is waited for, */
     RK_AWAIT_AGAIN_MS = 10000,      /* and is told again after this */
-    RK_INFO_SINCE = 23,   /* of an answer to queue.info: since when the oldest waits */
-    RK_INFO_KEEP = 24,    /* likewise: keep_ms */
-    RK_INFO_OUTBOX = 25,  /* likewise: outbox, outbox_bytes, unrouted and so on */
-    RK_INFO_AGAIN = 35,   /* likewise: 1 if the topic has more memory to reclaim */
-    RK_MESSAGE_ARGS = 12, /* of a message in a script's arguments */
+    RK_TOPIC_FENCE_IDLE_MS = 86400000,
     RK_FIGURES_KEYS = 6,
     RK_FIGURES_MOST = 100,     /* topics for /metrics, until it says how many */
     RK_FIGURES_LOOK_MS = 5000, /* between two looks at what is due in them */
     RK_FIGURES_OLD_MS = 15000, /* what is older is not told any more */
 };
 
+#define RK_OR_0
+#define RK_LAYOUT(ROW, first, ...)                                                         \
+    RK_##ROW##_BEFORE_FIRST = (first)-1, __VA_ARGS__, RK_##ROW##_END,
+enum {
+#include "redis/lua/layout.def"
+};
+
 /* How the key ends that scripts of a topic name beside those that they use. */
-#define RK_TOPIC_NONE_SUFFIX RK_SLICE_LITERAL(":none")
+#define RK_TOPIC_NONE_SUFFIX ":none"
 
 /* A topic as this node knows it. */
 struct rk_store_topic {
@@ -108,9 +111,9 @@ struct rk_queue_store {
     struct rk_buf sweep_after;
 };
 
-/* The arguments of a script, in the store's arena; what is common comes first. */
+/* The arguments of a script, at the positions of lua/layout.def. */
 struct rk_args {
-    struct rk_store *store;
+    struct rk_arena *arena;
     struct rk_slice *items; /* NULL: no memory */
     uint32_t count, capacity;
 };
@@ -134,11 +137,19 @@ void rk_topic_numbered(struct rk_store *store, struct rk_store_topic *topic,
 
 /* --- queues.c */
 
+/* Makes `count` empty arguments, and room for `more`. */
+void rk_args_init(struct rk_args *args, struct rk_arena *arena, uint32_t count,
+                  uint32_t more);
+/* The same in the store's arena, with the common arguments set. */
 void rk_args_begin(struct rk_args *args, struct rk_ask *call, const char *op,
-                   uint32_t capacity);
-void rk_args_add(struct rk_args *args, struct rk_slice item);
-void rk_args_text(struct rk_args *args, const char *text);
-void rk_args_number(struct rk_args *args, uint64_t number);
+                   uint32_t count, uint32_t more);
+/* Adds `count` empty arguments, and returns the position of the first. */
+uint32_t rk_args_grow(struct rk_args *args, uint32_t count);
+void rk_args_set(struct rk_args *args, uint32_t at, struct rk_slice item); /* borrows */
+void rk_args_number(struct rk_args *args, uint32_t at, uint64_t number);
+void rk_args_buf(struct rk_args *args, uint32_t at, const struct rk_buf *text); /* copies */
+void rk_args_id(struct rk_args *args, uint32_t at, const struct rk_delivery_id *id);
+void rk_args_setting(struct rk_args *args, const char *name, uint64_t value); /* adds */
 /* Runs the script on the call's topic; `other` may be NULL. */
 void rk_args_eval(struct rk_args *args, struct rk_ask *call, enum rk_store_script_id script,
                   const struct rk_store_topic *other, rk_ask_heard *answered);
@@ -146,9 +157,12 @@ void rk_args_eval(struct rk_args *args, struct rk_ask *call, enum rk_store_scrip
 void rk_topic_list(struct rk_ask *call, struct rk_slice name, rk_ask_heard *answered);
 /* The number in the answer to that; 0: the call was answered with why there is none. */
 uint64_t rk_topic_listed(struct rk_ask *call, const struct redisReply *reply);
-/* The response has status 1: lists the topic that the call creates, and runs it again. */
+/* Reads a page of the names with a prefix, and one more if there are more. */
+void rk_topic_page(struct rk_ask *call, struct rk_slice prefix, struct rk_slice after,
+                   uint32_t limit, rk_ask_heard *answered);
+/* RK_NEEDS_LISTING: lists the topic that the call creates, and runs it again. */
 void rk_topic_list_first(struct rk_ask *call);
-/* Adds the name, number and history of a topic that the script may have to create. */
+/* Sets the name, number and history of a topic that the script may have to create. */
 void rk_args_made(struct rk_args *args, const struct rk_ask *call,
                   const struct rk_store_topic *topic);
 
@@ -157,7 +171,9 @@ void rk_args_made(struct rk_args *args, const struct rk_ask *call,
 void rk_publish_start(struct rk_ask *call); /* queue.publish, internal.deliver */
 /* The call lets go of its topic: a publish that it held back can start. */
 void rk_publish_left(struct rk_ask *call);
-void rk_args_message(struct rk_args *args, const struct rk_message_in *in);
+/* Sets the arguments of a message from position `at` on. */
+void rk_args_message(struct rk_args *args, uint32_t at, const struct rk_message_in *in,
+                     struct rk_buf *scratch);
 
 /* --- queues_outbox.c */
 
@@ -182,7 +198,7 @@ void rk_outbox_list_start(struct rk_ask *call);
 
 /* --- queues_watch.c */
 
-/* The response has status 3: adds its topic to the watch list, and runs the call again. */
+/* RK_NEEDS_WATCH: adds the topic to the watch list, and runs the call again. */
 void rk_watch_first(struct rk_ask *call, const struct redisReply *reply);
 /* Adds the topic to the list in the background, in case Redis has lost it there. */
 void rk_watch_repair(struct rk_store *store, struct rk_slice name);
@@ -207,6 +223,8 @@ void rk_consume_park_end(struct rk_ask *call);
 /* --- queues_ids.c */
 
 void rk_ids_start(struct rk_ask *call);
+/* Reads the name of the topic with that number. */
+void rk_topic_name_read(struct rk_ask *call, uint64_t number, rk_ask_heard *answered);
 
 /* --- queues_jobs.c */
 
@@ -244,6 +262,7 @@ void rk_figures_eval(struct rk_ask *call, const struct rk_slice *args, uint32_t 
 /* --- queues_top.c */
 
 void rk_figures_read(struct rk_ask *call);
+void rk_figures_top(struct rk_ask *call, uint64_t limit, rk_ask_heard *answered);
 /* The line that figures.lua gave there; false, and zeroed: there is none. */
 bool rk_figures_line(const struct redisReply *reply, size_t at, struct rk_topic_line *out);
 /* The sums; returns how many topics there are. */
@@ -251,20 +270,21 @@ uint64_t rk_figures_sums(const struct redisReply *reply, struct rk_topic_stats *
 
 /* --- queues_reply.c */
 
-/* How a script's answer begins. True: it did what it was asked for, and what it says comes
- * from element 3 on. False: the call was answered with the refusal; *needs_listing is set
- * instead if the topic has to be listed first. */
-bool rk_script_ok(struct rk_ask *call, const struct redisReply *reply, bool *needs_listing);
+/* Whether the script succeeded. If not, the call has been answered or will run again. */
+bool rk_script_ok(struct rk_ask *call, const struct redisReply *reply);
 uint64_t rk_answer_number(const struct redisReply *reply, size_t at);
 struct rk_slice rk_answer_text(const struct redisReply *reply);
-/* The body of a message as Redis keeps it, and back. */
-void rk_body_encode(struct rk_buf *out, const struct rk_message_in *in);
+struct rk_slice rk_answer_text_at(const struct redisReply *reply, size_t at);
+/* The number of elements from a position on. */
+size_t rk_answer_rest(const struct redisReply *reply, size_t from);
+/* Appends the body of a message as Redis keeps it, and returns the message's cost. */
+uint64_t rk_body_encode(struct rk_buf *out, const struct rk_message_in *in);
 /* The result borrows from bytes and the arena. RK_EPROTO, RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_body_decode(struct rk_value *data,
                                             struct rk_headers *headers,
                                             struct rk_slice bytes, struct rk_arena *arena);
-/* What a message counts toward bytes_max, as in core/state. */
-uint64_t rk_message_in_cost(const struct rk_message_in *in);
+/* What a message of that size counts toward bytes_max, as in core/state. */
+#define RK_STORE_COST(size) (320 + ((size) + 15) / 16 * 16)
 /* From one of a consume or peek. RK_EPROTO: not what the scripts write. */
 RK_MUST_CHECK enum rk_status rk_message_read(struct rk_store *store,
                                              const struct redisReply *line,

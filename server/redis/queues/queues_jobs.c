@@ -2,25 +2,6 @@
  * number is in its ID. */
 #include "redis/queues/queues_internal.h"
 
-/* Where things stand in the script's answer. */
-enum {
-    TOPIC = 3,
-    STATE,
-    ATTEMPTS,
-    FAILURES,
-    PUBLISHED,
-    REASON,
-    CONSUMER,
-    TAKEN,
-    ENDED,
-    PROGRESS,
-    RESULT,
-    TRIES,
-};
-
-/* Each: when it began and ended, how, who had it, why. */
-enum { TRY_TAKEN, TRY_ENDED, TRY_HOW, TRY_CONSUMER, TRY_REASON, TRY_PARTS };
-
 static struct rk_value value_read(const struct redisReply *reply)
 {
     struct rk_slice text = rk_answer_text(reply);
@@ -31,35 +12,35 @@ static struct rk_value value_read(const struct redisReply *reply)
 static void job_read(const struct redisReply *reply, struct rk_job_out *out)
 {
     *out = (struct rk_job_out){
-        .topic = rk_answer_text(reply->element[TOPIC]),
-        .state = rk_answer_text(reply->element[STATE]),
-        .attempts = (uint32_t)rk_answer_number(reply, ATTEMPTS),
-        .failures = (uint32_t)rk_answer_number(reply, FAILURES),
-        .published_at = rk_answer_number(reply, PUBLISHED),
-        .reason = rk_answer_text(reply->element[REASON]),
-        .consumer = rk_answer_text(reply->element[CONSUMER]),
-        .taken_at = rk_answer_number(reply, TAKEN),
-        .ended_at = rk_answer_number(reply, ENDED),
-        .progress = value_read(reply->element[PROGRESS]),
-        .result = value_read(reply->element[RESULT]),
+        .topic = rk_answer_text(reply->element[RK_JOB_OUT_TOPIC]),
+        .state = rk_answer_text(reply->element[RK_JOB_OUT_STATE]),
+        .attempts = (uint32_t)rk_answer_number(reply, RK_JOB_OUT_ATTEMPTS),
+        .failures = (uint32_t)rk_answer_number(reply, RK_JOB_OUT_FAILURES),
+        .published_at = rk_answer_number(reply, RK_JOB_OUT_PUBLISHED),
+        .reason = rk_answer_text(reply->element[RK_JOB_OUT_REASON]),
+        .consumer = rk_answer_text(reply->element[RK_JOB_OUT_CONSUMER]),
+        .taken_at = rk_answer_number(reply, RK_JOB_OUT_TAKEN),
+        .ended_at = rk_answer_number(reply, RK_JOB_OUT_ENDED),
+        .progress = value_read(reply->element[RK_JOB_OUT_PROGRESS]),
+        .result = value_read(reply->element[RK_JOB_OUT_RESULT]),
     };
 }
 
 static enum rk_status tries_read(struct rk_store *store, const struct redisReply *reply,
                                  struct rk_reply *out)
 {
-    size_t count = reply->elements - TRIES;
+    size_t count = reply->elements - RK_JOB_OUT_END;
     out->tries = rk_arena_calloc(&store->replies, count + 1, sizeof(*out->tries));
     if (out->tries == NULL) return RK_ENOMEM;
     for (size_t i = 0; i < count; i++) {
-        const struct redisReply *one = reply->element[TRIES + i];
-        if (one->type != REDIS_REPLY_ARRAY || one->elements != TRY_PARTS) return RK_EPROTO;
+        const struct redisReply *one = reply->element[RK_JOB_OUT_END + i];
+        if (one->type != REDIS_REPLY_ARRAY || one->elements != RK_TRY_END) return RK_EPROTO;
         out->tries[out->try_count++] = (struct rk_try_out){
-            .taken_at = rk_answer_number(one, TRY_TAKEN),
-            .ended_at = rk_answer_number(one, TRY_ENDED),
-            .end = rk_answer_text(one->element[TRY_HOW]),
-            .consumer = rk_answer_text(one->element[TRY_CONSUMER]),
-            .reason = rk_answer_text(one->element[TRY_REASON]),
+            .taken_at = rk_answer_number(one, RK_TRY_TAKEN),
+            .ended_at = rk_answer_number(one, RK_TRY_ENDED),
+            .end = rk_answer_text(one->element[RK_TRY_HOW]),
+            .consumer = rk_answer_text(one->element[RK_TRY_CONSUMER]),
+            .reason = rk_answer_text(one->element[RK_TRY_REASON]),
         };
     }
     return RK_OK;
@@ -69,12 +50,11 @@ static void answered(struct rk_ask *call, const struct redisReply *reply)
 {
     struct rk_slice asked = call->request.topic;
     struct rk_job_out job;
-    struct rk_reply out;
-    bool needs_listing;
-    if (!rk_script_ok(call, reply, &needs_listing)) return;
-    memset(&out, 0, sizeof(out));
-    enum rk_status status =
-        reply->elements >= TRIES ? tries_read(call->store, reply, &out) : RK_EPROTO;
+    struct rk_reply out = {0};
+    if (!rk_script_ok(call, reply)) return;
+    enum rk_status status = reply->elements >= RK_JOB_OUT_END
+                                ? tries_read(call->store, reply, &out)
+                                : RK_EPROTO;
     if (status != RK_OK) {
         rk_ask_unreadable(call, status);
         return;
@@ -93,18 +73,16 @@ static void answered(struct rk_ask *call, const struct redisReply *reply)
 static void usage_read(struct rk_ask *call, const struct redisReply *reply)
 {
     struct rk_reply out = {0};
-    bool needs_listing;
-    if (!rk_script_ok(call, reply, &needs_listing)) return;
-    out.found = reply->elements > 4;
-    if (out.found) out.topic = rk_answer_text(reply->element[TOPIC]);
-    out.count = rk_answer_number(reply, 4);
+    if (!rk_script_ok(call, reply)) return;
+    out.found = reply->elements >= RK_COST_END;
+    out.topic = rk_answer_text_at(reply, RK_COST_TOPIC);
+    out.count = rk_answer_number(reply, RK_COST_BYTES);
     rk_ask_answer(call, &out);
 }
 
 static void ask_topic(struct rk_ask *call, struct rk_slice name)
 {
     struct rk_delivery_id id;
-    char text[RK_DELIVERY_ID_SIZE];
     struct rk_args args;
     bool is_usage = call->request.op == RK_OP_MESSAGE_USAGE;
     if (name.size == 0 && is_usage) {
@@ -123,8 +101,8 @@ static void ask_topic(struct rk_ask *call, struct rk_slice name)
         return;
     }
     id.attempt = 0;
-    rk_args_begin(&args, call, rk_op_info(call->request.op)->verb, 1);
-    rk_args_add(&args, rk_slice_of(text, rk_delivery_id_print(text, &id)));
+    rk_args_begin(&args, call, rk_op_info(call->request.op)->verb, RK_READ_END, 0);
+    rk_args_id(&args, RK_READ_ID, &id);
     rk_args_eval(&args, call, RK_SCRIPT_READ, NULL, is_usage ? usage_read : answered);
 }
 
@@ -148,15 +126,8 @@ void rk_job_start(struct rk_ask *call)
     }
     uint64_t number = id.message >> RK_NUMBER_BITS;
     const struct rk_store_topic *topic = rk_topic_of_number(store, number);
-    if (topic != NULL) {
+    if (topic != NULL)
         ask_topic(call, topic->name);
-        return;
-    }
-    rk_arena_reset(&store->args);
-    const struct rk_slice args[] = {RK_SLICE_LITERAL("HGET"), store->queues->topics_keys[1],
-                                    rk_store_text(store, number)};
-    if (args[2].size == 0)
-        rk_ask_fail(call, RK_ENOMEM, NULL, "out of memory");
     else
-        rk_ask_command(call, args, 3, named);
+        rk_topic_name_read(call, number, named);
 }

@@ -34,12 +34,9 @@ void rk_outbox_announced(struct rk_store *store, struct rk_slice payload)
 
 static void routes_stored(struct rk_ask *call, const struct redisReply *reply)
 {
-    bool needs_listing;
-    if (!rk_script_ok(call, reply, &needs_listing)) {
-        if (needs_listing) rk_topic_list_first(call);
-        return;
-    }
-    if (rk_answer_number(reply, 3) != 0) rk_topic_changed(call->store, call->topic);
+    if (!rk_script_ok(call, reply)) return;
+    if (rk_answer_number(reply, RK_RESULT_VALUE) != 0)
+        rk_topic_changed(call->store, call->topic);
     rk_ask_answer(call, &(struct rk_reply){.ok = true});
 }
 
@@ -57,12 +54,12 @@ void rk_routes_start(struct rk_ask *call)
         rk_ask_fail(call, RK_EINVAL, "value", "the routes are malformed");
         return;
     }
-    rk_args_begin(&args, call, "routes", 7);
+    rk_args_begin(&args, call, "routes", RK_ROUTING_END, 0);
     rk_args_made(&args, call, call->topic);
-    rk_args_number(&args, request->number);
-    rk_args_add(&args, request->value.bytes);
-    rk_args_add(&args, routes.dead_topic);
-    rk_args_number(&args, routes.count);
+    rk_args_number(&args, RK_ROUTING_VERSION, request->number);
+    rk_args_set(&args, RK_ROUTING_ENCODED, request->value.bytes);
+    rk_args_set(&args, RK_ROUTING_DEAD_TOPIC, routes.dead_topic);
+    rk_args_number(&args, RK_ROUTING_COUNT, routes.count);
     rk_args_eval(&args, call, RK_SCRIPT_RELAY, NULL, routes_stored);
 }
 
@@ -108,7 +105,7 @@ static enum rk_status entries_encode(struct rk_buf *out, uint64_t *count,
                                      const struct rk_ask *call,
                                      const struct redisReply *reply)
 {
-    for (size_t at = 3; at + 1 < reply->elements; at += 2) {
+    for (size_t at = RK_REPLY_END; at + 1 < reply->elements; at += 2) {
         struct rk_message_in message;
         size_t before = out->size;
         enum rk_status status = rk_outbox_entry_parse(
@@ -116,7 +113,7 @@ static enum rk_status entries_encode(struct rk_buf *out, uint64_t *count,
         if (status != RK_OK) return status;
         message.origin.source = call->topic->name;
         message.origin.seq = rk_answer_number(reply, at);
-        rk_outbox_age(&message, rk_answer_number(reply, 1) / 1000);
+        rk_outbox_age(&message, rk_answer_number(reply, RK_REPLY_TIME_US) / 1000);
         rk_message_encode(out, &message);
         if (before != 0 && out->size > RK_OUTBOX_READ_MAX) {
             out->size = before;
@@ -131,8 +128,7 @@ static void entries_read(struct rk_ask *call, const struct redisReply *reply)
 {
     struct rk_reply out = {.value.encoding = RK_ENCODING_RAW};
     struct rk_buf bytes;
-    bool needs_listing;
-    if (!rk_script_ok(call, reply, &needs_listing)) return;
+    if (!rk_script_ok(call, reply)) return;
     rk_buf_init(&bytes);
     enum rk_status status = entries_encode(&bytes, &out.count, call, reply);
     out.value.bytes = rk_buf_slice(&bytes);
@@ -147,12 +143,13 @@ void rk_outbox_read_start(struct rk_ask *call)
 {
     const struct rk_request *request = &call->request;
     struct rk_args args;
-    rk_args_begin(&args, call, "outbox_read", 5);
-    rk_args_add(&args, request->to);
-    rk_args_number(&args, request->number);
-    rk_args_number(&args, request->limit != 0 ? request->limit : RK_BATCH_MAX);
-    rk_args_number(&args, RK_OUTBOX_READ_MAX);
-    rk_args_text(&args, call->store->wait != 0 ? "1" : "0");
+    rk_args_begin(&args, call, "outbox_read", RK_LANE_END, 0);
+    rk_args_set(&args, RK_LANE_TO, request->to);
+    rk_args_number(&args, RK_LANE_SEQ, request->number);
+    rk_args_number(&args, RK_LANE_LIMIT,
+                   request->limit != 0 ? request->limit : RK_BATCH_MAX);
+    rk_args_number(&args, RK_LANE_BYTES, RK_OUTBOX_READ_MAX);
+    rk_args_number(&args, RK_LANE_WAITS, call->store->wait != 0);
     rk_args_eval(&args, call, RK_SCRIPT_RELAY, NULL, entries_read);
 }
 
@@ -160,39 +157,37 @@ void rk_outbox_read_start(struct rk_ask *call)
 
 static void trimmed(struct rk_ask *call, const struct redisReply *reply)
 {
-    bool needs_listing;
-    if (!rk_script_ok(call, reply, &needs_listing)) return;
+    if (!rk_script_ok(call, reply)) return;
     rk_topic_changed(call->store, call->topic);
     /* Entries that arrived after the relay's last read were not announced. */
-    if (rk_answer_number(reply, 3) != 0)
+    if (rk_answer_number(reply, RK_TRIMMED_LEFT) != 0)
         rk_outbox_wake(call->store, call->request.topic, call->request.to);
-    rk_ask_answer(call,
-                  &(struct rk_reply){.ok = true, .more = rk_answer_number(reply, 4) != 0});
+    rk_ask_answer(
+        call, &(struct rk_reply){.ok = true,
+                                 .more = rk_answer_number(reply, RK_TRIMMED_MORE) != 0});
 }
 
 void rk_outbox_trim_start(struct rk_ask *call)
 {
     struct rk_args args;
-    rk_args_begin(&args, call, "outbox_trim", 2);
-    rk_args_add(&args, call->request.to);
-    rk_args_number(&args, call->request.number);
+    rk_args_begin(&args, call, "outbox_trim", RK_LANE_END, 0);
+    rk_args_set(&args, RK_LANE_TO, call->request.to);
+    rk_args_number(&args, RK_LANE_SEQ, call->request.number);
     rk_args_eval(&args, call, RK_SCRIPT_RELAY, NULL, trimmed);
 }
 
 static void raised(struct rk_ask *call, const struct redisReply *reply)
 {
-    bool needs_listing;
-    if (rk_script_ok(call, reply, &needs_listing))
-        rk_ask_answer(call, &(struct rk_reply){.ok = true});
+    if (rk_script_ok(call, reply)) rk_ask_answer(call, &(struct rk_reply){.ok = true});
 }
 
 void rk_watermark_start(struct rk_ask *call)
 {
     struct rk_args args;
-    rk_args_begin(&args, call, "watermark", 3);
-    rk_args_add(&args, call->request.name);
-    rk_args_number(&args, call->request.number);
-    rk_args_number(&args, call->store->history);
+    rk_args_begin(&args, call, "watermark", RK_MARK_END, 0);
+    rk_args_set(&args, RK_MARK_SOURCE, call->request.name);
+    rk_args_number(&args, RK_MARK_SEQ, call->request.number);
+    rk_args_number(&args, RK_MARK_HISTORY, call->store->history);
     rk_args_eval(&args, call, RK_SCRIPT_RELAY, NULL, raised);
 }
 
@@ -201,30 +196,29 @@ void rk_watermark_start(struct rk_ask *call)
 static void page_read(struct rk_ask *call, const struct redisReply *reply)
 {
     struct rk_reply out = {.is_bulk = true};
-    bool needs_listing;
-    if (!rk_script_ok(call, reply, &needs_listing)) return;
-    size_t count = reply->elements > 4 ? reply->elements - 4 : 0;
+    if (!rk_script_ok(call, reply)) return;
+    size_t count = rk_answer_rest(reply, RK_RESULT_END);
     out.outboxes = rk_arena_calloc(&call->store->replies, count + 1, sizeof(*out.outboxes));
     if (out.outboxes == NULL) {
         rk_ask_unreadable(call, RK_ENOMEM);
         return;
     }
     for (size_t i = 0; i < count; i++) {
-        const struct redisReply *line = reply->element[4 + i];
-        if (line->type != REDIS_REPLY_ARRAY || line->elements != 5) {
+        const struct redisReply *line = reply->element[RK_RESULT_END + i];
+        if (line->type != REDIS_REPLY_ARRAY || line->elements != RK_LANE_OUT_END) {
             rk_ask_unreadable(call, RK_EPROTO);
             return;
         }
         out.outboxes[out.outbox_count++] = (struct rk_outbox_line){
             .topic = call->topic->name,
-            .to = rk_answer_text(line->element[0]),
-            .count = rk_answer_number(line, 1),
-            .bytes = rk_answer_number(line, 2),
-            .oldest_ms = rk_answer_number(line, 3),
-            .seq = rk_answer_number(line, 4),
+            .to = rk_answer_text_at(line, RK_LANE_OUT_TO),
+            .count = rk_answer_number(line, RK_LANE_OUT_COUNT),
+            .bytes = rk_answer_number(line, RK_LANE_OUT_BYTES),
+            .oldest_ms = rk_answer_number(line, RK_LANE_OUT_AGE_MS),
+            .seq = rk_answer_number(line, RK_LANE_OUT_SEQ),
         };
     }
-    if (rk_answer_number(reply, 3) != 0 && count != 0)
+    if (rk_answer_number(reply, RK_RESULT_VALUE) != 0 && count != 0)
         out.after = out.outboxes[count - 1].to;
     rk_ask_answer(call, &out);
 }
@@ -233,10 +227,11 @@ void rk_outbox_page_start(struct rk_ask *call)
 {
     const struct rk_request *request = &call->request;
     struct rk_args args;
-    rk_args_begin(&args, call, "outbox", 3);
-    rk_args_add(&args, request->after);
-    rk_args_number(&args, request->limit != 0 ? request->limit : 100);
+    rk_args_begin(&args, call, "outbox", RK_LANES_END, 0);
+    rk_args_set(&args, RK_LANES_AFTER, request->after);
+    rk_args_number(&args, RK_LANES_LIMIT, request->limit != 0 ? request->limit : 100);
     /* The whole is an internal.outbox_list. */
-    rk_args_add(&args, call->whole != NULL ? call->whole->request.to : RK_SLICE_EMPTY);
+    rk_args_set(&args, RK_LANES_TO,
+                call->whole != NULL ? call->whole->request.to : RK_SLICE_EMPTY);
     rk_args_eval(&args, call, RK_SCRIPT_RELAY, NULL, page_read);
 }

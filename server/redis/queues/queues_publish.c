@@ -1,9 +1,8 @@
-/* queue.publish and internal.deliver. lua/queue_enter.lua describes the arguments. */
+/* queue.publish and internal.deliver. */
 #include "redis/queues/queues_internal.h"
 
 #include "base/crc32c.h"
 
-enum { HEAD_ARGS = 12, ORIGIN_ARGS = 4, FENCE_IDLE_MS = 86400000 };
 enum { PREPARED_MS = 10000 }; /* less than a topic stays on the watch list */
 
 /* --- the order of publishes ---
@@ -63,7 +62,8 @@ static bool turn_take(struct rk_ask *call)
 /* False: the script did nothing, and an earlier publish is preparing the topic. */
 static bool turn_keep(struct rk_ask *call, const struct redisReply *reply)
 {
-    bool is_prepared = reply->type != REDIS_REPLY_ARRAY || rk_answer_number(reply, 0) == 0;
+    bool is_prepared =
+        reply->type != REDIS_REPLY_ARRAY || rk_answer_number(reply, RK_REPLY_STATUS) == 0;
     call->topic->prepared_ms = is_prepared ? rk_store_now() + PREPARED_MS : 0;
     if (is_prepared) return true;
     call->step = RK_PUBLISH_PREPARING;
@@ -75,22 +75,17 @@ static bool turn_keep(struct rk_ask *call, const struct redisReply *reply)
 
 static void published(struct rk_ask *call, const struct redisReply *reply)
 {
-    bool needs_listing;
     if (!turn_keep(call, reply)) return;
-    if (!rk_script_ok(call, reply, &needs_listing)) {
-        if (needs_listing) rk_topic_list_first(call);
-        return;
-    }
-    struct rk_reply out;
-    memset(&out, 0, sizeof(out));
-    uint32_t count = (uint32_t)(reply->elements - 3);
+    if (!rk_script_ok(call, reply)) return;
+    struct rk_reply out = {0};
+    uint32_t count = (uint32_t)(reply->elements - RK_REPLY_END);
     struct rk_slice *ids = rk_arena_calloc(&call->store->replies, count + 1, sizeof(*ids));
     if (ids == NULL) {
         rk_ask_fail(call, RK_ENOMEM, NULL, "out of memory");
         return;
     }
     for (uint32_t i = 0; i < count; i++)
-        ids[i] = rk_answer_text(reply->element[3 + i]);
+        ids[i] = rk_answer_text(reply->element[RK_REPLY_END + i]);
     rk_topic_changed(call->store, call->topic);
     out.ok = true;
     out.is_bulk = call->request.is_bulk;
@@ -101,25 +96,17 @@ static void published(struct rk_ask *call, const struct redisReply *reply)
 
 static void delivered(struct rk_ask *call, const struct redisReply *reply)
 {
-    bool needs_listing;
-    if (!rk_script_ok(call, reply, &needs_listing)) {
-        if (needs_listing) rk_topic_list_first(call);
-        return;
-    }
+    if (!rk_script_ok(call, reply)) return;
     rk_topic_changed(call->store, call->topic);
-    rk_ask_answer(call, &(struct rk_reply){.count = rk_answer_number(reply, 3)});
+    rk_ask_answer(call,
+                  &(struct rk_reply){.count = rk_answer_number(reply, RK_RESULT_VALUE)});
 }
-
-struct id_head {
-    uint32_t bits, bit_count; /* that do not fill a digit */
-};
 
 /* How the texts of this topic's message ids begin, before the number; its check digits are
  * the script's affair. */
-static void add_id_head(struct rk_args *args, const struct rk_store_topic *topic,
-                        struct id_head *out)
+static void set_id_head(struct rk_args *args, struct rk_store *store,
+                        const struct rk_store_topic *topic)
 {
-    struct rk_store *store = args->store;
     char text[RK_DELIVERY_ID_SIZE];
     struct rk_delivery_id id = {.slot = topic->slot, .history = store->history};
     if (store->io.ranks_by_clock != NULL && store->io.ranks_by_clock(store->io.context))
@@ -131,82 +118,71 @@ static void add_id_head(struct rk_args *args, const struct rk_store_topic *topic
     rk_buf_varint(&store->scratch, topic->slot);
     rk_buf_varint(&store->scratch, id.history);
     struct rk_slice bytes = rk_buf_slice(&store->scratch);
-    *out = (struct id_head){0};
     size_t bits = 8 * (bytes.size - 1);
     struct rk_slice head = rk_arena_copy(&store->args, rk_slice_of(text, 1 + bits / 5));
     if (rk_buf_check(&store->scratch) != RK_OK || head.data == NULL) {
         args->items = NULL;
         return;
     }
-    out->bit_count = bits % 5;
-    out->bits = bytes.data[bytes.size - 1] & ((1u << out->bit_count) - 1);
-    rk_args_add(args, head);
-    rk_args_number(args, rk_crc32c(0, bytes.data, bytes.size));
+    rk_args_set(args, RK_ENTER_ID_HEAD, head);
+    rk_args_number(args, RK_ENTER_ID_CRC, rk_crc32c(0, bytes.data, bytes.size));
+    rk_args_number(args, RK_ENTER_ID_BITS, bytes.data[bytes.size - 1] % (1u << bits % 5));
+    rk_args_number(args, RK_ENTER_ID_BIT_COUNT, bits % 5);
 }
 
-void rk_args_message(struct rk_args *args, const struct rk_message_in *in)
+void rk_args_message(struct rk_args *args, uint32_t at, const struct rk_message_in *in,
+                     struct rk_buf *scratch)
 {
-    struct rk_store *store = args->store;
-    rk_buf_reset(&store->scratch);
-    rk_body_encode(&store->scratch, in);
-    struct rk_slice body = rk_arena_copy(&store->args, rk_buf_slice(&store->scratch));
-    if (rk_buf_check(&store->scratch) != RK_OK || body.data == NULL) {
-        args->items = NULL;
-        return;
-    }
-    rk_args_add(args, body);
-    rk_args_number(args, rk_message_in_cost(in));
-    rk_args_number(args, in->data.bytes.size);
-    rk_args_number(args, in->priority < 10 ? in->priority : 9);
-    rk_args_add(args, in->group);
-    rk_args_number(args, in->delay_ms);
-    rk_args_number(args, in->deliver_at);
-    rk_args_number(args, in->ttl_ms);
-    rk_args_add(args, in->publish_id);
-    rk_args_number(args, in->unique_scope);
-    rk_args_add(args, in->unique_key);
-    rk_args_add(args, in->tenant);
+    rk_buf_reset(scratch);
+    rk_args_number(args, at + RK_MSG_COST, rk_body_encode(scratch, in));
+    rk_args_buf(args, at + RK_MSG_BODY, scratch);
+    rk_args_number(args, at + RK_MSG_SIZE, in->data.bytes.size);
+    rk_args_number(args, at + RK_MSG_PRIORITY, in->priority < 10 ? in->priority : 9);
+    rk_args_set(args, at + RK_MSG_GROUP, in->group);
+    rk_args_number(args, at + RK_MSG_DELAY_MS, in->delay_ms);
+    rk_args_number(args, at + RK_MSG_DELIVER_AT, in->deliver_at);
+    rk_args_number(args, at + RK_MSG_TTL_MS, in->ttl_ms);
+    rk_args_set(args, at + RK_MSG_PUBLISH_ID, in->publish_id);
+    rk_args_number(args, at + RK_MSG_SCOPE, in->unique_scope);
+    rk_args_set(args, at + RK_MSG_UNIQUE, in->unique_key);
+    rk_args_set(args, at + RK_MSG_TENANT, in->tenant);
 }
 
-static void add_origin(struct rk_args *args, const struct rk_origin *origin)
+static void set_origin(struct rk_args *args, uint32_t at, const struct rk_origin *origin)
 {
-    rk_args_add(args, origin->source);
-    rk_args_number(args, origin->stream);
-    rk_args_number(args, origin->seq);
-    rk_args_text(args, origin->is_dead_letter ? "1" : "0");
+    rk_args_set(args, at + RK_ORIGIN_SOURCE, origin->source);
+    rk_args_number(args, at + RK_ORIGIN_STREAM, origin->stream);
+    rk_args_number(args, at + RK_ORIGIN_SEQ, origin->seq);
+    rk_args_number(args, at + RK_ORIGIN_IS_DEAD, origin->is_dead_letter);
 }
 
 void rk_publish_start(struct rk_ask *call)
 {
     const struct rk_request *request = &call->request;
     struct rk_args args;
-    struct id_head head;
     if (request->message_count == 0) {
         rk_ask_fail(call, RK_EINVAL, "messages", "there is nothing to publish");
         return;
     }
     bool is_deliver = request->op == RK_OP_DELIVER;
     if (!is_deliver && !turn_take(call)) return;
-    uint32_t each = RK_MESSAGE_ARGS + (is_deliver ? ORIGIN_ARGS : 0);
-    rk_args_begin(&args, call, rk_op_info(request->op)->verb,
-                  HEAD_ARGS + request->message_count * each);
+    uint32_t each = is_deliver ? RK_ORIGIN_END : RK_MSG_END;
+    rk_args_begin(&args, call, rk_op_info(request->op)->verb, RK_ENTER_END,
+                  request->message_count * each);
     rk_args_made(&args, call, call->topic);
-    add_id_head(&args, call->topic, &head);
+    set_id_head(&args, call->store, call->topic);
     if (RK_HAS(request, FENCE))
-        rk_args_number(&args, request->fence);
+        rk_args_number(&args, RK_ENTER_FENCE, request->fence);
     else if (is_deliver && RK_HAS(request, OBJECTS_MAX))
-        rk_args_number(&args, request->objects_max);
-    else
-        rk_args_text(&args, "");
-    rk_args_text(&args, RK_HAS(request, FENCE_NAME) ? "1" : "0");
-    rk_args_add(&args, request->fence_name);
-    rk_args_number(&args, FENCE_IDLE_MS);
-    rk_args_text(&args, call->begins != 0 ? "1" : "0");
-    rk_args_number(&args, head.bits);
-    rk_args_number(&args, head.bit_count);
+        rk_args_number(&args, RK_ENTER_OBJECTS_MAX, request->objects_max);
+    rk_args_number(&args, RK_ENTER_HAS_FENCE_NAME, RK_HAS(request, FENCE_NAME) ? 1 : 0);
+    rk_args_set(&args, RK_ENTER_FENCE_NAME, request->fence_name);
+    rk_args_number(&args, RK_ENTER_FENCE_MS, RK_TOPIC_FENCE_IDLE_MS);
+    rk_args_number(&args, RK_ENTER_IS_CHECKED, call->begins != 0);
     for (uint32_t i = 0; i < request->message_count; i++) {
-        rk_args_message(&args, &request->messages[i]);
-        if (is_deliver) add_origin(&args, &request->messages[i].origin);
+        uint32_t at = rk_args_grow(&args, each);
+        rk_args_message(&args, at, &request->messages[i], &call->store->scratch);
+        if (is_deliver) set_origin(&args, at, &request->messages[i].origin);
     }
     if (is_deliver)
         rk_args_eval(&args, call, RK_SCRIPT_DELIVER, NULL, delivered);

@@ -18,85 +18,64 @@ struct rk_slice rk_answer_text(const struct redisReply *reply)
     return rk_slice_of(reply->str, reply->len);
 }
 
+struct rk_slice rk_answer_text_at(const struct redisReply *reply, size_t at)
+{
+    return at < reply->elements ? rk_answer_text(reply->element[at]) : RK_SLICE_EMPTY;
+}
+
+size_t rk_answer_rest(const struct redisReply *reply, size_t from)
+{
+    return reply->elements > from ? reply->elements - from : 0;
+}
+
 static void refused(struct rk_ask *call, const struct redisReply *reply, int64_t status)
 {
-    struct rk_reply out;
-    memset(&out, 0, sizeof(out));
-    out.status = (enum rk_status)status;
-    struct rk_slice field = RK_SLICE_EMPTY, text = RK_SLICE_EMPTY;
-    if (reply->elements > 4) {
-        field = rk_answer_text(reply->element[3]);
-        text = rk_answer_text(reply->element[4]);
-    }
-    out.field = field;
+    struct rk_reply out = {.status = (enum rk_status)status};
+    struct rk_slice text = rk_answer_text_at(reply, RK_REFUSAL_TEXT);
+    out.field = rk_answer_text_at(reply, RK_REFUSAL_FIELD);
     if (text.size > sizeof(out.text) - 1) text.size = sizeof(out.text) - 1;
     if (text.size != 0) memcpy(out.text, text.data, text.size);
-    if (status == RK_EFENCE) out.fence = rk_answer_number(reply, 5);
+    if (status == RK_EFENCE) out.fence = rk_answer_number(reply, RK_REFUSAL_NUMBER);
     rk_ask_answer(call, &out);
 }
 
-bool rk_script_ok(struct rk_ask *call, const struct redisReply *reply, bool *needs_listing)
+bool rk_script_ok(struct rk_ask *call, const struct redisReply *reply)
 {
-    *needs_listing = false;
-    if (reply->type != REDIS_REPLY_ARRAY || reply->elements < 3 ||
-        reply->element[0]->type != REDIS_REPLY_INTEGER) {
+    if (reply->type != REDIS_REPLY_ARRAY || reply->elements < RK_REPLY_END ||
+        reply->element[RK_REPLY_STATUS]->type != REDIS_REPLY_INTEGER) {
         rk_ask_fail(call, RK_EIO, NULL, "unexpected response from a Redis script");
         return false;
     }
-    int64_t status = reply->element[0]->integer;
-    if (rk_answer_number(reply, 2) != 0) rk_topic_announce(call->store, call->topic);
-    if (status == 0) return true;
-    if (status == 1)
-        *needs_listing = true;
-    else if (status == 2)
+    int64_t status = reply->element[RK_REPLY_STATUS]->integer;
+    if (rk_answer_number(reply, RK_REPLY_UNLISTED) != 0)
+        rk_topic_announce(call->store, call->topic);
+    if (status == RK_NEEDS_LISTING)
+        rk_topic_list_first(call);
+    else if (status == RK_NEEDS_HISTORY)
         rk_ask_again(call);
-    else if (status == 3 && reply->elements == 5)
+    else if (status == RK_NEEDS_WATCH && reply->elements == RK_UNWATCHED_END)
         rk_watch_first(call, reply);
-    else
+    else if (status != RK_OK)
         refused(call, reply, status);
-    return false;
+    return status == RK_OK;
 }
 
 /* --- messages ---------------------------------------------------------------------- */
 
 /* u8 encoding, blob data, then as in the embedded engine's records: varint count of headers
  * and two blobs each; nothing if there are none. */
-void rk_body_encode(struct rk_buf *out, const struct rk_message_in *in)
+uint64_t rk_body_encode(struct rk_buf *out, const struct rk_message_in *in)
 {
     rk_buf_u8(out, in->data.encoding);
     rk_buf_blob(out, in->data.bytes);
-    if (in->headers.count == 0) return;
-    rk_buf_varint(out, in->headers.count);
+    size_t headers_at = out->size;
+    if (in->headers.count != 0) rk_buf_varint(out, in->headers.count);
     for (uint32_t i = 0; i < in->headers.count; i++) {
         rk_buf_blob(out, in->headers.items[i].name);
         rk_buf_blob(out, in->headers.items[i].value);
     }
-}
-
-static uint64_t varint_size(uint64_t value)
-{
-    uint64_t size = 1;
-    for (; value >= 0x80; value >>= 7)
-        size++;
-    return size;
-}
-
-static uint64_t headers_size(struct rk_headers headers)
-{
-    if (headers.count == 0) return 0;
-    uint64_t size = varint_size(headers.count);
-    for (uint32_t i = 0; i < headers.count; i++)
-        size += varint_size(headers.items[i].name.size) + headers.items[i].name.size +
-                varint_size(headers.items[i].value.size) + headers.items[i].value.size;
-    return size;
-}
-
-uint64_t rk_message_in_cost(const struct rk_message_in *in)
-{
-    enum { MESSAGE_BYTES = 320 };
-    uint64_t size =
-        in->data.bytes.size + headers_size(in->headers) + in->group.size + in->tenant.size;
-    return MESSAGE_BYTES + (size + 15) / 16 * 16;
+    return RK_STORE_COST(in->data.bytes.size + out->size - headers_at + in->group.size +
+                         in->tenant.size);
 }
 
 enum rk_status rk_body_decode(struct rk_value *data, struct rk_headers *headers,
@@ -131,26 +110,27 @@ static struct rk_slice state_text(struct rk_slice state, bool is_dead)
 enum rk_status rk_message_read(struct rk_store *store, const struct redisReply *line,
                                bool is_delivery, bool is_dead, struct rk_delivery_out *out)
 {
-    if (line->type != REDIS_REPLY_ARRAY || line->elements < 5) return RK_EPROTO;
+    if (line->type != REDIS_REPLY_ARRAY || line->elements <= RK_LINE_BODY) return RK_EPROTO;
     struct rk_delivery_id id;
     char text[RK_DELIVERY_ID_SIZE];
     *out = (struct rk_delivery_out){
-        .message_id = rk_answer_text(line->element[0]),
-        .attempt = (uint32_t)rk_answer_number(line, 1),
-        .priority = (uint8_t)rk_answer_number(line, 2),
-        .group = rk_answer_text(line->element[3]),
+        .message_id = rk_answer_text_at(line, RK_LINE_ID),
+        .attempt = (uint32_t)rk_answer_number(line, RK_LINE_ATTEMPT),
+        .priority = (uint8_t)rk_answer_number(line, RK_LINE_PRIORITY),
+        .group = rk_answer_text_at(line, RK_LINE_GROUP),
+        .tenant = rk_answer_text_at(line, RK_LINE_TENANT),
     };
-    if (line->elements > 5) out->tenant = rk_answer_text(line->element[5]);
-    if (line->elements > 6) {
-        out->state = state_text(rk_answer_text(line->element[6]), is_dead);
-        out->published_at = rk_answer_number(line, 7);
-        out->due_at = rk_answer_number(line, 8);
-        out->first_delivered_at = rk_answer_number(line, 9);
-        out->deliveries = (uint32_t)rk_answer_number(line, 10);
+    if (line->elements > RK_LINE_STATE) {
+        out->state = state_text(rk_answer_text_at(line, RK_LINE_STATE), is_dead);
+        out->published_at = rk_answer_number(line, RK_LINE_PUBLISHED_AT);
+        out->due_at = rk_answer_number(line, RK_LINE_DUE_AT);
+        out->first_delivered_at = rk_answer_number(line, RK_LINE_FIRST_AT);
+        out->deliveries = (uint32_t)rk_answer_number(line, RK_LINE_DELIVERIES);
     }
     out->id = out->message_id;
-    enum rk_status status = rk_body_decode(
-        &out->message, &out->headers, rk_answer_text(line->element[4]), &store->replies);
+    enum rk_status status =
+        rk_body_decode(&out->message, &out->headers, rk_answer_text_at(line, RK_LINE_BODY),
+                       &store->replies);
     if (status == RK_OK) status = rk_delivery_id_parse(&id, out->message_id);
     if (status != RK_OK || !is_delivery) return status;
     id.attempt = out->attempt;
@@ -171,45 +151,29 @@ void rk_ask_unreadable(struct rk_ask *call, enum rk_status status)
 
 void rk_stats_read(const struct redisReply *reply, struct rk_topic_line *out)
 {
-    struct rk_topic_stats *stats = &out->stats;
-    uint64_t *const fields[] = {
-        &stats->ready,
-        &stats->delayed,
-        &stats->in_flight,
-        &stats->dead,
-        &stats->bytes,
-        &stats->published,
-        &stats->delivered,
-        &stats->acked,
-        &stats->failed,
-        &stats->expired,
-        NULL,
-        &stats->settings.visibility_ms,
-        &stats->settings.deliveries_max,
-        &stats->settings.retry_ms,
-        &stats->settings.retry_max_ms,
-        &stats->settings.dedup_ms,
-        &stats->settings.ttl_ms,
-        &stats->settings.messages_max,
-        &stats->settings.bytes_max,
-        [RK_INFO_OUTBOX - 3] = &stats->outbox,
-        &stats->outbox_bytes,
-        &stats->unrouted,
-        &stats->subscriptions,
-        &stats->tenants,
-        &stats->settings.in_flight_max,
-        &stats->settings.rate_max,
-        &stats->settings.tenant_in_flight_max,
-        &stats->settings.tenant_rate_max,
+    out->stats = (struct rk_topic_stats){
+        .ready = rk_answer_number(reply, RK_INFO_READY),
+        .delayed = rk_answer_number(reply, RK_INFO_DELAYED),
+        .in_flight = rk_answer_number(reply, RK_INFO_IN_FLIGHT),
+        .dead = rk_answer_number(reply, RK_INFO_DEAD),
+        .bytes = rk_answer_number(reply, RK_INFO_BYTES),
+        .published = rk_answer_number(reply, RK_INFO_PUBLISHED),
+        .delivered = rk_answer_number(reply, RK_INFO_DELIVERED),
+        .acked = rk_answer_number(reply, RK_INFO_ACKED),
+        .failed = rk_answer_number(reply, RK_INFO_FAILED),
+        .expired = rk_answer_number(reply, RK_INFO_EXPIRED),
+        .paused = rk_answer_number(reply, RK_INFO_PAUSED) != 0,
+        .outbox = rk_answer_number(reply, RK_INFO_OUTBOX),
+        .outbox_bytes = rk_answer_number(reply, RK_INFO_OUTBOX_BYTES),
+        .unrouted = rk_answer_number(reply, RK_INFO_UNROUTED),
+        .subscriptions = rk_answer_number(reply, RK_INFO_SUBSCRIPTIONS),
+        .tenants = rk_answer_number(reply, RK_INFO_TENANTS),
+        .dead_topic = rk_answer_text_at(reply, RK_INFO_DEAD_TOPIC),
     };
-    enum { DEAD_TOPIC = 3 + sizeof(fields) / sizeof(fields[0]) };
-    uint64_t now_ms = rk_answer_number(reply, 1) / 1000;
+    size_t at = RK_INFO_END;
+#define READ(FIELD, name, ...) out->stats.settings.name = rk_answer_number(reply, at++);
+    RK_TOPIC_SETTINGS(READ)
+    uint64_t now_ms = rk_answer_number(reply, RK_REPLY_TIME_US) / 1000;
     uint64_t since_ms = rk_answer_number(reply, RK_INFO_SINCE);
-    memset(stats, 0, sizeof(*stats));
-    for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++)
-        if (fields[i] != NULL) *fields[i] = rk_answer_number(reply, 3 + i);
-    if (reply->elements > DEAD_TOPIC)
-        stats->dead_topic = rk_answer_text(reply->element[DEAD_TOPIC]);
-    stats->paused = rk_answer_number(reply, 13) != 0;
     out->oldest_ms = since_ms != 0 && since_ms < now_ms ? now_ms - since_ms : 0;
 }

@@ -50,7 +50,7 @@ static struct rk_topic_stats stats_of(const uint64_t numbers[SUMS],
 bool rk_figures_line(const struct redisReply *reply, size_t at, struct rk_topic_line *out)
 {
     uint64_t numbers[LINE + MORE] = {0};
-    uint64_t now_ms = rk_answer_number(reply, 0) / 1000;
+    uint64_t now_ms = rk_answer_number(reply, RK_FIGURES_TIME_US) / 1000;
     memset(out, 0, sizeof(*out));
     if (numbers_read(reply, at, numbers, LINE + MORE) < LINE) return false;
     out->stats = stats_of(numbers, numbers + LINE);
@@ -63,7 +63,7 @@ uint64_t rk_figures_sums(const struct redisReply *reply, struct rk_topic_stats *
 {
     uint64_t sums[SUMS + MORE] = {0};
     memset(out, 0, sizeof(*out));
-    if (numbers_read(reply, 2, sums, SUMS + MORE) < SUMS) return 0;
+    if (numbers_read(reply, RK_FIGURES_SUMS, sums, SUMS + MORE) < SUMS) return 0;
     *out = stats_of(sums, sums + SUMS);
     return sums[0];
 }
@@ -77,20 +77,19 @@ static void unreadable(struct rk_ask *call)
 
 static void topped(struct rk_ask *call, const struct redisReply *reply)
 {
-    struct rk_reply out;
+    struct rk_reply out = {0};
     struct rk_topic_stats sums;
-    if (reply->type != REDIS_REPLY_ARRAY || reply->elements < 3) {
+    if (reply->type != REDIS_REPLY_ARRAY || reply->elements < RK_FIGURES_END) {
         unreadable(call);
         return;
     }
-    memset(&out, 0, sizeof(out));
     if (call->request.op == RK_OP_QUEUE_STATS) {
         (void)rk_figures_sums(reply, &sums);
         out.topic_stats = &sums;
         rk_ask_answer(call, &out);
         return;
     }
-    size_t count = (reply->elements - 3) / 2;
+    size_t count = rk_answer_rest(reply, RK_FIGURES_END) / 2;
     out.is_bulk = true;
     out.topics = rk_arena_calloc(&call->arena, count + 1, sizeof(*out.topics));
     if (out.topics == NULL) {
@@ -99,8 +98,8 @@ static void topped(struct rk_ask *call, const struct redisReply *reply)
     }
     for (size_t i = 0; i < count; i++) {
         struct rk_topic_line *line = &out.topics[out.topic_count];
-        if (!rk_figures_line(reply, 4 + 2 * i, line)) continue;
-        line->name = rk_topic_base(rk_answer_text(reply->element[3 + 2 * i]));
+        if (!rk_figures_line(reply, RK_FIGURES_END + 2 * i + 1, line)) continue;
+        line->name = rk_topic_base(rk_answer_text(reply->element[RK_FIGURES_END + 2 * i]));
         out.topic_count++;
     }
     out.topic_count = rk_topic_lines_sort(out.topics, out.topic_count, count);
@@ -114,7 +113,7 @@ static void search_names(struct rk_ask *call, const struct redisReply *reply, si
 {
     struct rk_store *store = call->store;
     for (size_t i = 0; i < count; i++) {
-        size_t at = 3 + 2 * i;
+        size_t at = RK_FIGURES_END + 2 * i;
         struct rk_topic_line line;
         struct rk_slice name = rk_answer_text(reply->element[at]);
         struct rk_slice text = rk_answer_text(reply->element[at + 1]);
@@ -134,11 +133,11 @@ static void found(struct rk_ask *call, const struct redisReply *reply)
 {
     struct rk_topic_search *search = call->gathered;
     struct rk_reply out;
-    if (reply->type != REDIS_REPLY_ARRAY || reply->elements < 3) {
+    if (reply->type != REDIS_REPLY_ARRAY || reply->elements < RK_FIGURES_END) {
         unreadable(call);
         return;
     }
-    size_t count = (reply->elements - 3) / 2;
+    size_t count = rk_answer_rest(reply, RK_FIGURES_END) / 2;
     bool has_more = count > FIND_LOOKS;
     if (has_more) count = FIND_LOOKS;
     search_names(call, reply, count, search);
@@ -150,7 +149,7 @@ static void found(struct rk_ask *call, const struct redisReply *reply)
     rk_topic_search_print(text, search);
     if (has_more)
         rk_place_print(text, "after", 1,
-                       rk_answer_text(reply->element[3 + 2 * (count - 1)]));
+                       rk_answer_text(reply->element[RK_FIGURES_END + 2 * (count - 1)]));
     rk_buf_append_string(text, "}");
     if (text->is_failed) {
         rk_ask_fail(call, RK_ENOMEM, NULL, "out of memory for the response");
@@ -192,14 +191,23 @@ static void find(struct rk_ask *call)
         after = search->below_name;
     call->gathered = search;
     rk_arena_reset(&store->args);
-    struct rk_slice args[] = {RK_SLICE_LITERAL("find"), request->prefix, after,
-                              rk_store_text(store, FIND_LOOKS)};
-    rk_figures_eval(call, args, 4, found);
+    struct rk_slice args[] = {[RK_INDEX_OP] = RK_SLICE_LITERAL("find"),
+                              [RK_PAGE_PREFIX] = request->prefix,
+                              [RK_PAGE_AFTER] = after,
+                              [RK_PAGE_LIMIT] = rk_store_text(store, FIND_LOOKS)};
+    rk_figures_eval(call, args, RK_PAGE_END, found);
+}
+
+void rk_figures_top(struct rk_ask *call, uint64_t limit, rk_ask_heard *answered)
+{
+    rk_arena_reset(&call->store->args);
+    struct rk_slice args[] = {[RK_INDEX_OP] = RK_SLICE_LITERAL("top"),
+                              [RK_TOP_LIMIT] = rk_store_text(call->store, limit)};
+    rk_figures_eval(call, args, RK_TOP_END, answered);
 }
 
 void rk_figures_read(struct rk_ask *call)
 {
-    struct rk_store *store = call->store;
     const struct rk_request *request = &call->request;
     if (request->op == RK_OP_QUEUE_FIND) {
         find(call);
@@ -208,7 +216,5 @@ void rk_figures_read(struct rk_ask *call)
     uint64_t most = request->op == RK_OP_QUEUE_STATS ? 1
                     : request->limit != 0            ? request->limit
                                                      : 100;
-    rk_arena_reset(&store->args);
-    struct rk_slice args[] = {RK_SLICE_LITERAL("top"), rk_store_text(store, most)};
-    rk_figures_eval(call, args, 2, topped);
+    rk_figures_top(call, most, topped);
 }

@@ -40,7 +40,7 @@ static struct rk_store_topic *topic_new(struct rk_store *store, struct rk_slice 
 {
     struct rk_slice area = RK_SLICE_LITERAL("q:");
     struct rk_slice flight = RK_SLICE_LITERAL("q:inflight:");
-    struct rk_slice none = RK_TOPIC_NONE_SUFFIX;
+    struct rk_slice none = RK_SLICE_LITERAL(RK_TOPIC_NONE_SUFFIX);
     size_t size = name.size + 2 * key.size + none.size + flight.size - area.size;
     struct rk_store_topic *topic = rk_calloc(1, sizeof(*topic) + size);
     if (topic == NULL) return NULL;
@@ -172,11 +172,11 @@ static void awaited(struct rk_ask *job, const struct redisReply *reply)
 {
     struct rk_store *store = job->store;
     struct rk_store_topic *topic = job->topic;
-    bool is_new = topic->listened_ms <= rk_store_now(), needs_listing;
-    if (!rk_script_ok(job, reply, &needs_listing)) return;
+    bool is_new = topic->listened_ms <= rk_store_now();
+    if (!rk_script_ok(job, reply)) return;
     topic->listened_ms = rk_store_now() + RK_AWAIT_MS;
     /* It may have come before Redis knew that somebody wants to hear of it. */
-    if (is_new && rk_answer_number(reply, 3) != 0)
+    if (is_new && rk_answer_number(reply, RK_RESULT_VALUE) != 0)
         store->io.ready(store->io.context, topic->name);
     rk_ask_answer(job, &(struct rk_reply){.status = RK_OK});
 }
@@ -187,8 +187,8 @@ void rk_store_listen(struct rk_store *store, struct rk_slice topic)
     if (store->history == 0) return;
     struct rk_ask *job = rk_topic_job(store, topic, NULL);
     if (job == NULL) return; /* it is asked for again */
-    rk_args_begin(&args, job, "await", 1);
-    rk_args_number(&args, RK_AWAIT_MS);
+    rk_args_begin(&args, job, "await", RK_READ_END, 0);
+    rk_args_number(&args, RK_READ_AWAIT_MS, RK_AWAIT_MS);
     rk_args_eval(&args, job, RK_SCRIPT_READ, NULL, awaited);
 }
 

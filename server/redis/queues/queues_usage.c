@@ -46,13 +46,14 @@ static void part_done(struct rk_ask *whole, struct rk_ask *part,
 
 static void topic_counted(struct rk_ask *part, const struct redisReply *reply)
 {
-    bool needs_listing;
-    if (!rk_script_ok(part, reply, &needs_listing)) return;
-    const struct rk_topic_stats stats = {.bytes = rk_answer_number(reply, 4),
-                                         .outbox = rk_answer_number(reply, 5),
-                                         .outbox_bytes = rk_answer_number(reply, 6)};
-    rk_ask_answer(part, &(struct rk_reply){.count = rk_answer_number(reply, 3),
-                                           .topic_stats = &stats});
+    if (!rk_script_ok(part, reply)) return;
+    const struct rk_topic_stats stats = {
+        .bytes = rk_answer_number(reply, RK_USAGE_BYTES),
+        .outbox = rk_answer_number(reply, RK_USAGE_OUTBOX),
+        .outbox_bytes = rk_answer_number(reply, RK_USAGE_OUTBOX_BYTES)};
+    rk_ask_answer(part,
+                  &(struct rk_reply){.count = rk_answer_number(reply, RK_USAGE_OBJECTS),
+                                     .topic_stats = &stats});
 }
 
 static void topic_count(struct rk_ask *whole, struct rk_slice name)
@@ -65,8 +66,8 @@ static void topic_count(struct rk_ask *whole, struct rk_slice name)
     } else if (rk_topic_hold(part, name) == NULL) {
         rk_ask_fail(part, RK_ENOMEM, NULL, "out of memory");
     } else {
-        rk_args_begin(&args, part, "usage", 1);
-        rk_args_add(&args, whole->request.prefix);
+        rk_args_begin(&args, part, "usage", RK_READ_END, 0);
+        rk_args_set(&args, RK_READ_PREFIX, whole->request.prefix);
         rk_args_eval(&args, part, RK_SCRIPT_READ, NULL, topic_counted);
     }
 }
@@ -93,13 +94,9 @@ static void paged(struct rk_ask *call, const struct redisReply *reply)
 
 static void page_ask(struct rk_ask *call)
 {
-    struct rk_store *store = call->store;
     const struct usage *usage = call->gathered;
-    rk_arena_reset(&store->args);
-    const struct rk_slice args[] = {RK_SLICE_LITERAL("page"), call->request.prefix,
-                                    rk_slice_of(usage->after, usage->after_size),
-                                    rk_store_text(store, PAGE_SIZE)};
-    rk_ask_eval(call, RK_SCRIPT_TOPICS, store->queues->topics_keys, 3, args, 4, paged);
+    rk_topic_page(call, call->request.prefix, rk_slice_of(usage->after, usage->after_size),
+                  PAGE_SIZE, paged);
 }
 
 void rk_usage_start(struct rk_ask *call)

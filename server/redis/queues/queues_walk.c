@@ -26,8 +26,7 @@ struct walk {
 static void walk_answer(struct rk_ask *call)
 {
     struct walk *walk = call->gathered;
-    struct rk_reply out;
-    memset(&out, 0, sizeof(out));
+    struct rk_reply out = {0};
     if (call->has_failed) {
         rk_ask_answer(call, &walk->failure);
         return;
@@ -129,17 +128,13 @@ static void paged(struct rk_ask *call, const struct redisReply *reply)
 
 void rk_walk_start(struct rk_ask *call)
 {
-    struct rk_store *store = call->store;
     struct walk *walk = rk_arena_calloc(&call->arena, 1, sizeof(*walk));
     if (walk == NULL) {
         rk_ask_fail(call, RK_ENOMEM, NULL, "out of memory");
         return;
     }
     call->gathered = walk;
-    rk_arena_reset(&store->args);
-    struct rk_slice args[] = {RK_SLICE_LITERAL("page"), call->request.prefix,
-                              call->request.after, rk_store_text(store, page_size(call))};
-    rk_ask_eval(call, RK_SCRIPT_TOPICS, store->queues->topics_keys, 3, args, 4, paged);
+    rk_topic_page(call, call->request.prefix, call->request.after, page_size(call), paged);
 }
 
 /* --- topics that scripts made ------------------------------------------------------ */
@@ -162,10 +157,8 @@ struct rk_ask *rk_topic_job(struct rk_store *store, struct rk_slice name,
 
 static void job_done(struct rk_ask *job, const struct redisReply *reply)
 {
-    struct rk_reply out;
-    bool needs_listing;
-    if (!rk_script_ok(job, reply, &needs_listing)) return;
-    memset(&out, 0, sizeof(out));
+    struct rk_reply out = {0};
+    if (!rk_script_ok(job, reply)) return;
     rk_ask_answer(job, &out);
 }
 
@@ -175,12 +168,8 @@ static void announced(struct rk_ask *job, const struct redisReply *reply)
     if (number == 0) return;
     struct rk_args args;
     rk_topic_numbered(job->store, job->topic, number);
-    rk_args_begin(&args, job, "number", 5);
-    rk_args_add(&args, job->topic->name);
-    rk_args_number(&args, number);
-    rk_args_number(&args, job->store->history);
-    rk_args_text(&args, "0");
-    rk_args_text(&args, "0");
+    rk_args_begin(&args, job, "number", RK_ADMIN_END, 0);
+    rk_args_number(&args, RK_MADE_NUMBER, number);
     rk_args_eval(&args, job, RK_SCRIPT_ADMIN, NULL, job_done);
 }
 
@@ -230,8 +219,7 @@ static void swept(struct rk_ask *job, const struct redisReply *reply)
             rk_buf_append_slice(&queues->sweep_after,
                                 rk_answer_text(reply->element[count - 1]));
     }
-    struct rk_reply out;
-    memset(&out, 0, sizeof(out));
+    struct rk_reply out = {0};
     rk_ask_answer(job, &out);
 }
 
@@ -249,9 +237,6 @@ void rk_sweep(struct rk_store *store, uint64_t now)
     queues->sweep_page = missing <= SWEEP_PAGE       ? SWEEP_PAGE
                          : missing <= SWEEP_PAGE_MAX ? (uint32_t)missing
                                                      : SWEEP_PAGE_MAX;
-    rk_arena_reset(&store->args);
-    struct rk_slice args[] = {RK_SLICE_LITERAL("page"), RK_SLICE_EMPTY,
-                              rk_buf_slice(&queues->sweep_after),
-                              rk_store_text(store, queues->sweep_page)};
-    rk_ask_eval(job, RK_SCRIPT_TOPICS, queues->topics_keys, 3, args, 4, swept);
+    rk_topic_page(job, RK_SLICE_EMPTY, rk_buf_slice(&queues->sweep_after),
+                  queues->sweep_page, swept);
 }

@@ -5,7 +5,8 @@
  * timers. On Redis Cluster the list is in another slot than the topic, so it is written
  * ahead:
  *
- * 1. A script that could append to a topic that is not marked as watched returns status 3.
+ * 1. A script that could append to a topic that is not marked as watched returns
+ *    RK_NEEDS_WATCH.
  * 2. The node adds the topic to the list under a new token, marks the topic with that
  *    token, and runs the script again.
  * 3. A poll that finds the topic idle clears the mark and retires the token. The entry is
@@ -24,13 +25,15 @@ static void list_eval(struct rk_ask *call, const char *verb, struct rk_slice nam
 {
     struct rk_store *store = call->store;
     rk_arena_reset(&store->args);
-    const struct rk_slice args[] = {rk_slice_of_string(verb), name,
-                                    rk_store_text(store, number)};
-    if (args[2].size == 0)
+    const struct rk_slice args[RK_NAMED_END] = {[RK_INDEX_OP] = rk_slice_of_string(verb),
+                                                [RK_NAMED_TOPIC] = name,
+                                                [RK_NAMED_NUMBER] =
+                                                    rk_store_text(store, number)};
+    if (args[RK_NAMED_NUMBER].size == 0)
         rk_ask_fail(call, RK_ENOMEM, NULL, "out of memory");
     else
-        rk_ask_eval(call, RK_SCRIPT_WATCH, store->queues->watching.keys, 2, args, 3,
-                    answered);
+        rk_ask_eval(call, RK_SCRIPT_WATCH, store->queues->watching.keys, 2, args,
+                    RK_NAMED_END, answered);
 }
 
 void rk_watch_page(struct rk_ask *call, struct rk_slice from, uint32_t limit,
@@ -49,15 +52,14 @@ static void done(struct rk_ask *job, const struct redisReply *reply)
 
 static void marked(struct rk_ask *call, const struct redisReply *reply)
 {
-    bool needs_listing;
-    if (rk_script_ok(call, reply, &needs_listing)) rk_ask_begin(call);
+    if (rk_script_ok(call, reply)) rk_ask_begin(call);
 }
 
 static void added(struct rk_ask *call, const struct redisReply *reply)
 {
     struct rk_args args;
-    rk_args_begin(&args, call, "watch", 1);
-    rk_args_number(&args, reply->integer > 0 ? (uint64_t)reply->integer : 0);
+    rk_args_begin(&args, call, "watch", RK_POLL_END, 0);
+    rk_args_number(&args, RK_POLL_TOKEN, reply->integer > 0 ? (uint64_t)reply->integer : 0);
     rk_args_eval(&args, call, RK_SCRIPT_RELAY, NULL, marked);
 }
 
@@ -65,10 +67,11 @@ void rk_watch_first(struct rk_ask *call, const struct redisReply *reply)
 {
     rk_queues_waited(call);
     /* When the call starts again, it holds its own topic again. */
-    if (rk_topic_hold(call, rk_answer_text(reply->element[3])) == NULL)
+    if (rk_topic_hold(call, rk_answer_text_at(reply, RK_UNWATCHED_TOPIC)) == NULL)
         rk_ask_fail(call, RK_ENOMEM, NULL, "out of memory");
     else
-        list_eval(call, "add", call->topic->name, rk_answer_number(reply, 4), added);
+        list_eval(call, "add", call->topic->name,
+                  rk_answer_number(reply, RK_UNWATCHED_RETIRED), added);
 }
 
 void rk_watch_repair(struct rk_store *store, struct rk_slice name)
@@ -87,12 +90,12 @@ static void ended(struct rk_ask *job, const struct rk_reply *reply)
 
 static void polled(struct rk_ask *job, const struct redisReply *reply)
 {
-    bool needs_listing;
-    if (!rk_script_ok(job, reply, &needs_listing)) return;
-    if (rk_answer_number(reply, 4) != 0) rk_topic_changed(job->store, job->topic);
-    for (size_t i = 5; i < reply->elements; i++)
+    if (!rk_script_ok(job, reply)) return;
+    if (rk_answer_number(reply, RK_POLLED_HAS_CHANGED) != 0)
+        rk_topic_changed(job->store, job->topic);
+    for (size_t i = RK_POLLED_END; i < reply->elements; i++)
         rk_outbox_wake(job->store, job->topic->name, rk_answer_text(reply->element[i]));
-    if (rk_answer_number(reply, 3) != 0)
+    if (rk_answer_number(reply, RK_POLLED_IS_IDLE) != 0)
         list_eval(job, "remove", job->topic->name, job->token, done);
     else
         done(job, reply);
@@ -108,9 +111,9 @@ static void poll_topic(struct rk_store *store, struct rk_slice name, uint64_t to
     job->token = token;
     /* The entry may go only if no failover can bring the topic's mark back. */
     job->awaits_replicas = true;
-    rk_args_begin(&args, job, "poll", 2);
-    rk_args_number(&args, token);
-    rk_args_number(&args, POLL_OUTBOXES);
+    rk_args_begin(&args, job, "poll", RK_POLL_END, 0);
+    rk_args_number(&args, RK_POLL_TOKEN, token);
+    rk_args_number(&args, RK_POLL_LIMIT, POLL_OUTBOXES);
     rk_args_eval(&args, job, RK_SCRIPT_RELAY, NULL, polled);
 }
 

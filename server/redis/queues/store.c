@@ -16,39 +16,29 @@ enum {
     SAY_AGAIN_MS = 60000,
 };
 
-extern const char rk_lua_clock[], rk_lua_store_meta[], rk_lua_store_topics[];
-extern const char rk_lua_queue_batch[];
-extern const char rk_lua_queue_admin[], rk_lua_queue_read[], rk_lua_figures[];
-extern const uint32_t rk_lua_clock_size, rk_lua_store_meta_size, rk_lua_store_topics_size;
-extern const uint32_t rk_lua_queue_batch_size, rk_lua_queue_admin_size;
-extern const uint32_t rk_lua_queue_read_size, rk_lua_figures_size;
-extern const char rk_lua_queue_deliver[], rk_lua_queue_relay[], rk_lua_queue_redrive[];
-extern const char rk_lua_watch[], rk_lua_grace[];
-extern const uint32_t rk_lua_queue_deliver_size, rk_lua_queue_relay_size;
-extern const uint32_t rk_lua_queue_redrive_size, rk_lua_watch_size, rk_lua_grace_size;
+extern const char rk_lua_clock[], rk_lua_store_meta[], rk_lua_store_topics[],
+    rk_lua_queue_batch[], rk_lua_queue_admin[], rk_lua_queue_read[], rk_lua_figures[],
+    rk_lua_queue_deliver[], rk_lua_queue_relay[], rk_lua_queue_redrive[], rk_lua_watch[],
+    rk_lua_grace[];
 
 struct embedded {
     const char *name;
     const char *text;
-    const uint32_t *size;
     bool has_clock;
 };
 
 static const struct embedded embedded[RK_SCRIPT_COUNT] = {
-    [RK_SCRIPT_META] = {"store_meta", rk_lua_store_meta, &rk_lua_store_meta_size, false},
-    [RK_SCRIPT_TOPICS] = {"store_topics", rk_lua_store_topics, &rk_lua_store_topics_size,
-                          false},
-    [RK_SCRIPT_BATCH] = {"queue_batch", rk_lua_queue_batch, &rk_lua_queue_batch_size, true},
-    [RK_SCRIPT_ADMIN] = {"queue_admin", rk_lua_queue_admin, &rk_lua_queue_admin_size, true},
-    [RK_SCRIPT_READ] = {"queue_read", rk_lua_queue_read, &rk_lua_queue_read_size, true},
-    [RK_SCRIPT_FIGURES] = {"figures", rk_lua_figures, &rk_lua_figures_size, true},
-    [RK_SCRIPT_DELIVER] = {"queue_deliver", rk_lua_queue_deliver,
-                           &rk_lua_queue_deliver_size, true},
-    [RK_SCRIPT_RELAY] = {"queue_relay", rk_lua_queue_relay, &rk_lua_queue_relay_size, true},
-    [RK_SCRIPT_REDRIVE] = {"queue_redrive", rk_lua_queue_redrive,
-                           &rk_lua_queue_redrive_size, true},
-    [RK_SCRIPT_WATCH] = {"watch", rk_lua_watch, &rk_lua_watch_size, false},
-    [RK_SCRIPT_GRACE] = {"grace", rk_lua_grace, &rk_lua_grace_size, true},
+    [RK_SCRIPT_META] = {"store_meta", rk_lua_store_meta, false},
+    [RK_SCRIPT_TOPICS] = {"store_topics", rk_lua_store_topics, false},
+    [RK_SCRIPT_BATCH] = {"queue_batch", rk_lua_queue_batch, true},
+    [RK_SCRIPT_ADMIN] = {"queue_admin", rk_lua_queue_admin, true},
+    [RK_SCRIPT_READ] = {"queue_read", rk_lua_queue_read, true},
+    [RK_SCRIPT_FIGURES] = {"figures", rk_lua_figures, true},
+    [RK_SCRIPT_DELIVER] = {"queue_deliver", rk_lua_queue_deliver, true},
+    [RK_SCRIPT_RELAY] = {"queue_relay", rk_lua_queue_relay, true},
+    [RK_SCRIPT_REDRIVE] = {"queue_redrive", rk_lua_queue_redrive, true},
+    [RK_SCRIPT_WATCH] = {"watch", rk_lua_watch, false},
+    [RK_SCRIPT_GRACE] = {"grace", rk_lua_grace, true},
 };
 
 uint64_t rk_store_now(void)
@@ -80,7 +70,7 @@ void rk_store_escape(struct rk_buf *out, struct rk_slice part)
     }
 }
 
-struct rk_slice rk_store_text(struct rk_store *store, uint64_t number)
+struct rk_slice rk_number_text(struct rk_arena *arena, uint64_t number)
 {
     char text[24];
     size_t at = sizeof(text);
@@ -88,7 +78,12 @@ struct rk_slice rk_store_text(struct rk_store *store, uint64_t number)
         text[--at] = (char)('0' + number % 10);
         number /= 10;
     } while (number > 0);
-    return rk_arena_copy(&store->args, rk_slice_of(text + at, sizeof(text) - at));
+    return rk_arena_copy(arena, rk_slice_of(text + at, sizeof(text) - at));
+}
+
+struct rk_slice rk_store_text(struct rk_store *store, uint64_t number)
+{
+    return rk_number_text(&store->args, number);
 }
 
 /* --- whose data it is -------------------------------------------------------------- */
@@ -328,13 +323,13 @@ static enum rk_status script_make(struct rk_store *store, enum rk_store_script_i
                                   const char *clock)
 {
     const struct embedded *from = &embedded[id];
-    size_t clock_size = 0;
-    if (from->has_clock) clock_size = clock != NULL ? strlen(clock) : rk_lua_clock_size;
-    size_t size = clock_size + *from->size;
+    if (clock == NULL) clock = rk_lua_clock;
+    size_t clock_size = from->has_clock ? strlen(clock) : 0;
+    size_t size = clock_size + strlen(from->text);
     char *text = rk_malloc(size + 1);
     if (text == NULL) return RK_ENOMEM;
-    if (clock_size != 0) memcpy(text, clock != NULL ? clock : rk_lua_clock, clock_size);
-    memcpy(text + clock_size, from->text, *from->size);
+    memcpy(text, clock, clock_size);
+    memcpy(text + clock_size, from->text, strlen(from->text));
     text[size] = '\0';
     store->script_texts[id] = text;
     store->scripts[id] =

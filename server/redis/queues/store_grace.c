@@ -6,7 +6,7 @@
  * A request can wait in a queue or a socket for the whole outage, and then run before the
  * next heartbeat. It therefore also carries the Redis time until which that result is
  * valid. A script that runs later postpones visibility timeouts briefly. */
-#include "redis/queues/store_internal.h"
+#include "redis/queues/queues_internal.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -34,24 +34,24 @@ static void beat_heard(void *context, const struct rk_redis_result *result)
     uint64_t now = rk_store_now();
     grace->beat_id = 0;
     if (result->status != RK_OK || reply->type != REDIS_REPLY_ARRAY ||
-        reply->elements != 3) {
+        reply->elements != RK_BEAT_OUT_END) {
         /* The other masters of a Cluster may work without the one that has the key. */
         if (rk_redis_is_cluster(store->redis) && now - grace->heard_ms >= LIMIT_MS)
             grace->is_at_limit = true;
         return;
     }
-    long long left_ms = reply->element[1]->integer;
+    long long left_ms = reply->element[RK_BEAT_OUT_LEFT_MS]->integer;
     if (left_ms > 0 && grace->ends_ms <= now)
         rk_store_log(store, RK_REDIS_INFO,
                      "outage detected; visibility timeouts are suspended until %d s after "
                      "it ends",
                      GRACE_MS / 1000);
-    time_seen(grace, (uint64_t)reply->element[0]->integer);
+    time_seen(grace, (uint64_t)reply->element[RK_BEAT_OUT_NOW]->integer);
     /* A slow connection delays the requests as much as the heartbeat. */
     grace->valid_until = grace->latest_ms + GAP_MS + 2 * (now - grace->sent_ms);
     grace->is_at_limit = left_ms < 0;
     grace->ends_ms = left_ms > 0 ? now + (uint64_t)left_ms : 0;
-    grace->id = (uint64_t)reply->element[2]->integer;
+    grace->id = (uint64_t)reply->element[RK_BEAT_OUT_ENDS_AT]->integer;
     grace->heard_ms = now;
 }
 
@@ -62,7 +62,11 @@ static void beat(struct rk_store *store)
     if (store->io.has_quorum(store->io.context))
         grace->ready_until_ms = grace->sent_ms + ELECTION_MS;
     bool is_ready = grace->sent_ms < grace->ready_until_ms && !grace->lacks_master;
-    const uint64_t numbers[] = {store->last_history, is_ready, GAP_MS, GRACE_MS, LIMIT_MS};
+    const uint64_t numbers[] = {[RK_BEAT_HISTORY] = store->last_history,
+                                [RK_BEAT_IS_READY] = is_ready,
+                                [RK_BEAT_GAP_MS] = GAP_MS,
+                                [RK_BEAT_GRACE_MS] = GRACE_MS,
+                                [RK_BEAT_LIMIT_MS] = LIMIT_MS};
     enum { COUNT = sizeof(numbers) / sizeof(numbers[0]) };
     char texts[COUNT][24];
     struct rk_slice args[COUNT], key = rk_buf_slice(&store->meta_key);

@@ -221,6 +221,7 @@ void rk_ask_command(struct rk_ask *call, const struct rk_slice *args, uint32_t a
 void rk_store_tick_by(struct rk_store *store, uint64_t at_ms);
 /* A number as text, in the store's arena of arguments. */
 struct rk_slice rk_store_text(struct rk_store *store, uint64_t number);
+struct rk_slice rk_number_text(struct rk_arena *arena, uint64_t number);
 
 /* --- store_grace.c */
 
