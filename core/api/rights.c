@@ -194,10 +194,13 @@ bool rk_rights_are_wide(const struct rk_rights *rights)
 {
     /* Later operations do not count, so that an upgrade changes nothing for a role. */
     enum { LAST_VERSION = 7 };
-    for (uint32_t op = 0; op < RK_OP_MAX; op++)
-        if (!rk_rights_have(rights->all, op) && names_of(op) != RK_NAMES_NONE &&
-            rk_op_info((enum rk_op)op)->version <= LAST_VERSION)
-            return false;
+    /* Every request with an ID asks this, so the compiler selects the operations. */
+#define IS_OLD_SINCE(version)                 ((version) <= LAST_VERSION)
+#define HAS_NAMES_PERMISSION(role, kind, ...) (RK_NAMES_##kind != RK_NAMES_NONE)
+#define RK_OPERATION(id, number, area, verb, since, effect, route, permission, ...)        \
+    if (IS_OLD_##since && HAS_NAMES_##permission && !rk_rights_have(rights->all, number))  \
+        return false;
+#include "api/operations.def"
     return true;
 }
 
