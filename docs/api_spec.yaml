@@ -3894,7 +3894,7 @@ paths:
     post:
       operationId: "queue.return"
       summary: "Requeue unprocessed messages"
-      description: "Makes delivered messages ready again immediately. The delivery counts neither as a failure nor toward `deliveries_max`. Use it for prefetched messages when a consumer shuts down.\n\nPermission: `queue.return`. Built-in roles: `admin`, `app`."
+      description: "Makes delivered messages ready again. The delivery counts neither as a failure nor toward `deliveries_max`. Use it to snooze a job, or for prefetched messages when a consumer shuts down.\n\nPermission: `queue.return`. Built-in roles: `admin`, `app`."
       tags:
         - "queue"
       parameters:
@@ -7263,6 +7263,12 @@ components:
           type: "integer"
           format: "int64"
           description: "With `details`: deliveries that count toward `deliveries_max`, including this one."
+        alone:
+          type: "boolean"
+          description: "True if its deliveries keep timing out, so it may be what kills its workers. Run no other job in the same process meanwhile."
+        last_attempt:
+          type: "boolean"
+          description: "With `alone`: true if another timeout makes it a dead letter. Return it unless it can start at once."
         messages:
           type: "array"
           items:
@@ -7314,6 +7320,12 @@ components:
                 type: "integer"
                 format: "int64"
                 description: "With `details`: deliveries that count toward `deliveries_max`, including this one."
+              alone:
+                type: "boolean"
+                description: "True if its deliveries keep timing out, so it may be what kills its workers. Run no other job in the same process meanwhile."
+              last_attempt:
+                type: "boolean"
+                description: "With `alone`: true if another timeout makes it a dead letter. Return it unless it can start at once."
             required:
               - "id"
               - "message_id"
@@ -7785,6 +7797,11 @@ components:
             - "delayed"
             - "in_flight"
           description: "Return only messages in this state."
+        search:
+          type: "string"
+          minLength: 1
+          maxLength: 512
+          description: "Return only messages whose payload or failure reason contains this text, ignoring the case of ASCII letters. One request examines up to 10,000 messages or about 8 MiB, so a page can be empty. Continue until `after` is absent."
         client:
           type: "string"
           minLength: 1
@@ -7868,6 +7885,10 @@ components:
                 type: "integer"
                 format: "int64"
                 description: "When the delay or the visibility timeout of the message expires, in Unix milliseconds. Absent for a ready message."
+              failed_at:
+                type: "integer"
+                format: "int64"
+                description: "When the message became a dead letter, in Unix milliseconds."
             required:
               - "message_id"
               - "state"
@@ -9016,6 +9037,12 @@ components:
           minLength: 1
           maxLength: 512
           description: "Fail with `not_found` unless the message belongs to this topic."
+        wait_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 60000
+          description: "Respond when the job is `done`, `dead` or `removed`, or with its current state after this many milliseconds. Without `keep_ms`, a job that ends is `not_found`."
         client:
           type: "string"
           minLength: 1
@@ -12365,6 +12392,12 @@ components:
           minLength: 1
           maxLength: 512
           description: "Name of the topic. The ID alone identifies the message."
+        delay_ms:
+          type: "integer"
+          format: "int64"
+          minimum: 0
+          maximum: 2592000000
+          description: "Milliseconds until the messages are ready again."
         client:
           type: "string"
           minLength: 1

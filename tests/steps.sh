@@ -119,7 +119,7 @@ feature_suites=(
     tests/cluster/test_{api,api_calls,lost_locks,promises,digest,metrics,event_stream}.py
     tests/cluster/test_{quotas,several_topics,abandoned_consumes,fairness,fan_out,schedules}.py
     tests/cluster/test_{rate_limiter,drop,rights,isolation,tokens_in_use,full_redis}.py
-    tests/cluster/test_{openapi,trace,readable_messages,role_changes,slow_fills}.py
+    tests/cluster/test_{openapi,trace,readable_messages,role_changes,slow_fills,job_controls}.py
     tests/cluster/test_cluster_document.py tests/bindings/test_smoke.py)
 basic_conformance=(tests/conformance/test_{locks,queues,caches,late_grants}.py)
 

@@ -62,6 +62,9 @@ struct rk_delivery_out {
     uint64_t first_delivered_at; /* consume with `details` */
     uint32_t deliveries;         /* likewise; includes this one */
     uint64_t due_at;             /* peek: when its delay or visibility timeout expires */
+    uint64_t failed_at;          /* peek: when it became a dead letter */
+    bool alone;                  /* consume: its deliveries keep timing out */
+    bool last_attempt;           /* only with `alone` */
     const void *blob;            /* of base/blob.h, in which the message lies; or NULL */
 };
 

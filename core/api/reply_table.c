@@ -54,11 +54,13 @@ SHAPE(delivery, rk_delivery_out, DELIVERY(TEXT, id, ALWAYS),
       DELIVERY(TEXT, message_id, ALWAYS), DELIVERY(VALUE, message, ALWAYS), DELIVERY_EXTRAS,
       DELIVERY(TEXT, tenant, SET), DELIVERY(TEXT, topic, SET),
       DELIVERY(U64, published_at, SET), DELIVERY(U64, first_delivered_at, SET),
-      DELIVERY(U32, deliveries, SET));
+      DELIVERY(U32, deliveries, SET), DELIVERY(BOOL, alone, SET),
+      DELIVERY(BOOL, last_attempt, SET));
 SHAPE(peek_line, rk_delivery_out, DELIVERY(TEXT, id, SET),
       DELIVERY(TEXT, message_id, ALWAYS), DELIVERY(VALUE, message, ALWAYS),
       DELIVERY(TEXT, state, ALWAYS), DELIVERY_EXTRAS, DELIVERY(TEXT, tenant, SET),
-      DELIVERY(U64, published_at, SET), DELIVERY(U64, due_at, SET));
+      DELIVERY(U64, published_at, SET), DELIVERY(U64, due_at, SET),
+      DELIVERY(U64, failed_at, SET));
 
 #define RESULT(kind, member, wire, when) PART_OF(rk_result, kind, member, wire, when)
 #define RESULT_ID                        RESULT(TEXT, id, "id", ALWAYS)
@@ -251,12 +253,13 @@ SHAPE(log_listed, rk_listed, LISTED(TEXT, name, "name", ALWAYS),
       LISTED(U64, waiter_count, "waiters", ALWAYS), LISTED(U64, fence, "fence", ALWAYS),
       LISTED(U64, ttl_ms, "ttl_ms", ALWAYS),
       LISTED(U64, message_count, "messages", ALWAYS));
-GROWN_SHAPE(log_delivery, rk_delivery_out, 6, DELIVERY(TEXT, id, ALWAYS),
+GROWN_SHAPE(log_delivery, rk_delivery_out, 9, DELIVERY(TEXT, id, ALWAYS),
             DELIVERY(TEXT, message_id, ALWAYS), DELIVERY(VALUE, message, ALWAYS),
             DELIVERY_EXTRAS, DELIVERY(TEXT, state, ALWAYS), DELIVERY(TEXT, tenant, SET),
             DELIVERY(TEXT, topic, SET), DELIVERY(U64, published_at, SET),
             DELIVERY(U64, due_at, SET), DELIVERY(U64, first_delivered_at, SET),
-            DELIVERY(U32, deliveries, SET));
+            DELIVERY(U32, deliveries, SET), DELIVERY(BOOL, alone, SET),
+            DELIVERY(BOOL, last_attempt, SET), DELIVERY(U64, failed_at, SET));
 SHAPE(log_result, rk_result, RESULT_ID, RESULT(STATUS, status, "status", ALWAYS),
       RESULT(U64, version, "version", ALWAYS), RESULT(BOOL, deleted, "deleted", ALWAYS));
 SHAPE(log_right, rk_right_out, RIGHT(TEXT, name, ALWAYS), RIGHT(TEXT, role, ALWAYS),

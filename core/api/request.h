@@ -70,6 +70,9 @@ struct rk_header {
     struct rk_slice value;
 };
 
+/* The reason of a message's last failure. */
+#define RK_HEADER_REASON RK_SLICE_LITERAL("rukun-reason")
+
 struct rk_headers {
     struct rk_header *items;
     uint32_t count;
@@ -218,6 +221,7 @@ struct rk_request {
     uint64_t history;
     uint64_t fence_floor;
     struct rk_slice reason;
+    struct rk_slice search;   /* queue.peek */
     struct rk_slice contains; /* of searches, as are below and sort */
     struct rk_slice below;
     uint64_t objects_max;

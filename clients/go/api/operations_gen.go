@@ -98,7 +98,7 @@ var Operations = map[string]Operation{
 	"queue.find":          {Effect: EffectRead, Route: RouteNone},
 	"queue.history":       {Effect: EffectRead, Route: RouteNone},
 	"queue.info":          {Effect: EffectRead, Route: RouteTopic, RouteFields: []string{"topic"}},
-	"queue.job":           {Effect: EffectRead, Route: RouteID, RouteFields: []string{"id"}},
+	"queue.job":           {Effect: EffectRead, Route: RouteID, RouteFields: []string{"id"}, Waits: true},
 	"queue.list":          {Effect: EffectRead, Route: RouteAll},
 	"queue.nack":          {Effect: EffectWrite, Route: RouteID, RouteFields: []string{"id", "ids"}},
 	"queue.outbox":        {Effect: EffectRead, Route: RouteTopic, RouteFields: []string{"topic"}},

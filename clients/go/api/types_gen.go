@@ -1427,6 +1427,12 @@ type QueueConsumeResponse struct {
 	FirstDeliveredAt int64 `msgpack:"first_delivered_at,omitempty"`
 	// With `details`: deliveries that count toward `deliveries_max`, including this one.
 	Deliveries int64 `msgpack:"deliveries,omitempty"`
+	// True if its deliveries keep timing out, so it may be what kills its workers. Run no other job in
+	// the same process meanwhile.
+	Alone bool `msgpack:"alone,omitempty"`
+	// With `alone`: true if another timeout makes it a dead letter. Return it unless it can start at
+	// once.
+	LastAttempt bool `msgpack:"last_attempt,omitempty"`
 	// The deliveries. With `max`, this is the only field of the response.
 	Messages []Delivery `msgpack:"messages,omitempty"`
 	// Read position (a session consistency token). The client tracks it for you.
@@ -1459,6 +1465,12 @@ type Delivery struct {
 	FirstDeliveredAt int64 `msgpack:"first_delivered_at,omitempty"`
 	// With `details`: deliveries that count toward `deliveries_max`, including this one.
 	Deliveries int64 `msgpack:"deliveries,omitempty"`
+	// True if its deliveries keep timing out, so it may be what kills its workers. Run no other job in
+	// the same process meanwhile.
+	Alone bool `msgpack:"alone,omitempty"`
+	// With `alone`: true if another timeout makes it a dead letter. Return it unless it can start at
+	// once.
+	LastAttempt bool `msgpack:"last_attempt,omitempty"`
 }
 
 // QueueConsumersRequest is the request of `queue.consumers`.
@@ -1847,6 +1859,9 @@ type QueueJobRequest struct {
 	ID string `msgpack:"id"`
 	// Fail with `not_found` unless the message belongs to this topic.
 	Topic string `msgpack:"topic,omitempty"`
+	// Respond when the job is `done`, `dead` or `removed`, or with its current state after this many
+	// milliseconds. Without `keep_ms`, a job that ends is `not_found`.
+	WaitMs *int64 `msgpack:"wait_ms,omitempty"`
 }
 
 // Method returns "queue.job".
@@ -2054,6 +2069,10 @@ type QueuePeekRequest struct {
 	After string `msgpack:"after,omitempty"`
 	// Return only messages in this state. Values: `ready`, `delayed`, `in_flight`.
 	State string `msgpack:"state,omitempty"`
+	// Return only messages whose payload or failure reason contains this text, ignoring the case of
+	// ASCII letters. One request examines up to 10,000 messages or about 8 MiB, so a page can be
+	// empty. Continue until `after` is absent.
+	Search string `msgpack:"search,omitempty"`
 }
 
 // Method returns "queue.peek".
@@ -2094,6 +2113,8 @@ type QueuePeekMessage struct {
 	// When the delay or the visibility timeout of the message expires, in Unix milliseconds. Absent
 	// for a ready message.
 	DueAt int64 `msgpack:"due_at,omitempty"`
+	// When the message became a dead letter, in Unix milliseconds.
+	FailedAt int64 `msgpack:"failed_at,omitempty"`
 }
 
 // QueueProgressRequest is the request of `queue.progress`.
@@ -2311,8 +2332,8 @@ type QueueResumeResponse struct {
 
 // QueueReturnRequest is the request of `queue.return`.
 //
-// Makes delivered messages ready again immediately. The delivery counts neither as a failure nor
-// toward `deliveries_max`. Use it for prefetched messages when a consumer shuts down.
+// Makes delivered messages ready again. The delivery counts neither as a failure nor toward
+// `deliveries_max`. Use it to snooze a job, or for prefetched messages when a consumer shuts down.
 //
 // Permission: `queue.return`. Built-in roles: `admin`, `app`.
 //
@@ -2324,6 +2345,8 @@ type QueueReturnRequest struct {
 	IDs []string `msgpack:"ids,omitempty"`
 	// Name of the topic. The ID alone identifies the message.
 	Topic string `msgpack:"topic,omitempty"`
+	// Milliseconds until the messages are ready again.
+	DelayMs *int64 `msgpack:"delay_ms,omitempty"`
 }
 
 // Method returns "queue.return".

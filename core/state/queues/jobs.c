@@ -426,7 +426,7 @@ static enum rk_status message_fill(const struct rk_machine *machine, struct rk_r
     out->failures = message->failures;
     out->published_at = message->published_ms;
     for (uint32_t i = 0; i < line.headers.count; i++)
-        if (rk_slice_is_equal(line.headers.items[i].name, RK_MESSAGE_REASON))
+        if (rk_slice_is_equal(line.headers.items[i].name, RK_HEADER_REASON))
             out->reason = line.headers.items[i].value;
     return RK_OK;
 }

@@ -164,7 +164,7 @@ void rk_message_encode_record(const struct rk_machine *machine,
     rk_buf_varint(out, message->deliveries);
     rk_buf_varint(out, message->failures);
     rk_buf_u8(out, message->state);
-    rk_buf_u8(out, message->is_settled);
+    rk_buf_u8(out, (uint8_t)(message->is_settled | message->timeouts << 1));
     rk_buf_u8(out, message->priority);
     rk_buf_u8(out, message->encoding);
     const struct rk_slice data = rk_message_data(message);
@@ -256,7 +256,9 @@ bool rk_message_decode_record(struct rk_message *fields, struct rk_message_parts
     fields->deliveries = rk_record_u32(body);
     fields->failures = rk_record_u32(body);
     fields->state = rk_read_u8(body);
-    fields->is_settled = rk_record_flags(body, 1) != 0;
+    uint8_t flags = rk_record_flags(body, 7);
+    fields->is_settled = (flags & 1) != 0;
+    fields->timeouts = flags >> 1;
     fields->priority = rk_read_u8(body);
     fields->encoding = rk_read_u8(body);
     parts->data = rk_read_blob(body);

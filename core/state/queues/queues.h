@@ -24,6 +24,8 @@ enum {
     RK_CONSUME_BYTES_MAX = 1 << 20, /* of bodies in one answer, after the first message */
     RK_CONSUME_COST_MAX = 4 * RK_CONSUME_BYTES_MAX, /* likewise, with their headers */
     RK_PRIORITY_COUNT = 10,
+    /* One timeout is usually a restart or an outage. After two, the job is suspected. */
+    RK_TIMEOUTS_ALONE = 2,
 
     /* Logical bytes beside keys and bodies, near what the allocator gives: version 1. */
     RK_TOPIC_BYTES = 768,
@@ -36,9 +38,6 @@ enum rk_message_state { /* stand in records */
                         RK_MESSAGE_DELAYED = 1,
                         RK_MESSAGE_IN_FLIGHT = 2,
 };
-
-/* Header with the reason of a message's last failure. */
-#define RK_MESSAGE_REASON RK_SLICE_LITERAL("rukun-reason")
 
 /* Of a topic that nobody configured. */
 struct rk_topic_settings rk_topic_settings_usual(bool is_dead);
@@ -147,6 +146,7 @@ struct rk_message {          /* a blob: a snapshot may hold its data */
     uint32_t attempt;            /* hand-outs: what delivery ids carry; never goes back */
     uint32_t deliveries;         /* hand-outs that count towards the dead letters */
     uint32_t failures;
+    uint8_t timeouts;  /* consecutive deliveries that timed out, up to RK_TIMEOUTS_ALONE */
     uint8_t state;     /* enum rk_message_state */
     bool is_settled;   /* the last delivery was given back: nothing is accepted for it */
     bool is_spillable; /* derived: it is counted in the spillable_bytes of its topic */
@@ -160,7 +160,7 @@ struct rk_message {          /* a blob: a snapshot may hold its data */
     uint16_t tenant_size;
     uint16_t source_size; /* not 0: it arrived as a dead letter of that topic */
     uint16_t reason_size;
-    uint8_t *reason; /* owned, or NULL; replaces the header RK_MESSAGE_REASON */
+    uint8_t *reason; /* owned, or NULL; replaces the header RK_HEADER_REASON */
     uint8_t bytes[]; /* data, headers (encoded), group key, tenant, source */
 };
 
@@ -545,6 +545,8 @@ enum rk_status rk_message_redeliver(const struct rk_machine *machine,
 enum rk_status rk_message_usage(struct rk_machine *machine,
                                 const struct rk_request *request, uint64_t now,
                                 struct rk_arena *arena, struct rk_reply *reply);
+/* Whether it has had its last delivery. */
+bool rk_message_is_exhausted(const struct rk_message *message);
 /* Fills a line for consume (is_delivery: with the delivery's id) or peek. RK_ENOMEM. */
 RK_MUST_CHECK enum rk_status rk_message_show(const struct rk_machine *machine,
                                              const struct rk_message *message,

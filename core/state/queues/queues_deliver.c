@@ -126,7 +126,7 @@ static enum rk_status settle_all(struct rk_machine *machine, struct rk_apply *ap
 
 /* --- hand-out */
 
-static bool is_worn_out(const struct rk_message *message)
+bool rk_message_is_exhausted(const struct rk_message *message)
 {
     const struct rk_topic *topic = message->topic;
     return topic->settings.deliveries_max != 0 && !topic->is_dead &&
@@ -200,7 +200,8 @@ static enum rk_status time_out_deliveries(struct rk_machine *machine,
     for (uint32_t i = 0; status == RK_OK && i < reply->message_count; i++) {
         struct rk_message *message =
             rk_message_in(machine, topic, reply->messages[i].id).hot;
-        if (!is_worn_out(message)) status = visibility_over(machine, apply, message);
+        if (!rk_message_is_exhausted(message))
+            status = visibility_over(machine, apply, message);
     }
     return status;
 }
@@ -313,6 +314,14 @@ static void count_failure(struct rk_message *message)
     message->topic->failed++;
 }
 
+static enum rk_status requeue(struct rk_machine *machine, struct rk_apply *apply,
+                              struct rk_message *message, uint64_t delay_ms)
+{
+    if (delay_ms == 0) return rk_message_make_ready(machine, apply, message);
+    rk_timer_start_delay(machine, &message->object, apply->now, delay_ms);
+    return rk_message_move(apply, message, RK_MESSAGE_DELAYED);
+}
+
 static enum rk_status ack_one(struct rk_machine *machine, struct rk_apply *apply,
                               struct rk_message *message)
 {
@@ -330,17 +339,16 @@ static enum rk_status nack_one(struct rk_machine *machine, struct rk_apply *appl
     /* An expiry has counted the failure already when the message is no more in flight. */
     if (message->state == RK_MESSAGE_IN_FLIGHT) count_failure(message);
     message->is_settled = true;
+    message->timeouts = 0;
     enum rk_status status = rk_job_failed(machine, apply, message, RK_TRY_FAILED);
     if (status == RK_OK && machine->version >= 3 && apply->request->reason.size != 0)
         status = rk_message_set_reason(machine, message, apply->request->reason);
     if (status != RK_OK) return status;
     bool is_bury = apply->request->dead && !message->topic->is_dead;
-    if (is_bury || is_worn_out(message)) return bury(machine, apply, message);
+    if (is_bury || rk_message_is_exhausted(message)) return bury(machine, apply, message);
     uint64_t delay_ms =
         RK_HAS(apply->request, DELAY_MS) ? apply->request->delay_ms : backoff_ms(message);
-    if (delay_ms == 0) return rk_message_make_ready(machine, apply, message);
-    rk_timer_start_delay(machine, &message->object, apply->now, delay_ms);
-    return rk_message_move(apply, message, RK_MESSAGE_DELAYED);
+    return requeue(machine, apply, message, delay_ms);
 }
 
 static enum rk_status extend_one(struct rk_machine *machine, struct rk_apply *apply,
@@ -354,16 +362,26 @@ static enum rk_status extend_one(struct rk_machine *machine, struct rk_apply *ap
     return rk_message_move(apply, message, RK_MESSAGE_IN_FLIGHT);
 }
 
-/* It never left the node: it counts neither as a delivery nor as a failure. Its id stays
- * used, so the next delivery has a higher attempt. */
+/* The delivery does not count, but its ID stays used, so the next one has a higher attempt.
+ * One that has timed out was counted already, and can only be postponed. */
+static enum rk_status give_back(struct rk_machine *machine, struct rk_apply *apply,
+                                struct rk_message *message, uint64_t delay_ms)
+{
+    if (message->state == RK_MESSAGE_IN_FLIGHT) {
+        message->deliveries--;
+        message->topic->delivered--;
+    } else if (delay_ms == 0) {
+        return RK_OK;
+    }
+    message->is_settled = true;
+    return requeue(machine, apply, message, delay_ms);
+}
+
 static enum rk_status return_one(struct rk_machine *machine, struct rk_apply *apply,
                                  struct rk_message *message)
 {
-    if (message->state != RK_MESSAGE_IN_FLIGHT) return RK_OK;
-    message->is_settled = true;
-    message->deliveries--;
-    message->topic->delivered--;
-    return rk_message_make_ready(machine, apply, message);
+    bool may_delay = machine->version >= RK_WORKERS_VERSION;
+    return give_back(machine, apply, message, may_delay ? apply->request->delay_ms : 0);
 }
 
 enum rk_status rk_message_retire(struct rk_machine *machine, struct rk_apply *apply,
@@ -373,7 +391,7 @@ enum rk_status rk_message_retire(struct rk_machine *machine, struct rk_apply *ap
         return RK_OK;
     enum rk_status status = rk_object_touch(machine, &message->topic->object);
     if (status == RK_OK) status = rk_object_touch(machine, &message->object);
-    return status == RK_OK ? return_one(machine, apply, message) : status;
+    return status == RK_OK ? give_back(machine, apply, message, 0) : status;
 }
 
 enum rk_status rk_queue_ack(struct rk_machine *machine, struct rk_apply *apply)
@@ -441,10 +459,12 @@ static enum rk_status visibility_over(struct rk_machine *machine, struct rk_appl
                                       struct rk_message *message)
 {
     count_failure(message);
+    if (machine->version >= RK_WORKERS_VERSION && message->timeouts < RK_TIMEOUTS_ALONE)
+        message->timeouts++;
     enum rk_status status = rk_job_failed(machine, apply, message, RK_TRY_TIMED_OUT);
     if (status != RK_OK) return status;
     if (RK_MUTANT(timed_out_dropped)) return rk_message_remove(machine, apply, message);
-    if (is_worn_out(message)) return bury(machine, apply, message);
+    if (rk_message_is_exhausted(message)) return bury(machine, apply, message);
     return rk_message_make_ready(machine, apply, message);
 }
 

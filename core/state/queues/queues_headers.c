@@ -35,7 +35,7 @@ size_t rk_headers_size(struct rk_headers headers)
 
 static struct rk_header reason_header(const struct rk_message *message)
 {
-    return (struct rk_header){RK_MESSAGE_REASON,
+    return (struct rk_header){RK_HEADER_REASON,
                               rk_slice_of(message->reason, message->reason_size)};
 }
 
@@ -53,7 +53,7 @@ static bool read_next(struct rk_reader *reader, const struct rk_message *message
     while (rk_reader_left(reader) != 0 && !reader->is_failed) {
         out->name = rk_read_blob(reader);
         out->value = rk_read_blob(reader);
-        if (message->reason == NULL || !rk_slice_is_equal(out->name, RK_MESSAGE_REASON))
+        if (message->reason == NULL || !rk_slice_is_equal(out->name, RK_HEADER_REASON))
             return !reader->is_failed;
     }
     return false;

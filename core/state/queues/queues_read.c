@@ -48,6 +48,11 @@ enum rk_status rk_message_show(const struct rk_machine *machine,
         .state = state_text(message),
         .blob = message->is_view ? NULL : message,
     };
+    if (is_delivery && message->timeouts != 0) {
+        /* After one timeout, the last attempt must not depend on other jobs either. */
+        out->last_attempt = rk_message_is_exhausted(message);
+        out->alone = message->timeouts >= RK_TIMEOUTS_ALONE || out->last_attempt;
+    }
     out->id = is_delivery ? rk_message_id_text(machine, topic, message->object.id,
                                                message->attempt, arena)
                           : out->message_id;

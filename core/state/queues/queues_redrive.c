@@ -41,6 +41,7 @@ static enum rk_status revive(const struct redrive *redrive, struct rk_message *m
     if (to != redrive->base) rk_message_forget_source(machine, message);
     message->deliveries = 0;
     message->failures = 0;
+    message->timeouts = 0;
     message->first_delivered_ms = 0;
     message->is_settled = true;
     return rk_message_arrive(machine, apply, message, to);

@@ -1524,6 +1524,16 @@ export interface QueueConsumeResponse {
   first_delivered_at?: number;
   /** With `details`: deliveries that count toward `deliveries_max`, including this one. */
   deliveries?: number;
+  /**
+   * True if its deliveries keep timing out, so it may be what kills its workers. Run no other job
+   * in the same process meanwhile.
+   */
+  alone?: boolean;
+  /**
+   * With `alone`: true if another timeout makes it a dead letter. Return it unless it can start at
+   * once.
+   */
+  last_attempt?: boolean;
   /** The deliveries. With `max`, this is the only field of the response. */
   messages?: Delivery[];
   /** Read position (a session consistency token). The client tracks it for you. */
@@ -1556,6 +1566,16 @@ export interface Delivery {
   first_delivered_at?: number;
   /** With `details`: deliveries that count toward `deliveries_max`, including this one. */
   deliveries?: number;
+  /**
+   * True if its deliveries keep timing out, so it may be what kills its workers. Run no other job
+   * in the same process meanwhile.
+   */
+  alone?: boolean;
+  /**
+   * With `alone`: true if another timeout makes it a dead letter. Return it unless it can start at
+   * once.
+   */
+  last_attempt?: boolean;
 }
 
 /**
@@ -1959,6 +1979,11 @@ export interface QueueJobRequest {
   id: string;
   /** Fail with `not_found` unless the message belongs to this topic. */
   topic?: string | undefined;
+  /**
+   * Respond when the job is `done`, `dead` or `removed`, or with its current state after this many
+   * milliseconds. Without `keep_ms`, a job that ends is `not_found`.
+   */
+  wait_ms?: number | undefined;
 }
 
 /** The response of `queue.job`. */
@@ -2165,6 +2190,12 @@ export interface QueuePeekRequest {
   after?: string | undefined;
   /** Return only messages in this state. */
   state?: "ready" | "delayed" | "in_flight" | undefined;
+  /**
+   * Return only messages whose payload or failure reason contains this text, ignoring the case of
+   * ASCII letters. One request examines up to 10,000 messages or about 8 MiB, so a page can be
+   * empty. Continue until `after` is absent.
+   */
+  search?: string | undefined;
 }
 
 /** The response of `queue.peek`. */
@@ -2204,6 +2235,8 @@ export interface QueuePeekMessage {
    * for a ready message.
    */
   due_at?: number;
+  /** When the message became a dead letter, in Unix milliseconds. */
+  failed_at?: number;
 }
 
 /**
@@ -2463,8 +2496,8 @@ export interface QueueResumeResponse {
 /**
  * The request of `queue.return`.
  *
- * Makes delivered messages ready again immediately. The delivery counts neither as a failure nor
- * toward `deliveries_max`. Use it for prefetched messages when a consumer shuts down.
+ * Makes delivered messages ready again. The delivery counts neither as a failure nor toward
+ * `deliveries_max`. Use it to snooze a job, or for prefetched messages when a consumer shuts down.
  *
  * Permission: `queue.return`. Built-in roles: `admin`, `app`.
  *
@@ -2477,6 +2510,8 @@ export interface QueueReturnRequest {
   ids?: readonly string[] | undefined;
   /** Name of the topic. The ID alone identifies the message. */
   topic?: string | undefined;
+  /** Milliseconds until the messages are ready again. */
+  delay_ms?: number | undefined;
 }
 
 /** The response of `queue.return`. */
@@ -3864,7 +3899,7 @@ export const operations: Readonly<Record<Method, OperationInfo>> = {
     effect: "read", isWrite: false, route: "topic", routeFields: ["topic"], waits: false,
   },
   "queue.job": {
-    effect: "read", isWrite: false, route: "id", routeFields: ["id"], waits: false,
+    effect: "read", isWrite: false, route: "id", routeFields: ["id"], waits: true,
   },
   "queue.list": {
     effect: "read", isWrite: false, route: "all", routeFields: [], waits: false,

@@ -1,0 +1,195 @@
+/* queue.peek with `search`: the messages whose payload or failure reason contains a text.
+ *
+ * The module filters ordinary pages of the engine. Each page is a request of its own, so
+ * other clients wait for at most one of them. A response covers a limited number of pages,
+ * and `after` continues the search even if nothing has matched yet. */
+#include "broker/held.h"
+
+enum {
+    STEP_COUNT = 200,       /* messages in one page of the engine */
+    STEPS_MAX = 50,         /* pages for one response */
+    SEARCHED_MAX = 8 << 20, /* payload bytes after which no further page is read */
+    FOUND_MAX = 1 << 20,    /* likewise, of the matches */
+};
+
+struct search {
+    struct rk_held held; /* first */
+    struct rk_slice text;
+    uint32_t limit, step_count;
+    size_t searched_size, found_size;
+    struct rk_reply found; /* in the arena of `held` */
+};
+
+static uint8_t lower(uint8_t byte)
+{
+    return byte >= 'A' && byte <= 'Z' ? (uint8_t)(byte + 'a' - 'A') : byte;
+}
+
+/* Knuth-Morris-Pratt, so that repetitive payloads take linear time too. fallback[i] is the
+ * size of the longest proper prefix of the text that also ends at its byte i. */
+struct pattern {
+    uint8_t bytes[RK_NAME_MAX];
+    uint16_t fallback[RK_NAME_MAX];
+    size_t size;
+};
+
+static size_t advance(const struct pattern *pattern, size_t matched, uint8_t byte)
+{
+    while (matched > 0 && pattern->bytes[matched] != byte)
+        matched = pattern->fallback[matched - 1];
+    return matched + (pattern->bytes[matched] == byte);
+}
+
+static void pattern_init(struct pattern *out, struct rk_slice text)
+{
+    RK_ASSERT(text.size > 0 && text.size <= RK_NAME_MAX);
+    out->size = text.size;
+    for (size_t i = 0; i < text.size; i++) {
+        out->bytes[i] = lower(text.data[i]);
+        out->fallback[i] =
+            i == 0 ? 0 : (uint16_t)advance(out, out->fallback[i - 1], out->bytes[i]);
+    }
+}
+
+static bool contains(struct rk_slice bytes, const struct pattern *pattern)
+{
+    size_t matched = 0;
+    for (size_t i = 0; i < bytes.size && matched < pattern->size; i++)
+        matched = advance(pattern, matched, lower(bytes.data[i]));
+    return matched == pattern->size;
+}
+
+/* msgpack stores numbers in binary, and JSON may escape any character of a string. The
+ * other encoding shows them as a user types them. */
+static bool payload_contains(struct rk_value value, const struct pattern *pattern)
+{
+    if (contains(value.bytes, pattern)) return true;
+    bool has_escapes = value.encoding == RK_ENCODING_JSON &&
+                       memchr(value.bytes.data, '\\', value.bytes.size) != NULL;
+    if (!has_escapes && value.encoding != RK_ENCODING_MSGPACK) return false;
+    struct rk_value other;
+    struct rk_arena arena;
+    rk_arena_init(&arena);
+    bool is_found = rk_value_convert(&other, value,
+                                     has_escapes ? RK_ENCODING_MSGPACK : RK_ENCODING_JSON,
+                                     &arena) == RK_OK &&
+                    contains(other.bytes, pattern);
+    rk_arena_fini(&arena);
+    return is_found;
+}
+
+static bool matches(const struct rk_delivery_out *message, const struct pattern *pattern)
+{
+    for (uint32_t i = 0; i < message->headers.count; i++) {
+        const struct rk_header *header = &message->headers.items[i];
+        if (rk_slice_is_equal(header->name, RK_HEADER_REASON) &&
+            contains(header->value, pattern))
+            return true;
+    }
+    return payload_contains(message->message, pattern);
+}
+
+/* Replaces the borrowed lines from `first` on, and `after`, with copies. */
+static enum rk_status keep(struct search *search, uint32_t first, struct rk_slice after)
+{
+    struct rk_reply *found = &search->found;
+    struct rk_reply part = {.op = RK_OP_QUEUE_PEEK,
+                            .messages = found->messages + first,
+                            .message_count = found->message_count - first,
+                            .after = after};
+    struct rk_buf bytes;
+    rk_buf_init(&bytes);
+    rk_reply_encode(&bytes, &part);
+    struct rk_slice copy = rk_buf_check(&bytes) == RK_OK
+                               ? rk_arena_copy(&search->held.arena, rk_buf_slice(&bytes))
+                               : RK_SLICE_EMPTY;
+    rk_buf_fini(&bytes);
+    if (copy.size == 0 || rk_reply_decode(&part, copy, &search->held.arena) != RK_OK)
+        return RK_ENOMEM;
+    for (uint32_t i = 0; i < part.message_count; i++)
+        found->messages[first + i] = part.messages[i];
+    found->after = part.after;
+    search->found_size += copy.size;
+    return RK_OK;
+}
+
+static enum rk_status filter(struct search *search, const struct rk_reply *page)
+{
+    struct rk_reply *found = &search->found;
+    struct pattern pattern;
+    pattern_init(&pattern, search->text);
+    uint32_t first = found->message_count, at = 0;
+    for (; at < page->message_count && found->message_count < search->limit; at++) {
+        const struct rk_delivery_out *message = &page->messages[at];
+        search->searched_size += message->message.bytes.size;
+        if (matches(message, &pattern)) found->messages[found->message_count++] = *message;
+    }
+    found->position_group = page->position_group;
+    found->position_index = page->position_index;
+    found->position_history = page->position_history;
+    return keep(search, first,
+                at < page->message_count ? page->messages[at - 1].message_id : page->after);
+}
+
+static bool continues(const struct search *search)
+{
+    const struct rk_held *held = &search->held;
+    uint64_t elapsed_ms = rk_broker_now(held->set->broker) - held->started_ms;
+    return search->found.after.size != 0 && search->found.message_count < search->limit &&
+           search->step_count < STEPS_MAX && search->searched_size < SEARCHED_MAX &&
+           search->found_size < FOUND_MAX &&
+           (held->request.deadline_ms == 0 || elapsed_ms < held->request.deadline_ms / 2);
+}
+
+static void on_page(void *context, const struct rk_reply *reply)
+{
+    struct search *search = context;
+    struct rk_request *request = &search->held.request;
+    /* A later error waits for the client's next request, so that the matches arrive. */
+    if (reply->status != RK_OK) {
+        rk_held_respond(&search->held, search->step_count == 0 ? reply : &search->found);
+        return;
+    }
+    search->step_count++;
+    if (filter(search, reply) != RK_OK) {
+        rk_held_fail(&search->held);
+    } else if (continues(search)) {
+        request->after = search->found.after;
+        RK_SET(request, AFTER);
+        rk_held_send(&search->held, request, on_page);
+    } else {
+        rk_held_respond(&search->held, &search->found);
+    }
+}
+
+static bool intercept(void *state, uint64_t number, const struct rk_request *request)
+{
+    if (request->op != RK_OP_QUEUE_PEEK || request->search.size == 0) return false;
+    struct search *search = rk_held_new(state, number, request, sizeof(*search));
+    if (search == NULL) return true;
+    struct rk_request *step = &search->held.request;
+    search->text = step->search;
+    search->limit = request->limit != 0 ? (uint32_t)request->limit : STEP_COUNT;
+    search->found = (struct rk_reply){
+        .op = RK_OP_QUEUE_PEEK,
+        .is_bulk = true,
+        .messages = rk_arena_calloc(&search->held.arena, search->limit,
+                                    sizeof(*search->found.messages)),
+    };
+    step->search = (struct rk_slice){NULL, 0};
+    RK_UNSET(step, SEARCH);
+    step->limit = STEP_COUNT;
+    RK_SET(step, LIMIT);
+    if (search->found.messages != NULL)
+        rk_held_send(&search->held, step, on_page);
+    else
+        rk_held_fail(&search->held);
+    return true;
+}
+
+const struct rk_broker_module rk_search_module = {
+    .open = rk_held_open,
+    .close = rk_held_close,
+    .intercept = intercept,
+    .dropped = rk_held_dropped,
+};

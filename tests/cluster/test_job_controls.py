@@ -1,0 +1,150 @@
+"""Snooze, jobs that must run alone, waiting for a job and searching, on every engine."""
+
+import json
+import time
+
+import msgpack
+import pytest
+
+from harness.rukun_cluster import RpcError, wait_until
+from test_api_calls import unique
+
+HOUR_MS = 3_600_000
+
+
+@pytest.fixture
+def rpc(cluster):
+    with cluster["n1"].connect() as connection:
+        yield connection
+
+
+def new_topic(rpc, *bodies, **settings):
+    topic = unique("controls")
+    rpc.call("queue.configure", topic=topic, **settings)
+    ids = []
+    for at in range(0, len(bodies), 1000):
+        messages = [{"data": body} for body in bodies[at:at + 1000]]
+        ids += rpc.call("queue.publish", topic=topic, messages=messages)["ids"]
+    return topic, ids
+
+
+def take(rpc, topic, **fields):
+    [job] = rpc.call("queue.consume", topic=topic, max=1, wait_ms=15000, **fields)["messages"]
+    return job
+
+
+def test_a_snooze_postpones_a_job_without_using_an_attempt(rpc):
+    topic, [message] = new_topic(rpc, "job", deliveries_max=1)
+    for _ in range(3):
+        assert rpc.call("queue.return", id=take(rpc, topic)["id"], delay_ms=50)["ok"]
+    job = take(rpc, topic, details=True)
+    assert job["deliveries"] == 1
+    rpc.call("queue.return", id=job["id"], delay_ms=HOUR_MS)
+    status = rpc.call("queue.job", id=message)
+    assert (status["state"], status["failures"]) == ("delayed", 0)
+    assert rpc.call("queue.consume", topic=topic, max=1)["messages"] == []
+    with pytest.raises(RpcError, match="stale_delivery"):
+        rpc.call("queue.ack", id=job["id"])
+
+
+def test_a_late_snooze_still_postpones_the_job(rpc):
+    topic, [message] = new_topic(rpc, "job")
+    job = take(rpc, topic, visibility_ms=100)
+    wait_until(lambda: rpc.call("queue.info", topic=topic)["ready"] == 1)
+    rpc.call("queue.return", id=job["id"], delay_ms=HOUR_MS)
+    assert rpc.call("queue.job", id=message)["state"] == "delayed"
+
+
+def flags(job):
+    return [name for name in ("alone", "last_attempt") if job.get(name)]
+
+
+def test_a_job_that_keeps_timing_out_must_run_alone(cluster, rpc):
+    topic, _ = new_topic(rpc, "job", deliveries_max=10, retry_ms=0)
+    assert [flags(take(rpc, topic, visibility_ms=100)) for _ in range(2)] == [[], []]
+    for node in cluster:  # a return keeps the flag, and so do forwarding and a retry
+        with node.connect() as other:
+            request_id = {"client": unique("worker"), "seq": 1}
+            job = take(other, topic, **request_id)
+            assert flags(job) == flags(take(other, topic, **request_id)) == ["alone"]
+            other.call("queue.return", id=job["id"])
+    rpc.call("queue.nack", id=take(rpc, topic)["id"])
+    assert flags(take(rpc, topic)) == []
+
+
+def test_the_last_attempt_runs_alone_after_one_timeout(rpc):
+    topic, _ = new_topic(rpc, "job", deliveries_max=2)
+    assert flags(take(rpc, topic, visibility_ms=100)) == []
+    assert flags(take(rpc, topic, visibility_ms=100)) == ["alone", "last_attempt"]
+    wait_until(lambda: rpc.call("queue.info", topic=topic)["dead"] == 1)
+    rpc.call("queue.redrive", topic=topic)
+    assert flags(take(rpc, topic)) == []
+
+
+@pytest.mark.parametrize("operation, fields, state", [
+    ("queue.ack", {"value": 42}, "done"), ("queue.nack", {"dead": True}, "dead"),
+    ("queue.delete", {}, "removed")])
+def test_a_wait_ends_with_the_job(cluster, rpc, operation, fields, state):
+    topic, [message] = new_topic(rpc, "job", keep_ms=HOUR_MS)
+    job = take(rpc, topic)
+    with cluster["n2"].connect() as other:
+        waiting = other.send("queue.job", id=message, wait_ms=600_000)
+        assert other.call("queue.job", id=message, wait_ms=50)["state"] == "in_flight"
+        rpc.call(operation, id=job["id"], **fields)
+        status = other.wait(waiting)
+    assert (status["state"], status.get("result")) == (state, fields.get("value"))
+
+
+def test_a_wait_reports_the_state_when_the_time_is_up(rpc):
+    _, [message] = new_topic(rpc, "job")
+    for fields in ({"wait_ms": 300}, {"wait_ms": 600_000, "deadline_ms": 1200}):
+        start = time.monotonic()
+        assert rpc.call("queue.job", id=message, **fields)["state"] == "ready"
+        assert time.monotonic() - start >= 0.29
+
+
+def test_a_wait_without_job_history_names_the_setting(rpc):
+    topic, [message] = new_topic(rpc, "job")
+    waiting = rpc.send("queue.job", id=message, wait_ms=600_000)
+    rpc.call("queue.ack", id=take(rpc, topic)["id"])
+    with pytest.raises(RpcError, match="keep_ms"):
+        rpc.wait(waiting)
+
+
+def search(rpc, topic, text, **fields):
+    """The pages of a whole search."""
+    pages = []
+    while True:
+        page = rpc.call("queue.peek", topic=topic, search=text, **fields)
+        pages.append([line["message"] for line in page["messages"]])
+        if "after" not in page:
+            return pages
+        fields["after"] = page["after"]
+
+
+def test_search_finds_text_as_a_user_types_it(cluster, rpc):
+    bodies = [{"order": 40412}, {"name": 'José "Pepe"'}, "aaab"]
+    topic, _ = new_topic(rpc, *bodies)  # as msgpack
+    for body in bodies:  # as JSON with escapes
+        cluster["n2"].request("POST", "/queue/publish", json.dumps({"topic": topic, "data": body}))
+    for text, body in [("40412", 0), ('josé "p', 1), ("AAB", 2)]:
+        assert search(rpc, topic, text) == [[bodies[body]] * 2]
+    assert search(rpc, topic, "absent") == [[]]
+    assert b"40412" not in msgpack.packb(bodies[0])
+
+
+def test_search_matches_the_reason_of_dead_letters(rpc):
+    topic, _ = new_topic(rpc, 1, 2, 3)
+    for reason in ("SMTP timeout", "bad address", "smtp rejected"):
+        rpc.call("queue.nack", id=take(rpc, topic)["id"], dead=True, reason=reason)
+    assert search(rpc, topic, "smtp", dead=True) == [[1, 3]]
+    assert sum(search(rpc, topic, "smtp", dead=True, limit=1), []) == [1, 3]
+    with pytest.raises(RpcError, match="not_found"):
+        search(rpc, unique("absent"), "smtp")
+
+
+def test_search_limits_the_work_of_one_request(rpc):
+    marked = {5: "needle 1", 7000: "needle 2", 10_400: "needle 3"}
+    topic, _ = new_topic(rpc, *(marked.get(at, "hay") for at in range(10_500)))
+    assert search(rpc, topic, "needle") == [["needle 1", "needle 2"], ["needle 3"]]
+    rpc.call("queue.drop", topic=topic)
