@@ -10,6 +10,7 @@ import signal
 import sqlite3
 import threading
 import time
+import urllib.parse
 import uuid
 
 import msgpack
@@ -17,7 +18,7 @@ import pytest
 import rukun
 from commands import Command
 from harness.postgres import Postgres
-from rukun.outbox import Outbox, checks
+from rukun.outbox import Outbox, checks, connectors
 from rukun.outbox.publisher import Publisher
 from harness.rukun_cluster import Cluster, wait_until
 
@@ -206,6 +207,83 @@ def test_wrong_connections_and_urls(client, tmp_path):
     with pytest.raises(sqlite3.OperationalError):
         outbox.relay(f"sqlite:///{tmp_path}/typo.db", client, once=True)
     assert not list(tmp_path.iterdir())
+
+
+class Proxy:
+    """Wraps an object as wrapt does, on which the tracing libraries build."""
+
+    def __init__(self, wrapped):
+        self.__dict__["_inner"] = wrapped
+
+    __class__ = property(lambda self: self._inner.__class__)
+
+    def __getattr__(self, name):
+        return getattr(self._inner, name)
+
+    def __setattr__(self, name, value):
+        setattr(self._inner, name, value)
+
+
+def test_a_traced_connection(db, client, topic):
+    outbox.enqueue(Proxy(db.connection), topic, "rolled back")
+    db.connection.rollback()
+    outbox.enqueue(Proxy(db.connection.cursor()), topic, "committed")
+    db.connection.commit()
+    assert outbox.relay(lambda: Proxy(db.connect()), client, once=True) == 1
+    assert [job.data for job in client.queue(topic).take(max=9)] == ["committed"]
+    assert db.count() == 0
+    with pytest.raises(TypeError, match="only a SQLAlchemy session"):
+        outbox.enqueue(db.connection, topic, 1, bind="other")
+
+
+def with_options(url, options):
+    return url + ("&" if "?" in url and url.startswith("postgresql") else "?") + options
+
+
+def test_urls_with_options(db, client, topic):
+    urls = [with_options(db.url, "timeout=30&check_same_thread=false"),
+            f"sqlite+pysqlite:///file:{urllib.parse.quote(db.url[10:])}?mode=rwc&uri=true"] \
+        if db.is_sqlite else [
+            with_options(db.url, "sslmode=disable&options=-c+lock_timeout%3D5s"),
+            with_options(db.url.replace("postgresql:", "postgresql+asyncpg:"),
+                         "ssl=disable&prepared_statement_cache_size=0&timeout=9")]
+    for url in urls:
+        db.add(topic, url)
+        assert outbox.relay(url, client, once=True) == 1
+
+
+def test_libpq_options():
+    assert connectors._libpq_query("host=a:1&host=b:2&password=x+y&ssl=true") == \
+        "password=x+y&sslmode=require&host=a,b&port=1,2"
+    assert connectors._libpq_query("host=%2Frun%2Fpg&port=7") == "port=7&host=%2Frun%2Fpg"
+
+
+def test_a_relay_that_cannot_write_publishes_nothing(db, client, topic):
+    db.add(topic, "book")
+    url = with_options(db.url, "mode=ro" if db.is_sqlite else
+                       "options=-c%20default_transaction_read_only%3Don")
+    with pytest.raises(Exception, match="read-?only"):
+        outbox.relay(url, client, once=True)
+    assert client.queue(topic).take() == []
+
+
+@pytest.mark.parametrize("db", ["sqlite"], indirect=True)
+@pytest.mark.parametrize("action", ["FAIL, 'disk full'", "IGNORE"])
+def test_a_row_that_cannot_be_deleted_is_published_once(db, client, topic, caplog, action):
+    client.queue(topic).configure(dedup_ms=0)
+    db.add(topic, "book")
+    db.sql(f"CREATE TRIGGER keep BEFORE DELETE ON rukun_outbox BEGIN SELECT RAISE({action}); END")
+    stop = threading.Event()
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        relay = pool.submit(outbox.relay, db.url, client, stop=stop)
+        try:
+            wait_until(lambda: caplog.text.count("cannot relay") >= 2)
+            db.sql("DROP TRIGGER keep")
+            wait_until(lambda: db.count() == 0)
+        finally:
+            stop.set()
+        relay.result()
+    assert [job.data for job in client.queue(topic).take(max=9)] == ["book"]
 
 
 def test_a_failure_between_publish_and_delete_publishes_once(db, client, topic, monkeypatch):

@@ -10,9 +10,11 @@ from harness.postgres import Postgres
 
 pytestmark = pytest.mark.slow
 
-PACKAGES = ["aiosqlite", "asyncpg", "psycopg", "psycopg2-binary", "sqlalchemy[asyncio]>=2",
+PACKAGES = ["aiosqlite", "asyncpg", "pg8000", "psycopg", "psycopg2-binary",
+            "opentelemetry-instrumentation-dbapi", "sqlalchemy[asyncio]>=2",
             f"django=={VERSIONS['django']}"]
-SQLALCHEMY = ["connection", "session", "scoped_session", "async_session", "async_connection"]
+SQLALCHEMY = ["connection", "session", "scoped_session", "async_session", "async_connection",
+              "binds", "async_binds"]
 
 
 @pytest.fixture(scope="module")
@@ -51,7 +53,8 @@ def examples(page):
 
 
 @pytest.mark.parametrize(("dialect", "library"), [
-    *(("postgresql", name) for name in ["psycopg", "psycopg2", "async_psycopg", "asyncpg"]),
+    *(("postgresql", name) for name in ["psycopg", "psycopg2", "async_psycopg", "asyncpg",
+                                        "pg8000", "pg8000_engine", "pg8000_url", "tracing"]),
     *((dialect, name) for dialect in ["postgresql", "sqlite"] for name in SQLALCHEMY),
     ("sqlite", "aiosqlite")])
 def test_library(run, url, library):

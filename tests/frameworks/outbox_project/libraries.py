@@ -8,6 +8,7 @@ import sys
 
 import aiosqlite
 import asyncpg
+import pg8000.dbapi
 import psycopg
 import psycopg.rows
 import psycopg2
@@ -16,6 +17,7 @@ import rukun
 import sqlalchemy
 import sqlalchemy.ext.asyncio as sqlalchemy_async
 import sqlalchemy.orm
+from opentelemetry.instrumentation import dbapi
 from rukun.outbox import Outbox
 
 NAME, URL, TOPIC = sys.argv[1:]
@@ -63,6 +65,81 @@ def with_psycopg2():
     connection = psycopg2.connect(URL)
     transact(connection, connection)
     return lambda: psycopg2.connect(URL, cursor_factory=psycopg2.extras.RealDictCursor)
+
+
+def pg8000_url():
+    """pg8000 takes the path of the socket, and not its directory."""
+    url = sqlalchemy.make_url(URL)
+    return url.set(drivername="postgresql+pg8000",
+                   query={"unix_sock": f"{url.query['host']}/.s.PGSQL.5432"})
+
+
+def with_pg8000():
+    options = {**pg8000_url().translate_connect_args(username="user"), **pg8000_url().query}
+    connection = pg8000.dbapi.connect(**options)
+    transact(connection, connection)
+    return lambda: pg8000.dbapi.connect(**options)
+
+
+def with_pg8000_engine():
+    other = sqlalchemy.create_engine(pg8000_url())
+    with sqlalchemy.orm.Session(other) as session:
+        transact(session, session)
+    return other
+
+
+def with_pg8000_url():
+    with_pg8000()
+    return str(pg8000_url())
+
+
+def with_tracing():
+    def connect():
+        return dbapi.instrument_connection("test", psycopg.connect(URL), "postgresql")
+    connection = connect()
+    transact(connection, connection)
+    return connect
+
+
+class Base(sqlalchemy.orm.DeclarativeBase):
+    id: sqlalchemy.orm.Mapped[int] = sqlalchemy.orm.mapped_column(primary_key=True)
+
+
+class Order(Base):
+    __tablename__ = "orders"
+
+
+class Visit(Base):
+    __tablename__ = "visits"
+
+
+def with_binds():
+    Order.__table__.create(engine)
+    binds = {Order: engine, Visit: sqlalchemy.create_engine("sqlite://")}
+    with sqlalchemy.orm.Session(binds=binds) as session:
+        try:
+            outbox.enqueue(session, TOPIC, "ambiguous")
+        except ValueError as error:
+            assert "bind=" in str(error)
+        for bind in (Order, Order.__table__, engine):
+            outbox.enqueue(session, TOPIC, "rolled back", bind=bind)
+        session.rollback()
+        session.add(Order())
+        outbox.enqueue(session, TOPIC, DATA)
+        session.commit()
+    with sqlalchemy.orm.Session(binds={Order: engine, Visit: engine}) as session:
+        outbox.enqueue(session, TOPIC, "rolled back")
+
+
+async def with_async_binds():
+    other = sqlalchemy_async.create_async_engine(driver_url("asyncpg", "aiosqlite"))
+    binds = {Order: other, Visit: sqlalchemy_async.create_async_engine("sqlite+aiosqlite://")}
+    async with sqlalchemy_async.AsyncSession(binds=binds) as session:
+        await outbox.enqueue_async(session, TOPIC, "rolled back", bind=Order)
+        await session.rollback()
+        await outbox.enqueue_async(session, TOPIC, DATA, bind=other)
+        await session.commit()
+    await other.dispose()
 
 
 def with_connection():

@@ -20,7 +20,7 @@ from ..client import Client
 from ..messages import publish_options
 from ..serializers import Codec, Serializer
 from ..values import Duration
-from . import checks, drivers
+from . import checks, connectors, drivers
 from .relay import Relay
 from .table import Table
 
@@ -34,7 +34,7 @@ class Outbox:
     serializer: as for `rukun.Client`. The relay does not need it.
     max_value_bytes: the nodes' --max-value-bytes. `enqueue` rejects larger messages.
 
-    A `connection` is a connection or cursor of sqlite3, psycopg, psycopg2 or Django, or a
+    A `connection` is a connection or cursor of sqlite3, psycopg, psycopg2, pg8000 or Django, or a
     SQLAlchemy Session or Connection. No method commits or rolls back your transaction."""
 
     def __init__(self, table: str = "rukun_outbox", *, serializer: Serializer | None = None,
@@ -52,20 +52,24 @@ class Outbox:
         """Creates the table and its indexes, unless they exist."""
         self._table.create(drivers.adapt(connection))
 
-    def enqueue(self, connection: Any, topic: str, data: Any, **options: Any) -> str:
+    def enqueue(self, connection: Any, topic: str, data: Any, *, bind: Any = None,
+                **options: Any) -> str:
         """Inserts a message in the connection's current transaction, and returns its publish ID.
 
         The options are those of `rukun.Queue.publish`. An invalid message raises the same
-        errors as there, before any statement is sent."""
+        errors as there, before any statement is sent.
+
+        bind: the engine, model or table that selects one database of a SQLAlchemy session."""
         publish_id, row = self._row(topic, data, options)
-        drivers.adapt(connection).execute(self._table.insert, row)
+        drivers.adapt(connection, bind).execute(self._table.insert, row)
         return publish_id
 
-    async def enqueue_async(self, connection: Any, topic: str, data: Any, **options: Any) -> str:
+    async def enqueue_async(self, connection: Any, topic: str, data: Any, *, bind: Any = None,
+                            **options: Any) -> str:
         """`enqueue` for a SQLAlchemy AsyncSession or AsyncConnection, or a connection of asyncpg,
         aiosqlite or psycopg's async interface."""
         publish_id, row = self._row(topic, data, options)
-        await drivers.execute_async(connection, self._table.insert, row)
+        await drivers.execute_async(connection, self._table.insert, row, bind)
         return publish_id
 
     def _row(self, topic: str, data: Any, given: dict[str, Any]) -> tuple[str, tuple[Any, ...]]:
@@ -90,7 +94,8 @@ class Outbox:
         seconds = values.seconds(interval, "interval")
         if seconds == 0:
             raise ValueError(f"interval: must be greater than 0, got {interval}")
-        relay = Relay(self._table, drivers.connector(database), client, stop or threading.Event())
+        relay = Relay(self._table, connectors.connector(database), client,
+                      stop or threading.Event())
         return relay.drain() if once else relay.run(seconds)
 
     def __repr__(self) -> str:

@@ -9,7 +9,7 @@ import sys
 
 from .. import commands
 from ..client import Client
-from . import Outbox, drivers
+from . import Outbox, connectors
 
 log = logging.getLogger("rukun")
 
@@ -32,7 +32,7 @@ def main() -> None:
         parser.error("pass the URL of the database, or set RUKUN_OUTBOX_DATABASE")
     commands.prepare(arguments)
     try:
-        outbox, connect = Outbox(arguments.table), drivers.connector(arguments.database)
+        outbox, connect = Outbox(arguments.table), connectors.connector(arguments.database)
         if arguments.create_table:
             with contextlib.closing(connect()) as connection:
                 outbox.create_table(connection)

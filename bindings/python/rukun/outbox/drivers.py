@@ -7,17 +7,14 @@ from __future__ import annotations
 import contextlib
 import functools
 import importlib
-import importlib.util
 import inspect
 import itertools
 import re
-import urllib.parse
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any
 
-_DIALECTS = {"sqlite3": "sqlite", "psycopg": "postgresql", "psycopg2": "postgresql"}
-#: Without these, a relay would wait for minutes on a server that has disappeared.
-_LIBPQ_DEFAULTS = {"connect_timeout": 10, "keepalives_idle": 30, "tcp_user_timeout": 60_000}
+_DIALECTS = {"sqlite3": "sqlite", "psycopg": "postgresql", "psycopg2": "postgresql",
+             "psycopg2cffi": "postgresql", "pg8000": "postgresql", "pgdb": "postgresql"}
 
 
 class Driver:
@@ -63,27 +60,52 @@ def _with_placeholders(statement: str, placeholder: str) -> str:
     return re.sub(r"\?", lambda _: placeholder.format(next(numbers)), statement)
 
 
-def _libraries(connection: Any) -> set[str]:
-    return {cls.__module__.partition(".")[0] for cls in type(connection).__mro__}
+def libraries_of(connection: Any) -> set[str]:
+    """Tracing libraries wrap connections in proxies, which claim the class of what they wrap."""
+    classes = (*type(connection).__mro__, *connection.__class__.__mro__,
+               *type(inspect.unwrap(connection)).__mro__)
+    return {cls.__module__.partition(".")[0] for cls in classes}
 
 
 def _is_async(connection: Any) -> bool:
-    if _libraries(connection) & {"asyncpg", "aiosqlite"}:
+    if libraries_of(connection) & {"asyncpg", "aiosqlite"}:
         return True
     return inspect.iscoroutinefunction(getattr(connection, "execute", None))
 
 
-def adapt(connection: Any) -> Driver:
+def _session_connection(session: Any, bind: Any) -> Any:
+    """The connection of a SQLAlchemy session, which can have one for each of several databases."""
+    if hasattr(session, "registry"):
+        session = session.registry()  # a scoped session
+    if bind is not None:
+        bind = getattr(bind, "sync_engine", bind)
+        is_table = hasattr(bind, "fullname") and not isinstance(bind, type)
+        key = "clause" if is_table else "bind" if hasattr(bind, "pool") else "mapper"
+        return session.connection(bind_arguments={key: bind})
+    with contextlib.suppress(importlib.import_module("sqlalchemy.exc").UnboundExecutionError):
+        return session.connection()
+    # Before SQLAlchemy 2.1, `binds` is private.
+    binds = getattr(session, "binds", None) or getattr(session, "_Session__binds", {})
+    engines = {session.get_bind(type(item)) for item in session} or set(binds.values())
+    if len(engines) != 1:
+        raise ValueError("connection: the session has no default database; pass bind= with the "
+                         "engine, model or table whose transaction the message belongs to")
+    return session.connection(bind_arguments={"bind": engines.pop()})
+
+
+def adapt(connection: Any, bind: Any = None) -> Driver:
     """Returns a driver that runs statements in the connection's current transaction."""
-    libraries = _libraries(connection)
+    libraries = libraries_of(connection)
     if _is_async(connection):
         raise TypeError(f"connection: {type(connection).__name__} is async; use "
                         "'await outbox.enqueue_async()'")
+    if "sqlalchemy" in libraries and hasattr(connection, "get_bind"):
+        connection = _session_connection(connection, bind)
+    else:
+        _reject_bind(connection, bind)
     if "sqlalchemy" in libraries:
         if hasattr(connection, "dbapi_connection"):
             return adapt(connection.dbapi_connection)
-        if hasattr(connection, "get_bind"):
-            connection = connection.connection()
         if hasattr(connection, "in_transaction"):
             return _SqlAlchemy(connection, connection.dialect.name, ":p{}")
     elif "django" in libraries:
@@ -95,17 +117,26 @@ def adapt(connection: Any) -> Driver:
             connection = connection.connection
         if hasattr(connection, "cursor"):
             return Driver(connection, _DIALECTS[library], "?" if library == "sqlite3" else "%s")
-    raise TypeError("connection: expected a connection or cursor of sqlite3, psycopg, psycopg2 or "
-                    f"Django, or a SQLAlchemy Session or Connection, got {_class_of(connection)}")
+    raise TypeError("connection: expected a connection or cursor of sqlite3, psycopg, psycopg2, "
+                    "pg8000 or Django, or a SQLAlchemy Session or Connection, got "
+                    f"{class_of(connection)}")
 
 
-async def execute_async(connection: Any, statement: str, parameters: Sequence[Any]) -> None:
-    libraries = _libraries(connection)
+def _reject_bind(connection: Any, bind: Any) -> None:
+    if bind is not None:
+        raise TypeError(f"bind: only a SQLAlchemy session has binds, got {class_of(connection)}")
+
+
+async def execute_async(connection: Any, statement: str, parameters: Sequence[Any],
+                        bind: Any) -> None:
+    libraries = libraries_of(connection)
     if "sqlalchemy" in libraries and hasattr(connection, "registry"):
         connection = connection.registry()  # a scoped session
     if "sqlalchemy" in libraries and hasattr(connection, "run_sync"):
-        await connection.run_sync(lambda inner: adapt(inner).execute(statement, parameters))
-    elif "asyncpg" in libraries and hasattr(connection, "transaction"):  # a pool has none
+        await connection.run_sync(lambda inner: adapt(inner, bind).execute(statement, parameters))
+        return
+    _reject_bind(connection, bind)
+    if "asyncpg" in libraries and hasattr(connection, "transaction"):  # a pool has none
         await connection.execute(_with_placeholders(statement, "${}"), *parameters)
     elif "aiosqlite" in libraries:
         await connection.execute(statement, parameters)
@@ -114,49 +145,8 @@ async def execute_async(connection: Any, statement: str, parameters: Sequence[An
     else:
         raise TypeError("connection: expected a SQLAlchemy AsyncSession or AsyncConnection, or an "
                         "async connection of psycopg, asyncpg or aiosqlite, got "
-                        f"{_class_of(connection)}")
+                        f"{class_of(connection)}")
 
 
-def _class_of(value: Any) -> str:
+def class_of(value: Any) -> str:
     return f"{type(value).__module__}.{type(value).__qualname__}"
-
-
-def connector(database: Any) -> Callable[[], Any]:
-    """Returns a function that opens a connection. Errors never show a URL's password."""
-    if isinstance(database, str):
-        scheme, separator, rest = database.partition("://")
-        dialect = scheme.partition("+")[0] if separator else ""
-        if dialect in ("postgresql", "postgres"):
-            return _postgresql_connector(f"postgresql://{rest}")
-        if dialect == "sqlite" and rest.startswith("/") and rest not in ("/", "/:memory:"):
-            # A mistyped path must be an error, and not create an empty database.
-            return functools.partial(importlib.import_module("sqlite3").connect,
-                                     f"file:{urllib.parse.quote(rest[1:])}?mode=rw", uri=True)
-        raise ValueError("database: expected postgresql://USER@HOST/NAME, sqlite:///RELATIVE/PATH "
-                         "or sqlite:////ABSOLUTE/PATH")
-    if "sqlalchemy" in _libraries(database) and hasattr(database, "raw_connection"):
-        if not database.dialect.is_async:
-            return functools.partial(_detached_connection, database)
-    elif callable(database) and not hasattr(database, "cursor"):
-        function: Callable[[], Any] = database
-        return function
-    raise TypeError("database: expected a URL, a blocking SQLAlchemy Engine or a function that "
-                    f"opens a connection, got {_class_of(database)}")
-
-
-def _detached_connection(engine: Any) -> Any:
-    """The relay turns autocommit on, so its connection must not return to the pool."""
-    connection = engine.raw_connection()
-    connection.detach()
-    return connection
-
-
-def _postgresql_connector(url: str) -> Callable[[], Any]:
-    options = {name: value for name, value in _LIBPQ_DEFAULTS.items() if f"{name}=" not in url}
-    if importlib.util.find_spec("psycopg") is not None:
-        # Prepared statements fail behind a pooler in transaction mode.
-        return functools.partial(importlib.import_module("psycopg").connect, url,
-                                 prepare_threshold=None, **options)
-    if importlib.util.find_spec("psycopg2") is not None:
-        return functools.partial(importlib.import_module("psycopg2").connect, url, **options)
-    raise ImportError("a postgresql:// URL needs a driver; install psycopg or psycopg2")

@@ -39,6 +39,9 @@ class Relay:
         self._is_terminated = False
         self._lanes: dict[str, Lane] = {}
         self._count = 0
+        # The rows published in this sweep and the previous one. Their options have a publish ID.
+        self._sent: set[tuple[int, str]] = set()
+        self._sent_earlier: set[tuple[int, str]] = set()
 
     def run(self, interval: float) -> int:
         backoff = 0.0
@@ -95,7 +98,7 @@ class Relay:
 
     @contextlib.contextmanager
     def _connection(self) -> Iterator[drivers.Driver]:
-        """Nothing survives a connection, because a restored database can reuse row IDs."""
+        """No lane survives a connection, because a restored database can reuse row IDs."""
         connection = self._connect()
         self._publisher, self._lanes = Publisher(), {}
         try:
@@ -121,6 +124,7 @@ class Relay:
                                         if not lane.batch and lane.resume_at <= now])
             is_last = len(topics) < _ROUND_TOPICS
             topics = [] if is_last else self._table.topics(db, topics[-1], _ROUND_TOPICS)
+        self._sent_earlier, self._sent = self._sent, set()
         return is_busy
 
     def _round(self, db: drivers.Driver, lanes: list[Lane]) -> bool:
@@ -131,15 +135,33 @@ class Relay:
         self._table.begin(db)
         lanes = [lane for lane in lanes if self._table.claim(db, lane.topic)]
         for lane in lanes:
-            count = 1 if lane.error else BATCH_ROWS
-            lane.rows.extend(self._table.oldest(db, lane.topic, count, int(time.time() * 1000)))
+            lane.rows.extend(self._unsent(db, lane.topic, 1 if lane.error else BATCH_ROWS))
         lanes = [lane for lane in lanes if lane.rows]
+        if lanes:
+            self._table.check_writable(db)
         self._publisher.publish(handle, lanes, _ROUND_SECONDS)
         self._record(db)
         self._table.commit(db)
         return any(lane.error is None for lane in lanes)
 
+    def _unsent(self, db: drivers.Driver, topic: str, count: int) -> list[Row]:
+        """A delete can fail on a full disk, or have no effect under row-level security. Such rows
+        are deleted again instead of being published again."""
+        deleted: set[int] = set()
+        while True:
+            rows = self._table.oldest(db, topic, count, int(time.time() * 1000))
+            sent = [row for row in rows if (row.id, row.options) in self._sent or
+                    (row.id, row.options) in self._sent_earlier]
+            if not sent:
+                return rows
+            if sent[0].id in deleted:
+                raise PermissionError(f"row {sent[0].id} is published, but deleting it has no "
+                                      "effect; check the table's policies, rules and triggers")
+            self._table.delete(db, sent)
+            deleted.update(row.id for row in sent)
+
     def _record(self, db: drivers.Driver) -> None:
+        self._sent.update((row.id, row.options) for row in self._publisher.published)
         self._table.delete(db, self._publisher.published)
         self._count += len(self._publisher.published)
         self._publisher.published.clear()

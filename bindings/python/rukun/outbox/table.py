@@ -92,6 +92,10 @@ class Table:
             f"SELECT pg_try_advisory_xact_lock('{self.name}'::regclass::oid::int, hashtext(?))",
             (topic,))[0][0])
 
+    def check_writable(self, db: Driver) -> None:
+        """Fails on a standby, a read-only file, or without the permission to delete rows."""
+        db.execute(f"DELETE FROM {self.name} WHERE 0 = 1")
+
     def oldest(self, db: Driver, topic: str, count: int, now_ms: int) -> list[Row]:
         """Returns the topic's first rows, except rejected ones and those after them in a group.
         There is no cursor, because transactions do not commit in the order of their IDs."""
