@@ -343,6 +343,37 @@ def test_a_subscribe_during_delete_topic_leaves_no_subscription(aws, name):
             assert not aws.native("subscriptions", topic=f"{name}-{attempt}/sns")["subscriptions"]
 
 
+def test_maximum_message_size(aws, name):
+    def set_size(value):
+        aws.sns.set_topic_attributes(TopicArn=topic, AttributeName="MaximumMessageSize",
+                                     AttributeValue=value)
+
+    def size_attribute():
+        return aws.other.get_topic_attributes(TopicArn=topic)["Attributes"].get(
+            "MaximumMessageSize")
+
+    topic, largest = aws.topic(name), '"' * (1 << 20)  # an envelope escapes each quote
+    assert size_attribute() is None
+    assert aws.topic(name, MaximumMessageSize="262144") == topic
+    for invalid in ("1023", "1048577", "", "1e4", "-2048", "9" * 30):
+        assert "from 1024 to 1048576" in error_of(set_size, value=invalid)
+    aws.subscriber(topic, name + "-raw", RawMessageDelivery="true")
+    aws.subscriber(topic, name + "-wrapped")
+    set_size("1048576")
+    aws.other.publish(TopicArn=topic, Message=largest)
+    assert [message["Body"] for message in aws.receive(topic, name + "-raw")] == [largest]
+    [wrapped] = aws.receive(topic, name + "-wrapped")
+    assert json.loads(wrapped["Body"])["Message"] == largest
+    assert "too long" in error_of(aws.other.publish, TopicArn=topic, Message=largest + "x")
+
+    set_size("1024")
+    assert size_attribute() == "1024"
+    assert "too long" in error_of(aws.other.publish, TopicArn=topic, Message="x" * 1025)
+    assert "BatchRequestTooLong" in error_of(
+        aws.other.publish_batch, TopicArn=topic,
+        PublishBatchRequestEntries=[{"Id": key, "Message": "x" * 600} for key in "ab"])
+
+
 def test_invalid_and_unsupported_requests(aws, name):
     topic, sns = aws.topic(name), aws.sns
     entry = {"Id": "a", "Message": "x" * 140000}

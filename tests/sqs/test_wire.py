@@ -287,3 +287,17 @@ def test_tls(fresh, tmp_path, name):
 def test_bad_settings_are_rejected(flags, text):
     result = subprocess.run([RUKUND, "--check-config", *flags], capture_output=True, text=True)
     assert result.returncode != 0 and text in result.stderr
+
+
+def test_the_body_decides_the_protocol_if_there_is_a_target(raw):
+    headers = b"Content-Type: application/x-www-form-urlencoded\r\nX-Amz-Target: %s\r\n"
+    for body in (LIST, b"Version=2012-11-05&" + LIST):
+        raw.post(body, headers % b"AmazonSQSv20121105.ListQueues")
+        status, response = raw.read()
+        assert status == 200 and b"<ListQueuesResponse" in response
+    raw.socket.sendall(b"GET /?%s HTTP/1.1\r\nHost: h\r\n%s\r\n"
+                       % (LIST, headers % b"AmazonSQS.ListQueues"))
+    assert b"<ListQueuesResponse" in raw.read()[1]
+    raw.post(b'{"QueueNamePrefix": "x&Action=y"}', headers % b"AmazonSQS.ListQueues")
+    status, response = raw.read()
+    assert (status, json.loads(response).get("QueueUrls", [])) == (200, [])

@@ -206,8 +206,8 @@ static bool refuse_size(struct rk_calls *calls, struct rk_call *call,
                         const struct rk_request *request)
 {
     uint64_t bound = calls->services->config->max_value_bytes;
-    /* An adapter stores text as a msgpack string, whose header does not count. */
-    if (request->has_wide_limits) bound += 5;
+    /* An adapter limits what its client sent, and may wrap that in a larger envelope. */
+    if (request->has_wide_limits) return false;
     const char *field = "value";
     size_t size = request->value.bytes.size;
     char item[32];

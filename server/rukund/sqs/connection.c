@@ -20,10 +20,32 @@ static struct sqs_connection *connection_of(struct rk_connection *base)
     return RK_CONTAINER(base, struct sqs_connection, base);
 }
 
+/* Whether a form has the parameter Action. A JSON body is no form, whatever it contains. */
+static bool has_action(struct rk_slice form)
+{
+    for (size_t at = 0; at < form.size && form.data[at] != '{'; at++)
+        if ((at == 0 || form.data[at - 1] == '&') &&
+            rk_slice_has_prefix(rk_slice_of(form.data + at, form.size - at),
+                                RK_SLICE_LITERAL("Action=")))
+            return true;
+    return false;
+}
+
+/* Some Query clients also send X-Amz-Target, and curl labels JSON as a form. Neither header
+ * therefore decides alone. */
+static bool is_json(const struct sqs_connection *connection)
+{
+    const struct rk_http_parser *parser = &connection->parser;
+    const struct rk_slice body = rk_buf_slice(&parser->body);
+    if (rk_sqs_request_header(connection, "X-Amz-Target") == NULL) return false;
+    if (body.size != 0) return !has_action(body);
+    return parser->query == NULL || !has_action(rk_slice_of_string(parser->query));
+}
+
 static void set_serving(struct sqs_connection *connection)
 {
     connection->is_serving = true;
-    connection->is_json = rk_sqs_request_header(connection, "X-Amz-Target") != NULL;
+    connection->is_json = is_json(connection);
     connection->is_last = !connection->parser.is_keep_alive;
     connection->started_us = connection->active_us;
     connection->base.stream.held_size = 0;

@@ -18,7 +18,7 @@ static bool parse_message(struct rk_sns_notification *out, struct rk_sqs_exchang
     out->message = json_object_get(entry, "Message");
     out->size = json_string_length(out->message);
     if (out->size == 0) return RK_SNS_INVALID(exchange, "Empty message");
-    if (out->size > RK_SNS_MESSAGE_SIZE_MAX || !rk_sns_is_word(structure, "json"))
+    if (out->size > rk_sns_size_max(exchange) || !rk_sns_is_word(structure, "json"))
         return true; /* the caller checks the size */
     json_t *texts = rk_sqs_keep(exchange, json_loadb(json_string_value(out->message),
                                                      out->size, JSON_ALLOW_NUL, NULL));

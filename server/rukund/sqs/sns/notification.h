@@ -6,8 +6,7 @@
 #include "rukund/sqs/sns/topic.h"
 
 enum {
-    RK_SNS_MESSAGE_SIZE_MAX = 262144, /* with the attributes; also of a batch */
-    RK_SNS_ATTRIBUTES_MAX = 50,       /* each becomes one of a message's 64 headers */
+    RK_SNS_ATTRIBUTES_MAX = 50, /* each becomes one of a message's 64 headers */
 };
 
 /* It borrows from the exchange. */

@@ -260,7 +260,7 @@ static bool parse(struct publish *publish, struct rk_sqs_exchange *exchange,
             return false;
         size += publish->notifications[i].size;
     }
-    if (size <= RK_SNS_MESSAGE_SIZE_MAX) return true;
+    if (size <= rk_sns_size_max(exchange)) return true;
     if (entries == NULL) return RK_SNS_INVALID(exchange, "Message too long");
     rk_sqs_fail(exchange, RK_SQS_E_SNS_BATCH_REQUEST_TOO_LONG,
                 "The length of all the messages put together is more than the limit.");

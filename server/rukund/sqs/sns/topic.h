@@ -44,6 +44,8 @@ void rk_sns_open_existing(struct rk_sqs_exchange *exchange, const char *member,
                           enum rk_op permission, rk_sns_step step);
 /* Reads the opened topic again and continues with `step`, even if the topic is gone. */
 void rk_sns_reopen(struct rk_sqs_exchange *exchange, rk_sns_step step);
+/* The limit on a publish to the opened topic, with its attributes, and on a whole batch. */
+size_t rk_sns_size_max(const struct rk_sqs_exchange *exchange);
 /* The opened topic, and a pointer that the handler may use. */
 struct rk_sns_topic *rk_sns_opened(const struct rk_sqs_exchange *exchange);
 void **rk_sns_state(const struct rk_sqs_exchange *exchange);

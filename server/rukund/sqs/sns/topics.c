@@ -7,20 +7,26 @@
 enum {
     DEDUPLICATION_MS = 300000,
     ATTRIBUTE_SIZE_MAX = 30720,
+    MESSAGE_SIZE_MIN = 1024,
+    MESSAGE_SIZE_MAX = 1048576,
     TAGS_MAX = 50,
     TAG_KEY_SIZE_MAX = 4 * 128, /* SNS counts characters */
     TAG_VALUE_SIZE_MAX = 4 * 256,
 };
 
-/* Only the first three have an effect. The others are stored. */
+#define MESSAGE_SIZE         "MaximumMessageSize"
+#define MESSAGE_SIZE_DEFAULT "262144"
+
+/* Only the first four have an effect. The others are stored. */
 static const struct attribute {
     const char *name;
     bool is_fifo_only;
-    const char *initial, *other; /* its only values; NULL: any text */
+    const char *initial, *other; /* its only values, unless `other` is NULL */
 } attributes[] = {
     {"FifoTopic", false, "false", "true"},
     {"ContentBasedDeduplication", true, "false", "true"},
     {"FifoThroughputScope", true, "Topic", "MessageGroup"},
+    {MESSAGE_SIZE, false, MESSAGE_SIZE_DEFAULT, NULL},
     {"DisplayName", false, NULL, NULL},
     {"Policy", false, NULL, NULL},
     {"DeliveryPolicy", false, NULL, NULL},
@@ -51,6 +57,26 @@ static const struct attribute *find_attribute(struct rk_slice name)
         if (rk_slice_is_equal(name, rk_slice_of_string(attributes[i].name)))
             return &attributes[i];
     return NULL;
+}
+
+/* 0 if the text is not a valid size. */
+static size_t message_size_of(struct rk_slice text)
+{
+    size_t size = 0;
+    for (size_t i = 0; i < text.size; i++) {
+        if (text.data[i] < '0' || text.data[i] > '9' || size > MESSAGE_SIZE_MAX) return 0;
+        size = size * 10 + (size_t)(text.data[i] - '0');
+    }
+    return size >= MESSAGE_SIZE_MIN && size <= MESSAGE_SIZE_MAX ? size : 0;
+}
+
+size_t rk_sns_size_max(const struct rk_sqs_exchange *exchange)
+{
+    struct rk_slice text = rk_sqs_member(rk_sns_opened(exchange)->attributes, MESSAGE_SIZE);
+    size_t size =
+        message_size_of(text.size != 0 ? text : RK_SLICE_LITERAL(MESSAGE_SIZE_DEFAULT));
+    uint64_t node_max = exchange->services->config->max_value_bytes;
+    return size < node_max ? size : (size_t)node_max;
 }
 
 /* Rukun does not evaluate policies, so it must not accept one that denies access. */
@@ -84,7 +110,11 @@ static bool set_attribute(json_t *out, struct rk_sqs_exchange *exchange,
         return RK_SNS_INVALID(exchange,
                               "Attributes Reason: %s is only valid for FIFO topics",
                               attribute->name);
-    if (attribute->initial != NULL) {
+    if (strcmp(attribute->name, MESSAGE_SIZE) == 0 && message_size_of(text) == 0)
+        return RK_SNS_INVALID(
+            exchange, "%s: Invalid value [%.*s]. Must be an integer from %d to %d.",
+            MESSAGE_SIZE, RK_SQS_QUOTE(text), MESSAGE_SIZE_MIN, MESSAGE_SIZE_MAX);
+    if (attribute->other != NULL) {
         bool is_other = rk_sns_is_word(value, attribute->other);
         if (!is_other && !rk_sns_is_word(value, attribute->initial))
             return RK_SNS_INVALID(exchange, "%s: Invalid value [%.*s]. Must be %s or %s.",
