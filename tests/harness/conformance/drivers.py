@@ -29,7 +29,7 @@ CAPABILITIES = frozenset("""
     rpc sessions eager_connect environment client_certificates frozen_detection cancel
     cancel_outcome loss_notification shared upgrade semaphores multi_locks reentrant max_hold
     elections observe concurrent_resign publish_many consume keepalive worker worker_concurrency
-    fill near int64 uint64 whole_floats
+    job_controls handler_timeout handler_limit fill near int64 uint64 whole_floats
 """.split())
 
 Fields = dict[str, Any]

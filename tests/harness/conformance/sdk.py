@@ -90,6 +90,10 @@ class Job(Handle):
     def is_lost(self) -> bool:
         return bool(self.do("job.state")["lost"])
 
+    @property
+    def is_cancelled(self) -> bool:
+        return bool(self.do("job.state")["cancelled"])
+
 
 class Client(Handle):
     """Shortcuts for the most frequent commands."""
@@ -134,6 +138,11 @@ class Sdk:
     def name(self, suffix: str) -> str:
         """A lock, topic or cache name that no other scenario or SDK uses."""
         return self._prefix + suffix
+
+    def topic(self, suffix: str = "topic", **settings: int) -> str:
+        """Creates a topic that no other scenario or SDK uses."""
+        self.admin("queue.configure", topic=self.name(suffix), **settings)
+        return self.name(suffix)
 
     def together(self, action: Callable[[], T]) -> T:
         """Waits for all SDKs in this scenario, runs the action once, and returns its result."""
