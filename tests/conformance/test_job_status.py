@@ -71,8 +71,8 @@ def test_a_wait_outlasts_the_deadline_and_the_limit_of_one_request(sdk: Sdk) -> 
     waiting = sdk.connect(deadline_ms=deadline_ms).start(
         "queue.wait", topic=topic, message_id=message, wait_ms=10 * LONG_MS)
     assert not waiting.finished.wait(2 * deadline_ms / 1000), waiting.response
-    sdk.admin("queue.delete", id=message)
-    assert waiting.result()["state"] == "removed"
+    sdk.admin("queue.ack", id=sdk.admin("queue.consume", topic=topic)["id"])
+    assert waiting.result()["state"] == "done"
 
 
 def test_a_job_without_history_is_not_found_after_its_end(sdk: Sdk) -> None:
