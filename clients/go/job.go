@@ -14,8 +14,8 @@ import (
 
 const reasonBytesMax = 1024
 
-// Job is one delivery of a message. Settle it with Ack, Nack, Reject or Release, or it is
-// redelivered after its visibility timeout. Its methods are safe for concurrent use.
+// Job is one delivery of a message. Settle it with Ack, Nack, Reject, Snooze or Release, or
+// it is redelivered after its visibility timeout. Its methods are safe for concurrent use.
 type Job struct {
 	// ID identifies this delivery.
 	ID string
@@ -32,14 +32,16 @@ type Job struct {
 	Tenant   string
 	Priority int
 
-	client    *Client
-	ctx       context.Context
-	keepalive *keepalive // nil if there is none.
-	runner    *runner    // nil unless a worker runs the job.
-	kept      atomic.Bool
-	settled   atomic.Bool
-	abandoned atomic.Bool           // A stopping worker has given up on settling it.
-	settleErr atomic.Pointer[error] // Of the last attempt to settle that failed.
+	client      *Client
+	ctx         context.Context
+	keepalive   *keepalive // nil if there is none.
+	runner      *runner    // nil unless a worker runs the job.
+	alone       bool       // It may have killed earlier workers.
+	lastAttempt bool       // Set only with alone.
+	kept        atomic.Bool
+	settled     atomic.Bool
+	abandoned   atomic.Bool           // A stopping worker has given up on settling it.
+	settleErr   atomic.Pointer[error] // Of the last attempt to settle that failed.
 }
 
 func newJob(c *Client, ctx context.Context, d *api.Delivery, topic string) *Job {
@@ -48,7 +50,7 @@ func newJob(c *Client, ctx context.Context, d *api.Delivery, topic string) *Job 
 	}
 	return &Job{ID: d.ID, MessageID: d.MessageID, Attempt: int(d.Attempt), Data: d.Message,
 		Topic: topic, Headers: d.Headers, Group: d.Group, Tenant: d.Tenant, Priority: int(d.Priority),
-		client: c, ctx: ctx}
+		client: c, ctx: ctx, alone: d.Alone, lastAttempt: d.LastAttempt}
 }
 
 // String identifies the job in logs.
@@ -66,7 +68,8 @@ type AckOptions struct {
 
 // Ack completes the message. It fails with ErrStaleDelivery if the message was redelivered.
 //
-// In a worker, Ack, Nack and Reject keep trying through an outage or backpressure, until ctx ends.
+// In a worker, Ack, Nack, Reject and Snooze keep trying through an outage or backpressure, until
+// ctx ends.
 func (j *Job) Ack(ctx context.Context, options ...AckOptions) error {
 	request := api.QueueAckRequest{ID: j.ID}
 	o, err := only(options)
@@ -131,6 +134,21 @@ func (c *Client) nackInstead(ctx context.Context, first error, request *api.Queu
 		return withUnknownOutcome(err)
 	}
 	return err
+}
+
+// Snooze postpones the message by up to 30 days, without using an attempt.
+func (j *Job) Snooze(ctx context.Context, delay time.Duration) error {
+	return j.settle(ctx, api.QueueReturnRequest{}.Method(), j.sendReturn(ctx, delay))
+}
+
+func (j *Job) sendReturn(ctx context.Context, delay time.Duration) func(time.Duration) error {
+	request := api.QueueReturnRequest{ID: j.ID}
+	if delay > 0 {
+		request.DelayMs = api.Ptr(millis(delay))
+	}
+	return func(timeout time.Duration) error {
+		return j.client.send(ctx, &request, nil, callOptions{timeout: timeout})
+	}
 }
 
 // Release requeues the message immediately, without counting a failure. If ctx has ended, Release
@@ -205,7 +223,8 @@ func (j *Job) Progress(ctx context.Context, progress any) error {
 func (j *Job) Context() context.Context { return j.ctx }
 
 // Err says why the job is lost: ErrStaleDelivery if the message was redelivered, ErrGone if it was
-// removed, or ErrClosed. It sends no request, and is always nil for a job without a keepalive.
+// cancelled or otherwise removed, ErrHandlerTimeout, or ErrClosed. It sends no request, and is
+// always nil for a job without a keepalive.
 func (j *Job) Err() error {
 	if j.keepalive == nil {
 		return nil

@@ -8,7 +8,7 @@ import (
 	"rukun.invalid/rukun/internal/cluster"
 )
 
-// settle sends an ack or nack. send makes one call, which must end within the timeout.
+// settle sends an ack, nack or snooze. send makes one call, which must end within the timeout.
 func (j *Job) settle(ctx context.Context, operation string, send func(timeout time.Duration) error) (err error) {
 	c, started := j.client, time.Now()
 	defer c.reportCall(ctx, operation, started, &err)
@@ -33,7 +33,12 @@ func (r *runner) persist(ctx context.Context, job *Job, started time.Time, send 
 			return nil
 		}
 		mayRetry := isTransient(asError(err))
-		if isUnknown = isUnknown || asError(err).Outcome == OutcomeUnknown; isUnknown {
+		isUnknown = isUnknown || asError(err).Outcome == OutcomeUnknown
+		// Backpressure rejects a request before the cluster looks at the delivery.
+		if lost := c.keepalives.endedWhileSettling(job.keepalive); mayRetry && lost != nil {
+			err, mayRetry = lost, false
+		}
+		if isUnknown {
 			err = withUnknownOutcome(err)
 		}
 		if !mayRetry || c.sleep(ctx, cluster.Backoff(failures, firstRetryDelay, maxRetryDelay)) != nil {

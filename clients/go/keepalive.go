@@ -36,7 +36,8 @@ type keepalive struct {
 	visibility time.Duration
 	batch      *extensionBatch // nil while a request is in flight, and after the end.
 	loss       error
-	settling   int // Acks and nacks in flight.
+	settling   int  // Acks and nacks in flight.
+	ended      Code // Why an extension was rejected while they were.
 }
 
 type extensionKey struct {
@@ -115,9 +116,19 @@ func (s *keepalives) unschedule(k *keepalive) {
 }
 
 // lose requires s.mu.
-func (s *keepalives) lose(k *keepalive, code Code) {
+func (s *keepalives) lose(k *keepalive, code Code) { s.end(k, lossError(k.id, code)) }
+
+// end requires s.mu.
+func (s *keepalives) end(k *keepalive, loss error) {
 	s.unschedule(k)
 	delete(s.active, k)
+	if k.loss == nil {
+		k.loss = loss
+	}
+	k.cancel()
+}
+
+func lossError(id string, code Code) *Error {
 	cause := "the message was redelivered or requeued"
 	switch code {
 	case ErrGone:
@@ -125,8 +136,27 @@ func (s *keepalives) lose(k *keepalive, code Code) {
 	case ErrClosed:
 		cause = "the client is closed"
 	}
-	k.loss = newError(code, "delivery %s is lost: %s; stop working on it", k.id, cause)
-	k.cancel()
+	return newError(code, "delivery %s is lost: %s; stop working on it", id, cause)
+}
+
+// interrupt takes a job away from its holder, unless the holder is settling it.
+func (s *keepalives) interrupt(k *keepalive, why error) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if k.settling == 0 {
+		s.end(k, why)
+	}
+	return k.settling == 0
+}
+
+// endedWhileSettling returns a loss if repeating an ack or nack has become pointless.
+func (s *keepalives) endedWhileSettling(k *keepalive) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if k.ended == "" {
+		return nil
+	}
+	return lossError(k.id, k.ended)
 }
 
 func (s *keepalives) loss(k *keepalive) error {
@@ -208,6 +238,9 @@ func (s *keepalives) extend(chunk []*keepalive, visibility time.Duration) {
 			s.schedule(k, s.dueAfter(sent, inEffect))
 		case (code == ErrStaleDelivery || code == ErrGone) && k.settling == 0:
 			s.lose(k, code)
+		case code == ErrStaleDelivery || code == ErrGone:
+			k.ended = code
+			fallthrough
 		default:
 			s.schedule(k, now+minDuration(inEffect/6, extendRetryMax))
 		}

@@ -61,18 +61,15 @@ func (q *Queue) purge(ctx context.Context, dead bool) (int64, error) {
 	return response.Count, err
 }
 
-// Job returns the status of a message, by the ID that Publish returned. Progress, results and
-// finished jobs are available only if the topic has KeepMs set. An unknown ID is ErrNotFound.
-func (q *Queue) Job(ctx context.Context, id string) (api.QueueJobResponse, error) {
-	return fetch[api.QueueJobResponse](ctx, q.client, &api.QueueJobRequest{ID: id})
-}
-
 // PeekOptions select the messages that Queue.Peek returns.
 type PeekOptions struct {
 	// Dead selects the dead-letter queue.
 	Dead bool
 	// State is "ready", "delayed" or "in_flight". Default: any.
 	State string
+	// Search selects messages whose payload or failure reason contains this text, ignoring the
+	// case of ASCII letters.
+	Search string
 	// Limit defaults to 100.
 	Limit int
 }
@@ -86,7 +83,7 @@ func (q *Queue) Peek(ctx context.Context, options ...PeekOptions) ([]api.QueuePe
 	if o.Limit == 0 {
 		o.Limit = 100
 	}
-	request := api.QueuePeekRequest{Topic: q.topic, Dead: o.Dead, State: o.State,
+	request := api.QueuePeekRequest{Topic: q.topic, Dead: o.Dead, State: o.State, Search: o.Search,
 		Limit: pageSize(int64(o.Limit))}
 	var messages []api.QueuePeekMessage
 	seen := map[string]bool{}

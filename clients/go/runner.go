@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,11 +18,13 @@ const (
 // runner is one run of a worker. One long poll asks for as many jobs as there are free slots.
 type runner struct {
 	consumer  *Consumer
-	handler   Handler
+	routeOf   func(*Job) *route
 	options   WorkerOptions
 	declare   func(context.Context) error // If set, it runs before the first poll and after each switch.
 	started   bool                        // A poll has succeeded.
-	slots     chan struct{}               // One item for each slot in use.
+	probe     *Consumer                   // If set, the next poll takes one job from it. See isolate.
+	busy      atomic.Int64                // The slots in use. Only the polling goroutine adds to it.
+	freed     chan struct{}               // Signals that busy has fallen.
 	active    sync.WaitGroup
 	stoppedAt atomic.Pointer[time.Time] // When the polling ended.
 
@@ -33,9 +33,9 @@ type runner struct {
 	running map[*Job]struct{}
 }
 
-func newRunner(consumer *Consumer, handler Handler, options WorkerOptions) *runner {
-	return &runner{consumer: consumer, handler: handler, options: options,
-		slots: make(chan struct{}, options.Concurrency), running: map[*Job]struct{}{}}
+func newRunner(consumer *Consumer, routeOf func(*Job) *route, options WorkerOptions) *runner {
+	return &runner{consumer: consumer, routeOf: routeOf, options: options,
+		freed: make(chan struct{}, 1), running: map[*Job]struct{}{}}
 }
 
 func (r *runner) run(ctx context.Context) error {
@@ -119,73 +119,91 @@ func isMisconfiguration(err error) bool {
 }
 
 func (r *runner) pollOnce(ctx, detached context.Context) error {
-	free, err := r.reserveSlots(ctx)
+	if err := r.awaitBusy(ctx, r.options.Concurrency-1); err != nil {
+		return err
+	}
+	consumer, options := r.consumer, TakeOptions{Visibility: r.options.Visibility, Keepalive: true}
+	if r.probe != nil {
+		consumer = r.probe
+	} else {
+		if options.Max = r.options.Concurrency - int(r.busy.Load()); options.Max > batchMax {
+			options.Max = batchMax
+		}
+		if r.started {
+			options.Wait = pollWait
+		}
+	}
+	jobs, err := consumer.take(ctx, detached, options)
 	if err != nil {
 		return err
 	}
-	options := TakeOptions{Max: free, Visibility: r.options.Visibility, Keepalive: true}
-	if r.started {
-		options.Wait = pollWait
-	}
-	jobs, err := r.consumer.take(ctx, detached, options)
-	r.started = r.started || err == nil
-	if ctx.Err() != nil {
-		r.requeue(detached, jobs)
-		jobs = nil
-	}
-	for unused := free - len(jobs); unused > 0; unused-- {
-		<-r.slots
-	}
+	r.started = true
 	for _, job := range jobs {
 		job.runner = r
+	}
+	for _, job := range jobs {
+		if job.alone {
+			return r.isolate(ctx, detached, job, jobs)
+		}
+	}
+	r.probe = nil
+	r.start(ctx, detached, jobs...)
+	return nil
+}
+
+// awaitBusy waits until at most this many slots are in use.
+func (r *runner) awaitBusy(ctx context.Context, slots int) error {
+	for r.busy.Load() > int64(slots) {
+		select {
+		case <-r.freed:
+		case <-ctx.Done():
+			return contextError(ctx)
+		case <-r.consumer.client.closing:
+			return closedError()
+		}
+	}
+	return nil
+}
+
+// start gives each job a slot, or requeues the jobs if the worker is stopping.
+func (r *runner) start(ctx, detached context.Context, jobs ...*Job) {
+	if ctx.Err() != nil {
+		r.requeue(detached, jobs)
+		return
+	}
+	for _, job := range jobs {
 		r.mu.Lock()
 		r.running[job] = struct{}{}
 		r.mu.Unlock()
+		r.busy.Add(1)
 		r.active.Add(1)
 		go r.process(detached, job)
 	}
-	return err
-}
-
-// reserveSlots waits for a free slot, and then takes all that are free.
-func (r *runner) reserveSlots(ctx context.Context) (int, error) {
-	select {
-	case r.slots <- struct{}{}:
-	case <-ctx.Done():
-		return 0, contextError(ctx)
-	case <-r.consumer.client.closing:
-		return 0, closedError()
-	}
-	count := 1
-	for ; count < batchMax && len(r.slots) < cap(r.slots); count++ {
-		r.slots <- struct{}{} // Only this goroutine adds items, so it cannot block.
-	}
-	return count, nil
 }
 
 func (r *runner) process(detached context.Context, job *Job) {
-	defer r.active.Done()
-	defer func() { <-r.slots }()
-	// This stays the result after runtime.Goexit, and after panic(nil) before Go 1.21.
-	err := errors.New("the handler exited without returning")
 	defer func() {
-		if value := recover(); value != nil {
-			err = panicError(value)
-		}
-		r.mu.Lock()
-		_, isOurs := r.running[job]
-		delete(r.running, job)
-		r.mu.Unlock()
-		if isOurs {
-			r.settle(detached, job, err)
-		}
 		job.keepalive.cancel()
+		r.busy.Add(-1)
+		select {
+		case r.freed <- struct{}{}:
+		default:
+		}
+		r.active.Done()
 	}()
-	err = r.handler(job.Context(), job)
+	result := r.routeOf(job).run(job)
+	r.mu.Lock()
+	_, isOurs := r.running[job]
+	delete(r.running, job)
+	r.mu.Unlock()
+	if isOurs {
+		r.settle(detached, job, result)
+	}
 }
 
+// settle acts on the result of a handler.
 func (r *runner) settle(ctx context.Context, job *Job, failure error) {
-	if lost := job.Err(); lost != nil {
+	if lost := job.Err(); lost != nil && !errors.Is(lost, ErrHandlerTimeout) {
 		r.options.OnError(job, lost)
 		return
 	}
@@ -194,17 +212,20 @@ func (r *runner) settle(ctx context.Context, job *Job, failure error) {
 	if attempt := job.settleErr.Load(); failure == nil && attempt != nil && !job.settled.Load() {
 		failure = *attempt
 	}
-	if failure != nil {
-		r.options.OnError(job, failure)
+	if snooze := asSnooze(failure); failure == nil || snooze != nil {
+		if failure = finish(ctx, job, snooze); failure == nil {
+			return
+		}
+		if isLoss(failure) || errors.Is(failure, ErrClosed) || job.abandoned.Load() {
+			r.options.OnError(job, failure)
+			return
+		}
 	}
+	r.options.OnError(job, failure)
 	switch {
 	case job.settled.Load():
 	case job.abandoned.Load(): // An outage or backpressure is not a failure of the job.
 		r.requeue(ctx, []*Job{job})
-	case failure == nil:
-		if err := job.Ack(ctx); err != nil {
-			r.options.OnError(job, fmt.Errorf("cannot ack: %w", err))
-		}
 	default:
 		if err := job.Nack(ctx, failure); err != nil && !isLoss(err) {
 			r.options.OnError(job, fmt.Errorf("cannot nack: %w", err))
@@ -212,25 +233,20 @@ func (r *runner) settle(ctx context.Context, job *Job, failure error) {
 	}
 }
 
-// panicError describes a panic with the handler's innermost frames. It must be called by the
-// deferred function that recovered it.
-func panicError(value any) error {
-	var callers [12]uintptr
-	frames := runtime.CallersFrames(callers[:runtime.Callers(3, callers[:])])
-	var trace strings.Builder
-	for more := true; more; {
-		var frame runtime.Frame
-		if frame, more = frames.Next(); strings.HasSuffix(frame.Function, "rukun.(*runner).process") {
-			break
+// finish acks or snoozes a job, unless its handler has settled it.
+func finish(ctx context.Context, job *Job, snooze *snoozeError) error {
+	switch {
+	case job.settled.Load():
+	case snooze != nil:
+		if err := job.Snooze(ctx, snooze.delay); err != nil {
+			return fmt.Errorf("cannot snooze: %w", err)
 		}
-		if !strings.HasPrefix(frame.Function, "runtime.") {
-			fmt.Fprintf(&trace, "\n%s\n\t%s:%d", frame.Function, frame.File, frame.Line)
+	default:
+		if err := job.Ack(ctx); err != nil {
+			return fmt.Errorf("cannot ack: %w", err)
 		}
 	}
-	if err, ok := value.(error); ok {
-		return fmt.Errorf("panic: %w%s", err, trace.String())
-	}
-	return fmt.Errorf("panic: %v%s", value, trace.String())
+	return nil
 }
 
 func (r *runner) shutDown(detached context.Context) error {

@@ -16,12 +16,31 @@ const defaultMaxBackoff = 5 * time.Minute // Of a new topic.
 // WorkerOptions.ShutdownTimeout. Those handlers may still be running.
 var ErrShutdownTimeout = errors.New("rukun: jobs were still running at the shutdown timeout")
 
+// ErrHandlerTimeout is the failure of a job whose handler did not return within its Timeout.
+var ErrHandlerTimeout = errors.New("rukun: the handler exceeded its timeout")
+
+// Snooze returns an error with which a Handler postpones its job, as Job.Snooze does.
+func Snooze(delay time.Duration) error { return &snoozeError{delay} }
+
+type snoozeError struct{ delay time.Duration }
+
+func (e *snoozeError) Error() string { return fmt.Sprintf("rukun: snooze for %s", e.delay) }
+
+func asSnooze(err error) (snooze *snoozeError) {
+	// Unwrapping panics on a nil pointer inside the interface, which a handler may return.
+	defer func() { _ = recover() }()
+	errors.As(err, &snooze)
+	return snooze
+}
+
 // Handler processes one job. If it returns nil, the job is acked. If it returns an error or
-// panics, the job is nacked with that reason. A handler can also settle the job itself.
+// panics, the job is nacked with that reason. A handler can also return Snooze, or settle the job
+// itself.
 //
-// ctx has the values of the worker's context. It is cancelled if the job is lost or the shutdown
-// timeout expires, but not when a graceful shutdown begins. It has no lock holder, so handlers
-// exclude each other even if the worker runs under a lock or with a context from WithHolder.
+// ctx has the values of the worker's context. It is cancelled if the job is lost (see Job.Err), and
+// at the handler's timeout or the shutdown timeout, but not when a graceful shutdown begins. It has
+// no lock holder, so handlers exclude each other even if the worker runs under a lock or with a
+// context from WithHolder.
 type Handler func(ctx context.Context, job *Job) error
 
 // WorkerOptions modify Consumer.Run and Client.NewWorker.
@@ -32,6 +51,11 @@ type WorkerOptions struct {
 	// the run time of a handler. Default: the shortest visibility timeout of the topics, which
 	// needs permission for queue.info.
 	Visibility time.Duration
+	// Timeout limits the run time of a handler. The worker then cancels its context, nacks the job
+	// with ErrHandlerTimeout and frees the slot, even if the handler continues. Default: none.
+	Timeout time.Duration
+	// Limiter must grant one token before a job starts. Otherwise, the job is snoozed.
+	Limiter *Limiter
 	// ShutdownTimeout is how long handlers can continue after the worker's context ends. It can be
 	// Forever. Default: 25 seconds.
 	ShutdownTimeout time.Duration
@@ -48,6 +72,9 @@ func workerOptions(options []WorkerOptions) (WorkerOptions, error) {
 	if o.Concurrency < 0 {
 		err = newError(ErrOutOfBounds, "Concurrency: got %d; pass at least 1", o.Concurrency)
 	}
+	if o.Timeout < 0 {
+		err = negativeTimeoutError(o.Timeout)
+	}
 	if o.Concurrency == 0 {
 		o.Concurrency = 8
 	}
@@ -58,6 +85,10 @@ func workerOptions(options []WorkerOptions) (WorkerOptions, error) {
 		o.OnError = logWorkerError
 	}
 	return o, err
+}
+
+func negativeTimeoutError(timeout time.Duration) error {
+	return newError(ErrOutOfBounds, "Timeout: got %s; pass a positive duration", timeout)
 }
 
 func logWorkerError(job *Job, err error) {
@@ -84,11 +115,13 @@ func (c *Consumer) Run(ctx context.Context, handler Handler, options ...WorkerOp
 	if handler == nil {
 		return newError(ErrInvalid, "handler is nil; pass a function")
 	}
-	return newRunner(c, handler, o).run(ctx)
+	single := newRoute(handler, HandlerOptions{}, o)
+	return newRunner(c, func(*Job) *route { return single }, o).run(ctx)
 }
 
-// HandlerOptions become settings of the topic whenever a Worker starts, so they apply to all of the
-// topic's consumers. A zero field leaves its setting unchanged.
+// HandlerOptions modify Worker.Handle. Except for Timeout and Limiter, they become settings of the
+// topic whenever a Worker starts, so they apply to all of the topic's consumers. A zero field
+// leaves its setting unchanged.
 type HandlerOptions struct {
 	// MaxDeliveries is the number of deliveries after which a failed job is dead-lettered.
 	MaxDeliveries int
@@ -102,6 +135,10 @@ type HandlerOptions struct {
 	// Schedule declares a schedule with the topic's name that publishes to the topic. Its Topic is
 	// ignored.
 	Schedule *ScheduleSpec
+	// Timeout replaces WorkerOptions.Timeout. It can be Forever.
+	Timeout time.Duration
+	// Limiter replaces WorkerOptions.Limiter.
+	Limiter *Limiter
 }
 
 // Worker serves up to 64 topics with one long poll and a handler for each topic.
@@ -114,7 +151,7 @@ type Worker struct {
 }
 
 type registration struct {
-	handler Handler
+	route   *route
 	options HandlerOptions
 }
 
@@ -133,11 +170,14 @@ func (w *Worker) Handle(topic string, handler Handler, options ...HandlerOptions
 	if handler == nil {
 		err = newError(ErrInvalid, "the handler of topic %q is nil; pass a function", topic)
 	}
+	if o.Timeout < 0 {
+		err = negativeTimeoutError(o.Timeout)
+	}
 	if w.err == nil {
 		w.err = err
 	}
 	w.topics = append(w.topics, topic)
-	w.handlers[topic] = registration{handler, o}
+	w.handlers[topic] = registration{newRoute(handler, o, w.options), o}
 }
 
 // Run applies the settings and schedules of the topics, and then works as Consumer.Run does. It
@@ -152,9 +192,7 @@ func (w *Worker) Run(ctx context.Context) error {
 	case consumer.err != nil:
 		return consumer.err
 	}
-	r := newRunner(consumer, func(ctx context.Context, job *Job) error {
-		return w.handlers[job.Topic].handler(ctx, job)
-	}, w.options)
+	r := newRunner(consumer, func(job *Job) *route { return w.handlers[job.Topic].route }, w.options)
 	r.declare = w.declareAll
 	return r.run(ctx)
 }

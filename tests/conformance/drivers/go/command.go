@@ -31,7 +31,7 @@ type command struct {
 
 	Owner, Election   string
 	Shared, Reentrant bool
-	Limit             int
+	Limit             limit
 	Names             []string
 	SharedNames       []string `json:"shared_names"`
 	LeaseMs           millis   `json:"lease_ms"`
@@ -48,6 +48,9 @@ type command struct {
 	VisibilityMs                         millis `json:"visibility_ms"`
 	Max, Count, Concurrency              int
 	Keepalive                            bool
+	MessageID                            string  `json:"message_id"`
+	TimeoutMs                            millis  `json:"timeout_ms"`
+	SnoozeMs                             *millis `json:"snooze_ms"`
 	Publish                              []struct {
 		Topic string
 		Data  value
@@ -66,6 +69,19 @@ type command struct {
 }
 
 func (c *command) client() *rukun.Client { return clients.get(c.Client) }
+
+// limit is the number of a semaphore's holders, or the rate limit of a handler.
+type limit struct {
+	holders int
+	rate    *command
+}
+
+func (l *limit) UnmarshalJSON(data []byte) error {
+	if data[0] == '{' {
+		return json.Unmarshal(data, &l.rate)
+	}
+	return json.Unmarshal(data, &l.holders)
+}
 
 type millis int64
 

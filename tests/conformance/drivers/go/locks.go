@@ -26,7 +26,7 @@ var lockHandlers = map[string]handler{
 		return c.hold(c.client().Lock(ctx, c.Name, c.lockOptions()...))
 	},
 	"lock.semaphore": func(ctx context.Context, c *command) (fields, error) {
-		return c.hold(c.client().Semaphore(ctx, c.Name, c.Limit, c.lockOptions()...))
+		return c.hold(c.client().Semaphore(ctx, c.Name, c.Limit.holders, c.lockOptions()...))
 	},
 	"lock.many": func(ctx context.Context, c *command) (fields, error) {
 		var resources []rukun.Resource

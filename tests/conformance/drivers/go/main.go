@@ -125,8 +125,16 @@ func write(message fields) {
 	}
 }
 
-// callback writes an event, and returns what the matching resume message asks for.
+// callback writes an event, and returns the value that the matching resume message asks for.
 func (c *command) callback(ctx context.Context, job string, event fields) (any, error) {
+	message, err := c.awaitResume(ctx, job, event)
+	if err != nil {
+		return nil, err
+	}
+	return message.Value.native, nil
+}
+
+func (c *command) awaitResume(ctx context.Context, job string, event fields) (*command, error) {
 	key, resumed := callbackKey{c.ID, job}, make(chan *command, 1)
 	callbacks.put(key, resumed)
 	defer callbacks.remove(key)
@@ -138,6 +146,6 @@ func (c *command) callback(ctx context.Context, job string, event fields) (any, 
 		if message.Fail != nil {
 			return nil, callbackError(*message.Fail)
 		}
-		return message.Value.native, nil
+		return message, nil
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"rukun.invalid/rukun"
+	"rukun.invalid/rukun/api"
 )
 
 var queueHandlers = map[string]handler{
@@ -24,19 +25,12 @@ var queueHandlers = map[string]handler{
 	},
 	"queue.take":    take,
 	"queue.consume": consume,
-	"queue.run": func(ctx context.Context, c *command) (fields, error) {
-		return nil, c.queue().Run(ctx, func(ctx context.Context, job *rukun.Job) error {
-			_, err := c.callback(ctx, job.ID, keep(job))
-			return err
-		}, rukun.WorkerOptions{Concurrency: c.Concurrency, Visibility: c.VisibilityMs.duration()})
-	},
+	"queue.run":     run,
 	"job.ack": func(ctx context.Context, c *command) (fields, error) {
-		var options rukun.AckOptions
-		for _, item := range c.Publish {
-			message := rukun.Message{Topic: item.Topic, Data: item.Data.native}
-			options.Publish = append(options.Publish, message)
-		}
-		return nil, c.job().Ack(ctx, options)
+		return nil, c.job().Ack(ctx, c.ackOptions())
+	},
+	"job.snooze": func(ctx context.Context, c *command) (fields, error) {
+		return nil, c.job().Snooze(ctx, c.DelayMs.duration())
 	},
 	"job.nack": func(ctx context.Context, c *command) (fields, error) {
 		return nil, c.job().NackAfter(ctx, c.DelayMs.duration(), c.reason())
@@ -51,7 +45,22 @@ var queueHandlers = map[string]handler{
 		return nil, c.job().Extend(ctx, c.VisibilityMs.duration())
 	},
 	"job.state": func(_ context.Context, c *command) (fields, error) {
-		return fields{"lost": c.job().Context().Err() != nil}, nil
+		return fields{"lost": c.job().Context().Err() != nil,
+			"cancelled": errors.Is(c.job().Err(), rukun.ErrGone)}, nil
+	},
+	"queue.cancel": func(ctx context.Context, c *command) (fields, error) {
+		existed, err := c.queue().Cancel(ctx, c.MessageID)
+		return fields{"existed": existed}, err
+	},
+	"queue.status": func(ctx context.Context, c *command) (fields, error) {
+		return statusFields(c.queue().Status(ctx, c.MessageID))
+	},
+	"queue.wait": func(ctx context.Context, c *command) (fields, error) {
+		timeout := rukun.Forever
+		if c.WaitMs != nil {
+			timeout = c.WaitMs.duration()
+		}
+		return statusFields(c.queue().Wait(ctx, c.MessageID, timeout))
 	},
 	"queue.redrive": func(ctx context.Context, c *command) (fields, error) {
 		moved, err := c.queue().Redrive(ctx)
@@ -103,6 +112,43 @@ func consume(ctx context.Context, c *command) (fields, error) {
 		acked = append(acked, keep(iterator.Job()))
 	}
 	return fields{"jobs": acked}, iterator.Err()
+}
+
+func run(ctx context.Context, c *command) (fields, error) {
+	options := rukun.WorkerOptions{Concurrency: c.Concurrency, Visibility: c.VisibilityMs.duration(),
+		Timeout: c.TimeoutMs.duration()}
+	if rate := c.Limit.rate; rate != nil {
+		rate.Client = c.Client
+		options.Limiter = rate.limiter()
+	}
+	return nil, c.queue().Run(ctx, func(ctx context.Context, job *rukun.Job) error {
+		waiting := ctx
+		if c.TimeoutMs != 0 {
+			waiting = context.Background()
+		}
+		message, err := c.awaitResume(waiting, job.ID, keep(job))
+		switch {
+		case err != nil:
+			return err
+		case message.SnoozeMs != nil:
+			return rukun.Snooze(message.SnoozeMs.duration())
+		case message.Publish != nil:
+			_ = job.Ack(ctx, message.ackOptions())
+		}
+		return nil
+	}, options)
+}
+
+func (c *command) ackOptions() (options rukun.AckOptions) {
+	for _, item := range c.Publish {
+		options.Publish = append(options.Publish, rukun.Message{Topic: item.Topic, Data: item.Data.native})
+	}
+	return options
+}
+
+func statusFields(status api.QueueJobResponse, err error) (fields, error) {
+	return fields{"state": status.State, "attempts": status.Attempts, "failures": status.Failures,
+		"reason": status.Reason, "result": valueFields(status.Result)}, err
 }
 
 // keep registers a job for later commands and describes it.
