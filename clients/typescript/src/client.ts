@@ -25,6 +25,7 @@ import { withLock } from "./locks/scoped";
 import { defaultEndpoints } from "./net/endpoints";
 import { Consumer, ConsumerOptions } from "./queue/consumer";
 import { Queue } from "./queue/queue";
+import { Worker, WorkerOptions } from "./queue/worker";
 import { QuotaLimits, setQuota } from "./quota";
 import { Schedule } from "./schedule";
 
@@ -146,6 +147,11 @@ export class Client {
   /** Returns a consumer of up to 64 topics. Sends no request. */
   queues<T = unknown>(topics: readonly string[], options: ConsumerOptions = {}): Consumer<T> {
     return new Consumer(this.core, topics, options);
+  }
+
+  /** Returns a worker, to which `handle` adds a handler for each topic. Sends no request. */
+  worker(options: WorkerOptions = {}): Worker {
+    return new Worker(this.core, options);
   }
 
   /** Yields the subscriptions of all topics. */

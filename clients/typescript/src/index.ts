@@ -33,8 +33,10 @@ export type { AckOptions, NackOptions, RejectOptions } from "./queue/job";
 export type { FollowUp, PublishManyOptions, PublishOptions } from "./queue/publish";
 export { Queue } from "./queue/queue";
 export type {
-  HeaderCondition, PurgeOptions, QueueSettings, SubscribeOptions, TenantsOptions,
+  HeaderCondition, JobWaitOptions, PurgeOptions, QueueSettings, SubscribeOptions, TenantsOptions,
 } from "./queue/queue";
+export { Worker } from "./queue/worker";
+export type { HandlerOptions, WorkerOptions } from "./queue/worker";
 export type { QuotaLimits } from "./quota";
 export { Schedule } from "./schedule";
 export type { ScheduleOptions } from "./schedule";

@@ -59,6 +59,11 @@ export class Limiter {
     };
   }
 
+  /** @internal The time in which the limiter regains one token. */
+  get intervalMs(): number {
+    return (this.fields.per_ms ?? 1000) / this.fields.rate;
+  }
+
   /** Takes tokens if they are available. A denial takes nothing, and is not an error. */
   async take(options: LimiterTakeOptions = {}): Promise<Decision> {
     checkOptions(options, TAKE_OPTIONS);

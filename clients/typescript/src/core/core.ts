@@ -40,6 +40,8 @@ export interface Core {
   readonly closing: AbortSignal;
   /** Keeps the process alive while it has been retained more often than released. */
   readonly anchor: { retain(): void; release(): void };
+  /** Called when the client switches to another cluster. */
+  readonly switchListeners: Set<() => void>;
 
   /**
    * Sends a request and retries it until the deadline, which `fields.wait_ms` extends.

@@ -67,6 +67,7 @@ export class Dispatcher extends Opaque implements Core, CallHandler {
   readonly anchor: ProcessAnchor;
   private readonly closer = new AbortController();
   readonly closing = this.closer.signal;
+  readonly switchListeners = new Set<() => void>();
   private state: "open" | "closing" | "closed" = "open";
   private readonly positions = new Positions();
   private readonly calls = new Set<Call>();
@@ -202,6 +203,7 @@ export class Dispatcher extends Opaque implements Core, CallHandler {
       if (!call.hasSession) continue;
       this.fail(call, new RukunError("session_expired", `the session is lost: ${why}`));
     }
+    for (const listener of this.switchListeners) listener();
   }
 
   onStateChange(change: StateChange): void {

@@ -12,6 +12,8 @@ export interface PeekOptions extends CallOptions {
   dead?: boolean | undefined;
   /** Lists only the messages in this state. */
   state?: "ready" | "delayed" | "in_flight" | undefined;
+  /** Lists only messages whose payload or failure reason contains this text, in any ASCII case. */
+  search?: string | undefined;
 }
 
 export interface RedriveOptions extends CallOptions {
@@ -21,20 +23,20 @@ export interface RedriveOptions extends CallOptions {
   limit?: number | undefined;
 }
 
-const PEEK_OPTIONS = optionNames<PeekOptions>("dead", "state");
+const PEEK_OPTIONS = optionNames<PeekOptions>("dead", "state", "search");
 const REDRIVE_OPTIONS = optionNames<RedriveOptions>("to", "limit");
 
 /** @internal */
 export async function* peek(core: Core, topic: string,
   options: PeekOptions): AsyncIterableIterator<QueuePeekMessage> {
   checkOptions(options, PEEK_OPTIONS);
-  const { dead, state } = options;
+  const { dead, state, search } = options;
   const seen = new Set<string>();
   let after: string | undefined;
   for (;;) {
     let page: QueuePeekResponse;
     try {
-      page = await core.request("queue.peek", { topic, dead, state, after }, options);
+      page = await core.request("queue.peek", { topic, dead, state, search, after }, options);
     } catch (error) {
       if (after === undefined || !isRukunError(error, "gone")) throw error;
       after = undefined; // The message at the cursor was removed.

@@ -7,8 +7,9 @@ import {
 } from "../fields";
 import { JobIterator } from "./iterator";
 import { checkVisibility, Job } from "./job";
+import { Route, RouteOptions } from "./route";
+import { Runner } from "./runner";
 import { Poll, Source } from "./source";
-import { Worker } from "./worker";
 
 export interface TakeOptions extends CallOptions {
   /** The most jobs to receive with one request: 1 (default) to 1,000. */
@@ -21,7 +22,7 @@ export interface TakeOptions extends CallOptions {
   keepalive?: boolean | undefined;
 }
 
-export interface RunOptions<T = unknown> extends CallOptions {
+export interface RunOptions<T = unknown> extends RouteOptions, CallOptions {
   /** Stops the worker gracefully: it takes no more jobs, and waits for the running handlers. */
   signal?: AbortSignal | undefined;
   /** The most handlers that run at once. Default: 8. */
@@ -54,9 +55,11 @@ export interface ConsumerOptions {
 
 const TOPICS_MAX = 64;
 const TAKE_OPTIONS = optionNames<TakeOptions>("max", "waitMs", "visibilityMs", "keepalive");
-const RUN_OPTIONS = optionNames<RunOptions>(
-  "concurrency", "visibilityMs", "shutdownTimeoutMs", "onError");
-const CONSUMER_OPTIONS = new Set<keyof ConsumerOptions>(["order", "consumer"]);
+/** @internal */
+export const RUN_OPTIONS = optionNames<RunOptions>(
+  "concurrency", "visibilityMs", "shutdownTimeoutMs", "onError", "timeoutMs", "limiter");
+/** @internal */
+export const CONSUMER_OPTIONS = new Set<keyof ConsumerOptions>(["order", "consumer"]);
 
 function visibilityOf({ visibilityMs }: { visibilityMs?: number }): number | undefined {
   return visibilityMs === undefined ? undefined : checkVisibility(visibilityMs);
@@ -115,16 +118,23 @@ export class Consumer<T = unknown> {
    */
   async run(handler: (job: Job<T>) => unknown, options: RunOptions<T> = {}): Promise<RunResult> {
     checkOptions(options, RUN_OPTIONS);
+    const route = new Route(handler, options);
+    return await this.serve(() => route, options);
+  }
+
+  /** @internal */
+  async serve(routeOf: (job: Job<T>) => Route<T>, options: RunOptions<T>,
+    declare?: (options: CallOptions) => Promise<void>): Promise<RunResult> {
     checkSignal(options.signal);
     const onError = options.onError ?? ((error: unknown, job?: Job<T>): void => {
       const what = job === undefined ? `cannot consume from ${this.topics.join(", ")}`
         : `job ${job.messageId} of ${job.topic} failed`;
       console.error("rukun: %s:", what, error);
     });
-    requireFunction("handler", handler);
     requireFunction("onError", onError);
-    const worker = new Worker(this.source, {
-      handler,
+    const runner = new Runner(this.source, {
+      routeOf,
+      declare,
       onError,
       concurrency: positiveInteger("concurrency", options.concurrency ?? 8),
       visibilityMs: visibilityOf(options),
@@ -132,6 +142,6 @@ export class Consumer<T = unknown> {
       signal: options.signal,
       deadlineMs: options.deadlineMs,
     });
-    return { unfinished: await worker.run() };
+    return { unfinished: await runner.run() };
   }
 }

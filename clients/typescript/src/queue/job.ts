@@ -11,13 +11,13 @@ import { Keepalive, Loss } from "./keepalive";
 import { FollowUp, followUpFields } from "./publish";
 import { reasonText } from "./reason";
 import { cleanUp, nack, requeue } from "./requeue";
-import { isTransient, SendOptions, Settler, settleRepeatedly } from "./settling";
+import { isRejection, isTransient, SendOptions, Settler, settleRepeatedly } from "./settling";
 
 export interface AckOptions extends CallOptions {
   /** What `queue.job` returns as the result, if the topic has `keepMs` set. */
   result?: unknown;
   /** Messages that are published if and only if the ack is accepted. */
-  publish?: FollowUp | readonly FollowUp[] | undefined;
+  publish?: FollowUp | readonly FollowUp[] | Iterable<FollowUp> | undefined;
 }
 
 export interface RejectOptions extends CallOptions {
@@ -66,8 +66,16 @@ export class Job<T = unknown> {
   keepalive: Keepalive | undefined;
   /** @internal Set if a worker runs the job. */
   worker: Settler | undefined = undefined;
+  /** @internal Whether the job may have killed earlier workers. */
+  readonly mustRunAlone: boolean;
+  /** @internal Set only with `mustRunAlone`. */
+  readonly isLastAttempt: boolean;
   private settled = false;
   private settlementsInFlight = 0;
+  /** Called when no settlement is in flight any more. */
+  private onQuiet: (() => void)[] | undefined;
+  /** What an extension has found while a settlement was in flight. */
+  private lossWhileSettling: Loss | undefined;
   private settleFailure: { error: unknown } | undefined;
   private isKept = false;
   private loss: RukunError | undefined;
@@ -85,16 +93,19 @@ export class Job<T = unknown> {
     this.group = delivery.group;
     this.tenant = delivery.tenant;
     this.headers = delivery.headers ?? {};
+    this.mustRunAlone = delivery.alone === true;
+    this.isLastAttempt = delivery.last_attempt === true;
   }
 
-  /** Whether an ack, nack, reject or release has succeeded. */
+  /** Whether an ack, nack, reject, snooze or release has succeeded. */
   get isSettled(): boolean {
     return this.settled;
   }
 
   /**
-   * Aborts when a keepalive or `extend` finds that the job is lost, and when its worker reaches the
-   * shutdown timeout. The reason is a RukunError.
+   * Aborts when a keepalive or `extend` finds that the job is lost, at the handler's timeout, and
+   * when its worker reaches the shutdown timeout. The reason is a RukunError. Its code is `gone` if
+   * the message was cancelled or otherwise removed.
    */
   get signal(): AbortSignal {
     if (this.controller === undefined) {
@@ -147,6 +158,12 @@ export class Job<T = unknown> {
     });
   }
 
+  /** Postpones the message by up to 30 days, without using an attempt. */
+  snooze(delayMs: number, options: CallOptions = {}): Promise<void> {
+    return this.settle(() => this.sendReturn(
+      milliseconds("delayMs", delayMs, 0, Number.MAX_SAFE_INTEGER), callOptions(options)));
+  }
+
   /** Requeues the message immediately. This counts neither as a delivery nor as a failure. */
   release(options: CallOptions = {}): Promise<void> {
     return this.settle(() => requeue(this.core, { id: this.id }, callOptions(options)));
@@ -160,9 +177,7 @@ export class Job<T = unknown> {
     try {
       await this.core.request("queue.extend", fields, options);
     } catch (error) {
-      if (isRukunError(error) && (error.code === "stale_delivery" || error.code === "gone")) {
-        this.lose(error.code);
-      }
+      this.noteLoss(error);
       throw error;
     }
   }
@@ -175,22 +190,31 @@ export class Job<T = unknown> {
 
   /**
    * Calls the handler, and acks the job unless the handler has settled it. If the handler throws,
-   * this nacks the job with the error as its reason, and throws the error again. An ack, nack,
-   * reject or release that failed counts as such an error, even if the handler has caught it.
+   * this nacks the job with the error as its reason, and throws the error again. A failed attempt
+   * to settle the job counts as such an error, even if the handler has caught or not awaited it.
    */
   async process<R>(handler: (job: Job<T>) => R | Promise<R>): Promise<R> {
     requireFunction("handler", handler);
     this.isKept = true;
     let result: R;
     try {
-      result = await handler(this);
+      try {
+        result = await handler(this);
+      } finally {
+        if (this.settlementsInFlight > 0) await this.untilQuiet();
+      }
       // A plain ack would lose a message that was to be retried, or the follow-ups of an ack.
       if (this.isOpen && this.settleFailure) throw this.settleFailure.error;
     } catch (error) {
       if (this.isOpen) await this.fail(error);
       throw error;
     }
-    if (this.isOpen) await this.ack();
+    try {
+      if (this.isOpen) await this.ack();
+    } catch (error) {
+      if (this.worker && isRejection(error)) await this.fail(error);
+      throw error;
+    }
     return result;
   }
 
@@ -233,21 +257,43 @@ export class Job<T = unknown> {
       failure ? this.sendNack({ id, ...failure }, options) : requeue(core, { id }, options)));
   }
 
+  /** @internal Returns a job that has not started. If that fails, it stays alive and can run. */
+  async giveBack(signal: AbortSignal): Promise<void> {
+    await this.sendReturn(0, { signal })
+      .then(() => this.abandon("it was returned"), (error) => this.noteLoss(error));
+  }
+
+  /** @internal Resolves when no settlement is in flight. */
+  untilQuiet(): Promise<void> {
+    if (this.settlementsInFlight === 0) return Promise.resolve();
+    return new Promise((resolve) => (this.onQuiet ??= []).push(resolve));
+  }
+
   /** @internal */
   lose(loss: Loss): void {
-    if (this.isOpen) this.abort(loss, LOSSES[loss]);
+    if (this.isOpen) this.interrupt(this.lossError(loss, LOSSES[loss]));
+    else if (loss !== "closed") this.lossWhileSettling = loss;
   }
 
   /** @internal Takes the job away from its holder. The caller requeues it. */
   abandon(why: string): void {
     this.settled = true;
-    this.abort("cancelled", why);
+    this.interrupt(this.lossError("cancelled", why));
   }
 
-  private abort(code: Loss | "cancelled", why: string): void {
+  /** @internal Stops extending the job, and tells its holder to stop. */
+  interrupt(reason: RukunError): void {
     this.stopKeepalive();
-    this.loss ??= new RukunError(code, `delivery ${this.id} is lost: ${why}; stop working on it`);
+    this.loss ??= reason;
     this.controller?.abort(this.loss);
+  }
+
+  private noteLoss(error: unknown): void {
+    if (isRukunError(error, "stale_delivery") || isRukunError(error, "gone")) this.lose(error.code);
+  }
+
+  private lossError(code: Loss | "cancelled", why: string): RukunError {
+    return new RukunError(code, `delivery ${this.id} is lost: ${why}; stop working on it`);
   }
 
   /** @internal A handler that is interrupted by its consumer's own signal has not failed. */
@@ -269,13 +315,23 @@ export class Job<T = unknown> {
     return this.send("queue.nack", options, (attempt) => nack(this.core, fields, attempt));
   }
 
+  private sendReturn(delayMs: number, options: SendOptions): Promise<unknown> {
+    const fields = { id: this.id, delay_ms: delayMs || undefined };
+    return this.send("queue.return", options,
+      (attempt) => this.core.request("queue.return", fields, attempt));
+  }
+
   private send(
-    operation: "queue.ack" | "queue.nack", options: SendOptions,
+    operation: "queue.ack" | "queue.nack" | "queue.return", options: SendOptions,
     request: (attempt: SendOptions) => Promise<unknown>,
   ): Promise<unknown> {
     const { core, worker } = this;
     if (!worker) return request(options);
-    return core.observe(operation, settleRepeatedly(core, worker, options, request));
+    return core.observe(operation, settleRepeatedly(core, worker, options, (attempt) => {
+      // Backpressure rejects a request before the cluster looks at the delivery.
+      const loss = this.lossWhileSettling;
+      return loss ? Promise.reject(this.lossError(loss, LOSSES[loss])) : request(attempt);
+    }));
   }
 
   /** The keepalive stops even if the request fails, so that the message is redelivered. */
@@ -295,7 +351,7 @@ export class Job<T = unknown> {
       this.settleFailure = { error };
       throw error;
     } finally {
-      this.settlementsInFlight--;
+      if (--this.settlementsInFlight === 0) this.onQuiet?.splice(0).forEach((wake) => wake());
     }
   }
 }

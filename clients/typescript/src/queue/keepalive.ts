@@ -20,6 +20,8 @@ const DEADLINE_MIN_MS = 1000;
 const DEADLINE_MAX_MS = 5000;
 /** The least time before a first extension. Most jobs are settled by then and need none. */
 const FIRST_DELAY_MS = 100;
+/** `catchUp` looks at all keepalives, at most this often. */
+const CATCH_UP_MS = 10;
 
 /** The keepalives that are due together and can share a request. */
 interface Batch {
@@ -45,6 +47,8 @@ export class Keepalive {
   readonly job: WeakRef<Held>;
   /** Undefined while an extension is in flight. */
   batch: Batch | undefined;
+  /** When the next extension is due, also while one is in flight. */
+  dueAt = Infinity;
 
   constructor(private readonly owner: Keepalives, job: Held, public visibilityMs: number) {
     this.id = job.id;
@@ -69,6 +73,7 @@ export class Keepalives {
   private static readonly byCore = new WeakMap<Core, Keepalives>();
   private readonly active = new Set<Keepalive>();
   private readonly batches = new Map<string, Batch>();
+  private caughtUpAt = -Infinity;
 
   private constructor(private readonly core: Core) {
     onAbort(core.closing, () => {
@@ -114,6 +119,17 @@ export class Keepalives {
     }
     batch.members.add(keepalive);
     keepalive.batch = batch;
+    keepalive.dueAt = dueAt;
+  }
+
+  /** Sends the extensions that are due, without waiting for timers or for earlier responses. */
+  catchUp(): void {
+    const time = now();
+    if (time < this.caughtUpAt + CATCH_UP_MS) return;
+    this.caughtUpAt = time;
+    const overdue = [...this.active].filter(({ dueAt }) => dueAt <= time);
+    for (const keepalive of overdue) this.schedule(keepalive, time);
+    for (const { batch } of overdue) if (batch) this.send(batch);
   }
 
   private unschedule(keepalive: Keepalive): void {
@@ -145,6 +161,7 @@ export class Keepalives {
   private async extend(members: Keepalive[]): Promise<void> {
     const { topic, visibilityMs } = members[0];
     const sentAt = now();
+    for (const keepalive of members) keepalive.dueAt = dueAfter(sentAt, visibilityMs);
     const response = await this.core.request("queue.extend",
       { topic, ids: members.map(({ id }) => id), visibility_ms: visibilityMs },
       {

@@ -119,8 +119,10 @@ export function publishManyRequest(topic: string, data: Iterable<unknown>,
 
 /** @internal */
 export function followUpFields(
-  followUps: FollowUp | readonly FollowUp[] | undefined): api.FollowUp[] | undefined {
-  const items = [followUps ?? []].flat();
+  followUps: FollowUp | Iterable<FollowUp> | undefined): api.FollowUp[] | undefined {
+  const given = followUps ?? [];
+  const items = Symbol.iterator in Object(given) ?
+    list("publish", given as Iterable<FollowUp>) : [given as FollowUp];
   return items.length === 0 ? undefined : items.map((item, i) => {
     checkOptions(item, FOLLOW_UP_FIELDS);
     return { topic: item.topic, ...message(item.data, `publish[${i}].data`, item) };

@@ -1,13 +1,17 @@
 // The operations on one topic.
 
 import { checkOptions } from "../core/arguments";
+import { now } from "../core/clock";
 import { CallOptions, Core } from "../core/core";
-import { callOptions, optionalMs, optionNames } from "../fields";
+import { outlast } from "../core/outage";
+import { isRukunError } from "../errors";
+import { callOptions, optionalMs, optionNames, waitMs } from "../fields";
 import * as api from "../generated/api";
 import { listSubscriptions, pages } from "../listing";
 import { peek, PeekOptions, redrive, RedriveOptions } from "./browse";
 import { Consumer } from "./consumer";
 import { PublishManyOptions, publishManyRequest, PublishOptions, publishRequest } from "./publish";
+import { POLL_MAX_MS } from "./source";
 
 /** Omitted settings keep their values. For the limits, 0 means no limit. */
 export interface QueueSettings extends CallOptions, api.TopicSettings {}
@@ -15,6 +19,11 @@ export interface QueueSettings extends CallOptions, api.TopicSettings {}
 export interface PurgeOptions extends CallOptions {
   /** Purges the topic's dead-letter queue instead. */
   dead?: boolean | undefined;
+}
+
+export interface JobWaitOptions extends CallOptions {
+  /** How long to wait for the end of the job. Default: Infinity. */
+  timeoutMs?: number | undefined;
 }
 
 export interface TenantsOptions extends CallOptions {
@@ -34,6 +43,8 @@ export interface SubscribeOptions extends CallOptions {
 const SETTING_NAMES = Object.keys(api.topicSettingFields) as (keyof api.TopicSettings)[];
 const SETTINGS = optionNames<QueueSettings>(...SETTING_NAMES);
 const PURGE_OPTIONS = optionNames<PurgeOptions>("dead");
+const WAIT_OPTIONS = optionNames<JobWaitOptions>("timeoutMs");
+const FINAL_STATES = new Set(["done", "dead", "removed"]);
 const TENANTS_OPTIONS = optionNames<TenantsOptions>("limit");
 const SUBSCRIBE_OPTIONS = optionNames<SubscribeOptions>("filter");
 
@@ -107,8 +118,50 @@ export class Queue<T = unknown> extends Consumer<T> {
    * Returns the state of a message. With the setting `keepMs`, this includes its progress and
    * result, and is available after the job has ended.
    */
-  async job(messageId: string, options: CallOptions = {}): Promise<api.QueueJobResponse> {
+  async status(messageId: string, options: CallOptions = {}): Promise<api.QueueJobResponse> {
     return await this.core.request("queue.job", { id: messageId }, callOptions(options));
+  }
+
+  /** Another name for `status`. */
+  job(messageId: string, options: CallOptions = {}): Promise<api.QueueJobResponse> {
+    return this.status(messageId, options);
+  }
+
+  /**
+   * Returns the status of a message once its state is `done`, `dead` or `removed`, or its current
+   * status after `timeoutMs`. A job that is acked or removed is `not_found`, unless the topic has
+   * `keepMs` set and the job was delivered. The wait outlasts an outage.
+   */
+  async wait(messageId: string, options: JobWaitOptions = {}): Promise<api.QueueJobResponse> {
+    checkOptions(options, WAIT_OPTIONS);
+    const until = now() + waitMs("timeoutMs", options.timeoutMs, Infinity);
+    return await this.core.observe("queue.job", this.waitUntil(messageId, until, options));
+  }
+
+  private async waitUntil(id: string, until: number,
+    { signal, deadlineMs }: CallOptions): Promise<api.QueueJobResponse> {
+    for (;;) {
+      const status = await outlast(this.core, until, signal, () => {
+        const leftMs = Math.min(Math.max(Math.ceil(until - now()), 0), POLL_MAX_MS);
+        return this.core.request("queue.job", { id, wait_ms: leftMs || undefined },
+          { signal, deadlineMs, isPart: true });
+      });
+      if (FINAL_STATES.has(status.state) || now() >= until) return status;
+    }
+  }
+
+  /**
+   * Deletes a message in any state, and returns whether it existed. The `job.signal` of a running
+   * handler aborts with the code `gone` at the job's next extension.
+   */
+  async cancel(messageId: string, options: CallOptions = {}): Promise<boolean> {
+    try {
+      const fields = { id: messageId };
+      return (await this.core.request("queue.delete", fields, callOptions(options))).deleted;
+    } catch (error) {
+      if (isRukunError(error, "gone")) return false;
+      throw error;
+    }
   }
 
   /** Requeues the dead letters that exist now, and returns their number. */

@@ -24,6 +24,11 @@ export function isTransient(error: unknown): error is RukunError {
     error.outcome === "unknown" || error.code === "busy" || error.code === "full");
 }
 
+/** Whether the cluster has rejected an ack or nack for good, although the delivery is valid. */
+export function isRejection(error: unknown): boolean {
+  return isRukunError(error) && !FINAL.has(error.code) && !isTransient(error);
+}
+
 /**
  * Sends the request until it is accepted or fails for good. It gives up one deadline after the
  * worker began to stop, or after the caller's own `deadlineMs`.

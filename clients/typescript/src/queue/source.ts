@@ -15,7 +15,7 @@ export const BATCH_MAX = 1000;
 const VISIBILITY_DEFAULT_MS = 30_000;
 const VISIBILITY_CACHE_MS = 10_000;
 /** Longer waits take several requests. */
-const POLL_MAX_MS = 300_000;
+export const POLL_MAX_MS = 300_000;
 
 /** Validated options of a consume. */
 export interface Poll {
@@ -56,6 +56,12 @@ export class Source<T> {
       this.visibilityExpiresAt = now() + VISIBILITY_CACHE_MS;
     }
     return this.knownVisibilityMs;
+  }
+
+  /** The same consumer, for one of its topics. */
+  only(topic: string): Source<T> {
+    if (this.topics.length === 1) return this;
+    return new Source(this.core, [topic], undefined, this.consumer);
   }
 
   forgetVisibility(): void {

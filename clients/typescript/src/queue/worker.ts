@@ -1,145 +1,90 @@
-// The worker behind `run`: one long poll feeds a limited number of concurrent handlers.
+// A worker with a handler for each topic.
 
-import { onAbort } from "../core/abort";
-import { now } from "../core/clock";
-import { ignore } from "../core/core";
-import { isLateToken, isOutage } from "../core/outage";
-import { clearTimeout, setTimeout } from "../core/timers";
-import { isRukunError } from "../errors";
+import { checkOptions, invalid } from "../core/arguments";
+import { CallOptions, Core } from "../core/core";
+import { requiredName, requireFunction } from "../fields";
+import type { TopicSettings } from "../generated/api";
+import { Schedule, ScheduleOptions } from "../schedule";
+import {
+  Consumer, CONSUMER_OPTIONS, ConsumerOptions, RUN_OPTIONS, RunOptions, RunResult,
+} from "./consumer";
 import { Job } from "./job";
-import { Settler } from "./settling";
-import { BATCH_MAX, Source } from "./source";
+import { Queue } from "./queue";
+import { Route, RouteOptions } from "./route";
 
-const POLL_MS = 20_000;
-const RETRY_FIRST_MS = 100;
-const RETRY_MAX_MS = 5000;
-const TIMER_MAX_MS = 2 ** 31 - 1;
-
-/** Validated options of `run`. */
-export interface WorkerSettings<T> {
-  handler: (job: Job<T>) => unknown;
-  onError: (error: unknown, job?: Job<T>) => unknown;
-  concurrency: number;
-  visibilityMs: number | undefined;
-  shutdownTimeoutMs: number;
-  signal: AbortSignal | undefined;
-  deadlineMs: number | undefined;
+export interface WorkerOptions extends ConsumerOptions {
+  /** With `strict`, the topics that were registered first go first. Default: `round_robin`. */
+  order?: "strict" | "round_robin" | undefined;
 }
 
-export class Worker<T> implements Settler {
-  stoppedAt = Infinity;
-  private readonly running = new Set<Job<T>>();
-  private readonly stopping = new AbortController();
-  /** Resolves the promise that `changed` returned last. */
-  private wake = ignore;
-  private hasPolled = false;
-  private isFinished = false;
-  private failure: { error: unknown } | undefined;
+/**
+ * The topic settings are applied whenever the worker starts, so they affect all consumers of the
+ * topic. An omitted one keeps its value, except that `retryMs` alone sets `retryMaxMs` to 5 minutes
+ * or `retryMs`, whichever is longer.
+ */
+export interface HandlerOptions extends RouteOptions,
+  Pick<TopicSettings, "deliveriesMax" | "retryMs" | "retryMaxMs" | "deadTopic"> {
+  /** Declares a schedule with the topic's name that publishes to the topic. */
+  schedule?: Omit<ScheduleOptions, "topic" | keyof CallOptions> | undefined;
+}
 
-  constructor(private readonly source: Source<T>, private readonly settings: WorkerSettings<T>) {}
+const HANDLER_OPTIONS = new Set<keyof HandlerOptions>(
+  ["timeoutMs", "limiter", "deliveriesMax", "retryMs", "retryMaxMs", "deadTopic", "schedule"]);
+/** That of a new topic. */
+const RETRY_MAX_MS = 300_000;
 
-  /** Returns the number of jobs that were requeued at the shutdown timeout. */
-  async run(): Promise<number> {
-    const { anchor, closing } = this.source.core;
-    const signals = this.settings.signal ? [this.settings.signal, closing] : [closing];
-    if (signals.some((signal) => signal.aborted)) return 0;
-    const removeListeners = signals.map((signal) => onAbort(signal, () => this.stop()));
-    anchor.retain(); // While all slots are busy, no poll keeps the process alive.
-    try {
-      await this.poll();
-      const unfinished = await this.drain();
-      if (this.failure !== undefined) throw this.failure.error;
-      return unfinished;
-    } finally {
-      anchor.release();
-      for (const remove of removeListeners) remove();
+interface Registration {
+  handler: (job: Job) => unknown;
+  options: HandlerOptions;
+}
+
+/** Serves up to 64 topics with one long poll and a handler for each topic. */
+export class Worker {
+  private readonly handlers = new Map<string, Registration>();
+
+  /** @internal */
+  constructor(private readonly core: Core, private readonly options: WorkerOptions) {
+    checkOptions(options, CONSUMER_OPTIONS);
+  }
+
+  /** Registers the handler of a topic, whose messages have the type `T`. Call it before `run`. */
+  handle<T = unknown>(topic: string, handler: (job: Job<T>) => unknown,
+    options: HandlerOptions = {}): this {
+    checkOptions(options, HANDLER_OPTIONS);
+    requireFunction("handler", handler);
+    if (this.handlers.has(requiredName("topic", topic))) {
+      throw invalid("topic", `"${topic}" already has a handler; register only one`);
     }
+    this.handlers.set(topic, { handler: handler as Registration["handler"], options });
+    return this;
   }
 
-  private stop(): void {
-    this.stoppedAt = Math.min(this.stoppedAt, now());
-    this.stopping.abort();
-    this.wake();
+  /**
+   * Applies the settings and schedules of the topics, and then works as `queue.run` does. It
+   * applies them again whenever the client switches to another cluster.
+   */
+  async run(options: RunOptions = {}): Promise<RunResult> {
+    checkOptions(options, RUN_OPTIONS);
+    if (this.handlers.size === 0) throw invalid("worker", "has no handlers; add one with handle");
+    const handlers = [...this.handlers];
+    const consumer = new Consumer(this.core, this.handlers.keys(),
+      { ...this.options, order: this.options.order ?? "round_robin" });
+    const routes = new Map(handlers.map(([topic, { handler, options: own }]) =>
+      [topic, new Route(handler, own, options)]));
+    return await consumer.serve((job) => routes.get(job.topic) as Route<unknown>, options,
+      async (call) => {
+        for (const [topic, { options: own }] of handlers) await this.declare(topic, own, call);
+      });
   }
 
-  private fail(error: unknown): void {
-    this.failure ??= { error };
-    this.stop();
-  }
-
-  /** Resolves when a handler ends or the worker stops. */
-  private changed(): Promise<void> {
-    return new Promise((resolve) => {
-      this.wake = resolve;
-    });
-  }
-
-  private async poll(): Promise<void> {
-    const { signal } = this.stopping;
-    let pauseMs = RETRY_FIRST_MS;
-    while (!signal.aborted) {
-      const free = this.settings.concurrency - this.running.size;
-      try {
-        await (free === 0 ? this.changed() : this.receive(Math.min(free, BATCH_MAX)));
-        pauseMs = RETRY_FIRST_MS;
-      } catch (error) {
-        if (signal.aborted) return;
-        // At first, such an error means a wrong argument or a missing permission.
-        const mayPass = isLateToken(error) || (isRukunError(error) && error.retryable);
-        if (!this.hasPolled && !mayPass) return this.fail(error);
-        void this.report(error);
-        // The poll has waited already, and a long pause would delay the recovery.
-        if (isOutage(error) && !isLateToken(error)) pauseMs = RETRY_FIRST_MS;
-        await this.source.core.sleep(pauseMs, signal).catch(ignore);
-        pauseMs = Math.min(pauseMs * 2, RETRY_MAX_MS);
-      }
+  private async declare(topic: string, options: HandlerOptions, call: CallOptions): Promise<void> {
+    const { deliveriesMax, retryMs, deadTopic, schedule } = options;
+    const retryMaxMs = options.retryMaxMs ??
+      (retryMs === undefined ? undefined : Math.max(retryMs, RETRY_MAX_MS));
+    const settings = { deliveriesMax, retryMs, retryMaxMs, deadTopic };
+    if (Object.values(settings).some((value) => value !== undefined)) {
+      await new Queue(this.core, topic).configure({ ...settings, ...call });
     }
-  }
-
-  private async receive(max: number): Promise<void> {
-    const { visibilityMs, deadlineMs, signal: stop } = this.settings;
-    const { signal } = this.stopping;
-    const jobs = await this.source.take(
-      { max, waitMs: this.hasPolled ? POLL_MS : 0, visibilityMs, keepalive: true, stop },
-      { signal, deadlineMs });
-    this.hasPolled = true;
-    let started = 0;
-    while (started < jobs.length && !signal.aborted) void this.process(jobs[started++]);
-    if (started < jobs.length) await this.source.requeue(jobs.slice(started));
-  }
-
-  private async process(job: Job<T>): Promise<void> {
-    this.running.add(job);
-    job.worker = this;
-    try {
-      await job.process(this.settings.handler);
-    } catch (error) {
-      if (!this.isFinished && !job.isStopError(error)) await this.report(error, job);
-    }
-    this.running.delete(job);
-    this.wake();
-  }
-
-  private async report(error: unknown, job?: Job<T>): Promise<void> {
-    try {
-      await this.settings.onError(error, job);
-    } catch (thrown) {
-      this.fail(thrown);
-    }
-  }
-
-  private async drain(): Promise<number> {
-    let isLate = false;
-    const timer = setTimeout(() => {
-      isLate = true;
-      this.wake();
-    }, Math.min(this.settings.shutdownTimeoutMs, TIMER_MAX_MS));
-    while (this.running.size > 0 && !isLate) await this.changed();
-    clearTimeout(timer);
-    this.isFinished = true;
-    const unfinished = [...this.running].filter((job) => job.isOpen);
-    for (const job of unfinished) job.abandon("the worker reached its shutdown timeout");
-    await this.source.requeue(unfinished);
-    return unfinished.length;
+    if (schedule) await new Schedule(this.core, topic).set({ ...schedule, ...call, topic });
   }
 }

@@ -3,6 +3,8 @@
 import type { Client } from "rukun";
 import { decode, Value } from "./values";
 
+export type FollowUps = { topic: string; data: Value }[];
+
 /** The fields of all commands. One that is not optional here is present where it is needed. */
 export interface Command {
   id: number; op: string; client: number; name: string;
@@ -17,7 +19,7 @@ export interface Command {
   delay_ms?: number; group?: string; tenant?: string; headers?: Record<string, string>;
   unique?: string; fence?: number; filter?: Record<string, string>;
   max?: number; count: number; concurrency: number; visibility_ms: number; keepalive?: boolean;
-  job: string; reason?: string; publish?: { topic: string; data: Value }[];
+  job: string; reason?: string; publish?: FollowUps; message_id: string; timeout_ms?: number;
   every_ms?: number; cron?: string; timezone?: string; prefix: string;
   rate: number; per_ms: number; burst?: number; cost?: number;
   cache: string; value: Value | string; delta: Value;
@@ -30,6 +32,9 @@ export interface Control {
   job?: string;
   value?: Value;
   fail?: string;
+  snooze_ms?: number;
+  publish?: FollowUps;
+  lazy?: boolean;
 }
 
 export type Handlers = Record<string, (command: Command, task: Task) => Promise<object | void>>;
@@ -71,14 +76,19 @@ export class Task {
     write({ id: this.command.id, event });
   }
 
-  /** Writes an event, and returns what the matching `resume` asks for. */
-  async callback(event: object, job?: string): Promise<unknown> {
-    const { fail, value } = await new Promise<Control>((resolve) => {
+  /** Writes an event, and returns the value that the matching `resume` asks for. */
+  async callback(event: object): Promise<unknown> {
+    const { value } = await this.untilResumed(event);
+    return value && decode(value);
+  }
+
+  async untilResumed(event: object, job?: string): Promise<Control> {
+    const message = await new Promise<Control>((resolve) => {
       this.callbacks.set(job, resolve);
       this.emit(event);
     });
-    if (fail !== undefined) throw new CallbackError(fail);
-    return value && decode(value);
+    if (message.fail !== undefined) throw new CallbackError(message.fail);
+    return message;
   }
 
   /** Rejects if the command is cancelled first. */

@@ -1,7 +1,7 @@
 // The commands for queues and jobs.
 
-import type { Job } from "rukun";
-import { Handlers, lookUp } from "./command";
+import type { api, FollowUp, Job } from "rukun";
+import { Command, FollowUps, Handlers, lookUp } from "./command";
 import { decode, encode } from "./values";
 
 const jobs = new Map<string, Job>();
@@ -11,6 +11,15 @@ function keep(job: Job): object {
   const { id, attempt, topic, headers, tenant } = job;
   jobs.set(id, job);
   return { id, attempt, topic, headers, tenant, message_id: job.messageId, data: encode(job.data) };
+}
+
+function* followUps(items: FollowUps): Generator<FollowUp> {
+  for (const { topic, data } of items) yield { topic, data: decode(data) };
+}
+
+function statusFields(status: api.QueueJobResponse): object {
+  const { state, attempts, failures, reason, result } = status;
+  return { state, attempts, failures, reason, result: encode(result ?? null) };
 }
 
 export const queueHandlers: Handlers = {
@@ -43,15 +52,23 @@ export const queueHandlers: Handlers = {
   },
 
   async "queue.run"(c, task) {
+    const limit = c.limit as Pick<Command, "name" | "rate" | "per_ms"> | undefined;
     await task.client.queue(c.topic).run(async (job) => {
-      await task.callback(keep(job), job.id);
-    }, { concurrency: c.concurrency, visibilityMs: c.visibility_ms, signal: task.signal });
+      const { snooze_ms: snoozeMs, publish, lazy } = await task.untilResumed(keep(job), job.id);
+      if (snoozeMs !== undefined) await job.snooze(snoozeMs);
+      if (publish === undefined) return;
+      await job.ack({ publish: lazy ? followUps(publish) : [...followUps(publish)] }).catch(String);
+    }, {
+      concurrency: c.concurrency, visibilityMs: c.visibility_ms, timeoutMs: c.timeout_ms,
+      limiter: limit && task.client.limiter(limit.name, { rate: limit.rate, perMs: limit.per_ms }),
+      signal: task.signal,
+    });
   },
 
-  "job.ack"(c, { signal }) {
-    const publish = c.publish?.map(({ topic, data }) => ({ topic, data: decode(data) }));
-    return lookUp(jobs, c.job).ack({ publish, signal });
-  },
+  "job.ack": (c, { signal }) =>
+    lookUp(jobs, c.job).ack({ publish: c.publish && [...followUps(c.publish)], signal }),
+
+  "job.snooze": (c, { signal }) => lookUp(jobs, c.job).snooze(c.delay_ms ?? 0, { signal }),
 
   "job.nack": (c, { signal }) =>
     lookUp(jobs, c.job).nack({ delayMs: c.delay_ms, reason: c.reason, signal }),
@@ -62,7 +79,20 @@ export const queueHandlers: Handlers = {
 
   "job.extend": (c, { signal }) => lookUp(jobs, c.job).extend(c.visibility_ms, { signal }),
 
-  "job.state": async ({ job }) => ({ lost: lookUp(jobs, job).signal.aborted }),
+  async "job.state"({ job }) {
+    const { aborted, reason } = lookUp(jobs, job).signal;
+    return { lost: aborted, cancelled: reason?.code === "gone" };
+  },
+
+  async "queue.cancel"(c, { client, signal }) {
+    return { existed: await client.queue(c.topic).cancel(c.message_id, { signal }) };
+  },
+
+  "queue.status": (c, { client, signal }) =>
+    client.queue(c.topic).status(c.message_id, { signal }).then(statusFields),
+
+  "queue.wait": (c, { client, signal }) =>
+    client.queue(c.topic).wait(c.message_id, { timeoutMs: c.wait_ms, signal }).then(statusFields),
 
   async "queue.redrive"({ topic }, { client, signal }) {
     return { moved: await client.queue(topic).redrive({ signal }) };

@@ -1,0 +1,212 @@
+// One run of a worker: one long poll feeds a limited number of concurrent handlers.
+
+import { onAbort } from "../core/abort";
+import { now } from "../core/clock";
+import { CallOptions, ignore } from "../core/core";
+import { isLateToken, isOutage } from "../core/outage";
+import { clearTimeout, nextIteration, setTimeout } from "../core/timers";
+import { isRukunError } from "../errors";
+import { Job } from "./job";
+import { Keepalives } from "./keepalive";
+import { Route } from "./route";
+import { Settler } from "./settling";
+import { BATCH_MAX, Source } from "./source";
+
+const POLL_MS = 20_000;
+const RETRY_FIRST_MS = 100;
+const RETRY_MAX_MS = 5000;
+const TIMER_MAX_MS = 2 ** 31 - 1;
+
+/** Validated options of `run`. */
+export interface RunnerSettings<T> {
+  routeOf: (job: Job<T>) => Route<T>;
+  /** Runs before the first poll, and after each switch to another cluster. */
+  declare: ((options: CallOptions) => Promise<void>) | undefined;
+  onError: (error: unknown, job?: Job<T>) => unknown;
+  concurrency: number;
+  visibilityMs: number | undefined;
+  shutdownTimeoutMs: number;
+  signal: AbortSignal | undefined;
+  deadlineMs: number | undefined;
+}
+
+export class Runner<T> implements Settler {
+  stoppedAt = Infinity;
+  private readonly running = new Set<Job<T>>();
+  private readonly stopping = new AbortController();
+  /** Resolves the promise that `changed` returned last. */
+  private wake = ignore;
+  private hasPolled = false;
+  /** If set, the next poll takes one job from here. See `isolate`. */
+  private probe: Source<T> | undefined;
+  private isFinished = false;
+  private failure: { error: unknown } | undefined;
+
+  constructor(private readonly source: Source<T>, private readonly settings: RunnerSettings<T>) {}
+
+  /** Returns the number of jobs that were requeued at the shutdown timeout. */
+  async run(): Promise<number> {
+    const { anchor, closing } = this.source.core;
+    const signals = this.settings.signal ? [this.settings.signal, closing] : [closing];
+    if (signals.some((signal) => signal.aborted)) return 0;
+    const removeListeners = signals.map((signal) => onAbort(signal, () => this.stop()));
+    anchor.retain(); // While all slots are busy, no poll keeps the process alive.
+    try {
+      await this.poll();
+      const unfinished = await this.drain();
+      if (this.failure !== undefined) throw this.failure.error;
+      return unfinished;
+    } finally {
+      anchor.release();
+      for (const remove of removeListeners) remove();
+    }
+  }
+
+  private stop(): void {
+    this.stoppedAt = Math.min(this.stoppedAt, now());
+    this.stopping.abort();
+    this.wake();
+  }
+
+  private fail(error: unknown): void {
+    this.failure ??= { error };
+    this.stop();
+  }
+
+  /** Resolves when a handler ends or the worker stops. */
+  private changed(): Promise<void> {
+    return new Promise((resolve) => {
+      this.wake = resolve;
+    });
+  }
+
+  /** Waits until at most this many jobs are running, or the worker stops. */
+  private async untilRunning(count: number): Promise<void> {
+    while (this.running.size > count && !this.stopping.signal.aborted) await this.changed();
+  }
+
+  private async poll(): Promise<void> {
+    const { declare, deadlineMs } = this.settings;
+    const { signal } = this.stopping;
+    const { switchListeners } = this.source.core;
+    // A restored cluster may lack the settings and schedules.
+    let declared = Promise.resolve();
+    const redeclare = (): void => {
+      if (!declare) return;
+      declared = declared.then(() => this.retry(() => declare({ signal, deadlineMs })));
+    };
+    switchListeners.add(redeclare);
+    redeclare();
+    if (declare) await declared;
+    while (!signal.aborted) await this.retry(() => this.receive());
+    switchListeners.delete(redeclare);
+    await declared;
+  }
+
+  /** Repeats a step until it succeeds or the worker stops. */
+  private async retry(step: () => Promise<void>): Promise<void> {
+    const { signal } = this.stopping;
+    for (let pauseMs = RETRY_FIRST_MS; !signal.aborted;) {
+      try {
+        return await step();
+      } catch (error) {
+        if (signal.aborted) return;
+        // At first, such an error means a wrong argument or a missing permission.
+        const mayPass = isLateToken(error) || (isRukunError(error) && error.retryable);
+        if (!this.hasPolled && !mayPass) return this.fail(error);
+        void this.report(error);
+        // The step has waited already, and a long pause would delay the recovery.
+        if (isOutage(error) && !isLateToken(error)) pauseMs = RETRY_FIRST_MS;
+        await this.source.core.sleep(pauseMs, signal).catch(ignore);
+        pauseMs = Math.min(pauseMs * 2, RETRY_MAX_MS);
+      }
+    }
+  }
+
+  private async receive(): Promise<void> {
+    const { concurrency, visibilityMs, deadlineMs, signal: stop } = this.settings;
+    const { probe, stopping: { signal } } = this;
+    if (this.running.size >= concurrency) return this.untilRunning(concurrency - 1);
+    const max = probe ? 1 : Math.min(concurrency - this.running.size, BATCH_MAX);
+    const waitMs = this.hasPolled && !probe ? POLL_MS : 0;
+    const jobs = await (probe ?? this.source).take(
+      { max, waitMs, visibilityMs, keepalive: true, stop }, { signal, deadlineMs });
+    this.hasPolled = true;
+    for (const job of jobs) job.worker = this;
+    const suspect = jobs.find((job) => job.mustRunAlone);
+    this.probe = suspect && this.source.only(suspect.topic);
+    await (suspect ? this.isolate(suspect, jobs) : this.start(jobs, nextIteration));
+  }
+
+  /**
+   * Runs a job that may have killed earlier workers with no other job in this worker, so that
+   * another crash uses up only its own attempts. Its former neighbors are usually next in its
+   * topic, so the following polls take one job at a time from there.
+   */
+  private async isolate(suspect: Job<T>, batch: Job<T>[]): Promise<void> {
+    // A running job that kills the process would turn a held last attempt into a dead letter.
+    const mayHold = !suspect.isLastAttempt || this.running.size === 0;
+    await Promise.all(batch.filter((job) => job !== suspect || !mayHold)
+      .map((job) => job.giveBack(this.stopping.signal)));
+    // Jobs remain besides the suspect if the worker is stopping, or may not return them.
+    const idle = (): Promise<void> => this.untilRunning(0);
+    await idle();
+    await this.start(batch.filter((job) => job.isOpen), idle);
+    await idle();
+  }
+
+  /**
+   * Starts the jobs with a pause between them, or requeues them if the worker stops. Without a
+   * pause, handlers that block the event loop would hold back all acks and extensions until the
+   * last of them has finished.
+   */
+  private async start(jobs: Job<T>[], pause: () => Promise<unknown>): Promise<void> {
+    for (const [at, job] of jobs.entries()) {
+      if (at > 0) await pause();
+      if (this.stopping.signal.aborted) return void await this.source.requeue(jobs.slice(at));
+      if (!job.isLost) void this.process(job);
+    }
+  }
+
+  private async process(job: Job<T>): Promise<void> {
+    this.running.add(job);
+    const report = (error: unknown): Promise<void> => this.report(error, job);
+    try {
+      await job.process(async () => {
+        try {
+          await this.settings.routeOf(job).run(job, report);
+        } finally {
+          // Timers do not fire between handlers that resume and block in the same iteration.
+          Keepalives.of(this.source.core).catchUp();
+        }
+      });
+    } catch (error) {
+      if (!this.isFinished && !job.isStopError(error)) await report(error);
+    }
+    this.running.delete(job);
+    this.wake();
+  }
+
+  private async report(error: unknown, job?: Job<T>): Promise<void> {
+    try {
+      await this.settings.onError(error, job);
+    } catch (thrown) {
+      this.fail(thrown);
+    }
+  }
+
+  private async drain(): Promise<number> {
+    let isLate = false;
+    const timer = setTimeout(() => {
+      isLate = true;
+      this.wake();
+    }, Math.min(this.settings.shutdownTimeoutMs, TIMER_MAX_MS));
+    while (this.running.size > 0 && !isLate) await this.changed();
+    clearTimeout(timer);
+    this.isFinished = true;
+    const unfinished = [...this.running].filter((job) => job.isOpen);
+    for (const job of unfinished) job.abandon("the worker reached its shutdown timeout");
+    await this.source.requeue(unfinished);
+    return unfinished.length;
+  }
+}
