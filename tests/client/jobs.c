@@ -247,6 +247,13 @@ static void test_tenants_and_peek(void)
     list = rukun_pending_list(AWAIT(queue_peek, "c/fair", NULL));
     CHECK(rukun_list_count(list) == 2);
     rukun_list_free(list);
+    rukun_peek_opts_init(&opts);
+    opts.search = "2";
+    OK(rukun_queue_peek(&list, client, "c/fair", &opts, &err));
+    line = rukun_list_peeked(list, 0);
+    CHECK(rukun_list_count(list) == 1 && has_data(&line->message, "2"));
+    CHECK(line->failed_at_ms == 0);
+    rukun_list_free(list);
 }
 
 /* Nodes report their consumers once per second. */

@@ -169,14 +169,22 @@ typedef struct rukun_peek_opts {
     const char *after;         /* NULL, or rukun_list_after of the previous page */
     rukun_message_state state; /* list only the messages in this state */
     int dead;                  /* 1: list the topic's dead-letter queue */
-    const rukun_member *later; /* reserved for later versions */
+    const rukun_member *later; /* set by _init: what follows, for older libraries */
+    /* NULL, or a text that the payload or the failure reason must contain, in any case. A
+     * page can then be empty and still have a cursor. */
+    const char *search;
 } rukun_peek_opts;
 
 static inline void rukun_peek_opts_init(rukun_peek_opts *opts)
 {
+    static const rukun_member later[] = {
+        {"search", offsetof(rukun_peek_opts, search)},
+        {NULL, 0},
+    };
     if (opts == NULL) return;
     memset(opts, 0, sizeof(*opts));
     opts->struct_size = (uint32_t)sizeof(*opts);
+    opts->later = later;
 }
 
 typedef struct rukun_peeked {
@@ -190,7 +198,8 @@ typedef struct rukun_peeked {
     uint32_t attempt;
     int priority;
     uint64_t published_at_ms;
-    uint64_t due_at_ms; /* when its delay or visibility timeout expires */
+    uint64_t due_at_ms;    /* when its delay or visibility timeout expires */
+    uint64_t failed_at_ms; /* when it became a dead letter, if that was recorded */
 } rukun_peeked;
 
 /* Lists messages without consuming them. */

@@ -93,7 +93,8 @@ TABLE(consumer_table, QUEUE_CONSUMERS, consumers, consumer_count, AS(TEXT, consu
 TABLE(peeked_table, QUEUE_PEEK, messages, message_count, SAME(TEXT, message_id),
       SAME(TEXT, id), SAME(TEXT, state), SAME(MESSAGE, message), SAME(HEADERS, headers),
       SAME(TEXT, group), SAME(TEXT, tenant), SAME(U32, attempt), SAME(BYTE, priority),
-      AS(U64, published_at, published_at_ms), AS(U64, due_at, due_at_ms));
+      AS(U64, published_at, published_at_ms), AS(U64, due_at, due_at_ms),
+      AS(U64, failed_at, failed_at_ms));
 #undef LINE
 #undef ITEM
 

@@ -73,6 +73,7 @@ enum rk_status rk_peek_call(struct rk_call **out, rukun_client *client, const ch
     struct rk_request request;
     rk_request_about(&request, RK_OP_QUEUE_PEEK, topic);
     RK_SET_TEXT(&request, AFTER, after, own.after);
+    RK_SET_TEXT(&request, SEARCH, search, own.search);
     request.limit = own.limit;
     if (own.limit != 0) RK_SET(&request, LIMIT);
     request.state = states[own.state];
