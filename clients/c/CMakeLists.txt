@@ -19,8 +19,8 @@ set(client_sources
     src/queue/failure.c src/queue/keepalive.c src/queue/queue.c src/queue/settle.c
     src/cache/cache.c src/cache/fills.c src/cache/near.c src/cache/near_stream.c
     src/cache/near_table.c
-    src/jobs/limit.c src/jobs/list.c src/jobs/redrive.c src/jobs/request.c src/jobs/schedule.c
-    src/jobs/topic.c
+    src/jobs/job.c src/jobs/limit.c src/jobs/list.c src/jobs/redrive.c src/jobs/request.c
+    src/jobs/schedule.c src/jobs/topic.c
     src/lock/acquire.c src/lock/election.c src/lock/extend.c src/lock/holders.c
     src/lock/leases.c src/lock/lock.c src/lock/lost.c src/lock/told.c
     src/operation/named.c

@@ -256,6 +256,74 @@ static void test_tenants_and_peek(void)
     rukun_list_free(list);
 }
 
+static rukun_deliveries *take_briefly(const char *topic, int keepalive)
+{
+    rukun_consume_opts opts;
+    rukun_consume_opts_init(&opts);
+    opts.wait_ms = PATIENCE_MS;
+    opts.visibility_ms = 100;
+    opts.keepalive = keepalive;
+    rukun_deliveries *jobs = NULL;
+    OK(rukun_queue_consume(&jobs, client, topic, &opts, &err));
+    CHECK(rukun_deliveries_count(jobs) == 1);
+    return jobs;
+}
+
+/* Three deliveries time out, the first of them although it has a keepalive. */
+static void test_timeouts(void)
+{
+    rukun_topic_opts settings;
+    rukun_topic_opts_init(&settings);
+    settings.deliveries_max = 4;
+    OK(rukun_queue_configure(client, "c/alone", &settings, &err));
+    publish("c/alone", "1", NULL, NULL);
+    rukun_deliveries *first = take_briefly("c/alone", 1);
+    rukun_keepalive *keepalive = rukun_delivery_keepalive(first, 0);
+    rukun_keepalive_stop_after(keepalive, 150);
+    for (int attempt = 2; attempt <= 4; attempt++) {
+        rukun_deliveries *jobs = take_briefly("c/alone", 0);
+        CHECK(rukun_delivery_alone(jobs, 0) == (attempt >= 3));
+        CHECK(rukun_delivery_last_attempt(jobs, 0) == (attempt == 4));
+        rukun_deliveries_free(jobs);
+    }
+    rukun_keepalive_free(keepalive);
+    rukun_deliveries_free(first);
+}
+
+static void test_job_controls(void)
+{
+    rukun_topic_opts settings;
+    rukun_topic_opts_init(&settings);
+    settings.keep_ms = HOUR_MS;
+    OK(rukun_queue_configure(client, "c/job", &settings, &err));
+    publish("c/job", "1", NULL, NULL);
+    rukun_deliveries *failed = receive("c/job", "1");
+    const char *id = rukun_delivery_message_id(failed, 0);
+    OK(rukun_queue_fail(client, rukun_delivery_id(failed, 0), 0, "no paper", &err));
+    rukun_deliveries *snoozed = receive("c/job", "1");
+    AWAIT(queue_snooze, rukun_delivery_id(snoozed, 0), HOUR_MS);
+    rukun_deliveries_free(snoozed);
+
+    rukun_list *list = rukun_pending_list(AWAIT(queue_status, id));
+    const rukun_job *job = rukun_list_job(list);
+    CHECK(is(job->topic, "c/job") && is(job->state, "delayed") && !job->has_ended);
+    CHECK(job->failures == 1 && job->published_at_ms > 0 && job->result.data == NULL);
+    const rukun_failure *failure = rukun_list_failure(list, 0);
+    CHECK(is(failure->end, "failed") && is(failure->reason, "no paper"));
+    rukun_list_free(list);
+
+    OK(rukun_queue_wait_start(NULL, client, id, HOUR_MS, completions, NULL, &err));
+    int deleted = 0;
+    OK(rukun_queue_cancel(client, id, &deleted, &err));
+    list = rukun_pending_list(await(RUKUN_OK, __LINE__));
+    CHECK(deleted && is(rukun_list_job(list)->state, "removed"));
+    CHECK(rukun_list_job(list)->has_ended && rukun_list_job(list)->ended_at_ms > 0);
+    rukun_list_free(list);
+    CHECK(rukun_pending_number(AWAIT(queue_cancel, id)) == 0);
+    CHECK(rukun_queue_cancel(client, NULL, &deleted, &err) == RUKUN_EINVAL);
+    rukun_deliveries_free(failed);
+}
+
 /* Nodes report their consumers once per second. */
 static void test_consumers(void)
 {
@@ -441,6 +509,8 @@ int main(void)
     test_settings_and_redrive();
     test_several_topics_and_ack();
     test_quotas_and_holders();
+    test_timeouts();
+    test_job_controls();
     test_consumers();
     rukun_completions_free(completions);
     rukun_client_free(client);

@@ -210,6 +210,53 @@ RUKUN_API RUKUN_MUST_CHECK rukun_status rukun_queue_peek(rukun_list **out,
                                                          rukun_error *err);
 RUKUN_API const rukun_peeked *rukun_list_peeked(const rukun_list *list, size_t index);
 
+/* --- single jobs. `id` is a message ID or a delivery ID. */
+
+/* Deletes the job in any state. Its worker learns of that from rukun_keepalive_check.
+ * *deleted (may be NULL): whether the job existed. */
+RUKUN_API RUKUN_MUST_CHECK rukun_status rukun_queue_cancel(rukun_client *client,
+                                                           const char *id, int *deleted,
+                                                           rukun_error *err);
+
+/* The members from `consumer` on are recorded only if the topic has keep_ms. */
+typedef struct rukun_job {
+    const char *topic;
+    const char *state; /* "ready", "delayed", "in_flight", "done", "dead" or "removed" */
+    int has_ended;     /* the state is one of the last three */
+    uint32_t attempts;
+    uint32_t failures;
+    uint64_t published_at_ms;
+    const char *reason; /* of the latest failure */
+    const char *consumer;
+    uint64_t taken_at_ms;
+    uint64_t ended_at_ms;
+    rukun_message progress; /* its data is NULL if there is none */
+    rukun_message result;   /* likewise */
+} rukun_job;
+
+typedef struct rukun_failure {
+    const char *consumer;
+    const char *end; /* "failed" or "timed_out" */
+    const char *reason;
+    uint64_t taken_at_ms;
+    uint64_t ended_at_ms;
+} rukun_failure;
+
+/* The status of a job, for rukun_list_job. The items of the list are its recent failures.
+ * RUKUN_ENOENT: the job is unknown, or has ended in a topic without keep_ms. */
+RUKUN_API RUKUN_MUST_CHECK rukun_status rukun_queue_status(rukun_list **out,
+                                                           rukun_client *client,
+                                                           const char *id,
+                                                           rukun_error *err);
+/* Like rukun_queue_status, once the job has ended or wait_ms has passed. wait_ms may be
+ * RUKUN_WAIT_FOREVER. */
+RUKUN_API RUKUN_MUST_CHECK rukun_status rukun_queue_wait(rukun_list **out,
+                                                         rukun_client *client,
+                                                         const char *id, uint64_t wait_ms,
+                                                         rukun_error *err);
+RUKUN_API const rukun_job *rukun_list_job(const rukun_list *list);
+RUKUN_API const rukun_failure *rukun_list_failure(const rukun_list *list, size_t index);
+
 #ifdef __cplusplus
 }
 #endif

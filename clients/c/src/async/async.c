@@ -211,6 +211,17 @@ rukun_status rukun_queue_fail_start(rukun_pending **out, rukun_client *client,
     return rk_pending_begin(&begin, RK_GIVES_NOTHING, status, err);
 }
 
+rukun_status rukun_queue_snooze_start(rukun_pending **out, rukun_client *client,
+                                      const char *id, uint64_t delay_ms,
+                                      rukun_completions *to, void *context,
+                                      rukun_error *err)
+{
+    struct rk_begin begin = {out, client, to, context, NULL};
+    enum rk_status status =
+        rk_settle_call(&begin.call, client, RK_OP_QUEUE_RETURN, id, delay_ms, err);
+    return rk_pending_begin(&begin, RK_GIVES_NOTHING, status, err);
+}
+
 rukun_status rukun_queue_extend_start(rukun_pending **out, rukun_client *client,
                                       const char *id, uint64_t visibility_ms,
                                       rukun_completions *to, void *context,

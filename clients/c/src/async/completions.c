@@ -148,15 +148,22 @@ static void end(struct rukun_pending *pending)
         rk_pending_destroy(pending);
 }
 
+/* Whether a wait needs another request. */
+static bool is_unfinished(const struct rukun_pending *pending, const struct rk_call *call)
+{
+    if (call->status != RK_OK || call->is_problem) return false;
+    if (call->op == RK_OP_QUEUE_CONSUME)
+        return rk_call_has_wait_left(call) && !has_messages(call);
+    return call->op == RK_OP_QUEUE_JOB && pending->gives == RK_GIVES_LIST &&
+           rk_job_wait_continues(call);
+}
+
 static void call_done(struct rk_call *call, void *context)
 {
-    struct rukun_pending *pending = context;
-    if (call->op == RK_OP_QUEUE_CONSUME && call->status == RK_OK && !call->is_problem &&
-        rk_call_has_wait_left(call) && !has_messages(call)) {
+    if (is_unfinished(context, call))
         rk_call_again(call);
-        return;
-    }
-    end(pending);
+    else
+        end(context);
 }
 
 void rk_pending_acquired(void *context, enum rk_status status, const rukun_error *err)
@@ -380,6 +387,9 @@ static void read_answer(struct rukun_pending *pending)
         status = take(pending, &arena, &reply, &err);
         if (status != RK_OK && pending->call->is_write) rk_error_set_unknown(&err);
     }
+    bool is_cancel =
+        pending->gives == RK_GIVES_DELETED && pending->op == RK_OP_QUEUE_DELETE;
+    if (is_cancel && status == RK_EGONE) status = RK_OK; /* as in rukun_queue_cancel */
     if (pending->extend.lock != NULL)
         status = rk_extend_finish(&pending->extend, status, pending->call, &reply, &err);
     if (status != RK_OK) fail(pending, status, &err);

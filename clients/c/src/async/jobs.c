@@ -93,6 +93,31 @@ rukun_status rukun_queue_peek_start(rukun_pending **out, rukun_client *client,
     return rk_pending_begin(&begin, RK_GIVES_LIST, status, err);
 }
 
+rukun_status rukun_queue_cancel_start(rukun_pending **out, rukun_client *client,
+                                      const char *id, rukun_completions *to, void *context,
+                                      rukun_error *err)
+{
+    struct rk_begin begin = {out, client, to, context, NULL};
+    enum rk_status status = rk_cancel_call(&begin.call, client, id, err);
+    return rk_pending_begin(&begin, RK_GIVES_DELETED, status, err);
+}
+
+rukun_status rukun_queue_status_start(rukun_pending **out, rukun_client *client,
+                                      const char *id, rukun_completions *to, void *context,
+                                      rukun_error *err)
+{
+    return rukun_queue_wait_start(out, client, id, 0, to, context, err);
+}
+
+rukun_status rukun_queue_wait_start(rukun_pending **out, rukun_client *client,
+                                    const char *id, uint64_t wait_ms, rukun_completions *to,
+                                    void *context, rukun_error *err)
+{
+    struct rk_begin begin = {out, client, to, context, NULL};
+    enum rk_status status = rk_job_call(&begin.call, client, id, wait_ms, err);
+    return rk_pending_begin(&begin, RK_GIVES_LIST, status, err);
+}
+
 rukun_status rukun_lock_holders_start(rukun_pending **out, rukun_client *client,
                                       const char *resource, rukun_completions *to,
                                       void *context, rukun_error *err)

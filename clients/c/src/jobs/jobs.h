@@ -47,6 +47,7 @@ rukun_status rk_wait_deleted(int *deleted, enum rk_status status, struct rk_call
 rukun_limit_result rk_limit_result(const struct rk_reply *reply);
 
 /* list.c */
+bool rk_job_has_ended(const struct rk_job_out *job);
 /* Copies the items of the response. */
 enum rk_status rk_listing_take(rukun_list **out, const struct rk_call *call,
                                const struct rk_reply *reply, rukun_error *err);
@@ -67,6 +68,15 @@ enum rk_status rk_tenants_call(struct rk_call **out, rukun_client *client,
                                const char *topic, uint32_t limit, rukun_error *err);
 enum rk_status rk_peek_call(struct rk_call **out, rukun_client *client, const char *topic,
                             const rukun_peek_opts *opts, rukun_error *err);
+
+/* job.c */
+enum rk_status rk_cancel_call(struct rk_call **out, rukun_client *client, const char *id,
+                              rukun_error *err);
+/* A wait can take several requests; see rk_job_wait_continues. */
+enum rk_status rk_job_call(struct rk_call **out, rukun_client *client, const char *id,
+                           uint64_t wait_ms, rukun_error *err);
+/* Whether this successful call has a job that has not ended, and time left to wait. */
+bool rk_job_wait_continues(const struct rk_call *call);
 
 /* redrive.c: one request, for at most RK_BATCH_MAX messages. */
 enum rk_status rk_redrive_call(struct rk_call **out, rukun_client *client,

@@ -11,7 +11,8 @@ enum column_kind {
     COLUMN_BYTE, /* a uint8_t or a bool, as an int or an enum */
     COLUMN_WORD, /* a text, as its index in `words` */
     COLUMN_MESSAGE,
-    COLUMN_JSON, /* a value, as a JSON text */
+    COLUMN_OPTIONAL, /* a message that stays empty if it is absent */
+    COLUMN_JSON,     /* a value, as a JSON text */
     COLUMN_HEADERS,
 };
 
@@ -35,6 +36,7 @@ struct rukun_list {
     size_t count;
     uint64_t total;
     const char *after;
+    rukun_job job; /* of queue.job */
 };
 
 /* LINE and ITEM are the two types of the table that is being defined. */
@@ -98,6 +100,30 @@ TABLE(peeked_table, QUEUE_PEEK, messages, message_count, SAME(TEXT, message_id),
 #undef LINE
 #undef ITEM
 
+#define LINE struct rk_try_out
+#define ITEM rukun_failure
+TABLE(failure_table, QUEUE_JOB, tries, try_count, SAME(TEXT, consumer), SAME(TEXT, end),
+      SAME(TEXT, reason), AS(U64, taken_at, taken_at_ms), AS(U64, ended_at, ended_at_ms));
+#undef LINE
+#undef ITEM
+
+#define LINE struct rk_job_out
+#define ITEM rukun_job
+static const struct column job_columns[] = {SAME(TEXT, topic),
+                                            SAME(TEXT, state),
+                                            SAME(U32, attempts),
+                                            SAME(U32, failures),
+                                            AS(U64, published_at, published_at_ms),
+                                            SAME(TEXT, reason),
+                                            SAME(TEXT, consumer),
+                                            AS(U64, taken_at, taken_at_ms),
+                                            AS(U64, ended_at, ended_at_ms),
+                                            SAME(OPTIONAL, progress),
+                                            SAME(OPTIONAL, result),
+                                            {COLUMN_END, 0, 0, NULL}};
+#undef LINE
+#undef ITEM
+
 #define LINE struct rk_holder
 #define ITEM rukun_holder
 TABLE(holder_table, LOCK_INFO, holders, holder_count, SAME(TEXT, owner),
@@ -127,8 +153,8 @@ TABLE(quota_table, QUOTA_LIST, quotas, quota_count, SAME(TEXT, prefix),
 static const struct table *table_of(enum rk_op op)
 {
     static const struct table *const tables[] = {
-        &subscription_table, &tenant_table, &outbox_table,   &consumer_table,
-        &peeked_table,       &holder_table, &schedule_table, &quota_table};
+        &subscription_table, &tenant_table,   &outbox_table, &consumer_table, &peeked_table,
+        &holder_table,       &schedule_table, &quota_table,  &failure_table};
     for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]); i++)
         if (tables[i]->op == op) return tables[i];
     return NULL;
@@ -198,6 +224,9 @@ static enum rk_status column_take(void *to, rukun_list *list, const rukun_client
     case COLUMN_TEXT: return text_take(to, list, *(const struct rk_slice *)from);
     case COLUMN_MESSAGE:
         return message_take(to, list, client, *(const struct rk_value *)from);
+    case COLUMN_OPTIONAL:
+        if (((const struct rk_value *)from)->encoding == RK_ENCODING_NONE) break;
+        return message_take(to, list, client, *(const struct rk_value *)from);
     case COLUMN_JSON: return json_take(to, list, *(const struct rk_value *)from);
     case COLUMN_HEADERS: return headers_take(to, list, from);
     case COLUMN_U64: *(uint64_t *)to = *(const uint64_t *)from; break;
@@ -207,6 +236,30 @@ static enum rk_status column_take(void *to, rukun_list *list, const rukun_client
     case COLUMN_END: break;
     }
     return RK_OK;
+}
+
+static enum rk_status item_take(char *item, rukun_list *list, const rukun_client *client,
+                                const struct column *columns, const char *line)
+{
+    enum rk_status status = RK_OK;
+    for (const struct column *at = columns; status == RK_OK && at->kind != COLUMN_END; at++)
+        status = column_take(item + at->to, list, client, at, line + at->from);
+    return status;
+}
+
+bool rk_job_has_ended(const struct rk_job_out *job)
+{
+    return rk_slice_is_equal(job->state, RK_SLICE_LITERAL("done")) ||
+           rk_slice_is_equal(job->state, RK_SLICE_LITERAL("dead")) ||
+           rk_slice_is_equal(job->state, RK_SLICE_LITERAL("removed"));
+}
+
+static enum rk_status job_take(rukun_list *list, const rukun_client *client,
+                               const struct rk_job_out *job)
+{
+    if (job == NULL) return RK_EPROTO;
+    list->job.has_ended = rk_job_has_ended(job);
+    return item_take((char *)&list->job, list, client, job_columns, (const char *)job);
 }
 
 static enum rk_status items_take(rukun_list *list, const rukun_client *client,
@@ -220,11 +273,9 @@ static enum rk_status items_take(rukun_list *list, const rukun_client *client,
     list->items = rk_arena_calloc(&list->arena, count + 1, table->item_size);
     list->count = count;
     enum rk_status status = list->items != NULL ? RK_OK : RK_ENOMEM;
-    for (size_t i = 0; i < count; i++)
-        for (const struct column *at = table->columns;
-             status == RK_OK && at->kind != COLUMN_END; at++)
-            status = column_take(list->items + i * table->item_size + at->to, list, client,
-                                 at, lines + i * table->line_size + at->from);
+    for (size_t i = 0; status == RK_OK && i < count; i++)
+        status = item_take(list->items + i * table->item_size, list, client, table->columns,
+                           lines + i * table->line_size);
     return status;
 }
 
@@ -237,6 +288,8 @@ enum rk_status rk_listing_take(rukun_list **out, const struct rk_call *call,
     list->table = table_of(call->op);
     list->total = reply->count;
     enum rk_status status = items_take(list, call->client, reply);
+    if (status == RK_OK && list->table == &failure_table)
+        status = job_take(list, call->client, reply->job);
     if (status == RK_OK) status = text_take(&list->after, list, reply->after);
     if (status != RK_OK) {
         rukun_list_free(list);
@@ -320,6 +373,16 @@ const rukun_consumer *rukun_list_consumer(const rukun_list *list, size_t index)
 const rukun_peeked *rukun_list_peeked(const rukun_list *list, size_t index)
 {
     return item_at(list, &peeked_table, index);
+}
+
+const rukun_job *rukun_list_job(const rukun_list *list)
+{
+    return list != NULL && list->table == &failure_table ? &list->job : NULL;
+}
+
+const rukun_failure *rukun_list_failure(const rukun_list *list, size_t index)
+{
+    return item_at(list, &failure_table, index);
 }
 
 const rukun_holder *rukun_list_holder(const rukun_list *list, size_t index)

@@ -24,6 +24,7 @@ struct rukun_keepalive {
     struct rk_heap_node by_due; /* in the heap while the keepalive is active */
     uint64_t visibility_ms;
     uint64_t due_ms;
+    uint64_t stop_ms;    /* of rukun_keepalive_stop_after, or UINT64_MAX */
     enum rk_status loss; /* RK_OK, RK_ESTALE or RK_EGONE */
     bool is_settling;    /* an extension may fail because the ack has overtaken it */
 };
@@ -124,6 +125,7 @@ static enum rk_status start_one(struct rk_call *call, struct rk_slice id, uint64
     keepalive->by_id.key = rk_slice_of(keepalive->id, id.size);
     keepalive->visibility_ms = call->keepalives.visibility_ms;
     keepalive->due_ms = due_ms;
+    keepalive->stop_ms = UINT64_MAX;
     pthread_mutex_lock(&client->lock);
     enum rk_status status = activate(keepalive);
     pthread_mutex_unlock(&client->lock);
@@ -264,11 +266,22 @@ static void batch_send(struct rukun_client *client, struct batch *batch)
     rk_io_queue(call);
 }
 
+/* (lock) Like first_due, after stopping those whose time limit has passed. */
+static rukun_keepalive *first_to_renew(struct rukun_client *client, uint64_t now)
+{
+    rukun_keepalive *first = first_due(client);
+    while (first != NULL && first->stop_ms <= now && !first->is_settling) {
+        stop(first);
+        first = first_due(client);
+    }
+    return first;
+}
+
 /* (lock) The next keepalives that are due and can share a request. NULL: there are none, or
  * there is no memory. */
 static struct batch *batch_collect(struct rukun_client *client, uint64_t now)
 {
-    rukun_keepalive *next = first_due(client);
+    rukun_keepalive *next = first_to_renew(client, now);
     if (next == NULL || next->due_ms > now || client->is_closing) return NULL;
     struct batch *batch = rk_malloc(sizeof(*batch));
     if (batch == NULL) {
@@ -278,12 +291,12 @@ static struct batch *batch_collect(struct rukun_client *client, uint64_t now)
     batch->count = 0;
     batch->visibility_ms = next->visibility_ms;
     uint16_t slot = next->slot;
-    while (batch->count < BATCH_MAX && next->due_ms <= now && next->slot == slot &&
-           next->visibility_ms == batch->visibility_ms) {
+    while (batch->count < BATCH_MAX && next != NULL && next->due_ms <= now &&
+           next->slot == slot && next->visibility_ms == batch->visibility_ms) {
         char *text = memcpy(batch->texts[batch->count], next->id, RUKUN_ID_SIZE);
         batch->ids[batch->count++] = rk_slice_of(text, next->by_id.key.size);
         schedule(next, IN_FLIGHT);
-        next = first_due(client);
+        next = first_to_renew(client, now);
     }
     return batch;
 }
@@ -348,6 +361,15 @@ void rukun_keepalive_stop(rukun_keepalive *keepalive)
     if (!is_usable(keepalive)) return;
     pthread_mutex_lock(&keepalive->client->lock);
     stop(keepalive);
+    pthread_mutex_unlock(&keepalive->client->lock);
+}
+
+void rukun_keepalive_stop_after(rukun_keepalive *keepalive, uint64_t delay_ms)
+{
+    if (!is_usable(keepalive)) return;
+    uint64_t now = rk_now_ms();
+    pthread_mutex_lock(&keepalive->client->lock);
+    keepalive->stop_ms = now + rk_sooner(delay_ms, UINT64_MAX - now);
     pthread_mutex_unlock(&keepalive->client->lock);
 }
 

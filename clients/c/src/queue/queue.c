@@ -17,6 +17,7 @@ struct delivery {
     rukun_encoding encoding;
     uint32_t attempt;
     uint8_t priority;
+    bool is_alone, is_last_attempt;
     const char *group;     /* in the arena, or NULL */
     const char *tenant;    /* likewise */
     const char *topic;     /* in the arena or in the call */
@@ -338,6 +339,8 @@ enum rk_status rk_deliveries_take(rukun_deliveries **out, struct rk_call *call,
         to->encoding = (rukun_encoding)from->message.encoding;
         to->attempt = from->attempt;
         to->priority = from->priority;
+        to->is_alone = from->alone;
+        to->is_last_attempt = from->last_attempt;
     }
     deliveries->count = count;
     deliveries->call = call;
@@ -500,6 +503,16 @@ const char *rukun_delivery_topic(const rukun_deliveries *deliveries, size_t inde
 const char *rukun_delivery_tenant(const rukun_deliveries *deliveries, size_t index)
 {
     return delivery_at(deliveries, index)->tenant;
+}
+
+int rukun_delivery_alone(const rukun_deliveries *deliveries, size_t index)
+{
+    return delivery_at(deliveries, index)->is_alone;
+}
+
+int rukun_delivery_last_attempt(const rukun_deliveries *deliveries, size_t index)
+{
+    return delivery_at(deliveries, index)->is_last_attempt;
 }
 
 const void *rukun_delivery_data(const rukun_deliveries *deliveries, size_t index,

@@ -33,7 +33,7 @@ enum rk_status rk_settle_call(struct rk_call **out, struct rukun_client *client,
     if (op == RK_OP_QUEUE_EXTEND) {
         request.visibility_ms = ms;
         RK_SET(&request, VISIBILITY_MS);
-    } else if (op == RK_OP_QUEUE_NACK && ms != RUKUN_WAIT_FOREVER) {
+    } else if (op == RK_OP_QUEUE_NACK ? ms != RUKUN_WAIT_FOREVER : ms != 0) {
         request.delay_ms = ms;
         RK_SET(&request, DELAY_MS);
     }
@@ -118,6 +118,12 @@ rukun_status rukun_queue_nack(rukun_client *client, const char *id, uint64_t del
                               rukun_error *err)
 {
     return settle(client, RK_OP_QUEUE_NACK, id, delay_ms, err);
+}
+
+rukun_status rukun_queue_snooze(rukun_client *client, const char *id, uint64_t delay_ms,
+                                rukun_error *err)
+{
+    return settle(client, RK_OP_QUEUE_RETURN, id, delay_ms, err);
 }
 
 rukun_status rukun_queue_extend(rukun_client *client, const char *id,

@@ -8,8 +8,8 @@ from harness.rukun_cluster import BUILD, ROOT
 PROTOCOL = "rpc"
 LACKS = {
     "consume": "C applications call rukun_queue_consume in their own loop",
-    "worker": "librukun has no worker",
-    "worker_concurrency": "librukun has no worker",
+    **dict.fromkeys(("worker", "worker_concurrency", "handler_timeout", "handler_limit"),
+                    "librukun has no worker"),
     "fill": "librukun has no single-flight read",
 }
 

@@ -167,6 +167,12 @@ static rukun_status job_release(struct command *command)
     return rukun_queue_return(command->client, command->job, &command->err);
 }
 
+static rukun_status job_snooze(struct command *command)
+{
+    return rukun_queue_snooze(command->client, command->job,
+                              number_of(command, "delay_ms", 0), &command->err);
+}
+
 static rukun_status job_extend(struct command *command)
 {
     return rukun_queue_extend(command->client, command->job,
@@ -176,9 +182,53 @@ static rukun_status job_extend(struct command *command)
 static rukun_status job_state(struct command *command)
 {
     const rukun_keepalive *keepalive = job_find(command->job)->keepalive;
-    bool is_lost = keepalive != NULL && rukun_keepalive_check(keepalive, NULL) != RUKUN_OK;
-    result_set(command, "lost", json_boolean(is_lost));
+    rukun_status loss =
+        keepalive != NULL ? rukun_keepalive_check(keepalive, NULL) : RUKUN_OK;
+    result_set(command, "lost", json_boolean(loss != RUKUN_OK));
+    result_set(command, "cancelled", json_boolean(loss == RUKUN_EGONE));
     return RUKUN_OK;
+}
+
+static rukun_status queue_cancel(struct command *command)
+{
+    int deleted = 0;
+    rukun_status status = rukun_queue_cancel(
+        command->client, text_of(command, "message_id"), &deleted, &command->err);
+    result_set(command, "existed", json_boolean(deleted));
+    return status;
+}
+
+/* Frees the list. */
+static void status_describe(struct command *command, rukun_list *list)
+{
+    const rukun_job *job = rukun_list_job(list);
+    result_set(command, "state", json_string(job->state));
+    result_set(command, "attempts", json_integer(job->attempts));
+    result_set(command, "failures", json_integer(job->failures));
+    if (job->reason != NULL) result_set(command, "reason", json_string(job->reason));
+    if (job->result.data != NULL)
+        result_set(command, "result",
+                   value_new(job->result.data, job->result.size, job->result.encoding));
+    rukun_list_free(list);
+}
+
+static rukun_status queue_status(struct command *command)
+{
+    rukun_list *list = NULL;
+    rukun_status status = rukun_queue_status(&list, command->client,
+                                             text_of(command, "message_id"), &command->err);
+    if (status == RUKUN_OK) status_describe(command, list);
+    return status;
+}
+
+static rukun_status queue_wait(struct command *command)
+{
+    rukun_list *list = NULL;
+    rukun_status status =
+        rukun_queue_wait(&list, command->client, text_of(command, "message_id"),
+                         number_of(command, "wait_ms", RUKUN_WAIT_FOREVER), &command->err);
+    if (status == RUKUN_OK) status_describe(command, list);
+    return status;
 }
 
 static rukun_status queue_redrive(struct command *command)
@@ -240,8 +290,12 @@ const struct operation queue_operations[] = {
     {"job.nack", job_nack},
     {"job.reject", job_reject},
     {"job.release", job_release},
+    {"job.snooze", job_snooze},
     {"job.extend", job_extend},
     {"job.state", job_state},
+    {"queue.cancel", queue_cancel},
+    {"queue.status", queue_status},
+    {"queue.wait", queue_wait},
     {"queue.redrive", queue_redrive},
     {"queue.subscribe", queue_subscribe},
     {"queue.unsubscribe", queue_unsubscribe},

@@ -1,0 +1,73 @@
+/* job.c - cancels a job, reads its status, and waits for its end. */
+#include "jobs/jobs.h"
+
+#include "shared/error.h"
+
+enum rk_status rk_cancel_call(struct rk_call **out, rukun_client *client, const char *id,
+                              rukun_error *err)
+{
+    if (id == NULL) return rk_error_set(err, RK_EINVAL, "id is NULL");
+    struct rk_request request = {.op = RK_OP_QUEUE_DELETE, .forward = true};
+    RK_SET_TEXT(&request, ID, id, id);
+    request.ids = (struct rk_strings){&request.id, 1};
+    return rk_request_call(out, client, &request, err);
+}
+
+enum rk_status rk_job_call(struct rk_call **out, rukun_client *client, const char *id,
+                           uint64_t wait_ms, rukun_error *err)
+{
+    enum rk_status status = rk_client_check(client, err);
+    if (status != RK_OK) return status;
+    if (id == NULL) return rk_error_set(err, RK_EINVAL, "id is NULL");
+    struct rk_request request = {.op = RK_OP_QUEUE_JOB, .forward = true};
+    RK_SET_TEXT(&request, ID, id, id);
+    request.ids = (struct rk_strings){&request.id, 1};
+    request.wait_ms = rk_sooner(wait_ms, RK_DEADLINE_MAX_MS / 2);
+    if (wait_ms != 0) RK_SET(&request, WAIT_MS);
+    return rk_call_new(out, client, &request, wait_ms, err);
+}
+
+/* A node responds early if the wait would take most of the request's deadline. */
+bool rk_job_wait_continues(const struct rk_call *call)
+{
+    if (call->wait_until_ms <= rk_now_ms()) return false;
+    struct rk_arena arena;
+    rk_arena_init(&arena);
+    struct rk_reply reply;
+    enum rk_status status =
+        rk_reply_from_msgpack(&reply, call->op, false, rk_buf_slice(&call->body), &arena);
+    bool continues = status == RK_OK && reply.job != NULL && !rk_job_has_ended(reply.job);
+    rk_arena_fini(&arena);
+    return continues;
+}
+
+rukun_status rukun_queue_cancel(rukun_client *client, const char *id, int *deleted,
+                                rukun_error *err)
+{
+    struct rk_call *call = NULL;
+    enum rk_status status = rk_cancel_call(&call, client, id, err);
+    rukun_status result = rk_wait_deleted(deleted, status, call, err);
+    return result == RUKUN_EGONE ? RUKUN_OK : result;
+}
+
+rukun_status rukun_queue_status(rukun_list **out, rukun_client *client, const char *id,
+                                rukun_error *err)
+{
+    return rukun_queue_wait(out, client, id, 0, err);
+}
+
+rukun_status rukun_queue_wait(rukun_list **out, rukun_client *client, const char *id,
+                              uint64_t wait_ms, rukun_error *err)
+{
+    uint64_t now = rk_now_ms();
+    uint64_t end_ms = now + rk_sooner(wait_ms, UINT64_MAX - now);
+    for (;;) {
+        struct rk_call *call = NULL;
+        enum rk_status status = rk_job_call(&call, client, id, end_ms - now, err);
+        rukun_status result = rk_wait_list(out, status, call, err);
+        now = rk_now_ms();
+        if (result != RUKUN_OK || rukun_list_job(*out)->has_ended || now >= end_ms)
+            return result;
+        rukun_list_free(*out);
+    }
+}
